@@ -55,7 +55,7 @@ endif()
 # peerq_unity(<target> [LIBRARY] <sources>...): compiles the sources in groups, so that each group parses the
 # headers and instantiates their templates once. A group never leaves its module (such as lib/storage with its
 # sub-folders), which keeps third-party headers where the layer rules allow them. The folders of tests/unit
-# and tests/support are modules of their own, as is each folder in and below lib/http and tests/http;
+# and tests/harness are modules of their own, as is each folder in and below lib/http and tests/http;
 # benchmarks is one module. LIBRARY marks the sources that users build.
 function(peerq_unity target)
   cmake_parse_arguments(arg "LIBRARY" "" "" ${ARGN})
@@ -72,7 +72,7 @@ function(peerq_unity target)
     cmake_path(GET source PARENT_PATH folder)
     file(RELATIVE_PATH folder "${PROJECT_SOURCE_DIR}" "${folder}")
     if(NOT folder MATCHES "^(lib|tests)/http/")
-      string(REGEX MATCH "^(tests/(unit|support)/[^/]+|benchmarks|[^/]+(/[^/]+)?)" folder "${folder}")
+      string(REGEX MATCH "^(tests/(unit|harness)/[^/]+|benchmarks|[^/]+(/[^/]+)?)" folder "${folder}")
     endif()
     string(MAKE_C_IDENTIFIER "${folder}" folder)
     list(APPEND folders ${folder})

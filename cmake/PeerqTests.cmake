@@ -11,11 +11,12 @@ if(CMAKE_CROSSCOMPILING)
   set(CMAKE_CATCH_DISCOVER_TESTS_DISCOVERY_MODE PRE_TEST)
 endif()
 
-# peerq_test_support: what every test program links: helpers of tests/support, the libraries, and the
+# peerq_test_support: what every test program links: tests/support and tests/harness, the libraries, and the
 # private headers. A test may include "support/<x>.hpp", "wire/<x>.hpp" (of lib/), "transports/<m>/<x>.hpp"
 # and everything public.
 function(peerq_test_support)
-  file(GLOB_RECURSE sources CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/tests/support/*.cpp")
+  file(GLOB_RECURSE sources CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/tests/support/*.cpp"
+    "${PROJECT_SOURCE_DIR}/tests/harness/*.cpp")
   add_library(peerq_test_support STATIC "${PROJECT_BINARY_DIR}/lib/empty.cpp" ${sources})
   peerq_target(peerq_test_support)
   peerq_unity(peerq_test_support ${sources})
@@ -94,13 +95,13 @@ function(peerq_test_suite name)
   add_executable(${suite_program} ${sources} "${PROJECT_SOURCE_DIR}/tests/one_thread.cpp")
   peerq_target(${suite_program})
   peerq_unity(${suite_program} ${sources})
-  # What tests spend their time in are the libraries and tests/support.
+  # What tests spend their time in are the libraries and tests/harness.
   if(arg_COMPUTES STREQUAL "always" OR (arg_COMPUTES AND NOT PEERQ_SANITIZE))
     target_compile_options(${suite_program} PRIVATE $<$<CONFIG:Release>:-O1>) # a fifth less to compile
   else()
     target_compile_options(${suite_program} PRIVATE -O0) # half the time to compile
   endif()
-  # The libraries and tests/support have these checks, and the engine that tests use is made there
+  # The libraries and the helpers have these checks, and the engine that tests use is made there
   # (support/naive_engine.hpp). In the tests themselves those at every access of memory cost a third.
   if(PEERQ_SANITIZE MATCHES "undefined")
     target_compile_options(${suite_program} PRIVATE -fno-sanitize=null,alignment,vptr,object-size)

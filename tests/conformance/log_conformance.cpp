@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "support/model/dice.hpp"
+#include "harness/model/dice.hpp"
 
 namespace peerq::conformance {
 

@@ -4,8 +4,8 @@
 
 #include "conformance/log_conformance.hpp"
 #include "conformance/seed.hpp"
-#include "support/storage/journal_rig.hpp"
-#include "support/storage/scratch_directory.hpp"
+#include "harness/storage/journal_rig.hpp"
+#include "harness/storage/scratch_directory.hpp"
 
 namespace peerq::conformance {
 namespace {

@@ -3,10 +3,10 @@
 
 #include "conformance/log_conformance.hpp"
 #include "conformance/seed.hpp"
+#include "harness/storage/scratch_directory.hpp"
 #include "storage/disk/disk_space.hpp"
 #include "storage/disk/system_file_system.hpp"
 #include "storage/log/lmdb_log.hpp"
-#include "support/storage/scratch_directory.hpp"
 
 namespace peerq::conformance {
 namespace {

@@ -11,9 +11,9 @@
 #include <utility>
 #include <vector>
 
+#include "harness/model/dice.hpp"
 #include "peerq/engine/rows/tables.hpp"
 #include "storage/tables/row_list.hpp"
-#include "support/model/dice.hpp"
 
 namespace peerq::conformance {
 

@@ -4,10 +4,10 @@
 
 #include "conformance/delta_subject.hpp"
 #include "conformance/seed.hpp"
+#include "harness/storage/scratch_directory.hpp"
 #include "storage/disk/disk_space.hpp"
 #include "storage/disk/system_file_system.hpp"
 #include "storage/state/lmdb_state.hpp"
-#include "support/storage/scratch_directory.hpp"
 
 namespace peerq::conformance {
 namespace {

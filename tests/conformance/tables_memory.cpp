@@ -4,8 +4,8 @@
 
 #include "conformance/seed.hpp"
 #include "conformance/tables_conformance.hpp"
+#include "harness/storage/memory_state.hpp"
 #include "storage/tables/memory_tables.hpp"
-#include "support/storage/memory_state.hpp"
 
 namespace peerq::conformance {
 namespace {

@@ -2,8 +2,8 @@
 #include <unistd.h>
 
 #include "conformance/transport_tests.hpp"
-#include "support/crash/process.hpp"
-#include "support/shm/raw_side.hpp"
+#include "harness/crash/process.hpp"
+#include "harness/shm/raw_side.hpp"
 #include "transports/shm/transport.hpp"
 
 namespace peerq::conformance {

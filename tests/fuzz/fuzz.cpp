@@ -16,10 +16,10 @@
 #include <thread>
 #include <vector>
 
+#include "harness/crash/process.hpp"
+#include "harness/crash/soak_program.hpp"
+#include "harness/fuzz/fuzz.hpp"
 #include "http/sqs_protocol/fuzz_targets.hpp"
-#include "support/crash/process.hpp"
-#include "support/crash/soak_program.hpp"
-#include "support/fuzz/fuzz.hpp"
 #include "support/paths.hpp"
 
 // libFuzzer's own interface (compiler-rt/lib/fuzzer/FuzzerInterface.h); the name is its.

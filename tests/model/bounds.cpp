@@ -4,10 +4,10 @@
 #include <memory>
 #include <string>
 
-#include "support/model/compare.hpp"
-#include "support/model/model_system.hpp"
-#include "support/model/small_log.hpp"
-#include "support/model/systems.hpp"
+#include "harness/model/compare.hpp"
+#include "harness/model/model_system.hpp"
+#include "harness/model/small_log.hpp"
+#include "harness/model/systems.hpp"
 
 namespace peerq::model {
 namespace {

@@ -4,8 +4,8 @@
 #include <functional>
 #include <memory>
 
+#include "harness/model/model_system.hpp"
 #include "model/model_test.hpp"
-#include "support/model/model_system.hpp"
 
 namespace peerq::model {
 namespace {

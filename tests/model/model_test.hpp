@@ -8,7 +8,7 @@
 #include <string_view>
 
 #include "checksum/checksum.hpp"
-#include "support/model/log_run.hpp"
+#include "harness/model/log_run.hpp"
 
 namespace peerq::model {
 

@@ -5,8 +5,8 @@
 #include <catch2/catch_test_macros.hpp>
 #include <string_view>
 
-#include "support/model/catalog_run.hpp"
-#include "support/model/systems.hpp"
+#include "harness/model/catalog_run.hpp"
+#include "harness/model/systems.hpp"
 
 namespace peerq::model {
 namespace {

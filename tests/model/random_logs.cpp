@@ -2,9 +2,9 @@
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 
+#include "harness/model/catalog_run.hpp"
+#include "harness/model/systems.hpp"
 #include "model/model_test.hpp"
-#include "support/model/catalog_run.hpp"
-#include "support/model/systems.hpp"
 #include "support/sanitized.hpp"
 
 namespace peerq::model {

@@ -2,8 +2,8 @@
 
 #include <fmt/format.h>
 
-#include "support/crash/corrupt.hpp"
-#include "support/crash/soak_program.hpp"
+#include "harness/crash/corrupt.hpp"
+#include "harness/crash/soak_program.hpp"
 
 namespace {
 

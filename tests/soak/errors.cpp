@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "support/crash/io_errors.hpp"
-#include "support/crash/soak_program.hpp"
+#include "harness/crash/io_errors.hpp"
+#include "harness/crash/soak_program.hpp"
 
 namespace {
 

@@ -3,10 +3,10 @@
 
 #include <fmt/format.h>
 
-#include "support/crash/kill.hpp"
-#include "support/crash/kill_peers.hpp"
-#include "support/crash/kill_shrink.hpp"
-#include "support/crash/soak_program.hpp"
+#include "harness/crash/kill.hpp"
+#include "harness/crash/kill_peers.hpp"
+#include "harness/crash/kill_shrink.hpp"
+#include "harness/crash/soak_program.hpp"
 
 namespace {
 

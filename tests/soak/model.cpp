@@ -8,10 +8,10 @@
 #include <string_view>
 #include <vector>
 
-#include "support/crash/soak_program.hpp"
-#include "support/model/catalog_run.hpp"
-#include "support/model/dice.hpp"
-#include "support/model/systems.hpp"
+#include "harness/crash/soak_program.hpp"
+#include "harness/model/catalog_run.hpp"
+#include "harness/model/dice.hpp"
+#include "harness/model/systems.hpp"
 
 namespace {
 

@@ -2,8 +2,8 @@
 
 #include <fmt/format.h>
 
-#include "support/crash/soak_program.hpp"
-#include "support/sim/simulated_life.hpp"
+#include "harness/crash/soak_program.hpp"
+#include "harness/sim/simulated_life.hpp"
 
 namespace {
 

@@ -4,8 +4,8 @@
 
 #include <algorithm>
 
-#include "support/crash/power.hpp"
-#include "support/crash/soak_program.hpp"
+#include "harness/crash/power.hpp"
+#include "harness/crash/soak_program.hpp"
 
 namespace {
 

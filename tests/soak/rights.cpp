@@ -10,13 +10,13 @@
 #include <string>
 #include <vector>
 
+#include "harness/crash/process.hpp"
+#include "harness/crash/soak_program.hpp"
+#include "harness/model/dice.hpp"
 #include "peerq/client.hpp"
 #include "peerq/server.hpp"
 #include "peerq/transports/inproc.hpp"
 #include "security/receipt_sealer.hpp"
-#include "support/crash/process.hpp"
-#include "support/crash/soak_program.hpp"
-#include "support/model/dice.hpp"
 
 namespace {
 

@@ -3,9 +3,9 @@
 
 #include <fmt/format.h>
 
-#include "support/crash/soak_program.hpp"
-#include "support/shm/hostile_peers.hpp"
-#include "support/shm/killed_peers.hpp"
+#include "harness/crash/soak_program.hpp"
+#include "harness/shm/hostile_peers.hpp"
+#include "harness/shm/killed_peers.hpp"
 
 namespace {
 

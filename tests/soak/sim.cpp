@@ -15,10 +15,10 @@
 #include <system_error>
 #include <thread>
 
-#include "support/crash/process.hpp"
-#include "support/crash/soak_program.hpp"
-#include "support/sim/cluster_life.hpp"
-#include "support/sim/spread/spread_life.hpp"
+#include "harness/crash/process.hpp"
+#include "harness/crash/soak_program.hpp"
+#include "harness/sim/cluster_life.hpp"
+#include "harness/sim/spread/spread_life.hpp"
 
 namespace {
 

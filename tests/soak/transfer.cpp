@@ -1,10 +1,10 @@
 // A new peer gets a state of some GiB, through a network that is cut on the way.
 
-#include "support/crash/transfer.hpp"
+#include "harness/crash/transfer.hpp"
 
 #include <fmt/format.h>
 
-#include "support/crash/soak_program.hpp"
+#include "harness/crash/soak_program.hpp"
 
 namespace {
 

@@ -7,9 +7,9 @@
 #include <string_view>
 
 #include "fixture.hpp"
+#include "harness/fuzz/fuzz.hpp"
 #include "http/encoding.hpp"
 #include "http/sqs/protocol/text.hpp"
-#include "support/fuzz/fuzz.hpp"
 
 namespace peerq::test::sqs_protocol {
 

@@ -5,10 +5,10 @@
 #include <string>
 #include <string_view>
 
+#include "harness/storage/scratch_directory.hpp"
 #include "http/support/test_client.hpp"
 #include "peerq/http.hpp"
 #include "peerq/node.hpp"
-#include "support/storage/scratch_directory.hpp"
 
 namespace peerq::test {
 

@@ -6,13 +6,13 @@
 #include <string>
 #include <thread>
 
+#include "harness/storage/made_state.hpp"
+#include "harness/storage/store_driver.hpp"
+#include "harness/storage/streamed_state.hpp"
 #include "integration/support/temporary_directory.hpp"
 #include "peerq/node.hpp"
 #include "peerq/queue.hpp"
 #include "support/net/process_facts.hpp"
-#include "support/storage/made_state.hpp"
-#include "support/storage/store_driver.hpp"
-#include "support/storage/streamed_state.hpp"
 
 using namespace peerq;
 using test::StoreDriver;

@@ -3,7 +3,7 @@
 #include <catch2/catch_test_macros.hpp>
 #include <cstdio>
 
-#include "support/crash/corrupt.hpp"
+#include "harness/crash/corrupt.hpp"
 
 namespace peerq::crash {
 

@@ -18,6 +18,8 @@
 #include <set>
 #include <thread>
 
+#include "harness/history/body.hpp"
+#include "harness/storage/page_size.hpp"
 #include "integration/support/eventually.hpp"
 #include "integration/support/temporary_directory.hpp"
 #include "peerq/backup.hpp"
@@ -26,8 +28,6 @@
 #include "peerq/node.hpp"
 #include "peerq/server.hpp"
 #include "storage/disk/reserve_file.hpp"
-#include "support/history/body.hpp"
-#include "support/storage/page_size.hpp"
 
 namespace peerq::test {
 namespace {

@@ -3,7 +3,7 @@
 #include <catch2/catch_test_macros.hpp>
 #include <cstdio>
 
-#include "support/crash/io_errors.hpp"
+#include "harness/crash/io_errors.hpp"
 #include "support/sanitized.hpp"
 
 namespace peerq::crash {

@@ -3,8 +3,8 @@
 #include <catch2/catch_test_macros.hpp>
 #include <cstdio>
 
-#include "support/crash/kill.hpp"
-#include "support/crash/kill_shrink.hpp"
+#include "harness/crash/kill.hpp"
+#include "harness/crash/kill_shrink.hpp"
 
 namespace peerq::crash {
 

@@ -1,6 +1,6 @@
 // A short kill -9 test of cluster peers; ./run soak --only kill --peers 3 is the long form.
 
-#include "support/crash/kill_peers.hpp"
+#include "harness/crash/kill_peers.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <cstdio>

@@ -5,7 +5,7 @@
 #include <catch2/catch_test_macros.hpp>
 #include <cstdio>
 
-#include "support/crash/tasks.hpp"
+#include "harness/crash/tasks.hpp"
 
 namespace peerq::crash {
 

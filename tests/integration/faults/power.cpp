@@ -6,10 +6,10 @@
 #include <cstdlib>
 #include <filesystem>
 
-#include "support/crash/power.hpp"
-#include "support/crash/recorded_shrink.hpp"
-#include "support/crash/recorded_take_over.hpp"
-#include "support/crash/recorded_upgrade.hpp"
+#include "harness/crash/power.hpp"
+#include "harness/crash/recorded_shrink.hpp"
+#include "harness/crash/recorded_take_over.hpp"
+#include "harness/crash/recorded_upgrade.hpp"
 #include "support/paths.hpp"
 
 namespace peerq::crash {

@@ -9,10 +9,10 @@
 #include <filesystem>
 #include <thread>
 
+#include "harness/storage/whole_file.hpp"
 #include "integration/spread/spread.hpp"
 #include "integration/support/opened.hpp"
 #include "integration/support/recorded_log.hpp"
-#include "support/storage/whole_file.hpp"
 
 namespace peerq::test {
 

@@ -9,12 +9,12 @@
 #include <string>
 #include <thread>
 
+#include "harness/storage/damaged_files.hpp"
 #include "integration/spread/spread.hpp"
 #include "integration/support/clustered.hpp"
 #include "integration/support/recorded_log.hpp"
 #include "peerq/backup.hpp"
 #include "peerq/salvage.hpp"
-#include "support/storage/damaged_files.hpp"
 
 namespace peerq::test {
 

@@ -7,12 +7,12 @@
 #include <memory>
 
 #include "api/calls.hpp"
+#include "harness/storage/whole_file.hpp"
 #include "integration/spread/spread.hpp"
 #include "integration/support/clustered.hpp"
 #include "integration/support/recorded_log.hpp"
 #include "peerq/backup.hpp"
 #include "peerq/engine/commands/spread_ids.hpp"
-#include "support/storage/whole_file.hpp"
 
 namespace peerq::test {
 

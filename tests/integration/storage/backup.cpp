@@ -10,11 +10,11 @@
 #include <thread>
 #include <vector>
 
+#include "harness/history/body.hpp"
+#include "harness/storage/whole_file.hpp"
 #include "integration/support/eventually.hpp"
 #include "integration/support/opened.hpp"
 #include "peerq/peerq.hpp"
-#include "support/history/body.hpp"
-#include "support/storage/whole_file.hpp"
 
 namespace peerq::test {
 namespace {

@@ -6,11 +6,11 @@
 #include <fstream>
 #include <optional>
 
+#include "harness/crash/backup_worker.hpp"
+#include "harness/storage/moved_journal.hpp"
+#include "harness/storage/whole_file.hpp"
 #include "integration/support/eventually.hpp"
 #include "peerq/peerq.hpp"
-#include "support/crash/backup_worker.hpp"
-#include "support/storage/moved_journal.hpp"
-#include "support/storage/whole_file.hpp"
 
 namespace peerq::test {
 namespace {

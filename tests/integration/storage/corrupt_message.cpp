@@ -8,10 +8,10 @@
 #include <string>
 #include <vector>
 
+#include "harness/storage/damaged_files.hpp"
 #include "integration/support/eventually.hpp"
 #include "integration/support/temporary_directory.hpp"
 #include "peerq/peerq.hpp"
-#include "support/storage/damaged_files.hpp"
 
 namespace peerq::test {
 namespace {

@@ -7,10 +7,10 @@
 #include <filesystem>
 #include <string>
 
+#include "harness/storage/damaged_files.hpp"
+#include "harness/storage/virtual_time_node.hpp"
 #include "integration/support/temporary_directory.hpp"
 #include "peerq/peerq.hpp"
-#include "support/storage/damaged_files.hpp"
-#include "support/storage/virtual_time_node.hpp"
 
 namespace peerq::test {
 namespace {

@@ -6,9 +6,9 @@
 #include <thread>
 #include <vector>
 
+#include "harness/storage/disk_usage.hpp"
 #include "integration/support/clustered.hpp"
 #include "peerq/peerq.hpp"
-#include "support/storage/disk_usage.hpp"
 
 namespace peerq::test {
 namespace {

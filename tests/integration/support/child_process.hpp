@@ -9,7 +9,7 @@
 #include <stdexcept>
 #include <string>
 
-#include "support/crash/process.hpp"
+#include "harness/crash/process.hpp"
 
 namespace peerq::test {
 

@@ -4,12 +4,12 @@
 
 #include <catch2/catch_test_macros.hpp>
 
+#include "harness/shm/crowd.hpp"
+#include "harness/shm/hostile_peers.hpp"
+#include "harness/shm/killed_peers.hpp"
 #include "integration/support/recorder.hpp"
 #include "integration/support/temporary_directory.hpp"
 #include "peerq/transports/shm.hpp"
-#include "support/shm/crowd.hpp"
-#include "support/shm/hostile_peers.hpp"
-#include "support/shm/killed_peers.hpp"
 #include "transports/shm/socket_file.hpp"
 #include "transports/shm/wire.hpp"
 

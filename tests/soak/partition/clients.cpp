@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "support/history/recorder.hpp"
+#include "harness/history/recorder.hpp"
 #include "waiting.hpp"
 
 namespace peerq::partition {

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "cluster.hpp"
+#include "harness/history/pipeline_checker.hpp"
 #include "processes.hpp"
-#include "support/history/pipeline_checker.hpp"
 #include "workload.hpp"
 
 namespace peerq::partition {

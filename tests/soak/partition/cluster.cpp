@@ -9,10 +9,10 @@
 #include <stdexcept>
 #include <utility>
 
+#include "harness/storage/rebuilt.hpp"
 #include "peerq/cluster.hpp"
 #include "support/certificates.hpp"
 #include "support/paths.hpp"
-#include "support/storage/rebuilt.hpp"
 #include "waiting.hpp"
 #include "workload.hpp"
 

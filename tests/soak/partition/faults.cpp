@@ -8,7 +8,7 @@
 #include <cstdint>
 #include <iterator>
 
-#include "support/history/recorder.hpp"
+#include "harness/history/recorder.hpp"
 
 namespace peerq::partition {
 

@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "faults.hpp"
-#include "support/crash/process.hpp"
-#include "support/crash/soak_program.hpp"
+#include "harness/crash/process.hpp"
+#include "harness/crash/soak_program.hpp"
 #include "support/sandbox.hpp"
 #include "trial.hpp"
 #include "waiting.hpp"

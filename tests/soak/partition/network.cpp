@@ -12,7 +12,7 @@
 #include <stdexcept>
 #include <utility>
 
-#include "support/history/recorder.hpp"
+#include "harness/history/recorder.hpp"
 #include "support/net/child.hpp"
 
 namespace peerq::partition {

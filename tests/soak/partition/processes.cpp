@@ -8,7 +8,7 @@
 #include <fstream>
 #include <utility>
 
-#include "support/history/recorder.hpp"
+#include "harness/history/recorder.hpp"
 #include "waiting.hpp"
 
 namespace peerq::partition {

@@ -6,8 +6,8 @@
 #include <exception>
 #include <filesystem>
 
-#include "support/history/pipeline_checker.hpp"
-#include "support/history/recorder.hpp"
+#include "harness/history/pipeline_checker.hpp"
+#include "harness/history/recorder.hpp"
 
 namespace peerq::partition {
 

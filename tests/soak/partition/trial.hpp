@@ -9,9 +9,9 @@
 
 #include "clients.hpp"
 #include "cluster.hpp"
+#include "harness/crash/random.hpp"
 #include "network.hpp"
 #include "processes.hpp"
-#include "support/crash/random.hpp"
 #include "support/sandbox.hpp"
 #include "waiting.hpp"
 

@@ -15,8 +15,8 @@
 #include <thread>
 #include <utility>
 
+#include "harness/history/recorder.hpp"
 #include "peerq/client.hpp"
-#include "support/history/recorder.hpp"
 #include "waiting.hpp"
 
 namespace peerq::partition {

@@ -6,9 +6,9 @@
 #include <atomic>
 #include <vector>
 
+#include "harness/crash/process.hpp"
+#include "harness/crash/soak_program.hpp"
 #include "shared.hpp"
-#include "support/crash/process.hpp"
-#include "support/crash/soak_program.hpp"
 #include "support/failing_allocations.ipp"
 #include "support/sandbox.hpp"
 #include "trial.hpp"

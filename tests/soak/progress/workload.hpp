@@ -5,7 +5,7 @@
 #include <string>
 
 #include "checked_node.hpp"
-#include "support/crash/random.hpp"
+#include "harness/crash/random.hpp"
 
 namespace peerq::progress {
 

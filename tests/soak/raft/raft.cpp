@@ -6,9 +6,9 @@
 #include <catch2/catch_session.hpp>
 #include <functional>
 
-#include "support/crash/process.hpp"
-#include "support/crash/soak_program.hpp"
-#include "support/raft/chaos.hpp"
+#include "harness/crash/process.hpp"
+#include "harness/crash/soak_program.hpp"
+#include "harness/raft/chaos.hpp"
 
 namespace {
 

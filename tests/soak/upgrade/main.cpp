@@ -7,10 +7,10 @@
 #include <stdexcept>
 #include <vector>
 
+#include "harness/crash/process.hpp"
+#include "harness/crash/soak_program.hpp"
 #include "rolling_upgrade.hpp"
 #include "stage.hpp"
-#include "support/crash/process.hpp"
-#include "support/crash/soak_program.hpp"
 #include "support/net/local_peers.hpp"
 #include "support/paths.hpp"
 

@@ -15,11 +15,11 @@
 #include <stdexcept>
 #include <thread>
 
+#include "harness/storage/rebuilt.hpp"
 #include "spread_queue.hpp"
 #include "storage/inspect/inspected_store.hpp"
 #include "supervised_peer.hpp"
 #include "support/net/local_peers.hpp"
-#include "support/storage/rebuilt.hpp"
 
 namespace peerq::upgrade {
 

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "support/crash/process.hpp"
+#include "harness/crash/process.hpp"
 
 namespace peerq::test {
 

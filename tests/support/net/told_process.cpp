@@ -11,7 +11,7 @@
 #include <thread>
 #include <utility>
 
-#include "support/crash/process.hpp"
+#include "harness/crash/process.hpp"
 
 namespace peerq::test {
 

@@ -6,12 +6,12 @@
 #include "api/open/bootstrap.hpp"
 #include "api/open/node_dependencies.hpp"
 #include "api/open/peer.hpp"
+#include "harness/storage/scratch_directory.hpp"
 #include "peerq/port/observer.hpp"
 #include "replication/configuration.hpp"
 #include "security/system_entropy.hpp"
 #include "storage/disk/system_file_system.hpp"
 #include "storage/open_store.hpp"
-#include "support/storage/scratch_directory.hpp"
 
 namespace peerq::test {
 namespace {

@@ -18,9 +18,9 @@
 #include "cluster/snapshots/snapshot_protocol.hpp"
 #include "cluster/snapshots/snapshot_receiver.hpp"
 #include "cluster/snapshots/snapshot_sender.hpp"
+#include "harness/sim/bare_shards.hpp"
 #include "node/disk/checkpointer.hpp"
 #include "node/disk/table_collector.hpp"
-#include "support/sim/bare_shards.hpp"
 
 namespace peerq::node {
 namespace {

@@ -17,7 +17,7 @@
 #include "cluster/peer_outbox.hpp"
 #include "cluster/peer_problems.hpp"
 #include "cluster/snapshots/quarantine.hpp"
-#include "support/sim/bare_shards.hpp"
+#include "harness/sim/bare_shards.hpp"
 
 namespace peerq::node {
 namespace {

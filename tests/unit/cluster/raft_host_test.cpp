@@ -14,7 +14,7 @@
 #include "cluster/cluster_manager.hpp"
 #include "cluster/leader_contact.hpp"
 #include "cluster/status_exchange.hpp"
-#include "support/sim/bare_shards.hpp"
+#include "harness/sim/bare_shards.hpp"
 
 namespace peerq::node {
 namespace {

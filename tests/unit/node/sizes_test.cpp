@@ -4,10 +4,10 @@
 #include <string>
 #include <vector>
 
+#include "harness/storage/scratch_directory.hpp"
 #include "peerq/backup.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/testkit/node.hpp"
-#include "support/storage/scratch_directory.hpp"
 
 namespace peerq::testkit {
 namespace {

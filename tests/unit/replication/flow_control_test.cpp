@@ -10,9 +10,9 @@
 #include <utility>
 #include <vector>
 
+#include "harness/raft/journal_log.hpp"
 #include "replication/configuration.hpp"
 #include "replication/raft_factory.hpp"
-#include "support/raft/journal_log.hpp"
 
 namespace peerq::test {
 namespace {

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "support/raft/cluster.hpp"
+#include "harness/raft/cluster.hpp"
 
 using namespace peerq;
 using namespace std::chrono_literals;

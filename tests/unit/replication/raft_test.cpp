@@ -2,8 +2,8 @@
 // which have a test of their own in raft_rules_test.cpp or raft_group_rules_test.cpp.
 #include <catch2/catch_test_macros.hpp>
 
-#include "support/raft/chaos.hpp"
-#include "support/raft/cluster.hpp"
+#include "harness/raft/chaos.hpp"
+#include "harness/raft/cluster.hpp"
 
 using namespace peerq;
 using namespace std::chrono_literals;

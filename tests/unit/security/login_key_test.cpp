@@ -10,8 +10,8 @@
 #include <iterator>
 #include <string>
 
+#include "harness/storage/scratch_directory.hpp"
 #include "security/login_key.hpp"
-#include "support/storage/scratch_directory.hpp"
 
 using namespace peerq;
 

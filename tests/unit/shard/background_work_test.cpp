@@ -14,12 +14,12 @@
 #include "call/reply_queues.hpp"
 #include "catalog/catalog_host.hpp"
 #include "catalog/queue_configurator.hpp"
+#include "harness/sim/bare_shards.hpp"
 #include "shard/message_mover.hpp"
 #include "shard/restart_horizon.hpp"
 #include "shard/time/schedule_resolver.hpp"
 #include "shard/time/ticker.hpp"
 #include "shard/waiting/outcome_waiters.hpp"
-#include "support/sim/bare_shards.hpp"
 
 namespace peerq::node {
 namespace {

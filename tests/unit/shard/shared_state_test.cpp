@@ -7,11 +7,11 @@
 #include <utility>
 #include <vector>
 
+#include "harness/sim/bare_shards.hpp"
 #include "host/storage_monitor.hpp"
 #include "host/table_lock.hpp"
 #include "shard/node_view.hpp"
 #include "shard/shared_map.hpp"
-#include "support/sim/bare_shards.hpp"
 
 namespace peerq::node {
 namespace {

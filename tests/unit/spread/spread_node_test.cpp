@@ -6,9 +6,9 @@
 #include <string>
 #include <vector>
 
+#include "harness/sim/virtual_spread_node.hpp"
+#include "harness/storage/disk_usage.hpp"
 #include "integration/spread/spread.hpp"
-#include "support/storage/disk_usage.hpp"
-#include "unit/spread/virtual_spread_node.hpp"
 
 namespace peerq::test {
 namespace {

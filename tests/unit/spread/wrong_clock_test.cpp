@@ -3,7 +3,7 @@
 #include <catch2/generators/catch_generators.hpp>
 #include <chrono>
 
-#include "unit/spread/virtual_spread_node.hpp"
+#include "harness/sim/virtual_spread_node.hpp"
 
 namespace peerq::test {
 namespace {

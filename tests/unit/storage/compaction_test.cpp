@@ -7,9 +7,9 @@
 #include <string>
 
 #include "checksum/checksum.hpp"
+#include "harness/storage/lmdb_workload.hpp"
+#include "harness/storage/scratch_directory.hpp"
 #include "storage/shrink/compaction.hpp"
-#include "support/storage/lmdb_workload.hpp"
-#include "support/storage/scratch_directory.hpp"
 
 namespace peerq::storage {
 namespace {

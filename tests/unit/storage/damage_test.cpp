@@ -6,13 +6,13 @@
 #include <string_view>
 #include <utility>
 
+#include "harness/storage/moved_journal.hpp"
+#include "harness/storage/scratch_directory.hpp"
+#include "harness/storage/store_driver.hpp"
+#include "harness/storage/whole_file.hpp"
 #include "storage/integrity/row_checksum.hpp"
 #include "storage/lmdb/page_view.hpp"
 #include "storage/log/log_record.hpp"
-#include "support/storage/moved_journal.hpp"
-#include "support/storage/scratch_directory.hpp"
-#include "support/storage/store_driver.hpp"
-#include "support/storage/whole_file.hpp"
 
 using namespace peerq;
 using test::ScratchDirectory;

@@ -11,17 +11,17 @@
 #include <filesystem>
 #include <string>
 
+#include "harness/storage/disk_usage.hpp"
+#include "harness/storage/made_state.hpp"
+#include "harness/storage/scratch_directory.hpp"
+#include "harness/storage/store_driver.hpp"
+#include "harness/storage/streamed_state.hpp"
 #include "storage/disk/disk_space.hpp"
 #include "storage/disk/files.hpp"
 #include "storage/disk/system_file_system.hpp"
 #include "storage/inspect/inspected_store.hpp"
 #include "support/paths.hpp"
 #include "support/sanitized.hpp"
-#include "support/storage/disk_usage.hpp"
-#include "support/storage/made_state.hpp"
-#include "support/storage/scratch_directory.hpp"
-#include "support/storage/store_driver.hpp"
-#include "support/storage/streamed_state.hpp"
 
 using namespace peerq;
 using test::ScratchDirectory;

@@ -12,13 +12,13 @@
 #include <string>
 #include <vector>
 
+#include "harness/storage/disk_usage.hpp"
+#include "harness/storage/scratch_directory.hpp"
+#include "harness/storage/store_driver.hpp"
+#include "harness/storage/virtual_time_node.hpp"
 #include "peerq/peerq.hpp"
 #include "storage/disk/disk_space.hpp"
 #include "storage/disk/map_plan.hpp"
-#include "support/storage/disk_usage.hpp"
-#include "support/storage/scratch_directory.hpp"
-#include "support/storage/store_driver.hpp"
-#include "support/storage/virtual_time_node.hpp"
 
 namespace peerq::test {
 namespace {

@@ -5,9 +5,9 @@
 #include <filesystem>
 #include <string>
 
+#include "harness/storage/scratch_directory.hpp"
+#include "harness/storage/store_driver.hpp"
 #include "support/sanitized.hpp"
-#include "support/storage/scratch_directory.hpp"
-#include "support/storage/store_driver.hpp"
 
 using namespace peerq;
 

@@ -6,8 +6,8 @@
 #include <filesystem>
 #include <fstream>
 
+#include "harness/storage/scratch_directory.hpp"
 #include "security/system_entropy.hpp"
-#include "support/storage/scratch_directory.hpp"
 
 using namespace peerq;
 

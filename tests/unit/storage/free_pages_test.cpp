@@ -6,7 +6,7 @@
 #include <catch2/catch_test_macros.hpp>
 #include <string>
 
-#include "support/storage/scratch_directory.hpp"
+#include "harness/storage/scratch_directory.hpp"
 
 namespace peerq::storage {
 namespace {

@@ -5,6 +5,9 @@
 #include <catch2/generators/catch_generators.hpp>
 #include <filesystem>
 
+#include "harness/storage/scratch_directory.hpp"
+#include "harness/storage/store_driver.hpp"
+#include "harness/storage/whole_file.hpp"
 #include "peerq/port/store_copy.hpp"
 #include "storage/backup/copy_file.hpp"
 #include "storage/closed_store.hpp"
@@ -12,9 +15,6 @@
 #include "storage/disk/system_file_system.hpp"
 #include "storage/inspect/inspected_store.hpp"
 #include "storage/log/lmdb_log.hpp"
-#include "support/storage/scratch_directory.hpp"
-#include "support/storage/store_driver.hpp"
-#include "support/storage/whole_file.hpp"
 
 namespace peerq::test {
 

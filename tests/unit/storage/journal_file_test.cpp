@@ -8,9 +8,9 @@
 #include <span>
 #include <string>
 
+#include "harness/storage/scratch_directory.hpp"
+#include "harness/storage/whole_file.hpp"
 #include "storage/journal/frame_buffer.hpp"
-#include "support/storage/scratch_directory.hpp"
-#include "support/storage/whole_file.hpp"
 
 namespace peerq::test {
 

@@ -12,13 +12,13 @@
 #include <string>
 #include <vector>
 
+#include "harness/storage/journal_rig.hpp"
+#include "harness/storage/scratch_directory.hpp"
+#include "harness/storage/store_driver.hpp"
+#include "harness/storage/whole_file.hpp"
 #include "os/huge_page.hpp"
 #include "storage/backup/backup_directory.hpp"
 #include "storage/inspect/inspected_store.hpp"
-#include "support/storage/journal_rig.hpp"
-#include "support/storage/scratch_directory.hpp"
-#include "support/storage/store_driver.hpp"
-#include "support/storage/whole_file.hpp"
 #include "unit/wire/golden.hpp"
 
 namespace peerq::test::journal {

@@ -7,9 +7,9 @@
 #include <tuple>
 #include <vector>
 
-#include "support/storage/scratch_directory.hpp"
-#include "support/storage/store_driver.hpp"
-#include "support/storage/whole_file.hpp"
+#include "harness/storage/scratch_directory.hpp"
+#include "harness/storage/store_driver.hpp"
+#include "harness/storage/whole_file.hpp"
 
 using namespace peerq;
 using test::read_file;

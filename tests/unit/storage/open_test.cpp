@@ -9,11 +9,11 @@
 #include <filesystem>
 #include <map>
 
+#include "harness/storage/scratch_directory.hpp"
+#include "harness/storage/store_driver.hpp"
+#include "harness/storage/whole_file.hpp"
 #include "replication/configuration.hpp"
 #include "storage/disk/system_file_system.hpp"
-#include "support/storage/scratch_directory.hpp"
-#include "support/storage/store_driver.hpp"
-#include "support/storage/whole_file.hpp"
 
 using namespace peerq;
 using Catch::Matchers::ContainsSubstring;

@@ -8,8 +8,8 @@
 #include <catch2/catch_test_macros.hpp>
 #include <string>
 
-#include "support/storage/scratch_directory.hpp"
-#include "support/storage/whole_file.hpp"
+#include "harness/storage/scratch_directory.hpp"
+#include "harness/storage/whole_file.hpp"
 
 namespace peerq::storage {
 namespace {

@@ -5,11 +5,11 @@
 #include <string>
 
 #include "conformance/seed.hpp"
+#include "harness/storage/lmdb_workload.hpp"
+#include "harness/storage/scratch_directory.hpp"
 #include "storage/backup/copy_file.hpp"
 #include "storage/inspect/table_reader.hpp"
 #include "storage/integrity/page_guard.hpp"
-#include "support/storage/lmdb_workload.hpp"
-#include "support/storage/scratch_directory.hpp"
 
 namespace peerq::storage {
 namespace {

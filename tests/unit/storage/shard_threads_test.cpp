@@ -11,10 +11,10 @@
 #include <thread>
 #include <vector>
 
-#include "support/storage/made_state.hpp"
-#include "support/storage/scratch_directory.hpp"
-#include "support/storage/store_driver.hpp"
-#include "support/storage/streamed_state.hpp"
+#include "harness/storage/made_state.hpp"
+#include "harness/storage/scratch_directory.hpp"
+#include "harness/storage/store_driver.hpp"
+#include "harness/storage/streamed_state.hpp"
 #include "wire/codec.hpp"
 
 using namespace peerq;

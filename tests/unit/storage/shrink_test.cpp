@@ -6,16 +6,16 @@
 #include <string>
 #include <vector>
 
+#include "harness/storage/disk_usage.hpp"
+#include "harness/storage/made_state.hpp"
+#include "harness/storage/scratch_directory.hpp"
+#include "harness/storage/store_driver.hpp"
 #include "os/memory.hpp"
 #include "storage/disk/files.hpp"
 #include "storage/disk/truncation_lock.hpp"
 #include "storage/inspect/inspected_store.hpp"
 #include "support/net/process_facts.hpp"
 #include "support/sanitized.hpp"
-#include "support/storage/disk_usage.hpp"
-#include "support/storage/made_state.hpp"
-#include "support/storage/scratch_directory.hpp"
-#include "support/storage/store_driver.hpp"
 
 namespace peerq::test {
 namespace {

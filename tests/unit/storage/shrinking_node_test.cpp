@@ -9,10 +9,10 @@
 #include <tuple>
 #include <vector>
 
+#include "harness/storage/disk_usage.hpp"
+#include "harness/storage/scratch_directory.hpp"
+#include "harness/storage/virtual_time_node.hpp"
 #include "peerq/peerq.hpp"
-#include "support/storage/disk_usage.hpp"
-#include "support/storage/scratch_directory.hpp"
-#include "support/storage/virtual_time_node.hpp"
 
 namespace peerq::test {
 namespace {

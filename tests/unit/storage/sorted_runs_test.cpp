@@ -8,6 +8,13 @@
 #include <string>
 #include <vector>
 
+#include "harness/model/dice.hpp"
+#include "harness/storage/memory_state.hpp"
+#include "harness/storage/scratch_directory.hpp"
+#include "harness/storage/state_file.hpp"
+#include "harness/storage/store_driver.hpp"
+#include "harness/storage/streamed_state.hpp"
+#include "harness/storage/whole_file.hpp"
 #include "peerq/engine/rows/tables.hpp"
 #include "storage/inspect/inspected_store.hpp"
 #include "storage/integrity/row_checksum.hpp"
@@ -16,14 +23,7 @@
 #include "storage/runs/run_reader.hpp"
 #include "storage/snapshot/snapshot_stream.hpp"
 #include "storage/state/write_checkpoint.hpp"
-#include "support/model/dice.hpp"
 #include "support/paths.hpp"
-#include "support/storage/memory_state.hpp"
-#include "support/storage/scratch_directory.hpp"
-#include "support/storage/state_file.hpp"
-#include "support/storage/store_driver.hpp"
-#include "support/storage/streamed_state.hpp"
-#include "support/storage/whole_file.hpp"
 
 namespace peerq::test::sorted_runs {
 namespace {

@@ -8,12 +8,12 @@
 #include <functional>
 #include <string>
 
+#include "harness/storage/made_state.hpp"
+#include "harness/storage/scratch_directory.hpp"
+#include "harness/storage/store_driver.hpp"
+#include "harness/storage/streamed_state.hpp"
+#include "harness/storage/whole_file.hpp"
 #include "peerq/backup.hpp"
-#include "support/storage/made_state.hpp"
-#include "support/storage/scratch_directory.hpp"
-#include "support/storage/store_driver.hpp"
-#include "support/storage/streamed_state.hpp"
-#include "support/storage/whole_file.hpp"
 
 using namespace peerq;
 using test::Chunks;

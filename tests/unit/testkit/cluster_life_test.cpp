@@ -5,7 +5,7 @@
 #include <catch2/catch_test_macros.hpp>
 #include <set>
 
-#include "support/sim/cluster_life.hpp"
+#include "harness/sim/cluster_life.hpp"
 
 namespace peerq::test {
 namespace {

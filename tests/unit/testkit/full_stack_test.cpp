@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "harness/sim/cluster_pipeliner.hpp"
 #include "peerq/testkit/cluster.hpp"
-#include "support/sim/cluster_pipeliner.hpp"
 #include "testkit/sim_network.hpp"
 
 namespace peerq::test {

@@ -5,7 +5,7 @@
 
 #include <catch2/catch_test_macros.hpp>
 
-#include "support/sim/simulated_life.hpp"
+#include "harness/sim/simulated_life.hpp"
 
 namespace peerq::testkit {
 namespace {

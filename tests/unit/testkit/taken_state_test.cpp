@@ -3,9 +3,9 @@
 #include <catch2/catch_test_macros.hpp>
 #include <string>
 
+#include "harness/storage/made_state.hpp"
+#include "harness/storage/streamed_state.hpp"
 #include "peerq/testkit/simulation.hpp"
-#include "support/storage/made_state.hpp"
-#include "support/storage/streamed_state.hpp"
 
 using namespace peerq;
 using namespace std::chrono_literals;

@@ -6,7 +6,7 @@
 
 #include <catch2/catch_test_macros.hpp>
 
-#include "support/storage/scratch_directory.hpp"
+#include "harness/storage/scratch_directory.hpp"
 #include "transports/shm/memory.hpp"
 
 namespace peerq::shm {

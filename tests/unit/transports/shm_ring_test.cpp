@@ -6,9 +6,9 @@
 #include <limits>
 #include <thread>
 
-#include "support/crash/random.hpp"
-#include "support/fuzz/fuzz.hpp"
-#include "support/shm/ring_memory.hpp"
+#include "harness/crash/random.hpp"
+#include "harness/fuzz/fuzz.hpp"
+#include "harness/shm/ring_memory.hpp"
 #include "transports/shm/frame_reader.hpp"
 
 namespace peerq::shm {

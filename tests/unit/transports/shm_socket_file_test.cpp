@@ -12,7 +12,7 @@
 #include <thread>
 #include <vector>
 
-#include "support/storage/scratch_directory.hpp"
+#include "harness/storage/scratch_directory.hpp"
 #include "transports/shm/socket_file.hpp"
 
 namespace peerq::shm {

@@ -6,7 +6,7 @@
 #include <iterator>
 #include <string>
 
-#include "support/fuzz/fuzz.hpp"
+#include "harness/fuzz/fuzz.hpp"
 #include "support/paths.hpp"
 
 namespace peerq::test {

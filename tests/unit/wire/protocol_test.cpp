@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "support/fuzz/fuzz.hpp"
+#include "harness/fuzz/fuzz.hpp"
 #include "support/joined.hpp"
 #include "unit/wire/golden.hpp"
 #include "unit/wire/protocol_samples.hpp"

@@ -1,0 +1,246 @@
+#include "harness/crash/kill_peers.hpp"
+
+#include <fmt/format.h>
+#include <signal.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <map>
+#include <sstream>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "harness/crash/kill_run.hpp"
+#include "harness/crash/order_queues.hpp"
+#include "harness/crash/random.hpp"
+#include "harness/history/checkers.hpp"
+#include "harness/history/history.hpp"
+#include "harness/history/linearizable.hpp"
+#include "harness/storage/rebuilt.hpp"
+#include "harness/storage/whole_file.hpp"
+#include "support/net/local_peers.hpp"
+
+namespace peerq::crash {
+
+namespace {
+
+using namespace std::chrono_literals;
+using history::History;
+
+class KillPeersRun : AnyKillRun {
+ public:
+  KillPeersRun(const KillOptions& options, std::size_t peers)
+      : AnyKillRun(options), random_(options.seed), processes_(peers) {
+    test::LocalPeers::choose(directory_.path(), {.peers = peers});
+  }
+  ~KillPeersRun() { kill_all(); }
+  KillPeersRun(const KillPeersRun&) = delete;
+  KillPeersRun& operator=(const KillPeersRun&) = delete;
+
+  KillResult run() {
+    for (std::size_t peer = 0; peer < processes_.size(); ++peer) start_peer(peer, true);
+    if (await_all_at_work()) {
+      while (result_.cycles < options_->cycles && live_and_die()) count_cycle();
+      kill_all();
+      heal();
+    }
+    return finish();
+  }
+
+ private:
+  pid_t start_task(const char* name, std::size_t peer, bool works) {
+    return start({name,
+                  {{"directory", directory_.path()},
+                   {"peer", std::to_string(peer)},
+                   {"process", std::to_string(++last_process_)},
+                   {"seed", std::to_string(random_.next())},
+                   {"works", works ? "1" : "0"}}},
+                 {.output = inside("log")});
+  }
+  void start_peer(std::size_t peer, bool works) { processes_[peer] = start_task("kill_peer", peer, works); }
+
+  void kill_peer(std::size_t peer) {
+    const pid_t process = std::exchange(processes_[peer], 0);
+    if (process == 0) return;
+    kill_hard(process);
+    wait_for(process);
+  }
+  void kill_all() {
+    for (std::size_t peer = 0; peer < processes_.size(); ++peer) kill_peer(peer);
+  }
+
+  std::vector<std::uint64_t> recoveries() const { return numbers_in(inside("recoveries")); }
+
+  /// The cluster is formed first: how that bears kills is another test's.
+  bool await_all_at_work() {
+    for (auto waited = 0ms; waited < 2min; waited += 20ms) {
+      founding_ = recoveries().size();
+      if (founding_ == processes_.size()) return true;
+      if (!all_run()) return false;
+      std::this_thread::sleep_for(20ms);
+    }
+    violation("the peers did not form a cluster: " + last_words());
+    return false;
+  }
+
+  bool all_run() {
+    for (std::size_t peer = 0; peer < processes_.size(); ++peer) {
+      const auto ended = wait_for(processes_[peer], 0ms);
+      if (!ended) continue;
+      processes_[peer] = 0;
+      violation(fmt::format("peer {} ended by itself with {}: {}", peer, ended->text(), last_words()));
+      return false;
+    }
+    return true;
+  }
+
+  /// One of them dies, in one of ten cycles all; and in one of four another one stands still for a while,
+  /// which the others must take for dead, too. A run of three cycles has both.
+  bool live_and_die() {
+    const auto most = static_cast<std::uint64_t>(options_->life_max.count());
+    std::this_thread::sleep_for(std::chrono::milliseconds(random_.below(2 * most)));
+    if (!all_run()) return false;
+    const std::size_t dies = random_.below(processes_.size());
+    if (result_.cycles % 10 == 2) {
+      ++result_.restarts_of_all;
+      kill_all();
+      for (std::size_t peer = 0; peer < processes_.size(); ++peer) start_peer(peer, true);
+      return true;
+    }
+    kill_peer(dies);
+    start_peer(dies, true);
+    if (result_.cycles % 4 == 1) {
+      ++result_.pauses;
+      const pid_t paused = processes_[(dies + 1) % processes_.size()];
+      ::kill(paused, SIGSTOP);
+      std::this_thread::sleep_for(std::chrono::milliseconds(random_.below(2 * most)));
+      ::kill(paused, SIGCONT);
+    }
+    return true;
+  }
+
+  void heal() {
+    for (std::size_t peer = 1; peer < processes_.size(); ++peer) start_peer(peer, false);
+    processes_[0] = start_task("heal_peers", 0, false);
+    const auto ended = wait_for(processes_[0], std::chrono::minutes(5));
+    if (ended) processes_[0] = 0;
+    if (!has_healed(ended)) return kill_all();
+    start_peer(0, false);
+    check_states();
+    kill_all();
+    check_history();
+    check_recoveries();
+  }
+
+  /// I12. Nobody asks them for anything, so all get equally far.
+  void check_states() {
+    for (std::size_t peer = 0; peer < processes_.size(); ++peer) {
+      // A peer that differed from the others earlier was rebuilt from them, and does not show it any more.
+      if (test::has_rebuilt_a_shard(fmt::format("{}/peer{}", directory_.path(), peer)))
+        violation(fmt::format("I12: peer {} was damaged: {}", peer, last_words()));
+    }
+    for (auto waited = 0ms; waited < 2min; waited += 100ms) {
+      if (!all_run() || have_equal_states()) return;
+      std::this_thread::sleep_for(100ms);
+    }
+    violation("the peers do not get equally far: " + last_words());
+  }
+
+  /// Whether all have applied the same; it is told when that made different states.
+  bool have_equal_states() {
+    std::string told = test::read_file(inside("states"));
+    told.resize(told.rfind('\n') + 1);  // the last line may be half written
+    std::istringstream lines(told);
+    std::map<std::size_t, std::uint64_t> last;
+    std::map<std::uint64_t, std::string> digests;
+    std::size_t peer = 0;
+    std::uint64_t applied = 0;
+    for (std::string digest; lines >> peer >> applied >> digest;) {
+      last[peer] = applied;
+      if (digests.emplace(applied, digest).first->second == digest) continue;
+      violation(fmt::format("I12: peer {} has a state of its own at entry {}", peer, applied));
+      return true;
+    }
+    return last.size() == processes_.size() &&
+           std::ranges::all_of(last, [&](const auto& one) { return one.second == applied; });
+  }
+
+  /// While another peer takes over, a call may be made twice: the answer is that of the second time, and
+  /// nobody was told what the first one did. Such a call took long, or somebody had just begun to lead.
+  void add_first_times(History& history) const {
+    constexpr std::int64_t took_over_us = 100'000;
+    const std::vector<std::uint64_t> takeovers_us = numbers_in(inside("takeovers"));
+    const auto may_be_twice = [&](const history::Operation& o) {
+      return *o.end_us - o.start_us >= took_over_us ||
+             std::ranges::any_of(takeovers_us, [&](std::uint64_t at) {
+               return std::abs(static_cast<std::int64_t>(at) - o.start_us) <= took_over_us;
+             });
+    };
+    std::vector<history::Operation> first_times;
+    for (const auto& o : history.operations) {
+      const bool receives = o.kind == history::Kind::receive;
+      const bool came_late = o.already_gone || o.already_returned ||
+                             (o.kind == history::Kind::release && o.outcome == history::Outcome::fail);
+      if (!o.end_us || !(receives || came_late) || !may_be_twice(o)) continue;
+      history::Operation first = o;
+      first.end_us.reset();
+      first.outcome = history::Outcome::info;
+      first.already_gone = false;
+      if (receives) first.message.clear();
+      first_times.push_back(std::move(first));
+    }
+    history.operations.insert(history.operations.end(), first_times.begin(), first_times.end());
+  }
+
+  void check_history() {
+    std::vector<std::string> files;
+    for (std::size_t peer = 0; peer < processes_.size(); ++peer)
+      files.push_back(fmt::format("{}/history{}", directory_.path(), peer));
+    History history = history::read_files(files);
+    add_first_times(history);
+    const history::Rules rules = order_rules();
+    count_records(history);
+    result_.duplicates = history::count_duplicates(history);
+    for (const auto check :
+         {history::check_no_loss, history::check_bodies, history::check_exclusive_leases,
+          history::check_deleted_stays_deleted, history::check_stale_receipts, history::check_one_place,
+          history::check_counts, history::check_linearizable_across_leaders}) {
+      const history::Findings findings = check(history, rules);
+      take(findings);
+      // Each kill leaves some calls without a reply; a short run on a slow machine has little else.
+      if (findings.undecided > std::max(findings.checked / 20, 10 * options_->cycles))
+        violation(fmt::format("{} of {} could not be decided", findings.undecided, findings.checked));
+    }
+    for (const char* line : line_queues) {
+      const history::Findings groups = history::check_groups(history, line);
+      take(groups);
+      take(history::check_one_of_group(history, line));
+      if (groups.checked == 0) violation(fmt::format("queue {} delivered nothing", line));
+    }
+    if (result_.records < options_->cycles)
+      violation(fmt::format("only {} sends were acknowledged", result_.records));
+  }
+
+  /// Where the next kill did not come first.
+  void check_recoveries() {
+    std::vector<std::uint64_t> all = recoveries();
+    all.erase(all.begin(), all.begin() + static_cast<std::ptrdiff_t>(std::min(founding_, all.size())));
+    take_recoveries(std::move(all));
+  }
+
+  Random random_;
+  /// 0: it does not run.
+  std::vector<pid_t> processes_;
+  std::uint32_t last_process_ = 0;
+  /// Recoveries that were none: the first starts.
+  std::size_t founding_ = 0;
+};
+
+}  // namespace
+
+KillResult run_kill_peers(const KillOptions& options, std::size_t peers) {
+  return KillPeersRun(options, peers).run();
+}
+
+}  // namespace peerq::crash

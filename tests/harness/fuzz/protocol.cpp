@@ -1,0 +1,39 @@
+#include "wire/protocol.hpp"
+#include "harness/fuzz/fuzz.hpp"
+#include "peerq/base/assert.hpp"
+#include "support/joined.hpp"
+
+namespace peerq::test {
+
+namespace {
+
+const port::ProtocolCodec& fuzzed_codec() {
+  static const auto codec = wire::make_protocol_codec();
+  return *codec;
+}
+
+void check_read(const Result<port::DecodedFrame>& decoded) {
+  if (!decoded) {
+    PEERQ_ASSERT(decoded.error() == errc::frame_invalid);
+    return;
+  }
+  // Writing it touches everything that was read.
+  const auto again = joined(fuzzed_codec().encode(*decoded->message));
+  PEERQ_ASSERT(fuzzed_codec().make_decoder()->decode_from_peer(again).has_value());
+}
+
+}  // namespace
+
+void fuzz_protocol(Bytes input) {
+  const auto decoder = fuzzed_codec().make_decoder();
+  const auto frame = SharedBytes::copy(input);
+  static_cast<void>(decoder->decode_handshake(frame));
+  check_read(decoder->decode(frame));
+}
+
+void fuzz_peers(Bytes input) {
+  const auto decoder = fuzzed_codec().make_decoder();
+  check_read(decoder->decode_from_peer(SharedBytes::copy(input)));
+}
+
+}  // namespace peerq::test

@@ -1,0 +1,232 @@
+#pragma once
+// The reference model: what happens to messages, whoever asks for it.
+
+#include <tuple>
+
+#include "harness/model/model_queue.hpp"
+
+namespace peerq::model {
+
+/// All queues of one shard.
+struct ModelShard {
+  std::map<QueueId, ModelQueue> queues;
+  std::map<MovingRow::Key, ModelMoving> moving;
+  std::map<std::pair<QueueId, QueueId>, std::uint64_t> went;  // the last number from a queue to another's
+  std::map<MessageId, OutcomeRow> outcomes;
+  std::map<SessionId, ModelSession> sessions;
+  std::uint64_t schedule_versions = 0;
+  std::uint64_t receives = 0;
+  Stamps now;
+  bool halted = false;             // S64
+  std::uint64_t number_floor = 1;  // S58
+  Effects effects;                 // of the last entry
+
+  /// When a time-to-live or a retention ends (S16, S38).
+  WallTime end(const ModelMessage& m, Cause cause) const {
+    const auto& retention = queues.at(m.queue).options.retention;
+    if (cause == Cause::time_to_live) return m.expires.ms == 0 ? WallTime::never() : m.expires;
+    return retention ? std::max(m.arrived, m.due) + *retention : WallTime::never();
+  }
+  /// Why its time is over; none in flight, where the lease wins (S40, S63).
+  std::optional<Cause> expiry(const ModelMessage& m) const {
+    if (halted || m.state == MessageState::in_flight) return std::nullopt;
+    if (end(m, Cause::time_to_live) <= now.wall) return Cause::time_to_live;
+    return end(m, Cause::retention) <= now.wall ? std::optional(Cause::retention) : std::nullopt;
+  }
+
+  // Messages come, change and go; their groups open and close (Additions: groups, levels, rates).
+
+  static void require(bool holds, errc code = errc::invalid_argument) {
+    if (!holds) throw code;
+  }
+  static bool within(auto value, auto least, auto most) { return value >= least && value <= most; }
+
+  const ModelQueue* config(QueueId id) const { return queues.contains(id) ? &queues.at(id) : nullptr; }
+  ModelQueue& need(QueueId id) {
+    require(queues.contains(id), errc::queue_deleted);
+    return queues.at(id);
+  }
+  ModelMessage* find(QueueId id, Sequence at) {
+    const bool known = queues.contains(id) && queues.at(id).messages.contains(at);
+    return known ? &queues.at(id).messages.at(at) : nullptr;
+  }
+  void event(EventKind kind, const ModelMessage& m) { effects.events.push_back({kind, m.queue, 1}); }
+
+  /// Something happened to the group.
+  void look(ModelQueue& queue, const std::string& name) const {
+    if (!queue.groups.contains(name)) return;  // to a message without one
+    auto& place = queue.groups.at(name).place;
+    const bool open = queue.opens(name) <= now.lease;
+    if (!open) place.reset();
+    if (open && !place) place = ++queue.turn;
+  }
+
+  void forget_groups(ModelQueue& queue) const {
+    std::erase_if(queue.groups, [&](const auto& entry) {
+      const auto& [name, group] = entry;
+      const ModelBucket full = ModelBucket().filled(queue.options.group_rate, now.lease);
+      const bool fills = group.bucket.filled(queue.options.group_rate, now.lease).units < full.units;
+      return !fills && !group.paused && !group.parked && queue.group(name).live == 0;
+    });
+  }
+
+  void end_delays(ModelQueue& queue, const std::string& name) const {
+    for (auto& [position, m] : queue.messages) m.holds = m.holds && m.group_id != name;
+    look(queue, name);
+  }
+
+  void change(ModelMessage& m, MessageState state) {
+    m.state = state;
+    look(queues.at(m.queue), m.group_id);
+  }
+
+  void remove(const ModelMessage& m, std::uint64_t QueueRow::*total) {
+    auto& queue = queues.at(m.queue);
+    ++(queue.totals.*total);
+    const std::string name = m.group_id;
+    queue.messages.erase(m.sequence);
+    look(queue, name);
+  }
+
+  /// A lane for each priority, one for all messages that have a group.
+  Sequence next_position(const ModelQueue& queue, std::uint8_t lane) const {
+    return Sequence::make(lane, std::max(queue.last[lane] + 1, number_floor));
+  }
+
+  ModelMessage& put(ModelQueue& queue, ModelMessage m) const {
+    m.queue = queue.id;
+    m.sequence = next_position(queue, m.group_id.empty() ? m.priority : limits::group_lane);
+    queue.last[m.sequence.lane()] = m.sequence.number();
+    if (m.id == MessageId{}) m.id = {m.queue, m.sequence};
+    auto& placed = queue.messages[m.sequence] = std::move(m);
+    if (placed.group_id.empty()) return placed;
+    auto& group = queue.groups[placed.group_id];
+    if (group.age == 0) group.age = ++queue.turn;
+    const bool was_open = group.place.has_value();
+    look(queue, placed.group_id);
+    placed.opened = was_open ? std::nullopt : group.place;
+    return placed;
+  }
+
+  static void give_back(ModelMessage& m) {
+    m.state = MessageState::ready;
+    m.deadline = m.latest = {};
+    m.bound = {};
+    m.holds = false;
+  }
+
+  void lapse(ModelMessage& m) {
+    event(EventKind::lease_lapsed, m);
+    end_lease(m, true);
+  }
+
+  /// Nacked, released (does not count, S20) or lapsed: a FIFO group's later ones return with it (S44).
+  void end_lease(ModelMessage& m, bool counts, Milliseconds delay = {}) {
+    std::vector<ModelMessage*> later;
+    for (auto& [position, other] : queues.at(m.queue).messages) {
+      const bool leased = other.state == MessageState::in_flight && other.group_id == m.group_id;
+      if (leased && queues.at(m.queue).fifo() && position > m.sequence) later.push_back(&other);
+    }
+    end_attempt(m, counts, delay);
+    for (auto* other : later) end_attempt(*other, false, {});
+  }
+
+  void end_attempt(ModelMessage& m, bool counts, Milliseconds delay) {
+    auto& queue = queues.at(m.queue);
+    give_back(m);
+    m.receive_count -= counts ? 0 : 1;
+    const std::uint32_t most = queue.options.max_receives;
+    if (counts && most > 0 && m.receive_count >= most) {  // S37, S40
+      if (!queue.fifo() || queue.options.poison == Poison::block) return dead_letter(m, Cause::attempts);
+      queue.groups.at(m.group_id).parked = true;  // S45
+      blame(m, Cause::attempts, EventKind::parked);
+    } else if (const auto cause = expiry(m)) {
+      return dead_letter(m, *cause);  // S40
+    } else if (delay.count() > 0) {
+      m.due = now.wall + delay;
+      m.holds = queue.fifo();
+      if (!queue.fifo()) m.state = MessageState::delayed;
+    }
+    look(queue, m.group_id);
+  }
+
+  void blame(ModelMessage& m, Cause cause, EventKind kind) {
+    m.note.cause = cause;
+    m.note.attempts = m.receive_count;
+    auto& history = m.note.history;  // S38
+    history.push_back({queues.at(m.queue).name, cause,
+                       m.note.last_error.substr(0, limits::kept_reason_size_max), m.receive_count, now.wall});
+    if (history.size() > limits::failures_kept) history.erase(history.begin());
+    tell(m, Fate::failed, cause);
+    event(kind, m);
+  }
+
+  /// To the dead-letter queue; without one: parked (S37), or removed when it expired (S63) or was dropped.
+  void dead_letter(ModelMessage& m, Cause cause) {
+    const auto& from = queues.at(m.queue);
+    const bool by_time = cause == Cause::time_to_live || cause == Cause::retention;
+    const bool goes = from.dead_letter.value != 0 && (!by_time || from.options.dead_letter_expired);
+    if (cause == Cause::overflow) event(EventKind::dropped, m);
+    if (!goes && by_time) event(EventKind::expired, m);
+    if (!goes && (by_time || cause == Cause::overflow)) {
+      tell(m, by_time ? Fate::expired : Fate::cancelled, cause);
+      return remove(m, by_time ? &QueueRow::expired : &QueueRow::dropped);
+    }
+    give_back(m);
+    blame(m, cause, goes ? EventKind::dead_lettered : EventKind::parked);
+    if (!goes) return change(m, MessageState::parked);
+    auto& note = m.note;  // S72
+    std::tie(note.source, note.source_name, note.dead_lettered_at) = std::tie(from.id, from.name, now.wall);
+    if (note.origin.value == 0) std::tie(note.origin, note.origin_name) = std::tie(from.id, from.name);
+    move(m, from.dead_letter, 0);
+  }
+
+  /// Into a dead-letter queue, or by a redrive out of one: here, or to another shard (S41).
+  void move(ModelMessage& m, QueueId to, std::uint64_t redrive) {
+    if (queues.contains(to)) {
+      arrive(queues.at(to), m, redrive > 0);
+      return remove(m, redrive > 0 ? &QueueRow::redriven : &QueueRow::dead_lettered);
+    }
+    auto& last = went[{m.queue, to}];
+    const std::uint64_t after = last < number_floor ? 0 : last;  // numbers were lost (S58)
+    last = std::max(last, number_floor) + 1;
+    m.arrived = std::max(m.arrived, m.due);  // S16, should it come back
+    moving[{m.queue, to, last}] = {after, redrive, m};
+    queues.at(m.queue).totals.moving_bytes += m.counted_bytes;
+    effects.moving.push_back(m.queue);
+    remove(m, &QueueRow::moving);
+  }
+
+  /// S38, S39. The limits of a dead-letter queue do not count.
+  void arrive(ModelQueue& target, ModelMessage m, bool redriven) const {
+    reset_attempts(m, !redriven);
+    m.arrived = now.wall;
+    m.receive_count = 0;
+    const Milliseconds life = m.time_to_live_ms > 0 ? Milliseconds(m.time_to_live_ms)
+                                                    : target.options.time_to_live.value_or(Milliseconds(0));
+    if (redriven && life.count() > 0) m.expires = now.wall + life;
+    ++target.totals.arrived;
+    put(target, std::move(m));
+  }
+  static void reset_attempts(ModelMessage& m, bool dead_lettered) {
+    give_back(m);
+    m.due = m.expires = {};
+    m.leased = 0;
+    m.dead_lettered = dead_lettered;
+  }
+
+  /// What became of it: the first fate counts (S77). False when nobody waits.
+  bool tell(const ModelMessage& m, Fate fate, Cause cause = Cause::none, Bytes result = {}) {
+    if (!outcomes.contains(m.id) || outcomes.at(m.id).fate != Fate::open) return false;
+    const std::string error = fate == Fate::failed ? m.note.last_error : "";
+    outcomes[m.id] = {fate, cause, outcomes[m.id].until, error, std::string(as_text(result))};
+    effects.outcomes.push_back(m.id);
+    return true;
+  }
+  void forget(MessageId id) {
+    effects.outcomes.push_back(id);
+    outcomes.erase(id);
+  }
+};
+
+}  // namespace peerq::model

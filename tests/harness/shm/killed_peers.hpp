@@ -1,0 +1,36 @@
+#pragma once
+// Processes that die at a connection, at any moment and at every step, while this one looks at what is left.
+// The workers are single threads (raw_side.hpp), so that they can be forked a thousand times in a second.
+
+#include <cstdint>
+#include <string>
+
+#include "harness/crash/process.hpp"
+
+namespace peerq::test {
+
+struct KilledPeersOptions {
+  std::uint64_t kills = 1'000;
+  std::uint64_t seed = 1;
+  /// Kills after each number of machine instructions of one send and one receive, or as many of them as
+  /// `kills` allows, spread evenly; otherwise at random times of a busy connection.
+  bool is_by_step = false;
+};
+
+struct KilledPeersResult {
+  std::uint64_t kills = 0;
+  /// Of those killed, how many had been connected, and what had come from them.
+  std::uint64_t connections = 0;
+  std::uint64_t frames = 0;
+  /// Machine instructions of the steps, when killed by step.
+  std::uint64_t steps = 0;
+  std::uint64_t violations = 0;
+  std::string first_violation;
+};
+
+KilledPeersResult run_killed_peers(const KilledPeersOptions& options);
+
+/// The process that forks and kills the peers (support/crash/tasks.hpp).
+int run_killed_peers_task(const crash::Task& task);
+
+}  // namespace peerq::test

@@ -1,0 +1,70 @@
+#include "harness/shm/raw_side.hpp"
+
+#include <poll.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <stdexcept>
+
+#include "transports/shm/socket_file.hpp"
+
+namespace peerq::test {
+
+namespace {
+
+shm::Wire connect_by_hand(const std::string& address) {
+  shm::Descriptor socket = shm::make_socket();
+  shm::Connected connected{};
+  while ((connected = shm::connect_to(socket, shm::path_of(address).value())) == shm::Connected::busy) {
+    ::usleep(1'000);
+  }
+  if (connected != shm::Connected::yes || !shm::send_hello(socket))
+    throw std::runtime_error("nobody listens");
+  pollfd waiting{socket.get(), POLLIN, 0};
+  ::poll(&waiting, 1, -1);
+  return shm::receive_welcome(std::move(socket), true).value();
+}
+
+}  // namespace
+
+RawSide::RawSide(const std::string& address)
+    : wire_(connect_by_hand(address)), writer_(wire_.outgoing), reader_(wire_.incoming) {}
+
+bool RawSide::write(Bytes bytes) {
+  while (!bytes.empty()) {
+    const std::size_t count = std::min(writer_.room(bytes.size()).value(), bytes.size());
+    writer_.write(bytes.first(count));
+    bytes = bytes.subspan(count);
+    if (writer_.publish()) wire_.wake_other();
+    if (!bytes.empty() && writer_.wait_for_room() && !sleep()) return false;
+  }
+  return true;
+}
+
+std::size_t RawSide::read(std::span<std::byte> room) {
+  while (reader_.available().value() == 0) {
+    if (reader_.sleep() && !sleep() && reader_.available().value() == 0) return 0;
+  }
+  const std::size_t count = std::min(reader_.available().value(), room.size());
+  if (reader_.read(room.first(count))) wire_.wake_other();
+  return count;
+}
+
+bool RawSide::wait_for_end() {
+  while (sleep()) {
+  }
+  return reader_.freeze().value_or(false);
+}
+
+bool RawSide::sleep() {
+  std::array<pollfd, 2> waiting{
+      {{wire_.socket.get(), POLLIN | POLLRDHUP, 0}, {wire_.own_event.get(), POLLIN, 0}}};
+  ::poll(waiting.data(), waiting.size(), -1);
+  std::array<std::byte, 64> wakeups;
+  if (waiting[1].revents != 0) return ::read(wire_.own_event.get(), wakeups.data(), 8) == 8;
+  return ::recv(wire_.socket.get(), wakeups.data(), wakeups.size(), MSG_DONTWAIT) > 0;
+}
+
+}  // namespace peerq::test

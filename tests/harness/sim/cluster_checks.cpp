@@ -1,0 +1,107 @@
+#include "harness/sim/cluster_checks.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "harness/history/checkers.hpp"
+#include "harness/history/linearizable.hpp"
+#include "harness/sim/cluster_watch.hpp"
+
+namespace peerq::test {
+
+using namespace std::chrono_literals;
+using history::Invariant;
+using history::Kind;
+using history::Operation;
+using history::Outcome;
+
+namespace {
+
+/// Deletes what the drain got.
+bool erase_drained(ClusterTown& town, const Queue& queue, const std::vector<Delivery>& deliveries,
+                   Operation asked) {
+  std::vector<Operation> erasures;
+  for (const auto& delivery : deliveries) {
+    asked.part = static_cast<std::uint32_t>(erasures.size());
+    Operation& given = erasures.emplace_back(granted(asked, delivery));
+    given.outcome = Outcome::ok;
+    given.end_us = town.now_us();
+    town.record(given);
+    given.kind = Kind::erase;
+    given.start_us = town.now_us();
+  }
+  const auto erased = queue.erase(deliveries);
+  if (!erased) return town.violation("drain: " + erased.error().text()), false;
+  for (std::size_t i = 0; i < erased->size(); ++i) {
+    const auto& one = (*erased)[i];
+    if (!one) return town.violation("drain: " + one.error().text()), false;
+    erasures[i].already_gone = one->already_gone;
+    erasures[i].end_us = town.now_us();
+    town.record(std::move(erasures[i]));
+  }
+  return true;
+}
+
+}  // namespace
+
+void drain_queue(ClusterTown& town, const std::string& name) {
+  std::uint64_t number = town.history().operations.size();
+  for (int empty = 0; empty < 3;) {
+    const auto leader = town.cluster().leader();
+    if (!leader) return town.violation("nobody leads in peace");
+    const auto queue = town.queue(*leader, name, 10s);
+    Operation asked{.process = drainer, .number = ++number, .kind = Kind::receive, .queue = name};
+    asked.start_us = town.now_us();
+    const auto got = queue->receive({.max_messages = name == "line" ? 1U : 100U});
+    if (!got) return town.violation("drain: " + got.error().text());
+    empty = got->empty() ? empty + 1 : 0;
+    if (!got->empty() && !erase_drained(town, *queue, *got, asked)) return;
+  }
+  Operation said{.process = drainer, .number = ++number, .kind = Kind::drained, .queue = name};
+  said.outcome = Outcome::ok;
+  said.start_us = town.now_us();
+  said.end_us = said.start_us;
+  town.record(said);
+}
+
+void check_messages(ClusterTown& town, std::int64_t drift_thousandths) {
+  const history::Rules rules{
+      .may_expire = {}, .dead_letter = {{"work", "dead"}}, .clock_error_thousandths = drift_thousandths};
+  const history::History& all = town.history();
+  town.report(Invariant::i1, history::check_no_loss(all, rules));
+  town.report(Invariant::i2, history::check_bodies(all, rules));
+  town.report(Invariant::i3, history::check_exclusive_leases(all, rules));
+  town.report(Invariant::i4, history::check_deleted_stays_deleted(all, rules));
+  town.report(Invariant::i5, history::check_stale_receipts(all, rules));
+  town.report(Invariant::i9, history::check_counts(all, rules));
+  town.report(Invariant::i10, history::check_linearizable_across_leaders(all, rules));
+}
+
+void check_groups(ClusterTown& town) {
+  town.report(Invariant::i6, history::check_groups(town.history(), "line"));
+  town.report(Invariant::i6, history::check_one_of_group(town.history(), "line"));
+}
+
+void check_states(ClusterTown& town, const std::vector<std::size_t>& peers) {
+  testkit::SimCluster& cluster = town.cluster();
+  for (const std::size_t peer : peers) {
+    if (auto closed = cluster.close(peer); !closed)
+      return town.violation(
+          fmt::format("peer {} does not close at the end: {}", peer, closed.error().text()));
+  }
+  for (const ShardId shard : replicated_shards) {
+    const auto first = cluster.state(peers.front(), shard);
+    for (const std::size_t peer : peers) {
+      const auto state = cluster.state(peer, shard);
+      if (!first || !state) return town.violation("a state cannot be read");
+      if (*state == *first) continue;
+      const auto at = std::mismatch(state->begin(), state->end(), first->begin(), first->end()).first;
+      town.violation(
+          fmt::format("I12: peers {} and {} have different states of shard {}, from byte {} of {} on",
+                      peers.front(), peer, shard.value, at - state->begin(), first->size()));
+    }
+  }
+}
+
+}  // namespace peerq::test

@@ -1,0 +1,36 @@
+#include "harness/sim/cluster_duties.hpp"
+
+namespace peerq::test {
+
+using namespace std::chrono_literals;
+
+namespace {
+
+/// A node to ask that may die meanwhile, and is not ended when this goes.
+class BorrowedNode {
+ public:
+  explicit BorrowedNode(const Node& node) : node_(detail::Access::node(detail::Access::state(node))) {}
+  ~BorrowedNode() { detail::Access::detach(node_); }
+  BorrowedNode(const BorrowedNode&) = delete;
+  BorrowedNode& operator=(const BorrowedNode&) = delete;
+  Node& operator*() noexcept { return node_; }
+
+ private:
+  Node node_;
+};
+
+}  // namespace
+
+Error at_leader(ClusterTown& town, const std::function<void(Node&)>& what) {
+  const auto leader = town.cluster().leader(500ms);
+  if (!leader) return errc::no_quorum;
+  BorrowedNode node(town.cluster().node(*leader));
+  try {
+    what(*node);
+    return {};
+  } catch (const BadResult& bad) {
+    return bad.error();
+  }
+}
+
+}  // namespace peerq::test

@@ -1,0 +1,359 @@
+#include "harness/sim/cluster_faults.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <memory>
+#include <random>
+
+#include "harness/sim/one_peer.hpp"
+
+namespace peerq::test {
+
+using namespace std::chrono_literals;
+
+namespace {
+
+/// A full disk and a pause last so long at most.
+constexpr std::uint64_t trouble_ms = 5'000;
+constexpr Milliseconds calendar_jump = 1h;
+constexpr std::uint16_t older_version = engine::entry_version_shards - 1;
+/// In peace all that is under way is over by then.
+constexpr auto peace = 60s;
+
+}  // namespace
+
+// Swarm
+
+Swarm::Swarm(std::uint64_t seed) {
+  std::mt19937_64 random(seed ^ 0x5eed'5a3a);
+  const auto once_in = [&](std::uint64_t times) { return random() % times == 0; };
+  if (once_in(2)) clock_error = 20s;
+  forgets = once_in(3);
+  pause_ms = 200 + random() % 4'000;
+  for (std::uint8_t i = 0; i < static_cast<std::uint8_t>(Fault::count); ++i) {
+    const Fault fault{i};
+    const bool is_there = once_in(fault == Fault::power_cut_of_all ? 4 : 2);
+    // Where logs keep everything, nobody is away for long enough.
+    if (is_there && (fault != Fault::exile || forgets)) faults.push_back(fault);
+  }
+  if (faults.empty()) faults.push_back(Fault::kill);
+  upgrades = once_in(3);
+  is_operated = once_in(2);
+  if (once_in(2)) drift_thousandths = 10;
+}
+
+bool Swarm::has(Fault fault) const { return std::find(faults.begin(), faults.end(), fault) != faults.end(); }
+
+Milliseconds Swarm::calendar_error() const { return has(Fault::calendar) ? calendar_jump : clock_error; }
+
+// ClusterFaults
+
+ClusterFaults::ClusterFaults(ClusterTown& town, ClusterWatch& watch, ClusterMembers& members,
+                             std::deque<ClusterPipeliner>& pipeliners, const Swarm& swarm)
+    : town_(town),
+      watch_(watch),
+      members_(members),
+      pipeliners_(pipeliners),
+      drills_(town, watch, members, pipeliners),
+      swarm_(swarm),
+      random_(town.scheduler().seed() ^ 0xfa'0175) {}
+
+/// Peers that come later are new: an older one could not read what the others have written by then.
+void ClusterFaults::begin() {
+  if (!swarm_.upgrades) return;
+  for (std::size_t peer = 0; peer < town_.cluster().size(); ++peer)
+    town_.cluster().set_versions(peer, {.common = older_version, .newest = engine::entry_version});
+  for (const std::size_t peer : members_.here()) {
+    if (peer % 2 != 0) continue;
+    old_.insert(peer);
+    town_.cluster().set_versions(peer, {.common = older_version, .newest = older_version});
+  }
+}
+
+/// While others are still old, which go on reading what it writes.
+void ClusterFaults::upgrade(std::size_t peer) {
+  if (old_.erase(peer) == 0) return;
+  town_.cluster().set_versions(peer, {.common = older_version, .newest = engine::entry_version});
+  if (!old_.empty()) town_.meet(Sometimes::peer_upgraded);
+}
+
+void ClusterFaults::disturb() {
+  testkit::SimScheduler& scheduler = town_.scheduler();
+  members_.tend();
+  // More is mended than broken.
+  if (!scheduler.once_in(3)) {
+    if (scheduler.once_in(2)) mend_links();
+    return restart(members_.here()[scheduler.below(members_.here().size())]);
+  }
+  // The fault is to hit sends that are in flight, and its repair those that follow.
+  for (ClusterPipeliner& one : pipeliners_) one.send_for(Milliseconds(500 + random_() % 2'000));
+  scheduler.run_for(Milliseconds(random_() % 200));
+  strike(swarm_.faults[scheduler.below(swarm_.faults.size())], victim());
+}
+
+/// Half of the time whoever leads.
+std::size_t ClusterFaults::victim() {
+  const auto& here = members_.here();
+  const auto leader = std::find_if(here.begin(), here.end(),
+                                   [this](std::size_t peer) { return town_.cluster().serves(peer); });
+  if (leader != here.end() && town_.scheduler().once_in(2)) return *leader;
+  return here[town_.scheduler().below(here.size())];
+}
+
+void ClusterFaults::strike(Fault fault, std::size_t peer) {
+  testkit::SimCluster& cluster = town_.cluster();
+  switch (fault) {
+    case Fault::kill: return strike_down(peer, false);
+    case Fault::power_cut: return strike_down(peer, true);
+    case Fault::power_cut_of_all: return cut_power_of_all();
+    case Fault::close: return close(peer);
+    case Fault::cut_off: return cut_off(peer, true);
+    case Fault::cut_off_one_way: return cut_off(peer, false);
+    case Fault::slow_disk: return cluster.disk(peer).set_log_sync({1ms, 100ms});
+    case Fault::bad_links: return cluster.set_links({.delay = {100us, 40ms}, .breaks = 500, .damages = 20});
+    case Fault::repeats: return cluster.set_links({.delay = {100us, 10ms}, .breaks = 1'000, .repeats = 10});
+    case Fault::partition: return partition();
+    case Fault::full_disk: return fill_disk(peer);
+    case Fault::pause: return pause(peer);
+    case Fault::calendar: return set_calendar(peer);
+    case Fault::exile: return exile(peer);
+    case Fault::lost_disk: return members_.replace(peer);
+    case Fault::new_peer: return members_.add();
+    case Fault::removed_peer: return members_.remove(peer);
+    case Fault::damage: return damage(peer);
+    case Fault::brief_cut: return cut_leader_briefly();
+    case Fault::slow_link: return cluster.set_rate(peer, 125'000U << town_.scheduler().below(6));
+    case Fault::slow_catch_up: return make_healthy() ? drills_.catch_up_slowly() : void();
+    case Fault::failover: return make_healthy() ? drills_.fail_over(random_() % 2 == 0) : void();
+    case Fault::count: return;
+  }
+}
+
+/// Sometimes just when a message has gone to the dead-letter queue.
+void ClusterFaults::strike_down(std::size_t peer, bool power) {
+  if (!town_.scheduler().once_in(3) || !await_dead_letter(peer)) return crash(peer, power);
+  town_.meet(Sometimes::killed_after_dead_letter);
+  die(peer, power);
+}
+
+/// At a random moment, maybe in the middle of a commit or checkpoint.
+void ClusterFaults::crash(std::size_t peer, bool power) {
+  testkit::SimScheduler& scheduler = town_.scheduler();
+  const auto after = std::chrono::microseconds(scheduler.below(5'000));
+  scheduler.after(after, [this, peer, power] { die(peer, power); });
+  if (work_) work_();
+  scheduler.run_for(after + 1us);
+}
+
+/// One after the other; or all at once, just when somebody was told that his message is safe.
+void ClusterFaults::cut_power_of_all() {
+  const bool at_once = random_() % 3 != 0 && await_answer();
+  for (const std::size_t peer : members_.here()) at_once ? die(peer, true) : crash(peer, true);
+  if (at_once) town_.meet(Sometimes::power_cut_after_answer);
+}
+
+/// To a send; false when that takes too long.
+bool ClusterFaults::await_answer() {
+  const auto& operations = town_.history().operations;
+  std::size_t seen = operations.size();
+  const auto is_answered = [&] {
+    while (seen < operations.size()) {
+      const history::Operation& one = operations[seen++];
+      if (one.kind == history::Kind::send && one.outcome == history::Outcome::ok) return true;
+    }
+    return false;
+  };
+  return town_.scheduler().run_until(is_answered, town_.scheduler().now() + 3s);
+}
+
+/// False when that takes too long, or somebody else leads.
+bool ClusterFaults::await_dead_letter(std::size_t peer) {
+  testkit::SimCluster& cluster = town_.cluster();
+  const auto count = [&] { return cluster.observer(peer).count(NodeEvent::message_dead_lettered); };
+  const std::uint64_t before = count();
+  return cluster.serves(peer) &&
+         town_.scheduler().run_until([&] { return count() > before; }, town_.scheduler().now() + 3s);
+}
+
+void ClusterFaults::die(std::size_t peer, bool power) {
+  testkit::SimCluster& cluster = town_.cluster();
+  if (!cluster.runs(peer)) return;
+  ++crashes_;
+  watch_.note_death(peer);
+  power ? cluster.cut_power(peer) : cluster.kill(peer);
+}
+
+void ClusterFaults::close(std::size_t peer) {
+  testkit::SimCluster& cluster = town_.cluster();
+  if (!cluster.runs(peer)) return;
+  free_disk(peer);
+  if (auto closed = cluster.close(peer, 3s); !closed && closed.error() != errc::timeout)
+    town_.violation(fmt::format("peer {} does not close: {}", peer, closed.error().text()));
+}
+
+void ClusterFaults::cut_off(std::size_t peer, bool both_ways) {
+  testkit::SimCluster& cluster = town_.cluster();
+  const bool silent = town_.scheduler().once_in(2);
+  for (std::size_t i = 0; i < cluster.size(); ++i) {
+    if (i == peer) continue;
+    if (both_ways || silent) cluster.cut(peer, i);
+    if (both_ways || !silent) cluster.cut(i, peer);
+  }
+}
+
+/// Two sides that do not reach each other; some peers may be a bridge, and reach both.
+void ClusterFaults::partition() {
+  std::array<std::vector<std::size_t>, 2> sides;
+  for (const std::size_t peer : members_.here()) {
+    if (!town_.scheduler().once_in(5)) sides.at(town_.scheduler().below(2)).push_back(peer);
+  }
+  for (const std::size_t one : sides[0]) {
+    for (const std::size_t other : sides[1]) {
+      town_.cluster().cut(one, other);
+      town_.cluster().cut(other, one);
+    }
+  }
+}
+
+/// Several times, for about as long as it takes to step down, while its clients go on sending to it.
+void ClusterFaults::cut_leader_briefly() {
+  mend_links();
+  for (int cuts = 0; cuts < 4; ++cuts) {
+    const auto leader = town_.cluster().leader(2s);
+    if (!leader) return;
+    for (ClusterPipeliner& one : pipeliners_) one.send_for(1s);
+    town_.scheduler().run_for(Milliseconds(random_() % 300));
+    cut_off(*leader, true);
+    town_.scheduler().run_for(Milliseconds(500 + random_() % 700));
+    if (!town_.cluster().serves(*leader)) town_.meet(Sometimes::leader_cut_briefly);
+    mend_links();
+  }
+}
+
+/// False if a change of members does not finish.
+bool ClusterFaults::make_healthy() {
+  heal();
+  return members_.settle(peace);
+}
+
+/// For a while; the others go on.
+void ClusterFaults::fill_disk(std::size_t peer) {
+  if (!town_.cluster().runs(peer)) return;
+  town_.cluster().disk(peer).set_full(true);
+  full_.insert(peer);
+  const bool follows = !town_.cluster().serves(peer);
+  const LogIndex last = watch_.log().last();
+  town_.scheduler().after(Milliseconds(town_.scheduler().below(trouble_ms)), [this, peer, follows, last] {
+    const bool others_went_on = follows && watch_.log().last() > last;
+    if (full_.contains(peer) && others_went_on) town_.meet(Sometimes::disk_full_on_follower);
+    free_disk(peer);
+  });
+}
+
+void ClusterFaults::free_disk(std::size_t peer) {
+  town_.cluster().disk(peer).set_full(false);
+  full_.erase(peer);
+}
+
+/// For a while: the others take it for dead.
+void ClusterFaults::pause(std::size_t peer) {
+  const bool led = town_.cluster().serves(peer);
+  town_.cluster().set_paused(peer, true);
+  town_.scheduler().after(Milliseconds(town_.scheduler().below(trouble_ms)), [this, peer, led] {
+    testkit::SimCluster& cluster = town_.cluster();
+    const auto& here = members_.here();
+    const bool is_replaced =
+        led && cluster.is_paused(peer) && std::any_of(here.begin(), here.end(), [&](std::size_t other) {
+          return other != peer && cluster.serves(other);
+        });
+    if (is_replaced) town_.meet(Sometimes::leader_replaced_while_paused);
+    if (!led && cluster.is_paused(peer) && town_.serving()) town_.meet(Sometimes::follower_frozen);
+    cluster.set_paused(peer, false);
+  });
+}
+
+/// Somebody sets it, and it is wrong from then on. Or those of all: who tells them the time is wrong.
+void ClusterFaults::set_calendar(std::size_t peer) {
+  testkit::SimCluster& cluster = town_.cluster();
+  const auto range = static_cast<std::uint64_t>(calendar_jump.count());
+  const auto drawn = static_cast<std::int64_t>(town_.scheduler().below(2 * range + 1));
+  const bool all = random_() % 2 == 0;
+  for (std::size_t one = 0; one < cluster.size(); ++one) {
+    if (all || one == peer) cluster.set_calendar(one, Milliseconds(drawn) - calendar_jump);
+  }
+  if (all) town_.meet(Sometimes::calendars_of_all_set);
+  if (cluster.serves(peer)) town_.meet(Sometimes::calendar_of_leader_set);
+}
+
+/// Cut off until the others' logs have forgotten what it lacks: it needs a state, and if it led, its own log
+/// ends with what nobody else has.
+void ClusterFaults::exile(std::size_t peer) {
+  testkit::SimCluster& cluster = town_.cluster();
+  mend_links();
+  for (const std::size_t other : members_.here()) restart(other);
+  cut_off(peer, true);
+  const auto is_forgotten = [&] {
+    const auto own = cluster.disk(peer).log().state(data_shard);
+    const auto& here = members_.here();
+    return !own || std::any_of(here.begin(), here.end(), [&](std::size_t other) {
+      return other != peer && cluster.serves(other) &&
+             cluster.progress(other, data_shard).first > next(own->last);
+    });
+  };
+  for (int i = 0; i < 60 && !is_forgotten(); ++i) town_.scheduler().run_for(500ms);
+  mend_links();
+}
+
+/// Something that was read of a shard is damaged, at a peer that does not serve.
+/// The others give it back before anything else happens: a second one that is lost meanwhile can be one
+/// too many.
+void ClusterFaults::damage(std::size_t peer) {
+  testkit::SimCluster& cluster = town_.cluster();
+  testkit::SimScheduler& scheduler = town_.scheduler();
+  if (!make_healthy() || !cluster.runs(peer) || cluster.serves(peer)) return;
+  const auto times = [&] { return cluster.observer(peer).times(NodeEvent::shard_rebuilt); };
+  const std::uint64_t before = times();
+  const ShardId shard = scheduler.once_in(2) ? catalog_shard : data_shard;
+  // Not through the service, which would take this for a report about what the leader sent.
+  root_of(cluster, peer)->stop_shard(shard, Error(errc::corrupt, simulated_damage));
+  if (!scheduler.run_until([&] { return times() > before; }, scheduler.now() + peace))
+    return town_.violation(fmt::format("a damaged shard of peer {} is not rebuilt", peer));
+  town_.meet(Sometimes::shard_rebuilt);
+}
+
+void ClusterFaults::mend_links() {
+  for (const std::size_t peer : members_.here()) watch_.note_return(peer);
+  town_.cluster().heal();
+}
+
+void ClusterFaults::restart(std::size_t peer) {
+  if (town_.cluster().runs(peer)) return;
+  free_disk(peer);
+  upgrade(peer);
+  watch_.note_return(peer);
+  watch_.start(peer);
+}
+
+void ClusterFaults::heal() {
+  testkit::SimCluster& cluster = town_.cluster();
+  mend_links();
+  cluster.set_links({});
+  for (const std::size_t peer : members_.here()) {
+    free_disk(peer);
+    cluster.set_paused(peer, false);
+    cluster.set_rate(peer, 0);
+    cluster.disk(peer).set_log_sync(testkit::SimDiskOptions().log_sync);
+    restart(peer);
+  }
+}
+
+void ClusterFaults::heal_majority() {
+  heal();
+  const auto& here = members_.here();
+  const std::size_t first = town_.scheduler().below(here.size());
+  for (std::size_t i = 0; i < (here.size() - 1) / 2; ++i) die(here[(first + i) % here.size()], false);
+}
+
+}  // namespace peerq::test

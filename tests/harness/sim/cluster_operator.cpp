@@ -1,0 +1,326 @@
+#include "harness/sim/cluster_operator.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <map>
+#include <string>
+#include <vector>
+
+namespace peerq::test {
+
+using namespace std::chrono_literals;
+
+namespace {
+
+constexpr std::uint64_t coins = 8;
+/// Who made them.
+constexpr std::uint32_t mint = 31;
+
+/// What may be answered although all is well: leases end, queues are full, redrives take their time.
+bool is_usual(const Error& error) noexcept {
+  const errc code = error.code;
+  return is_of_failover(error) || code == errc::lease_expired || code == errc::stale_receipt ||
+         code == errc::message_not_found || code == errc::queue_full || code == errc::in_use;
+}
+
+}  // namespace
+
+ClusterOperator::ClusterOperator(ClusterTown& town)
+    : town_(town), steward_(town), random_(town.scheduler().seed() ^ 0x09e7'a70f) {}
+
+const ClusterOperator::Duty& ClusterOperator::draw() {
+  static constexpr std::array duties{
+      Duty{8, Sometimes::coins_paid, &ClusterOperator::pay},
+      Duty{4, Sometimes::coins_rejected, &ClusterOperator::reject},
+      Duty{3, Sometimes::coins_redriven, &ClusterOperator::redrive},
+      Duty{2, Sometimes::redrive_stopped, &ClusterOperator::stop_redrive},
+      Duty{3, Sometimes::coins_kicked, &ClusterOperator::kick},
+      Duty{2, Sometimes::coins_released, &ClusterOperator::release},
+      Duty{2, Sometimes::queue_purged, &ClusterOperator::purge},
+      Duty{2, Sometimes::message_cancelled, &ClusterOperator::cancel},
+      Duty{2, Sometimes::queue_updated, &ClusterOperator::update},
+      Duty{1, Sometimes::queue_replaced, &ClusterOperator::replace},
+      Duty{3, Sometimes::request_answered, &ClusterOperator::ask},
+      Duty{3, Sometimes::schedule_run, &ClusterOperator::schedule},
+      Duty{2, Sometimes::queue_paused, &ClusterOperator::pause},
+      Duty{1, Sometimes::users_changed, &ClusterOperator::change_users},
+      Duty{1, Sometimes::leadership_handed_over, &ClusterOperator::hand_over},
+      Duty{1, Sometimes::counters_added_up, &ClusterOperator::count},
+      Duty{2, Sometimes::stale_state_read, &ClusterOperator::read_stale},
+  };
+  return drawn(duties, random_());
+}
+
+void ClusterOperator::begin(Node& node) {
+  try {
+    node.create_queue("chest",
+                      {.type = QueueType::fifo, .visibility_timeout = cluster_lease, .max_receives = 2})
+        .value();
+    node.create_queue("desk", {.visibility_timeout = cluster_lease}).value();
+    node.create_queue("ticks", {.max_messages = 10, .overflow = Overflow::drop_oldest, .retention = 20s})
+        .value();
+    const Queue purse = node.create_queue("purse", {.visibility_timeout = cluster_lease,
+                                                    .max_receives = 2,
+                                                    .dead_letter_queue = "gutter",
+                                                    .priority_mode = PriorityMode::weighted})
+                            .value();
+    std::vector<Message> messages(coins);
+    for (std::uint64_t i = 0; i < coins; ++i) messages[i].body = history::make_body({mint, i + 1});
+    purse.send(messages, {.atomic = true}).value();
+    steward_.begin(node);
+  } catch (const BadResult& bad) {
+    town_.violation(std::string("operator, at first: ") + bad.what());
+  }
+}
+
+void ClusterOperator::act() {
+  if (below(3) == 0) return steward_.act();
+  const auto& duty = draw();
+  const Error error = at_leader(town_, [&](Node& node) {
+    resume(node);
+    if ((this->*duty.perform)(node)) town_.meet(duty.situation);
+  });
+  if (error.code != errc::ok && !is_usual(error))
+    town_.violation(fmt::format("operator, {}: {}", name_of(duty.situation), error.text()));
+}
+
+void ClusterOperator::finish() {
+  const auto clear = [this](Node& node) {
+    resume(node);
+    for (const char* name : {"ticks", "pile"}) {
+      const auto deleted = node.delete_queue(name);
+      if (!deleted && deleted.error() != errc::queue_not_found) throw BadResult(deleted.error());
+    }
+  };
+  Error error = at_leader(town_, clear);
+  for (int tries = 1; error.code != errc::ok && tries < 20; ++tries) {
+    town_.scheduler().run_for(500ms);
+    error = at_leader(town_, clear);
+  }
+  if (error.code != errc::ok) town_.violation("operator, in the end: " + error.text());
+  steward_.finish();
+}
+
+void ClusterOperator::check() {
+  std::map<std::uint64_t, std::uint64_t> found;  // 0 = what is no coin
+  for (std::uint64_t i = 0; i <= coins; ++i) found[i] = 0;
+  const Error error = at_leader(town_, [&](Node& node) {
+    for (const char* name : {"purse", "chest", "gutter"}) {
+      const ListPage page = node.open_queue(name).value().list({.max_messages = limits::page_max}).value();
+      for (const MessageSummary& message : page.messages) {
+        const auto tag = history::read_body(as_bytes(message.body));
+        ++found[tag && tag->producer == mint ? tag->number : 0];
+      }
+    }
+  });
+  if (error.code != errc::ok) return town_.violation("operator, looking for coins: " + error.text());
+  for (const auto& [coin, times] : found) {
+    if (times != (coin == 0 ? 0U : 1U))
+      town_.violation(fmt::format("I1: coin {} is there {} times", coin, times));
+  }
+}
+
+// Coins.
+
+SendOptions ClusterOperator::any_options() {
+  SendOptions out;
+  out.group_id = fmt::format("pocket {}", below(3));
+  out.priority = static_cast<std::uint8_t>(below(limits::priority_count));
+  if (below(4) == 0) out.delay = Milliseconds(below(1'000));
+  return out;
+}
+
+/// From one queue to the other.
+bool ClusterOperator::pay(Node& node) {
+  const bool back = below(2) == 0;
+  const Queue from = node.open_queue(back ? "chest" : "purse").value();
+  const Queue to = node.open_queue(back ? "purse" : "chest").value();
+  const auto got = from.receive({.max_messages = 3}).value();
+  if (got.empty()) return false;
+  Transaction transaction;
+  for (const Delivery& coin : got) transaction.erase(coin).send(to, std::string(coin.body()), any_options());
+  node.transact(transaction).value();
+  return true;
+}
+
+/// Into the gutter; those of the chest, which has none, are parked.
+bool ClusterOperator::reject(Node& node) {
+  const Queue from = node.open_queue(below(2) == 0 ? "chest" : "purse").value();
+  const auto got = from.receive({.max_messages = 2}).value();
+  if (!got.empty()) from.reject(got, "no good").value();
+  return !got.empty();
+}
+
+bool ClusterOperator::redrive(Node& node) {
+  const Queue gutter = node.open_queue("gutter").value();
+  if (gutter.redrive_dry_run().value() == 0) return false;
+  gutter.redrive().value();
+  return true;
+}
+
+/// One that is slow enough to be under way.
+bool ClusterOperator::stop_redrive(Node& node) {
+  const Queue gutter = node.open_queue("gutter").value();
+  gutter.redrive({.rate = 2}).value();
+  gutter.stop_redrive().value();
+  const auto status = gutter.redrive_status().value();
+  if (!status || !status->finished) town_.violation("S39: a redrive that was stopped goes on");
+  return true;
+}
+
+bool ClusterOperator::kick(Node& node) { return node.open_queue("chest").value().kick_all().value() > 0; }
+
+/// What he got from both.
+bool ClusterOperator::release(Node& node) {
+  const std::array queues{WeightedQueue{node.open_queue("purse").value(), 2},
+                          WeightedQueue{node.open_queue("chest").value(), 1}};
+  const auto got = node.receive_from(queues, {.max_messages = 4}).value();
+  for (const Delivery& coin : got) coin.release().value();
+  return !got.empty();
+}
+
+// The pile: nobody else sends there, and what he did before has happened or never will.
+
+Queue ClusterOperator::pile(Node& node) {
+  auto found = node.open_queue("pile");
+  if (found || found.error() != errc::queue_not_found) return std::move(found).value();
+  return node.create_queue("pile", {.max_messages = 20, .overflow = Overflow::drop_oldest}).value();
+}
+
+bool ClusterOperator::purge(Node& node) {
+  const Queue queue = pile(node);
+  queue.send(std::vector<Message>(1 + below(9), Message{.body = "chaff"})).value();
+  queue.purge().value();
+  if (!queue.list().value().messages.empty()) town_.violation("S8: a purged queue has messages");
+  return true;
+}
+
+bool ClusterOperator::cancel(Node& node) {
+  const Queue queue = pile(node);
+  const MessageId id = queue.send("not yet", {.delay = 24h}).value().id;
+  queue.cancel(id).value();
+  if (queue.get(id)) town_.violation("S66: a cancelled message is there");
+  return true;
+}
+
+bool ClusterOperator::update(Node& node) {
+  const Queue queue = pile(node);
+  QueueOptions options{.max_messages = 5 + below(20), .time_to_live = Milliseconds(1 + below(2'000))};
+  if (below(2) == 0) options.overflow = Overflow::drop_oldest;
+  options.tags["turn"] = std::to_string(random_());
+  node.update_queue("pile", options).value();
+  if (queue.options().value().tags != options.tags) town_.violation("S9: an update is not there");
+  return true;
+}
+
+/// By a new one of the same name.
+bool ClusterOperator::replace(Node& node) {
+  const Queue old = pile(node);
+  node.delete_queue("pile").value();
+  if (old.send("late")) town_.violation("S7: a deleted queue takes messages");
+  if (pile(node).statistics().value().sent != 0)
+    town_.violation("S7: a new queue has messages of the old one");
+  return true;
+}
+
+// Others.
+
+/// And answers himself, also what he had asked before.
+bool ClusterOperator::ask(Node& node) {
+  const auto answer = [](const MessageId& question) { return "answer to " + to_string(question); };
+  const Queue desk = node.open_queue("desk").value();
+  const MessageId id = desk.send_request("question", {.timeout = 3s}).value().id;
+  for (const Delivery& question : desk.receive({.max_messages = 10}).value())
+    question.done(answer(question.id())).value();
+  const RequestOutcome outcome = desk.outcome(id, {.timeout = 1s}).value();
+  if (outcome.ok() && outcome.result != answer(id))
+    town_.violation("S77: a request has the outcome of another one");
+  return outcome.ok();
+}
+
+bool ClusterOperator::schedule(Node& node) {
+  const Queue ticks = node.open_queue("ticks").value();
+  const bool is_set = below(4) != 0;
+  if (is_set) {
+    ticks.put_schedule("tick", {.specification = "every 1s", .body = "tick"}).value();
+  } else {
+    ticks.remove_schedule("tick").value();
+  }
+  const auto there = ticks.schedules().value();
+  if (there.size() != (is_set ? 1 : 0)) town_.violation("S79: a schedule is not as it was set");
+  return !there.empty() && there.front().sent > 0;
+}
+
+/// Until he comes again.
+bool ClusterOperator::pause(Node& node) {
+  const Queue work = node.open_queue("work").value();
+  const Queue line = node.open_queue("line").value();
+  is_paused_ = true;  // whatever is answered
+  line.pause_group("group 1").value();
+  work.pause().value();
+  return true;
+}
+
+void ClusterOperator::resume(Node& node) {
+  if (!is_paused_) return;
+  node.open_queue("line").value().resume_group("group 1").value();
+  node.open_queue("work").value().resume().value();
+  is_paused_ = false;
+}
+
+bool ClusterOperator::change_users(Node& node) {
+  const auto removed = node.remove_user("guest");
+  if (!removed && removed.error() != errc::user_not_found) throw BadResult(removed.error());
+  node.add_user("guest").value();
+  node.grant("guest", "work", Right::look | Right::send).value();
+  node.revoke("guest", "work", Right::send).value();
+  const auto users = node.list_users().value();
+  const std::map<std::string, Rights> wanted{{"work", Right::look}};
+  const auto is_guest = [&](const UserDescription& user) {
+    return user.name == "guest" && user.rights == wanted;
+  };
+  if (users.size() != remote_users.size() + 1 || std::none_of(users.begin(), users.end(), is_guest))
+    town_.violation("a user has other rights than he was given");
+  return true;
+}
+
+bool ClusterOperator::hand_over(Node& node) {
+  const auto handed = node.transfer_leadership(1 + below(town_.cluster().size()));
+  if (!handed && handed.error() == errc::invalid_argument) return false;  // nobody, or one without a vote
+  handed.value();
+  return true;
+}
+
+/// Of every queue, what came is there or has gone.
+bool ClusterOperator::count(Node& node) {
+  for (const QueueDescription& one : node.list_queues().value()) {
+    if (one.options.durability != Durability::sync) continue;  // its home alone has them
+    const QueueStatistics now = node.open_queue(one.name).value().statistics().value();
+    const auto there = now.ready + now.delayed + now.in_flight + now.parked + now.moving;
+    const auto gone = now.deleted + now.expired + now.dead_lettered + now.purged + now.cancelled +
+                      now.dropped + now.redriven;
+    if (now.sent + now.arrived != there + gone)
+      town_.violation(fmt::format("the counters of {} do not add up", one.name));
+  }
+  return true;
+}
+
+/// At any peer, as it has it: also one that is cut off.
+bool ClusterOperator::read_stale(Node& /*node*/) {
+  const std::size_t peer = below(town_.cluster().size());
+  const auto work = town_.queue(peer, "work", 1s);
+  if (!work || town_.cluster().is_paused(peer)) return false;
+  const auto page = work->list({.max_messages = 10, .stale_ok = true});
+  if (!page && page.error() == errc::queue_deleted) return false;  // it has yet to hear of it
+  // A follower may not have caught up since its restart.
+  if (!page && page.error() == errc::no_quorum && !town_.cluster().serves(peer)) return false;
+  for (const MessageSummary& message : page.value().messages) {
+    if (!history::read_body(as_bytes(message.body)))
+      town_.violation("I2: a peer shows a body that nobody sent");
+  }
+  return !page->messages.empty();
+}
+
+}  // namespace peerq::test

@@ -1,0 +1,194 @@
+#include "harness/sim/spread/shard_faults.hpp"
+
+#include <fmt/format.h>
+
+#include <array>
+#include <chrono>
+
+#include "harness/sim/one_peer.hpp"
+
+namespace peerq::test {
+
+using namespace std::chrono_literals;
+
+ShardFaults::ShardFaults(ClusterTown& town, ShardWatch& watch, ShardHolders& holders)
+    : town_(town), watch_(watch), holders_(holders) {
+  for (std::uint8_t i = 0; i < static_cast<std::uint8_t>(Kind::count); ++i) {
+    if (town_.scheduler().once_in(Kind{i} == Kind::power_cut_of_all ? 4 : 2)) kinds_.push_back(Kind{i});
+  }
+  // Replicas move in nearly every run. Three peers can neither remove nor drain one until another has joined.
+  constexpr std::array causes_of_moves{Kind::lost_replica, Kind::lost_peer, Kind::removed_peer,
+                                       Kind::drained_peer};
+  kinds_.push_back(Kind::new_peer);
+  kinds_.insert(kinds_.end(), 2, causes_of_moves.at(town_.scheduler().below(causes_of_moves.size())));
+  town_.cluster().drop_messages([this](std::size_t from, std::size_t to, const port::PeerEnvelope& word) {
+    return is_lost(from, to, word);
+  });
+}
+
+bool ShardFaults::is_lost(std::size_t from, std::size_t to, const port::PeerEnvelope& word) const {
+  const auto lasts = [this](const auto& ends, auto key) {
+    const auto found = ends.find(key);
+    return found != ends.end() && town_.scheduler().now() < found->second;
+  };
+  if (word.receiver != ReplicaId()) return lasts(silent_until_, word.shard);
+  return lasts(stale_until_, from) || lasts(stale_until_, to);
+}
+
+/// The end of a fault that passes by itself.
+SteadyTime ShardFaults::draw_end() { return town_.scheduler().now() + town_.scheduler().draw({500ms, 8s}); }
+
+std::size_t ShardFaults::draw_peer() {
+  return holders_.peers()[town_.scheduler().below(holders_.peers().size())];
+}
+
+void ShardFaults::disturb() {
+  testkit::SimScheduler& scheduler = town_.scheduler();
+  holders_.poll();
+  if (scheduler.once_in(2)) {
+    const Kind kind = kinds_[scheduler.below(kinds_.size())];
+    return strike(kind, draw_peer());
+  }
+  if (!scheduler.once_in(3)) town_.cluster().heal();
+  for (const std::size_t peer : holders_.peers()) {
+    if (scheduler.once_in(3)) continue;
+    repair_disks(peer);
+    holders_.start(peer);
+  }
+}
+
+void ShardFaults::strike(Kind kind, std::size_t peer) {
+  switch (kind) {
+    case Kind::kill: return crash(peer, false);
+    case Kind::power_cut: return crash(peer, true);
+    case Kind::power_cut_of_all:
+      for (const std::size_t one : holders_.peers()) crash(one, true);
+      return;
+    case Kind::close: return close(peer);
+    case Kind::pause: return pause(peer);
+    case Kind::cut_off: return cut_off(town_.cluster(), peer);
+    case Kind::partition: return partition();
+    case Kind::bad_links:
+      return town_.cluster().set_links({.delay = {100us, 20ms}, .breaks = 2'000, .damages = 20});
+    case Kind::slow_disks:
+      for (testkit::SimDisk* disk : disks_of(peer)) disk->set_log_sync({1ms, 30ms});
+      return;
+    case Kind::full_disks:
+      for (testkit::SimDisk* disk : disks_of(peer)) disk->set_full(true);
+      return;
+    case Kind::stale_root: return void(stale_until_[peer] = draw_end());
+    case Kind::silent_shard: return silence_shard();
+    case Kind::damaged_replica: return damage_replica(peer);
+    case Kind::lost_replica: return lose_replica(peer);
+    case Kind::lost_peer: return holders_.lose_peer(peer);
+    case Kind::new_peer: return holders_.add();
+    case Kind::removed_peer: return holders_.remove(peer);
+    case Kind::drained_peer: return holders_.drain(peer);
+    case Kind::count: return;
+  }
+}
+
+/// From an event, so that it can hit a commit or a checkpoint.
+void ShardFaults::crash(std::size_t peer, bool loses_power) {
+  testkit::SimCluster& cluster = town_.cluster();
+  if (!cluster.runs(peer)) return;
+  ++crashes_;
+  const auto delay = town_.scheduler().draw({0us, 5ms});
+  town_.scheduler().after(
+      delay, [&cluster, peer, loses_power] { loses_power ? cluster.cut_power(peer) : cluster.kill(peer); });
+  town_.scheduler().run_for(delay + 1us);
+}
+
+void ShardFaults::close(std::size_t peer) {
+  if (!town_.cluster().runs(peer)) return;
+  repair_disks(peer);
+  if (auto closed = town_.cluster().close(peer, 3s); !closed && closed.error() != errc::timeout)
+    town_.violation(fmt::format("peer {} does not close: {}", peer + 1, closed.error().text()));
+}
+
+void ShardFaults::pause(std::size_t peer) {
+  town_.cluster().set_paused(peer, true);
+  town_.scheduler().at(draw_end(), [this, peer] { town_.cluster().set_paused(peer, false); });
+}
+
+/// Some peers may reach both sides.
+void ShardFaults::partition() {
+  std::array<std::vector<std::size_t>, 2> sides;
+  for (const std::size_t peer : holders_.peers()) {
+    if (!town_.scheduler().once_in(5)) sides.at(town_.scheduler().below(2)).push_back(peer);
+  }
+  for (const std::size_t one : sides[0]) {
+    for (const std::size_t other : sides[1]) {
+      town_.cluster().cut(one, other);
+      town_.cluster().cut(other, one);
+    }
+  }
+}
+
+void ShardFaults::silence_shard() {
+  const auto& shards = watch_.map().shards;
+  if (shards.empty()) return;
+  const ShardId shard = shards[town_.scheduler().below(shards.size())].id;
+  silent_until_[shard] = draw_end();
+}
+
+/// No other fault strikes until the replica is rebuilt, because a second one could be one too many.
+void ShardFaults::damage_replica(std::size_t peer) {
+  testkit::SimCluster& cluster = town_.cluster();
+  testkit::SimScheduler& scheduler = town_.scheduler();
+  if (!holders_.is_settled()) return;
+  heal();
+  scheduler.run_for(1s);
+  const auto replicas = cluster.replicas(peer);
+  if (replicas.empty()) return;
+  const port::ReplicaName name = replicas[scheduler.below(replicas.size())];
+  const engine::ShardPlace* const place = watch_.map().find(name.shard);
+  const auto replica = shard_router_of(cluster, peer)->replicas().find(name.shard).node;
+  if (place == nullptr || place->is_moving() || replica == nullptr || replica->serves_queues()) return;
+  const auto rebuilds = [&] { return cluster.observer(peer).times(NodeEvent::shard_rebuilt); };
+  const std::uint64_t before = rebuilds();
+  replica->report_damage(data_shard, Error(errc::corrupt, simulated_damage));
+  const auto is_over = [&] { return rebuilds() > before || cluster.replica_disk(peer, name) == nullptr; };
+  if (!scheduler.run_until(is_over, scheduler.now() + 60s))
+    return town_.violation(
+        fmt::format("I17: replica {} is not rebuilt{}", name.replica.value, watch_.describe()));
+  if (rebuilds() > before) town_.meet(Sometimes::replica_rebuilt);
+}
+
+/// Half of the time the shard's leader hears late of the replacement, and goes on addressing the lost
+/// replica.
+void ShardFaults::lose_replica(std::size_t peer) {
+  repair_disks(peer);
+  const auto shard = holders_.lose_replica(peer);
+  const auto leader = shard ? watch_.leader_of(*shard) : std::nullopt;
+  if (leader && town_.scheduler().once_in(2)) stale_until_[*leader] = draw_end();
+}
+
+std::vector<testkit::SimDisk*> ShardFaults::disks_of(std::size_t peer) const {
+  testkit::SimCluster& cluster = town_.cluster();
+  std::vector disks{&cluster.disk(peer)};
+  for (const port::ReplicaName name : cluster.replicas(peer))
+    disks.push_back(cluster.replica_disk(peer, name));
+  return disks;
+}
+
+void ShardFaults::repair_disks(std::size_t peer) {
+  for (testkit::SimDisk* disk : disks_of(peer)) {
+    disk->set_full(false);
+    disk->set_log_sync(testkit::SimDiskOptions().log_sync);
+  }
+}
+
+void ShardFaults::heal() {
+  town_.cluster().heal();
+  town_.cluster().set_links({});
+  stale_until_.clear();
+  silent_until_.clear();
+  for (const std::size_t peer : holders_.peers()) {
+    repair_disks(peer);
+    town_.cluster().set_paused(peer, false);
+    holders_.start(peer);
+  }
+}
+
+}  // namespace peerq::test

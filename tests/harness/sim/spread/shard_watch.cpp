@@ -1,0 +1,187 @@
+#include "harness/sim/spread/shard_watch.hpp"
+#include "harness/sim/one_peer.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+
+namespace peerq::test {
+
+using namespace std::chrono_literals;
+
+const node::LocalNode* local_node_of(testkit::SimCluster& cluster, std::size_t peer) {
+  if (cluster.store(peer) == nullptr) return nullptr;
+  return &service_of(cluster, peer)->local_node();
+}
+
+void ShardWatch::begin() {
+  town_.cluster().overhear([this](std::size_t from, const port::PeerEnvelope& word) { hear(from, word); });
+  look_again();
+}
+
+void ShardWatch::look_again() {
+  town_.scheduler().after(50ms, [this] {
+    look();
+    look_again();
+  });
+}
+
+// Messages.
+
+void ShardWatch::hear(std::size_t from, const port::PeerEnvelope& word) {
+  if (word.receiver == ReplicaId()) return;
+  const auto* message = std::get_if<port::PeerMessage>(&word.what);
+  if (message == nullptr) return;
+  if (std::holds_alternative<port::AppendResult>(message->body) ||
+      std::holds_alternative<port::VoteResult>(message->body))
+    return check_answer(from, word, *message);
+  asked_.emplace(word.sender, word.receiver);
+  const auto* append = std::get_if<port::AppendEntries>(&message->body);
+  if (append == nullptr) return;
+  town_.unseen_receives().note_records(word.shard, append->records);
+  Leadership& term =
+      terms_.try_emplace({word.shard, message->term}, Leadership{word.sender, {}}).first->second;
+  term.committed = std::max(term.committed, append->committed);
+  if (term.leader != word.sender)
+    violation(word.shard, fmt::format("I13: replicas {} and {} lead in term {}", term.leader.value,
+                                      word.sender.value, message->term.value));
+}
+
+/// A replica answers only for itself, and its disk keeps what it has acknowledged.
+void ShardWatch::check_answer(std::size_t from, const port::PeerEnvelope& word,
+                              const port::PeerMessage& message) {
+  if (!asked_.contains({word.receiver, word.sender}))
+    violation(word.shard, fmt::format("I19: replica {} answers replica {}, which has never addressed it",
+                                      word.sender.value, word.receiver.value));
+  const testkit::SimDisk* const disk = town_.cluster().replica_disk(from, {word.shard, word.sender});
+  if (disk == nullptr)
+    return violation(word.shard, fmt::format("I20: replica {} has no disk", word.sender.value));
+  LogIndex& promised = promised_[word.sender];
+  const auto* result = std::get_if<port::AppendResult>(&message.body);
+  const auto term = terms_.find({word.shard, message.term});
+  if (result != nullptr && result->rejected == LogIndex(0) && term != terms_.end())
+    promised = std::max(promised, std::min(result->last, term->second.committed));
+  if (disk->synced(data_shard) < promised)
+    violation(word.shard, fmt::format("I20: replica {} has acknowledged entry {}, but its log ends at {}",
+                                      word.sender.value, promised.value, disk->synced(data_shard).value));
+}
+
+// States.
+
+void ShardWatch::look() {
+  for (std::size_t peer = 0; peer < town_.cluster().size(); ++peer) {
+    const node::LocalNode* const local = local_node_of(town_.cluster(), peer);
+    if (local == nullptr) continue;
+    const auto catalog = local->catalog();
+    follow_catalog(peer, *catalog);
+    for (const node::RunningReplica& replica : local->replicas()) {
+      compare_state(replica);
+      if (replica.host->serves_queues() && *catalog->shards != *map_)
+        town_.meet(Sometimes::shard_leader_with_stale_root);
+    }
+  }
+  check_deletions();
+}
+
+void ShardWatch::follow_catalog(std::size_t peer, const node::CatalogView& catalog) {
+  port::CatalogMachine& machine = town_.cluster().store(peer)->catalog();
+  if (machine.applied() <= map_index_) return;
+  map_index_ = machine.applied();
+  map_ = catalog.shards;
+  for (const engine::QueueConfig& queue : machine.list("", "", limits::page_max)) check_placement(queue);
+}
+
+void ShardWatch::check_placement(const engine::QueueConfig& queue) {
+  const std::vector<ShardId>& shards = queue.shards;
+  if (shards.empty()) return;
+  if (std::set(shards.begin(), shards.end()).size() != shards.size())
+    violation(shards.front(), fmt::format("I18: two parts of queue {} are on one shard", queue.name));
+  if (placements_.try_emplace(queue.id, shards).first->second != shards)
+    violation(shards.front(), fmt::format("I18: the shards of queue {} have changed", queue.name));
+}
+
+void ShardWatch::compare_state(const node::RunningReplica& replica) {
+  const port::QueueMachine& machine = replica.host->store().queues(data_shard);
+  if (machine.damage() != errc::ok) return;
+  const StateDigest digest = machine.digest();
+  if (digests_.try_emplace({replica.name.shard, machine.applied()}, digest).first->second != digest)
+    violation(replica.name.shard, fmt::format("I12: replica {} has a different state at entry {}",
+                                              replica.name.replica.value, machine.applied().value));
+}
+
+/// A peer deletes a replica only after the catalog has dropped it.
+void ShardWatch::check_deletions() {
+  testkit::SimCluster& cluster = town_.cluster();
+  for (std::size_t peer = 0; peer < cluster.size(); ++peer) {
+    for (const port::ReplicaName name : cluster.replicas(peer)) {
+      if (stored_.try_emplace(name, peer).first->second != peer)
+        violation(name.shard, fmt::format("I19: two peers have replica {}", name.replica.value));
+    }
+  }
+  std::erase_if(stored_, [&](const auto& stored) {
+    const auto& [name, peer] = stored;
+    // The peer's catalog is known to `map_` only while the peer runs.
+    if (cluster.replica_disk(peer, name) != nullptr || cluster.store(peer) == nullptr ||
+        cluster.store(peer)->catalog().applied() < map_index_)
+      return false;
+    const engine::ShardPlace* const place = map_->find(name.shard);
+    if (place != nullptr && place->find(name.replica) != nullptr)
+      violation(name.shard,
+                fmt::format("I20: replica {} is deleted and still in the map", name.replica.value));
+    if (place != nullptr) town_.meet(Sometimes::replica_moved);
+    return true;
+  });
+}
+
+std::optional<std::size_t> ShardWatch::leader_of(ShardId shard) const {
+  for (std::size_t peer = 0; peer < town_.cluster().size(); ++peer) {
+    const node::LocalNode* const local = local_node_of(town_.cluster(), peer);
+    const auto replica = local != nullptr ? local->find(shard).host : nullptr;
+    if (replica != nullptr && replica->serves_queues()) return peer;
+  }
+  return std::nullopt;
+}
+
+bool ShardWatch::is_whole(const std::vector<std::size_t>& peers, std::size_t factor) const {
+  testkit::SimCluster& cluster = town_.cluster();
+  std::size_t disks = 0;
+  for (const std::size_t peer : peers) disks += cluster.replicas(peer).size();
+  const auto is_whole_shard = [&](const engine::ShardPlace& shard) {
+    std::set<LogIndex> applied;
+    for (const engine::ReplicaPlace& place : shard.replicas) {
+      const node::LocalNode* const local = local_node_of(cluster, place.peer.value - 1);
+      const auto replica = local != nullptr ? local->find(shard.id) : node::RunningReplica();
+      if (replica.name.replica != place.id) return false;
+      applied.insert(replica.host->store().queues(data_shard).applied());
+    }
+    return shard.replicas.size() == factor && !shard.is_moving() && applied.size() == 1 &&
+           leader_of(shard.id);
+  };
+  return disks == factor * map_->shards.size() && std::ranges::all_of(map_->shards, is_whole_shard);
+}
+
+std::string ShardWatch::describe() const {
+  std::string out;
+  for (const engine::ShardPlace& shard : map_->shards) {
+    out += fmt::format("; shard {}:", shard.id.value);
+    for (const engine::ReplicaPlace& place : shard.replicas) {
+      const std::size_t peer = place.peer.value - 1;
+      const testkit::SimDisk* const disk = town_.cluster().replica_disk(peer, {shard.id, place.id});
+      out += fmt::format(" [{} on peer {}{}{}{}, log to {}]", place.id.value, place.peer.value,
+                         place.stage == engine::ReplicaStage::joining ? ", joining"
+                         : place.stays()                              ? ""
+                                                                      : ", leaving",
+                         place.is_lost ? ", lost" : "", leader_of(shard.id) == peer ? ", leads" : "",
+                         disk != nullptr ? disk->synced(data_shard).value : 0);
+    }
+  }
+  return out;
+}
+
+/// Reports only the first, because the others usually follow from it.
+void ShardWatch::violation(ShardId shard, const std::string& what) {
+  if (!std::exchange(has_failed_, true)) town_.violation(fmt::format("{} (shard {})", what, shard.value));
+}
+
+}  // namespace peerq::test

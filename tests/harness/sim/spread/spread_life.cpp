@@ -1,0 +1,234 @@
+#include "harness/sim/spread/spread_life.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+#include <numeric>
+#include <random>
+
+#include "harness/sim/cluster_checks.hpp"
+
+namespace peerq::test {
+
+using namespace std::chrono_literals;
+
+namespace {
+
+/// Machines for the peers that join later.
+constexpr std::size_t spare_machines = 3;
+/// The process number of the sends before the upgrade.
+constexpr std::uint32_t early_producer = 30;
+
+testkit::SimClusterOptions spread_cluster_options(std::uint64_t seed, std::size_t peers) {
+  std::mt19937_64 random(seed ^ 0x5b'4ead);
+  testkit::SimClusterOptions out{.seed = seed, .peers = peers + spare_machines, .founders = peers};
+  if (random() % 2 == 0) out.calendar_error = 5s;
+  if (random() % 2 == 0) out.drift_thousandths = 10;
+  if (random() % 2 == 0) out.log_cache_bytes = 16 * 1024;  // so that followers need snapshots
+  out.node.memory_budget = 2 * 1024 * 1024;
+  out.node.call_timeout = 2s;
+  out.full_stack = out.spread = true;
+  return out;
+}
+
+QueueOptions with_partitions(std::uint32_t partitions, QueueOptions options = {}) {
+  options.placement = QueuePlacement::spread;
+  options.partitions = partitions;
+  options.visibility_timeout = cluster_lease;
+  options.deduplication_window = 24h;
+  if (options.type == QueueType::fifo) options.deduplication_scope = DeduplicationScope::group;
+  return options;
+}
+
+}  // namespace
+
+SpreadLife::SpreadLife(std::uint64_t seed, std::size_t peers)
+    : options_(spread_cluster_options(seed, peers)),
+      cluster_(options_),
+      town_(cluster_),
+      watch_(town_),
+      holders_(town_, watch_, peers),
+      faults_(town_, watch_, holders_),
+      late_caller_(town_, 31) {
+  watch_.begin();
+  try {
+    const bool upgrades = cluster_.scheduler().once_in(3);
+    upgrades ? start_and_upgrade() : faults_.heal();
+    create_queues(upgrades);
+    start_clients();
+  } catch (const BadResult& bad) {
+    town_.violation(std::string("the setup fails: ") + bad.what());
+  }
+}
+
+/// The clients get their last answers while the peers end, and release their handles before the cluster goes.
+SpreadLife::~SpreadLife() {
+  town_.end_work();
+  for (std::size_t peer = 0; peer < cluster_.size(); ++peer) cluster_.lose(peer);
+  connections_.clear();
+}
+
+/// Throws `BadResult` if none is elected.
+Node& SpreadLife::leader() {
+  const auto peer = cluster_.leader();
+  return cluster_.node((peer ? Result<std::size_t>(*peer) : errc::no_quorum).value());
+}
+
+/// The previous version stores messages in the shared queue "dead". Spread queues must be refused until the
+/// last peer is upgraded.
+void SpreadLife::start_and_upgrade() {
+  for (const std::size_t peer : holders_.peers())
+    cluster_.set_versions(peer, {.newest = engine::entry_version_shards - 1});
+  faults_.heal();
+  create("dead", {.visibility_timeout = cluster_lease});
+  for (const std::size_t peer : holders_.peers()) {
+    history::Operation send{.process = early_producer,
+                            .number = peer + 1,
+                            .outcome = history::Outcome::ok,
+                            .start_us = town_.now_us(),
+                            .queue = "dead",
+                            .body = history::BodyTag{early_producer, peer}};
+    send.message =
+        to_string(town_.queue(leader(), "dead", 10s).send(history::make_body(*send.body)).value().id);
+    send.end_us = town_.now_us();
+    town_.record(std::move(send));
+    if (const auto early = leader().create_queue("early", with_partitions(1));
+        early.error() != errc::not_supported)
+      return town_.violation("S53: a spread queue is not refused before the upgrade: " +
+                             early.error().text());
+    town_.meet(Sometimes::spread_refused_before_upgrade);
+    cluster_.scheduler().once_in(2) ? cluster_.kill(peer) : cluster_.close(peer).value();
+    cluster_.set_versions(peer, {});
+    holders_.start(peer);
+    cluster_.scheduler().run_for(2s);
+  }
+}
+
+void SpreadLife::create(const std::string& name, const QueueOptions& options) {
+  town_.add(leader().create_queue(name, options).value());
+}
+
+void SpreadLife::create_queues(bool has_dead_letter_queue) {
+  testkit::SimScheduler& scheduler = cluster_.scheduler();
+  scheduler.run_for(1s);  // until the leader knows the versions of all peers
+  const bool has_five = options_.founders >= 5 && scheduler.once_in(3);
+  const auto per_peer = static_cast<std::uint32_t>(2 + scheduler.below(3));
+  leader().configure_shards({.replicas = has_five ? 5U : 3U, .replicas_per_peer = per_peer}).value();
+  QueueOptions work =
+      with_partitions(scheduler.once_in(4) ? 1 : 8, {.max_receives = 4, .dead_letter_queue = "dead"});
+  if (!has_dead_letter_queue) {
+    is_dead_letter_queue_apart_ = !scheduler.once_in(3);
+    create("dead", with_partitions(is_dead_letter_queue_apart_ ? 1 : work.partitions));
+    if (!is_dead_letter_queue_apart_) work.beside = "dead";
+  }
+  create("work", work);
+  create("line", with_partitions(scheduler.once_in(3) ? 1 : 6, {.type = QueueType::fifo}));
+  create(ClusterPipeliner::target, with_partitions(scheduler.once_in(3) ? 1 : 4, {.type = QueueType::fifo}));
+}
+
+/// The first two of each kind are embedded in the peers, and the third is remote.
+void SpreadLife::start_clients() {
+  for (const char* user : remote_users) {
+    leader().add_user(user).value();
+    leader().grant(user, "*", Right::send | Right::receive).value();
+  }
+  cluster_.scheduler().run_for(500ms);  // until the followers know the users
+  std::vector<std::size_t> machines(cluster_.size());
+  std::iota(machines.begin(), machines.end(), std::size_t{0});
+  for (const char* user : remote_users) {
+    const Client& client = connections_.emplace_back(cluster_.connect(user, machines).value());
+    pipeliners_.emplace_back(town_, static_cast<std::uint32_t>(40 + connections_.size()), client);
+    std::ranges::rotate(machines, machines.begin() + 1);
+  }
+  for (std::uint32_t i = 1; i <= 3; ++i) {
+    Client* const remote = i == 3 ? &connections_.front() : nullptr;
+    const SessionId session =
+        (remote != nullptr ? remote->open_session() : leader().open_session()).value().id();
+    clients_.push_back(std::make_unique<ClusterProducer>(town_, i, session, remote));
+    clients_.push_back(
+        std::make_unique<ClusterConsumer>(town_, 10 + i, i == 3 ? &connections_.back() : nullptr));
+    if (i != 1) clients_.push_back(std::make_unique<BatchProducer>(town_, 20 + i, remote));
+  }
+  for (const auto& client : clients_) client->start();
+}
+
+void SpreadLife::run(std::uint64_t steps) {
+  testkit::SimScheduler& scheduler = cluster_.scheduler();
+  const std::uint64_t pause_ms = 200 + scheduler.below(2'500);
+  for (; steps > 0 && violations().empty(); --steps) {
+    scheduler.run_for(Milliseconds(scheduler.below(pause_ms)));
+    late_caller_.act(holders_.peers());
+    if (scheduler.once_in(3)) {
+      for (ClusterPipeliner& one : pipeliners_) one.send_for(Milliseconds(500 + scheduler.below(2'000)));
+    }
+    faults_.disturb();
+  }
+}
+
+void SpreadLife::prove() {
+  if (!violations().empty()) return;
+  faults_.heal();
+  cluster_.scheduler().run_for(2s);
+  town_.end_work();
+  await_whole_shards();
+  if (violations().empty()) await_end_of_work();
+  cluster_.scheduler().run_for(8s);  // leases and delays end, and dead letters arrive
+  for (const char* name : {"work", "line", "dead"}) {
+    if (violations().empty()) drain_queue(town_, name);
+  }
+  if (violations().empty()) await_whole_shards();
+  if (violations().empty()) check();
+}
+
+/// I16
+void SpreadLife::await_whole_shards() {
+  testkit::SimScheduler& scheduler = cluster_.scheduler();
+  for (const SteadyTime until = scheduler.now() + 60s; scheduler.now() < until; scheduler.run_for(100ms)) {
+    holders_.poll();
+    watch_.look();
+    if (holders_.is_settled() && watch_.is_whole(holders_.peers(), holders_.factor())) return;
+  }
+  town_.violation("I16: the shards do not become whole: " + holders_.describe() + watch_.describe());
+}
+
+void SpreadLife::await_end_of_work() {
+  const auto has_ended = [this] {
+    return std::ranges::all_of(clients_, &ClusterClient::has_ended) &&
+           std::ranges::all_of(pipeliners_, &ClusterPipeliner::is_idle);
+  };
+  if (cluster_.scheduler().run_until(has_ended, cluster_.scheduler().now() + 60s)) return;
+  const auto stuck = std::ranges::find_if_not(clients_, &ClusterClient::has_ended);
+  town_.violation("I16: a call never ends: " +
+                  (stuck != clients_.end() ? (*stuck)->doing() : "a pipelined send"));
+}
+
+void SpreadLife::check() {
+  for (auto& receive : town_.unseen_receives().find()) town_.record(std::move(receive));
+  check_messages(town_, options_.drift_thousandths);
+  check_groups(town_);
+  const auto peer = cluster_.leader();
+  if (!peer) return town_.violation("I16: there is no leader at the end");
+  for (ClusterPipeliner& one : pipeliners_) one.check(*peer);
+  const auto is_dead_letter = [](const history::Operation& one) { return !one.source.empty(); };
+  if (is_dead_letter_queue_apart_ && std::ranges::any_of(town_.history().operations, is_dead_letter))
+    town_.meet(Sometimes::dead_letter_crossed_shards);
+}
+
+ClusterFacts SpreadLife::facts() const {
+  ClusterFacts out{
+      .crashes = faults_.crashes(), .steps = town_.steps(), .met = town_.met(), .tallies = town_.tallies()};
+  for (const history::Operation& one : town_.history().operations) {
+    out.acknowledged += one.kind == history::Kind::send && one.outcome == history::Outcome::ok ? 1 : 0;
+    out.deliveries += history::is_grant(one) ? 1 : 0;
+  }
+  for (std::size_t peer = 0; peer < cluster_.size(); ++peer) {
+    out.leaders += cluster_.observer(peer).times(NodeEvent::leading);
+    out.states += cluster_.observer(peer).times(NodeEvent::state_received);
+    out.checkpoints += cluster_.disk(peer).facts().checkpoints;
+  }
+  out.node_seconds = static_cast<std::uint64_t>(town_.now_us() / 1'000'000) * options_.founders;
+  return out;
+}
+
+}  // namespace peerq::test

@@ -1,0 +1,62 @@
+#pragma once
+// One run of a simulated cluster whose queues are on spread shards. Clients work while faults strike and
+// replicas move. Then everything is repaired, the shards must become whole, and the history is checked.
+//
+// The seed decides how many parts the queues have, where the dead-letter queue is, and whether the cluster
+// begins with the previous version.
+
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "harness/sim/cluster_life.hpp"
+#include "harness/sim/spread/shard_faults.hpp"
+#include "harness/sim/spread/spread_clients.hpp"
+
+namespace peerq::test {
+
+/// As `ClusterLife`. **Thread** one.
+class SpreadLife {
+ public:
+  /// `peers` is the number of initial members.
+  SpreadLife(std::uint64_t seed, std::size_t peers);
+  ~SpreadLife();
+  SpreadLife(const SpreadLife&) = delete;
+  SpreadLife& operator=(const SpreadLife&) = delete;
+
+  /// Injects or repairs a fault this many times, up to a few seconds apart.
+  void run(std::uint64_t steps);
+  /// Repairs everything, lets the work end, and checks the result.
+  void prove();
+
+  const std::vector<std::string>& violations() const noexcept { return town_.violations(); }
+  ClusterFacts facts() const;
+
+ private:
+  Node& leader();
+  void start_and_upgrade();
+  void create(const std::string& name, const QueueOptions& options);
+  void create_queues(bool has_dead_letter_queue);
+  void start_clients();
+  void await_whole_shards();
+  void await_end_of_work();
+  void check();
+
+  const testkit::SimClusterOptions options_;
+  testkit::SimCluster cluster_;
+  ClusterTown town_;
+  ShardWatch watch_;
+  ShardHolders holders_;
+  ShardFaults faults_;
+  LateCaller late_caller_;
+  /// One for each of `remote_users`.
+  std::deque<Client> connections_;
+  std::deque<ClusterPipeliner> pipeliners_;
+  std::vector<std::unique_ptr<ClusterClient>> clients_;
+  /// Dead letters must cross from one shard to another.
+  bool is_dead_letter_queue_apart_ = true;
+};
+
+}  // namespace peerq::test

@@ -1,0 +1,41 @@
+#pragma once
+// Finds the calls that succeeded although a copy of them may have leased messages that nobody saw: the peer
+// gave up on a silent part and went on with the next, or a repeated copy arrived late (S23, S84).
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "harness/history/operation.hpp"
+#include "peerq/port/log.hpp"
+#include "wire/codec.hpp"
+
+namespace peerq::test {
+
+/// Calls are identified by the tags of `LateReceives`.
+class UnseenReceives {
+ public:
+  void note_answer(std::uint64_t tag, history::Operation call, bool has_messages);
+  /// A leader has sent these records of its shard's log.
+  void note_records(ShardId shard, const std::vector<port::LogRecord>& records);
+
+  /// A receive of unknown outcome for each call that has more log entries than its answer accounts for.
+  std::vector<history::Operation> find() const;
+
+ private:
+  using Position = std::pair<ShardId, LogIndex>;
+  struct Answer {
+    history::Operation call;
+    bool has_messages = false;
+  };
+
+  std::shared_ptr<const port::Codec> codec_ = wire::make_codec();
+  std::set<std::pair<Position, Term>> decoded_;
+  std::map<std::uint64_t, std::set<Position>> entries_;
+  std::map<std::uint64_t, Answer> answers_;
+};
+
+}  // namespace peerq::test

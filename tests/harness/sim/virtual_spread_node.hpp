@@ -1,0 +1,87 @@
+#pragma once
+// A single node with spread shards on real directories, which runs in virtual time.
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "api/node_state.hpp"
+#include "api/open/node_dependencies.hpp"
+#include "harness/storage/scratch_directory.hpp"
+#include "peerq/peerq.hpp"
+#include "peerq/testkit/simulation.hpp"
+#include "storage/disk/system_file_system.hpp"
+#include "storage/open_store.hpp"
+#include "storage/shards/replica_directories.hpp"
+
+namespace peerq::test {
+
+/// Lets a test act between the listing of the stores and its result.
+struct ListedStores final : port::ReplicaStores {
+  Result<std::unique_ptr<port::Store>> open(port::ReplicaName name, port::StoreOptions options) override {
+    return inner->open(name, std::move(options));
+  }
+  Result<void> remove(port::ReplicaName name) override { return inner->remove(name); }
+  Result<std::vector<port::ReplicaName>> list() override {
+    auto names = inner->list();
+    if (after_listing) after_listing();
+    return names;
+  }
+
+  std::unique_ptr<port::ReplicaStores> inner;
+  std::function<void()> after_listing;
+};
+
+class VirtualSpreadNode {
+ public:
+  explicit VirtualSpreadNode(std::uint64_t max_waiting_bytes = limits::max_waiting_bytes_default)
+      : node(assemble(max_waiting_bytes).value()) {}
+
+  Queue create_spread(const std::string& name, QueueOptions options) {
+    options.placement = QueuePlacement::spread;
+    return node.create_queue(name, options).value();
+  }
+
+  /// Opens the directory again after `node` was closed.
+  void reopen() {
+    simulation.boot();
+    node = assemble(limits::max_waiting_bytes_default).value();
+  }
+
+  ScratchDirectory scratch;
+  storage::SystemFileSystem files;
+  testkit::Simulation simulation;
+  const std::shared_ptr<ListedStores> stores = std::make_shared<ListedStores>();
+  /// That of the keeper and the balancer, and then those of the replicas in the order of their start.
+  std::vector<std::shared_ptr<testkit::SimExecutor>> executors;
+  Node node;
+
+  node::Service& service() const { return *detail::Access::state(node)->service(); }
+
+ private:
+  Result<Node> assemble(std::uint64_t max_waiting_bytes) {
+    const auto open = [this](const port::StoreOptions& options) {
+      return storage::open_store(options, files, *simulation.entropy(), *simulation.observer());
+    };
+    const auto make_executor = [this] {
+      return executors.emplace_back(std::make_shared<testkit::SimExecutor>(simulation.scheduler()));
+    };
+    const port::StoreOptions options{.directory = scratch / "data",
+                                     .memory_budget = limits::memory_budget_min,
+                                     .initial_configuration = detail::initial_configuration()};
+    stores->inner = storage::make_replica_directories(options.directory, open);
+    return detail::assemble({.clock = simulation.clock(),
+                             .executor = simulation.executor(),
+                             .observer = simulation.observer(),
+                             .entropy = simulation.entropy(),
+                             .store = open(options).value(),
+                             .keep_alive = nullptr,
+                             .max_waiting_bytes = max_waiting_bytes,
+                             .spread = detail::SpreadDependencies{stores, options, make_executor},
+                             .clock_records = simulation.clock_records()});
+  }
+};
+
+}  // namespace peerq::test

@@ -1,0 +1,217 @@
+// Queues that live on one peer of a cluster (S82), in virtual time. What a peer passes on is handed to the
+// core of the other one as it is.
+
+#include <catch2/catch_test_macros.hpp>
+#include <chrono>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "call/completion.hpp"
+#include "call/forwarder.hpp"
+#include "harness/sim/one_peer.hpp"
+#include "peerq/peerq.hpp"
+#include "peerq/testkit/cluster.hpp"
+
+using namespace peerq;
+using namespace std::chrono_literals;
+using testkit::SimCluster;
+
+namespace {
+
+/// From one peer to the others. Who does not run answers nobody.
+class Ways final : public node::Forwarder {
+ public:
+  Ways(SimCluster& cluster, std::size_t peer) : cluster_(&cluster), peer_(peer) {}
+
+  void take(std::shared_ptr<node::Request> request) override {
+    cluster_->scheduler().after(1ms, [cluster = cluster_, from = peer_, request = std::move(request)] {
+      for (std::size_t i = 0; i < cluster->size(); ++i) {
+        const bool is_it = request->home == PeerId() ? cluster->serves(i) : request->home == PeerId(i + 1);
+        if (!is_it || !cluster->runs(i)) continue;
+        request->is_forwarded = true;
+        request->arrival = 0;
+        // As the wire does: how long is left, and not the time of one machine's clock.
+        const auto here = [&](SteadyTime there) {
+          return cluster->time(i).to_machine(cluster->time(from).to_virtual(there));
+        };
+        request->deadline = here(request->deadline);
+        auto* const receive = request->as<node::ReceiveRequest>();
+        if (receive != nullptr) receive->wait_until = here(receive->wait_until);
+        return test::service_of(*cluster, i)->submit(request);
+      }
+      request->error = errc::no_quorum;
+      node::Done done{request};
+      node::complete(test::service_of(*cluster, from)->executor(), done);
+    });
+  }
+  void forward_cancellation(const node::Cancellation&) override {}
+  void leader_changed(node::LeaderChange change) override {
+    cluster_->scheduler().after(0ms,
+                                [cluster = cluster_, peer = peer_, done = std::move(change.done)]() mutable {
+                                  if (cluster->runs(peer)) done();
+                                });
+  }
+
+ private:
+  SimCluster* cluster_;
+  std::size_t peer_;
+};
+
+struct Town {
+  Town() {
+    for (std::size_t i = 0; i < cluster.size(); ++i) start(i);
+    leader = cluster.leader().value();
+    home = (leader + 1) % 3;
+    third = (leader + 2) % 3;
+    cluster.scheduler().run_for(1s);
+  }
+
+  void start(std::size_t peer) {
+    REQUIRE(cluster.start(peer));
+    ways[peer] = std::make_shared<Ways>(cluster, peer);
+    test::root_of(cluster, peer)->set_forwarder(ways[peer]);
+  }
+
+  Queue queue(std::size_t peer, const std::string& name) {
+    return cluster.node(peer).open_queue(name).value();
+  }
+  std::string received(std::size_t peer, const std::string& name) {
+    const auto got = queue(peer, name).receive();
+    if (!got) return got.error().text();
+    if (got->empty()) return "nothing";
+    const auto erased = got->front().erase();
+    return erased ? std::string(got->front().body()) : erased.error().text();
+  }
+
+  SimCluster cluster;
+  std::vector<std::shared_ptr<Ways>> ways = std::vector<std::shared_ptr<Ways>>(3);
+  std::size_t leader = 0;
+  std::size_t home = 0;
+  std::size_t third = 0;
+};
+
+QueueOptions in_memory() { return {.durability = Durability::memory}; }
+
+}  // namespace
+
+TEST_CASE("a memory queue lives on the peer that was asked for it, and is reached from all (S82)") {
+  Town town;
+  const Queue made = town.cluster.node(town.home).create_queue("cache", in_memory()).value();
+  CHECK(made.send("at once"));
+  CHECK(made.options().value().home == town.home + 1);
+  CHECK(town.received(town.third, "cache") == "at once");
+  // Who wants it and names no home gets it where it is.
+  CHECK(town.cluster.node(town.third).create_queue("cache", in_memory()).value().send("from the third"));
+  CHECK(town.queue(town.leader, "cache").send("from the leader"));
+  CHECK(town.received(town.home, "cache") == "from the third");
+  CHECK(town.received(town.third, "cache") == "from the leader");
+  QueueOptions other = in_memory();
+  other.home = town.third + 1;
+  const Error taken = town.cluster.node(town.third).create_queue("cache", other).error();
+  CHECK(taken == errc::queue_exists);
+  CHECK(taken.detail.find("home is") != std::string::npos);
+  other.home = 77;
+  CHECK(town.cluster.node(town.third).create_queue("other", other).error() == errc::invalid_argument);
+}
+
+TEST_CASE("the home does what the catalog says: parameters, pause, delete (S82)") {
+  Town town;
+  const Queue queue = town.cluster.node(town.home).create_queue("cache", in_memory()).value();
+  REQUIRE(queue.send("one"));
+  REQUIRE(town.queue(town.third, "cache").pause());
+  town.cluster.scheduler().run_for(200ms);
+  CHECK(town.received(town.leader, "cache") == "nothing");
+  REQUIRE(town.queue(town.third, "cache").resume());
+  QueueOptions options = in_memory();
+  options.max_messages = 1;
+  REQUIRE(town.cluster.node(town.leader).update_queue("cache", options));
+  town.cluster.scheduler().run_for(200ms);
+  CHECK(town.queue(town.third, "cache").send("two").error() == errc::queue_full);
+  CHECK(town.received(town.leader, "cache") == "one");
+  const Queue old = town.queue(town.third, "cache");
+  REQUIRE(town.cluster.node(town.leader).delete_queue("cache"));
+  town.cluster.scheduler().run_for(200ms);
+  CHECK(old.send("late").error() == errc::queue_deleted);
+  CHECK(queue.send("late").error() == errc::queue_deleted);
+}
+
+TEST_CASE(
+    "a home that comes back has its interval queues, empty memory queues, and none that was deleted (S82)") {
+  Town town;
+  Node& node = town.cluster.node(town.home);
+  REQUIRE(node.create_queue("cache", in_memory()).value().send("lost"));
+  REQUIRE(node.create_queue("log", {.durability = Durability::interval}).value().send("kept"));
+  REQUIRE(node.create_queue("old", {.durability = Durability::interval}).value().send("deleted"));
+  const Queue cache = town.queue(town.leader, "cache");
+  const Queue old = town.queue(town.leader, "old");
+  REQUIRE(town.cluster.close(town.home));
+  CHECK(cache.send("nobody there").error() == errc::no_quorum);
+  REQUIRE(town.cluster.node(town.leader).delete_queue("old"));
+  town.start(town.home);
+  town.cluster.scheduler().run_for(2s);
+  CHECK(town.received(town.third, "cache") == "nothing");
+  CHECK(cache.send("again"));  // the same queue
+  CHECK(town.received(town.third, "cache") == "again");
+  CHECK(town.received(town.third, "log") == "kept");
+  CHECK(old.send("late").error() == errc::queue_deleted);
+  CHECK(test::root_of(town.cluster, town.home)->store().queues(interval_shard).queues().size() == 1);
+}
+
+TEST_CASE(
+    "a session's request to a queue on one peer is made once, and the session lives on there (S18, S82)") {
+  Town town;
+  REQUIRE(town.cluster.node(town.home).create_queue("cache", in_memory()));
+  Node& node = town.cluster.node(town.leader);
+  const Session session = node.open_session({.idle = 10s}).value();
+  const auto send = [&](std::uint64_t number) {
+    return town.queue(town.leader, "cache").in(session.request(number)).send("one").value().id;
+  };
+  const MessageId first = send(1);
+  CHECK(send(1) == first);
+  for (std::uint64_t number = 2; number < 10; ++number) {
+    town.cluster.scheduler().run_for(4s);
+    CHECK(send(number) != first);
+  }
+  CHECK(send(1) == first);
+  REQUIRE(session.close());
+  town.cluster.scheduler().run_for(1s);
+  const auto late = town.queue(town.leader, "cache").in(session.request(1)).send("one");
+  CHECK(late.error() == errc::session_expired);
+  CHECK(town.queue(town.third, "cache").statistics().value().ready == 9);
+}
+
+TEST_CASE("dead letters stay on the home, others are refused when the queue is made (S41, S82)") {
+  Town town;
+  Node& node = town.cluster.node(town.home);
+  REQUIRE(node.create_queue("everywhere"));
+  QueueOptions options = in_memory();
+  options.dead_letter_queue = "everywhere";
+  const Error refused = node.create_queue("cache", options).error();
+  CHECK(refused == errc::not_supported);
+  CHECK(refused.detail.find("same home") != std::string::npos);
+  REQUIRE(node.create_queue("dead", {.durability = Durability::interval}));
+  options.dead_letter_queue = "dead";
+  const Queue cache = node.create_queue("cache", options).value();
+  REQUIRE(cache.send("bad"));
+  REQUIRE(cache.receive().value().front().reject("no use"));
+  town.cluster.scheduler().run_for(1s);
+  CHECK(town.received(town.third, "dead") == "bad");
+}
+
+TEST_CASE("a queue whose home has left the cluster says so, and can be deleted (S82)") {
+  Town town;
+  REQUIRE(town.cluster.node(town.home).create_queue("cache", in_memory()));
+  Node& leading = town.cluster.node(town.leader);
+  const Queue queue = town.queue(town.leader, "cache");
+  REQUIRE(leading.remove_peer(town.home + 1));
+  for (int i = 0; i < 100 && !leading.cluster_status().value().is_settled(); ++i)
+    town.cluster.scheduler().run_for(100ms);
+  const Error gone = queue.send("one").error();
+  CHECK(gone == errc::no_quorum);
+  CHECK(gone.detail.find("has left the cluster; delete the queue") != std::string::npos);
+  REQUIRE(leading.delete_queue("cache"));
+  CHECK(queue.send("one").error() == errc::queue_deleted);
+  CHECK(leading.create_queue("cache", in_memory()).value().send("one"));
+}

@@ -1,0 +1,46 @@
+// A leader whose process stood still while others elected another one, in virtual time.
+#include <catch2/catch_test_macros.hpp>
+#include <chrono>
+
+#include "api/node_state.hpp"
+#include "harness/sim/cluster_clients.hpp"
+#include "harness/sim/one_peer.hpp"
+#include "peerq/testkit/cluster.hpp"
+
+using namespace peerq;
+using namespace std::chrono_literals;
+using testkit::SimCluster;
+
+TEST_CASE("who stood still while another peer was elected answers nothing by its old state") {
+  SimCluster cluster;
+  for (std::size_t i = 0; i < cluster.size(); ++i) REQUIRE(cluster.start(i));
+  const std::size_t first = cluster.leader().value();
+  test::ClusterTown town(cluster);
+  const Queue queue = cluster.node(first).create_queue("orders").value();
+  town.add(queue);
+  auto& scheduler = cluster.scheduler();
+  scheduler.run_for(1s);
+  test::cut_off(cluster, first);
+  const auto stand_still = [&] { scheduler.run_for(5s); };  // the others go on
+  detail::Access::state(cluster.node(first))->core().executor().post(port::Lane::core, stand_still);
+  scheduler.after(4s, [&] {
+    for (std::size_t i = 0; i < cluster.size(); ++i) {
+      if (i != first && cluster.serves(i))
+        town.queue(i, "orders", 1s)->send_async("new", {}, [](const Result<Sent>&) {});
+    }
+  });
+  scheduler.run_for(100ms);  // until it goes on
+  cluster.heal();
+
+  SECTION("how many messages there are") {
+    const auto seen = queue.statistics();
+    CHECK((!seen || seen->ready == 1));
+  }
+  SECTION("whether there is one") {
+    const auto got = queue.receive();
+    CHECK((!got || got->size() == 1));
+  }
+  const std::size_t second = cluster.leader().value();
+  CHECK(second != first);
+  CHECK(town.queue(second, "orders", 1s)->statistics().value().ready == 1);
+}
