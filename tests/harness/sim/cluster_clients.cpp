@@ -22,39 +22,39 @@ Milliseconds up_to(testkit::SimScheduler& scheduler, Milliseconds most) {
 
 }  // namespace
 
-// ClusterTown
+// ClusterWorld
 
-detail::QueueHandle ClusterTown::handle_of(const Queue& queue) {
+detail::QueueHandle ClusterWorld::handle_of(const Queue& queue) {
   detail::QueueHandle out = *detail::Access::handle(queue);
   out.node = nullptr;
   return out;
 }
 
-void ClusterTown::add(const Queue& queue) {
+void ClusterWorld::add(const Queue& queue) {
   const auto added = queues_.emplace(queue.name(), handle_of(queue)).first;
   has_spread_queues_ = has_spread_queues_ || engine::is_spread(added->second.id);
 }
 
-std::optional<Queue> ClusterTown::queue(std::size_t peer, const std::string& name, Milliseconds timeout) {
+std::optional<Queue> ClusterWorld::queue(std::size_t peer, const std::string& name, Milliseconds timeout) {
   if (!cluster_->runs(peer)) return std::nullopt;
   return queue(cluster_->node(peer), name, timeout);
 }
 
-Queue ClusterTown::queue(const QueueService& service, const std::string& name, Milliseconds timeout) const {
+Queue ClusterWorld::queue(const QueueService& service, const std::string& name, Milliseconds timeout) const {
   auto handle = std::make_shared<detail::QueueHandle>(queues_.at(name));
   handle->node = detail::Access::state(service);
   handle->timeout = timeout;
   return detail::Access::queue(std::move(handle));
 }
 
-std::optional<std::size_t> ClusterTown::serving() const {
+std::optional<std::size_t> ClusterWorld::serving() const {
   for (std::size_t peer = 0; peer < cluster_->size(); ++peer) {
     if (cluster_->serves(peer) && !cluster_->is_paused(peer)) return peer;
   }
   return std::nullopt;
 }
 
-void ClusterTown::report(history::Invariant invariant, const history::Findings& findings) {
+void ClusterWorld::report(history::Invariant invariant, const history::Findings& findings) {
   Tally& tally = tallies_.at(static_cast<std::size_t>(invariant));
   tally.checked += findings.checked;
   tally.undecided += findings.undecided;
@@ -89,16 +89,16 @@ bool is_of_failover(const Error& error) noexcept {
 
 // ClusterClient
 
-ClusterClient::ClusterClient(ClusterTown& town, std::uint32_t number, const Client* remote)
-    : town_(town), number_(number), remote_(remote), peer_(number % town.cluster().size()) {}
+ClusterClient::ClusterClient(ClusterWorld& world, std::uint32_t number, const Client* remote)
+    : world_(world), number_(number), remote_(remote), peer_(number % world.cluster().size()) {}
 
 void ClusterClient::rest() {
-  if (town_.is_ending()) {
+  if (world_.is_ending()) {
     ended_ = true;
     return;
   }
-  town_.scheduler().after(up_to(town_.scheduler(), 300ms), [this] {
-    if (town_.is_ending()) {
+  world_.scheduler().after(up_to(world_.scheduler(), 300ms), [this] {
+    if (world_.is_ending()) {
       ended_ = true;
     } else {
       begin();
@@ -107,20 +107,21 @@ void ClusterClient::rest() {
 }
 
 void ClusterClient::retry_soon() {
-  peer_ = town_.scheduler().below(town_.cluster().size());
-  town_.scheduler().after(1ms + up_to(town_.scheduler(), 30ms), [this] { retry(); });
+  peer_ = world_.scheduler().below(world_.cluster().size());
+  world_.scheduler().after(1ms + up_to(world_.scheduler(), 30ms), [this] { retry(); });
 }
 
 std::optional<Queue> ClusterClient::queue(const std::string& name) {
-  const Milliseconds timeout = 500ms + up_to(town_.scheduler(), 5s);
-  if (remote_ != nullptr) return town_.queue(*remote_, name, timeout);
+  const Milliseconds timeout = 500ms + up_to(world_.scheduler(), 5s);
+  if (remote_ != nullptr) return world_.queue(*remote_, name, timeout);
   leadership_at_call_ = leadership();
-  return town_.queue(peer_, name, timeout);
+  return world_.queue(peer_, name, timeout);
 }
 
 std::optional<std::uint64_t> ClusterClient::leadership() const {
-  if (remote_ != nullptr || town_.has_spread_queues() || !town_.cluster().serves(peer_)) return std::nullopt;
-  return town_.cluster().observer(peer_).times(NodeEvent::leading);
+  if (remote_ != nullptr || world_.has_spread_queues() || !world_.cluster().serves(peer_))
+    return std::nullopt;
+  return world_.cluster().observer(peer_).times(NodeEvent::leading);
 }
 
 bool ClusterClient::may_have_been_repeated() const {
@@ -133,15 +134,15 @@ Operation ClusterClient::operation(Kind kind, const std::string& queue) {
   out.number = ++operations_;
   out.kind = kind;
   out.queue = queue;
-  out.start_us = town_.now_us();
+  out.start_us = world_.now_us();
   return out;
 }
 
 /// What may still take effect has no end.
 void ClusterClient::record(Operation operation, Outcome outcome) {
   operation.outcome = outcome;
-  if (outcome != Outcome::info) operation.end_us = town_.now_us();
-  town_.record(std::move(operation));
+  if (outcome != Outcome::info) operation.end_us = world_.now_us();
+  world_.record(std::move(operation));
 }
 
 // ClusterProducer
@@ -153,7 +154,7 @@ std::string ClusterProducer::doing() const {
 }
 
 void ClusterProducer::begin() {
-  auto& scheduler = town_.scheduler();
+  auto& scheduler = world_.scheduler();
   const bool in_line = scheduler.once_in(3);
   const auto way = in_line ? 1 + scheduler.below(2) : scheduler.below(3);
   request_ = way == 2 ? RequestId{session_, ++requests_} : RequestId{};
@@ -177,7 +178,7 @@ void ClusterProducer::begin() {
 void ClusterProducer::retry() {
   const auto to = queue(operations_.front().queue);
   if (!to) return retry_soon();
-  sent_to_ = town_.serving();
+  sent_to_ = world_.serving();
   to->in(request_).send_async(messages_, {},
                               [this](Result<std::vector<Result<Sent>>> sent) { answered(std::move(sent)); });
 }
@@ -185,29 +186,29 @@ void ClusterProducer::retry() {
 void ClusterProducer::answered(Result<std::vector<Result<Sent>>> sent) {
   // A batch for several parts can fail in some of them (S84). It is then repeated as a whole.
   const auto has_failed = [](const Result<Sent>& one) { return !one && is_of_failover(one.error()); };
-  if (sent && town_.has_spread_queues() && std::ranges::any_of(*sent, has_failed))
+  if (sent && world_.has_spread_queues() && std::ranges::any_of(*sent, has_failed))
     sent = Error(errc::outcome_unknown);
   if (!sent) {
     const Error& error = sent.error();
     const bool unknown = error.happened() != Happened::no;
     may_have_happened_ = may_have_happened_ || unknown;
     if (unknown) lost_at_ = sent_to_;
-    if (!is_of_failover(error)) town_.violation(doing() + ": " + error.text());
+    if (!is_of_failover(error)) world_.violation(doing() + ": " + error.text());
     // Who gives up has been told that nothing happened (I15).
-    const bool gives_up = !may_have_happened_ && town_.scheduler().once_in(10);
+    const bool gives_up = !may_have_happened_ && world_.scheduler().once_in(10);
     if (is_of_failover(error) && (!unknown || is_safe_) && !gives_up) return retry_soon();
-    if (gives_up) town_.meet(Sometimes::send_given_up);
+    if (gives_up) world_.meet(Sometimes::send_given_up);
     for (auto& one : operations_) record(std::move(one), may_have_happened_ ? Outcome::info : Outcome::fail);
     return rest();
   }
   if (may_have_happened_) {
-    town_.meet(Sometimes::send_repeated);
-    if (lost_at_ && town_.serving() != lost_at_) town_.meet(Sometimes::send_repeated_at_new_leader);
+    world_.meet(Sometimes::send_repeated);
+    if (lost_at_ && world_.serving() != lost_at_) world_.meet(Sometimes::send_repeated_at_new_leader);
   }
   for (std::size_t i = 0; i < operations_.size(); ++i) {
     const auto& one = (*sent)[i];
     if (!one) {
-      town_.violation(doing() + ", one of a batch: " + one.error().text());
+      world_.violation(doing() + ", one of a batch: " + one.error().text());
       record(std::move(operations_[i]), Outcome::info);
       continue;
     }
@@ -227,7 +228,7 @@ std::string ClusterConsumer::doing() const {
 }
 
 void ClusterConsumer::begin() {
-  auto& scheduler = town_.scheduler();
+  auto& scheduler = world_.scheduler();
   const auto dice = scheduler.below(10);
   queue_ = dice < 5 ? "work" : dice < 9 ? "line" : "dead";
   options_ = {};
@@ -235,7 +236,7 @@ void ClusterConsumer::begin() {
   if (queue_ != "line") options_.max_messages = static_cast<std::uint32_t>(1 + scheduler.below(8));
   if (!scheduler.once_in(3)) options_.wait = up_to(scheduler, 3s);
   if (scheduler.once_in(4)) options_.attempt_id = fmt::format("{}-{}", number_, ++attempts_);
-  begun_us_ = town_.now_us();
+  begun_us_ = world_.now_us();
   receive();
 }
 
@@ -245,25 +246,25 @@ void ClusterConsumer::receive() {
   const auto from = queue(queue_);
   if (!from) return retry_soon();
   operation_ = operation(Kind::receive, queue_);
-  options_.max_bytes = town_.late_receives().next_tag();
+  options_.max_bytes = world_.late_receives().next_tag();
   from->receive_async(options_, [this](Result<std::vector<Delivery>> got) { received(std::move(got)); });
 }
 
 void ClusterConsumer::received(Result<std::vector<Delivery>> got) {
   if (!got) {
-    if (!is_of_failover(got.error())) town_.violation(doing() + ": " + got.error().text());
+    if (!is_of_failover(got.error())) world_.violation(doing() + ": " + got.error().text());
     // Over a connection, the leader may have leased messages to it and the answer was lost (S71).
     const bool is_refusal = got.error() == errc::no_quorum || got.error() == errc::timeout;
     record(operation_, is_refusal && !may_have_been_repeated() ? Outcome::fail : Outcome::info);
-    if (town_.is_ending()) return rest();
+    if (world_.is_ending()) return rest();
     return retry_soon();
   }
   // If the library repeated it, the leases of its first attempt may have ended meanwhile (S21).
-  const bool outlasted_lease = Microseconds(town_.now_us() - operation_.start_us) > cluster_lease * 9 / 10;
+  const bool outlasted_lease = Microseconds(world_.now_us() - operation_.start_us) > cluster_lease * 9 / 10;
   if (outlasted_lease && may_have_been_repeated()) record(operation_, Outcome::info);
   if (may_have_been_repeated())
-    town_.late_receives().note_answer(options_.max_bytes, operation_, town_.cluster());
-  town_.unseen_receives().note_answer(options_.max_bytes, operation_, !got->empty());
+    world_.late_receives().note_answer(options_.max_bytes, operation_, world_.cluster());
+  world_.unseen_receives().note_answer(options_.max_bytes, operation_, !got->empty());
   std::uint32_t part = 0;
   for (const auto& delivery : *got) {
     Operation given = granted(operation_, delivery);
@@ -280,7 +281,7 @@ void ClusterConsumer::received(Result<std::vector<Delivery>> got) {
 
 void ClusterConsumer::settle_next() {
   if (held_.empty()) return rest();
-  auto& scheduler = town_.scheduler();
+  auto& scheduler = world_.scheduler();
   const auto dice = scheduler.below(100);
   if (dice >= 94) {  // forgotten
     held_.pop_back();
@@ -325,7 +326,7 @@ void ClusterConsumer::settle() {
   const std::span<const Delivery> one(&held_.back(), 1);
   switch (operation_.kind) {
     case Kind::nack:
-      return of->nack_async(one, {.delay = up_to(town_.scheduler(), 1s), .reason = "again"},
+      return of->nack_async(one, {.delay = up_to(world_.scheduler(), 1s), .reason = "again"},
                             answer<Returned>());
     case Kind::release: return of->release_async(one, answer<Returned>());
     case Kind::reject: return of->reject_async(one, "no good", answer<Deleted>());
@@ -343,8 +344,8 @@ void ClusterConsumer::settled(const Settled& result) {
   }
   const bool is_late =
       code == errc::stale_receipt || code == errc::lease_expired || code == errc::message_not_found;
-  if (code != errc::ok && !is_late) town_.violation(doing() + ": " + result.error.text());
-  if (code == errc::stale_receipt && kind == Kind::erase) town_.meet(Sometimes::delete_with_stale_receipt);
+  if (code != errc::ok && !is_late) world_.violation(doing() + ": " + result.error.text());
+  if (code == errc::stale_receipt && kind == Kind::erase) world_.meet(Sometimes::delete_with_stale_receipt);
   // The library repeats a delete without a request number (S34).
   if (kind == Kind::erase && result.already && may_have_been_repeated()) may_have_happened_ = true;
   // An answer that speaks of what the first try may have done says nothing of the others.
@@ -354,7 +355,7 @@ void ClusterConsumer::settled(const Settled& result) {
   operation_.already_returned = result.already && (kind == Kind::nack || kind == Kind::release);
   operation_.lease_ms = result.granted.count();
   record(operation_, !is_clear ? Outcome::info : code == errc::ok ? Outcome::ok : Outcome::fail);
-  const bool keeps = kind == Kind::extend && code == errc::ok && town_.scheduler().once_in(2);
+  const bool keeps = kind == Kind::extend && code == errc::ok && world_.scheduler().once_in(2);
   if (!keeps) held_.pop_back();
   settle_next();
 }

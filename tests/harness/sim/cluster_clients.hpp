@@ -39,9 +39,9 @@ struct Tally {
 using Tallies = std::array<Tally, static_cast<std::size_t>(history::Invariant::i15) + 1>;
 
 /// What the clients of a cluster share. **Thread** one.
-class ClusterTown {
+class ClusterWorld {
  public:
-  explicit ClusterTown(testkit::SimCluster& cluster) : cluster_(&cluster) {}
+  explicit ClusterWorld(testkit::SimCluster& cluster) : cluster_(&cluster) {}
 
   testkit::SimCluster& cluster() noexcept { return *cluster_; }
   testkit::SimScheduler& scheduler() noexcept { return cluster_->scheduler(); }
@@ -102,7 +102,7 @@ inline constexpr const char* simulated_damage = "simulated";
 class ClusterClient {
  public:
   /// Calls go through `remote`; if that is null, to the node of a peer.
-  ClusterClient(ClusterTown& town, std::uint32_t number, const Client* remote = nullptr);
+  ClusterClient(ClusterWorld& world, std::uint32_t number, const Client* remote = nullptr);
   virtual ~ClusterClient() = default;
   ClusterClient(const ClusterClient&) = delete;
   ClusterClient& operator=(const ClusterClient&) = delete;
@@ -126,7 +126,7 @@ class ClusterClient {
   history::Operation operation(history::Kind kind, const std::string& queue);
   void record(history::Operation operation, history::Outcome outcome);
 
-  ClusterTown& town_;
+  ClusterWorld& world_;
   const std::uint32_t number_;
 
  private:
@@ -145,8 +145,8 @@ class ClusterClient {
 /// in order to a group of its own in "line".
 class ClusterProducer final : public ClusterClient {
  public:
-  ClusterProducer(ClusterTown& town, std::uint32_t number, SessionId session, const Client* remote)
-      : ClusterClient(town, number, remote), session_(session) {}
+  ClusterProducer(ClusterWorld& world, std::uint32_t number, SessionId session, const Client* remote)
+      : ClusterClient(world, number, remote), session_(session) {}
 
   std::uint64_t acknowledged() const noexcept { return acknowledged_; }
   std::string doing() const override;

@@ -49,7 +49,7 @@ void ClusterConsensus::check_promise(std::size_t peer, ShardId shard, const port
   const bool votes = vote != nullptr && vote->granted && !vote->is_trial;
   const bool acknowledges = result != nullptr && result->rejected == LogIndex(0);
   if (!votes && !acknowledges) return;
-  const testkit::SimDisk& disk = town_.cluster().disk(peer);
+  const testkit::SimDisk& disk = world_.cluster().disk(peer);
   const port::HardState hard = disk.synced_hard_state(shard);
   if (hard.term > message.term) return;
   if (hard.term == message.term && (votes ? hard.vote == message.peer : disk.synced(shard) >= result->last))
@@ -60,7 +60,7 @@ void ClusterConsensus::check_promise(std::size_t peer, ShardId shard, const port
 
 void ClusterConsensus::look() {
   for (std::size_t peer = 0; peer < applied_.size(); ++peer) {
-    port::Store* const store = town_.cluster().store(peer);
+    port::Store* const store = world_.cluster().store(peer);
     if (store == nullptr) continue;
     for (const ShardId shard : replicated_shards) {
       const port::StateMachine& machine = testkit::machine_of(*store, shard);
@@ -76,7 +76,7 @@ void ClusterConsensus::look() {
 
 /// What is applied is durable there, and on a majority.
 void ClusterConsensus::check_decided(std::size_t peer, ShardId shard, LogIndex index) {
-  const testkit::SimDisk& disk = town_.cluster().disk(peer);
+  const testkit::SimDisk& disk = world_.cluster().disk(peer);
   if (disk.synced(shard) < index)
     violation(shard, fmt::format("peer {} has applied entry {} before its disk had it", peer, index.value));
   Entry& decided = groups_[shard.value].decided;
@@ -90,14 +90,15 @@ void ClusterConsensus::check_decided(std::size_t peer, ShardId shard, LogIndex i
 
 /// What a log has forgotten is in its tables, which are compared by their digests.
 bool ClusterConsensus::keeps(std::size_t peer, ShardId shard, const Entry& entry) const {
-  const testkit::SimDisk& disk = town_.cluster().disk(peer);
+  const testkit::SimDisk& disk = world_.cluster().disk(peer);
   const auto term = disk.synced_term(shard, entry.index);
   return term && entry.term ? term == entry.term : disk.synced(shard) >= entry.index;
 }
 
 /// The first alone: all others follow from it.
 void ClusterConsensus::violation(ShardId shard, const std::string& what) {
-  if (!std::exchange(has_failed_, true)) town_.violation(fmt::format("I13: shard {}: {}", shard.value, what));
+  if (!std::exchange(has_failed_, true))
+    world_.violation(fmt::format("I13: shard {}: {}", shard.value, what));
 }
 
 }  // namespace peerq::test

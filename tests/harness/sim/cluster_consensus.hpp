@@ -21,8 +21,8 @@ inline constexpr std::array replicated_shards{catalog_shard, data_shard};
 
 class ClusterConsensus {
  public:
-  ClusterConsensus(ClusterTown& town, std::size_t voters)
-      : town_(town), voters_min_(voters), applied_(town.cluster().size()) {}
+  ClusterConsensus(ClusterWorld& world, std::size_t voters)
+      : world_(world), voters_min_(voters), applied_(world.cluster().size()) {}
 
   /// From now on there may be as few as these.
   void expect_voters(std::size_t voters) noexcept { voters_min_ = std::min(voters_min_, voters); }
@@ -53,7 +53,7 @@ class ClusterConsensus {
   bool keeps(std::size_t peer, ShardId shard, const Entry& entry) const;
   void violation(ShardId shard, const std::string& what);
 
-  ClusterTown& town_;
+  ClusterWorld& world_;
   std::size_t voters_min_;
   std::array<Group, replicated_shards.size()> groups_;
   /// Of each shard, what the process of a peer had applied last.

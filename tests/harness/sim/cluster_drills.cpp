@@ -28,8 +28,8 @@ constexpr auto failover_time = 3s;
 
 /// The leader, once all members have applied what it had and it still serves; none if that takes long.
 std::optional<std::size_t> ClusterDrills::settled_leader() {
-  testkit::SimCluster& cluster = town_.cluster();
-  town_.scheduler().run_for(reconnect_time);
+  testkit::SimCluster& cluster = world_.cluster();
+  world_.scheduler().run_for(reconnect_time);
   const auto leader = cluster.leader();
   if (!leader) return std::nullopt;
   const LogIndex last = cluster.progress(*leader, data_shard).last;
@@ -39,12 +39,12 @@ std::optional<std::size_t> ClusterDrills::settled_leader() {
   const auto all_have = [&] {
     return std::all_of(members_.here().begin(), members_.here().end(), has_applied);
   };
-  const bool is_settled = town_.scheduler().run_until(all_have, town_.scheduler().now() + 10s);
+  const bool is_settled = world_.scheduler().run_until(all_have, world_.scheduler().now() + 10s);
   return is_settled && cluster.serves(*leader) ? leader : std::nullopt;
 }
 
 bool ClusterDrills::fill_backlog(std::size_t leader, std::uint64_t bytes) {
-  const auto queue = town_.queue(leader, backlog, 10s);
+  const auto queue = world_.queue(leader, backlog, 10s);
   const std::string body(backlog_message_bytes, 'b');
   for (std::uint64_t sent = 0; sent < bytes; sent += body.size()) {
     if (!queue->send(body)) return false;
@@ -53,8 +53,8 @@ bool ClusterDrills::fill_backlog(std::size_t leader, std::uint64_t bytes) {
 }
 
 void ClusterDrills::catch_up_slowly() {
-  testkit::SimCluster& cluster = town_.cluster();
-  testkit::SimScheduler& scheduler = town_.scheduler();
+  testkit::SimCluster& cluster = world_.cluster();
+  testkit::SimScheduler& scheduler = world_.scheduler();
   const auto leader = std::exchange(has_caught_up_, true) ? std::nullopt : settled_leader();
   if (!leader) return;
   std::vector<std::size_t> followers = members_.here();
@@ -81,19 +81,19 @@ void ClusterDrills::catch_up_slowly() {
   const auto ms = static_cast<std::uint64_t>((scheduler.now() - begun) / 1ms);
   const std::uint64_t received = cluster.received_bytes(follower) - received_before;
   if (!is_in_time || received > 2 * needed + workload_bytes_per_second * ms / 1'000) {
-    return town_.violation(
+    return world_.violation(
         fmt::format("peer {} needs {} bytes at {} bytes/s, and has {} after {} ms and {} bytes", follower,
                     needed, rate, is_in_time ? "caught up only" : "not caught up", ms, received));
   }
   const bool got_state = cluster.observer(follower).times(NodeEvent::state_received) > states_before;
   if (is_filled)
-    town_.meet(got_state ? Sometimes::slow_catch_up_by_snapshot : Sometimes::slow_catch_up_by_log);
-  (void)town_.queue(*leader, backlog, 10s)->purge();  // only to save time
+    world_.meet(got_state ? Sometimes::slow_catch_up_by_snapshot : Sometimes::slow_catch_up_by_log);
+  (void)world_.queue(*leader, backlog, 10s)->purge();  // only to save time
 }
 
 /// Whether each of them has a send acknowledged that it makes from now on.
 bool ClusterDrills::await_pipeliners(Milliseconds within) {
-  testkit::SimScheduler& scheduler = town_.scheduler();
+  testkit::SimScheduler& scheduler = world_.scheduler();
   const SteadyTime begun = scheduler.now();
   const auto is_served = [&](const ClusterPipeliner& one) { return one.newest_acknowledged() >= begun; };
   while (!std::all_of(pipeliners_.begin(), pipeliners_.end(), is_served)) {
@@ -105,11 +105,11 @@ bool ClusterDrills::await_pipeliners(Milliseconds within) {
 }
 
 void ClusterDrills::fail_over(bool freezes) {
-  testkit::SimCluster& cluster = town_.cluster();
-  testkit::SimScheduler& scheduler = town_.scheduler();
+  testkit::SimCluster& cluster = world_.cluster();
+  testkit::SimScheduler& scheduler = world_.scheduler();
   const auto leader = settled_leader();
   if (!leader) return;
-  if (!await_pipeliners(30s)) return town_.violation("a client is not served by a healthy cluster");
+  if (!await_pipeliners(30s)) return world_.violation("a client is not served by a healthy cluster");
   if (!cluster.serves(*leader)) return;
   freezes ? cluster.set_paused(*leader, true) : test::cut_off(cluster, *leader);
   const auto is_replaced = [&] {
@@ -119,10 +119,10 @@ void ClusterDrills::fail_over(bool freezes) {
   for (ClusterPipeliner& one : pipeliners_) one.send_for(2s);
   if (scheduler.run_until(is_replaced, scheduler.now() + 10s)) {
     if (!await_pipeliners(failover_time)) {
-      town_.violation(fmt::format("peer {} was {} and replaced, and a client is not served within 3 s",
-                                  *leader, freezes ? "frozen" : "cut off"));
+      world_.violation(fmt::format("peer {} was {} and replaced, and a client is not served within 3 s",
+                                   *leader, freezes ? "frozen" : "cut off"));
     }
-    town_.meet(freezes ? Sometimes::clients_left_frozen_leader : Sometimes::clients_left_isolated_leader);
+    world_.meet(freezes ? Sometimes::clients_left_frozen_leader : Sometimes::clients_left_isolated_leader);
   }
   cluster.set_paused(*leader, false);
   watch_.note_return(*leader);

@@ -19,9 +19,9 @@ class ClusterDrills {
   /// The queue that holds what a follower has missed.
   static constexpr const char* backlog = "backlog";
 
-  ClusterDrills(ClusterTown& town, ClusterWatch& watch, const ClusterMembers& members,
+  ClusterDrills(ClusterWorld& world, ClusterWatch& watch, const ClusterMembers& members,
                 std::deque<ClusterPipeliner>& pipeliners)
-      : town_(town), watch_(watch), members_(members), pipeliners_(pipeliners) {}
+      : world_(world), watch_(watch), members_(members), pipeliners_(pipeliners) {}
 
   /// A follower misses some MiB and returns on a slow link. It must catch up within twice the time and bytes
   /// that the link needs for them. Does nothing the second time, because it is expensive.
@@ -35,7 +35,7 @@ class ClusterDrills {
   bool fill_backlog(std::size_t leader, std::uint64_t bytes);
   bool await_pipeliners(Milliseconds within);
 
-  ClusterTown& town_;
+  ClusterWorld& world_;
   ClusterWatch& watch_;
   const ClusterMembers& members_;
   std::deque<ClusterPipeliner>& pipeliners_;

@@ -21,10 +21,10 @@ class BorrowedNode {
 
 }  // namespace
 
-Error at_leader(ClusterTown& town, const std::function<void(Node&)>& what) {
-  const auto leader = town.cluster().leader(500ms);
+Error at_leader(ClusterWorld& world, const std::function<void(Node&)>& what) {
+  const auto leader = world.cluster().leader(500ms);
   if (!leader) return errc::no_quorum;
-  BorrowedNode node(town.cluster().node(*leader));
+  BorrowedNode node(world.cluster().node(*leader));
   try {
     what(*node);
     return {};

@@ -30,6 +30,6 @@ const auto& drawn(const Duties& duties, std::uint64_t number) {
 
 /// Does it at the peer that leads, which may die meanwhile. **Errors** also what `what` throws; no_quorum
 /// when nobody leads.
-Error at_leader(ClusterTown& town, const std::function<void(Node&)>& what);
+Error at_leader(ClusterWorld& world, const std::function<void(Node&)>& what);
 
 }  // namespace peerq::test

@@ -50,37 +50,37 @@ Milliseconds Swarm::calendar_error() const { return has(Fault::calendar) ? calen
 
 // ClusterFaults
 
-ClusterFaults::ClusterFaults(ClusterTown& town, ClusterWatch& watch, ClusterMembers& members,
+ClusterFaults::ClusterFaults(ClusterWorld& world, ClusterWatch& watch, ClusterMembers& members,
                              std::deque<ClusterPipeliner>& pipeliners, const Swarm& swarm)
-    : town_(town),
+    : world_(world),
       watch_(watch),
       members_(members),
       pipeliners_(pipeliners),
-      drills_(town, watch, members, pipeliners),
+      drills_(world, watch, members, pipeliners),
       swarm_(swarm),
-      random_(town.scheduler().seed() ^ 0xfa'0175) {}
+      random_(world.scheduler().seed() ^ 0xfa'0175) {}
 
 /// Peers that come later are new: an older one could not read what the others have written by then.
 void ClusterFaults::begin() {
   if (!swarm_.upgrades) return;
-  for (std::size_t peer = 0; peer < town_.cluster().size(); ++peer)
-    town_.cluster().set_versions(peer, {.common = older_version, .newest = engine::entry_version});
+  for (std::size_t peer = 0; peer < world_.cluster().size(); ++peer)
+    world_.cluster().set_versions(peer, {.common = older_version, .newest = engine::entry_version});
   for (const std::size_t peer : members_.here()) {
     if (peer % 2 != 0) continue;
     old_.insert(peer);
-    town_.cluster().set_versions(peer, {.common = older_version, .newest = older_version});
+    world_.cluster().set_versions(peer, {.common = older_version, .newest = older_version});
   }
 }
 
 /// While others are still old, which go on reading what it writes.
 void ClusterFaults::upgrade(std::size_t peer) {
   if (old_.erase(peer) == 0) return;
-  town_.cluster().set_versions(peer, {.common = older_version, .newest = engine::entry_version});
-  if (!old_.empty()) town_.meet(Sometimes::peer_upgraded);
+  world_.cluster().set_versions(peer, {.common = older_version, .newest = engine::entry_version});
+  if (!old_.empty()) world_.meet(Sometimes::peer_upgraded);
 }
 
 void ClusterFaults::disturb() {
-  testkit::SimScheduler& scheduler = town_.scheduler();
+  testkit::SimScheduler& scheduler = world_.scheduler();
   members_.tend();
   // More is mended than broken.
   if (!scheduler.once_in(3)) {
@@ -97,13 +97,13 @@ void ClusterFaults::disturb() {
 std::size_t ClusterFaults::victim() {
   const auto& here = members_.here();
   const auto leader = std::find_if(here.begin(), here.end(),
-                                   [this](std::size_t peer) { return town_.cluster().serves(peer); });
-  if (leader != here.end() && town_.scheduler().once_in(2)) return *leader;
-  return here[town_.scheduler().below(here.size())];
+                                   [this](std::size_t peer) { return world_.cluster().serves(peer); });
+  if (leader != here.end() && world_.scheduler().once_in(2)) return *leader;
+  return here[world_.scheduler().below(here.size())];
 }
 
 void ClusterFaults::strike(Fault fault, std::size_t peer) {
-  testkit::SimCluster& cluster = town_.cluster();
+  testkit::SimCluster& cluster = world_.cluster();
   switch (fault) {
     case Fault::kill: return strike_down(peer, false);
     case Fault::power_cut: return strike_down(peer, true);
@@ -124,7 +124,7 @@ void ClusterFaults::strike(Fault fault, std::size_t peer) {
     case Fault::removed_peer: return members_.remove(peer);
     case Fault::damage: return damage(peer);
     case Fault::brief_cut: return cut_leader_briefly();
-    case Fault::slow_link: return cluster.set_rate(peer, 125'000U << town_.scheduler().below(6));
+    case Fault::slow_link: return cluster.set_rate(peer, 125'000U << world_.scheduler().below(6));
     case Fault::slow_catch_up: return make_healthy() ? drills_.catch_up_slowly() : void();
     case Fault::failover: return make_healthy() ? drills_.fail_over(random_() % 2 == 0) : void();
     case Fault::count: return;
@@ -133,14 +133,14 @@ void ClusterFaults::strike(Fault fault, std::size_t peer) {
 
 /// Sometimes just when a message has gone to the dead-letter queue.
 void ClusterFaults::strike_down(std::size_t peer, bool power) {
-  if (!town_.scheduler().once_in(3) || !await_dead_letter(peer)) return crash(peer, power);
-  town_.meet(Sometimes::killed_after_dead_letter);
+  if (!world_.scheduler().once_in(3) || !await_dead_letter(peer)) return crash(peer, power);
+  world_.meet(Sometimes::killed_after_dead_letter);
   die(peer, power);
 }
 
 /// At a random moment, maybe in the middle of a commit or checkpoint.
 void ClusterFaults::crash(std::size_t peer, bool power) {
-  testkit::SimScheduler& scheduler = town_.scheduler();
+  testkit::SimScheduler& scheduler = world_.scheduler();
   const auto after = std::chrono::microseconds(scheduler.below(5'000));
   scheduler.after(after, [this, peer, power] { die(peer, power); });
   if (work_) work_();
@@ -151,12 +151,12 @@ void ClusterFaults::crash(std::size_t peer, bool power) {
 void ClusterFaults::cut_power_of_all() {
   const bool at_once = random_() % 3 != 0 && await_answer();
   for (const std::size_t peer : members_.here()) at_once ? die(peer, true) : crash(peer, true);
-  if (at_once) town_.meet(Sometimes::power_cut_after_answer);
+  if (at_once) world_.meet(Sometimes::power_cut_after_answer);
 }
 
 /// To a send; false when that takes too long.
 bool ClusterFaults::await_answer() {
-  const auto& operations = town_.history().operations;
+  const auto& operations = world_.history().operations;
   std::size_t seen = operations.size();
   const auto is_answered = [&] {
     while (seen < operations.size()) {
@@ -165,20 +165,20 @@ bool ClusterFaults::await_answer() {
     }
     return false;
   };
-  return town_.scheduler().run_until(is_answered, town_.scheduler().now() + 3s);
+  return world_.scheduler().run_until(is_answered, world_.scheduler().now() + 3s);
 }
 
 /// False when that takes too long, or somebody else leads.
 bool ClusterFaults::await_dead_letter(std::size_t peer) {
-  testkit::SimCluster& cluster = town_.cluster();
+  testkit::SimCluster& cluster = world_.cluster();
   const auto count = [&] { return cluster.observer(peer).count(NodeEvent::message_dead_lettered); };
   const std::uint64_t before = count();
   return cluster.serves(peer) &&
-         town_.scheduler().run_until([&] { return count() > before; }, town_.scheduler().now() + 3s);
+         world_.scheduler().run_until([&] { return count() > before; }, world_.scheduler().now() + 3s);
 }
 
 void ClusterFaults::die(std::size_t peer, bool power) {
-  testkit::SimCluster& cluster = town_.cluster();
+  testkit::SimCluster& cluster = world_.cluster();
   if (!cluster.runs(peer)) return;
   ++crashes_;
   watch_.note_death(peer);
@@ -186,16 +186,16 @@ void ClusterFaults::die(std::size_t peer, bool power) {
 }
 
 void ClusterFaults::close(std::size_t peer) {
-  testkit::SimCluster& cluster = town_.cluster();
+  testkit::SimCluster& cluster = world_.cluster();
   if (!cluster.runs(peer)) return;
   free_disk(peer);
   if (auto closed = cluster.close(peer, 3s); !closed && closed.error() != errc::timeout)
-    town_.violation(fmt::format("peer {} does not close: {}", peer, closed.error().text()));
+    world_.violation(fmt::format("peer {} does not close: {}", peer, closed.error().text()));
 }
 
 void ClusterFaults::cut_off(std::size_t peer, bool both_ways) {
-  testkit::SimCluster& cluster = town_.cluster();
-  const bool silent = town_.scheduler().once_in(2);
+  testkit::SimCluster& cluster = world_.cluster();
+  const bool silent = world_.scheduler().once_in(2);
   for (std::size_t i = 0; i < cluster.size(); ++i) {
     if (i == peer) continue;
     if (both_ways || silent) cluster.cut(peer, i);
@@ -207,12 +207,12 @@ void ClusterFaults::cut_off(std::size_t peer, bool both_ways) {
 void ClusterFaults::partition() {
   std::array<std::vector<std::size_t>, 2> sides;
   for (const std::size_t peer : members_.here()) {
-    if (!town_.scheduler().once_in(5)) sides.at(town_.scheduler().below(2)).push_back(peer);
+    if (!world_.scheduler().once_in(5)) sides.at(world_.scheduler().below(2)).push_back(peer);
   }
   for (const std::size_t one : sides[0]) {
     for (const std::size_t other : sides[1]) {
-      town_.cluster().cut(one, other);
-      town_.cluster().cut(other, one);
+      world_.cluster().cut(one, other);
+      world_.cluster().cut(other, one);
     }
   }
 }
@@ -221,13 +221,13 @@ void ClusterFaults::partition() {
 void ClusterFaults::cut_leader_briefly() {
   mend_links();
   for (int cuts = 0; cuts < 4; ++cuts) {
-    const auto leader = town_.cluster().leader(2s);
+    const auto leader = world_.cluster().leader(2s);
     if (!leader) return;
     for (ClusterPipeliner& one : pipeliners_) one.send_for(1s);
-    town_.scheduler().run_for(Milliseconds(random_() % 300));
+    world_.scheduler().run_for(Milliseconds(random_() % 300));
     cut_off(*leader, true);
-    town_.scheduler().run_for(Milliseconds(500 + random_() % 700));
-    if (!town_.cluster().serves(*leader)) town_.meet(Sometimes::leader_cut_briefly);
+    world_.scheduler().run_for(Milliseconds(500 + random_() % 700));
+    if (!world_.cluster().serves(*leader)) world_.meet(Sometimes::leader_cut_briefly);
     mend_links();
   }
 }
@@ -240,57 +240,57 @@ bool ClusterFaults::make_healthy() {
 
 /// For a while; the others go on.
 void ClusterFaults::fill_disk(std::size_t peer) {
-  if (!town_.cluster().runs(peer)) return;
-  town_.cluster().disk(peer).set_full(true);
+  if (!world_.cluster().runs(peer)) return;
+  world_.cluster().disk(peer).set_full(true);
   full_.insert(peer);
-  const bool follows = !town_.cluster().serves(peer);
+  const bool follows = !world_.cluster().serves(peer);
   const LogIndex last = watch_.log().last();
-  town_.scheduler().after(Milliseconds(town_.scheduler().below(trouble_ms)), [this, peer, follows, last] {
+  world_.scheduler().after(Milliseconds(world_.scheduler().below(trouble_ms)), [this, peer, follows, last] {
     const bool others_went_on = follows && watch_.log().last() > last;
-    if (full_.contains(peer) && others_went_on) town_.meet(Sometimes::disk_full_on_follower);
+    if (full_.contains(peer) && others_went_on) world_.meet(Sometimes::disk_full_on_follower);
     free_disk(peer);
   });
 }
 
 void ClusterFaults::free_disk(std::size_t peer) {
-  town_.cluster().disk(peer).set_full(false);
+  world_.cluster().disk(peer).set_full(false);
   full_.erase(peer);
 }
 
 /// For a while: the others take it for dead.
 void ClusterFaults::pause(std::size_t peer) {
-  const bool led = town_.cluster().serves(peer);
-  town_.cluster().set_paused(peer, true);
-  town_.scheduler().after(Milliseconds(town_.scheduler().below(trouble_ms)), [this, peer, led] {
-    testkit::SimCluster& cluster = town_.cluster();
+  const bool led = world_.cluster().serves(peer);
+  world_.cluster().set_paused(peer, true);
+  world_.scheduler().after(Milliseconds(world_.scheduler().below(trouble_ms)), [this, peer, led] {
+    testkit::SimCluster& cluster = world_.cluster();
     const auto& here = members_.here();
     const bool is_replaced =
         led && cluster.is_paused(peer) && std::any_of(here.begin(), here.end(), [&](std::size_t other) {
           return other != peer && cluster.serves(other);
         });
-    if (is_replaced) town_.meet(Sometimes::leader_replaced_while_paused);
-    if (!led && cluster.is_paused(peer) && town_.serving()) town_.meet(Sometimes::follower_frozen);
+    if (is_replaced) world_.meet(Sometimes::leader_replaced_while_paused);
+    if (!led && cluster.is_paused(peer) && world_.serving()) world_.meet(Sometimes::follower_frozen);
     cluster.set_paused(peer, false);
   });
 }
 
 /// Somebody sets it, and it is wrong from then on. Or those of all: who tells them the time is wrong.
 void ClusterFaults::set_calendar(std::size_t peer) {
-  testkit::SimCluster& cluster = town_.cluster();
+  testkit::SimCluster& cluster = world_.cluster();
   const auto range = static_cast<std::uint64_t>(calendar_jump.count());
-  const auto drawn = static_cast<std::int64_t>(town_.scheduler().below(2 * range + 1));
+  const auto drawn = static_cast<std::int64_t>(world_.scheduler().below(2 * range + 1));
   const bool all = random_() % 2 == 0;
   for (std::size_t one = 0; one < cluster.size(); ++one) {
     if (all || one == peer) cluster.set_calendar(one, Milliseconds(drawn) - calendar_jump);
   }
-  if (all) town_.meet(Sometimes::calendars_of_all_set);
-  if (cluster.serves(peer)) town_.meet(Sometimes::calendar_of_leader_set);
+  if (all) world_.meet(Sometimes::calendars_of_all_set);
+  if (cluster.serves(peer)) world_.meet(Sometimes::calendar_of_leader_set);
 }
 
 /// Cut off until the others' logs have forgotten what it lacks: it needs a state, and if it led, its own log
 /// ends with what nobody else has.
 void ClusterFaults::exile(std::size_t peer) {
-  testkit::SimCluster& cluster = town_.cluster();
+  testkit::SimCluster& cluster = world_.cluster();
   mend_links();
   for (const std::size_t other : members_.here()) restart(other);
   cut_off(peer, true);
@@ -302,7 +302,7 @@ void ClusterFaults::exile(std::size_t peer) {
              cluster.progress(other, data_shard).first > next(own->last);
     });
   };
-  for (int i = 0; i < 60 && !is_forgotten(); ++i) town_.scheduler().run_for(500ms);
+  for (int i = 0; i < 60 && !is_forgotten(); ++i) world_.scheduler().run_for(500ms);
   mend_links();
 }
 
@@ -310,8 +310,8 @@ void ClusterFaults::exile(std::size_t peer) {
 /// The others give it back before anything else happens: a second one that is lost meanwhile can be one
 /// too many.
 void ClusterFaults::damage(std::size_t peer) {
-  testkit::SimCluster& cluster = town_.cluster();
-  testkit::SimScheduler& scheduler = town_.scheduler();
+  testkit::SimCluster& cluster = world_.cluster();
+  testkit::SimScheduler& scheduler = world_.scheduler();
   if (!make_healthy() || !cluster.runs(peer) || cluster.serves(peer)) return;
   const auto times = [&] { return cluster.observer(peer).times(NodeEvent::shard_rebuilt); };
   const std::uint64_t before = times();
@@ -319,17 +319,17 @@ void ClusterFaults::damage(std::size_t peer) {
   // Not through the service, which would take this for a report about what the leader sent.
   root_of(cluster, peer)->stop_shard(shard, Error(errc::corrupt, simulated_damage));
   if (!scheduler.run_until([&] { return times() > before; }, scheduler.now() + peace))
-    return town_.violation(fmt::format("a damaged shard of peer {} is not rebuilt", peer));
-  town_.meet(Sometimes::shard_rebuilt);
+    return world_.violation(fmt::format("a damaged shard of peer {} is not rebuilt", peer));
+  world_.meet(Sometimes::shard_rebuilt);
 }
 
 void ClusterFaults::mend_links() {
   for (const std::size_t peer : members_.here()) watch_.note_return(peer);
-  town_.cluster().heal();
+  world_.cluster().heal();
 }
 
 void ClusterFaults::restart(std::size_t peer) {
-  if (town_.cluster().runs(peer)) return;
+  if (world_.cluster().runs(peer)) return;
   free_disk(peer);
   upgrade(peer);
   watch_.note_return(peer);
@@ -337,7 +337,7 @@ void ClusterFaults::restart(std::size_t peer) {
 }
 
 void ClusterFaults::heal() {
-  testkit::SimCluster& cluster = town_.cluster();
+  testkit::SimCluster& cluster = world_.cluster();
   mend_links();
   cluster.set_links({});
   for (const std::size_t peer : members_.here()) {
@@ -352,7 +352,7 @@ void ClusterFaults::heal() {
 void ClusterFaults::heal_majority() {
   heal();
   const auto& here = members_.here();
-  const std::size_t first = town_.scheduler().below(here.size());
+  const std::size_t first = world_.scheduler().below(here.size());
   for (std::size_t i = 0; i < (here.size() - 1) / 2; ++i) die(here[(first + i) % here.size()], false);
 }
 

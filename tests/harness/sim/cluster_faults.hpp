@@ -69,7 +69,7 @@ struct Swarm {
 
 class ClusterFaults {
  public:
-  ClusterFaults(ClusterTown& town, ClusterWatch& watch, ClusterMembers& members,
+  ClusterFaults(ClusterWorld& world, ClusterWatch& watch, ClusterMembers& members,
                 std::deque<ClusterPipeliner>& pipeliners, const Swarm& swarm);
   ClusterFaults(const ClusterFaults&) = delete;
   ClusterFaults& operator=(const ClusterFaults&) = delete;
@@ -113,7 +113,7 @@ class ClusterFaults {
   void restart(std::size_t peer);
   void upgrade(std::size_t peer);
 
-  ClusterTown& town_;
+  ClusterWorld& world_;
   ClusterWatch& watch_;
   ClusterMembers& members_;
   std::deque<ClusterPipeliner>& pipeliners_;

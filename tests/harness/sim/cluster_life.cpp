@@ -69,16 +69,16 @@ ClusterLife::ClusterLife(std::uint64_t seed, std::size_t peers)
       founders_(peers),
       swarm_(seed),
       cluster_(options_for(seed, peers, swarm_)),
-      town_(cluster_),
-      watch_(town_, peers),
-      members_(town_, watch_, peers),
-      faults_(town_, watch_, members_, pipeliners_, swarm_) {
+      world_(cluster_),
+      watch_(world_, peers),
+      members_(world_, watch_, peers),
+      faults_(world_, watch_, members_, pipeliners_, swarm_) {
   settle_in();
 }
 
 /// What clients hold of the peers goes before the scheduler does, and they are there for their last answers.
 ClusterLife::~ClusterLife() {
-  town_.end_work();
+  world_.end_work();
   for (std::size_t i = 0; i < cluster_.size(); ++i) cluster_.lose(i);
   clients_.clear();
   producers_.clear();
@@ -99,8 +99,8 @@ history::DeduplicationWindow ClusterLife::window() const {
 void ClusterLife::make_queues(Node& node) {
   const auto create = [&](const char* name, const QueueOptions& options) {
     const auto made = node.create_queue(name, options);
-    if (!made) return town_.violation(fmt::format("{}: {}", name, made.error().text()));
-    town_.add(*made);
+    if (!made) return world_.violation(fmt::format("{}: {}", name, made.error().text()));
+    world_.add(*made);
   };
   create("dead", {.visibility_timeout = cluster_lease});
   create("work", {.visibility_timeout = cluster_lease,
@@ -130,10 +130,10 @@ void ClusterLife::connect_clients(Node& node) {
       const auto first = static_cast<std::ptrdiff_t>(cluster_.scheduler().below(peers.size()));
       std::rotate(peers.begin(), peers.begin() + first, peers.end());
       const Client& client = clients_.emplace_back(cluster_.connect(user, peers).value());
-      pipeliners_.emplace_back(town_, static_cast<std::uint32_t>(40 + clients_.size()), client);
+      pipeliners_.emplace_back(world_, static_cast<std::uint32_t>(40 + clients_.size()), client);
     }
   } catch (const BadResult& bad) {
-    town_.violation(std::string("a client cannot connect: ") + bad.what());
+    world_.violation(std::string("a client cannot connect: ") + bad.what());
   }
 }
 
@@ -141,24 +141,24 @@ void ClusterLife::settle_in() {
   faults_.begin();
   for (const std::size_t peer : members_.here()) watch_.start(peer);
   const auto leader = cluster_.leader();
-  if (!leader) return town_.violation("nobody leads at first");
+  if (!leader) return world_.violation("nobody leads at first");
   Node& node = cluster_.node(*leader);
   make_queues(node);
   if (swarm_.is_operated) {
-    operator_.emplace(town_).begin(node);
+    operator_.emplace(world_).begin(node);
     faults_.disturb_work([this] { operator_->act(); });
   }
   connect_clients(node);
-  for (std::uint32_t i = 1; i <= 3 && town_.violations().empty(); ++i) {
+  for (std::uint32_t i = 1; i <= 3 && world_.violations().empty(); ++i) {
     const bool is_remote = i == 3;
     const auto session = is_remote ? clients_.front().open_session() : node.open_session();
-    if (!session) return town_.violation("no session: " + session.error().text());
+    if (!session) return world_.violation("no session: " + session.error().text());
     producers_.push_back(
-        std::make_unique<ClusterProducer>(town_, i, session->id(), is_remote ? &clients_.front() : nullptr));
+        std::make_unique<ClusterProducer>(world_, i, session->id(), is_remote ? &clients_.front() : nullptr));
     consumers_.push_back(
-        std::make_unique<ClusterConsumer>(town_, 10 + i, is_remote ? &clients_.back() : nullptr));
+        std::make_unique<ClusterConsumer>(world_, 10 + i, is_remote ? &clients_.back() : nullptr));
   }
-  repeater_ = std::make_unique<ClusterRepeater>(town_, 21);
+  repeater_ = std::make_unique<ClusterRepeater>(world_, 21);
   for (const auto& producer : producers_) producer->start();
   for (const auto& consumer : consumers_) consumer->start();
   repeater_->start();
@@ -167,7 +167,7 @@ void ClusterLife::settle_in() {
 
 void ClusterLife::run(std::uint64_t steps) {
   auto& scheduler = cluster_.scheduler();
-  for (; steps > 0 && town_.violations().empty(); --steps) {
+  for (; steps > 0 && world_.violations().empty(); --steps) {
     scheduler.run_for(Milliseconds(scheduler.below(swarm_.pause_ms)));
     if (operator_) operator_->act();
     faults_.disturb();
@@ -175,19 +175,19 @@ void ClusterLife::run(std::uint64_t steps) {
 }
 
 void ClusterLife::prove() {
-  if (!town_.violations().empty()) return;
+  if (!world_.violations().empty()) return;
   if (!members_.is_changing() && cluster_.scheduler().once_in(2)) see_majority_serve();
   faults_.heal();
   see_first_commit();
   if (!members_.settle(60s))
-    town_.violation("the members do not become as they are wanted: " + members_.doing());
+    world_.violation("the members do not become as they are wanted: " + members_.doing());
   if (operator_) operator_->finish();
   see_work_end();
   cluster_.scheduler().run_for(15s);  // leases and delays end
   for (const char* name : {"work", "line", "dead"}) {
-    if (town_.violations().empty()) drain_queue(town_, name);
+    if (world_.violations().empty()) drain_queue(world_, name);
   }
-  if (town_.violations().empty()) see_equal_logs();
+  if (world_.violations().empty()) see_equal_logs();
   check();
 }
 
@@ -195,7 +195,7 @@ void ClusterLife::prove() {
 void ClusterLife::see_majority_serve() {
   faults_.heal_majority();
   see_first_commit();
-  town_.meet(Sometimes::majority_alone_served);
+  world_.meet(Sometimes::majority_alone_served);
 }
 
 /// I16
@@ -207,23 +207,23 @@ void ClusterLife::see_first_commit() {
   while (scheduler.now() < until) {
     const auto leader = cluster_.leader(until - scheduler.now());
     if (!leader) break;
-    const auto queue = town_.queue(*leader, "work", 500ms);
-    Operation probe{.process = drainer, .kind = Kind::send, .start_us = town_.now_us(), .queue = "work"};
+    const auto queue = world_.queue(*leader, "work", 500ms);
+    Operation probe{.process = drainer, .kind = Kind::send, .start_us = world_.now_us(), .queue = "work"};
     probe.number = static_cast<std::uint64_t>(probe.start_us);
     probe.body = history::BodyTag{drainer, probe.number};
     const auto sent = queue->send(history::make_body(*probe.body));
     probe.outcome = sent ? Outcome::ok : Outcome::info;
     if (sent) probe.message = to_string(sent->id);
-    if (sent) probe.end_us = town_.now_us();
-    town_.record(probe);
+    if (sent) probe.end_us = world_.now_us();
+    world_.record(probe);
     if (sent) return;
     scheduler.run_for(1ms);
   }
-  town_.violation("in peace, nothing was committed within ten election timeouts");
+  world_.violation("in peace, nothing was committed within ten election timeouts");
 }
 
 void ClusterLife::see_work_end() {
-  town_.end_work();
+  world_.end_work();
   std::vector<const ClusterClient*> clients{repeater_.get()};
   for (const auto& producer : producers_) clients.push_back(producer.get());
   for (const auto& consumer : consumers_) clients.push_back(consumer.get());
@@ -234,10 +234,10 @@ void ClusterLife::see_work_end() {
   };
   if (scheduler.run_until(ended, scheduler.now() + 60s)) return;
   for (const auto* client : clients) {
-    if (!client->has_ended()) town_.violation("does not end: " + client->doing());
+    if (!client->has_ended()) world_.violation("does not end: " + client->doing());
   }
   for (const ClusterPipeliner& one : pipeliners_) {
-    if (!one.is_idle()) town_.violation("a pipelined send is never answered");
+    if (!one.is_idle()) world_.violation("a pipelined send is never answered");
   }
 }
 
@@ -263,7 +263,7 @@ void ClusterLife::see_equal_logs() {
                             at.first.value, at.last.value);
     }
   }
-  town_.violation("peers do not catch up:" + places);
+  world_.violation("peers do not catch up:" + places);
 }
 
 void ClusterLife::check() {
@@ -271,18 +271,18 @@ void ClusterLife::check() {
   watch_.check_places();
   watch_.note_leases();
   watch_.log().record_late_receives();
-  check_messages(town_, swarm_.drift_thousandths);
-  check_groups(town_);
+  check_messages(world_, swarm_.drift_thousandths);
+  check_groups(world_);
   if (seed_ % replayed_lives == 0) watch_.log().check();
   if (const auto leader = cluster_.leader()) {
     repeater_->check(*leader, window());
     for (ClusterPipeliner& one : pipeliners_) one.check(*leader);
   }
   if (operator_) operator_->check();
-  if (!town_.violations().empty()) return;
+  if (!world_.violations().empty()) return;
   // Nothing is under way, and nothing more gets from one to the other.
   for (const std::size_t peer : members_.here()) faults_.cut_off(peer, true);
-  check_states(town_, members_.here());
+  check_states(world_, members_.here());
 }
 
 ClusterFacts ClusterLife::facts() const {
@@ -295,10 +295,10 @@ ClusterFacts ClusterLife::facts() const {
     out.checkpoints += cluster_.disk(i).facts().checkpoints;
   }
   out.crashes = faults_.crashes();
-  out.node_seconds = static_cast<std::uint64_t>(town_.now_us() / 1'000'000) * founders_;
-  out.steps = town_.steps();
-  out.tallies = town_.tallies();
-  out.met = town_.met();
+  out.node_seconds = static_cast<std::uint64_t>(world_.now_us() / 1'000'000) * founders_;
+  out.steps = world_.steps();
+  out.tallies = world_.tallies();
+  out.met = world_.met();
   out.met[static_cast<std::size_t>(Sometimes::state_received)] = out.states;
   return out;
 }

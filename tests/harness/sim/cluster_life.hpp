@@ -62,7 +62,7 @@ class ClusterLife {
   /// Heals everything and waits for its end; then the rest is final.
   void prove();
 
-  const std::vector<std::string>& violations() const noexcept { return town_.violations(); }
+  const std::vector<std::string>& violations() const noexcept { return world_.violations(); }
   ClusterFacts facts() const;
 
  private:
@@ -84,7 +84,7 @@ class ClusterLife {
   const std::size_t founders_;
   const Swarm swarm_;
   testkit::SimCluster cluster_;
-  ClusterTown town_;
+  ClusterWorld world_;
   ClusterWatch watch_;
   ClusterMembers members_;
   /// One for each of `remote_users`.

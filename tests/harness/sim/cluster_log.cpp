@@ -10,7 +10,7 @@ namespace peerq::test {
 /// Only from who serves. What it has applied is committed, and its disk has just that or less: whatever it
 /// had to correct in its log was written before it could ask for votes.
 void ClusterLog::gather() {
-  testkit::SimCluster& cluster = town_.cluster();
+  testkit::SimCluster& cluster = world_.cluster();
   for (std::size_t peer = 0; peer < cluster.size(); ++peer) {
     port::Store* const store = cluster.serves(peer) ? cluster.store(peer) : nullptr;
     if (store != nullptr) gather_from(*store);
@@ -29,7 +29,7 @@ void ClusterLog::gather_from(port::Store& store) {
     last_ = record.index;
     return Result<void>();
   });
-  if (!taken) town_.violation("a committed entry cannot be read: " + taken.error().text());
+  if (!taken) world_.violation("a committed entry cannot be read: " + taken.error().text());
 }
 
 std::optional<Term> ClusterLog::term_of(LogIndex index) const {
@@ -38,13 +38,13 @@ std::optional<Term> ClusterLog::term_of(LogIndex index) const {
 }
 
 void ClusterLog::record_late_receives() const {
-  for (auto& receive : town_.late_receives().find(records_)) town_.record(std::move(receive));
+  for (auto& receive : world_.late_receives().find(records_)) world_.record(std::move(receive));
 }
 
 void ClusterLog::check() const {
   if (!is_whole_) return;
-  town_.report(history::Invariant::i10, history::check_log(town_.history(), records_));
-  town_.meet(Sometimes::log_replayed);
+  world_.report(history::Invariant::i10, history::check_log(world_.history(), records_));
+  world_.meet(Sometimes::log_replayed);
 }
 
 }  // namespace peerq::test

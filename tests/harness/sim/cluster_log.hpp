@@ -13,7 +13,7 @@ namespace peerq::test {
 
 class ClusterLog {
  public:
-  explicit ClusterLog(ClusterTown& town) : town_(town) {}
+  explicit ClusterLog(ClusterWorld& world) : world_(world) {}
 
   /// Takes up what is new. To be called so often that no log has forgotten it.
   void gather();
@@ -32,7 +32,7 @@ class ClusterLog {
  private:
   void gather_from(port::Store& store);
 
-  ClusterTown& town_;
+  ClusterWorld& world_;
   std::map<LogIndex, port::LogRecord> records_;
   LogIndex last_;
   bool is_whole_ = true;

@@ -41,14 +41,14 @@ std::vector<port::Server> configuration_of(port::Store& store, ShardId shard) {
 
 }  // namespace
 
-ClusterMembers::ClusterMembers(ClusterTown& town, ClusterWatch& watch, std::size_t founders)
-    : town_(town), watch_(watch), here_(founders), next_(founders) {
+ClusterMembers::ClusterMembers(ClusterWorld& world, ClusterWatch& watch, std::size_t founders)
+    : world_(world), watch_(watch), here_(founders), next_(founders) {
   std::iota(here_.begin(), here_.end(), std::size_t{0});
 }
 
 void ClusterMembers::add() {
-  if (change_ || next_ == town_.cluster().size()) return;
-  const bool follows = (town_.scheduler().seed() + next_) % 2 == 0;
+  if (change_ || next_ == world_.cluster().size()) return;
+  const bool follows = (world_.scheduler().seed() + next_) % 2 == 0;
   begin({.verb = MemberVerb::add, .comes = next_, .follows = follows});
 }
 
@@ -57,7 +57,7 @@ void ClusterMembers::remove(std::size_t peer) {
 }
 
 void ClusterMembers::replace(std::size_t peer) {
-  if (change_ || next_ == town_.cluster().size()) return;
+  if (change_ || next_ == world_.cluster().size()) return;
   watch_.note_death(peer);
   leaves(peer);
   begin({.verb = MemberVerb::replace, .comes = next_, .goes = peer});
@@ -71,29 +71,29 @@ void ClusterMembers::begin(const Change& change) {
 }
 
 void ClusterMembers::leaves(std::size_t peer) {
-  town_.cluster().lose(peer);
+  world_.cluster().lose(peer);
   std::erase(here_, peer);
 }
 
 void ClusterMembers::tend() {
   if (!change_) return;
-  const auto leader = town_.cluster().leader(1s);
+  const auto leader = world_.cluster().leader(1s);
   if (!leader || !is_told(*leader) || !has_come(*leader) || !is_promoted(*leader)) return;
   if (is_as_wanted(*leader) && is_committed(*leader)) finish();
 }
 
 /// As `Node::add_peer` and the others, but with less patience.
 Error ClusterMembers::ask(std::size_t leader, MemberVerb verb, PeerId peer, const std::string& address) {
-  if (!town_.cluster().runs(leader)) return errc::closed;
+  if (!world_.cluster().runs(leader)) return errc::closed;
   const auto request = node::make_command(
       engine::ChangeMembers{.verb = verb, .peer = peer, .address = address, .votes = !change_->follows});
-  const auto state = detail::Access::state(town_.cluster().node(leader));
+  const auto state = detail::Access::state(world_.cluster().node(leader));
   state->call(request, patience);
   const errc code = request->error.code;
   // A peer that is to go may be gone: that it was removed was said before, and the answer was lost.
   const bool is_known = code == errc::ok || is_of_failover(request->error) ||
                         (verb == MemberVerb::remove && code == errc::invalid_argument);
-  if (!is_known) town_.violation("the members do not change: " + request->error.text());
+  if (!is_known) world_.violation("the members do not change: " + request->error.text());
   return request->error;
 }
 
@@ -112,7 +112,7 @@ bool ClusterMembers::has_come(std::size_t leader) {
     if (ask(leader, MemberVerb::claim, peer_id(peer), address_of(peer)).code != errc::ok) return false;
     here_.push_back(peer);
   }
-  if (!town_.cluster().runs(peer)) watch_.start(peer);
+  if (!world_.cluster().runs(peer)) watch_.start(peer);
   return true;
 }
 
@@ -125,7 +125,7 @@ bool ClusterMembers::is_promoted(std::size_t leader) {
 
 /// Whether both logs of this peer name just those who are to stay, all of them with a vote.
 bool ClusterMembers::is_as_wanted(std::size_t leader) const {
-  port::Store* const store = town_.cluster().store(leader);
+  port::Store* const store = world_.cluster().store(leader);
   if (store == nullptr) return false;
   std::vector<PeerId> wanted;
   for (const std::size_t peer : here_) {
@@ -146,7 +146,7 @@ bool ClusterMembers::is_as_wanted(std::size_t leader) const {
 /// What comes behind the last change in either log is, so that one is: the next peer may be lost.
 bool ClusterMembers::is_committed(std::size_t leader) {
   if (ask(leader, MemberVerb::resume, peer_id(leader), {}).code != errc::ok) return false;
-  const auto queue = town_.queue(leader, "dead", patience);
+  const auto queue = world_.queue(leader, "dead", patience);
   return queue && queue->kick_all(1).has_value();
 }
 
@@ -155,15 +155,15 @@ void ClusterMembers::finish() {
   change_.reset();
   switch (change.verb) {
     case MemberVerb::add:
-      return town_.meet(change.follows ? Sometimes::peer_promoted : Sometimes::peer_added);
-    case MemberVerb::replace: return town_.meet(Sometimes::peer_replaced);
-    default: town_.meet(Sometimes::peer_removed);
+      return world_.meet(change.follows ? Sometimes::peer_promoted : Sometimes::peer_added);
+    case MemberVerb::replace: return world_.meet(Sometimes::peer_replaced);
+    default: world_.meet(Sometimes::peer_removed);
   }
   leaves(*change.goes);
 }
 
 bool ClusterMembers::settle(std::chrono::nanoseconds within) {
-  testkit::SimScheduler& scheduler = town_.scheduler();
+  testkit::SimScheduler& scheduler = world_.scheduler();
   for (const SteadyTime until = scheduler.now() + within; change_ && scheduler.now() < until;) {
     tend();
     scheduler.run_for(100ms);
@@ -176,9 +176,9 @@ std::string ClusterMembers::doing() const {
   std::string out = fmt::format("comes {} goes {} told {}", peer_id(change_->comes).value,
                                 peer_id(change_->goes).value, change_->is_told);
   for (const std::size_t peer : here_) {
-    port::Store* const store = town_.cluster().store(peer);
+    port::Store* const store = world_.cluster().store(peer);
     if (store == nullptr) continue;
-    out += fmt::format("; peer {}{} has", peer + 1, town_.cluster().serves(peer) ? ", who serves," : "");
+    out += fmt::format("; peer {}{} has", peer + 1, world_.cluster().serves(peer) ? ", who serves," : "");
     for (const ShardId shard : replicated_shards) {
       out += fmt::format(" shard {}:", shard.value);
       for (const port::Server& server : configuration_of(*store, shard))

@@ -16,7 +16,7 @@ namespace peerq::test {
 class ClusterMembers {
  public:
   /// The first so many machines begin the cluster; the others are there for who is to come.
-  ClusterMembers(ClusterTown& town, ClusterWatch& watch, std::size_t founders);
+  ClusterMembers(ClusterWorld& world, ClusterWatch& watch, std::size_t founders);
 
   /// The machines whose processes are to run: members, who is to become one, and who has yet to leave.
   const std::vector<std::size_t>& here() const noexcept { return here_; }
@@ -61,7 +61,7 @@ class ClusterMembers {
   void finish();
   void leaves(std::size_t peer);
 
-  ClusterTown& town_;
+  ClusterWorld& world_;
   ClusterWatch& watch_;
   std::vector<std::size_t> here_;
   /// The next machine that nobody has used.

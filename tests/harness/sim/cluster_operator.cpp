@@ -27,8 +27,8 @@ bool is_usual(const Error& error) noexcept {
 
 }  // namespace
 
-ClusterOperator::ClusterOperator(ClusterTown& town)
-    : town_(town), steward_(town), random_(town.scheduler().seed() ^ 0x09e7'a70f) {}
+ClusterOperator::ClusterOperator(ClusterWorld& world)
+    : world_(world), admin_workload_(world), random_(world.scheduler().seed() ^ 0x09e7'a70f) {}
 
 const ClusterOperator::Duty& ClusterOperator::draw() {
   static constexpr std::array duties{
@@ -69,21 +69,21 @@ void ClusterOperator::begin(Node& node) {
     std::vector<Message> messages(coins);
     for (std::uint64_t i = 0; i < coins; ++i) messages[i].body = history::make_body({mint, i + 1});
     purse.send(messages, {.atomic = true}).value();
-    steward_.begin(node);
+    admin_workload_.begin(node);
   } catch (const BadResult& bad) {
-    town_.violation(std::string("operator, at first: ") + bad.what());
+    world_.violation(std::string("operator, at first: ") + bad.what());
   }
 }
 
 void ClusterOperator::act() {
-  if (below(3) == 0) return steward_.act();
+  if (below(3) == 0) return admin_workload_.act();
   const auto& duty = draw();
-  const Error error = at_leader(town_, [&](Node& node) {
+  const Error error = at_leader(world_, [&](Node& node) {
     resume(node);
-    if ((this->*duty.perform)(node)) town_.meet(duty.situation);
+    if ((this->*duty.perform)(node)) world_.meet(duty.situation);
   });
   if (error.code != errc::ok && !is_usual(error))
-    town_.violation(fmt::format("operator, {}: {}", name_of(duty.situation), error.text()));
+    world_.violation(fmt::format("operator, {}: {}", name_of(duty.situation), error.text()));
 }
 
 void ClusterOperator::finish() {
@@ -94,19 +94,19 @@ void ClusterOperator::finish() {
       if (!deleted && deleted.error() != errc::queue_not_found) throw BadResult(deleted.error());
     }
   };
-  Error error = at_leader(town_, clear);
+  Error error = at_leader(world_, clear);
   for (int tries = 1; error.code != errc::ok && tries < 20; ++tries) {
-    town_.scheduler().run_for(500ms);
-    error = at_leader(town_, clear);
+    world_.scheduler().run_for(500ms);
+    error = at_leader(world_, clear);
   }
-  if (error.code != errc::ok) town_.violation("operator, in the end: " + error.text());
-  steward_.finish();
+  if (error.code != errc::ok) world_.violation("operator, in the end: " + error.text());
+  admin_workload_.finish();
 }
 
 void ClusterOperator::check() {
   std::map<std::uint64_t, std::uint64_t> found;  // 0 = what is no coin
   for (std::uint64_t i = 0; i <= coins; ++i) found[i] = 0;
-  const Error error = at_leader(town_, [&](Node& node) {
+  const Error error = at_leader(world_, [&](Node& node) {
     for (const char* name : {"purse", "chest", "gutter"}) {
       const ListPage page = node.open_queue(name).value().list({.max_messages = limits::page_max}).value();
       for (const MessageSummary& message : page.messages) {
@@ -115,10 +115,10 @@ void ClusterOperator::check() {
       }
     }
   });
-  if (error.code != errc::ok) return town_.violation("operator, looking for coins: " + error.text());
+  if (error.code != errc::ok) return world_.violation("operator, looking for coins: " + error.text());
   for (const auto& [coin, times] : found) {
     if (times != (coin == 0 ? 0U : 1U))
-      town_.violation(fmt::format("I1: coin {} is there {} times", coin, times));
+      world_.violation(fmt::format("I1: coin {} is there {} times", coin, times));
   }
 }
 
@@ -166,7 +166,7 @@ bool ClusterOperator::stop_redrive(Node& node) {
   gutter.redrive({.rate = 2}).value();
   gutter.stop_redrive().value();
   const auto status = gutter.redrive_status().value();
-  if (!status || !status->finished) town_.violation("S39: a redrive that was stopped goes on");
+  if (!status || !status->finished) world_.violation("S39: a redrive that was stopped goes on");
   return true;
 }
 
@@ -193,7 +193,7 @@ bool ClusterOperator::purge(Node& node) {
   const Queue queue = pile(node);
   queue.send(std::vector<Message>(1 + below(9), Message{.body = "chaff"})).value();
   queue.purge().value();
-  if (!queue.list().value().messages.empty()) town_.violation("S8: a purged queue has messages");
+  if (!queue.list().value().messages.empty()) world_.violation("S8: a purged queue has messages");
   return true;
 }
 
@@ -201,7 +201,7 @@ bool ClusterOperator::cancel(Node& node) {
   const Queue queue = pile(node);
   const MessageId id = queue.send("not yet", {.delay = 24h}).value().id;
   queue.cancel(id).value();
-  if (queue.get(id)) town_.violation("S66: a cancelled message is there");
+  if (queue.get(id)) world_.violation("S66: a cancelled message is there");
   return true;
 }
 
@@ -211,7 +211,7 @@ bool ClusterOperator::update(Node& node) {
   if (below(2) == 0) options.overflow = Overflow::drop_oldest;
   options.tags["turn"] = std::to_string(random_());
   node.update_queue("pile", options).value();
-  if (queue.options().value().tags != options.tags) town_.violation("S9: an update is not there");
+  if (queue.options().value().tags != options.tags) world_.violation("S9: an update is not there");
   return true;
 }
 
@@ -219,9 +219,9 @@ bool ClusterOperator::update(Node& node) {
 bool ClusterOperator::replace(Node& node) {
   const Queue old = pile(node);
   node.delete_queue("pile").value();
-  if (old.send("late")) town_.violation("S7: a deleted queue takes messages");
+  if (old.send("late")) world_.violation("S7: a deleted queue takes messages");
   if (pile(node).statistics().value().sent != 0)
-    town_.violation("S7: a new queue has messages of the old one");
+    world_.violation("S7: a new queue has messages of the old one");
   return true;
 }
 
@@ -236,7 +236,7 @@ bool ClusterOperator::ask(Node& node) {
     question.done(answer(question.id())).value();
   const RequestOutcome outcome = desk.outcome(id, {.timeout = 1s}).value();
   if (outcome.ok() && outcome.result != answer(id))
-    town_.violation("S77: a request has the outcome of another one");
+    world_.violation("S77: a request has the outcome of another one");
   return outcome.ok();
 }
 
@@ -249,7 +249,7 @@ bool ClusterOperator::schedule(Node& node) {
     ticks.remove_schedule("tick").value();
   }
   const auto there = ticks.schedules().value();
-  if (there.size() != (is_set ? 1 : 0)) town_.violation("S79: a schedule is not as it was set");
+  if (there.size() != (is_set ? 1 : 0)) world_.violation("S79: a schedule is not as it was set");
   return !there.empty() && there.front().sent > 0;
 }
 
@@ -282,12 +282,12 @@ bool ClusterOperator::change_users(Node& node) {
     return user.name == "guest" && user.rights == wanted;
   };
   if (users.size() != remote_users.size() + 1 || std::none_of(users.begin(), users.end(), is_guest))
-    town_.violation("a user has other rights than he was given");
+    world_.violation("a user has other rights than he was given");
   return true;
 }
 
 bool ClusterOperator::hand_over(Node& node) {
-  const auto handed = node.transfer_leadership(1 + below(town_.cluster().size()));
+  const auto handed = node.transfer_leadership(1 + below(world_.cluster().size()));
   if (!handed && handed.error() == errc::invalid_argument) return false;  // nobody, or one without a vote
   handed.value();
   return true;
@@ -302,23 +302,23 @@ bool ClusterOperator::count(Node& node) {
     const auto gone = now.deleted + now.expired + now.dead_lettered + now.purged + now.cancelled +
                       now.dropped + now.redriven;
     if (now.sent + now.arrived != there + gone)
-      town_.violation(fmt::format("the counters of {} do not add up", one.name));
+      world_.violation(fmt::format("the counters of {} do not add up", one.name));
   }
   return true;
 }
 
 /// At any peer, as it has it: also one that is cut off.
 bool ClusterOperator::read_stale(Node& /*node*/) {
-  const std::size_t peer = below(town_.cluster().size());
-  const auto work = town_.queue(peer, "work", 1s);
-  if (!work || town_.cluster().is_paused(peer)) return false;
+  const std::size_t peer = below(world_.cluster().size());
+  const auto work = world_.queue(peer, "work", 1s);
+  if (!work || world_.cluster().is_paused(peer)) return false;
   const auto page = work->list({.max_messages = 10, .stale_ok = true});
   if (!page && page.error() == errc::queue_deleted) return false;  // it has yet to hear of it
   // A follower may not have caught up since its restart.
-  if (!page && page.error() == errc::no_quorum && !town_.cluster().serves(peer)) return false;
+  if (!page && page.error() == errc::no_quorum && !world_.cluster().serves(peer)) return false;
   for (const MessageSummary& message : page.value().messages) {
     if (!history::read_body(as_bytes(message.body)))
-      town_.violation("I2: a peer shows a body that nobody sent");
+      world_.violation("I2: a peer shows a body that nobody sent");
   }
   return !page->messages.empty();
 }

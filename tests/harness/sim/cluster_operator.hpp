@@ -9,16 +9,16 @@
 #include <cstdint>
 #include <random>
 
+#include "harness/sim/admin_workload.hpp"
 #include "harness/sim/cluster_clients.hpp"
 #include "harness/sim/cluster_duties.hpp"
-#include "harness/sim/cluster_steward.hpp"
 
 namespace peerq::test {
 
 /// **Thread** one; its members not from an event.
 class ClusterOperator {
  public:
-  explicit ClusterOperator(ClusterTown& town);
+  explicit ClusterOperator(ClusterWorld& world);
 
   /// Makes his queues, and the coins.
   void begin(Node& node);
@@ -56,9 +56,9 @@ class ClusterOperator {
   bool count(Node& node);
   bool read_stale(Node& node);
 
-  ClusterTown& town_;
+  ClusterWorld& world_;
   /// Does a part of it.
-  ClusterSteward steward_;
+  AdminWorkload admin_workload_;
   /// Of its own, so that what else a seed decides does not depend on what he does.
   std::mt19937_64 random_;
   /// Whether queues of others may be paused.

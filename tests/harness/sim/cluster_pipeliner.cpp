@@ -30,14 +30,14 @@ std::string check_call_order(const std::vector<history::Outcome>& outcomes,
   return {};
 }
 
-ClusterPipeliner::ClusterPipeliner(ClusterTown& town, std::uint32_t number, const Client& client)
-    : town_(town),
+ClusterPipeliner::ClusterPipeliner(ClusterWorld& world, std::uint32_t number, const Client& client)
+    : world_(world),
       number_(number),
-      queue_(town.queue(client, target, limits::timeout_default)),
-      random_(town.scheduler().seed() * 101 + number) {}
+      queue_(world.queue(client, target, limits::timeout_default)),
+      random_(world.scheduler().seed() * 101 + number) {}
 
 void ClusterPipeliner::send_for(Milliseconds duration) {
-  until_ = std::max(until_, town_.scheduler().now() + duration);
+  until_ = std::max(until_, world_.scheduler().now() + duration);
   if (std::exchange(is_sending_, true)) return;
   // Shorter than an election, longer than one, and longer than most faults.
   constexpr std::array<Milliseconds, 4> timeouts{200ms, 2s, 10s, 10s};
@@ -46,8 +46,8 @@ void ClusterPipeliner::send_for(Milliseconds duration) {
 }
 
 void ClusterPipeliner::send_next() {
-  const SteadyTime now = town_.scheduler().now();
-  is_sending_ = now < until_ && !town_.is_ending();
+  const SteadyTime now = world_.scheduler().now();
+  is_sending_ = now < until_ && !world_.is_ending();
   if (!is_sending_) return;
   const std::size_t call = outcomes_.size();
   outcomes_.push_back(history::Outcome::info);
@@ -55,7 +55,7 @@ void ClusterPipeliner::send_next() {
   queue_.send_async(history::make_body({number_, call}),
                     {.group_id = std::to_string(number_), .timeout = timeout_},
                     [this, call, now](const Result<Sent>& sent) { answered(call, now, sent); });
-  town_.scheduler().after(Milliseconds(1 + random_() % 80), [this] { send_next(); });
+  world_.scheduler().after(Milliseconds(1 + random_() % 80), [this] { send_next(); });
 }
 
 void ClusterPipeliner::answered(std::size_t call, SteadyTime called, const Result<Sent>& sent) {
@@ -66,29 +66,29 @@ void ClusterPipeliner::answered(std::size_t call, SteadyTime called, const Resul
     return;
   }
   if (sent.error().happened() == Happened::no) outcomes_[call] = history::Outcome::fail;
-  if (!is_of_failover(sent.error()) && town_.violations().empty())
-    town_.violation(fmt::format("pipeliner {}, send {}: {}", number_, call, sent.error().text()));
+  if (!is_of_failover(sent.error()) && world_.violations().empty())
+    world_.violation(fmt::format("pipeliner {}, send {}: {}", number_, call, sent.error().text()));
 }
 
 void ClusterPipeliner::check(std::size_t peer) {
-  const auto queue = town_.queue(peer, target, 10s);
+  const auto queue = world_.queue(peer, target, 10s);
   std::vector<std::size_t> stored;
   for (std::optional<std::uint64_t> after = 0; queue && after;) {
     const auto page = queue->list({.after = *after, .max_messages = limits::page_max});
-    if (!page) return town_.violation("S61: cannot list the messages: " + page.error().text());
+    if (!page) return world_.violation("S61: cannot list the messages: " + page.error().text());
     for (const auto& message : page->messages) {
       const auto tag = history::read_body(as_bytes(message.body));
-      if (!tag) return town_.violation("I2: a body that nobody sent is in " + std::string(target));
+      if (!tag) return world_.violation("I2: a body that nobody sent is in " + std::string(target));
       if (tag->producer == number_) stored.push_back(tag->number);
     }
     after = page->next;
   }
   if (const std::string fault = check_call_order(outcomes_, stored); !fault.empty())
-    return town_.violation(fmt::format("{} (pipeliner {})", fault, number_));
+    return world_.violation(fmt::format("{} (pipeliner {})", fault, number_));
   for (std::size_t call = 0; call < outcomes_.size(); ++call) {
     if (outcomes_[call] != history::Outcome::info) continue;
     const bool is_stored = std::binary_search(stored.begin(), stored.end(), call);
-    town_.meet(is_stored ? Sometimes::unanswered_send_stored : Sometimes::unanswered_send_dropped);
+    world_.meet(is_stored ? Sometimes::unanswered_send_stored : Sometimes::unanswered_send_dropped);
   }
 }
 

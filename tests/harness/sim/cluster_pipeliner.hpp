@@ -24,7 +24,7 @@ class ClusterPipeliner {
   /// A FIFO queue from which nobody receives.
   static constexpr const char* target = "stream";
 
-  ClusterPipeliner(ClusterTown& town, std::uint32_t number, const Client& client);
+  ClusterPipeliner(ClusterWorld& world, std::uint32_t number, const Client& client);
 
   /// Sends at a steady pace for at least `duration` from now.
   void send_for(Milliseconds duration);
@@ -38,7 +38,7 @@ class ClusterPipeliner {
   void send_next();
   void answered(std::size_t call, SteadyTime called, const Result<Sent>& sent);
 
-  ClusterTown& town_;
+  ClusterWorld& world_;
   const std::uint32_t number_;
   const Queue queue_;
   std::mt19937_64 random_;

@@ -15,8 +15,8 @@ std::string ClusterRepeater::doing() const {
 
 void ClusterRepeater::begin() {
   history::KeyedSend& send = sends_.emplace_back();
-  send.id = fmt::format("id {}", town_.scheduler().below(4));
-  send.start_us = town_.now_us();
+  send.id = fmt::format("id {}", world_.scheduler().below(4));
+  send.start_us = world_.now_us();
   retry();
 }
 
@@ -31,32 +31,32 @@ void ClusterRepeater::retry() {
 void ClusterRepeater::answered(const Result<Sent>& sent) {
   if (!sent) {
     const Error& error = sent.error();
-    if (!is_of_failover(error)) town_.violation(doing() + ": " + error.text());
+    if (!is_of_failover(error)) world_.violation(doing() + ": " + error.text());
     return retry_soon();
   }
   history::KeyedSend& send = sends_.back();
-  send.end_us = town_.now_us();
+  send.end_us = world_.now_us();
   send.message = to_string(sent->id);
-  const auto [known, is_new] = accepted_by_.emplace(send.message, town_.serving());
-  if (!is_new && known->second != town_.serving()) town_.meet(Sometimes::duplicate_known_to_new_leader);
+  const auto [known, is_new] = accepted_by_.emplace(send.message, world_.serving());
+  if (!is_new && known->second != world_.serving()) world_.meet(Sometimes::duplicate_known_to_new_leader);
   rest();
 }
 
 void ClusterRepeater::check(std::size_t peer, const history::DeduplicationWindow& window) {
-  const auto queue = town_.queue(peer, target, 10s);
+  const auto queue = world_.queue(peer, target, 10s);
   std::map<std::string, std::size_t> made;
   for (std::optional<std::uint64_t> after = 0; queue && after;) {
     const auto page = queue->list({.after = *after, .max_messages = limits::page_max});
-    if (!page) return town_.violation(std::string("I7: cannot look: ") + page.error().text());
+    if (!page) return world_.violation(std::string("I7: cannot look: ") + page.error().text());
     for (const auto& message : page->messages) {
       const auto tag = history::read_body(as_bytes(message.body));
       if (!tag || tag->number == 0 || tag->number > sends_.size())
-        return town_.violation("I2: a body that nobody sent is in " + std::string(target));
+        return world_.violation("I2: a body that nobody sent is in " + std::string(target));
       made[to_string(message.id)] = static_cast<std::size_t>(tag->number) - 1;
     }
     after = page->next;
   }
-  town_.report(history::Invariant::i7, history::check_deduplication(sends_, made, window));
+  world_.report(history::Invariant::i7, history::check_deduplication(sends_, made, window));
 }
 
 }  // namespace peerq::test

@@ -53,14 +53,14 @@ history::Recovered recovered_of(port::Store& store, ShardId shard) {
 }  // namespace
 
 void ClusterWatch::begin() {
-  town_.cluster().overhear(
+  world_.cluster().overhear(
       [this](std::size_t from, const port::PeerEnvelope& word) { consensus_.hear(from, word); });
-  town_.scheduler().look_after_steps([this] { consensus_.look(); });
+  world_.scheduler().look_after_steps([this] { consensus_.look(); });
   look_again();
 }
 
 void ClusterWatch::look_again() {
-  town_.scheduler().after(50ms, [this] {
+  world_.scheduler().after(50ms, [this] {
     look();
     look_again();
   });
@@ -69,7 +69,7 @@ void ClusterWatch::look_again() {
 // Many times a second.
 
 void ClusterWatch::look() {
-  testkit::SimCluster& cluster = town_.cluster();
+  testkit::SimCluster& cluster = world_.cluster();
   std::uint64_t dead_letters = 0;
   for (std::size_t peer = 0; peer < cluster.size(); ++peer) {
     dead_letters += cluster.observer(peer).count(NodeEvent::message_dead_lettered);
@@ -89,75 +89,75 @@ void ClusterWatch::compare(std::size_t peer, port::Store& store) {
     const auto [known, is_new] = digests_.emplace(key, std::pair(machine.digest(), peer));
     if (is_new || known->second.first == machine.digest()) continue;
     known->second.first = machine.digest();  // told once
-    town_.violation(fmt::format("I12: peers {} and {} have different states of shard {} at entry {}",
-                                known->second.second, peer, shard.value, machine.applied().value));
+    world_.violation(fmt::format("I12: peers {} and {} have different states of shard {} at entry {}",
+                                 known->second.second, peer, shard.value, machine.applied().value));
   }
 }
 
 void ClusterWatch::note_leader() {
-  testkit::SimCluster& cluster = town_.cluster();
+  testkit::SimCluster& cluster = world_.cluster();
   bool is_led = false;
   for (std::size_t peer = 0; peer < cluster.size(); ++peer)
     is_led = is_led || (cluster.serves(peer) && !cluster.is_paused(peer));
-  if (!is_led && !without_leader_since_us_) without_leader_since_us_ = town_.now_us();
+  if (!is_led && !without_leader_since_us_) without_leader_since_us_ = world_.now_us();
   if (!is_led || !without_leader_since_us_) return;
-  without_leader_.push_back({*without_leader_since_us_, town_.now_us()});
+  without_leader_.push_back({*without_leader_since_us_, world_.now_us()});
   without_leader_since_us_.reset();
 }
 
 // Processes.
 
 void ClusterWatch::start(std::size_t peer) {
-  testkit::SimCluster& cluster = town_.cluster();
+  testkit::SimCluster& cluster = world_.cluster();
   port::Log& log = cluster.disk(peer).log();
   consensus_.note_start(peer);
   const std::array found{journal_of(log, replicated_shards[0]), journal_of(log, replicated_shards[1])};
   if (auto started = cluster.start(peer); !started)
-    return town_.violation(fmt::format("peer {} does not start: {}", peer, started.error().text()));
+    return world_.violation(fmt::format("peer {} does not start: {}", peer, started.error().text()));
   if (started_.insert(peer).second) return;  // nothing was there
   for (std::size_t i = 0; i < found.size(); ++i) {
     const auto recovered = recovered_of(*cluster.store(peer), replicated_shards[i]);
     for (const auto& violation : history::check_recovered(found[i], recovered).violations)
-      town_.violation(fmt::format("I11: peer {}, shard {}: {}", peer, i, violation.what));
+      world_.violation(fmt::format("I11: peer {}, shard {}: {}", peer, i, violation.what));
   }
 }
 
 bool ClusterWatch::has_open_entries(std::size_t peer) const {
-  port::Store* const store = town_.cluster().store(peer);
+  port::Store* const store = world_.cluster().store(peer);
   if (store == nullptr) return false;
   const auto state = store->log().state(data_shard);
   return state && state->last > store->queues(data_shard).applied();
 }
 
 void ClusterWatch::note_death(std::size_t peer) {
-  testkit::SimCluster& cluster = town_.cluster();
+  testkit::SimCluster& cluster = world_.cluster();
   if (!cluster.serves(peer)) return;
-  if (has_open_entries(peer)) town_.meet(Sometimes::leader_killed_with_entries_under_way);
+  if (has_open_entries(peer)) world_.meet(Sometimes::leader_killed_with_entries_under_way);
   for (std::size_t other = 0; other < cluster.size(); ++other) {
-    if (other != peer && has_open_entries(other)) return town_.meet(Sometimes::old_entries_at_election);
+    if (other != peer && has_open_entries(other)) return world_.meet(Sometimes::old_entries_at_election);
   }
 }
 
 void ClusterWatch::note_return(std::size_t peer) {
-  const auto own = town_.cluster().disk(peer).log().state(data_shard);
+  const auto own = world_.cluster().disk(peer).log().state(data_shard);
   if (!own || tails_.contains(peer)) return;
   const auto term = log_.term_of(own->last);
   if (!term || *term == own->last_term) return;
-  town_.meet(Sometimes::stale_tail_rejoined);
+  world_.meet(Sometimes::stale_tail_rejoined);
   tails_[peer] = {own->last, states_of(peer)};
 }
 
 std::uint64_t ClusterWatch::states_of(std::size_t peer) const {
-  return town_.cluster().observer(peer).times(NodeEvent::state_received);
+  return world_.cluster().observer(peer).times(NodeEvent::state_received);
 }
 
 /// A tail goes by a state, or by the entries that are right.
 void ClusterWatch::follow_tails() {
   std::erase_if(tails_, [this](const auto& entry) {
     const auto& [peer, tail] = entry;
-    port::Store* const store = town_.cluster().store(peer);
+    port::Store* const store = world_.cluster().store(peer);
     if (store == nullptr || store->queues(data_shard).applied() < tail.last) return false;
-    if (states_of(peer) > tail.states) town_.meet(Sometimes::state_over_stale_tail);
+    if (states_of(peer) > tail.states) world_.meet(Sometimes::state_over_stale_tail);
     return true;
   });
 }
@@ -166,7 +166,7 @@ void ClusterWatch::follow_tails() {
 
 /// Where every message is that may be dead-lettered, at one moment of who leads.
 void ClusterWatch::note_places() {
-  testkit::SimCluster& cluster = town_.cluster();
+  testkit::SimCluster& cluster = world_.cluster();
   port::Store* store = nullptr;
   for (std::size_t peer = 0; peer < cluster.size(); ++peer) {
     if (cluster.serves(peer) && cluster.store(peer) != nullptr) store = cluster.store(peer);
@@ -176,12 +176,12 @@ void ClusterWatch::note_places() {
   std::vector<history::Operation> found;
   for (const char* name : {"work", "dead"}) {
     engine::PageRequest request;
-    request.queue = town_.id_of(name);
+    request.queue = world_.id_of(name);
     request.max_messages = limits::page_max;
     request.with_payload = false;
     for (bool is_last = false; !is_last;) {
       const auto page = machine.page(request, machine.stamps());
-      if (!page) return town_.violation("messages cannot be listed: " + page.error().text());
+      if (!page) return world_.violation("messages cannot be listed: " + page.error().text());
       for (const auto& message : page->messages) {
         history::Operation& place = found.emplace_back();
         place.kind = history::Kind::state;
@@ -200,12 +200,12 @@ void ClusterWatch::note_places() {
 }
 
 void ClusterWatch::check_places() {
-  town_.report(history::Invariant::i8, history::check_one_place(places_, {}));
+  world_.report(history::Invariant::i8, history::check_one_place(places_, {}));
 }
 
 /// Whether a lease ended while nobody led, and its message was handed out again.
 void ClusterWatch::note_leases() {
-  for (const auto& [message, operations] : history::by_message(town_.history())) {
+  for (const auto& [message, operations] : history::by_message(world_.history())) {
     for (const auto* grant : operations) {
       if (!history::is_grant(*grant) || !grant->end_us) continue;
       const std::int64_t ends_us = *grant->end_us + grant->lease_ms * 1'000;
@@ -217,7 +217,7 @@ void ClusterWatch::note_leases() {
             return history::is_grant(*other) && other->attempt == grant->attempt + 1 &&
                    other->start_us > *grant->end_us;
           });
-      if (comes_again) town_.meet(Sometimes::lease_ended_without_leader);
+      if (comes_again) world_.meet(Sometimes::lease_ended_without_leader);
     }
   }
 }

@@ -20,7 +20,8 @@ namespace peerq::test {
 
 class ClusterWatch {
  public:
-  ClusterWatch(ClusterTown& town, std::size_t voters) : town_(town), consensus_(town, voters), log_(town) {}
+  ClusterWatch(ClusterWorld& world, std::size_t voters)
+      : world_(world), consensus_(world, voters), log_(world) {}
   ClusterWatch(const ClusterWatch&) = delete;
   ClusterWatch& operator=(const ClusterWatch&) = delete;
 
@@ -63,7 +64,7 @@ class ClusterWatch {
   std::uint64_t states_of(std::size_t peer) const;
   bool has_open_entries(std::size_t peer) const;
 
-  ClusterTown& town_;
+  ClusterWorld& world_;
   ClusterConsensus consensus_;
   ClusterLog log_;
   std::set<std::size_t> started_;

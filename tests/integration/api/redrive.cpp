@@ -60,12 +60,12 @@ TEST_CASE("a message that fails again after a redrive tells of both failures (S3
   const Queue dead = opened.node.open_queue("orders.dead").value();
   REQUIRE(dead.redrive());
   REQUIRE(eventually([&] { return is_finished(dead); }));
-  reject_all(orders, "no such town");
+  reject_all(orders, "no such world");
   const Failure failure = dead.peek(1).value().at(0).failure;
-  CHECK(failure.last_error == "no such town");
+  CHECK(failure.last_error == "no such world");
   REQUIRE(failure.history.size() == 2);
   CHECK(failure.history[0].error == "bad address");
-  CHECK(failure.history[1].error == "no such town");
+  CHECK(failure.history[1].error == "no such world");
   CHECK(failure.history[1].queue == "orders");
   CHECK(failure.history[1].cause == FailureCause::rejected);
   CHECK(failure.history[1].attempts == 1);

@@ -105,14 +105,14 @@ TEST_CASE("what a receive got whose outcome is unknown stays leased to who repea
 TEST_CASE("a user is not refused by who has an old copy of the catalog") {
   SimCluster cluster;
   start_all(cluster);
-  test::ClusterTown town(cluster);
+  test::ClusterWorld world(cluster);
   Node& first = cluster.node(cluster.leader().value());
-  town.add(first.create_queue("orders").value());
+  world.add(first.create_queue("orders").value());
   REQUIRE(first.add_user("ann", {.administrator = true}));
   const PrincipalId ann = detail::Access::state(first)->service()->permissions()->find("ann")->principal();
   cluster.scheduler().run_for(1s);
   const auto send = [&](std::size_t peer) {
-    const auto request = test::made_send(*town.queue(peer, "orders", 1s), "hers");
+    const auto request = test::made_send(*world.queue(peer, "orders", 1s), "hers");
     request->origin.principal = ann;
     detail::Access::state(cluster.node(peer))->call(request, 1s);
     return request->error.code;
@@ -149,12 +149,12 @@ std::size_t early_sends(std::uint64_t seed) {
   SimCluster cluster({.seed = seed, .disk = {.log_sync = {100ms, 100ms}}});
   start_all(cluster);
   const std::size_t first = cluster.leader().value();
-  test::ClusterTown town(cluster);
-  town.add(cluster.node(first).create_queue("orders").value());
+  test::ClusterWorld world(cluster);
+  world.add(cluster.node(first).create_queue("orders").value());
   cluster.scheduler().run_for(1s);
   // The others have an entry and do not know that it is committed: whoever leads next has to commit it first,
   // which takes a sync.
-  town.queue(first, "orders", 1s)->send_async("before", {}, [](const Result<Sent>&) {});
+  world.queue(first, "orders", 1s)->send_async("before", {}, [](const Result<Sent>&) {});
   auto& scheduler = cluster.scheduler();
   scheduler.after(30ms, [&] { cluster.kill(first); });
 
@@ -169,7 +169,7 @@ std::size_t early_sends(std::uint64_t seed) {
       for (std::size_t peer = 0; peer < 3; ++peer) {
         if (peer == first) continue;
         told[peer][i].served = cluster.serves(peer);
-        town.queue(peer, "orders", 5s)
+        world.queue(peer, "orders", 5s)
             ->send_async(std::to_string(i), {}, [&to = told[peer][i]](const auto& answer) {
               to.code = answer ? errc::ok : answer.error().code;
             });
@@ -185,7 +185,7 @@ std::size_t early_sends(std::uint64_t seed) {
   std::vector<std::string> expected{"before"};
   for (std::size_t i = sends - taken; i < sends; ++i) expected.push_back(std::to_string(i));
   std::vector<std::string> bodies;
-  const auto got = town.queue(second, "orders", 5s)->receive({.max_messages = 1'000}).value();
+  const auto got = world.queue(second, "orders", 5s)->receive({.max_messages = 1'000}).value();
   for (const auto& delivery : got) bodies.emplace_back(delivery.body());
   CHECK(bodies == expected);
   return static_cast<std::size_t>(std::count_if(answers.begin(), answers.end(), is_early));

@@ -59,8 +59,8 @@ class Ways final : public node::Forwarder {
   std::size_t peer_;
 };
 
-struct Town {
-  Town() {
+struct World {
+  World() {
     for (std::size_t i = 0; i < cluster.size(); ++i) start(i);
     leader = cluster.leader().value();
     home = (leader + 1) % 3;
@@ -97,94 +97,94 @@ QueueOptions in_memory() { return {.durability = Durability::memory}; }
 }  // namespace
 
 TEST_CASE("a memory queue lives on the peer that was asked for it, and is reached from all (S82)") {
-  Town town;
-  const Queue made = town.cluster.node(town.home).create_queue("cache", in_memory()).value();
+  World world;
+  const Queue made = world.cluster.node(world.home).create_queue("cache", in_memory()).value();
   CHECK(made.send("at once"));
-  CHECK(made.options().value().home == town.home + 1);
-  CHECK(town.received(town.third, "cache") == "at once");
+  CHECK(made.options().value().home == world.home + 1);
+  CHECK(world.received(world.third, "cache") == "at once");
   // Who wants it and names no home gets it where it is.
-  CHECK(town.cluster.node(town.third).create_queue("cache", in_memory()).value().send("from the third"));
-  CHECK(town.queue(town.leader, "cache").send("from the leader"));
-  CHECK(town.received(town.home, "cache") == "from the third");
-  CHECK(town.received(town.third, "cache") == "from the leader");
+  CHECK(world.cluster.node(world.third).create_queue("cache", in_memory()).value().send("from the third"));
+  CHECK(world.queue(world.leader, "cache").send("from the leader"));
+  CHECK(world.received(world.home, "cache") == "from the third");
+  CHECK(world.received(world.third, "cache") == "from the leader");
   QueueOptions other = in_memory();
-  other.home = town.third + 1;
-  const Error taken = town.cluster.node(town.third).create_queue("cache", other).error();
+  other.home = world.third + 1;
+  const Error taken = world.cluster.node(world.third).create_queue("cache", other).error();
   CHECK(taken == errc::queue_exists);
   CHECK(taken.detail.find("home is") != std::string::npos);
   other.home = 77;
-  CHECK(town.cluster.node(town.third).create_queue("other", other).error() == errc::invalid_argument);
+  CHECK(world.cluster.node(world.third).create_queue("other", other).error() == errc::invalid_argument);
 }
 
 TEST_CASE("the home does what the catalog says: parameters, pause, delete (S82)") {
-  Town town;
-  const Queue queue = town.cluster.node(town.home).create_queue("cache", in_memory()).value();
+  World world;
+  const Queue queue = world.cluster.node(world.home).create_queue("cache", in_memory()).value();
   REQUIRE(queue.send("one"));
-  REQUIRE(town.queue(town.third, "cache").pause());
-  town.cluster.scheduler().run_for(200ms);
-  CHECK(town.received(town.leader, "cache") == "nothing");
-  REQUIRE(town.queue(town.third, "cache").resume());
+  REQUIRE(world.queue(world.third, "cache").pause());
+  world.cluster.scheduler().run_for(200ms);
+  CHECK(world.received(world.leader, "cache") == "nothing");
+  REQUIRE(world.queue(world.third, "cache").resume());
   QueueOptions options = in_memory();
   options.max_messages = 1;
-  REQUIRE(town.cluster.node(town.leader).update_queue("cache", options));
-  town.cluster.scheduler().run_for(200ms);
-  CHECK(town.queue(town.third, "cache").send("two").error() == errc::queue_full);
-  CHECK(town.received(town.leader, "cache") == "one");
-  const Queue old = town.queue(town.third, "cache");
-  REQUIRE(town.cluster.node(town.leader).delete_queue("cache"));
-  town.cluster.scheduler().run_for(200ms);
+  REQUIRE(world.cluster.node(world.leader).update_queue("cache", options));
+  world.cluster.scheduler().run_for(200ms);
+  CHECK(world.queue(world.third, "cache").send("two").error() == errc::queue_full);
+  CHECK(world.received(world.leader, "cache") == "one");
+  const Queue old = world.queue(world.third, "cache");
+  REQUIRE(world.cluster.node(world.leader).delete_queue("cache"));
+  world.cluster.scheduler().run_for(200ms);
   CHECK(old.send("late").error() == errc::queue_deleted);
   CHECK(queue.send("late").error() == errc::queue_deleted);
 }
 
 TEST_CASE(
     "a home that comes back has its interval queues, empty memory queues, and none that was deleted (S82)") {
-  Town town;
-  Node& node = town.cluster.node(town.home);
+  World world;
+  Node& node = world.cluster.node(world.home);
   REQUIRE(node.create_queue("cache", in_memory()).value().send("lost"));
   REQUIRE(node.create_queue("log", {.durability = Durability::interval}).value().send("kept"));
   REQUIRE(node.create_queue("old", {.durability = Durability::interval}).value().send("deleted"));
-  const Queue cache = town.queue(town.leader, "cache");
-  const Queue old = town.queue(town.leader, "old");
-  REQUIRE(town.cluster.close(town.home));
+  const Queue cache = world.queue(world.leader, "cache");
+  const Queue old = world.queue(world.leader, "old");
+  REQUIRE(world.cluster.close(world.home));
   CHECK(cache.send("nobody there").error() == errc::no_quorum);
-  REQUIRE(town.cluster.node(town.leader).delete_queue("old"));
-  town.start(town.home);
-  town.cluster.scheduler().run_for(2s);
-  CHECK(town.received(town.third, "cache") == "nothing");
+  REQUIRE(world.cluster.node(world.leader).delete_queue("old"));
+  world.start(world.home);
+  world.cluster.scheduler().run_for(2s);
+  CHECK(world.received(world.third, "cache") == "nothing");
   CHECK(cache.send("again"));  // the same queue
-  CHECK(town.received(town.third, "cache") == "again");
-  CHECK(town.received(town.third, "log") == "kept");
+  CHECK(world.received(world.third, "cache") == "again");
+  CHECK(world.received(world.third, "log") == "kept");
   CHECK(old.send("late").error() == errc::queue_deleted);
-  CHECK(test::root_of(town.cluster, town.home)->store().queues(interval_shard).queues().size() == 1);
+  CHECK(test::root_of(world.cluster, world.home)->store().queues(interval_shard).queues().size() == 1);
 }
 
 TEST_CASE(
     "a session's request to a queue on one peer is made once, and the session lives on there (S18, S82)") {
-  Town town;
-  REQUIRE(town.cluster.node(town.home).create_queue("cache", in_memory()));
-  Node& node = town.cluster.node(town.leader);
+  World world;
+  REQUIRE(world.cluster.node(world.home).create_queue("cache", in_memory()));
+  Node& node = world.cluster.node(world.leader);
   const Session session = node.open_session({.idle = 10s}).value();
   const auto send = [&](std::uint64_t number) {
-    return town.queue(town.leader, "cache").in(session.request(number)).send("one").value().id;
+    return world.queue(world.leader, "cache").in(session.request(number)).send("one").value().id;
   };
   const MessageId first = send(1);
   CHECK(send(1) == first);
   for (std::uint64_t number = 2; number < 10; ++number) {
-    town.cluster.scheduler().run_for(4s);
+    world.cluster.scheduler().run_for(4s);
     CHECK(send(number) != first);
   }
   CHECK(send(1) == first);
   REQUIRE(session.close());
-  town.cluster.scheduler().run_for(1s);
-  const auto late = town.queue(town.leader, "cache").in(session.request(1)).send("one");
+  world.cluster.scheduler().run_for(1s);
+  const auto late = world.queue(world.leader, "cache").in(session.request(1)).send("one");
   CHECK(late.error() == errc::session_expired);
-  CHECK(town.queue(town.third, "cache").statistics().value().ready == 9);
+  CHECK(world.queue(world.third, "cache").statistics().value().ready == 9);
 }
 
 TEST_CASE("dead letters stay on the home, others are refused when the queue is made (S41, S82)") {
-  Town town;
-  Node& node = town.cluster.node(town.home);
+  World world;
+  Node& node = world.cluster.node(world.home);
   REQUIRE(node.create_queue("everywhere"));
   QueueOptions options = in_memory();
   options.dead_letter_queue = "everywhere";
@@ -196,18 +196,18 @@ TEST_CASE("dead letters stay on the home, others are refused when the queue is m
   const Queue cache = node.create_queue("cache", options).value();
   REQUIRE(cache.send("bad"));
   REQUIRE(cache.receive().value().front().reject("no use"));
-  town.cluster.scheduler().run_for(1s);
-  CHECK(town.received(town.third, "dead") == "bad");
+  world.cluster.scheduler().run_for(1s);
+  CHECK(world.received(world.third, "dead") == "bad");
 }
 
 TEST_CASE("a queue whose home has left the cluster says so, and can be deleted (S82)") {
-  Town town;
-  REQUIRE(town.cluster.node(town.home).create_queue("cache", in_memory()));
-  Node& leading = town.cluster.node(town.leader);
-  const Queue queue = town.queue(town.leader, "cache");
-  REQUIRE(leading.remove_peer(town.home + 1));
+  World world;
+  REQUIRE(world.cluster.node(world.home).create_queue("cache", in_memory()));
+  Node& leading = world.cluster.node(world.leader);
+  const Queue queue = world.queue(world.leader, "cache");
+  REQUIRE(leading.remove_peer(world.home + 1));
   for (int i = 0; i < 100 && !leading.cluster_status().value().is_settled(); ++i)
-    town.cluster.scheduler().run_for(100ms);
+    world.cluster.scheduler().run_for(100ms);
   const Error gone = queue.send("one").error();
   CHECK(gone == errc::no_quorum);
   CHECK(gone.detail.find("has left the cluster; delete the queue") != std::string::npos);

@@ -15,9 +15,9 @@ TEST_CASE("who stood still while another peer was elected answers nothing by its
   SimCluster cluster;
   for (std::size_t i = 0; i < cluster.size(); ++i) REQUIRE(cluster.start(i));
   const std::size_t first = cluster.leader().value();
-  test::ClusterTown town(cluster);
+  test::ClusterWorld world(cluster);
   const Queue queue = cluster.node(first).create_queue("orders").value();
-  town.add(queue);
+  world.add(queue);
   auto& scheduler = cluster.scheduler();
   scheduler.run_for(1s);
   test::cut_off(cluster, first);
@@ -26,7 +26,7 @@ TEST_CASE("who stood still while another peer was elected answers nothing by its
   scheduler.after(4s, [&] {
     for (std::size_t i = 0; i < cluster.size(); ++i) {
       if (i != first && cluster.serves(i))
-        town.queue(i, "orders", 1s)->send_async("new", {}, [](const Result<Sent>&) {});
+        world.queue(i, "orders", 1s)->send_async("new", {}, [](const Result<Sent>&) {});
     }
   });
   scheduler.run_for(100ms);  // until it goes on
@@ -42,5 +42,5 @@ TEST_CASE("who stood still while another peer was elected answers nothing by its
   }
   const std::size_t second = cluster.leader().value();
   CHECK(second != first);
-  CHECK(town.queue(second, "orders", 1s)->statistics().value().ready == 1);
+  CHECK(world.queue(second, "orders", 1s)->statistics().value().ready == 1);
 }

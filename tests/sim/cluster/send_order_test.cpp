@@ -84,7 +84,7 @@ struct Scene {
   explicit Scene(std::uint64_t seed = 1) : cluster({.seed = seed, .disk = {.log_sync = {20ms, 20ms}}}) {
     for (std::size_t i = 0; i < cluster.size(); ++i) REQUIRE(cluster.start(i));
     first = cluster.leader().value();
-    town.add(cluster.node(first).create_queue("orders").value());
+    world.add(cluster.node(first).create_queue("orders").value());
     cluster.scheduler().run_for(1s);
     for (std::size_t i = 0; i < cluster.size(); ++i) beyond.push_back(Beyond::of(cluster, i));
   }
@@ -93,7 +93,7 @@ struct Scene {
   void send(std::size_t peer, std::size_t count, Milliseconds timeout) {
     for (std::size_t i = 0; i < count; ++i) {
       cluster.scheduler().after(10ms * i, [this, peer, i, timeout] {
-        town.queue(peer, "orders", timeout)
+        world.queue(peer, "orders", timeout)
             ->send_async(body_of(peer, i), {}, [&told = answers[peer]](const Result<Sent>& sent) {
               told.push_back(sent ? errc::ok : sent.error().code);
             });
@@ -102,7 +102,7 @@ struct Scene {
   }
 
   SimCluster cluster;
-  test::ClusterTown town{cluster};
+  test::ClusterWorld world{cluster};
   std::size_t first = 0;
   std::vector<std::shared_ptr<Beyond>> beyond;
   std::map<std::size_t, std::vector<errc>> answers;
@@ -130,7 +130,7 @@ TEST_CASE("who begins to serve takes its clients' sends behind those that come b
   REQUIRE(second != scene.first);
   CHECK(scene.answers[second] == std::vector<errc>(sends, errc::ok));
   std::vector<std::string> bodies;
-  const auto got = scene.town.queue(second, "orders", 5s)->receive({.max_messages = 1'000}).value();
+  const auto got = scene.world.queue(second, "orders", 5s)->receive({.max_messages = 1'000}).value();
   for (const auto& delivery : got) {
     // The third peer may have led for a while.
     if (delivery.body().starts_with(body_of(second, 0).substr(0, 2))) bodies.emplace_back(delivery.body());
@@ -165,7 +165,7 @@ TEST_CASE("a leader that is cut off forwards a user's sends in their order (S61)
     const auto core = test::service_of(scene.cluster, scene.first);
     REQUIRE(scene.cluster.node(scene.first).add_user("ann", {.administrator = true}));
     const PrincipalId ann = core->local_node().root()->store().catalog().user("ann")->row.principal;
-    const Queue queue = *scene.town.queue(scene.first, "orders", 30s);
+    const Queue queue = *scene.world.queue(scene.first, "orders", 30s);
     scheduler.run_for(seed * 17ms);
     test::cut_off(scene.cluster, scene.first);
     constexpr std::size_t sends = 150;
@@ -201,7 +201,7 @@ TEST_CASE("who refused a send of another peer takes none that came behind it on 
   const std::size_t second = (scene.first + 1) % 3;
   const auto core = detail::Access::state(scene.cluster.node(second))->service();
   const auto pass_on = [&](const char* body, const std::shared_ptr<node::ForwardingConnection>& way) {
-    const auto send = test::made_send(*scene.town.queue(scene.first, "orders", 1s), body);
+    const auto send = test::made_send(*scene.world.queue(scene.first, "orders", 1s), body);
     send->is_forwarded = true;
     send->forwarded_on = way;
     core->call(send);
@@ -220,7 +220,7 @@ TEST_CASE("who refused a send of another peer takes none that came behind it on 
 TEST_CASE("messages that nobody waits for any more go back although another one leads by then (S23)") {
   Scene scene;
   const auto core = detail::Access::state(scene.cluster.node(scene.first))->service();
-  const auto send = test::made_send(*scene.town.queue(scene.first, "orders", 1s), "one");
+  const auto send = test::made_send(*scene.world.queue(scene.first, "orders", 1s), "one");
   core->call(send);
   const auto request = std::make_shared<node::ReceiveRequest>();
   request->queue = send->queue;

@@ -17,8 +17,8 @@ TEST_CASE("a send that nobody knows the outcome of is made once when it is made 
     SimCluster cluster;
     for (std::size_t i = 0; i < cluster.size(); ++i) REQUIRE(cluster.start(i));
     const std::size_t first = cluster.leader().value();
-    test::ClusterTown town(cluster);
-    town.add(cluster.node(first).create_queue("orders").value());
+    test::ClusterWorld world(cluster);
+    world.add(cluster.node(first).create_queue("orders").value());
     const RequestId request = cluster.node(first).open_session().value().request(1);
     cluster.scheduler().run_for(1s);
 
@@ -27,13 +27,13 @@ TEST_CASE("a send that nobody knows the outcome of is made once when it is made 
       cluster.cut(i, first);
       if (!others_have_it) cluster.cut(first, i);
     }
-    const auto lost = town.queue(first, "orders", 1s)->in(request).send("one");
+    const auto lost = world.queue(first, "orders", 1s)->in(request).send("one");
     REQUIRE_FALSE(lost);
     CHECK(lost.error() == errc::outcome_unknown);
     CHECK(lost.error().happened() == Happened::unknown);
 
     cluster.heal();
-    const auto queue = town.queue(cluster.leader().value(), "orders", 5s);
+    const auto queue = world.queue(cluster.leader().value(), "orders", 5s);
     const auto sent = queue->in(request).send("one");
     REQUIRE(sent);
     CHECK(queue->in(request).send("one").value().id == sent->id);

@@ -11,17 +11,17 @@ namespace peerq::test {
 
 using namespace std::chrono_literals;
 
-ShardFaults::ShardFaults(ClusterTown& town, ShardWatch& watch, ShardHolders& holders)
-    : town_(town), watch_(watch), holders_(holders) {
+ShardFaults::ShardFaults(ClusterWorld& world, ShardWatch& watch, ShardHolders& holders)
+    : world_(world), watch_(watch), holders_(holders) {
   for (std::uint8_t i = 0; i < static_cast<std::uint8_t>(Kind::count); ++i) {
-    if (town_.scheduler().once_in(Kind{i} == Kind::power_cut_of_all ? 4 : 2)) kinds_.push_back(Kind{i});
+    if (world_.scheduler().once_in(Kind{i} == Kind::power_cut_of_all ? 4 : 2)) kinds_.push_back(Kind{i});
   }
   // Replicas move in nearly every run. Three peers can neither remove nor drain one until another has joined.
   constexpr std::array causes_of_moves{Kind::lost_replica, Kind::lost_peer, Kind::removed_peer,
                                        Kind::drained_peer};
   kinds_.push_back(Kind::new_peer);
-  kinds_.insert(kinds_.end(), 2, causes_of_moves.at(town_.scheduler().below(causes_of_moves.size())));
-  town_.cluster().drop_messages([this](std::size_t from, std::size_t to, const port::PeerEnvelope& word) {
+  kinds_.insert(kinds_.end(), 2, causes_of_moves.at(world_.scheduler().below(causes_of_moves.size())));
+  world_.cluster().drop_messages([this](std::size_t from, std::size_t to, const port::PeerEnvelope& word) {
     return is_lost(from, to, word);
   });
 }
@@ -29,27 +29,27 @@ ShardFaults::ShardFaults(ClusterTown& town, ShardWatch& watch, ShardHolders& hol
 bool ShardFaults::is_lost(std::size_t from, std::size_t to, const port::PeerEnvelope& word) const {
   const auto lasts = [this](const auto& ends, auto key) {
     const auto found = ends.find(key);
-    return found != ends.end() && town_.scheduler().now() < found->second;
+    return found != ends.end() && world_.scheduler().now() < found->second;
   };
   if (word.receiver != ReplicaId()) return lasts(silent_until_, word.shard);
   return lasts(stale_until_, from) || lasts(stale_until_, to);
 }
 
 /// The end of a fault that passes by itself.
-SteadyTime ShardFaults::draw_end() { return town_.scheduler().now() + town_.scheduler().draw({500ms, 8s}); }
+SteadyTime ShardFaults::draw_end() { return world_.scheduler().now() + world_.scheduler().draw({500ms, 8s}); }
 
 std::size_t ShardFaults::draw_peer() {
-  return holders_.peers()[town_.scheduler().below(holders_.peers().size())];
+  return holders_.peers()[world_.scheduler().below(holders_.peers().size())];
 }
 
 void ShardFaults::disturb() {
-  testkit::SimScheduler& scheduler = town_.scheduler();
+  testkit::SimScheduler& scheduler = world_.scheduler();
   holders_.poll();
   if (scheduler.once_in(2)) {
     const Kind kind = kinds_[scheduler.below(kinds_.size())];
     return strike(kind, draw_peer());
   }
-  if (!scheduler.once_in(3)) town_.cluster().heal();
+  if (!scheduler.once_in(3)) world_.cluster().heal();
   for (const std::size_t peer : holders_.peers()) {
     if (scheduler.once_in(3)) continue;
     repair_disks(peer);
@@ -66,10 +66,10 @@ void ShardFaults::strike(Kind kind, std::size_t peer) {
       return;
     case Kind::close: return close(peer);
     case Kind::pause: return pause(peer);
-    case Kind::cut_off: return cut_off(town_.cluster(), peer);
+    case Kind::cut_off: return cut_off(world_.cluster(), peer);
     case Kind::partition: return partition();
     case Kind::bad_links:
-      return town_.cluster().set_links({.delay = {100us, 20ms}, .breaks = 2'000, .damages = 20});
+      return world_.cluster().set_links({.delay = {100us, 20ms}, .breaks = 2'000, .damages = 20});
     case Kind::slow_disks:
       for (testkit::SimDisk* disk : disks_of(peer)) disk->set_log_sync({1ms, 30ms});
       return;
@@ -90,37 +90,37 @@ void ShardFaults::strike(Kind kind, std::size_t peer) {
 
 /// From an event, so that it can hit a commit or a checkpoint.
 void ShardFaults::crash(std::size_t peer, bool loses_power) {
-  testkit::SimCluster& cluster = town_.cluster();
+  testkit::SimCluster& cluster = world_.cluster();
   if (!cluster.runs(peer)) return;
   ++crashes_;
-  const auto delay = town_.scheduler().draw({0us, 5ms});
-  town_.scheduler().after(
+  const auto delay = world_.scheduler().draw({0us, 5ms});
+  world_.scheduler().after(
       delay, [&cluster, peer, loses_power] { loses_power ? cluster.cut_power(peer) : cluster.kill(peer); });
-  town_.scheduler().run_for(delay + 1us);
+  world_.scheduler().run_for(delay + 1us);
 }
 
 void ShardFaults::close(std::size_t peer) {
-  if (!town_.cluster().runs(peer)) return;
+  if (!world_.cluster().runs(peer)) return;
   repair_disks(peer);
-  if (auto closed = town_.cluster().close(peer, 3s); !closed && closed.error() != errc::timeout)
-    town_.violation(fmt::format("peer {} does not close: {}", peer + 1, closed.error().text()));
+  if (auto closed = world_.cluster().close(peer, 3s); !closed && closed.error() != errc::timeout)
+    world_.violation(fmt::format("peer {} does not close: {}", peer + 1, closed.error().text()));
 }
 
 void ShardFaults::pause(std::size_t peer) {
-  town_.cluster().set_paused(peer, true);
-  town_.scheduler().at(draw_end(), [this, peer] { town_.cluster().set_paused(peer, false); });
+  world_.cluster().set_paused(peer, true);
+  world_.scheduler().at(draw_end(), [this, peer] { world_.cluster().set_paused(peer, false); });
 }
 
 /// Some peers may reach both sides.
 void ShardFaults::partition() {
   std::array<std::vector<std::size_t>, 2> sides;
   for (const std::size_t peer : holders_.peers()) {
-    if (!town_.scheduler().once_in(5)) sides.at(town_.scheduler().below(2)).push_back(peer);
+    if (!world_.scheduler().once_in(5)) sides.at(world_.scheduler().below(2)).push_back(peer);
   }
   for (const std::size_t one : sides[0]) {
     for (const std::size_t other : sides[1]) {
-      town_.cluster().cut(one, other);
-      town_.cluster().cut(other, one);
+      world_.cluster().cut(one, other);
+      world_.cluster().cut(other, one);
     }
   }
 }
@@ -128,14 +128,14 @@ void ShardFaults::partition() {
 void ShardFaults::silence_shard() {
   const auto& shards = watch_.map().shards;
   if (shards.empty()) return;
-  const ShardId shard = shards[town_.scheduler().below(shards.size())].id;
+  const ShardId shard = shards[world_.scheduler().below(shards.size())].id;
   silent_until_[shard] = draw_end();
 }
 
 /// No other fault strikes until the replica is rebuilt, because a second one could be one too many.
 void ShardFaults::damage_replica(std::size_t peer) {
-  testkit::SimCluster& cluster = town_.cluster();
-  testkit::SimScheduler& scheduler = town_.scheduler();
+  testkit::SimCluster& cluster = world_.cluster();
+  testkit::SimScheduler& scheduler = world_.scheduler();
   if (!holders_.is_settled()) return;
   heal();
   scheduler.run_for(1s);
@@ -150,9 +150,9 @@ void ShardFaults::damage_replica(std::size_t peer) {
   replica->report_damage(data_shard, Error(errc::corrupt, simulated_damage));
   const auto is_over = [&] { return rebuilds() > before || cluster.replica_disk(peer, name) == nullptr; };
   if (!scheduler.run_until(is_over, scheduler.now() + 60s))
-    return town_.violation(
+    return world_.violation(
         fmt::format("I17: replica {} is not rebuilt{}", name.replica.value, watch_.describe()));
-  if (rebuilds() > before) town_.meet(Sometimes::replica_rebuilt);
+  if (rebuilds() > before) world_.meet(Sometimes::replica_rebuilt);
 }
 
 /// Half of the time the shard's leader hears late of the replacement, and goes on addressing the lost
@@ -161,11 +161,11 @@ void ShardFaults::lose_replica(std::size_t peer) {
   repair_disks(peer);
   const auto shard = holders_.lose_replica(peer);
   const auto leader = shard ? watch_.leader_of(*shard) : std::nullopt;
-  if (leader && town_.scheduler().once_in(2)) stale_until_[*leader] = draw_end();
+  if (leader && world_.scheduler().once_in(2)) stale_until_[*leader] = draw_end();
 }
 
 std::vector<testkit::SimDisk*> ShardFaults::disks_of(std::size_t peer) const {
-  testkit::SimCluster& cluster = town_.cluster();
+  testkit::SimCluster& cluster = world_.cluster();
   std::vector disks{&cluster.disk(peer)};
   for (const port::ReplicaName name : cluster.replicas(peer))
     disks.push_back(cluster.replica_disk(peer, name));
@@ -180,13 +180,13 @@ void ShardFaults::repair_disks(std::size_t peer) {
 }
 
 void ShardFaults::heal() {
-  town_.cluster().heal();
-  town_.cluster().set_links({});
+  world_.cluster().heal();
+  world_.cluster().set_links({});
   stale_until_.clear();
   silent_until_.clear();
   for (const std::size_t peer : holders_.peers()) {
     repair_disks(peer);
-    town_.cluster().set_paused(peer, false);
+    world_.cluster().set_paused(peer, false);
     holders_.start(peer);
   }
 }

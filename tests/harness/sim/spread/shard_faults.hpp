@@ -12,7 +12,7 @@ namespace peerq::test {
 
 class ShardFaults {
  public:
-  ShardFaults(ClusterTown& town, ShardWatch& watch, ShardHolders& holders);
+  ShardFaults(ClusterWorld& world, ShardWatch& watch, ShardHolders& holders);
   ShardFaults(const ShardFaults&) = delete;
   ShardFaults& operator=(const ShardFaults&) = delete;
 
@@ -60,7 +60,7 @@ class ShardFaults {
   SteadyTime draw_end();
   std::size_t draw_peer();
 
-  ClusterTown& town_;
+  ClusterWorld& world_;
   ShardWatch& watch_;
   ShardHolders& holders_;
   std::vector<Kind> kinds_;

@@ -16,8 +16,8 @@ namespace peerq::test {
 using namespace std::chrono_literals;
 using engine::MemberVerb;
 
-ShardHolders::ShardHolders(ClusterTown& town, ShardWatch& watch, std::size_t founders)
-    : town_(town), watch_(watch), peers_(founders), next_(founders) {
+ShardHolders::ShardHolders(ClusterWorld& world, ShardWatch& watch, std::size_t founders)
+    : world_(world), watch_(watch), peers_(founders), next_(founders) {
   std::iota(peers_.begin(), peers_.end(), std::size_t{0});
 }
 
@@ -26,9 +26,9 @@ std::size_t ShardHolders::factor() const {
 }
 
 void ShardHolders::start(std::size_t peer) {
-  if (town_.cluster().runs(peer)) return;
-  if (auto started = town_.cluster().start(peer); !started)
-    town_.violation(fmt::format("peer {} does not start: {}", peer + 1, started.error().text()));
+  if (world_.cluster().runs(peer)) return;
+  if (auto started = world_.cluster().start(peer); !started)
+    world_.violation(fmt::format("peer {} does not start: {}", peer + 1, started.error().text()));
 }
 
 /// Three voters always stay.
@@ -37,8 +37,8 @@ bool ShardHolders::can_spare(std::size_t peer) const {
 }
 
 void ShardHolders::add() {
-  if (change_ || next_ == town_.cluster().size()) return;
-  if (town_.scheduler().once_in(2)) learners_.insert(next_);
+  if (change_ || next_ == world_.cluster().size()) return;
+  if (world_.scheduler().once_in(2)) learners_.insert(next_);
   begin({.verb = MemberVerb::add, .joining = next_++});
 }
 
@@ -51,9 +51,9 @@ void ShardHolders::drain(std::size_t peer) {
 }
 
 void ShardHolders::lose_peer(std::size_t peer) {
-  const bool is_replaced = !can_spare(peer) || town_.scheduler().once_in(2);
-  if (!is_settled() || (is_replaced && next_ == town_.cluster().size())) return;
-  town_.cluster().lose(peer);
+  const bool is_replaced = !can_spare(peer) || world_.scheduler().once_in(2);
+  if (!is_settled() || (is_replaced && next_ == world_.cluster().size())) return;
+  world_.cluster().lose(peer);
   std::erase(peers_, peer);
   const bool was_learner = learners_.erase(peer) != 0;
   if (!is_replaced) return begin({.verb = MemberVerb::remove, .subject = peer});
@@ -62,11 +62,11 @@ void ShardHolders::lose_peer(std::size_t peer) {
 }
 
 std::optional<ShardId> ShardHolders::lose_replica(std::size_t peer) {
-  testkit::SimCluster& cluster = town_.cluster();
+  testkit::SimCluster& cluster = world_.cluster();
   const auto replicas = cluster.replicas(peer);
   if (lost_ || (change_ && change_->removes()) || replicas.empty()) return std::nullopt;
   watch_.look();  // so that its map has the replica
-  lost_ = replicas[town_.scheduler().below(replicas.size())];
+  lost_ = replicas[world_.scheduler().below(replicas.size())];
   if (cluster.runs(peer)) cluster.kill(peer);
   cluster.lose_replica(peer, *lost_);
   watch_.note_loss(*lost_);
@@ -84,10 +84,10 @@ void ShardHolders::poll() {
     const engine::ShardPlace* const place = watch_.map().find(lost_->shard);
     if (place == nullptr || place->find(lost_->replica) == nullptr) {
       lost_.reset();
-      town_.meet(Sometimes::replica_replaced);
+      world_.meet(Sometimes::replica_replaced);
     }
   }
-  const auto leader = change_ ? town_.cluster().leader(1s) : std::nullopt;
+  const auto leader = change_ ? world_.cluster().leader(1s) : std::nullopt;
   if (!leader) return;
   change_->is_committed = change_->is_committed || ask(*leader, change_->verb, change_->subject);
   if (!change_->is_committed) return;
@@ -111,11 +111,11 @@ bool ShardHolders::ask(std::size_t leader, MemberVerb verb, std::optional<std::s
                                                                 .address = address,
                                                                 .votes = !is_learner,
                                                                 .holds_shards = is_learner});
-  detail::Access::state(town_.cluster().node(leader))->call(request, 2s);
+  detail::Access::state(world_.cluster().node(leader))->call(request, 2s);
   const Error& error = request->error;
   // An earlier attempt, whose answer was lost, may have removed the peer.
   if (error == errc::ok || (verb == MemberVerb::remove && error == errc::invalid_argument)) return true;
-  if (!is_of_failover(error)) town_.violation("a membership change is refused: " + error.text());
+  if (!is_of_failover(error)) world_.violation("a membership change is refused: " + error.text());
   return false;
 }
 
@@ -126,7 +126,7 @@ bool ShardHolders::has_desired_members(std::size_t leader) const {
     if (!change_->removes() || change_->subject != peer)
       desired[PeerId(peer + 1)] = !learners_.contains(peer);
   }
-  const auto board = local_node_of(town_.cluster(), leader)->root()->board();
+  const auto board = local_node_of(world_.cluster(), leader)->root()->board();
   return std::ranges::all_of(std::array{catalog_shard, data_shard}, [&](ShardId shard) {
     std::map<PeerId, bool> actual;
     for (const port::Server& server : board->get(shard)->raft->committed_members)
@@ -138,14 +138,14 @@ bool ShardHolders::has_desired_members(std::size_t leader) const {
 void ShardHolders::finish() {
   const Change change = *std::exchange(change_, std::nullopt);
   switch (change.verb) {
-    case MemberVerb::add: return town_.meet(Sometimes::shard_holder_added);
-    case MemberVerb::replace: return town_.meet(Sometimes::shard_holder_replaced);
+    case MemberVerb::add: return world_.meet(Sometimes::shard_holder_added);
+    case MemberVerb::replace: return world_.meet(Sometimes::shard_holder_replaced);
     case MemberVerb::drain:
       return void(change_ = Change{.verb = MemberVerb::resume, .subject = change.subject});
-    case MemberVerb::resume: return town_.meet(Sometimes::shard_holder_drained);
-    default: town_.meet(Sometimes::shard_holder_removed);
+    case MemberVerb::resume: return world_.meet(Sometimes::shard_holder_drained);
+    default: world_.meet(Sometimes::shard_holder_removed);
   }
-  town_.cluster().lose(*change.subject);
+  world_.cluster().lose(*change.subject);
   std::erase(peers_, *change.subject);
   learners_.erase(*change.subject);
 }

@@ -16,7 +16,7 @@ namespace peerq::test {
 class ShardHolders {
  public:
   /// The first `founders` machines are the initial members; the others may join.
-  ShardHolders(ClusterTown& town, ShardWatch& watch, std::size_t founders);
+  ShardHolders(ClusterWorld& world, ShardWatch& watch, std::size_t founders);
 
   /// The machines whose processes should run, including peers that are joining or leaving.
   const std::vector<std::size_t>& peers() const noexcept { return peers_; }
@@ -61,7 +61,7 @@ class ShardHolders {
   bool has_desired_members(std::size_t leader) const;
   void finish();
 
-  ClusterTown& town_;
+  ClusterWorld& world_;
   ShardWatch& watch_;
   std::vector<std::size_t> peers_;
   std::set<std::size_t> learners_;

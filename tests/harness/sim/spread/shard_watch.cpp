@@ -16,12 +16,12 @@ const node::LocalNode* local_node_of(testkit::SimCluster& cluster, std::size_t p
 }
 
 void ShardWatch::begin() {
-  town_.cluster().overhear([this](std::size_t from, const port::PeerEnvelope& word) { hear(from, word); });
+  world_.cluster().overhear([this](std::size_t from, const port::PeerEnvelope& word) { hear(from, word); });
   look_again();
 }
 
 void ShardWatch::look_again() {
-  town_.scheduler().after(50ms, [this] {
+  world_.scheduler().after(50ms, [this] {
     look();
     look_again();
   });
@@ -39,7 +39,7 @@ void ShardWatch::hear(std::size_t from, const port::PeerEnvelope& word) {
   asked_.emplace(word.sender, word.receiver);
   const auto* append = std::get_if<port::AppendEntries>(&message->body);
   if (append == nullptr) return;
-  town_.unseen_receives().note_records(word.shard, append->records);
+  world_.unseen_receives().note_records(word.shard, append->records);
   Leadership& term =
       terms_.try_emplace({word.shard, message->term}, Leadership{word.sender, {}}).first->second;
   term.committed = std::max(term.committed, append->committed);
@@ -54,7 +54,7 @@ void ShardWatch::check_answer(std::size_t from, const port::PeerEnvelope& word,
   if (!asked_.contains({word.receiver, word.sender}))
     violation(word.shard, fmt::format("I19: replica {} answers replica {}, which has never addressed it",
                                       word.sender.value, word.receiver.value));
-  const testkit::SimDisk* const disk = town_.cluster().replica_disk(from, {word.shard, word.sender});
+  const testkit::SimDisk* const disk = world_.cluster().replica_disk(from, {word.shard, word.sender});
   if (disk == nullptr)
     return violation(word.shard, fmt::format("I20: replica {} has no disk", word.sender.value));
   LogIndex& promised = promised_[word.sender];
@@ -70,22 +70,22 @@ void ShardWatch::check_answer(std::size_t from, const port::PeerEnvelope& word,
 // States.
 
 void ShardWatch::look() {
-  for (std::size_t peer = 0; peer < town_.cluster().size(); ++peer) {
-    const node::LocalNode* const local = local_node_of(town_.cluster(), peer);
+  for (std::size_t peer = 0; peer < world_.cluster().size(); ++peer) {
+    const node::LocalNode* const local = local_node_of(world_.cluster(), peer);
     if (local == nullptr) continue;
     const auto catalog = local->catalog();
     follow_catalog(peer, *catalog);
     for (const node::RunningReplica& replica : local->replicas()) {
       compare_state(replica);
       if (replica.host->serves_queues() && *catalog->shards != *map_)
-        town_.meet(Sometimes::shard_leader_with_stale_root);
+        world_.meet(Sometimes::shard_leader_with_stale_root);
     }
   }
   check_deletions();
 }
 
 void ShardWatch::follow_catalog(std::size_t peer, const node::CatalogView& catalog) {
-  port::CatalogMachine& machine = town_.cluster().store(peer)->catalog();
+  port::CatalogMachine& machine = world_.cluster().store(peer)->catalog();
   if (machine.applied() <= map_index_) return;
   map_index_ = machine.applied();
   map_ = catalog.shards;
@@ -112,7 +112,7 @@ void ShardWatch::compare_state(const node::RunningReplica& replica) {
 
 /// A peer deletes a replica only after the catalog has dropped it.
 void ShardWatch::check_deletions() {
-  testkit::SimCluster& cluster = town_.cluster();
+  testkit::SimCluster& cluster = world_.cluster();
   for (std::size_t peer = 0; peer < cluster.size(); ++peer) {
     for (const port::ReplicaName name : cluster.replicas(peer)) {
       if (stored_.try_emplace(name, peer).first->second != peer)
@@ -129,14 +129,14 @@ void ShardWatch::check_deletions() {
     if (place != nullptr && place->find(name.replica) != nullptr)
       violation(name.shard,
                 fmt::format("I20: replica {} is deleted and still in the map", name.replica.value));
-    if (place != nullptr) town_.meet(Sometimes::replica_moved);
+    if (place != nullptr) world_.meet(Sometimes::replica_moved);
     return true;
   });
 }
 
 std::optional<std::size_t> ShardWatch::leader_of(ShardId shard) const {
-  for (std::size_t peer = 0; peer < town_.cluster().size(); ++peer) {
-    const node::LocalNode* const local = local_node_of(town_.cluster(), peer);
+  for (std::size_t peer = 0; peer < world_.cluster().size(); ++peer) {
+    const node::LocalNode* const local = local_node_of(world_.cluster(), peer);
     const auto replica = local != nullptr ? local->find(shard).host : nullptr;
     if (replica != nullptr && replica->serves_queues()) return peer;
   }
@@ -144,7 +144,7 @@ std::optional<std::size_t> ShardWatch::leader_of(ShardId shard) const {
 }
 
 bool ShardWatch::is_whole(const std::vector<std::size_t>& peers, std::size_t factor) const {
-  testkit::SimCluster& cluster = town_.cluster();
+  testkit::SimCluster& cluster = world_.cluster();
   std::size_t disks = 0;
   for (const std::size_t peer : peers) disks += cluster.replicas(peer).size();
   const auto is_whole_shard = [&](const engine::ShardPlace& shard) {
@@ -167,7 +167,7 @@ std::string ShardWatch::describe() const {
     out += fmt::format("; shard {}:", shard.id.value);
     for (const engine::ReplicaPlace& place : shard.replicas) {
       const std::size_t peer = place.peer.value - 1;
-      const testkit::SimDisk* const disk = town_.cluster().replica_disk(peer, {shard.id, place.id});
+      const testkit::SimDisk* const disk = world_.cluster().replica_disk(peer, {shard.id, place.id});
       out += fmt::format(" [{} on peer {}{}{}{}, log to {}]", place.id.value, place.peer.value,
                          place.stage == engine::ReplicaStage::joining ? ", joining"
                          : place.stays()                              ? ""
@@ -181,7 +181,7 @@ std::string ShardWatch::describe() const {
 
 /// Reports only the first, because the others usually follow from it.
 void ShardWatch::violation(ShardId shard, const std::string& what) {
-  if (!std::exchange(has_failed_, true)) town_.violation(fmt::format("{} (shard {})", what, shard.value));
+  if (!std::exchange(has_failed_, true)) world_.violation(fmt::format("{} (shard {})", what, shard.value));
 }
 
 }  // namespace peerq::test

@@ -19,10 +19,10 @@ namespace peerq::test {
 /// Null if the peer is not running or is closing.
 const node::LocalNode* local_node_of(testkit::SimCluster& cluster, std::size_t peer);
 
-/// Violations go to the town.
+/// Violations go to the world.
 class ShardWatch {
  public:
-  explicit ShardWatch(ClusterTown& town) : town_(town) {}
+  explicit ShardWatch(ClusterWorld& world) : world_(world) {}
   ShardWatch(const ShardWatch&) = delete;
   ShardWatch& operator=(const ShardWatch&) = delete;
 
@@ -58,7 +58,7 @@ class ShardWatch {
   void check_deletions();
   void violation(ShardId shard, const std::string& what);
 
-  ClusterTown& town_;
+  ClusterWorld& world_;
   std::shared_ptr<const engine::ShardMap> map_ = std::make_shared<engine::ShardMap>();
   /// The catalog entry as of which `map_` holds.
   LogIndex map_index_;

@@ -25,7 +25,7 @@ std::string BatchProducer::doing() const { return fmt::format("batch producer {}
 void BatchProducer::begin() {
   sends_.clear();
   messages_.clear();
-  for (std::uint64_t left = 2 + town_.scheduler().below(2); left > 0; --left) {
+  for (std::uint64_t left = 2 + world_.scheduler().below(2); left > 0; --left) {
     const history::BodyTag tag{number_, ++bodies_};
     messages_.push_back(
         {history::make_body(tag), {.deduplication_id = fmt::format("{}-{}", number_, tag.number)}});
@@ -45,20 +45,20 @@ void BatchProducer::answered(const Result<std::vector<Result<Sent>>>& sent) {
   for (std::size_t i = 0; i < sends_.size(); ++i) {
     const Error error = sent ? (*sent)[i].error() : sent.error();
     if (error == errc::ok) sends_[i].message = to_string((*sent)[i]->id);
-    if (error != errc::ok && !is_of_failover(error)) town_.violation(doing() + ": " + error.text());
-    if (error != errc::ok && sent) town_.meet(Sometimes::batch_failed_in_part);
+    if (error != errc::ok && !is_of_failover(error)) world_.violation(doing() + ": " + error.text());
+    if (error != errc::ok && sent) world_.meet(Sometimes::batch_failed_in_part);
     record(std::move(sends_[i]), outcome_of(error));
   }
-  if (town_.is_ending()) return rest();
-  town_.scheduler().after(town_.scheduler().draw({0ms, 500ms}), [this] { rest(); });
+  if (world_.is_ending()) return rest();
+  world_.scheduler().after(world_.scheduler().draw({0ms, 500ms}), [this] { rest(); });
 }
 
 // LateCaller
 
 void LateCaller::act(const std::vector<std::size_t>& peers) {
-  testkit::SimScheduler& scheduler = town_.scheduler();
+  testkit::SimScheduler& scheduler = world_.scheduler();
   const std::size_t peer = peers[scheduler.below(peers.size())];
-  if (!town_.cluster().runs(peer) || town_.cluster().is_paused(peer)) return;
+  if (!world_.cluster().runs(peer) || world_.cluster().is_paused(peer)) return;
   const bool uses_ended = !scheduler.once_in(3);
   if (scheduler.once_in(3))
     return uses_ended && !deleted_.empty() ? send_to_deleted(peer) : create_and_delete(peer);
@@ -66,54 +66,55 @@ void LateCaller::act(const std::vector<std::size_t>& peers) {
 }
 
 bool LateCaller::succeeded(const char* call, const Error& error) {
-  if (error != errc::ok && !is_of_failover(error)) town_.violation(fmt::format("{}: {}", call, error.text()));
+  if (error != errc::ok && !is_of_failover(error))
+    world_.violation(fmt::format("{}: {}", call, error.text()));
   return error == errc::ok;
 }
 
 void LateCaller::send_and_close(std::size_t peer) {
-  const auto session = town_.cluster().node(peer).open_session();
+  const auto session = world_.cluster().node(peer).open_session();
   if (!succeeded("open_session", session.error())) return;
   const history::BodyTag body{number_, ++calls_};
   history::Operation send{
-      .process = number_, .number = calls_, .start_us = town_.now_us(), .queue = "work", .body = body};
-  const auto sent = town_.queue(peer, "work", 2s)->in(session->request(1)).send(history::make_body(body));
+      .process = number_, .number = calls_, .start_us = world_.now_us(), .queue = "work", .body = body};
+  const auto sent = world_.queue(peer, "work", 2s)->in(session->request(1)).send(history::make_body(body));
   send.outcome = outcome_of(sent.error());
-  if (send.outcome != Outcome::info) send.end_us = town_.now_us();
+  if (send.outcome != Outcome::info) send.end_us = world_.now_us();
   if (sent) send.message = to_string(sent->id);
-  town_.record(std::move(send));
+  world_.record(std::move(send));
   if (succeeded("send", sent.error()) && session->close())
     ended_.push_back({session->request(1), body, sent->id});
 }
 
 /// A shard that has not heard of the session's end still answers with the first result.
 void LateCaller::repeat_send(std::size_t peer) {
-  const EndedRequest& ended = ended_[town_.scheduler().below(ended_.size())];
-  const auto sent = town_.queue(peer, "work", 2s)->in(ended.request).send(history::make_body(ended.body));
-  if (sent.error() == errc::session_expired) return town_.meet(Sometimes::retry_after_session_refused);
+  const EndedRequest& ended = ended_[world_.scheduler().below(ended_.size())];
+  const auto sent = world_.queue(peer, "work", 2s)->in(ended.request).send(history::make_body(ended.body));
+  if (sent.error() == errc::session_expired) return world_.meet(Sometimes::retry_after_session_refused);
   if (succeeded("repeated send", sent.error()) && sent->id != ended.message)
-    town_.violation(fmt::format("I21: the request that stored {} was applied again after its session, as {}",
-                                to_string(ended.message), to_string(sent->id)));
+    world_.violation(fmt::format("I21: the request that stored {} was applied again after its session, as {}",
+                                 to_string(ended.message), to_string(sent->id)));
 }
 
 void LateCaller::create_and_delete(std::size_t peer) {
-  Node& node = town_.cluster().node(peer);
+  Node& node = world_.cluster().node(peer);
   const std::string name = fmt::format("temporary-{}", ++calls_);
   QueueOptions options;
   options.placement = QueuePlacement::spread;
-  options.partitions = 1 + static_cast<std::uint32_t>(town_.scheduler().below(6));
+  options.partitions = 1 + static_cast<std::uint32_t>(world_.scheduler().below(6));
   const auto queue = node.create_queue(name, options);
   if (!succeeded("create_queue", queue.error())) return;
-  town_.add(*queue);
+  world_.add(*queue);
   succeeded("send to a new queue", queue->send("first").error());
   if (succeeded("delete_queue", node.delete_queue(name).error())) deleted_.push_back(name);
 }
 
 void LateCaller::send_to_deleted(std::size_t peer) {
-  const std::string& name = deleted_[town_.scheduler().below(deleted_.size())];
-  const auto sent = town_.queue(peer, name, 2s)->send("late");
-  if (sent.error() == errc::queue_deleted) return town_.meet(Sometimes::send_to_deleted_queue_refused);
+  const std::string& name = deleted_[world_.scheduler().below(deleted_.size())];
+  const auto sent = world_.queue(peer, name, 2s)->send("late");
+  if (sent.error() == errc::queue_deleted) return world_.meet(Sometimes::send_to_deleted_queue_refused);
   if (succeeded("send to a deleted queue", sent.error()))
-    town_.violation(fmt::format("I21: queue {} takes a message after its deletion", name));
+    world_.violation(fmt::format("I21: queue {} takes a message after its deletion", name));
 }
 
 }  // namespace peerq::test

@@ -33,7 +33,7 @@ class BatchProducer final : public ClusterClient {
 /// stale. Neither may come back (I21). Its calls block.
 class LateCaller {
  public:
-  LateCaller(ClusterTown& town, std::uint32_t number) : town_(town), number_(number) {}
+  LateCaller(ClusterWorld& world, std::uint32_t number) : world_(world), number_(number) {}
 
   /// Takes one step through a random peer, if that is running.
   void act(const std::vector<std::size_t>& peers);
@@ -53,7 +53,7 @@ class LateCaller {
   /// Returns whether the call succeeded. An error that no fault explains is a violation.
   bool succeeded(const char* call, const Error& error);
 
-  ClusterTown& town_;
+  ClusterWorld& world_;
   const std::uint32_t number_;
   std::uint64_t calls_ = 0;
   std::vector<EndedRequest> ended_;

@@ -46,11 +46,11 @@ QueueOptions with_partitions(std::uint32_t partitions, QueueOptions options = {}
 SpreadLife::SpreadLife(std::uint64_t seed, std::size_t peers)
     : options_(spread_cluster_options(seed, peers)),
       cluster_(options_),
-      town_(cluster_),
-      watch_(town_),
-      holders_(town_, watch_, peers),
-      faults_(town_, watch_, holders_),
-      late_caller_(town_, 31) {
+      world_(cluster_),
+      watch_(world_),
+      holders_(world_, watch_, peers),
+      faults_(world_, watch_, holders_),
+      late_caller_(world_, 31) {
   watch_.begin();
   try {
     const bool upgrades = cluster_.scheduler().once_in(3);
@@ -58,13 +58,13 @@ SpreadLife::SpreadLife(std::uint64_t seed, std::size_t peers)
     create_queues(upgrades);
     start_clients();
   } catch (const BadResult& bad) {
-    town_.violation(std::string("the setup fails: ") + bad.what());
+    world_.violation(std::string("the setup fails: ") + bad.what());
   }
 }
 
 /// The clients get their last answers while the peers end, and release their handles before the cluster goes.
 SpreadLife::~SpreadLife() {
-  town_.end_work();
+  world_.end_work();
   for (std::size_t peer = 0; peer < cluster_.size(); ++peer) cluster_.lose(peer);
   connections_.clear();
 }
@@ -86,18 +86,18 @@ void SpreadLife::start_and_upgrade() {
     history::Operation send{.process = early_producer,
                             .number = peer + 1,
                             .outcome = history::Outcome::ok,
-                            .start_us = town_.now_us(),
+                            .start_us = world_.now_us(),
                             .queue = "dead",
                             .body = history::BodyTag{early_producer, peer}};
     send.message =
-        to_string(town_.queue(leader(), "dead", 10s).send(history::make_body(*send.body)).value().id);
-    send.end_us = town_.now_us();
-    town_.record(std::move(send));
+        to_string(world_.queue(leader(), "dead", 10s).send(history::make_body(*send.body)).value().id);
+    send.end_us = world_.now_us();
+    world_.record(std::move(send));
     if (const auto early = leader().create_queue("early", with_partitions(1));
         early.error() != errc::not_supported)
-      return town_.violation("S53: a spread queue is not refused before the upgrade: " +
-                             early.error().text());
-    town_.meet(Sometimes::spread_refused_before_upgrade);
+      return world_.violation("S53: a spread queue is not refused before the upgrade: " +
+                              early.error().text());
+    world_.meet(Sometimes::spread_refused_before_upgrade);
     cluster_.scheduler().once_in(2) ? cluster_.kill(peer) : cluster_.close(peer).value();
     cluster_.set_versions(peer, {});
     holders_.start(peer);
@@ -106,7 +106,7 @@ void SpreadLife::start_and_upgrade() {
 }
 
 void SpreadLife::create(const std::string& name, const QueueOptions& options) {
-  town_.add(leader().create_queue(name, options).value());
+  world_.add(leader().create_queue(name, options).value());
 }
 
 void SpreadLife::create_queues(bool has_dead_letter_queue) {
@@ -138,17 +138,17 @@ void SpreadLife::start_clients() {
   std::iota(machines.begin(), machines.end(), std::size_t{0});
   for (const char* user : remote_users) {
     const Client& client = connections_.emplace_back(cluster_.connect(user, machines).value());
-    pipeliners_.emplace_back(town_, static_cast<std::uint32_t>(40 + connections_.size()), client);
+    pipeliners_.emplace_back(world_, static_cast<std::uint32_t>(40 + connections_.size()), client);
     std::ranges::rotate(machines, machines.begin() + 1);
   }
   for (std::uint32_t i = 1; i <= 3; ++i) {
     Client* const remote = i == 3 ? &connections_.front() : nullptr;
     const SessionId session =
         (remote != nullptr ? remote->open_session() : leader().open_session()).value().id();
-    clients_.push_back(std::make_unique<ClusterProducer>(town_, i, session, remote));
+    clients_.push_back(std::make_unique<ClusterProducer>(world_, i, session, remote));
     clients_.push_back(
-        std::make_unique<ClusterConsumer>(town_, 10 + i, i == 3 ? &connections_.back() : nullptr));
-    if (i != 1) clients_.push_back(std::make_unique<BatchProducer>(town_, 20 + i, remote));
+        std::make_unique<ClusterConsumer>(world_, 10 + i, i == 3 ? &connections_.back() : nullptr));
+    if (i != 1) clients_.push_back(std::make_unique<BatchProducer>(world_, 20 + i, remote));
   }
   for (const auto& client : clients_) client->start();
 }
@@ -170,12 +170,12 @@ void SpreadLife::prove() {
   if (!violations().empty()) return;
   faults_.heal();
   cluster_.scheduler().run_for(2s);
-  town_.end_work();
+  world_.end_work();
   await_whole_shards();
   if (violations().empty()) await_end_of_work();
   cluster_.scheduler().run_for(8s);  // leases and delays end, and dead letters arrive
   for (const char* name : {"work", "line", "dead"}) {
-    if (violations().empty()) drain_queue(town_, name);
+    if (violations().empty()) drain_queue(world_, name);
   }
   if (violations().empty()) await_whole_shards();
   if (violations().empty()) check();
@@ -189,7 +189,7 @@ void SpreadLife::await_whole_shards() {
     watch_.look();
     if (holders_.is_settled() && watch_.is_whole(holders_.peers(), holders_.factor())) return;
   }
-  town_.violation("I16: the shards do not become whole: " + holders_.describe() + watch_.describe());
+  world_.violation("I16: the shards do not become whole: " + holders_.describe() + watch_.describe());
 }
 
 void SpreadLife::await_end_of_work() {
@@ -199,26 +199,28 @@ void SpreadLife::await_end_of_work() {
   };
   if (cluster_.scheduler().run_until(has_ended, cluster_.scheduler().now() + 60s)) return;
   const auto stuck = std::ranges::find_if_not(clients_, &ClusterClient::has_ended);
-  town_.violation("I16: a call never ends: " +
-                  (stuck != clients_.end() ? (*stuck)->doing() : "a pipelined send"));
+  world_.violation("I16: a call never ends: " +
+                   (stuck != clients_.end() ? (*stuck)->doing() : "a pipelined send"));
 }
 
 void SpreadLife::check() {
-  for (auto& receive : town_.unseen_receives().find()) town_.record(std::move(receive));
-  check_messages(town_, options_.drift_thousandths);
-  check_groups(town_);
+  for (auto& receive : world_.unseen_receives().find()) world_.record(std::move(receive));
+  check_messages(world_, options_.drift_thousandths);
+  check_groups(world_);
   const auto peer = cluster_.leader();
-  if (!peer) return town_.violation("I16: there is no leader at the end");
+  if (!peer) return world_.violation("I16: there is no leader at the end");
   for (ClusterPipeliner& one : pipeliners_) one.check(*peer);
   const auto is_dead_letter = [](const history::Operation& one) { return !one.source.empty(); };
-  if (is_dead_letter_queue_apart_ && std::ranges::any_of(town_.history().operations, is_dead_letter))
-    town_.meet(Sometimes::dead_letter_crossed_shards);
+  if (is_dead_letter_queue_apart_ && std::ranges::any_of(world_.history().operations, is_dead_letter))
+    world_.meet(Sometimes::dead_letter_crossed_shards);
 }
 
 ClusterFacts SpreadLife::facts() const {
-  ClusterFacts out{
-      .crashes = faults_.crashes(), .steps = town_.steps(), .met = town_.met(), .tallies = town_.tallies()};
-  for (const history::Operation& one : town_.history().operations) {
+  ClusterFacts out{.crashes = faults_.crashes(),
+                   .steps = world_.steps(),
+                   .met = world_.met(),
+                   .tallies = world_.tallies()};
+  for (const history::Operation& one : world_.history().operations) {
     out.acknowledged += one.kind == history::Kind::send && one.outcome == history::Outcome::ok ? 1 : 0;
     out.deliveries += history::is_grant(one) ? 1 : 0;
   }
@@ -227,7 +229,7 @@ ClusterFacts SpreadLife::facts() const {
     out.states += cluster_.observer(peer).times(NodeEvent::state_received);
     out.checkpoints += cluster_.disk(peer).facts().checkpoints;
   }
-  out.node_seconds = static_cast<std::uint64_t>(town_.now_us() / 1'000'000) * options_.founders;
+  out.node_seconds = static_cast<std::uint64_t>(world_.now_us() / 1'000'000) * options_.founders;
   return out;
 }
 

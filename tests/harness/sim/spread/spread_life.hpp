@@ -31,7 +31,7 @@ class SpreadLife {
   /// Repairs everything, lets the work end, and checks the result.
   void prove();
 
-  const std::vector<std::string>& violations() const noexcept { return town_.violations(); }
+  const std::vector<std::string>& violations() const noexcept { return world_.violations(); }
   ClusterFacts facts() const;
 
  private:
@@ -46,7 +46,7 @@ class SpreadLife {
 
   const testkit::SimClusterOptions options_;
   testkit::SimCluster cluster_;
-  ClusterTown town_;
+  ClusterWorld world_;
   ShardWatch watch_;
   ShardHolders holders_;
   ShardFaults faults_;

@@ -17,9 +17,9 @@
 namespace peerq::test {
 
 /// **Thread** one; its members not from an event.
-class ClusterSteward {
+class AdminWorkload {
  public:
-  explicit ClusterSteward(ClusterTown& town);
+  explicit AdminWorkload(ClusterWorld& world);
 
   /// Makes his queues. Throws BadResult.
   void begin(Node& node);
@@ -29,7 +29,7 @@ class ClusterSteward {
   void finish();
 
  private:
-  using Duty = DutyOf<ClusterSteward>;
+  using Duty = DutyOf<AdminWorkload>;
 
   std::uint64_t below(std::uint64_t end) { return random_() % end; }
   const Duty& draw();
@@ -46,7 +46,7 @@ class ClusterSteward {
   bool ask_home(Node& node);
   bool drain(Node& node);
 
-  ClusterTown& town_;
+  ClusterWorld& world_;
   /// Of its own, as the operator's.
   std::mt19937_64 random_;
   /// Names what is new each time.
