@@ -112,10 +112,9 @@ Result<std::shared_ptr<port::Store>> open_replica_store(port::ReplicaStores& sto
   const PeerId self(replica.value);
   const bool is_founder = std::ranges::count(place.founders, replica, &engine::ReplicaPlace::id) != 0;
   options.identity->peer = self;
-  options.initial_configuration = replication::encode_configuration(
-      is_founder
-          ? node::servers_of(place.founders)
-          : std::vector<port::Server>{{self, std::string(joining_address), port::ServerRole::standby}});
+  const port::Server joining{self, std::string(joining_address), port::ServerRole::standby};
+  const auto servers = is_founder ? node::servers_of(place.founders) : std::vector<port::Server>(1, joining);
+  options.initial_configuration = replication::encode_configuration(servers);
   if (const engine::ReplicaPlace* const origin = place.origin(); is_founder && origin != nullptr) {
     const port::EpochWrites begin = replica_epoch(node::servers_of(place.founders).front(), now);
     Error error = stores.inherit({place.id, replica}, origin->id, options, begin).error();
