@@ -1,5 +1,5 @@
 #pragma once
-// Bodies that say who made them: producer, number, and a checksum over all of it (I2).
+// Message bodies that identify their origin: producer, number, and a checksum over the whole body (I2).
 
 #include <cstddef>
 #include <cstdint>

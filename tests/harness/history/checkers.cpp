@@ -44,7 +44,7 @@ bool purged(const History& history, const Operation& send) {
   });
 }
 
-/// What of a whole history bears on the counts of single messages; gathered once, as there are many of both.
+/// Operations that make receive counts uncertain; collected once per history, for speed.
 struct CountDoubts {
   /// An operator may have set counts back.
   Operations kicks;
@@ -67,7 +67,7 @@ bool erase_reply_lost(const History& history) {
   });
 }
 
-/// Ids are counted: when a send is lost with the end of a log, the next one gets its id.
+/// Ids are sequential: if a send is lost with the tail of a log, the next send reuses its id.
 bool has_other_body(const Operations& operations, const Operation& send) {
   return std::ranges::any_of(
       operations, [&](const Operation* o) { return send.body && o->body && o->body != send.body; });
@@ -142,7 +142,7 @@ bool kicked(const CountDoubts& doubts, const Operation& first, const Operation& 
   });
 }
 
-/// Between which counts the second of two grants may be, when `unseen` grants lie between.
+/// The allowed range of the next observed receive count, with `unseen` grants in between.
 std::pair<std::uint32_t, std::uint32_t> allowed_counts(const Operations& operations, const Operation& first,
                                                        std::uint32_t unseen) {
   std::uint32_t least = first.receive_count + 1;
@@ -181,7 +181,7 @@ void check_count_pair(Findings& findings, const CountDoubts& doubts, const Opera
     }
     ++findings.undecided;
   }
-  if (first.queue != second.queue) return;  // counts start anew in a dead-letter queue
+  if (first.queue != second.queue) return;  // counts restart in a dead-letter queue
   auto [least, most] = allowed_counts(operations, first, unseen);
   if (kicked(doubts, first, second)) least = 1;
   if (second.receive_count < least || second.receive_count > most) {
@@ -377,7 +377,7 @@ Findings check_groups(const History& history, std::string_view queue) {
     Operations by_end = by_start;
     std::ranges::sort(by_start, {}, [](const Operation* o) { return o->start_us; });
     std::ranges::sort(by_end, {}, [](const Operation* o) { return end_of(*o); });
-    const Operation* furthest = nullptr;  // of those that were given out before
+    const Operation* furthest = nullptr;  // the highest-numbered message delivered earlier
     auto next = by_end.begin();
     for (const Operation* later : by_start) {
       for (; next != by_end.end() && certainly_before(**next, *later); ++next) {
@@ -387,14 +387,14 @@ Findings check_groups(const History& history, std::string_view queue) {
       violation(findings, Invariant::i6,
                 fmt::format("of producer {}, message {} came before {}", producer, furthest->body->number,
                             later->body->number));
-      break;  // the others of this group follow from it
+      break;  // later violations in this group follow from this one
     }
   }
   return findings;
 }
 
 Findings check_one_of_group(const History& history, std::string_view queue) {
-  /// When a message was first in somebody's hands, and from when on it can have been gone.
+  /// When a message was first delivered, and the earliest time at which it may have been deleted.
   struct Span {
     std::int64_t given_us = std::numeric_limits<std::int64_t>::max();
     std::int64_t gone_us = std::numeric_limits<std::int64_t>::max();

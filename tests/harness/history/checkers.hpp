@@ -1,7 +1,7 @@
 #pragma once
-// The invariants of a queue, checked over a recorded history. Each checker counts what it looked at, what it
-// could not decide, and what is wrong. Not here: deduplication and failed sends (I7, I15; sends.hpp), and
-// what peers owe each other (I12, I13; support/sim and support/raft).
+// The invariants of a queue, checked over a recorded history. Each checker reports the cases it examined,
+// those it could not decide, and violations. See sends.hpp for deduplication and failed sends (I7, I15), and
+// harness/sim and harness/raft for replication (I12, I13).
 
 #include <cstdint>
 #include <map>
@@ -56,18 +56,17 @@ Findings check_exclusive_leases(const History& history, const Rules& rules);
 Findings check_deleted_stays_deleted(const History& history, const Rules& rules);
 /// I5: a stale receipt deletes nothing.
 Findings check_stale_receipts(const History& history, const Rules& rules);
-/// I6 of a FIFO queue in which each producer has a group, numbers its messages in the order of its sends, and
-/// nobody receives two at once: then whatever is given out of a group later was sent later.
+/// I6: each group is delivered in send order. Requires a FIFO queue in which each producer has its own group
+/// and numbers its messages in send order, and consumers receive one message at a time.
 Findings check_groups(const History& history, std::string_view queue);
-/// I6 of such a queue, whose messages go by deletes alone: none is given out while the one before it is
-/// there.
+/// I6 for such a queue, if only deletes remove messages: none is delivered while its predecessor exists.
 Findings check_one_of_group(const History& history, std::string_view queue);
 /// I8: in every state dump each message is in one place.
 Findings check_one_place(const History& history, const Rules& rules);
-/// I9: attempts rise by one per grant, receive counts too, but for releases.
+/// I9: attempts rise by one per grant; so do receive counts, except after a release.
 Findings check_counts(const History& history, const Rules& rules);
 
-/// What a whole run came to.
+/// The result of a whole run.
 struct Verdict {
   Findings findings;
   std::uint64_t ok_operations = 0;
@@ -81,9 +80,9 @@ Verdict judge(const History& history, const Rules& rules);
 
 // Helpers of the checkers.
 
-/// Operations by the message they name, each list by start.
+/// Operations grouped by message, each list sorted by start time.
 std::map<std::string, std::vector<const Operation*>> by_message(const History& history);
-/// Ended before the other began: whatever the truth, it came first.
+/// Whether `first` ended before `second` began.
 bool certainly_before(const Operation& first, const Operation& second) noexcept;
 bool is_grant(const Operation& operation) noexcept;
 /// Deliveries beyond a message's first.

@@ -11,7 +11,7 @@ namespace peerq::history {
 
 namespace {
 
-/// Takes lines in; the record of an operation's end replaces that of its beginning.
+/// Merges lines; the record of an operation's end replaces that of its start.
 class Merger {
  public:
   void add(std::string_view text) {

@@ -10,7 +10,7 @@
 namespace peerq::history {
 
 struct History {
-  /// By start.
+  /// Sorted by start time.
   std::vector<Operation> operations;
   /// Lines that could not be read: torn by a kill.
   std::size_t damaged_lines = 0;

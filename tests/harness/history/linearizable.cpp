@@ -27,8 +27,7 @@ struct Message {
 
 bool live(const Message& m) { return m.state == Message::State::ready || m.state == Message::State::leased; }
 
-/// All states in which a message may be without anybody asking: its lease lapsed, it moved to the dead-letter
-/// queue, it expired.
+/// All states that a message can reach without a call: by lease expiry, dead-lettering or message expiry.
 std::vector<Message> by_itself(const Message& message, const Rules& rules) {
   std::vector<Message> all{message};
   for (std::size_t i = 0; i < all.size() && all.size() < 32; ++i) {
@@ -91,7 +90,7 @@ bool settled_as_told(Message& m, const Operation& o) {
   return settle(m, o);
 }
 
-/// What the operation makes of the message; false when it cannot have been answered like this.
+/// Applies the operation to the message; false if its recorded answer is impossible.
 bool apply(Message& m, const Operation& o) {
   switch (o.kind) {
     case Kind::send:
@@ -147,7 +146,7 @@ class Search {
     return false;
   }
 
-  /// What began after this has to wait.
+  /// Operations that began after this time cannot be linearized next.
   std::int64_t earliest_end(Done done) const {
     std::int64_t end = std::numeric_limits<std::int64_t>::max();
     for (std::size_t i = 0; i < operations_.size(); ++i) {
@@ -188,7 +187,7 @@ bool index_follows_time(const Operations& operations) {
   return true;
 }
 
-/// What may have touched the message: what names it, and what names nobody but its queues.
+/// Operations that may have affected the message: those that name it, or name only one of its queues.
 Operations touching(const History& history, const Operations& named) {
   Operations all;
   std::set<std::string> queues;
@@ -205,7 +204,7 @@ Operations touching(const History& history, const Operations& named) {
   return all;
 }
 
-/// A receive for each attempt that nobody saw, and its release, in each queue where that can have been.
+/// Adds a receive and a release for each unobserved attempt, in each queue where it may have happened.
 void add_unseen_attempts(History& part, const Rules& rules) {
   std::set<std::string> queues;
   std::set<std::uint32_t> seen{0};
@@ -237,11 +236,11 @@ Findings check_linearizable_across_leaders(const History& history, const Rules& 
   for (const auto& [message, named] : by_message(history)) {
     History part;
     for (const Operation* o : named) {
-      // When it was made is I2's question: the first try may lie long before the one that was answered.
+      // I2 checks the send: its first attempt may be long before the one that was answered.
       if (o->kind == Kind::send) continue;
       Operation& copy = part.operations.emplace_back(*o);
       if (copy.outcome != Outcome::info) continue;
-      // What a later try was told says nothing of the first one.
+      // The answer to a retry says nothing about the first attempt.
       copy.code = errc::ok;
       copy.already_gone = copy.already_returned = false;
     }

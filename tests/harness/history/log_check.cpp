@@ -11,7 +11,7 @@ namespace peerq::history {
 
 namespace {
 
-/// Of all messages that an entry sends.
+/// Adds the body tags of all messages that the entry sends.
 void add_bodies(const port::Codec& codec, const engine::EntryView& entry, std::set<BodyTag>& out) {
   for (const auto& command : entry.commands) {
     const auto* send = std::get_if<engine::Send>(&command.body);

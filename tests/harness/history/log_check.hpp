@@ -1,5 +1,5 @@
 #pragma once
-// A whole log against what clients were told.
+// Checks a complete log against the answers that clients got.
 
 #include <map>
 

@@ -1,7 +1,7 @@
 #pragma once
-// Appends operations to a file, one line and one write(2) each, so that a file survives kill -9 of its writer
-// up to a torn last line. An operation is written when it begins (as `info`) and again when it has ended;
-// what ends nowhere stays `info`.
+// Appends operations to a file, one line and one write(2) each, so that kill -9 tears at most the last line.
+// An operation is written when it begins (as `info`) and again when it ends; one that never ends stays
+// `info`.
 
 #include <atomic>
 #include <cstdint>
@@ -25,12 +25,12 @@ class Recorder {
   Recorder(const Recorder&) = delete;
   Recorder& operator=(const Recorder&) = delete;
 
-  /// Names and writes the operation, which begins now.
+  /// Numbers and writes the operation, which begins now.
   Operation begin(Operation operation);
-  /// Writes its end: now, with what it came to. Parts get their numbers from their order.
+  /// Writes its result, with the current time as its end. Parts are numbered in order.
   void end(const Operation& begun, std::span<Operation> parts);
   void end(const Operation& begun, Operation result) { end(begun, std::span(&result, 1)); }
-  /// Writes an operation that has both ends.
+  /// Writes an operation that already has a start and an end.
   void write(const Operation& operation);
 
  private:

@@ -1,6 +1,6 @@
 #pragma once
-// I10 at full length: every reply in a history against what the reference model answers when the same log is
-// applied to it. The test reads the log of the node and hands its entries over in their order.
+// I10 by replay: compares every reply in a history with the reference model's reply to the same log. The test
+// reads the node's log and passes in its entries in order.
 
 #include <cstdint>
 #include <map>
@@ -23,8 +23,8 @@ class LogReplay {
   void apply(LogIndex index, const engine::EntryView& entry);
   /// Compares every operation of the history that has a log index; the others count as undecided.
   Findings check(const History& history) const;
-  /// The same of a history without log indices, where the whole log was applied: some entry that concerns the
-  /// message has to explain each reply about it.
+  /// The same for a history without log indices, after the whole log was applied: each reply about a message
+  /// must be explained by some entry that concerns it.
   Findings check_by_message(const History& history) const;
 
   const model::ReferenceModel& model() const noexcept { return model_; }
@@ -41,9 +41,9 @@ class LogReplay {
 
   model::ReferenceModel model_;
   std::map<std::uint64_t, Entry> entries_;
-  /// By name, the entries that sent it, handed it out or settled it.
+  /// By message name, the entries that sent, delivered or settled it.
   std::map<std::string, std::vector<std::uint64_t>> concerning_;
-  /// What was handed out from each place.
+  /// The name of the message delivered from each queue position.
   std::map<std::pair<QueueId, Sequence>, std::string> handed_out_;
 };
 

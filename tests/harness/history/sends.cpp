@@ -9,7 +9,7 @@ namespace peerq::history {
 
 namespace {
 
-/// At most so much time lies between what came of the one and what came of the other.
+/// An upper bound on the time between the effects of the two sends.
 std::int64_t most_between(const KeyedSend& one, const KeyedSend& other) {
   return std::max(*one.end_us, *other.end_us) - std::min(one.start_us, other.start_us);
 }

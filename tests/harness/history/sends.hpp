@@ -1,5 +1,5 @@
 #pragma once
-// What became of sends: of those under a deduplication id (I7), and of those that failed (I15).
+// Checks sends with a deduplication id (I7) and failed sends (I15).
 
 #include <cstddef>
 #include <cstdint>
@@ -13,30 +13,30 @@
 
 namespace peerq::history {
 
-/// A send under a deduplication id, all its tries together, as its caller saw it.
+/// A send with a deduplication id, including its retries, as its caller saw it.
 struct KeyedSend {
   std::string id;
   std::int64_t start_us = 0;
-  /// None: nobody knows what became of it.
+  /// None if the outcome is unknown.
   std::optional<std::int64_t> end_us = {};
-  /// Whose id the caller was told; empty: none.
+  /// The message id returned to the caller; empty if none.
   std::string message = {};
 };
 
 /// For how long a queue remembers deduplication ids.
 struct DeduplicationWindow {
   std::int64_t length_us = 0;
-  /// By how much the time that the queue counts may differ from the true one between any two moments.
+  /// The largest error of the queue's clock over any interval.
   std::int64_t error_us = 0;
 };
 
-/// I7: one message for each id and window. `made`: every message that ever came of these sends, with the
-/// place of the send whose body it has.
+/// I7: one message per id and window. `made` maps every message that these sends created to the index of the
+/// send whose body it has.
 Findings check_deduplication(const std::vector<KeyedSend>& sends,
                              const std::map<std::string, std::size_t>& made,
                              const DeduplicationWindow& window);
 
-/// I15: of a send that failed nobody gets a message, and its body is not among those that were `logged`.
+/// I15: a failed send is never delivered, and its body is not in `logged`.
 Findings check_failed_sends(const History& history, const std::set<BodyTag>& logged);
 
 }  // namespace peerq::history

@@ -58,7 +58,7 @@ class Chaos {
   }
   std::size_t anybody() { return scheduler_.below(cluster_.size()); }
 
-  /// Every other time who leads.
+  /// Picks the leader half of the time, otherwise a random peer.
   std::size_t victim() {
     for (std::size_t i = 0; i < cluster_.size(); ++i) {
       if (cluster_.leads(i) && scheduler_.once_in(2)) return i;
@@ -66,7 +66,8 @@ class Chaos {
     return anybody();
   }
 
-  /// With few kinds of faults each comes often enough to meet itself. **Source** Groce et al., Swarm Testing.
+  /// With few fault kinds per round, faults of one kind often overlap. **Source** Groce et al., Swarm
+  /// Testing.
   void storm() {
     cluster_.set_faults({.network = {50us, one_of({1ms, 1ms, 30ms})},
                          .lost = one_of<std::uint64_t>({0, 20, 4}),
@@ -84,7 +85,7 @@ class Chaos {
     }
   }
 
-  /// Chance alone seldom hits the few milliseconds after an election or a change of members.
+  /// Random timing rarely hits the few milliseconds after an election or a membership change.
   void await_tender_moment() {
     const auto news = [this] { return cluster_.changes() + cluster_.elections(); };
     cluster_.run_until([&, before = news()] { return news() != before; },
@@ -116,7 +117,7 @@ class Chaos {
     cluster_.restart(one);
   }
 
-  /// These two have only each other.
+  /// Partitions these two peers from the rest.
   void split(std::size_t one, std::size_t other) {
     cluster_.heal();
     for_all([&](std::size_t i) {
@@ -128,7 +129,7 @@ class Chaos {
     });
   }
 
-  /// Up to two come or go, also while the change before is under way.
+  /// Adds or removes up to two members, even while the previous change is in progress.
   void change_members() {
     for (const std::size_t one : {anybody(), anybody()}) {
       if (std::ranges::find(wanted_, one) == wanted_.end()) {
@@ -140,7 +141,7 @@ class Chaos {
     cluster_.want(wanted_);
   }
 
-  /// One step of a change reaches all, and the next one a minority; the others may decide otherwise.
+  /// One step of a change reaches all peers and the next only a minority, so the majority may overwrite it.
   void tear_change() {
     mend();
     change_members();
@@ -160,7 +161,7 @@ class Chaos {
     for_all([this](std::size_t i) { cluster_.restart(i); });
   }
 
-  /// Late messages are still on their way.
+  /// Ends all faults; delayed messages may still be in flight.
   void calm() {
     mend();
     cluster_.set_faults({});
@@ -176,7 +177,7 @@ class Chaos {
     return false;
   }
 
-  /// A leader may yet count on one that has just died, for a change of members. Then there is no majority.
+  /// A pending membership change may depend on a peer that has just crashed; then there is no majority.
   void see_majority_commit() {
     const std::size_t first = victim();
     for_all([&](std::size_t i) {
@@ -192,7 +193,7 @@ class Chaos {
       stalled("peers do not agree");
   }
 
-  /// Disks and network take a few milliseconds in peace; a beat comes every 50.
+  /// Without faults, disks and network take a few milliseconds; heartbeats are 50 ms apart.
   void see_nothing_wait() {
     scheduler_.run_for(4s);  // late messages have come by then
     see_all_agree();

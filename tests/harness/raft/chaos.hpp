@@ -1,5 +1,5 @@
 #pragma once
-// A group of peers to which everything happens that may: one seed, one life.
+// Randomized fault testing of a Raft group; the seed determines the run.
 
 #include <cstdint>
 #include <string>
@@ -7,9 +7,9 @@
 
 namespace peerq::support {
 
-/// Storms of crashes, cuts, late and repeated messages, slow disks, other members and shorter logs, each with
-/// another part of them. After each a bare majority has to commit, or all have to agree. What Raft does not
-/// allow and yet happened, about ten of it at most.
+/// Runs rounds with random subsets of crashes, partitions, late and duplicated messages, slow disks,
+/// membership changes and log compaction. After each round a bare majority must commit, or all peers must
+/// agree. Returns up to about ten violations.
 std::vector<std::string> live_through_chaos(std::uint64_t seed);
 
 }  // namespace peerq::support

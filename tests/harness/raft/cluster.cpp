@@ -20,7 +20,7 @@ std::string text_of(const port::LogRecord& record) {
   return std::to_string(static_cast<int>(record.type)).append(as_text(record.body.bytes()));
 }
 
-/// The machines of those who vote.
+/// The machine numbers of the voters.
 std::set<std::size_t> voters_among(const std::vector<port::Server>& servers) {
   std::set<std::size_t> out;
   for (const port::Server& server : servers) {
@@ -42,11 +42,11 @@ struct RaftCluster::Machine {
   testkit::SimJournal journal;
   JournalLog log{journal};
   std::unique_ptr<replication::RaftReplicator> replicator;
-  /// Rises with each start: what was meant for a former life does not reach this one.
+  /// Incremented on each start, so that events for an earlier incarnation are dropped.
   std::uint64_t life = 0;
   std::deque<port::LogWrite> writes;
   std::size_t writing = 0;
-  /// Reads of the log under way: messages wait behind them.
+  /// Log reads in flight; messages wait behind them.
   std::size_t reading = 0;
   testkit::Duration disk;
   SteadyTime wake_at = SteadyTime::never();
@@ -81,7 +81,7 @@ void RaftCluster::set_disk(std::size_t machine, testkit::Duration disk) { machin
 
 bool RaftCluster::runs(std::size_t machine) const { return machines_[machine]->replicator != nullptr; }
 
-/// Those before the newest that are committed count no more.
+/// Configurations older than the newest committed one are ignored.
 bool RaftCluster::can_spare(std::size_t machine) const {
   for (auto one = configurations_.rbegin(); one != configurations_.rend(); ++one) {
     if (!holds_for_most(one->second, [&](std::size_t voter) { return voter != machine && runs(voter); }))
@@ -137,7 +137,7 @@ void RaftCluster::restart(std::size_t number) {
   });
 }
 
-/// A change that goes out before the beat is the first to say that the one before it is committed.
+/// A change sent before the heartbeat is the first message to announce that the previous change is committed.
 void RaftCluster::send_heartbeats(Machine& machine) {
   reconcile_members(machine);
   replication::RaftUpdate update;
@@ -166,7 +166,7 @@ void RaftCluster::trim(std::size_t number) {
   carry_out(machine, std::move(update));
 }
 
-/// The state is small here, and sent in one piece.
+/// The snapshot is small here, and sent in one piece.
 void RaftCluster::send_state(Machine& from, PeerId peer) {
   Machine& to = *machines_[peer.value - 1];
   if (cuts_.contains({from.number, to.number})) return;
@@ -273,7 +273,7 @@ void RaftCluster::carry_out(Machine& machine, replication::RaftUpdate&& update) 
   plan_wake(machine);
 }
 
-/// One commit for everything that waits, as the node's log writer does it.
+/// Commits all pending writes together, as the node's log writer does.
 void RaftCluster::write(Machine& machine) {
   machine.writing = machine.writes.size();
   if (machine.writing == 0) return;
@@ -299,7 +299,7 @@ void RaftCluster::send(Machine& from, port::PeerMessage&& message) {
   message.peer = from.id;
   const int copies = scheduler_.once_in(faults.repeated) ? 2 : 1;
   for (int i = 0; i < copies; ++i) {
-    // In order, as a connection has it, but for what turns up late.
+    // Messages arrive in order, as on a connection, except for the delayed ones.
     SteadyTime& newest = arrivals_[{from.number, to.number}];
     SteadyTime arrival = newest = std::max(newest, scheduler_.now() + scheduler_.draw(faults.network));
     if (scheduler_.once_in(faults.late))
@@ -350,7 +350,7 @@ void RaftCluster::note(const Machine& machine, const port::LogRecord& record) {
     violated("two entries " + std::to_string(record.index.value) + " of one term");
   if (!is_new || record.type != port::EntryType::change || record.index == LogIndex(1)) return;
   configurations_[found->first] = replication::decode_configuration(record.body.bytes()).value();
-  // Else two leaders can each make a change, whose majorities do not meet (Ongaro, raft-dev, July 2015).
+  // Otherwise two leaders can make changes with disjoint majorities (Ongaro, raft-dev, July 2015).
   const auto before = machine.terms.find(LogIndex(record.index.value - 1));
   if (before == machine.terms.end() || before->second != record.term)
     violated("a term begins with a change of members: " + std::to_string(record.index.value));
@@ -364,11 +364,12 @@ void RaftCluster::look_at_vote(const Machine& from, const port::PeerMessage& mes
     violated("a vote is given that a restart would forget");
 }
 
-/// It goes to who leads its term, and what that one has there is on the disk; or a later term is.
+/// An acknowledgement must go to the leader of its term, and that leader's entry or a later term must be
+/// durable.
 void RaftCluster::look_at_acknowledgement(const Machine& from, const port::PeerMessage& message) {
   const auto* result = std::get_if<port::AppendResult>(&message.body);
   if (result == nullptr || result->rejected > LogIndex(0)) return;
-  // A state holds only what is decided, in any term: its sender is told, though it may lead no more.
+  // A snapshot holds only committed entries, so it is acknowledged even to a sender that is no longer leader.
   if (result->last == from.journal.durable(shard).snapshot.index) return;
   const auto leader = led_.find(message.term);
   if (leader == led_.end() || leader->second != message.peer)
@@ -381,7 +382,7 @@ void RaftCluster::look_at_acknowledgement(const Machine& from, const port::PeerM
     violated("acknowledged, and not durable there: " + std::to_string(result->last.value));
 }
 
-/// The engine has members of its own in mind. Whom it asks for votes shows whether they are the log's.
+/// The Raft engine keeps its own configuration. Its vote requests show whether that matches the log's.
 void RaftCluster::look_at_campaign(const Machine& from, const std::vector<port::PeerMessage>& messages) {
   std::set<std::size_t> asked{from.number};
   for (const port::PeerMessage& message : messages) {
@@ -402,7 +403,7 @@ void RaftCluster::look_at(Machine& machine) {
   const auto [leader, is_new] = led_.try_emplace(replicator.term(), machine.id);
   if (leader->second != machine.id)
     violated("two leaders of term " + std::to_string(replicator.term().value));
-  // Late votes can make a leader of a term that is over; it commits nothing.
+  // Late votes can elect a leader for an outdated term; it commits nothing.
   if (!is_new || replicator.term() < led_.rbegin()->first) return;
   const LogIndex covered = machine.log.state(shard).value().snapshot.index;
   for (const auto& [index, term] : committed_) {
@@ -412,7 +413,7 @@ void RaftCluster::look_at(Machine& machine) {
   }
 }
 
-/// Durable there, as an entry or in the state.
+/// Whether the entry is durable on the machine, in its log or its snapshot.
 bool RaftCluster::is_held(const Machine& machine, LogIndex index, Term term) const {
   const auto found = machine.journal.current().find(shard);
   if (found == machine.journal.current().end()) return false;
@@ -422,7 +423,7 @@ bool RaftCluster::is_held(const Machine& machine, LogIndex index, Term term) con
 }
 
 void RaftCluster::look_at_commits(Machine& machine, LogIndex committed) {
-  if (committed == LogIndex(0)) return;  // nothing was said of it
+  if (committed == LogIndex(0)) return;  // the update has no commit index
   if (committed < machine.applied) return violated("what is committed fell");
   const auto& log = machine.journal.current().at(shard);
   for (LogIndex index = std::max(next(machine.applied), next(log.snapshot.index)); index <= committed;
@@ -440,7 +441,7 @@ void RaftCluster::look_at_commits(Machine& machine, LogIndex committed) {
   machine.applied = std::max(machine.applied, committed);
 }
 
-/// Seen for the first time, anywhere.
+/// Checks an entry when the first peer commits it.
 void RaftCluster::look_at_commit(LogIndex index, Term term) {
   const auto has_majority = [&](const std::vector<port::Server>& servers) {
     return holds_for_most(servers,

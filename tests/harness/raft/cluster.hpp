@@ -1,6 +1,6 @@
 #pragma once
-// Several RaftReplicators in virtual time, with disks that are slow and lose what was not synced, and a
-// network that loses, repeats and delays. What Raft promises is checked after every event
+// Several RaftReplicators in virtual time, with slow disks that lose unsynced writes and a network that
+// drops, duplicates and delays. Raft's safety properties are checked after every event
 // (docs/internals/testing.md, I13).
 
 #include <cstdint>
@@ -22,16 +22,16 @@ namespace peerq::support {
 struct RaftFaults {
   testkit::Duration disk{Microseconds(100), Microseconds(2'000)};
   testkit::Duration network{Microseconds(50), Microseconds(1'000)};
-  /// Each once in so many messages; 0 is never.
+  /// Each fault hits one in this many messages; 0 = never.
   std::uint64_t lost = 0;
   std::uint64_t repeated = 0;
-  /// By up to 3 s.
+  /// Delayed by up to 3 s.
   std::uint64_t late = 0;
 };
 
 struct RaftClusterOptions {
   std::uint64_t seed = 1;
-  /// How many machines there are, and how many of them found the cluster; the others hold nothing yet.
+  /// The number of machines, and how many are initial members; the others start empty.
   std::size_t machines = 3;
   std::size_t founders = 3;
   RaftFaults faults{};
@@ -45,11 +45,11 @@ class RaftCluster {
   ~RaftCluster();
 
   testkit::SimScheduler& scheduler() noexcept { return scheduler_; }
-  /// Runs until `reached()`; false when that is not so within this virtual time.
+  /// Runs until `reached()`; false if that takes longer than `at_most` of virtual time.
   bool run_until(const std::function<bool()>& reached, std::chrono::nanoseconds at_most) {
     return scheduler_.run_until(reached, scheduler_.now() + at_most);
   }
-  /// Runs until somebody leads; false when nobody does for ten seconds.
+  /// Runs until there is exactly one leader; false after ten seconds.
   bool elect() {
     return run_until([this] { return leaders() == 1; }, std::chrono::seconds(10));
   }
@@ -57,45 +57,45 @@ class RaftCluster {
   void set_faults(const RaftFaults& faults) { options_.faults = faults; }
   void set_disk(std::size_t machine, testkit::Duration disk);
 
-  /// The power goes; any of the writes under way may be on the disk, from the front.
+  /// Cuts the power; any prefix of the pending writes may have reached the disk.
   void crash(std::size_t machine);
   void restart(std::size_t machine);
   bool runs(std::size_t machine) const;
-  /// Whether those that run are a majority without it, whoever's members count in the end.
+  /// Whether the other running machines are a majority in every configuration that may take effect.
   bool can_spare(std::size_t machine) const;
-  /// Nothing from one gets to the other, until `heal`.
+  /// Drops all messages from `from` to `to` until `heal`.
   void cut(std::size_t from, std::size_t to) { cuts_.insert({from, to}); }
   void heal() { cuts_.clear(); }
 
-  /// Gives whoever leads an entry; false when nobody does.
+  /// Proposes an entry at the leader; false if there is none.
   bool propose();
-  /// The same so many times from now on.
+  /// Proposes `times` entries, `gap` apart.
   void propose_every(std::chrono::nanoseconds gap, int times);
   void transfer();
-  /// These machines are to be the voters; whoever leads sees to it.
+  /// Sets the desired voters; the leader reconciles the membership.
   void want(std::vector<std::size_t> voters);
-  /// The members are as wanted, for whoever leads.
+  /// Whether the leader has reached the desired membership.
   bool has_wanted() const noexcept { return has_wanted_; }
-  /// How many vote, by the newest members that a leader knew of.
+  /// The number of voters in the newest configuration known to a leader.
   std::size_t voters() const;
-  /// How often other members were proposed, and somebody was elected.
+  /// The number of proposed configurations, and of elections won.
   std::size_t changes() const noexcept { return configurations_.size(); }
   std::size_t elections() const noexcept { return led_.size(); }
-  /// Forgets a part of what this machine has applied.
+  /// Compacts part of the log that this machine has applied.
   void trim(std::size_t machine);
   std::size_t leaders() const;
   bool leads(std::size_t machine) const;
-  /// Entries that a leader saw committed, so that its client was told.
+  /// Entries that a leader saw committed and could acknowledge to its client.
   std::uint64_t acknowledged() const noexcept { return acknowledged_; }
-  /// The longest that an entry took from its proposal until then.
+  /// The longest time from proposal to acknowledgement.
   std::chrono::nanoseconds slowest() const noexcept { return slowest_; }
   void forget_slowest() noexcept { slowest_ = {}; }
 
-  /// Every running peer has applied the same, all of it, and somebody leads.
+  /// Whether there is one leader and every running member has applied all committed entries.
   bool agrees() const;
-  /// A line for each machine: what a failed seed is looked into with.
+  /// One line per machine, for debugging a failed seed.
   std::string describe() const;
-  /// What Raft does not allow and yet happened; empty when all is well.
+  /// The violations of Raft's safety properties found so far.
   const std::vector<std::string>& violations() const noexcept { return violations_; }
 
  private:
@@ -128,11 +128,11 @@ class RaftCluster {
 
   std::vector<std::size_t> wanted_;
   bool has_wanted_ = false;
-  /// The newest voters that a leader knew, and those before them.
+  /// The newest configuration known to a leader, and the previous one.
   std::vector<port::Server> members_;
   std::vector<port::Server> members_before_;
 
-  /// All members that were ever proposed.
+  /// Every configuration that was proposed.
   std::map<std::pair<LogIndex, Term>, std::vector<port::Server>> configurations_;
 
   std::map<Term, PeerId> led_;

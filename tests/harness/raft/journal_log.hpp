@@ -7,7 +7,7 @@
 
 namespace peerq::support {
 
-/// What is committed is durable at once: whoever simulates a slow disk commits later.
+/// A commit is durable at once; to simulate a slow disk, the caller commits later.
 class JournalLog final : public port::Log {
  public:
   explicit JournalLog(testkit::SimJournal& journal) : journal_(&journal) {}

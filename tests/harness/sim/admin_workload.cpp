@@ -18,16 +18,16 @@ namespace {
 constexpr std::uint32_t most_in_flight = 2;
 constexpr RateLimit slow{.per_second_thousandths = 2'000, .burst = 3};
 constexpr std::uint64_t room = 2;
-/// Longer than any life: what has such a lease comes back with the end of its session alone.
+/// Longer than any run, so only the end of its session releases such a lease.
 constexpr Milliseconds long_lease = 12h;
 
-/// Simulated days begin at 22:13, and calendars are off by an hour at most.
+/// Simulations start at 22:13, and wall clocks are off by at most an hour.
 QueueOptions closed_now() {
   return {.visibility_timeout = cluster_lease,
           .windows = {{.from = std::chrono::minutes(600), .to = std::chrono::minutes(601)}}};
 }
 
-/// Queues are full, and sessions short.
+/// Full queues and expired sessions are normal in this workload.
 bool is_expected(const Error& error) noexcept {
   const errc code = error.code;
   return is_of_failover(error) || code == errc::queue_full || code == errc::session_expired;
@@ -73,7 +73,7 @@ void AdminWorkload::begin(Node& node) {
       .value();
   node.create_queue("dock", {.max_messages = room, .overflow = Overflow::block}).value();
   node.create_queue("letters", small({.visibility_timeout = long_lease})).value();
-  // They live where they are made.
+  // These are stored only on the peer that creates them.
   const Queue ledger = node.create_queue("ledger", {.durability = Durability::interval}).value();
   const Queue slate = node.create_queue("slate", {.durability = Durability::memory}).value();
   home_ = ledger.options().value().home - 1;
@@ -92,7 +92,7 @@ void AdminWorkload::act() {
           resume(node);
           if ((this->*duty.perform)(node)) world_.meet(duty.situation);
         }));
-  // Not for long: it would hold up the first commit in peace.
+  // Resume the peer soon: a drained peer would delay the first commit after healing.
   for (int tries = 0; drained_ != 0 && tries < 5; ++tries) {
     world_.scheduler().run_for(200ms);
     judge("resuming a peer", at_leader(world_, [this](Node& node) { resume(node); }));
@@ -111,7 +111,7 @@ void AdminWorkload::finish() {
   if (!is_over) world_.violation("S70, S77: a session has ended, and its leases or replies are there");
 }
 
-/// They end by themselves where he had no answer; what they had goes with them.
+/// Sessions left open by an unanswered call expire, which releases their leases and reply queues.
 bool AdminWorkload::have_sessions_ended(Node& node) {
   for (const MessageSummary& one : node.open_queue("till").value().list().value().messages) {
     if (taken_.contains(one.id)) world_.violation("S69: a message that was received and deleted is there");
@@ -120,7 +120,7 @@ bool AdminWorkload::have_sessions_ended(Node& node) {
          node.list_queues({.prefix = "_sys.reply."}).value().empty();
 }
 
-// Out of the queue, or held in it.
+// Queue operations and delivery limits.
 
 bool AdminWorkload::take_at_once(Node& node) {
   const Queue till = node.open_queue("till").value();
@@ -178,7 +178,7 @@ bool AdminWorkload::limit(Node& node) {
   const QueueStatistics now = turnstile.statistics().value();
   if (got.size() > most_in_flight || now.in_flight > most_in_flight)
     world_.violation("S24: more is in flight than the cap allows");
-  // Lease time stands still without a leader, and is never faster than a clock. One more for what is rounded.
+  // Lease time stops without a leader and never runs faster than a clock. Allow one more for rounding.
   const auto ms = std::chrono::duration_cast<Milliseconds>(world_.scheduler().now() - limited_since_).count();
   const auto tokens = static_cast<std::uint64_t>(ms) * slow.per_second_thousandths / 1'000'000;
   if (now.received > slow.burst + tokens + 1)
@@ -193,7 +193,7 @@ bool AdminWorkload::limit(Node& node) {
   return !explanation.holds.empty();
 }
 
-/// The queue is full, then somebody makes room.
+/// Fills the queue, then frees capacity for a blocked sender.
 bool AdminWorkload::wait_for_room(Node& node) {
   const Queue dock = node.open_queue("dock").value();
   for (const auto& one : dock.send(std::vector<Message>(room + 1), {.timeout = 50ms}).value()) {
@@ -205,7 +205,7 @@ bool AdminWorkload::wait_for_room(Node& node) {
   dock.send_async("late", {.timeout = 2s}, [late](Result<Sent> sent) { *late = std::move(sent); });
   dock.receive_and_delete({.max_messages = room}).value();
   auto& scheduler = world_.scheduler();
-  // Its peer may stand still for a while.
+  // Its peer may be paused for a while.
   if (!scheduler.run_until([&] { return late->has_value(); }, scheduler.now() + 20s))
     return world_.violation("S15: who waits for room is not answered"), false;
   (*late)->value();
@@ -214,7 +214,7 @@ bool AdminWorkload::wait_for_room(Node& node) {
 
 // Sessions.
 
-/// With leases that are bound to it, and its queue for replies.
+/// Closes a session that has bound leases and a reply queue.
 bool AdminWorkload::end_session(Node& node) {
   const Queue letters = node.open_queue("letters").value();
   const Session session = node.open_session({.idle = 10s}).value();
@@ -243,8 +243,7 @@ bool AdminWorkload::end_session(Node& node) {
 
 // Peers.
 
-/// Nobody else has these queues. After a crash there is less in them, but never a part of what was sent
-/// together.
+/// These queues are not replicated. A crash may lose messages, but never only part of an atomic batch.
 bool AdminWorkload::ask_home(Node& /*node*/) {
   const bool is_written = below(2) == 0;
   const auto queue = world_.queue(home_, is_written ? "ledger" : "slate", 1s);
@@ -253,7 +252,7 @@ bool AdminWorkload::ask_home(Node& /*node*/) {
   const std::uint64_t count = batches_[body] = 2 + below(4);
   const auto sent = queue->send(std::vector<Message>(count, {.body = body}), {.atomic = true}).value();
   for (const auto& one : sent) {
-    // Of a memory queue they may come again where a calendar was set back.
+    // A memory queue may reuse ids after the wall clock was set back.
     if (!ids_at_home_.insert(one.value().id).second && is_written)
       world_.violation("S58: an id is given a second time");
   }
@@ -271,7 +270,7 @@ bool AdminWorkload::ask_home(Node& /*node*/) {
 bool AdminWorkload::drain(Node& node) {
   const std::uint64_t peer = 1 + below(world_.cluster().size());
   const auto drained = node.drain_peer(peer);
-  if (!drained && drained.error() == errc::invalid_argument) return false;  // it has yet to come, or has left
+  if (!drained && drained.error() == errc::invalid_argument) return false;  // not joined yet, or removed
   drained_ = peer;
   drained.value();
   return true;

@@ -1,7 +1,7 @@
 #pragma once
-// Who has queues of a simulated cluster that hold messages back, are small, or live on one peer, and asks for
-// what the others never ask for. Part of the operator. What he had no answer to blurs nothing of what he does
-// later: groups, bodies and sessions are new each time.
+// The part of the operator that covers queues with delivery limits, small queues and queues stored on one
+// peer, and the calls that other clients never make. It uses fresh groups, bodies and sessions each time, so
+// an unanswered call does not affect later checks.
 
 #include <cstddef>
 #include <cstdint>
@@ -16,16 +16,16 @@
 
 namespace peerq::test {
 
-/// **Thread** one; its members not from an event.
+/// **Thread** one; do not call its methods from a scheduler event.
 class AdminWorkload {
  public:
   explicit AdminWorkload(ClusterWorld& world);
 
-  /// Makes his queues. Throws BadResult.
+  /// Creates its queues. Throws BadResult.
   void begin(Node& node);
-  /// Does something, wherever it is served.
+  /// Performs one random action at the leader.
   void act();
-  /// In peace: sees what he began end, and that nothing that was taken is there again.
+  /// After healing: waits for its sessions to end, and checks that no deleted message has reappeared.
   void finish();
 
  private:
@@ -47,17 +47,17 @@ class AdminWorkload {
   bool drain(Node& node);
 
   ClusterWorld& world_;
-  /// Of its own, as the operator's.
+  /// A separate generator, like the operator's.
   std::mt19937_64 random_;
-  /// Names what is new each time.
+  /// Counter for unique group ids and bodies.
   std::uint64_t turns_ = 0;
-  /// Since when there has been a queue with a rate.
+  /// When the rate-limited queue was created.
   SteadyTime limited_since_;
-  /// By receive_and_delete.
+  /// Messages returned by receive_and_delete.
   std::set<MessageId> taken_;
-  /// The peer that has the queues which live on one.
+  /// The peer that stores the unreplicated queues.
   std::size_t home_ = 0;
-  /// What was sent there: how many messages have this body.
+  /// How many messages were sent to those queues, by body.
   std::map<std::string, std::uint64_t, std::less<>> batches_;
   std::set<MessageId> ids_at_home_;
   /// The peer that may be drained; 0 = none.

@@ -1,6 +1,5 @@
 #pragma once
-// What must be true of a simulated cluster when its life is over. What is not becomes a violation of the
-// world.
+// The final checks of a cluster simulation. Each failure is recorded as a violation in the world.
 
 #include <cstddef>
 #include <cstdint>
@@ -16,12 +15,12 @@ inline constexpr std::uint32_t drainer = 99;
 
 /// Receives and deletes until the queue stays empty, and records that in the history.
 void drain_queue(ClusterWorld& world, const std::string& name);
-/// I1-I5, I9, and I10 by search. I3 holds whatever became of leaders and calendars (I14); a lease is as long
-/// as the monotonic clocks say, which are up to `drift_thousandths` too fast.
+/// I1-I5, I9, and I10 by search. I3 holds across leader changes and wall clock jumps (I14); leases are
+/// measured by monotonic clocks, which run up to `drift_thousandths` too fast.
 void check_messages(ClusterWorld& world, std::int64_t drift_thousandths);
-/// I6: of a group one message is out at a time, so whatever is given out later was sent later.
+/// I6: each group has one message in flight at a time, and is delivered in send order.
 void check_groups(ClusterWorld& world);
-/// I12, to the last byte: closes these peers, which have applied the same, and compares their states.
+/// I12: closes these peers, which have applied the same entries, and compares their states byte by byte.
 void check_states(ClusterWorld& world, const std::vector<std::size_t>& peers);
 
 }  // namespace peerq::test

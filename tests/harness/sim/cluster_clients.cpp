@@ -138,7 +138,7 @@ Operation ClusterClient::operation(Kind kind, const std::string& queue) {
   return out;
 }
 
-/// What may still take effect has no end.
+/// An operation that may still take effect has no end time.
 void ClusterClient::record(Operation operation, Outcome outcome) {
   operation.outcome = outcome;
   if (outcome != Outcome::info) operation.end_us = world_.now_us();
@@ -194,7 +194,7 @@ void ClusterProducer::answered(Result<std::vector<Result<Sent>>> sent) {
     may_have_happened_ = may_have_happened_ || unknown;
     if (unknown) lost_at_ = sent_to_;
     if (!is_of_failover(error)) world_.violation(doing() + ": " + error.text());
-    // Who gives up has been told that nothing happened (I15).
+    // The producer gives up only if every attempt is known to have had no effect (I15).
     const bool gives_up = !may_have_happened_ && world_.scheduler().once_in(10);
     if (is_of_failover(error) && (!unknown || is_safe_) && !gives_up) return retry_soon();
     if (gives_up) world_.meet(Sometimes::send_given_up);
@@ -232,7 +232,7 @@ void ClusterConsumer::begin() {
   const auto dice = scheduler.below(10);
   queue_ = dice < 5 ? "work" : dice < 9 ? "line" : "dead";
   options_ = {};
-  // One at a time: whatever of a group was given out later is behind it.
+  // "line" is received one message at a time, so that delivery order within a group is defined.
   if (queue_ != "line") options_.max_messages = static_cast<std::uint32_t>(1 + scheduler.below(8));
   if (!scheduler.once_in(3)) options_.wait = up_to(scheduler, 3s);
   if (scheduler.once_in(4)) options_.attempt_id = fmt::format("{}-{}", number_, ++attempts_);
@@ -283,7 +283,7 @@ void ClusterConsumer::settle_next() {
   if (held_.empty()) return rest();
   auto& scheduler = world_.scheduler();
   const auto dice = scheduler.below(100);
-  if (dice >= 94) {  // forgotten
+  if (dice >= 94) {  // abandon the message
     held_.pop_back();
     return settle_next();
   }
@@ -293,7 +293,7 @@ void ClusterConsumer::settle_next() {
   operation_.message = to_string(held_.back().id());
   operation_.attempt = held_.back().attempt();
   may_have_happened_ = false;
-  // Some are too late.
+  // Some settle after the lease has expired.
   if (scheduler.once_in(20)) {
     scheduler.after(up_to(scheduler, 4s), [this] { settle(); });
   } else {
@@ -348,7 +348,7 @@ void ClusterConsumer::settled(const Settled& result) {
   if (code == errc::stale_receipt && kind == Kind::erase) world_.meet(Sometimes::delete_with_stale_receipt);
   // The library repeats a delete without a request number (S34).
   if (kind == Kind::erase && result.already && may_have_been_repeated()) may_have_happened_ = true;
-  // An answer that speaks of what the first try may have done says nothing of the others.
+  // After an attempt of unknown outcome, only a success that changed the message is conclusive.
   const bool is_clear = !may_have_happened_ || (code == errc::ok && !result.already);
   operation_.code = code;
   operation_.already_gone = result.already && (kind == Kind::erase || kind == Kind::reject);

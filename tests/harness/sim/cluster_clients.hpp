@@ -29,13 +29,13 @@ inline constexpr Milliseconds cluster_lease{3'000};
 /// The users that remote clients log in as.
 inline constexpr std::array remote_users{"alice", "bob"};
 
-/// How much a checker has looked at, and how much of that it could not decide.
+/// How many cases a checker examined, and how many of them it could not decide.
 struct Tally {
   std::uint64_t checked = 0;
   std::uint64_t undecided = 0;
   friend bool operator==(const Tally&, const Tally&) = default;
 };
-/// By the number of the invariant.
+/// Indexed by invariant number.
 using Tallies = std::array<Tally, static_cast<std::size_t>(history::Invariant::i15) + 1>;
 
 /// What the clients of a cluster share. **Thread** one.
@@ -52,16 +52,16 @@ class ClusterWorld {
   void add(const Queue& queue);
   bool has_spread_queues() const noexcept { return has_spread_queues_; }
   QueueId id_of(const std::string& name) const { return queues_.at(name).id; }
-  /// The queue as this peer has it; none: the peer does not run.
+  /// A handle to the queue through this peer; none if the peer is not running.
   std::optional<Queue> queue(std::size_t peer, const std::string& name, Milliseconds timeout);
-  /// The queue as this node or client has it.
+  /// A handle to the queue through this node or client.
   Queue queue(const QueueService& service, const std::string& name, Milliseconds timeout) const;
-  /// A peer that serves and is not frozen.
+  /// An active leader that is not paused.
   std::optional<std::size_t> serving() const;
 
   void record(history::Operation operation) { history_.operations.push_back(std::move(operation)); }
   void violation(std::string what) { violations_.push_back(std::move(what)); }
-  /// Takes up what a checker found.
+  /// Records a checker's findings.
   void report(history::Invariant invariant, const history::Findings& findings);
   const Tallies& tallies() const noexcept { return tallies_; }
   const history::History& history() const noexcept { return history_; }
@@ -72,7 +72,7 @@ class ClusterWorld {
   void meet(Sometimes situation) noexcept { ++met_[static_cast<std::size_t>(situation)]; }
   const Met& met() const noexcept { return met_; }
 
-  /// Nobody begins anything new.
+  /// Tells the clients to start no new operations.
   void end_work() noexcept { ending_ = true; }
   bool is_ending() const noexcept { return ending_; }
 
@@ -91,12 +91,13 @@ class ClusterWorld {
   bool has_spread_queues_ = false;
 };
 
-/// Part of a receive: what `asked` was given with this delivery.
+/// The history record for one delivery of the receive `asked`.
 history::Operation granted(history::Operation asked, const Delivery& delivery);
 
-/// Whether an error says that this peer cannot do it now, or cannot tell whether it did.
+/// Whether the error means that the peer is unavailable or that the outcome is unknown.
 bool is_of_failover(const Error& error) noexcept;
-/// The detail of damage that a life has made up: calls that meet it are told (S55). Any other is a violation.
+/// The error detail of injected corruption, which calls may report (S55). Any other corruption is a
+/// violation.
 inline constexpr const char* simulated_damage = "simulated";
 
 class ClusterClient {
@@ -108,14 +109,14 @@ class ClusterClient {
   ClusterClient& operator=(const ClusterClient&) = delete;
 
   void start() { rest(); }
-  /// It has nothing under way and begins nothing.
+  /// Whether it has no call in flight and will start none.
   bool has_ended() const noexcept { return ended_; }
   virtual std::string doing() const = 0;
 
  protected:
   virtual void begin() = 0;
 
-  /// Later, something new.
+  /// Schedules the next operation after a random delay.
   void rest();
   /// Calls `retry` soon. An embedded client moves to a random peer first, because its own may be dead.
   void retry_soon();
@@ -130,8 +131,8 @@ class ClusterClient {
   const std::uint32_t number_;
 
  private:
-  /// Identifies the period for which its own peer serves; none if that does not, or if the shards have
-  /// leaders of their own.
+  /// Identifies its peer's current period as active leader; none if that peer is not the active leader, or if
+  /// the shards have their own leaders.
   std::optional<std::uint64_t> leadership() const;
 
   const Client* remote_;
@@ -141,8 +142,8 @@ class ClusterClient {
   bool ended_ = false;
 };
 
-/// Sends numbered bodies: as they are, under deduplication ids, or as requests of a session; to "work", and
-/// in order to a group of its own in "line".
+/// Sends numbered bodies (plain, with deduplication ids, or as session requests) to "work", and in order to
+/// its own group in "line".
 class ClusterProducer final : public ClusterClient {
  public:
   ClusterProducer(ClusterWorld& world, std::uint32_t number, SessionId session, const Client* remote)
@@ -165,7 +166,7 @@ class ClusterProducer final : public ClusterClient {
   std::vector<history::Operation> operations_;
   std::vector<Message> messages_;
   RequestId request_;
-  /// A repetition makes no second copy.
+  /// Whether a retry cannot create a duplicate.
   bool is_safe_ = false;
   bool may_have_happened_ = false;
   /// The leader at the last attempt, and at the last one whose outcome is unknown.
@@ -173,7 +174,7 @@ class ClusterProducer final : public ClusterClient {
   std::optional<std::size_t> lost_at_;
 };
 
-/// Receives, and deletes, returns, extends, rejects or forgets what it got.
+/// Receives messages, then deletes, returns, extends, rejects or abandons each.
 class ClusterConsumer final : public ClusterClient {
  public:
   using ClusterClient::ClusterClient;
@@ -204,7 +205,7 @@ class ClusterConsumer final : public ClusterClient {
   ReceiveOptions options_;
   /// When this receive was first tried.
   std::int64_t begun_us_ = 0;
-  /// What it does now.
+  /// The current operation.
   history::Operation operation_;
   std::vector<Delivery> held_;
   bool may_have_happened_ = false;

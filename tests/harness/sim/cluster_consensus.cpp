@@ -19,7 +19,7 @@ void ClusterConsensus::hear(std::size_t from, const port::PeerEnvelope& word) {
   check_entries(word.shard, *append);
 }
 
-/// Whoever sends entries leads. In each term that is one, and the newest has all that is decided.
+/// Only leaders send entries. Each term has at most one, and the newest has every committed entry.
 void ClusterConsensus::check_leader(std::size_t peer, ShardId shard, Term term) {
   Group& group = groups_.at(shard.value);
   const auto [leader, is_new] = group.leaders.emplace(term, peer);
@@ -29,7 +29,7 @@ void ClusterConsensus::check_leader(std::size_t peer, ShardId shard, Term term) 
     violation(shard, fmt::format("peer {} leads without entry {}", peer, group.decided.index.value));
 }
 
-/// Index and term fix an entry, and the one before it.
+/// Log matching: index and term determine an entry and its predecessor.
 void ClusterConsensus::check_entries(ShardId shard, const port::AppendEntries& append) {
   auto& entries = groups_.at(shard.value).entries;
   Term before = append.previous_term;
@@ -42,7 +42,7 @@ void ClusterConsensus::check_entries(ShardId shard, const port::AppendEntries& a
   }
 }
 
-/// A vote and an acknowledgement are on the disk when they are said; or a later term is, which ends them.
+/// A vote or acknowledgement must be durable before it is sent, unless a later term already is.
 void ClusterConsensus::check_promise(std::size_t peer, ShardId shard, const port::PeerMessage& message) {
   const auto* vote = std::get_if<port::VoteResult>(&message.body);
   const auto* result = std::get_if<port::AppendResult>(&message.body);
@@ -74,7 +74,7 @@ void ClusterConsensus::look() {
   }
 }
 
-/// What is applied is durable there, and on a majority.
+/// An applied entry must be durable on this peer and on a majority.
 void ClusterConsensus::check_decided(std::size_t peer, ShardId shard, LogIndex index) {
   const testkit::SimDisk& disk = world_.cluster().disk(peer);
   if (disk.synced(shard) < index)
@@ -88,14 +88,14 @@ void ClusterConsensus::check_decided(std::size_t peer, ShardId shard, LogIndex i
     violation(shard, fmt::format("entry {} is applied, and {} disks have it", index.value, disks));
 }
 
-/// What a log has forgotten is in its tables, which are compared by their digests.
+/// Compacted entries are in the peer's tables, which are compared by digest.
 bool ClusterConsensus::keeps(std::size_t peer, ShardId shard, const Entry& entry) const {
   const testkit::SimDisk& disk = world_.cluster().disk(peer);
   const auto term = disk.synced_term(shard, entry.index);
   return term && entry.term ? term == entry.term : disk.synced(shard) >= entry.index;
 }
 
-/// The first alone: all others follow from it.
+/// Reports only the first violation, because the others follow from it.
 void ClusterConsensus::violation(ShardId shard, const std::string& what) {
   if (!std::exchange(has_failed_, true))
     world_.violation(fmt::format("I13: shard {}: {}", shard.value, what));

@@ -1,6 +1,6 @@
 #pragma once
-// What Raft promises (I13), seen from outside after every event: by what the peers of a simulated cluster say
-// to each other, what they have applied, and what their disks would keep in a power cut (I11).
+// Checks Raft's safety properties (I13) after every event, from the messages between the peers, the entries
+// they have applied, and what their disks would keep after a power cut (I11).
 
 #include <algorithm>
 #include <array>
@@ -16,7 +16,7 @@
 
 namespace peerq::test {
 
-/// The shards that all peers have; their numbers are their places here.
+/// The shards that every peer has; a shard's id is its index here.
 inline constexpr std::array replicated_shards{catalog_shard, data_shard};
 
 class ClusterConsensus {
@@ -24,7 +24,7 @@ class ClusterConsensus {
   ClusterConsensus(ClusterWorld& world, std::size_t voters)
       : world_(world), voters_min_(voters), applied_(world.cluster().size()) {}
 
-  /// From now on there may be as few as these.
+  /// Lowers the smallest expected number of voters.
   void expect_voters(std::size_t voters) noexcept { voters_min_ = std::min(voters_min_, voters); }
   /// A new process applies its log again.
   void note_start(std::size_t peer) { applied_[peer] = {}; }
@@ -35,14 +35,14 @@ class ClusterConsensus {
  private:
   struct Entry {
     LogIndex index;
-    /// None: who applied it had forgotten it already.
+    /// None if the peer that applied the entry had already compacted it.
     std::optional<Term> term;
   };
   struct Group {
     std::map<Term, std::size_t> leaders;
-    /// Of each entry that a leader has sent: a hash of its body, and the term of the one before it.
+    /// For each entry that a leader has sent: a hash of its body, and the term of the previous entry.
     std::map<std::pair<Term, LogIndex>, std::pair<std::size_t, Term>> entries;
-    /// The newest that anybody has applied.
+    /// The newest entry that any peer has applied.
     Entry decided;
   };
 
@@ -56,7 +56,7 @@ class ClusterConsensus {
   ClusterWorld& world_;
   std::size_t voters_min_;
   std::array<Group, replicated_shards.size()> groups_;
-  /// Of each shard, what the process of a peer had applied last.
+  /// The last applied index, by peer and shard.
   std::vector<std::array<LogIndex, replicated_shards.size()>> applied_;
   bool has_failed_ = false;
 };

@@ -26,7 +26,7 @@ constexpr auto failover_time = 3s;
 
 }  // namespace
 
-/// The leader, once all members have applied what it had and it still serves; none if that takes long.
+/// The leader, once all members have applied its log; none on timeout or if it lost leadership.
 std::optional<std::size_t> ClusterDrills::settled_leader() {
   testkit::SimCluster& cluster = world_.cluster();
   world_.scheduler().run_for(reconnect_time);
@@ -91,7 +91,7 @@ void ClusterDrills::catch_up_slowly() {
   (void)world_.queue(*leader, backlog, 10s)->purge();  // only to save time
 }
 
-/// Whether each of them has a send acknowledged that it makes from now on.
+/// Waits until each pipeliner has a new send acknowledged; false on timeout.
 bool ClusterDrills::await_pipeliners(Milliseconds within) {
   testkit::SimScheduler& scheduler = world_.scheduler();
   const SteadyTime begun = scheduler.now();

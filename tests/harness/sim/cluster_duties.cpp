@@ -6,7 +6,7 @@ using namespace std::chrono_literals;
 
 namespace {
 
-/// A node to ask that may die meanwhile, and is not ended when this goes.
+/// A non-owning handle to a node that may crash meanwhile. Destroying it does not close the node.
 class BorrowedNode {
  public:
   explicit BorrowedNode(const Node& node) : node_(detail::Access::node(detail::Access::state(node))) {}

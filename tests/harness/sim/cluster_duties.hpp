@@ -1,6 +1,5 @@
 #pragma once
-// What those who operate a simulated cluster have in common: each does one of his duties at a time, wherever
-// that is served.
+// Shared by the operator and the admin workload: each performs one action at a time, at the leader.
 
 #include <cstdint>
 #include <functional>
@@ -17,7 +16,7 @@ struct DutyOf {
   bool (Who::*perform)(Node& node);
 };
 
-/// One of them, by a random number and their weights.
+/// Picks a duty by weight, using the random `number`.
 template <class Duties>
 const auto& drawn(const Duties& duties, std::uint64_t number) {
   std::uint64_t all = 0;
@@ -28,8 +27,8 @@ const auto& drawn(const Duties& duties, std::uint64_t number) {
   return *duty;
 }
 
-/// Does it at the peer that leads, which may die meanwhile. **Errors** also what `what` throws; no_quorum
-/// when nobody leads.
+/// Runs `what` at the leader, which may crash meanwhile.
+/// **Errors** those that `what` throws; no_quorum if there is no leader.
 Error at_leader(ClusterWorld& world, const std::function<void(Node&)>& what);
 
 }  // namespace peerq::test

@@ -15,11 +15,11 @@ using namespace std::chrono_literals;
 
 namespace {
 
-/// A full disk and a pause last so long at most.
+/// The longest duration of a full disk or a pause.
 constexpr std::uint64_t trouble_ms = 5'000;
 constexpr Milliseconds calendar_jump = 1h;
 constexpr std::uint16_t older_version = engine::entry_version_shards - 1;
-/// In peace all that is under way is over by then.
+/// The time within which pending work must finish in a healthy cluster.
 constexpr auto peace = 60s;
 
 }  // namespace
@@ -35,7 +35,7 @@ Swarm::Swarm(std::uint64_t seed) {
   for (std::uint8_t i = 0; i < static_cast<std::uint8_t>(Fault::count); ++i) {
     const Fault fault{i};
     const bool is_there = once_in(fault == Fault::power_cut_of_all ? 4 : 2);
-    // Where logs keep everything, nobody is away for long enough.
+    // This fault needs logs that are compacted quickly.
     if (is_there && (fault != Fault::exile || forgets)) faults.push_back(fault);
   }
   if (faults.empty()) faults.push_back(Fault::kill);
@@ -60,7 +60,7 @@ ClusterFaults::ClusterFaults(ClusterWorld& world, ClusterWatch& watch, ClusterMe
       swarm_(swarm),
       random_(world.scheduler().seed() ^ 0xfa'0175) {}
 
-/// Peers that come later are new: an older one could not read what the others have written by then.
+/// Peers that join later run the new version: the old one could not read what is written by then.
 void ClusterFaults::begin() {
   if (!swarm_.upgrades) return;
   for (std::size_t peer = 0; peer < world_.cluster().size(); ++peer)
@@ -72,7 +72,7 @@ void ClusterFaults::begin() {
   }
 }
 
-/// While others are still old, which go on reading what it writes.
+/// Peers that still run the old version must be able to read what the upgraded peer writes.
 void ClusterFaults::upgrade(std::size_t peer) {
   if (old_.erase(peer) == 0) return;
   world_.cluster().set_versions(peer, {.common = older_version, .newest = engine::entry_version});
@@ -82,7 +82,7 @@ void ClusterFaults::upgrade(std::size_t peer) {
 void ClusterFaults::disturb() {
   testkit::SimScheduler& scheduler = world_.scheduler();
   members_.tend();
-  // More is mended than broken.
+  // Repairs are more frequent than faults.
   if (!scheduler.once_in(3)) {
     if (scheduler.once_in(2)) mend_links();
     return restart(members_.here()[scheduler.below(members_.here().size())]);
@@ -93,7 +93,7 @@ void ClusterFaults::disturb() {
   strike(swarm_.faults[scheduler.below(swarm_.faults.size())], victim());
 }
 
-/// Half of the time whoever leads.
+/// Picks the leader half of the time, otherwise a random peer.
 std::size_t ClusterFaults::victim() {
   const auto& here = members_.here();
   const auto leader = std::find_if(here.begin(), here.end(),
@@ -131,14 +131,14 @@ void ClusterFaults::strike(Fault fault, std::size_t peer) {
   }
 }
 
-/// Sometimes just when a message has gone to the dead-letter queue.
+/// Crashes the peer, sometimes right after a message was dead-lettered.
 void ClusterFaults::strike_down(std::size_t peer, bool power) {
   if (!world_.scheduler().once_in(3) || !await_dead_letter(peer)) return crash(peer, power);
   world_.meet(Sometimes::killed_after_dead_letter);
   die(peer, power);
 }
 
-/// At a random moment, maybe in the middle of a commit or checkpoint.
+/// Crashes at a random moment, possibly during a commit or checkpoint.
 void ClusterFaults::crash(std::size_t peer, bool power) {
   testkit::SimScheduler& scheduler = world_.scheduler();
   const auto after = std::chrono::microseconds(scheduler.below(5'000));
@@ -147,14 +147,14 @@ void ClusterFaults::crash(std::size_t peer, bool power) {
   scheduler.run_for(after + 1us);
 }
 
-/// One after the other; or all at once, just when somebody was told that his message is safe.
+/// Cuts power peer by peer, or everywhere at once right after a send was acknowledged.
 void ClusterFaults::cut_power_of_all() {
   const bool at_once = random_() % 3 != 0 && await_answer();
   for (const std::size_t peer : members_.here()) at_once ? die(peer, true) : crash(peer, true);
   if (at_once) world_.meet(Sometimes::power_cut_after_answer);
 }
 
-/// To a send; false when that takes too long.
+/// Waits for a send to be acknowledged; false on timeout.
 bool ClusterFaults::await_answer() {
   const auto& operations = world_.history().operations;
   std::size_t seen = operations.size();
@@ -168,7 +168,7 @@ bool ClusterFaults::await_answer() {
   return world_.scheduler().run_until(is_answered, world_.scheduler().now() + 3s);
 }
 
-/// False when that takes too long, or somebody else leads.
+/// False on timeout, or if the peer is not the active leader.
 bool ClusterFaults::await_dead_letter(std::size_t peer) {
   testkit::SimCluster& cluster = world_.cluster();
   const auto count = [&] { return cluster.observer(peer).count(NodeEvent::message_dead_lettered); };
@@ -203,7 +203,7 @@ void ClusterFaults::cut_off(std::size_t peer, bool both_ways) {
   }
 }
 
-/// Two sides that do not reach each other; some peers may be a bridge, and reach both.
+/// Splits the peers into two sides; some peers may still reach both.
 void ClusterFaults::partition() {
   std::array<std::vector<std::size_t>, 2> sides;
   for (const std::size_t peer : members_.here()) {
@@ -217,7 +217,7 @@ void ClusterFaults::partition() {
   }
 }
 
-/// Several times, for about as long as it takes to step down, while its clients go on sending to it.
+/// Isolates the leader several times, for about as long as it takes to step down, while clients keep sending.
 void ClusterFaults::cut_leader_briefly() {
   mend_links();
   for (int cuts = 0; cuts < 4; ++cuts) {
@@ -238,7 +238,7 @@ bool ClusterFaults::make_healthy() {
   return members_.settle(peace);
 }
 
-/// For a while; the others go on.
+/// Fills the peer's disk temporarily; the other peers continue.
 void ClusterFaults::fill_disk(std::size_t peer) {
   if (!world_.cluster().runs(peer)) return;
   world_.cluster().disk(peer).set_full(true);
@@ -257,7 +257,7 @@ void ClusterFaults::free_disk(std::size_t peer) {
   full_.erase(peer);
 }
 
-/// For a while: the others take it for dead.
+/// Pauses the peer temporarily; the others may consider it dead.
 void ClusterFaults::pause(std::size_t peer) {
   const bool led = world_.cluster().serves(peer);
   world_.cluster().set_paused(peer, true);
@@ -274,7 +274,7 @@ void ClusterFaults::pause(std::size_t peer) {
   });
 }
 
-/// Somebody sets it, and it is wrong from then on. Or those of all: who tells them the time is wrong.
+/// Sets a lasting wall clock error on this peer, or on all peers, as a faulty time server would.
 void ClusterFaults::set_calendar(std::size_t peer) {
   testkit::SimCluster& cluster = world_.cluster();
   const auto range = static_cast<std::uint64_t>(calendar_jump.count());
@@ -287,8 +287,8 @@ void ClusterFaults::set_calendar(std::size_t peer) {
   if (cluster.serves(peer)) world_.meet(Sometimes::calendar_of_leader_set);
 }
 
-/// Cut off until the others' logs have forgotten what it lacks: it needs a state, and if it led, its own log
-/// ends with what nobody else has.
+/// Isolates the peer until the others have compacted the entries it lacks. It then needs a snapshot, and if
+/// it was the leader, its log ends with entries that no other peer has.
 void ClusterFaults::exile(std::size_t peer) {
   testkit::SimCluster& cluster = world_.cluster();
   mend_links();
@@ -306,9 +306,8 @@ void ClusterFaults::exile(std::size_t peer) {
   mend_links();
 }
 
-/// Something that was read of a shard is damaged, at a peer that does not serve.
-/// The others give it back before anything else happens: a second one that is lost meanwhile can be one
-/// too many.
+/// Reports corruption in a shard of a peer other than the active leader. Waits for the rebuild before the
+/// next fault, because losing a second replica meanwhile could lose the majority.
 void ClusterFaults::damage(std::size_t peer) {
   testkit::SimCluster& cluster = world_.cluster();
   testkit::SimScheduler& scheduler = world_.scheduler();
@@ -316,7 +315,7 @@ void ClusterFaults::damage(std::size_t peer) {
   const auto times = [&] { return cluster.observer(peer).times(NodeEvent::shard_rebuilt); };
   const std::uint64_t before = times();
   const ShardId shard = scheduler.once_in(2) ? catalog_shard : data_shard;
-  // Not through the service, which would take this for a report about what the leader sent.
+  // Bypass the service, which would treat this as a report about data sent by the leader.
   root_of(cluster, peer)->stop_shard(shard, Error(errc::corrupt, simulated_damage));
   if (!scheduler.run_until([&] { return times() > before; }, scheduler.now() + peace))
     return world_.violation(fmt::format("a damaged shard of peer {} is not rebuilt", peer));

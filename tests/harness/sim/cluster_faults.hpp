@@ -1,5 +1,5 @@
 #pragma once
-// What happens to the machines of a simulated cluster and to the network between them.
+// Fault injection for the machines and the network of a simulated cluster.
 
 #include <cstddef>
 #include <cstdint>
@@ -43,27 +43,27 @@ enum class Fault : std::uint8_t {
   count
 };
 
-/// What a life is like, decided by its seed: a random part of all kinds of faults, so that what one of them
-/// would hide shows in others.
+/// The configuration of a run, derived from its seed. It enables a random subset of the fault kinds, so that
+/// a bug masked by one kind shows in other runs.
 struct Swarm {
   explicit Swarm(std::uint64_t seed);
 
   bool has(Fault fault) const;
-  /// How far a calendar may be off.
+  /// The largest wall clock error.
   Milliseconds calendar_error() const;
 
   std::vector<Fault> faults;
-  /// Between two faults, at most.
+  /// The longest pause between two faults.
   std::uint64_t pause_ms = 0;
-  /// The calendars are up to so much off from the beginning.
+  /// The largest initial wall clock error.
   Milliseconds clock_error{0};
-  /// Logs keep little, so that who was away for a while needs a state.
+  /// Logs retain few entries, so a peer that was away for a while needs a snapshot.
   bool forgets = false;
-  /// Some peers begin with the version before this one, and have this one when they start again.
+  /// Some peers start with the previous version and upgrade when they restart.
   bool upgrades = false;
-  /// Somebody operates its queues meanwhile.
+  /// Whether the operator workload runs.
   bool is_operated = false;
-  /// Monotonic clocks go up to so much too fast or too slow.
+  /// The largest drift of monotonic clocks, in either direction.
   std::int64_t drift_thousandths = 0;
 };
 
@@ -74,18 +74,18 @@ class ClusterFaults {
   ClusterFaults(const ClusterFaults&) = delete;
   ClusterFaults& operator=(const ClusterFaults&) = delete;
 
-  /// Does `work` whenever a peer is about to die, which may be in the middle of it.
+  /// Runs `work` just before each crash, so that the crash may interrupt it.
   void disturb_work(std::function<void()> work) { work_ = std::move(work); }
 
-  /// Before the first peer starts.
+  /// Call before the first peer starts.
   void begin();
-  /// Something breaks, or is mended.
+  /// Injects or repairs a fault.
   void disturb();
-  /// Everybody is there, and all is well but the calendars.
+  /// Restarts all peers and ends all faults except wall clock errors.
   void heal();
-  /// The same, but as many as can be spared are dead.
+  /// As `heal`, then kills as many peers as possible while keeping a majority.
   void heal_majority();
-  /// From all others; or only what it says gets to nobody, or what it hears.
+  /// Isolates the peer in both directions, or in one chosen at random.
   void cut_off(std::size_t peer, bool both_ways);
 
   std::uint64_t crashes() const noexcept { return crashes_; }
@@ -119,12 +119,12 @@ class ClusterFaults {
   std::deque<ClusterPipeliner>& pipeliners_;
   ClusterDrills drills_;
   const Swarm& swarm_;
-  /// Of its own, so that all else that a seed decides stays as it was before there was this.
+  /// A separate generator, so that its draws do not affect the scheduler's random sequence.
   std::mt19937_64 random_;
   std::function<void()> work_;
-  /// Whose disk is full.
+  /// Peers whose disk is full.
   std::set<std::size_t> full_;
-  /// Who is of the older version.
+  /// Peers that run the older version.
   std::set<std::size_t> old_;
   std::uint64_t crashes_ = 0;
 };

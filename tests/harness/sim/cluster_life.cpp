@@ -19,12 +19,12 @@ using history::Outcome;
 namespace {
 
 constexpr auto election_timeout = 300ms;
-/// Calendars jump by an hour, and repeated sends are to stay one message all the same.
+/// Long enough to deduplicate retried sends although wall clocks jump by an hour.
 constexpr Milliseconds long_window = 24h;
-/// Of seven lives one is replayed: that takes longer than to live it. A prime, since the seed also says how
-/// many peers there are.
+/// One run in seven is replayed, because a replay takes longer than the run. A prime, since the seed also
+/// selects the number of peers.
 constexpr std::uint64_t replayed_lives = 7;
-/// Machines for peers that come later.
+/// Machines for peers that join later.
 constexpr std::size_t newcomers = 3;
 
 }  // namespace
@@ -76,7 +76,8 @@ ClusterLife::ClusterLife(std::uint64_t seed, std::size_t peers)
   settle_in();
 }
 
-/// What clients hold of the peers goes before the scheduler does, and they are there for their last answers.
+/// The clients must outlive the peers to get their last answers, and release their handles before the
+/// scheduler is destroyed.
 ClusterLife::~ClusterLife() {
   world_.end_work();
   for (std::size_t i = 0; i < cluster_.size(); ++i) cluster_.lose(i);
@@ -86,8 +87,8 @@ ClusterLife::~ClusterLife() {
   repeater_.reset();
 }
 
-/// Longer than all that can come between two sends, as far as calendars jump. Where a calendar is not
-/// followed, the queue's time goes on with a monotonic clock.
+/// Longer than any wall clock jump between two sends. Where the queue ignores the wall clock, its time
+/// advances with a monotonic clock.
 history::DeduplicationWindow ClusterLife::window() const {
   const Milliseconds error = swarm_.calendar_error();
   const Milliseconds length = 10s + 3 * error;
@@ -116,7 +117,7 @@ void ClusterLife::make_queues(Node& node) {
       {.deduplication_window = std::chrono::duration_cast<Milliseconds>(Microseconds(window().length_us))});
 }
 
-/// Each knows all machines, and begins with a random one.
+/// Each client knows all machines and tries a random one first.
 void ClusterLife::connect_clients(Node& node) {
   std::vector<std::size_t> peers(cluster_.size());
   std::iota(peers.begin(), peers.end(), std::size_t{0});
@@ -191,7 +192,7 @@ void ClusterLife::prove() {
   check();
 }
 
-/// I16 with nobody to spare: any majority has to do, whatever its peers have been through.
+/// I16 with a bare majority: any majority must suffice, whatever faults its peers have had.
 void ClusterLife::see_majority_serve() {
   faults_.heal_majority();
   see_first_commit();
@@ -280,7 +281,7 @@ void ClusterLife::check() {
   }
   if (operator_) operator_->check();
   if (!world_.violations().empty()) return;
-  // Nothing is under way, and nothing more gets from one to the other.
+  // Isolate the peers, so that their states cannot change while they close.
   for (const std::size_t peer : members_.here()) faults_.cut_off(peer, true);
   check_states(world_, members_.here());
 }

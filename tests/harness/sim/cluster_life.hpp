@@ -1,6 +1,6 @@
 #pragma once
-// A cluster that lives through what may happen to its peers, with clients that go on all the time; then
-// peace, in which everything has to end, and the proof that it kept all its promises (I1-I16).
+// Runs a cluster under faults with continuous client load, then heals it, waits for all work to end and
+// checks the invariants (I1-I16).
 //
 // Workload: cluster_clients, cluster_pipeliner, cluster_repeater, and cluster_operator for the rest of the
 // API. Faults: cluster_faults, cluster_drills, cluster_members. Checks while it runs: cluster_watch,
@@ -25,41 +25,41 @@
 
 namespace peerq::test {
 
-/// What one life came to; plain, so that it passes from a process that lived it.
+/// The statistics of one run; plain data, so that it can be passed between processes.
 struct ClusterFacts {
   std::uint64_t acknowledged = 0;
   std::uint64_t deliveries = 0;
   std::uint64_t crashes = 0;
-  /// Changes of who serves.
+  /// Changes of the active leader.
   std::uint64_t leaders = 0;
   std::uint64_t checkpoints = 0;
   std::uint64_t violations = 0;
-  /// That peers got from others, as the logs did not hold what they lacked.
+  /// Snapshots that peers received because the entries they lacked were compacted.
   std::uint64_t states = 0;
-  /// Virtual, of all peers together.
+  /// Virtual time, summed over all peers.
   std::uint64_t node_seconds = 0;
   /// The tasks and events that the scheduler has run.
   std::uint64_t steps = 0;
   Met met{};
   Tallies tallies{};
 
-  /// Takes in another life.
+  /// Adds the statistics of another run.
   void add(const ClusterFacts& other);
   friend bool operator==(const ClusterFacts&, const ClusterFacts&) = default;
 };
 
-/// One life, decided by its seed. **Thread** one.
+/// One simulation run, determined by its seed. **Thread** one.
 class ClusterLife {
  public:
-  /// With so many peers at first.
+  /// `peers` is the number of initial members.
   ClusterLife(std::uint64_t seed, std::size_t peers);
   ~ClusterLife();
   ClusterLife(const ClusterLife&) = delete;
   ClusterLife& operator=(const ClusterLife&) = delete;
 
-  /// So many times something breaks or is mended; up to a few seconds lie between.
+  /// Injects or repairs a fault this many times, up to a few seconds apart.
   void run(std::uint64_t steps);
-  /// Heals everything and waits for its end; then the rest is final.
+  /// Heals all faults, lets the work end and runs the final checks.
   void prove();
 
   const std::vector<std::string>& violations() const noexcept { return world_.violations(); }
@@ -72,7 +72,7 @@ class ClusterLife {
   void make_queues(Node& node);
   void connect_clients(Node& node);
 
-  // The end.
+  // The steps of `prove`.
   void see_majority_serve();
   void see_first_commit();
   void see_work_end();
@@ -94,7 +94,7 @@ class ClusterLife {
   std::vector<std::unique_ptr<ClusterProducer>> producers_;
   std::vector<std::unique_ptr<ClusterConsumer>> consumers_;
   std::unique_ptr<ClusterRepeater> repeater_;
-  /// Of some lives.
+  /// Present only in some runs.
   std::optional<ClusterOperator> operator_;
 };
 

@@ -7,8 +7,8 @@
 
 namespace peerq::test {
 
-/// Only from who serves. What it has applied is committed, and its disk has just that or less: whatever it
-/// had to correct in its log was written before it could ask for votes.
+/// Reads only from the active leader. Its applied entries are committed, and its disk has no conflicting
+/// ones: any truncation was written before it could request votes.
 void ClusterLog::gather() {
   testkit::SimCluster& cluster = world_.cluster();
   for (std::size_t peer = 0; peer < cluster.size(); ++peer) {

@@ -1,6 +1,6 @@
 #pragma once
-// What the peers of a simulated cluster have decided on: the committed entries of the data shard, gathered
-// while they live, since their own logs forget them. In the end it is replayed through the reference model.
+// The committed entries of the data shard, collected during the run because the peers compact their logs.
+// They are replayed through the reference model at the end.
 
 #include <cstdint>
 #include <map>
@@ -15,18 +15,18 @@ class ClusterLog {
  public:
   explicit ClusterLog(ClusterWorld& world) : world_(world) {}
 
-  /// Takes up what is new. To be called so often that no log has forgotten it.
+  /// Collects new entries. Call it often enough that none is compacted first.
   void gather();
 
   LogIndex last() const noexcept { return last_; }
-  /// None: not committed yet, as far as is known here, or missed.
+  /// None if the entry is not known to be committed, or was missed.
   std::optional<Term> term_of(LogIndex index) const;
 
   /// Adds to the history the receives that were committed after their callers had an answer.
   void record_late_receives() const;
 
-  /// I10: the log explains every answer that clients got; I15: what failed is not in it. Looks at nothing
-  /// when a part of the log was missed.
+  /// I10: the log explains every answer that clients got. I15: failed sends are not in it. Checks nothing if
+  /// part of the log was missed.
   void check() const;
 
  private:

@@ -17,7 +17,7 @@ using engine::MemberVerb;
 
 namespace {
 
-/// How long a question to who leads may take: he may have lost the others.
+/// The timeout of a request to the leader, which may have lost its quorum.
 constexpr auto patience = 2s;
 
 PeerId peer_id(std::optional<std::size_t> machine) { return PeerId(machine ? *machine + 1 : 0); }
@@ -26,7 +26,7 @@ std::string address_of(std::optional<std::size_t> machine) {
   return machine ? testkit::SimCluster::address(*machine) : std::string();
 }
 
-/// The newest that this peer's log has, committed or not.
+/// The newest configuration in this peer's log, committed or not.
 std::vector<port::Server> configuration_of(port::Store& store, ShardId shard) {
   const auto state = store.log().state(shard);
   if (!state) return {};
@@ -82,7 +82,7 @@ void ClusterMembers::tend() {
   if (is_as_wanted(*leader) && is_committed(*leader)) finish();
 }
 
-/// As `Node::add_peer` and the others, but with less patience.
+/// As `Node::add_peer` and the others, but with a short timeout.
 Error ClusterMembers::ask(std::size_t leader, MemberVerb verb, PeerId peer, const std::string& address) {
   if (!world_.cluster().runs(leader)) return errc::closed;
   const auto request = node::make_command(
@@ -90,7 +90,7 @@ Error ClusterMembers::ask(std::size_t leader, MemberVerb verb, PeerId peer, cons
   const auto state = detail::Access::state(world_.cluster().node(leader));
   state->call(request, patience);
   const errc code = request->error.code;
-  // A peer that is to go may be gone: that it was removed was said before, and the answer was lost.
+  // An earlier attempt, whose answer was lost, may have removed the peer.
   const bool is_known = code == errc::ok || is_of_failover(request->error) ||
                         (verb == MemberVerb::remove && code == errc::invalid_argument);
   if (!is_known) world_.violation("the members do not change: " + request->error.text());
@@ -104,7 +104,7 @@ bool ClusterMembers::is_told(std::size_t leader) {
   return change_->is_told;
 }
 
-/// Who is new says that it is there until it is let in. Only then its node starts, as a real one's does.
+/// A joining peer repeats its claim until it is admitted. Only then does its node start, as in production.
 bool ClusterMembers::has_come(std::size_t leader) {
   if (!change_->comes) return true;
   const std::size_t peer = *change_->comes;
@@ -116,14 +116,14 @@ bool ClusterMembers::has_come(std::size_t leader) {
   return true;
 }
 
-/// Not at once: it is to follow for a while.
+/// Skips the first call, so that the peer runs as a learner for a while.
 bool ClusterMembers::is_promoted(std::size_t leader) {
   if (!change_->follows) return true;
   if (!std::exchange(change_->has_followed, true)) return false;
   return ask(leader, MemberVerb::promote, peer_id(change_->comes), {}).code == errc::ok;
 }
 
-/// Whether both logs of this peer name just those who are to stay, all of them with a vote.
+/// Whether both logs of this peer list exactly the desired members, all as voters.
 bool ClusterMembers::is_as_wanted(std::size_t leader) const {
   port::Store* const store = world_.cluster().store(leader);
   if (store == nullptr) return false;
@@ -143,7 +143,8 @@ bool ClusterMembers::is_as_wanted(std::size_t leader) const {
   });
 }
 
-/// What comes behind the last change in either log is, so that one is: the next peer may be lost.
+/// Commits an entry after the last change in each log, which proves that change committed. Only then may
+/// another peer be lost.
 bool ClusterMembers::is_committed(std::size_t leader) {
   if (ask(leader, MemberVerb::resume, peer_id(leader), {}).code != errc::ok) return false;
   const auto queue = world_.queue(leader, "dead", patience);

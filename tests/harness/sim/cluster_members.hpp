@@ -1,6 +1,6 @@
 #pragma once
-// Who belongs to a simulated cluster, and how that changes while it lives: peers are added, removed, and
-// replaced when they lose their disk. One change at a time, carried through whoever leads by then.
+// The membership of a simulated cluster: peers are added, removed, and replaced when they lose their disk.
+// One change runs at a time, through the current leader.
 
 #include <chrono>
 #include <cstddef>
@@ -15,27 +15,27 @@ namespace peerq::test {
 
 class ClusterMembers {
  public:
-  /// The first so many machines begin the cluster; the others are there for who is to come.
+  /// The first `founders` machines are the initial members; the others may join.
   ClusterMembers(ClusterWorld& world, ClusterWatch& watch, std::size_t founders);
 
-  /// The machines whose processes are to run: members, who is to become one, and who has yet to leave.
+  /// The machines whose processes should run, including peers that are joining or leaving.
   const std::vector<std::size_t>& here() const noexcept { return here_; }
 
   bool is_changing() const noexcept { return change_.has_value(); }
 
-  // They do nothing while another change is under way, or when there is nobody for it.
+  // These do nothing while another change is in progress, or if no machine is available.
 
   void add();
-  /// Three stay at least.
+  /// At least three members remain.
   void remove(std::size_t peer);
-  /// The disk of this peer is lost. It never comes back as it was; another one takes its place.
+  /// Destroys the peer's disk and replaces the peer with a new one.
   void replace(std::size_t peer);
 
-  /// Does the next things for the change that is under way.
+  /// Takes the next steps of the change in progress.
   void tend();
-  /// Sees it through; false when that takes longer.
+  /// Completes the change in progress; false on timeout.
   bool settle(std::chrono::nanoseconds within);
-  /// Where the change stands: who is in the logs of each peer.
+  /// Describes the change in progress and the members in each peer's logs.
   std::string doing() const;
 
  private:
@@ -43,11 +43,11 @@ class ClusterMembers {
     engine::MemberVerb verb = engine::MemberVerb::add;
     std::optional<std::size_t> comes = {};
     std::optional<std::size_t> goes = {};
-    /// Who comes has no vote until it is promoted.
+    /// The joining peer is a learner until it is promoted.
     bool follows = false;
-    /// The cluster has decided on it.
+    /// The change is committed.
     bool is_told = false;
-    /// Who comes has been there without a vote.
+    /// The joining peer has run as a learner.
     bool has_followed = false;
   };
 
@@ -64,7 +64,7 @@ class ClusterMembers {
   ClusterWorld& world_;
   ClusterWatch& watch_;
   std::vector<std::size_t> here_;
-  /// The next machine that nobody has used.
+  /// The first machine that has never been used.
   std::size_t next_;
   std::optional<Change> change_;
 };

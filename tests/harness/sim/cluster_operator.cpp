@@ -15,10 +15,10 @@ using namespace std::chrono_literals;
 namespace {
 
 constexpr std::uint64_t coins = 8;
-/// Who made them.
+/// The producer number in the coins' bodies.
 constexpr std::uint32_t mint = 31;
 
-/// What may be answered although all is well: leases end, queues are full, redrives take their time.
+/// Errors that are not violations: leases expire, queues fill up, and redrives take time.
 bool is_usual(const Error& error) noexcept {
   const errc code = error.code;
   return is_of_failover(error) || code == errc::lease_expired || code == errc::stale_receipt ||
@@ -104,7 +104,7 @@ void ClusterOperator::finish() {
 }
 
 void ClusterOperator::check() {
-  std::map<std::uint64_t, std::uint64_t> found;  // 0 = what is no coin
+  std::map<std::uint64_t, std::uint64_t> found;  // 0 = not a coin
   for (std::uint64_t i = 0; i <= coins; ++i) found[i] = 0;
   const Error error = at_leader(world_, [&](Node& node) {
     for (const char* name : {"purse", "chest", "gutter"}) {
@@ -132,7 +132,7 @@ SendOptions ClusterOperator::any_options() {
   return out;
 }
 
-/// From one queue to the other.
+/// Moves coins from one queue to the other in a transaction.
 bool ClusterOperator::pay(Node& node) {
   const bool back = below(2) == 0;
   const Queue from = node.open_queue(back ? "chest" : "purse").value();
@@ -145,7 +145,7 @@ bool ClusterOperator::pay(Node& node) {
   return true;
 }
 
-/// Into the gutter; those of the chest, which has none, are parked.
+/// Coins from "purse" go to "gutter"; "chest" has no dead-letter queue, so its coins are parked.
 bool ClusterOperator::reject(Node& node) {
   const Queue from = node.open_queue(below(2) == 0 ? "chest" : "purse").value();
   const auto got = from.receive({.max_messages = 2}).value();
@@ -160,7 +160,7 @@ bool ClusterOperator::redrive(Node& node) {
   return true;
 }
 
-/// One that is slow enough to be under way.
+/// The redrive is slow enough to be still running when it is stopped.
 bool ClusterOperator::stop_redrive(Node& node) {
   const Queue gutter = node.open_queue("gutter").value();
   gutter.redrive({.rate = 2}).value();
@@ -172,7 +172,7 @@ bool ClusterOperator::stop_redrive(Node& node) {
 
 bool ClusterOperator::kick(Node& node) { return node.open_queue("chest").value().kick_all().value() > 0; }
 
-/// What he got from both.
+/// Receives from both queues and releases the coins.
 bool ClusterOperator::release(Node& node) {
   const std::array queues{WeightedQueue{node.open_queue("purse").value(), 2},
                           WeightedQueue{node.open_queue("chest").value(), 1}};
@@ -181,7 +181,7 @@ bool ClusterOperator::release(Node& node) {
   return !got.empty();
 }
 
-// The pile: nobody else sends there, and what he did before has happened or never will.
+// The queue "pile": no other client sends to it, and earlier calls have taken effect or never will.
 
 Queue ClusterOperator::pile(Node& node) {
   auto found = node.open_queue("pile");
@@ -215,7 +215,7 @@ bool ClusterOperator::update(Node& node) {
   return true;
 }
 
-/// By a new one of the same name.
+/// Replaces the queue with a new one of the same name.
 bool ClusterOperator::replace(Node& node) {
   const Queue old = pile(node);
   node.delete_queue("pile").value();
@@ -227,7 +227,7 @@ bool ClusterOperator::replace(Node& node) {
 
 // Others.
 
-/// And answers himself, also what he had asked before.
+/// Sends a request and answers it, along with any earlier ones.
 bool ClusterOperator::ask(Node& node) {
   const auto answer = [](const MessageId& question) { return "answer to " + to_string(question); };
   const Queue desk = node.open_queue("desk").value();
@@ -253,11 +253,11 @@ bool ClusterOperator::schedule(Node& node) {
   return !there.empty() && there.front().sent > 0;
 }
 
-/// Until he comes again.
+/// The pause lasts until the operator's next action.
 bool ClusterOperator::pause(Node& node) {
   const Queue work = node.open_queue("work").value();
   const Queue line = node.open_queue("line").value();
-  is_paused_ = true;  // whatever is answered
+  is_paused_ = true;  // even if the calls fail
   line.pause_group("group 1").value();
   work.pause().value();
   return true;
@@ -288,15 +288,15 @@ bool ClusterOperator::change_users(Node& node) {
 
 bool ClusterOperator::hand_over(Node& node) {
   const auto handed = node.transfer_leadership(1 + below(world_.cluster().size()));
-  if (!handed && handed.error() == errc::invalid_argument) return false;  // nobody, or one without a vote
+  if (!handed && handed.error() == errc::invalid_argument) return false;  // not a member, or a learner
   handed.value();
   return true;
 }
 
-/// Of every queue, what came is there or has gone.
+/// In every queue, each message that arrived is either present or counted as removed.
 bool ClusterOperator::count(Node& node) {
   for (const QueueDescription& one : node.list_queues().value()) {
-    if (one.options.durability != Durability::sync) continue;  // its home alone has them
+    if (one.options.durability != Durability::sync) continue;  // only its home peer has the counters
     const QueueStatistics now = node.open_queue(one.name).value().statistics().value();
     const auto there = now.ready + now.delayed + now.in_flight + now.parked + now.moving;
     const auto gone = now.deleted + now.expired + now.dead_lettered + now.purged + now.cancelled +
@@ -307,13 +307,14 @@ bool ClusterOperator::count(Node& node) {
   return true;
 }
 
-/// At any peer, as it has it: also one that is cut off.
+/// Reads the local state of a random peer, which may be partitioned.
 bool ClusterOperator::read_stale(Node& /*node*/) {
   const std::size_t peer = below(world_.cluster().size());
   const auto work = world_.queue(peer, "work", 1s);
   if (!work || world_.cluster().is_paused(peer)) return false;
   const auto page = work->list({.max_messages = 10, .stale_ok = true});
-  if (!page && page.error() == errc::queue_deleted) return false;  // it has yet to hear of it
+  // The peer has not applied its creation yet.
+  if (!page && page.error() == errc::queue_deleted) return false;
   // A follower may not have caught up since its restart.
   if (!page && page.error() == errc::no_quorum && !world_.cluster().serves(peer)) return false;
   for (const MessageSummary& message : page.value().messages) {

@@ -1,10 +1,10 @@
 #pragma once
-// Somebody who operates the queues of a simulated cluster: what its other clients never ask for. One thing at
-// a time, between two faults or while a peer dies, and he waits for it. What he does would blur what they
-// prove, so he does it to queues of his own.
+// The operator of a simulated cluster makes the calls that other clients never make, one blocking call at a
+// time, between faults or during a crash. It uses its own queues, so that it does not weaken the other
+// clients' checks.
 //
-// Coins go from one queue to the other by transactions, are rejected, redriven, parked and kicked. Whatever
-// becomes of a call, in the end each is there once (I1).
+// Coins are messages that move between queues in transactions, and are rejected, redriven, parked and kicked.
+// Whatever the outcome of a call, each coin must exist exactly once at the end (I1).
 
 #include <cstdint>
 #include <random>
@@ -15,18 +15,18 @@
 
 namespace peerq::test {
 
-/// **Thread** one; its members not from an event.
+/// **Thread** one; do not call its methods from a scheduler event.
 class ClusterOperator {
  public:
   explicit ClusterOperator(ClusterWorld& world);
 
-  /// Makes his queues, and the coins.
+  /// Creates its queues and the coins.
   void begin(Node& node);
-  /// Does something, wherever it is served.
+  /// Performs one random action at the leader.
   void act();
-  /// In peace: nothing of his holds up others any more, and nothing happens by itself.
+  /// After healing: resumes what it paused and stops its background activity.
   void finish();
-  /// In the end.
+  /// Checks at the end that each coin exists exactly once.
   void check();
 
  private:
@@ -57,11 +57,11 @@ class ClusterOperator {
   bool read_stale(Node& node);
 
   ClusterWorld& world_;
-  /// Does a part of it.
+  /// Performs some of the actions.
   AdminWorkload admin_workload_;
-  /// Of its own, so that what else a seed decides does not depend on what he does.
+  /// A separate generator, so that its draws do not affect the scheduler's random sequence.
   std::mt19937_64 random_;
-  /// Whether queues of others may be paused.
+  /// Whether the other clients' queues may be paused.
   bool is_paused_ = false;
 };
 

@@ -20,7 +20,7 @@ void ClusterRepeater::begin() {
   retry();
 }
 
-/// A send is known by the number in its body, whatever was tried before.
+/// The number in the body identifies a send across its retries.
 void ClusterRepeater::retry() {
   const auto to = queue(target);
   if (!to) return retry_soon();

@@ -1,6 +1,6 @@
 #pragma once
-// Sends again and again under a few deduplication ids, to a queue from which nobody takes anything: what is
-// there in the end tells how many messages came of each id (I7).
+// Sends repeatedly with a few deduplication ids to a queue without consumers. The final contents show how
+// many messages each id produced (I7).
 
 #include <cstddef>
 #include <map>
@@ -15,14 +15,13 @@ namespace peerq::test {
 
 class ClusterRepeater final : public ClusterClient {
  public:
-  /// Where it sends to.
+  /// The queue that it sends to.
   static constexpr const char* target = "once";
 
   using ClusterClient::ClusterClient;
 
   std::string doing() const override;
-  /// When its work has ended: compares what it was told with what is in the queue, as `peer` has it, which
-  /// leads.
+  /// After its work has ended: compares the answers with the queue at the leader `peer`.
   void check(std::size_t peer, const history::DeduplicationWindow& window);
 
  private:

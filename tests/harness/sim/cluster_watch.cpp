@@ -29,7 +29,7 @@ std::map<std::uint64_t, history::WrittenRecord> records_of(port::Log& log, Shard
   return read ? out : std::map<std::uint64_t, history::WrittenRecord>();
 }
 
-/// What a process finds: all of it is durable.
+/// The log that a starting process finds; all of it is durable.
 history::WriteJournal journal_of(port::Log& log, ShardId shard) {
   const auto state = log.state(shard).value();
   return {.records = records_of(log, shard, state),
@@ -88,7 +88,7 @@ void ClusterWatch::compare(std::size_t peer, port::Store& store) {
     const std::pair key(shard, machine.applied());
     const auto [known, is_new] = digests_.emplace(key, std::pair(machine.digest(), peer));
     if (is_new || known->second.first == machine.digest()) continue;
-    known->second.first = machine.digest();  // told once
+    known->second.first = machine.digest();  // report only once
     world_.violation(fmt::format("I12: peers {} and {} have different states of shard {} at entry {}",
                                  known->second.second, peer, shard.value, machine.applied().value));
   }
@@ -114,7 +114,7 @@ void ClusterWatch::start(std::size_t peer) {
   const std::array found{journal_of(log, replicated_shards[0]), journal_of(log, replicated_shards[1])};
   if (auto started = cluster.start(peer); !started)
     return world_.violation(fmt::format("peer {} does not start: {}", peer, started.error().text()));
-  if (started_.insert(peer).second) return;  // nothing was there
+  if (started_.insert(peer).second) return;  // first start: nothing to recover
   for (std::size_t i = 0; i < found.size(); ++i) {
     const auto recovered = recovered_of(*cluster.store(peer), replicated_shards[i]);
     for (const auto& violation : history::check_recovered(found[i], recovered).violations)
@@ -151,7 +151,7 @@ std::uint64_t ClusterWatch::states_of(std::size_t peer) const {
   return world_.cluster().observer(peer).times(NodeEvent::state_received);
 }
 
-/// A tail goes by a state, or by the entries that are right.
+/// A stale tail is replaced by a snapshot or by the leader's entries.
 void ClusterWatch::follow_tails() {
   std::erase_if(tails_, [this](const auto& entry) {
     const auto& [peer, tail] = entry;
@@ -164,7 +164,7 @@ void ClusterWatch::follow_tails() {
 
 // Messages.
 
-/// Where every message is that may be dead-lettered, at one moment of who leads.
+/// Records the location of every message that may be dead-lettered, from one state of the leader.
 void ClusterWatch::note_places() {
   testkit::SimCluster& cluster = world_.cluster();
   port::Store* store = nullptr;
@@ -203,7 +203,7 @@ void ClusterWatch::check_places() {
   world_.report(history::Invariant::i8, history::check_one_place(places_, {}));
 }
 
-/// Whether a lease ended while nobody led, and its message was handed out again.
+/// Notes leases that expired while there was no leader and whose messages were redelivered.
 void ClusterWatch::note_leases() {
   for (const auto& [message, operations] : history::by_message(world_.history())) {
     for (const auto* grant : operations) {

@@ -1,7 +1,7 @@
 #pragma once
-// Looks at the peers of a simulated cluster past their API. After every event: who leads, and what is decided
-// on (I13). Many times a second: whether equal entries make equal states (I12), also of one that was
-// recovered (I11), and where each message is (I8). It also notes what the life has met.
+// Inspects the peers of a simulated cluster, bypassing their API. After every event it checks leadership and
+// commits (I13). Many times a second it checks that equal entries produce equal states (I12), also after
+// recovery (I11), and where each message is (I8). It also counts the situations that the run reaches.
 
 #include <array>
 #include <cstddef>
@@ -25,18 +25,18 @@ class ClusterWatch {
   ClusterWatch(const ClusterWatch&) = delete;
   ClusterWatch& operator=(const ClusterWatch&) = delete;
 
-  /// Looks from now on, as long as the scheduler runs.
+  /// Watches from now on, as long as the scheduler runs.
   void begin();
   void look();
 
-  /// Starts a peer's process, and compares what it goes on with to what was on its disk (I11).
+  /// Starts a peer's process and compares its recovered log with what was on its disk (I11).
   void start(std::size_t peer);
   /// A peer's process is about to die.
   void note_death(std::size_t peer);
-  /// A peer that was away is about to hear the others again.
+  /// A peer that was down or partitioned is about to reconnect.
   void note_return(std::size_t peer);
 
-  /// When the life is over: what can only be said then.
+  /// Call these at the end of the run.
   void check_places();
   void note_leases();
 
@@ -44,13 +44,13 @@ class ClusterWatch {
   const ClusterLog& log() const noexcept { return log_; }
 
  private:
-  /// The log of a peer ended with what was never decided on.
+  /// A peer's log ended with entries that were never committed.
   struct StaleTail {
     LogIndex last;
-    /// That it had got by then.
+    /// The number of snapshots that the peer had received by then.
     std::uint64_t states = 0;
   };
-  /// In time of the history.
+  /// In the time base of the history.
   struct Interval {
     std::int64_t from_us = 0;
     std::int64_t to_us = 0;
@@ -68,12 +68,12 @@ class ClusterWatch {
   ClusterConsensus consensus_;
   ClusterLog log_;
   std::set<std::size_t> started_;
-  /// By shard and what was applied; and who had it first.
+  /// By shard and applied index: the digest, and the first peer that had it.
   std::map<std::pair<ShardId, LogIndex>, std::pair<StateDigest, std::size_t>> digests_;
   std::map<std::size_t, StaleTail> tails_;
   std::optional<std::int64_t> without_leader_since_us_;
   std::vector<Interval> without_leader_;
-  /// Of messages that were dead-lettered, when their places were looked at last.
+  /// The dead-letter count when message locations were last recorded.
   std::uint64_t dead_letters_ = 0;
   LogIndex places_at_;
   std::uint32_t dumps_ = 0;

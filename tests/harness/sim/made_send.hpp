@@ -1,5 +1,5 @@
 #pragma once
-// A send as the API makes it, for who hands it over himself.
+// Builds a send request as the API does, for tests that submit it directly.
 
 #include <memory>
 #include <string_view>

@@ -19,7 +19,7 @@ inline std::shared_ptr<node::StoreHost> root_of(testkit::SimCluster& cluster, st
   return service_of(cluster, peer)->local_node().root();
 }
 
-/// Nothing that it says gets to others, nor what they say to it, until `SimCluster::heal`.
+/// Isolates the peer in both directions until `SimCluster::heal`.
 inline void cut_off(testkit::SimCluster& cluster, std::size_t peer) {
   for (std::size_t i = 0; i < cluster.size(); ++i) {
     if (i != peer) cluster.cut(peer, i), cluster.cut(i, peer);

@@ -36,7 +36,7 @@ void SimulatedLife::run(std::chrono::nanoseconds duration) {
 
 void SimulatedLife::prove() {
   healing_ = true;
-  simulation_.run_for(4h);  // wall time runs at half speed while the calendar, set back, is behind it
+  simulation_.run_for(4h);  // wall time runs at half speed until a clock that was set back catches up
   for (int empty = 0; empty < 3;) empty = receive() == 0 ? empty + 1 : 0;
   check_counters();
   const auto dead = dead_lettered();
@@ -80,7 +80,7 @@ void SimulatedLife::take(const Delivery& delivery) {
   auto& until = leased_until_[body];
   if (until > scheduler.now()) violations_.push_back("leased twice at once: " + body);
   until = scheduler.now() + delivery.lease_left();
-  if (!healing_ && scheduler.once_in(5)) return;  // left to lapse
+  if (!healing_ && scheduler.once_in(5)) return;  // let the lease expire
   if (!healing_ && scheduler.once_in(5)) {
     const Milliseconds pause(scheduler.below(5'000));
     const SteadyTime from = scheduler.now();
@@ -98,7 +98,7 @@ void SimulatedLife::delay(const std::string& body, SteadyTime from, Milliseconds
   delayed_until_[body] = {from + delay, jumps_};
 }
 
-/// Stamps of the calendar are whole milliseconds; while it does not jump they are never faster than time.
+/// Wall clock timestamps are whole milliseconds, and never run fast unless the clock jumps.
 void SimulatedLife::check_delay(const std::string& body) {
   const auto delayed = delayed_until_.find(body);
   if (delayed == delayed_until_.end() || delayed->second.second != jumps_) return;
@@ -112,7 +112,7 @@ void SimulatedLife::jump() {
   simulation_.clock()->jump_wall(Milliseconds(hours));
 }
 
-/// The end of the process comes at a random moment, maybe in the middle of a commit or checkpoint.
+/// Crashes at a random moment, possibly during a commit or checkpoint.
 void SimulatedLife::crash(bool power) {
   ++crashes_;
   bool gone = false;

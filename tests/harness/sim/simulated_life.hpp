@@ -1,7 +1,6 @@
 #pragma once
-// A producer and a consumer on a simulated node, living through crashes, power cuts and clock jumps; and the
-// proof at the end that nothing acknowledged was lost, nothing deleted came back, and no lease was given
-// twice at once.
+// Runs a producer and a consumer on a simulated node through crashes, power cuts and clock jumps. Checks that
+// no acknowledged message is lost, no deleted message reappears, and no two leases of a message overlap.
 
 #include <cstdint>
 #include <map>
@@ -19,12 +18,12 @@ namespace peerq::test {
 /// What is known of one message.
 enum class Fate : std::uint8_t { sending, acknowledged, deleting, deleted };
 
-/// One life of a simulated machine. **Thread** one.
+/// One run of a simulated machine. **Thread** one.
 class SimulatedLife {
  public:
   explicit SimulatedLife(std::uint64_t seed);
 
-  /// Lets things happen for this virtual time.
+  /// Runs the workload and faults for this much virtual time.
   void run(std::chrono::nanoseconds duration);
   /// Waits out every lease and delay and drains; then `violations` is final.
   void prove();
@@ -33,12 +32,12 @@ class SimulatedLife {
   std::size_t sent() const noexcept { return fates_.size(); }
   std::size_t acknowledged() const noexcept { return acknowledged_; }
   std::size_t deliveries() const noexcept { return deliveries_; }
-  /// Most sends were acknowledged and were delivered: a life in which little happened proves little.
+  /// Whether most sends were acknowledged and delivered; a mostly idle run proves little.
   bool worked() const noexcept {
     return acknowledged_ > 0 && acknowledged_ * 2 >= fates_.size() && deliveries_ * 2 >= acknowledged_;
   }
   std::size_t crashes() const noexcept { return crashes_; }
-  /// What went wrong, in words.
+  /// Descriptions of the failed checks.
   const std::vector<std::string>& violations() const noexcept { return violations_; }
   testkit::Simulation& simulation() noexcept { return simulation_; }
 
@@ -60,7 +59,7 @@ class SimulatedLife {
   std::optional<Queue> dead_;
   std::map<std::string, Fate> fates_;
   std::map<std::string, SteadyTime> leased_until_;
-  /// When a delay ends, and how often the calendar had jumped when it began: a jump may end it early.
+  /// When a delay ends, and the count of wall clock jumps when it began: a jump may end it early.
   std::map<std::string, std::pair<SteadyTime, std::uint64_t>> delayed_until_;
   std::uint64_t jumps_ = 0;
   std::vector<std::string> violations_;

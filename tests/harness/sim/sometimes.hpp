@@ -1,6 +1,6 @@
 #pragma once
-// Situations that simulated lives of clusters meet, all of a long run together: what was never met was never
-// tested. Each is counted.
+// Situations that cluster simulations should reach, counted over all runs. One that is never reached is
+// untested.
 
 #include <array>
 #include <cstddef>
@@ -42,7 +42,7 @@ enum class Sometimes : std::uint8_t {
 /// This situation and the later ones occur only with spread queues.
 inline constexpr Sometimes first_spread_situation = Sometimes::replica_moved;
 
-/// How often each was met; plain, so that it passes from one process to another.
+/// How often each was reached; plain data, so that it can be passed between processes.
 using Met = std::array<std::uint64_t, static_cast<std::size_t>(Sometimes::count)>;
 
 inline std::string_view name_of(Sometimes situation) noexcept {

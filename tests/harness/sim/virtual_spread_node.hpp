@@ -54,7 +54,7 @@ class VirtualSpreadNode {
   storage::SystemFileSystem files;
   testkit::Simulation simulation;
   const std::shared_ptr<ListedStores> stores = std::make_shared<ListedStores>();
-  /// That of the keeper and the balancer, and then those of the replicas in the order of their start.
+  /// The executor of the keeper and the balancer, then those of the replicas in start order.
   std::vector<std::shared_ptr<testkit::SimExecutor>> executors;
   Node node;
 

@@ -155,8 +155,7 @@ void ShardFaults::damage_replica(std::size_t peer) {
   if (rebuilds() > before) world_.meet(Sometimes::replica_rebuilt);
 }
 
-/// Half of the time the shard's leader hears late of the replacement, and goes on addressing the lost
-/// replica.
+/// Half of the time the shard's leader learns of the replacement late, and keeps addressing the lost replica.
 void ShardFaults::lose_replica(std::size_t peer) {
   repair_disks(peer);
   const auto shard = holders_.lose_replica(peer);

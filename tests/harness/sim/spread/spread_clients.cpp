@@ -86,7 +86,7 @@ void LateCaller::send_and_close(std::size_t peer) {
     ended_.push_back({session->request(1), body, sent->id});
 }
 
-/// A shard that has not heard of the session's end still answers with the first result.
+/// A shard that has not learned of the session's end still answers with the first result.
 void LateCaller::repeat_send(std::size_t peer) {
   const EndedRequest& ended = ended_[world_.scheduler().below(ended_.size())];
   const auto sent = world_.queue(peer, "work", 2s)->in(ended.request).send(history::make_body(ended.body));
