@@ -1,4 +1,4 @@
-// Every hand-written history of histories.txt is judged as it is labelled.
+// The checkers give every history in histories.txt the verdict that its label states.
 #include <catch2/catch_test_macros.hpp>
 #include <fstream>
 #include <sstream>
@@ -107,7 +107,7 @@ TEST_CASE(
   }
 }
 
-TEST_CASE("a message that is gone is counted as lost, one that was deleted twice is not") {
+TEST_CASE("a missing message counts as lost, and a message deleted twice does not") {
   const auto losses = [](const std::string& text) {
     std::size_t count = 0;
     for (const auto& one : judge(read_history(text), {}).findings.violations) count += one.loss ? 1 : 0;
@@ -119,7 +119,7 @@ TEST_CASE("a message that is gone is counted as lost, one that was deleted twice
                "2 2000-2010 erase ok m=a n=1\n3 2020-2030 erase ok m=a n=1\n3 3000-3000 drained ok\n") == 0);
 }
 
-TEST_CASE("a run with too few operations that were ok fails") {
+TEST_CASE("a run with too few successful operations fails") {
   const History history = read_history("1 0-10 send fail m=a\n1 20-30 send info m=b\n");
   CHECK_FALSE(judge(history, {}).failure.empty());
   Rules rules;
@@ -130,7 +130,7 @@ TEST_CASE("a run with too few operations that were ok fails") {
   CHECK_FALSE(judge(three, rules).failure.empty());
 }
 
-TEST_CASE("a run of which more than a twentieth cannot be decided fails") {
+TEST_CASE("a run fails when more than 5 percent of it is undecided") {
   std::string text;
   for (int i = 0; i < 100; ++i) {
     const std::string id = std::to_string(i);
@@ -142,7 +142,7 @@ TEST_CASE("a run of which more than a twentieth cannot be decided fails") {
   CHECK_FALSE(judge(read_history(text), {}).failure.empty());
 }
 
-TEST_CASE("deliveries beyond a message's first are counted, and are no violation") {
+TEST_CASE("redeliveries are counted and are not violations") {
   const History history = read_history(
       "1 0-10 send ok m=a\n2 20-30 receive ok m=a n=1 c=1 v=1\n3 5000-5010 receive ok m=a n=2 c=2 v=1\n"
       "3 5020-5030 erase ok m=a n=2\n3 6000-6000 drained ok\n");
@@ -151,7 +151,7 @@ TEST_CASE("deliveries beyond a message's first are counted, and are no violation
   CHECK(verdict.duplicates == 1);
 }
 
-TEST_CASE("of a group nothing is given out before what was sent earlier, but for what comes again") {
+TEST_CASE("the group checker rejects out-of-order delivery within a group, but allows redelivery") {
   const auto violations = [](const std::string& third) {
     const History history = read_history(
         "2 0-10 receive ok q=line m=a n=1 c=1 v=1 body=1:1\n"
@@ -163,12 +163,12 @@ TEST_CASE("of a group nothing is given out before what was sent earlier, but for
     return findings.violations.size();
   };
   CHECK(violations("3 5040-5050 receive ok q=line m=d n=1 c=1 v=1 body=1:4\n") == 0);
-  CHECK(violations("3 5025-5050 receive ok q=line m=b n=1 c=1 v=1 body=1:2\n") == 0);  // which was first?
+  CHECK(violations("3 5025-5050 receive ok q=line m=b n=1 c=1 v=1 body=1:2\n") == 0);  // concurrent
   CHECK(violations("3 5040-5050 receive ok q=line m=b n=1 c=1 v=1 body=2:1\n") == 0);  // another group
   CHECK(violations("3 5040-5050 receive ok q=line m=b n=1 c=1 v=1 body=1:2\n") == 1);
 }
 
-TEST_CASE("of a group nothing is given out while the message before it is there") {
+TEST_CASE("the group checker rejects a delivery while the group's previous message is not deleted") {
   const auto violations = [](const std::string& erase) {
     const History history = read_history(
         "2 0-10 receive ok q=line m=a n=1 c=1 v=1 body=1:1\n"
@@ -182,7 +182,7 @@ TEST_CASE("of a group nothing is given out while the message before it is there"
   CHECK(violations("2 40-50 erase ok q=line m=a n=1\n") == 1);
 }
 
-TEST_CASE("across leaders an attempt may be unseen, but every answer needs an order that explains it") {
+TEST_CASE("linearizability across leaders allows unobserved attempts, but rejects impossible replies") {
   const auto violations = [](const std::string& rest) {
     const History history = read_history("1 0-10 send ok m=a\n2 20-30 receive ok m=a n=1 c=1 v=1\n" + rest);
     return check_linearizable_across_leaders(history, {}).violations.size();

@@ -1,4 +1,4 @@
-// Writing, reading and merging histories; bodies that describe themselves.
+// Writing, reading and merging histories, and self-describing message bodies.
 #include <fcntl.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -42,7 +42,7 @@ Operation some_operation() {
   return o;
 }
 
-TEST_CASE("an operation comes back from its text") {
+TEST_CASE("an operation round-trips through its text form") {
   CHECK(parse_operation(to_text(some_operation())) == some_operation());
   Operation pending = some_operation();
   pending.end_us.reset();
@@ -50,7 +50,7 @@ TEST_CASE("an operation comes back from its text") {
   CHECK(parse_operation(to_text(pending)) == pending);
 }
 
-TEST_CASE("what is not an operation is not read as one") {
+TEST_CASE("malformed lines are not parsed as operations") {
   for (const char* line :
        {"", "1", "1 0-10 send", "x 0-10 send ok", "1 10-0 send ok", "1 0-10 cook ok", "1 0-10 send maybe",
         "1 0-10 send ok m", "1 0-10 send ok n=x", "1 0-10 send ok code=no_code", "1 0-10 send ok body=1",
@@ -60,7 +60,7 @@ TEST_CASE("what is not an operation is not read as one") {
   }
 }
 
-TEST_CASE("a recorded operation is read once, with its end; one without an end is unknown") {
+TEST_CASE("a completed operation is read once, and an unfinished one has an unknown outcome") {
   const test::ScratchDirectory scratch;
   {
     Recorder recorder(scratch / "one", 1);
@@ -82,7 +82,7 @@ TEST_CASE("a recorded operation is read once, with its end; one without an end i
   CHECK_FALSE(history.operations[1].end_us.has_value());
 }
 
-TEST_CASE("a receive of several messages is one operation in parts") {
+TEST_CASE("a batch receive is recorded as one operation with a part per message") {
   const test::ScratchDirectory scratch;
   {
     Recorder recorder(scratch / "parts", 1);
@@ -103,7 +103,7 @@ TEST_CASE("a receive of several messages is one operation in parts") {
   CHECK(history.operations[0].number == history.operations[2].number);
 }
 
-TEST_CASE("histories of several threads and processes are merged by their start") {
+TEST_CASE("histories of several threads and processes are merged by start time") {
   const test::ScratchDirectory scratch;
   const std::vector<std::string> paths{scratch / "p1", scratch / "p2"};
   {
@@ -131,7 +131,7 @@ TEST_CASE("histories of several threads and processes are merged by their start"
   }
 }
 
-TEST_CASE("a torn last line is left out, also when a new writer goes on in the same file") {
+TEST_CASE("a torn last line is skipped, even after a new writer appends to the file") {
   const test::ScratchDirectory scratch;
   const std::string path = scratch / "torn";
   std::ofstream(path) << to_text(some_operation()) << "\n1.5.0 100-2";
@@ -144,7 +144,7 @@ TEST_CASE("a torn last line is left out, also when a new writer goes on in the s
   CHECK(history.damaged_lines == 1);
 }
 
-TEST_CASE("what was recorded survives kill -9 of the recording process") {
+TEST_CASE("recorded operations survive kill -9 of the recording process") {
   const test::ScratchDirectory scratch;
   const std::string path = scratch / "killed";
   int ready[2];
@@ -173,7 +173,7 @@ TEST_CASE("what was recorded survives kill -9 of the recording process") {
   CHECK(history.operations.back().outcome == Outcome::info);
 }
 
-TEST_CASE("a body says who made it, whatever its size") {
+TEST_CASE("a body of any size identifies its producer and sequence number") {
   for (const std::size_t size : {0UL, body_size_min, body_size_min + 1, 100UL, 4096UL, 100'000UL}) {
     const std::string body = make_body({3, 12'345}, size);
     CHECK(body.size() == std::max(size, body_size_min));
@@ -183,7 +183,7 @@ TEST_CASE("a body says who made it, whatever its size") {
   CHECK(read_body(as_bytes(largest)) == BodyTag{4294967295, 18446744073709551615U});
 }
 
-TEST_CASE("a body with any byte changed, lost or added is not read") {
+TEST_CASE("a body with a changed, missing or extra byte is rejected") {
   const std::string body = make_body({3, 12'345}, 90);
   for (std::size_t i = 0; i < body.size(); ++i) {
     for (const int bit : {0, 5, 7}) {

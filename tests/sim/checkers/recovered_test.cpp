@@ -32,7 +32,7 @@ bool holds(const Recovered& recovered) {
   return check_recovered(some_journal(), recovered).violations.empty();
 }
 
-TEST_CASE("I11 everything that was synced, and any part of the rest, is a good recovery") {
+TEST_CASE("I11 a recovery with all synced records and any prefix of the unsynced ones is accepted") {
   CHECK(holds(as_written(1, 8)));
   CHECK(holds(as_written(1, 9)));
   CHECK(holds(as_written(1, 10)));
@@ -46,7 +46,7 @@ TEST_CASE("I11 everything that was synced, and any part of the rest, is a good r
   CHECK(holds(newer));
 }
 
-TEST_CASE("I11 a lost synced record, a gap, foreign bytes or records outside of the log are found") {
+TEST_CASE("I11 a lost synced record, a gap, and altered, invented or out-of-range records are detected") {
   CHECK_FALSE(holds(as_written(1, 7)));
   Recovered gap = as_written(1, 10);
   gap.records.erase(4);
@@ -63,7 +63,7 @@ TEST_CASE("I11 a lost synced record, a gap, foreign bytes or records outside of 
   CHECK_FALSE(holds(outside));
 }
 
-TEST_CASE("I11 a term or vote that went back is found") {
+TEST_CASE("I11 a regressed term or a changed vote is detected") {
   Recovered older = as_written(1, 10);
   older.term = 1;
   CHECK_FALSE(holds(older));
@@ -77,7 +77,7 @@ TEST_CASE("I11 a term or vote that went back is found") {
   CHECK_FALSE(check_recovered(journal, backwards).violations.empty());
 }
 
-TEST_CASE("I11 a state ahead of, behind or different from its log is found") {
+TEST_CASE("I11 a state that is ahead of, behind or inconsistent with its log is detected") {
   Recovered ahead = as_written(1, 9);
   ahead.applied_index = 10;
   CHECK_FALSE(holds(ahead));
@@ -132,7 +132,7 @@ class Replayed {
   LogReplay replay_;
 };
 
-TEST_CASE("I10 replies that the log explains are good") {
+TEST_CASE("I10 replies that match the log are accepted") {
   const Replayed log;
   const Findings found =
       log.check("1 0-1 send ok i=2 m=" + log.id + "\n1 2-3 receive ok i=3 n=1 c=1 m=" + log.id +
@@ -142,7 +142,7 @@ TEST_CASE("I10 replies that the log explains are good") {
   CHECK(found.violations.empty());
 }
 
-TEST_CASE("I10 replies that the log does not explain are found, and those without an index are counted") {
+TEST_CASE("I10 replies that contradict the log are detected, and those without an index are undecided") {
   const Replayed log;
   CHECK(log.check("1 0-1 send ok i=3 m=" + log.id + "\n").violations.size() == 1);
   CHECK(log.check("1 0-1 send ok i=2 m=another\n").violations.size() == 1);

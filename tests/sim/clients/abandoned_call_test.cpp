@@ -1,4 +1,4 @@
-// A copy of a call that its client has given up must not harm the client's later calls.
+// A copy of a call that its client has abandoned must not affect the client's later calls.
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>
 #include <optional>
@@ -39,7 +39,7 @@ struct ClientOfFollower {
   std::optional<Queue> orders;
 };
 
-TEST_CASE("S21 the late answer to a receive does not release what its repetition holds") {
+TEST_CASE("S21 a late reply to a receive does not release the leases held by its retry") {
   ClientOfFollower scene;
   const Queue orders = scene.cluster.node(scene.follower).open_queue("orders").value();
   scene.cluster.cut(scene.leader, scene.follower);
@@ -72,8 +72,8 @@ TEST_CASE("S21 a forwarded receive keeps its leases when its peer closes") {
   CHECK(scene.statistics().in_flight == 1);
 }
 
-// The client may repeat such sends at another peer, where their deadlines differ. If they stayed here, one
-// could expire while the next was stored ahead of its repetition.
+// The client may retry such sends at another peer, where their deadlines differ. If they stayed here, one
+// could expire while the next was stored ahead of its retry.
 TEST_CASE("S61 sends that wait for a leader end with their client's connection") {
   ClientOfFollower scene;
   cut_off(scene.cluster, scene.follower);

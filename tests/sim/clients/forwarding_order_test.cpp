@@ -1,4 +1,4 @@
-// A peer that passes sends on to another one, which leads now and then, over a wire that takes its time.
+// A peer forwards sends over a slow connection to another peer, which repeatedly gains and loses leadership.
 
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>
@@ -58,7 +58,7 @@ struct SlowWay {
   }
   ~SlowWay() { client->shut(); }
 
-  /// One each millisecond, from now on.
+  /// Schedules one send per millisecond, starting now.
   void send(std::size_t count) {
     for (std::size_t i = 0; i < count; ++i) {
       cluster.scheduler().after(1ms * i, [this, i] {
@@ -92,7 +92,7 @@ struct SlowWay {
 
 }  // namespace
 
-TEST_CASE("passed on: sends keep their order at a peer that leads, does not, and leads again (S61)") {
+TEST_CASE("forwarded sends keep their order while the target gains and loses leadership (S61)") {
   SlowWay way;
   constexpr std::size_t sends = 900;
   way.send(sends);

@@ -1,4 +1,4 @@
-// Catalog changes whose answer is lost and that are sent again, in virtual time.
+// Catalog changes that are retried after a lost reply, in virtual time.
 
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
@@ -190,7 +190,7 @@ TEST_CASE("a repeated catalog change does not undo a later one that is not appli
   CHECK_FALSE(grant.is_in_effect(served.node));
 }
 
-TEST_CASE("a forwarded change of members that returns to a new leader does not undo a later one") {
+TEST_CASE("a forwarded membership change that is retried at a new leader does not undo a later one") {
   testkit::SimCluster cluster;
   for (std::size_t i = 0; i < cluster.size(); ++i) REQUIRE(cluster.start(i));
   const std::size_t leader = cluster.leader().value();

@@ -25,7 +25,7 @@ void start_all(SimCluster& cluster) {
 
 }  // namespace
 
-TEST_CASE("three peers agree on who serves, and what is sent there is received") {
+TEST_CASE("three peers elect a leader, and a message sent to it can be received") {
   SimCluster cluster;
   start_all(cluster);
   const auto leader = cluster.leader();
@@ -38,7 +38,7 @@ TEST_CASE("three peers agree on who serves, and what is sent there is received")
   CHECK(got.front().erase());
 }
 
-TEST_CASE("the beats of all shards travel together") {
+TEST_CASE("the heartbeats of all shards are sent together") {
   SimCluster cluster;
   start_all(cluster);
   const std::size_t leader = cluster.leader().value();
@@ -54,10 +54,10 @@ TEST_CASE("the beats of all shards travel together") {
   const auto together =
       std::ranges::count_if(shards_at, [](const auto& one) { return one.second.size() == 2; });
   CHECK(together >= 2 * 150);
-  CHECK(shards_at.size() < 2 * 220);  // some are about an entry of one shard
+  CHECK(shards_at.size() < 2 * 220);  // some follow an entry of a single shard
 }
 
-TEST_CASE("what was acknowledged is there when the leader is gone, with its receive count (S2)") {
+TEST_CASE("acknowledged messages and their receive counts survive the loss of the leader (S2)") {
   SimCluster cluster;
   start_all(cluster);
   const auto first = cluster.leader();
@@ -81,7 +81,7 @@ TEST_CASE("what was acknowledged is there when the leader is gone, with its rece
   CHECK(again.front().receive_count() == 2);
 }
 
-TEST_CASE("what a receive got whose outcome is unknown stays leased to who repeats it (S21)") {
+TEST_CASE("a retry of a receive with an unknown outcome gets the same lease (S21)") {
   SimCluster cluster;
   start_all(cluster);
   const std::size_t leader = cluster.leader().value();
@@ -102,7 +102,7 @@ TEST_CASE("what a receive got whose outcome is unknown stays leased to who repea
   CHECK(again.front().erase());
 }
 
-TEST_CASE("a user is not refused by who has an old copy of the catalog") {
+TEST_CASE("a peer with a stale catalog answers a user with no_quorum instead of denying access") {
   SimCluster cluster;
   start_all(cluster);
   test::ClusterWorld world(cluster);
@@ -117,7 +117,8 @@ TEST_CASE("a user is not refused by who has an old copy of the catalog") {
     detail::Access::state(cluster.node(peer))->call(request, 1s);
     return request->error.code;
   };
-  // After that nobody can lead the catalog, whose log nobody has applied yet; somebody leads the data.
+  // After the restart the catalog has no leader and no peer has applied its log, but the data shard has a
+  // leader.
   for (std::size_t i = 0; i < cluster.size(); ++i) cluster.cut_power(i);
   cluster.set_links({.alter = [](std::size_t, port::PeerEnvelope& word) {
     auto* message = word.shard == catalog_shard ? std::get_if<port::PeerMessage>(&word.what) : nullptr;
@@ -143,7 +144,8 @@ TEST_CASE("the leader's write overlaps the followers', so a send takes the time 
   CHECK(scheduler.now() - begin < 30ms);
 }
 
-/// How many sends came while the next leader did not serve yet: that depends on who leads when.
+/// Returns the number of sends that arrived before the next leader was active. It depends on the timing of
+/// the election.
 std::size_t early_sends(std::uint64_t seed) {
   INFO("seed " << seed);
   SimCluster cluster({.seed = seed, .disk = {.log_sync = {100ms, 100ms}}});
@@ -152,7 +154,7 @@ std::size_t early_sends(std::uint64_t seed) {
   test::ClusterWorld world(cluster);
   world.add(cluster.node(first).create_queue("orders").value());
   cluster.scheduler().run_for(1s);
-  // The others have an entry and do not know that it is committed: whoever leads next has to commit it first,
+  // The followers have an entry but do not know that it is committed. The next leader must commit it first,
   // which takes a sync.
   world.queue(first, "orders", 1s)->send_async("before", {}, [](const Result<Sent>&) {});
   auto& scheduler = cluster.scheduler();
@@ -191,13 +193,13 @@ std::size_t early_sends(std::uint64_t seed) {
   return static_cast<std::size_t>(std::count_if(answers.begin(), answers.end(), is_early));
 }
 
-TEST_CASE("sends to a peer that leads but does not serve yet wait for that, in their order (S61)") {
+TEST_CASE("sends to an elected leader wait in order until it is active (S61)") {
   std::size_t early = 0;
   for (std::uint64_t seed = 1; seed <= 8; ++seed) early += early_sends(seed);
   CHECK(early >= 5);
 }
 
-TEST_CASE("a send that its leader could not commit is answered as soon as another one leads (S48)") {
+TEST_CASE("an uncommitted send fails as soon as its leader learns of a new leader (S48)") {
   SimCluster cluster;
   start_all(cluster);
   const std::size_t first = cluster.leader().value();
@@ -208,13 +210,13 @@ TEST_CASE("a send that its leader could not commit is answered as soon as anothe
   queue.send_async("lost", {},
                    [&](const Result<Sent>& sent) { answer = sent ? errc::ok : sent.error().code; });
   cluster.scheduler().run_for(2s);
-  CHECK(answer == errc::ok);  // none yet
+  CHECK(answer == errc::ok);  // no reply yet
   cluster.heal();
   cluster.scheduler().run_for(1s);
   CHECK(answer == errc::no_quorum);
 }
 
-TEST_CASE("S28 a peer that is cut off shows what it has, and as of when, to who takes that") {
+TEST_CASE("S28 a partitioned peer serves only stale_ok reads, and reports their applied index") {
   SimCluster cluster;
   start_all(cluster);
   const std::size_t leader = cluster.leader().value();
@@ -249,7 +251,8 @@ TEST_CASE("S28 a peer that is cut off shows what it has, and as of when, to who 
   CHECK(later.applied >= newest.applied);
 }
 
-TEST_CASE("a leader whose calendar jumps an hour ahead ends no delay and no window early (S16, S17)") {
+TEST_CASE(
+    "a one-hour jump of the leader's wall clock ends no delay or deduplication window early (S16, S17)") {
   SimCluster cluster;
   start_all(cluster);
   const std::size_t leader = cluster.leader().value();
@@ -271,7 +274,7 @@ TEST_CASE("a leader whose calendar jumps an hour ahead ends no delay and no wind
   CHECK(cluster.leader() == leader);
 }
 
-TEST_CASE("who begins to lead with a calendar an hour ahead goes by the others' at once (S16)") {
+TEST_CASE("a new leader whose wall clock is an hour ahead uses the other peers' time at once (S16)") {
   SimCluster cluster;
   start_all(cluster);
   REQUIRE(cluster.node(cluster.leader().value()).create_queue("orders").value().send("late", {.delay = 30s}));
@@ -279,7 +282,7 @@ TEST_CASE("who begins to lead with a calendar an hour ahead goes by the others' 
   constexpr std::size_t ahead = 0;
   for (std::size_t i = 0; i < cluster.size(); ++i) cluster.kill(i);
   cluster.set_calendar(ahead, 1h);
-  // Nobody else is elected: the others do not hear each other, and seem to have nothing to this one.
+  // Only this peer can win: the others are partitioned from each other, and their logs look empty to it.
   cluster.cut(1, 2), cluster.cut(2, 1);
   cluster.set_links({.alter = [](std::size_t to, port::PeerEnvelope& word) {
     auto* const message = std::get_if<port::PeerMessage>(&word.what);

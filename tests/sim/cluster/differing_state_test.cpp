@@ -1,4 +1,4 @@
-// Peers whose states have become different, in virtual time (I12).
+// Peers whose states have diverged, in virtual time (I12).
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>
@@ -15,7 +15,7 @@ using testkit::SimCluster;
 
 namespace {
 
-/// The next send reaches some peers as an entry that does nothing: as if their memory were bad.
+/// Replaces the next send with a no-op entry for some peers, to simulate memory corruption.
 class Mishearing {
  public:
   explicit Mishearing(std::set<std::size_t> peers) : peers_(std::move(peers)) {}
@@ -67,7 +67,7 @@ struct Differing {
 
 }  // namespace
 
-TEST_CASE("I12: a peer whose state is not that of the others stops, and says so") {
+TEST_CASE("I12: a follower whose state diverges from the majority stops and logs an error") {
   Differing stage;
   const std::size_t other = (stage.leader + 1) % 3;
   stage.send_misheard_by({other});
@@ -81,7 +81,7 @@ TEST_CASE("I12: a peer whose state is not that of the others stops, and says so"
   CHECK(stage.cluster.serves(stage.leader));
 }
 
-TEST_CASE("I12: of the leader and all others it is the leader that stops, and another one serves") {
+TEST_CASE("I12: a leader whose state diverges from all followers stops, and another peer takes over") {
   Differing stage;
   const std::size_t one = (stage.leader + 1) % 3;
   const std::size_t other = (stage.leader + 2) % 3;

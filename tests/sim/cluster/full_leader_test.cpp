@@ -1,5 +1,5 @@
-// A leader whose disk takes nothing more, in virtual time: another one leads, so that the others' room
-// counts.
+// A leader whose disk is full or stalled, in virtual time. It transfers leadership so that the cluster can
+// use the other peers' disks.
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>
 
@@ -19,7 +19,7 @@ struct Leading {
     cluster.scheduler().run_for(1s);
   }
   Queue queue(std::size_t peer) { return cluster.node(peer).open_queue("orders").value(); }
-  /// By this the leader finds out how its disk is.
+  /// Triggers a write, so that the leader detects the condition of its disk.
   void send() {
     queue(first).send_async("one", {}, [](const Result<Sent>&) {});
   }
@@ -30,7 +30,7 @@ struct Leading {
 
 }  // namespace
 
-TEST_CASE("who leads and has no room on its disk lets one lead that has some (S54)") {
+TEST_CASE("a leader with a full disk transfers leadership to a peer with free space (S54)") {
   Leading stage;
   stage.cluster.disk(stage.first).set_full(true);
   stage.send();
@@ -57,7 +57,7 @@ TEST_CASE("a leader with space refuses sends at once while a majority has none (
   CHECK(stage.queue(stage.cluster.leader().value()).send("a majority again"));
 }
 
-TEST_CASE("who leads goes on leading when nobody has room (S54)") {
+TEST_CASE("the leader keeps leading when every disk is full (S54)") {
   Leading stage;
   for (std::size_t i = 0; i < 3; ++i) stage.cluster.disk(i).set_full(true);
   stage.send();
@@ -68,7 +68,7 @@ TEST_CASE("who leads goes on leading when nobody has room (S54)") {
   CHECK(stage.queue(stage.cluster.leader().value()).send("two"));
 }
 
-TEST_CASE("who leads and whose disk stands still lets another one lead") {
+TEST_CASE("a leader with a stalled disk is replaced by another peer") {
   Leading stage;
   auto& scheduler = stage.cluster.scheduler();
   stage.cluster.disk(stage.first).set_log_sync({10s, 10s});

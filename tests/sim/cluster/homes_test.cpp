@@ -1,5 +1,5 @@
-// Queues that live on one peer of a cluster (S82), in virtual time. What a peer passes on is handed to the
-// core of the other one as it is.
+// Queues that are stored on a single peer of a cluster, their home (S82), in virtual time. Forwarded requests
+// go directly to the target's core, without serialization.
 
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>
@@ -20,7 +20,7 @@ using testkit::SimCluster;
 
 namespace {
 
-/// From one peer to the others. Who does not run answers nobody.
+/// Forwards one peer's requests to the others. A request fails with no_quorum if its target is not running.
 class Ways final : public node::Forwarder {
  public:
   Ways(SimCluster& cluster, std::size_t peer) : cluster_(&cluster), peer_(peer) {}
@@ -32,7 +32,7 @@ class Ways final : public node::Forwarder {
         if (!is_it || !cluster->runs(i)) continue;
         request->is_forwarded = true;
         request->arrival = 0;
-        // As the wire does: how long is left, and not the time of one machine's clock.
+        // Like the wire protocol, preserve the remaining time, because each machine has its own clock.
         const auto here = [&](SteadyTime there) {
           return cluster->time(i).to_machine(cluster->time(from).to_virtual(there));
         };
@@ -96,13 +96,13 @@ QueueOptions in_memory() { return {.durability = Durability::memory}; }
 
 }  // namespace
 
-TEST_CASE("a memory queue lives on the peer that was asked for it, and is reached from all (S82)") {
+TEST_CASE("a memory queue's home is the peer that created it, and every peer can reach it (S82)") {
   World world;
   const Queue made = world.cluster.node(world.home).create_queue("cache", in_memory()).value();
   CHECK(made.send("at once"));
   CHECK(made.options().value().home == world.home + 1);
   CHECK(world.received(world.third, "cache") == "at once");
-  // Who wants it and names no home gets it where it is.
+  // Creating the queue again without naming a home opens the existing queue.
   CHECK(world.cluster.node(world.third).create_queue("cache", in_memory()).value().send("from the third"));
   CHECK(world.queue(world.leader, "cache").send("from the leader"));
   CHECK(world.received(world.home, "cache") == "from the third");
@@ -116,7 +116,7 @@ TEST_CASE("a memory queue lives on the peer that was asked for it, and is reache
   CHECK(world.cluster.node(world.third).create_queue("other", other).error() == errc::invalid_argument);
 }
 
-TEST_CASE("the home does what the catalog says: parameters, pause, delete (S82)") {
+TEST_CASE("the home applies catalog changes: options, pause and delete (S82)") {
   World world;
   const Queue queue = world.cluster.node(world.home).create_queue("cache", in_memory()).value();
   REQUIRE(queue.send("one"));
@@ -137,8 +137,7 @@ TEST_CASE("the home does what the catalog says: parameters, pause, delete (S82)"
   CHECK(queue.send("late").error() == errc::queue_deleted);
 }
 
-TEST_CASE(
-    "a home that comes back has its interval queues, empty memory queues, and none that was deleted (S82)") {
+TEST_CASE("a restarted home keeps interval queues, empties memory queues and drops deleted queues (S82)") {
   World world;
   Node& node = world.cluster.node(world.home);
   REQUIRE(node.create_queue("cache", in_memory()).value().send("lost"));
@@ -159,8 +158,7 @@ TEST_CASE(
   CHECK(test::root_of(world.cluster, world.home)->store().queues(interval_shard).queues().size() == 1);
 }
 
-TEST_CASE(
-    "a session's request to a queue on one peer is made once, and the session lives on there (S18, S82)") {
+TEST_CASE("the home applies a session's request once, and such requests keep the session alive (S18, S82)") {
   World world;
   REQUIRE(world.cluster.node(world.home).create_queue("cache", in_memory()));
   Node& node = world.cluster.node(world.leader);
@@ -182,7 +180,8 @@ TEST_CASE(
   CHECK(world.queue(world.third, "cache").statistics().value().ready == 9);
 }
 
-TEST_CASE("dead letters stay on the home, others are refused when the queue is made (S41, S82)") {
+TEST_CASE(
+    "a dead-letter queue must have the same home as its source, which is checked at creation (S41, S82)") {
   World world;
   Node& node = world.cluster.node(world.home);
   REQUIRE(node.create_queue("everywhere"));
@@ -200,7 +199,7 @@ TEST_CASE("dead letters stay on the home, others are refused when the queue is m
   CHECK(world.received(world.third, "dead") == "bad");
 }
 
-TEST_CASE("a queue whose home has left the cluster says so, and can be deleted (S82)") {
+TEST_CASE("a queue whose home has left the cluster reports that in its errors, and can be deleted (S82)") {
   World world;
   REQUIRE(world.cluster.node(world.home).create_queue("cache", in_memory()));
   Node& leading = world.cluster.node(world.leader);

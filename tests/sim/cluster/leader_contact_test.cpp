@@ -46,7 +46,7 @@ struct BlockedLeader {
 
 }  // namespace
 
-TEST_CASE("slow link: nobody campaigns or steps down while a frame of the leader is arriving") {
+TEST_CASE("slow link: no peer campaigns or steps down while a frame from the leader is arriving") {
   BlockedLeader scene;
   scene.trickle(15s);
   CHECK(scene.vote_requests == 0);

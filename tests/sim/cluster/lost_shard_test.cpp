@@ -1,5 +1,5 @@
-// A peer that has lost one of the shards that all peers have, in virtual time: the others go on without it,
-// and it gets the shard back from them.
+// A peer loses a shard that all peers replicate, in virtual time. The others continue without it, and it
+// rebuilds the shard from them.
 #include <algorithm>
 #include <array>
 #include <catch2/catch_test_macros.hpp>
@@ -20,14 +20,14 @@ using testkit::SimCluster;
 
 namespace {
 
-/// As when something that was read from it is found to be damaged.
+/// Simulates a read that detects corruption in the shard.
 void lose(SimCluster& cluster, std::size_t peer, ShardId shard) {
   detail::Access::state(cluster.node(peer))->core().report_damage(shard, Error(errc::corrupt, "by a test"));
   cluster.scheduler().run_for(10ms);
   CHECK(cluster.observer(peer).times(NodeEvent::shard_stopped) == 1);
 }
 
-/// What damaged peers ask for gets lost: they stay as they are.
+/// Invalidates new snapshot requests, so that corrupt shards are not rebuilt.
 void leave_damaged(SimCluster& cluster) {
   cluster.set_links({.alter = [](std::size_t, port::PeerEnvelope& word) {
     auto* const wanted = std::get_if<port::SnapshotRequest>(&word.what);
@@ -48,7 +48,7 @@ std::pair<LogIndex, StateDigest> state_of(const SimCluster& cluster, std::size_t
   return {machine.applied(), machine.digest()};
 }
 
-/// All hold the same, and none of it is damaged.
+/// Runs until all peers have the same applied index and digest for both shards.
 void become_alike(SimCluster& cluster) {
   const auto are_alike = [&] {
     for (const ShardId shard : {catalog_shard, data_shard}) {
@@ -66,7 +66,7 @@ void await_rebuilt(SimCluster& cluster, std::size_t peer, std::size_t shards = 1
   REQUIRE(cluster.scheduler().run_until(is_rebuilt, cluster.scheduler().now() + 30s));
 }
 
-/// As when its next process finds a record of the log damaged that is not the last, or a row of the tables.
+/// Closes the peer and corrupts its tables, or a log record other than the last, for the next start to find.
 void close_and_damage(SimCluster& cluster, std::size_t peer, const std::vector<ShardId>& shards,
                       bool in_log) {
   std::vector<LogIndex> ends;
@@ -95,9 +95,9 @@ struct DamagedCluster {
 
 }  // namespace
 
-TEST_CASE("a damaged shard is rebuilt from the other peers, and its peer leads again (S55)") {
+TEST_CASE("a corrupt shard is rebuilt from the other peers, and its peer can lead again (S55)") {
   const ShardId lost = GENERATE(catalog_shard, data_shard);
-  const std::size_t steps = GENERATE(0U, 1U);  // who leads, or another one
+  const std::size_t steps = GENERATE(0U, 1U);  // the leader or a follower
   DamagedCluster stage;
   SimCluster& cluster = stage.cluster;
   const std::size_t damaged = (stage.leader + steps) % 3;
@@ -116,7 +116,7 @@ TEST_CASE("a damaged shard is rebuilt from the other peers, and its peer leads a
   CHECK(cluster.observer(damaged).times(NodeEvent::shard_stopped) == 1);
 }
 
-TEST_CASE("a peer that finds shards damaged when it is opened gets them from the others (S55)") {
+TEST_CASE("a peer that finds corrupt shards at startup rebuilds them from the others (S55)") {
   const auto lost =
       GENERATE(std::vector{catalog_shard}, std::vector{data_shard}, std::vector{catalog_shard, data_shard});
   const bool in_log = GENERATE(false, true);
@@ -137,7 +137,7 @@ TEST_CASE("a peer that finds shards damaged when it is opened gets them from the
   CHECK(cluster.node(damaged).open_queue("orders").value().statistics().value().ready == 21);
 }
 
-TEST_CASE("a peer without others does not open with damage, and leaves it as it is (S55)") {
+TEST_CASE("the only peer of a cluster fails to open a corrupt shard and does not truncate its log (S55)") {
   const ShardId lost = GENERATE(catalog_shard, data_shard);
   const bool in_log = GENERATE(false, true);
   SimCluster cluster({.peers = 1});
@@ -155,7 +155,7 @@ TEST_CASE("a peer without others does not open with damage, and leaves it as it 
   CHECK(cluster.disk(0).log().state(lost).value().last == last);
 }
 
-TEST_CASE("a node that is no peer does not open with damaged tables") {
+TEST_CASE("a standalone node fails to open with corrupt tables") {
   testkit::Simulation simulation;
   {
     Node node = testkit::open_node(simulation).value();
@@ -167,13 +167,13 @@ TEST_CASE("a node that is no peer does not open with damaged tables") {
   CHECK(testkit::open_node(simulation).error() == errc::corrupt);
 }
 
-TEST_CASE("the vote of a damaged peer counts when its shard is rebuilt, and not before") {
+TEST_CASE("a peer with a corrupt shard does not vote until the shard is rebuilt") {
   DamagedCluster stage;
   SimCluster& cluster = stage.cluster;
   const std::size_t damaged = (stage.leader + 1) % 3;
   lose(cluster, damaged, data_shard);
   cluster.kill(stage.leader);
-  CHECK_FALSE(cluster.leader(20s));  // the third one has everything, and needs a vote
+  CHECK_FALSE(cluster.leader(20s));  // the third peer is up to date, but needs a second vote
   REQUIRE(cluster.start(stage.leader));
   REQUIRE(cluster.leader(20s));
   await_rebuilt(cluster, damaged);
@@ -182,7 +182,7 @@ TEST_CASE("the vote of a damaged peer counts when its shard is rebuilt, and not 
   CHECK(cluster.leader(20s));
 }
 
-TEST_CASE("nobody is removed whose vote is needed while another peer has lost a shard") {
+TEST_CASE("a voter cannot be removed if the quorum needs it while another peer has a corrupt shard") {
   const ShardId lost = GENERATE(catalog_shard, data_shard);
   DamagedCluster stage;
   SimCluster& cluster = stage.cluster;
@@ -197,18 +197,20 @@ TEST_CASE("nobody is removed whose vote is needed while another peer has lost a 
   CHECK(refused.error() == errc::no_quorum);
   CHECK(refused.error().detail.find("2 voters, of which 1") != std::string::npos);
 
-  SECTION("once that one is rebuilt it can go") {
+  SECTION("the healthy peer can be removed after the rebuild") {
     cluster.set_links({});
     await_rebuilt(cluster, damaged);
     cluster.scheduler().run_for(1s);
     CHECK(node.remove_peer(healthy + 1));
   }
-  SECTION("the damaged one can go at any time") { CHECK(node.remove_peer(damaged + 1)); }
+  SECTION("the peer with the corrupt shard can be removed at any time") {
+    CHECK(node.remove_peer(damaged + 1));
+  }
   cluster.scheduler().run_for(3s);
   CHECK(cluster.node(cluster.leader().value()).open_queue("orders").value().send("after"));
 }
 
-TEST_CASE("of several damaged peers one is rebuilt after the other") {
+TEST_CASE("several peers with corrupt shards are rebuilt one at a time") {
   DamagedCluster stage(5);
   SimCluster& cluster = stage.cluster;
   const std::array damaged{(stage.leader + 1) % 5, (stage.leader + 2) % 5};
@@ -225,7 +227,7 @@ TEST_CASE("of several damaged peers one is rebuilt after the other") {
   become_alike(cluster);
 }
 
-TEST_CASE("a peer that dies while it is rebuilt has the old state or the new one") {
+TEST_CASE("a peer that loses power during a rebuild restarts and converges") {
   const auto moment = GENERATE(600ms, 1'050ms, 1'100ms, 1'150ms, 1'250ms, 2'000ms);
   DamagedCluster stage;
   SimCluster& cluster = stage.cluster;
@@ -238,7 +240,7 @@ TEST_CASE("a peer that dies while it is rebuilt has the old state or the new one
   become_alike(cluster);
 }
 
-TEST_CASE("who loses a shard leads none: another one serves all, and is not disturbed") {
+TEST_CASE("a leader with a corrupt shard gives up all shards and does not disrupt the new leader") {
   const ShardId lost = GENERATE(catalog_shard, data_shard);
   SimCluster cluster;
   for (std::size_t i = 0; i < cluster.size(); ++i) REQUIRE(cluster.start(i));
@@ -262,18 +264,18 @@ TEST_CASE("who loses a shard leads none: another one serves all, and is not dist
     longest = std::max<std::chrono::nanoseconds>(longest, cluster.scheduler().now() - asked);
     cluster.scheduler().run_for(50ms);
   }
-  CHECK(longest < 100ms);  // who hands over a shard takes nothing for up to an election timeout
+  CHECK(longest < 100ms);  // a leadership transfer would block sends for up to an election timeout
   CHECK(stage_of(cluster, *second, first) == PeerStage::damaged);
   CHECK(node.transfer_leadership(first + 1).error() == errc::invalid_argument);
   CHECK(cluster.serves(*second));
 }
 
-TEST_CASE("who gives way passes over those who have lost a shard") {
+TEST_CASE("a leadership transfer skips peers with a corrupt shard") {
   SimCluster cluster({.peers = 7});
   for (std::size_t i = 0; i < cluster.size(); ++i) REQUIRE(cluster.start(i));
   const std::size_t first = cluster.leader().value();
   REQUIRE(cluster.node(first).create_queue("orders"));
-  // Of equals the one with the highest id is chosen.
+  // Among equally up-to-date peers, the one with the highest id is chosen.
   const std::size_t without_catalog = first == 6 ? 5 : 6;
   const std::size_t without_data = first >= 5 ? 4 : 5;
   leave_damaged(cluster);
@@ -291,8 +293,9 @@ TEST_CASE("who gives way passes over those who have lost a shard") {
   CHECK(cluster.node(*second).create_queue("more"));
 }
 
-TEST_CASE("who leads and finds a record damaged that another peer lacks lets one lead that can read it") {
-  SimCluster cluster({.log_cache_bytes = 1});  // who was away gets what it lacks from the disk
+TEST_CASE(
+    "a leader that finds a corrupt record that a follower needs steps down for a peer that can read it") {
+  SimCluster cluster({.log_cache_bytes = 1});  // a lagging follower is served from disk
   for (std::size_t i = 0; i < cluster.size(); ++i) REQUIRE(cluster.start(i));
   const std::size_t first = cluster.leader().value();
   const std::size_t away = (first + 1) % 3;
@@ -319,7 +322,8 @@ TEST_CASE("who leads and finds a record damaged that another peer lacks lets one
   become_alike(cluster);
 }
 
-TEST_CASE("who has lost a shard is elected when it alone has the newest entries, and hands over") {
+TEST_CASE(
+    "a peer with a corrupt shard is elected if only it has the newest entries, then transfers leadership") {
   SimCluster cluster;
   for (std::size_t i = 0; i < cluster.size(); ++i) REQUIRE(cluster.start(i));
   const std::size_t first = cluster.leader().value();
@@ -333,7 +337,7 @@ TEST_CASE("who has lost a shard is elected when it alone has the newest entries,
   queue.send_async("newest", {}, [](const Result<Sent>&) {});
   cluster.scheduler().run_for(100ms);
   lose(cluster, first, catalog_shard);
-  cluster.scheduler().run_for(3s);  // it leads the data no more
+  cluster.scheduler().run_for(3s);  // it no longer leads the data shard
   cluster.heal();
 
   REQUIRE(cluster.leader() == healthy);

@@ -1,5 +1,5 @@
-// Who belongs to a cluster, in virtual time: added, promoted, removed and replaced while it goes on, and
-// whoever leads by then carries it through.
+// Cluster membership, in virtual time: peers are added, promoted, removed and replaced while the cluster
+// runs, and a new leader completes any pending change.
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
@@ -27,7 +27,7 @@ struct Members {
 
   Node& leading() { return cluster.node(cluster.leader().value()); }
   ClusterStatus status() { return leading().cluster_status().value(); }
-  /// Nobody is on the way in or out, and so many vote.
+  /// Waits until no membership change is pending and there are `voters` voters. Returns false on timeout.
   bool settles(std::size_t voters) {
     for (int i = 0; i < 200; ++i) {
       const ClusterStatus now = status();
@@ -43,7 +43,7 @@ struct Members {
     REQUIRE(cluster.start(peer));
     REQUIRE(cluster.admit(peer));
   }
-  /// Of the peer at an address.
+  /// Returns the status of the member at this peer's address.
   PeerStatus of(std::size_t peer) {
     for (const PeerStatus& one : status().peers) {
       if (one.address == SimCluster::address(peer)) return one;
@@ -51,7 +51,7 @@ struct Members {
     return {};
   }
 
-  /// Whether the newest members in a peer's log, committed or not, are with this one.
+  /// Whether the latest configuration in the log of `at`, committed or not, includes `peer`.
   bool names(std::size_t at, ShardId shard, PeerId peer) const {
     port::Log& log = cluster.store(at)->log();
     const auto state = log.state(shard).value();
@@ -67,7 +67,7 @@ struct Members {
   SimCluster cluster;
 };
 
-/// Hears who leads, and passes on nothing.
+/// Records leader changes and forwards nothing.
 class Hearing final : public node::Forwarder {
  public:
   void take(std::shared_ptr<node::Request>) override {}
@@ -81,12 +81,12 @@ class Hearing final : public node::Forwarder {
 
 }  // namespace
 
-TEST_CASE("a new peer gets what the others have, then it votes") {
+TEST_CASE("a joining peer catches up and then becomes a voter") {
   Members members(4, 3);
   const Queue queue = members.leading().create_queue("orders").value();
   for (int i = 0; i < 50; ++i) REQUIRE(queue.send(std::to_string(i)));
   REQUIRE(members.leading().add_peer(SimCluster::address(3)));
-  REQUIRE(members.leading().add_peer(SimCluster::address(3)));  // said again
+  REQUIRE(members.leading().add_peer(SimCluster::address(3)));  // idempotent
   CHECK(members.of(3).stage == PeerStage::awaited);
   CHECK_FALSE(members.status().is_settled());
   REQUIRE(members.cluster.start(3));
@@ -99,8 +99,7 @@ TEST_CASE("a new peer gets what the others have, then it votes") {
         members.cluster.progress(leader, data_shard).applied);
 }
 
-TEST_CASE(
-    "who passes requests on hears again who leads when the peers change: it may not have known the way") {
+TEST_CASE("the forwarder is notified of the leader again after a membership change") {
   Members members(4, 3);
   const std::size_t leader = members.cluster.leader().value();
   const auto hearing = std::make_shared<Hearing>();
@@ -114,8 +113,7 @@ TEST_CASE(
   CHECK(hearing->heard().back() == PeerId(leader + 1));
 }
 
-TEST_CASE(
-    "the status tells how many entries and bytes a peer lacks, and peers with the same state by a digest") {
+TEST_CASE("the status reports a peer's lag in entries and bytes, and equal digests for equal states") {
   Members members(3, 3);
   const Queue queue = members.leading().create_queue("orders").value();
   const std::size_t leader = members.cluster.leader().value();
@@ -144,7 +142,7 @@ TEST_CASE(
   CHECK(members.status().digest != first.digest);
 }
 
-TEST_CASE("nobody is settled whom the queues' log has taken in, and the catalog's has not") {
+TEST_CASE("a joining peer is not a voter until it has caught up on the catalog as well as the data shard") {
   bool is_held_back = true;
   Members members(4, 3);
   members.cluster.set_links({.alter = [&](std::size_t to, port::PeerEnvelope& word) {
@@ -161,7 +159,7 @@ TEST_CASE("nobody is settled whom the queues' log has taken in, and the catalog'
   CHECK(members.settles(4));
 }
 
-TEST_CASE("who leads the catalog and has no part in the data yet gives it away") {
+TEST_CASE("a catalog leader that has not joined the data shard yet transfers leadership") {
   Members members(4, 3);
   SimCluster& cluster = members.cluster;
   std::size_t from = 0;
@@ -187,7 +185,7 @@ TEST_CASE("who leads the catalog and has no part in the data yet gives it away")
   CHECK(cluster.leader(5s));
 }
 
-TEST_CASE("who leaves goes on leading until a peer that stays has both logs") {
+TEST_CASE("a leaving leader keeps leading until a remaining peer has both logs") {
   const ShardId late = GENERATE(data_shard, catalog_shard);
   bool is_held_back = true;
   Members members(2, 1);
@@ -202,7 +200,7 @@ TEST_CASE("who leaves goes on leading until a peer that stays has both logs") {
   const auto elected = cluster.observer(0).times(NodeEvent::leading);
   for (int i = 0; i < 100; ++i) {
     cluster.scheduler().run_for(100ms);
-    CHECK(queue.within(50ms).pause());  // of the catalog
+    CHECK(queue.within(50ms).pause());  // a catalog write
     CHECK(queue.within(50ms).purge());
   }
   CHECK(cluster.serves(0));
@@ -212,7 +210,7 @@ TEST_CASE("who leaves goes on leading until a peer that stays has both logs") {
   CHECK(cluster.scheduler().run_until(follows, cluster.scheduler().now() + 30s));
 }
 
-TEST_CASE("a change of members that waits for a peer that is away says so") {
+TEST_CASE("a membership change that waits for an unreachable peer logs that peer's id") {
   Members members(4, 3);
   const std::size_t leader = members.cluster.leader().value();
   const std::size_t away = (leader + 1) % 3;
@@ -227,7 +225,7 @@ TEST_CASE("a change of members that waits for a peer that is away says so") {
   CHECK(members.settles(4));
 }
 
-TEST_CASE("a peer that only follows does not vote until it is promoted") {
+TEST_CASE("a learner does not vote until it is promoted") {
   Members members(4, 3);
   members.take_in(3, {.votes = false});
   REQUIRE(members.settles(3));
@@ -236,7 +234,7 @@ TEST_CASE("a peer that only follows does not vote until it is promoted") {
   CHECK(members.settles(4));
 }
 
-TEST_CASE("what was decided on the members is carried through by the next leader") {
+TEST_CASE("the next leader completes a pending membership change") {
   for (std::uint64_t seed = 1; seed <= 5; ++seed) {
     Members members(4, 3, seed);
     members.take_in(3);
@@ -248,7 +246,7 @@ TEST_CASE("what was decided on the members is carried through by the next leader
   }
 }
 
-TEST_CASE("who leads can be removed: it gives way") {
+TEST_CASE("a leader that is removed steps down, and the remaining peers continue") {
   Members members(3, 3);
   const std::size_t first = members.cluster.leader().value();
   REQUIRE(members.leading().remove_peer(first + 1));
@@ -259,7 +257,7 @@ TEST_CASE("who leads can be removed: it gives way") {
   CHECK(members.leading().create_queue("orders"));
 }
 
-TEST_CASE("who leaves is out of the queues' log before it is out of the catalog's, by which it is let in") {
+TEST_CASE("a leaving peer is removed from the data shard before the catalog, which controls admission") {
   for (std::uint64_t seed = 1; seed <= 5; ++seed) {
     INFO("seed " << seed);
     Members members(3, 3, seed);
@@ -274,7 +272,7 @@ TEST_CASE("who leaves is out of the queues' log before it is out of the catalog'
   }
 }
 
-TEST_CASE("a removal that would cost the majority is refused, and says why") {
+TEST_CASE("a removal that would lose the quorum is rejected with the reason") {
   Members members(3, 3);
   const std::size_t leader = members.cluster.leader().value();
   const std::size_t dead = (leader + 1) % 3;
@@ -289,22 +287,22 @@ TEST_CASE("a removal that would cost the majority is refused, and says why") {
   CHECK(members.settles(2));
 }
 
-TEST_CASE("a lost peer is replaced by one at another address, and never comes back as it was (S51)") {
+TEST_CASE("a lost peer is replaced at another address and is never readmitted (S51)") {
   Members members(4, 3);
   const std::size_t dead = (members.cluster.leader().value() + 1) % 3;
   members.cluster.kill(dead);
   REQUIRE(members.leading().replace_peer(dead + 1, SimCluster::address(3)));
   REQUIRE(members.leading().replace_peer(dead + 1, SimCluster::address(3)));
-  CHECK(members.of(dead).stage == PeerStage::member);  // until the new one has come
+  CHECK(members.of(dead).stage == PeerStage::member);  // until its replacement has joined
   REQUIRE(members.cluster.start(3));
   REQUIRE(members.cluster.admit(3));
   REQUIRE(members.settles(3));
   CHECK(members.of(dead).address.empty());
   CHECK(members.cluster.admit(dead).error() == errc::peer_rejected);
-  CHECK(members.leading().replace_peer(dead + 1, SimCluster::address(3)));  // it is as it is wanted
+  CHECK(members.leading().replace_peer(dead + 1, SimCluster::address(3)));  // already the desired membership
 }
 
-TEST_CASE("another peer leads when it is asked to, and a drained one does not") {
+TEST_CASE("leadership is transferred on request, and a drained leader steps down") {
   Members members(3, 3);
   const std::size_t first = members.cluster.leader().value();
   const std::size_t second = (first + 1) % 3;
@@ -317,7 +315,7 @@ TEST_CASE("another peer leads when it is asked to, and a drained one does not") 
   CHECK(members.leading().transfer_leadership(99).error() == errc::invalid_argument);
 }
 
-TEST_CASE("of two peers that are removed at once the dead one goes first") {
+TEST_CASE("when two peers are removed at once, the dead one is removed first") {
   for (const std::size_t step : {1U, 2U}) {
     Members members(3, 3);
     const std::size_t leader = members.cluster.leader().value();
@@ -332,20 +330,20 @@ TEST_CASE("of two peers that are removed at once the dead one goes first") {
   }
 }
 
-TEST_CASE("a learner that is away gets no vote, although it lacks nothing") {
+TEST_CASE("an unreachable learner is not promoted, even if its log is up to date") {
   Members members(2, 1);
   members.take_in(1, {.votes = false});
   REQUIRE(members.settles(1));
   members.cluster.scheduler().run_for(2s);
   members.cluster.kill(1);
-  SECTION("for long: that is refused") {
+  SECTION("unreachable for a long time: the promotion is rejected") {
     members.cluster.scheduler().run_for(3s);
     const auto refused = members.leading().promote_peer(2);
     REQUIRE_FALSE(refused);
     CHECK(refused.error() == errc::no_quorum);
     CHECK(refused.error().detail.starts_with("with peer 2 there would be 2 voters, of which 1"));
   }
-  SECTION("since a moment: it is waited for") {
+  SECTION("unreachable only briefly: the promotion waits for it") {
     members.cluster.scheduler().run_for(500ms);
     REQUIRE(members.leading().promote_peer(2));
     members.cluster.scheduler().run_for(5s);
@@ -356,7 +354,7 @@ TEST_CASE("a learner that is away gets no vote, although it lacks nothing") {
   }
 }
 
-TEST_CASE("a newcomer that dies while it catches up is named, and holds up no other one") {
+TEST_CASE("a joining peer that dies while catching up is logged and does not block another one") {
   Members members(5, 3);
   members.take_in(3);
   members.cluster.kill(3);
@@ -370,7 +368,7 @@ TEST_CASE("a newcomer that dies while it catches up is named, and holds up no ot
   CHECK(members.settles(4));
 }
 
-TEST_CASE("a peer is not replaced at its own address when the others are no majority without it") {
+TEST_CASE("replacing a peer at its own address is rejected if the others have no quorum without it") {
   Members members(3, 3);
   const std::size_t dead = (members.cluster.leader().value() + 1) % 3;
   const std::size_t alive = (dead + 1) % 3;
@@ -383,7 +381,7 @@ TEST_CASE("a peer is not replaced at its own address when the others are no majo
   CHECK(members.leading().replace_peer(dead + 1, SimCluster::address(dead)));
 }
 
-TEST_CASE("a peer that is being replaced at its own address is not counted on for the next change") {
+TEST_CASE("a peer being replaced at its own address does not count towards the next change's quorum") {
   Members members(3, 3);
   const std::size_t first = (members.cluster.leader().value() + 1) % 3;
   const std::size_t second = (first + 1) % 3;
@@ -393,7 +391,7 @@ TEST_CASE("a peer that is being replaced at its own address is not counted on fo
   CHECK(members.leading().replace_peer(second + 1, SimCluster::address(second)).error() == errc::no_quorum);
 }
 
-TEST_CASE("a learner leaves while a newcomer is away") {
+TEST_CASE("a learner can be removed while a joining peer is down") {
   Members members(5, 3);
   members.take_in(3, {.votes = false});
   REQUIRE(members.settles(3));
@@ -404,7 +402,7 @@ TEST_CASE("a learner leaves while a newcomer is away") {
   CHECK_FALSE(members.names(members.cluster.leader().value(), catalog_shard, PeerId(4)));
 }
 
-TEST_CASE("who has had a log is not let in once more, as if it were new (S51)") {
+TEST_CASE("a peer that has already had a log is not admitted again as a new peer (S51)") {
   for (const bool votes : {true, false}) {
     Members members(4, 3);
     members.take_in(3, {.votes = votes});
@@ -415,19 +413,19 @@ TEST_CASE("who has had a log is not let in once more, as if it were new (S51)") 
   }
 }
 
-TEST_CASE("all peers apply a change of the catalog without waiting for a beat") {
+TEST_CASE("all peers apply a catalog change without waiting for a heartbeat") {
   Members members(3, 3);
   SimCluster& cluster = members.cluster;
   for (int i = 0; i < 10; ++i) {
     cluster.scheduler().run_for(107ms);
-    REQUIRE(members.leading().promote_peer(1));  // one entry, and none behind it
+    REQUIRE(members.leading().promote_peer(1));  // appends exactly one entry
     const LogIndex made = cluster.progress(cluster.leader().value(), catalog_shard).applied;
     cluster.scheduler().run_for(15ms);
     for (std::size_t peer = 0; peer < 3; ++peer) CHECK(cluster.progress(peer, catalog_shard).applied >= made);
   }
 }
 
-TEST_CASE("a peer that follows tells the status of all, for as long as it hears who leads") {
+TEST_CASE("a follower reports the status of all peers while it is in contact with the leader") {
   Members members(5, 5);
   const Queue queue = members.leading().create_queue("orders").value();
   const std::size_t leader = members.cluster.leader().value();
@@ -457,14 +455,14 @@ TEST_CASE("a peer that follows tells the status of all, for as long as it hears 
   }
 }
 
-TEST_CASE("a drain is refused when closing that peer would cost the majority") {
+TEST_CASE("a drain is rejected if closing that peer would lose the quorum") {
   Members members(3, 3);
   const std::size_t leader = members.cluster.leader().value();
   const std::size_t first = (leader + 1) % 3;
   const std::size_t second = (leader + 2) % 3;
   members.cluster.scheduler().run_for(1s);
-  SECTION("another one is away") { members.cluster.kill(first); }
-  SECTION("another one is drained") { REQUIRE(members.leading().drain_peer(first + 1)); }
+  SECTION("another peer is down") { members.cluster.kill(first); }
+  SECTION("another peer is drained") { REQUIRE(members.leading().drain_peer(first + 1)); }
   members.cluster.scheduler().run_for(3s);
   const auto refused = members.leading().drain_peer(second + 1);
   REQUIRE_FALSE(refused);
@@ -473,22 +471,22 @@ TEST_CASE("a drain is refused when closing that peer would cost the majority") {
   CHECK(members.leading().drain_peer(first + 1));
 }
 
-TEST_CASE("who has just begun to lead counts on those whom the last leader had heard") {
+TEST_CASE("a new leader treats the peers that the previous leader could reach as reachable") {
   Members members(3, 3);
   const std::size_t first = members.cluster.leader().value();
   const std::size_t second = (first + 1) % 3;
   members.cluster.scheduler().run_for(3s);
-  members.cluster.cut((first + 2) % 3, second);  // its first word is late
+  members.cluster.cut((first + 2) % 3, second);  // delays its first message
   REQUIRE(members.leading().transfer_leadership(second + 1));
   CHECK(members.leading().drain_peer(first + 1));
 }
 
-TEST_CASE("who is away or drained is not made to lead, and the reason is told") {
+TEST_CASE("a leadership transfer to an unreachable or drained peer is rejected with the reason") {
   Members members(3, 3);
   const std::size_t heir = (members.cluster.leader().value() + 1) % 3;
   members.cluster.scheduler().run_for(1s);
   std::string reason = "is unreachable";
-  SECTION("away") { members.cluster.kill(heir); }
+  SECTION("unreachable") { members.cluster.kill(heir); }
   SECTION("drained") {
     REQUIRE(members.leading().drain_peer(heir + 1));
     reason = "is drained";
@@ -501,7 +499,7 @@ TEST_CASE("who is away or drained is not made to lead, and the reason is told") 
   CHECK(members.cluster.scheduler().now() - asked_at < 6s);
 }
 
-TEST_CASE("a replacement at a mistyped address is taken back before another one is made") {
+TEST_CASE("a replacement at a mistyped address must be cancelled before another one is accepted") {
   Members members(4, 3);
   const std::size_t dead = (members.cluster.leader().value() + 1) % 3;
   members.cluster.kill(dead);
@@ -516,7 +514,7 @@ TEST_CASE("a replacement at a mistyped address is taken back before another one 
   CHECK(members.settles(3));
 }
 
-TEST_CASE("all peers are replaced at once, whoever is killed meanwhile") {
+TEST_CASE("all peers can be replaced at once while random peers crash and restart") {
   for (std::uint64_t seed = 1; seed <= 200; ++seed) {
     INFO("seed " << seed);
     std::mt19937_64 random(seed);

@@ -76,7 +76,7 @@ TEST_CASE("metrics: the figures match the traffic") {
   CHECK_FALSE(node.readiness().alive);
 }
 
-TEST_CASE("metrics: a backlog among many queues is found, and similar queues do not take turns") {
+TEST_CASE("metrics: a backlog among many queues is found, and the selection is stable for similar queues") {
   testkit::Simulation simulation;
   Node node = testkit::open_node(simulation).value();
   constexpr std::size_t count = 4'200;  // more than one call reads

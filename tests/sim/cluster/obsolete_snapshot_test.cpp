@@ -8,7 +8,7 @@
 
 namespace peerq::test {
 
-TEST_CASE("a follower that catches up from the log gives up the snapshot that it was receiving") {
+TEST_CASE("a follower that catches up from the log abandons the snapshot it was receiving") {
   testkit::SimCluster cluster;
   for (std::size_t peer = 0; peer < cluster.size(); ++peer) REQUIRE(cluster.start(peer));
   const std::size_t leader = cluster.leader().value();

@@ -1,4 +1,4 @@
-// A leader whose process stood still while others elected another one, in virtual time.
+// A leader whose process is paused while the other peers elect a new leader, in virtual time.
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>
 
@@ -11,7 +11,7 @@ using namespace peerq;
 using namespace std::chrono_literals;
 using testkit::SimCluster;
 
-TEST_CASE("who stood still while another peer was elected answers nothing by its old state") {
+TEST_CASE("a leader that was paused during an election serves no reads from its stale state") {
   SimCluster cluster;
   for (std::size_t i = 0; i < cluster.size(); ++i) REQUIRE(cluster.start(i));
   const std::size_t first = cluster.leader().value();
@@ -21,7 +21,7 @@ TEST_CASE("who stood still while another peer was elected answers nothing by its
   auto& scheduler = cluster.scheduler();
   scheduler.run_for(1s);
   test::cut_off(cluster, first);
-  const auto stand_still = [&] { scheduler.run_for(5s); };  // the others go on
+  const auto stand_still = [&] { scheduler.run_for(5s); };  // the other peers keep running
   detail::Access::state(cluster.node(first))->core().executor().post(port::Lane::core, stand_still);
   scheduler.after(4s, [&] {
     for (std::size_t i = 0; i < cluster.size(); ++i) {
@@ -29,14 +29,14 @@ TEST_CASE("who stood still while another peer was elected answers nothing by its
         world.queue(i, "orders", 1s)->send_async("new", {}, [](const Result<Sent>&) {});
     }
   });
-  scheduler.run_for(100ms);  // until it goes on
+  scheduler.run_for(100ms);  // returns when the leader resumes
   cluster.heal();
 
-  SECTION("how many messages there are") {
+  SECTION("statistics") {
     const auto seen = queue.statistics();
     CHECK((!seen || seen->ready == 1));
   }
-  SECTION("whether there is one") {
+  SECTION("receive") {
     const auto got = queue.receive();
     CHECK((!got || got->size() == 1));
   }

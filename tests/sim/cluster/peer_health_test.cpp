@@ -85,7 +85,7 @@ struct WatchedCluster {
 
 }  // namespace
 
-TEST_CASE("the status tells who is unreachable and whether there is a quorum, at every peer") {
+TEST_CASE("every peer's status reports the unreachable peers and whether there is a quorum") {
   WatchedCluster stage;
   if (GENERATE(false, true)) stage.cluster.set_links({.alter = as_older_version});
   stage.check_everywhere(PeerProblem::none);
@@ -120,7 +120,7 @@ TEST_CASE("a follower's full or stalled disk is named in the status and the logs
   if (is_full) disk.set_full(true);
   if (!is_full) disk.set_log_sync({4s, 4s});
   stage.cluster.scheduler().after(1s, [&disk] { disk.set_log_sync({100us, 1ms}); });
-  // Other lanes run inside a simulated sync, so the status is read from the leader's reports.
+  // Other executor queues run inside a simulated sync, so the status is read from the leader's reports.
   PeerProblem told = PeerProblem::none;
   stage.cluster.overhear([&](std::size_t, const port::PeerEnvelope& word) {
     const auto* report = std::get_if<port::StatusReport>(&word.what);
@@ -144,7 +144,7 @@ TEST_CASE("a follower's full or stalled disk is named in the status and the logs
   CHECK(stage.has_logged(stage.leader, "has recovered", LogLevel::info));
 }
 
-TEST_CASE("an older follower's full disk is not called what it may not be") {
+TEST_CASE("the full disk of a follower on an older version is reported as full or stalled") {
   WatchedCluster stage;
   stage.cluster.set_links({.alter = as_older_version});
   stage.cluster.disk(stage.sick).set_full(true);
@@ -171,7 +171,7 @@ TEST_CASE("a peer that starts from an old copy is rebuilt, but only with a major
   WatchedCluster stage;
   const bool is_older_leader = GENERATE(false, true);
   if (is_older_leader) stage.cluster.set_links({.alter = as_older_version});
-  // The third peer keeps the leader in office, but stores nothing.
+  // The third peer preserves the leader's quorum, but stores nothing.
   stage.cluster.disk(stage.other).set_full(true);
   stage.restart_from_old_copy();
   stage.run(3s);
@@ -190,7 +190,7 @@ TEST_CASE("a peer that starts from an old copy is rebuilt, but only with a major
   CHECK(stage.status(stage.sick).digest == stage.status(stage.leader).digest);
 }
 
-TEST_CASE("a peer of too old a version is named as such (S53)") {
+TEST_CASE("a peer whose version is too old is reported in the status and the leader's log (S53)") {
   WatchedCluster stage;
   REQUIRE(stage.cluster.close(stage.sick));
   stage.cluster.set_versions(stage.sick, {.common = 1, .newest = 1});
@@ -200,7 +200,7 @@ TEST_CASE("a peer of too old a version is named as such (S53)") {
   CHECK(stage.has_logged(stage.leader, "upgrade it"));
 }
 
-TEST_CASE("a peer that receives a snapshot, or applies nothing for no known reason, is named as such") {
+TEST_CASE("the status reports a peer that is receiving a snapshot or is not applying entries") {
   WatchedCluster stage({.log_cache_bytes = 0});
   const bool needs_snapshot = GENERATE(true, false);
   if (needs_snapshot) {

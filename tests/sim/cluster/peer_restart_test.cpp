@@ -80,7 +80,7 @@ TEST_CASE("a crash does not undo a change of users that the peer had applied") {
   });
   CHECK_FALSE(stage.users(stage.peer)->are_known());
 
-  // A clean close must not pass the old checkpoint off as all that was applied.
+  // A clean close must not mark the old checkpoint as containing everything that was applied.
   REQUIRE(stage.cluster.close(stage.peer));
   stage.restart_alone();
   CHECK_FALSE(stage.users(stage.peer)->are_known());
@@ -141,7 +141,8 @@ TEST_CASE("a stale read after a crash does not show a deleted message or queue")
   if (!purges) CHECK(stage.peek().error() == errc::queue_not_found);
 }
 
-TEST_CASE("entries that were never committed hold up no peer that closed cleanly, nor one that crashed") {
+TEST_CASE(
+    "uncommitted entries block stale reads after a crash until the peer rejoins, but not after a close") {
   RestartedPeer stage;
   stage.peer = stage.cluster.leader().value();
   const LogIndex last = stage.cluster.progress(stage.peer, catalog_shard).last;
@@ -160,7 +161,8 @@ TEST_CASE("entries that were never committed hold up no peer that closed cleanly
   CHECK(stage.peek().value().messages.size() == 1);
 }
 
-TEST_CASE("a new peer knows no users until it is a member, and a cut-off learner does not trust its own") {
+TEST_CASE(
+    "a joining peer knows no users until it is admitted, and a partitioned learner marks its users stale") {
   RestartedPeer stage({.peers = 4, .founders = 3});
   REQUIRE(stage.leader().add_peer(SimCluster::address(3), {.votes = false}));
   REQUIRE(stage.cluster.start(3));
@@ -175,7 +177,7 @@ TEST_CASE("a new peer knows no users until it is a member, and a cut-off learner
   CHECK_FALSE(stage.cluster.node(3).cluster_status().value().has_leader);
 }
 
-TEST_CASE("a peer that starts with a damaged catalog log does not fall back to its checkpoint's users") {
+TEST_CASE("a peer that starts with a corrupt catalog log does not fall back to its checkpoint's users") {
   RestartedPeer stage;
   REQUIRE(stage.leader().remove_user("eve"));
   const LogIndex removal = stage.cluster.progress(stage.cluster.leader().value(), catalog_shard).last;

@@ -1,4 +1,4 @@
-// A quiet shard trims its whole log, but only once every member has it.
+// An idle shard trims its whole log, but only once every member has it.
 
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>
@@ -12,7 +12,7 @@ namespace {
 using namespace std::chrono_literals;
 
 TEST_CASE(
-    "a quiet shard keeps its log for a member that is down, and trims all of it when that has caught up") {
+    "an idle shard keeps its log for a member that is down, and trims it all once that member catches up") {
   SimCluster cluster;
   for (std::size_t peer = 0; peer < 3; ++peer) REQUIRE(cluster.start(peer));
   const std::size_t leader = cluster.leader().value();

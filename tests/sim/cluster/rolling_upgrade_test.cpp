@@ -1,4 +1,4 @@
-// Peers of two versions in one cluster, in virtual time: one of them reads older entries only.
+// Peers of two versions in one cluster, in virtual time. The older version reads only the older entry format.
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>
@@ -30,7 +30,7 @@ void send(SimCluster& cluster) {
 
 }  // namespace
 
-TEST_CASE("S53 a cluster writes what its oldest peer reads, and goes on when the last one is upgraded") {
+TEST_CASE("S53 a cluster writes the entry format of its oldest peer until the last peer is upgraded") {
   SimCluster cluster;
   for (std::size_t i = 0; i < cluster.size(); ++i) {
     cluster.set_versions(i, older);
@@ -39,7 +39,7 @@ TEST_CASE("S53 a cluster writes what its oldest peer reads, and goes on when the
   REQUIRE(cluster.node(cluster.leader().value()).create_queue("orders"));
   for (const std::size_t upgraded : {0U, 1U, 2U}) {
     restart(cluster, upgraded, newer);
-    // Only one that leads could write what the others do not read.
+    // Only a leader could write entries that the others cannot read.
     REQUIRE(cluster.node(cluster.leader().value()).transfer_leadership(upgraded + 1));
     cluster.scheduler().run_for(1s);
     send(cluster);
@@ -47,7 +47,7 @@ TEST_CASE("S53 a cluster writes what its oldest peer reads, and goes on when the
       CHECK(cluster.observer(i).times(NodeEvent::shard_stopped) == 0);
   }
 
-  // There is no way back: the older version says what it met.
+  // A downgrade is not possible: the older version stops and logs the format that it found.
   restart(cluster, 2, older);
   send(cluster);
   CHECK(cluster.observer(2).times(NodeEvent::shard_stopped) >= 1);

@@ -1,5 +1,5 @@
-// Sends keep their order while it changes who leads (S61), in virtual time. What a peer passes on goes to a
-// stand-in: nobody answers there.
+// Sends keep their order across leader changes (S61), in virtual time. Forwarded requests go to a stub that
+// does not answer them.
 
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>
@@ -24,7 +24,7 @@ using testkit::SimCluster;
 
 namespace {
 
-/// Keeps what it is given, and gives it back some time after it was asked to.
+/// A stub forwarder that holds requests, and returns them shortly after its peer becomes the leader.
 class Beyond final : public node::Forwarder {
  public:
   static std::shared_ptr<Beyond> of(SimCluster& cluster, std::size_t peer) {
@@ -50,7 +50,7 @@ class Beyond final : public node::Forwarder {
   }
 
   const node::Done& taken() const { return taken_; }
-  /// Of the sends that are there.
+  /// Returns the bodies of the held sends.
   std::vector<std::string> bodies() const {
     std::vector<std::string> out;
     const auto core = core_.lock();
@@ -62,7 +62,7 @@ class Beyond final : public node::Forwarder {
     return out;
   }
 
-  /// Nobody makes what is there.
+  /// Fails all held requests with no_quorum.
   void refuse() {
     const auto core = core_.lock();
     for (const auto& request : taken_) request->error = errc::no_quorum;
@@ -75,7 +75,7 @@ class Beyond final : public node::Forwarder {
   node::Done taken_;
 };
 
-/// Each peer has sends of its own.
+/// Returns a body that identifies the peer and the send.
 std::string body_of(std::size_t peer, std::size_t number) {
   return std::to_string(peer) + ":" + std::to_string(number);
 }
@@ -89,7 +89,7 @@ struct Scene {
     for (std::size_t i = 0; i < cluster.size(); ++i) beyond.push_back(Beyond::of(cluster, i));
   }
 
-  /// One each 10 ms, from now on.
+  /// Schedules one send every 10 ms, starting now.
   void send(std::size_t peer, std::size_t count, Milliseconds timeout) {
     for (std::size_t i = 0; i < count; ++i) {
       cluster.scheduler().after(10ms * i, [this, peer, i, timeout] {
@@ -116,7 +116,7 @@ std::vector<std::string> numbers(std::size_t peer, std::size_t count) {
 
 }  // namespace
 
-TEST_CASE("who begins to serve takes its clients' sends behind those that come back from elsewhere (S61)") {
+TEST_CASE("a new leader orders its clients' new sends after those returned by the forwarder (S61)") {
   Scene scene;
   constexpr std::size_t sends = 400;
   for (std::size_t peer = 0; peer < scene.cluster.size(); ++peer) {
@@ -140,7 +140,7 @@ TEST_CASE("who begins to serve takes its clients' sends behind those that come b
   scene.cluster.scheduler().run_for(10ms);
 }
 
-TEST_CASE("who led passes on no send before it knows what became of older ones that it had proposed (S61)") {
+TEST_CASE("a former leader forwards no send until it knows the outcome of those it proposed earlier (S61)") {
   Scene scene;
   constexpr std::size_t sends = 300;
   test::cut_off(scene.cluster, scene.first);
@@ -156,7 +156,7 @@ TEST_CASE("who led passes on no send before it knows what became of older ones t
   CHECK(scene.answers[scene.first] == std::vector<errc>(sends, errc::no_quorum));
 }
 
-TEST_CASE("a leader that is cut off forwards a user's sends in their order (S61)") {
+TEST_CASE("a partitioned leader forwards a user's sends in order (S61)") {
   // The seed decides whether the catalog or the data shard steps down first, and how long before the other.
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
     INFO("seed " << seed);
@@ -183,7 +183,8 @@ TEST_CASE("a leader that is cut off forwards a user's sends in their order (S61)
   }
 }
 
-TEST_CASE("without a majority each send has its one answer by its deadline, also behind undecided ones") {
+TEST_CASE(
+    "without a quorum each send gets exactly one error reply, even behind sends with unknown outcomes") {
   Scene scene;
   constexpr std::size_t sends = 100;
   test::cut_off(scene.cluster, scene.first);
@@ -196,7 +197,7 @@ TEST_CASE("without a majority each send has its one answer by its deadline, also
   CHECK(std::count(answers.begin(), answers.end(), errc::ok) == 0);
 }
 
-TEST_CASE("who refused a send of another peer takes none that came behind it on the same way (S61)") {
+TEST_CASE("a peer that rejected a forwarded send rejects later sends on the same connection (S61)") {
   Scene scene;
   const std::size_t second = (scene.first + 1) % 3;
   const auto core = detail::Access::state(scene.cluster.node(second))->service();
@@ -217,7 +218,7 @@ TEST_CASE("who refused a send of another peer takes none that came behind it on 
   CHECK(pass_on("two", next) == errc::ok);
 }
 
-TEST_CASE("messages that nobody waits for any more go back although another one leads by then (S23)") {
+TEST_CASE("the release of a cancelled receive's messages is forwarded after a leader change (S23)") {
   Scene scene;
   const auto core = detail::Access::state(scene.cluster.node(scene.first))->service();
   const auto send = test::made_send(*scene.world.queue(scene.first, "orders", 1s), "one");
@@ -226,7 +227,7 @@ TEST_CASE("messages that nobody waits for any more go back although another one 
   request->queue = send->queue;
   request->shard = send->shard.load();
   request->inline_done = true;
-  // What gives the message back is proposed by now, and reaches nobody.
+  // The release of the message has been proposed by now, but reaches no other peer.
   request->on_done = [&scene](const node::Request&) { test::cut_off(scene.cluster, scene.first); };
   core->submit(request);
   scene.cluster.scheduler().after(5ms, [&] { core->cancel({request}); });

@@ -1,5 +1,5 @@
-// A peer that misses what the log has forgotten gets the shard's state from who leads, while the shard goes
-// on. In virtual time, through the public API.
+// A peer that needs trimmed log entries gets a snapshot from the leader while the shard stays available. The
+// tests run in virtual time, through the public API.
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
@@ -19,7 +19,7 @@ using testkit::SimCluster;
 
 namespace {
 
-/// A checkpoint for every fifty messages or so, after which the log forgets nearly all.
+/// Options that cause a checkpoint about every fifty messages, after which nearly all of the log is trimmed.
 testkit::SimClusterOptions forgetful(std::uint64_t seed, std::size_t peers) {
   testkit::SimClusterOptions out;
   out.seed = seed;
@@ -44,7 +44,7 @@ void become_even(SimCluster& cluster) {
   REQUIRE(cluster.scheduler().run_until([&] { return are_even(cluster); }, cluster.scheduler().now() + 60s));
 }
 
-/// All hold the same, down to the last byte.
+/// Checks that all peers have byte-identical state.
 void must_agree(SimCluster& cluster) {
   become_even(cluster);
   for (std::size_t from = 0; from < cluster.size(); ++from) {
@@ -62,7 +62,7 @@ void must_agree(SimCluster& cluster) {
   }
 }
 
-/// Three peers or more, one of which is away from some moment on.
+/// A cluster of three or more peers, one of which is taken down during the test.
 struct PeerAway {
   explicit PeerAway(std::uint64_t seed = 1, std::size_t peers = 3) : cluster(forgetful(seed, peers)) {
     for (std::size_t i = 0; i < cluster.size(); ++i) REQUIRE(cluster.start(i));
@@ -76,12 +76,12 @@ struct PeerAway {
     for (int i = 0; i < count; ++i) REQUIRE(queue.send(std::string(10'000, 'f') + std::to_string(i)));
   }
 
-  /// One peer goes, and what it will miss is in nobody's log any more: some 4 MiB of state are.
+  /// Kills one peer and sends about 4 MiB, so that every other peer trims the entries that it misses.
   void leave() {
     become_even(cluster);
     const LogIndex had = cluster.progress(away, data_shard).last;
     cluster.kill(away);
-    cluster.scheduler().run_for(2s);  // nobody waits for it any more
+    cluster.scheduler().run_for(2s);  // the log is no longer retained for it
     send(400);
     for (std::size_t i = 0; i < cluster.size(); ++i) {
       if (i != away) REQUIRE(cluster.progress(i, data_shard).first > next(had));
@@ -92,15 +92,15 @@ struct PeerAway {
     return cluster.scheduler().run_until(condition, cluster.scheduler().now() + within);
   }
 
-  /// It is back, and has got a part of the state.
+  /// Restarts the peer and runs until it has received part of the snapshot.
   void begin_transfer() {
     REQUIRE(cluster.start(away));
     REQUIRE(comes_true([this] { return cluster.states().chunks >= 5; }, 10s));
     CHECK(states_received() == 0);
   }
 
-  /// It is back, and has all of the catalog; of the data it lacks what never comes, until links are good
-  /// again.
+  /// Takes the peer down and restarts it. Its catalog is up to date, but every data snapshot is corrupted in
+  /// transit until the links are restored.
   void come_back_in_vain() {
     leave();
     cluster.set_links({.damages = 1});
@@ -110,7 +110,7 @@ struct PeerAway {
 
   std::uint64_t states_received() const { return cluster.observer(away).times(NodeEvent::state_received); }
 
-  /// Whoever else leads dies, until the one that was away does.
+  /// Kills and restarts each leader until the peer that was down is elected.
   void let_it_lead() {
     for (int tries = 0; tries < 30; ++tries) {
       leader = cluster.leader().value();
@@ -130,18 +130,18 @@ struct PeerAway {
 
 }  // namespace
 
-TEST_CASE("a peer that was away while the log was trimmed gets the state, and agrees") {
+TEST_CASE("a peer that was down while the log was trimmed installs a snapshot and converges") {
   PeerAway stage(GENERATE(1U, 2U, 3U));
   stage.leave();
   stage.begin_transfer();
-  stage.send(50);  // meanwhile
+  stage.send(50);  // during the transfer
   become_even(stage.cluster);
   CHECK(stage.states_received() >= 1);
   CHECK(stage.cluster.observer(stage.away).times(NodeEvent::shard_stopped) == 0);
   must_agree(stage.cluster);
 }
 
-TEST_CASE("what is on its way of a state stays small, however large that is (S52)") {
+TEST_CASE("the snapshot bytes in flight are bounded regardless of the snapshot's size (S52)") {
   PeerAway stage;
   stage.leave();
   stage.send(600);
@@ -152,20 +152,20 @@ TEST_CASE("what is on its way of a state stays small, however large that is (S52
   CHECK(stage.cluster.states().bytes_max <= (limits::state_chunks_ahead + 1) * limits::state_chunk_size);
 }
 
-TEST_CASE("a peer gets the state from the next leader when the first one dies in the middle") {
+TEST_CASE("a peer gets a snapshot from the next leader when the first one dies during the transfer") {
   PeerAway stage(GENERATE(1U, 2U, 3U));
   stage.leave();
   stage.begin_transfer();
   stage.cluster.kill(stage.leader);
-  // Neither can decide anything without the other, and one of them lacks the log's beginning.
+  // The quorum needs both remaining peers, and one of them lacks the start of the log.
   REQUIRE(stage.cluster.leader(60s));
-  // Its log goes on behind the state a moment before that takes the place of the old one.
+  // The peer's log resumes after the snapshot shortly before the snapshot is installed.
   CHECK(stage.comes_true([&] { return stage.states_received() >= 1; }, 10s));
   REQUIRE(stage.cluster.start(stage.leader));
   must_agree(stage.cluster);
 }
 
-TEST_CASE("a peer that restarts in the middle of a state begins again") {
+TEST_CASE("a peer that restarts during a snapshot transfer starts the transfer again") {
   const bool power = GENERATE(false, true);
   PeerAway stage;
   stage.leave();
@@ -178,7 +178,7 @@ TEST_CASE("a peer that restarts in the middle of a state begins again") {
   must_agree(stage.cluster);
 }
 
-TEST_CASE("a state that finds no room on the disk comes when there is some") {
+TEST_CASE("a snapshot transfer to a full disk completes once there is free space") {
   PeerAway stage;
   stage.leave();
   stage.begin_transfer();
@@ -189,7 +189,7 @@ TEST_CASE("a state that finds no room on the disk comes when there is some") {
   must_agree(stage.cluster);
 }
 
-TEST_CASE("a state goes on where it was when connections break") {
+TEST_CASE("a snapshot transfer resumes after broken connections") {
   PeerAway stage;
   stage.leave();
   stage.cluster.set_links({.delay = {100us, 5ms}, .breaks = 40});
@@ -200,7 +200,7 @@ TEST_CASE("a state goes on where it was when connections break") {
   must_agree(stage.cluster);
 }
 
-TEST_CASE("a state goes on where it was after ten seconds without a word") {
+TEST_CASE("a snapshot transfer resumes from its last position after a ten-second partition") {
   PeerAway stage;
   stage.leave();
   stage.begin_transfer();
@@ -220,7 +220,7 @@ TEST_CASE("a state goes on where it was after ten seconds without a word") {
   CHECK(first < none);
 }
 
-TEST_CASE("the log keeps what comes behind a state until it is as long as that is large") {
+TEST_CASE("the limit on log retained during snapshot transfers grows to the size of the largest snapshot") {
   node::OutgoingSnapshots snapshots;
   CHECK(node::log_bytes_kept_for(snapshots) == limits::kept_log_bytes);
   snapshots[PeerId(2)].offer.bytes = 5 * limits::kept_log_bytes;
@@ -228,7 +228,7 @@ TEST_CASE("the log keeps what comes behind a state until it is as long as that i
   CHECK(node::log_bytes_kept_for(snapshots) == 5 * limits::kept_log_bytes);
 }
 
-TEST_CASE("a state that was damaged on its way is given up, and another one comes") {
+TEST_CASE("a snapshot that is corrupted in transit is discarded and sent again") {
   PeerAway stage;
   stage.leave();
   stage.cluster.set_links({.damages = 2});
@@ -241,7 +241,7 @@ TEST_CASE("a state that was damaged on its way is given up, and another one come
   CHECK(stage.states_received() >= 1);
 }
 
-TEST_CASE("an offer of a state that is not taken up comes again within an election timeout (I16)") {
+TEST_CASE("a lost snapshot offer is repeated within an election timeout (I16)") {
   PeerAway stage;
   stage.leave();
   bool is_lost = false;
@@ -255,7 +255,7 @@ TEST_CASE("an offer of a state that is not taken up comes again within an electi
   stage.cluster.set_links({});
 }
 
-TEST_CASE("a state that has failed is begun again after a second, and not much later (I16)") {
+TEST_CASE("a failed snapshot transfer is retried after about one second (I16)") {
   PeerAway stage(GENERATE(1U, 2U, 3U));
   stage.leave();
   stage.cluster.set_links({.delay = {20ms, 60ms}, .damages = 1});
@@ -274,7 +274,7 @@ TEST_CASE("a state that has failed is begun again after a second, and not much l
   stage.cluster.overhear({});
 }
 
-TEST_CASE("bodies, leases and groups are in a state as they were (S2, S42)") {
+TEST_CASE("a snapshot preserves bodies, leases and message groups (S2, S42)") {
   PeerAway stage;
   {
     Node& node = stage.cluster.node(stage.leader);
@@ -309,7 +309,7 @@ TEST_CASE("bodies, leases and groups are in a state as they were (S2, S42)") {
   CHECK(again.front().receive_count() == 2);
 }
 
-TEST_CASE("a peer that missed what the catalog decided gets that as a state too") {
+TEST_CASE("a peer that missed trimmed catalog entries installs a catalog snapshot") {
   PeerAway stage;
   become_even(stage.cluster);
   const LogIndex had = stage.cluster.progress(stage.away, catalog_shard).last;
@@ -331,10 +331,11 @@ TEST_CASE("a peer that missed what the catalog decided gets that as a state too"
   CHECK(stage.cluster.node(stage.away).open_queue("late-4"));
 }
 
-TEST_CASE("queues are served while whoever leads the catalog lacks the data's state") {
+TEST_CASE("queues are served after a peer that lacks the data snapshot is elected catalog leader") {
   PeerAway stage(1, 5);
   stage.come_back_in_vain();
-  // Only the one that was away reaches a majority: it is elected for the catalog, and for the data nobody is.
+  // Only the restarted peer reaches a majority. It becomes the catalog leader, and the data shard has no
+  // leader.
   const auto led = [&] { return stage.cluster.observer(stage.away).times(NodeEvent::leading); };
   const std::uint64_t before = led();
   stage.cluster.kill(stage.leader);
@@ -354,9 +355,9 @@ TEST_CASE("queues are served while whoever leads the catalog lacks the data's st
   CHECK(stage.states_received() == 0);
 }
 
-TEST_CASE("who closes hands both shards to one peer, which has the data") {
+TEST_CASE("a closing leader transfers both shards to one peer that has the data") {
   PeerAway stage(1, 5);
-  // Of peers that have the same, the last one is asked to lead.
+  // Among equally up-to-date peers, the last one is chosen as the transfer target.
   if (stage.leader != 3) REQUIRE(stage.cluster.node(stage.leader).transfer_leadership(4));
   stage.leader = stage.cluster.leader().value();
   REQUIRE(stage.leader == 3);

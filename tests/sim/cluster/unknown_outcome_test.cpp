@@ -1,4 +1,5 @@
-// What a caller is told and can do when nobody knows what became of a send, because its leader was cut off.
+// The error that a caller gets, and how it can retry, when a send's outcome is unknown because the leader was
+// partitioned.
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>
 
@@ -12,7 +13,7 @@ using namespace peerq;
 using namespace std::chrono_literals;
 using testkit::SimCluster;
 
-TEST_CASE("a send that nobody knows the outcome of is made once when it is made again in its session (S50)") {
+TEST_CASE("a send with an unknown outcome is stored once when it is retried in its session (S50)") {
   for (const bool others_have_it : {true, false}) {
     SimCluster cluster;
     for (std::size_t i = 0; i < cluster.size(); ++i) REQUIRE(cluster.start(i));
@@ -43,8 +44,7 @@ TEST_CASE("a send that nobody knows the outcome of is made once when it is made 
   }
 }
 
-TEST_CASE(
-    "a send that came back from another peer is not said to have not happened when it is given up (S57)") {
+TEST_CASE("a send returned by another peer fails with outcome_unknown on timeout or cancellation (S57)") {
   testkit::Simulation simulation({.disk = {.log_sync = {1s, 1s}}});
   Node node = testkit::open_node(simulation).value();
   const Queue queue = node.create_queue("orders").value();

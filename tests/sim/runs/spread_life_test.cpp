@@ -1,5 +1,5 @@
-// Spread shards in virtual time: a few of the runs that soak_sim makes by the thousand, and what takes
-// minutes.
+// Spread shards in virtual time: a few of the simulations that soak_sim runs by the thousand, and behaviour
+// that takes minutes to trigger.
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 

@@ -1,4 +1,4 @@
-// To which peer a client of spread queues moves.
+// How a client of spread queues chooses the peer that it connects to.
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>

@@ -65,7 +65,7 @@ struct DeadShard {
       REQUIRE(cluster.admit(peer));
     }
   }
-  /// Whether all shards have a leader and three replicas, and the members do not change.
+  /// Whether all shards have a leader and three replicas, and no membership change is pending.
   bool is_whole() {
     const ClusterStatus now = status();
     return now.is_settled() && now.peers.size() == 5 && std::ranges::all_of(now.shards, [](const auto& one) {

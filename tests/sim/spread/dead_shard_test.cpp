@@ -1,4 +1,4 @@
-// Spread shards that have lost their majority: changes of the members meanwhile, and their recovery.
+// Spread shards that have lost their majority: membership changes during the outage, and shard recovery.
 
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>
@@ -46,9 +46,9 @@ TEST_CASE("the successors of a dead shard's peers join, and get its replicas onc
 TEST_CASE("closing does not wait for the node's own calls to a shard without a majority", "[heavy]") {
   DeadShard test;
   test.kill_majority();
-  // The catalog takes the change, and its leader keeps offering it to the shard.
+  // The catalog accepts the change, and its leader keeps retrying it on the shard.
   CHECK_FALSE(test.admin().edit_queue("hit", [](QueueOptions& options) { options.max_in_flight = 5; }));
-  test.cluster.scheduler().run_for(GENERATE(0ms, 700ms, 1'400ms));  // the balancer asks in rounds
+  test.cluster.scheduler().run_for(GENERATE(0ms, 700ms, 1'400ms));  // the balancer polls periodically
   const auto closed = test.cluster.close(0, 1s);
   INFO(closed.error().text());
   CHECK(closed);
@@ -76,7 +76,7 @@ TEST_CASE("peers that return after a recovery delete their replicas and change n
   REQUIRE(former.shard.value == test.shard);
   test.kill_majority();
   REQUIRE(test.admin().recover_shard(test.shard, {.give_up = gives_up}));
-  // It answers `no_quorum` until it has its queue, and never that the queue is gone.
+  // The recovered shard returns `no_quorum` until it has its queue, and never reports the queue as deleted.
   Result<Sent> sent = hit.send("afterwards");
   for (int i = 0; i < 1'000 && sent.error() == errc::no_quorum; ++i) {
     test.cluster.scheduler().run_for(1ms);

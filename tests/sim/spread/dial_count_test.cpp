@@ -1,4 +1,4 @@
-// What recovery costs in connections, each of which is a TLS handshake in a real cluster.
+// The number of connections that recovery opens. Each one costs a TLS handshake in a real cluster.
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 #include <chrono>
@@ -16,7 +16,7 @@ TEST_CASE("peers do not redial while their shards have no leader, and still find
   using namespace std::chrono_literals;
   constexpr std::size_t shards = 4;
   constexpr std::size_t replicas = 3;
-  const std::size_t peers = GENERATE(3U, 4U);  // of four, one has no replica of a shard
+  const std::size_t peers = GENERATE(3U, 4U);  // with four peers, one has no replica of a given shard
   CAPTURE(peers);
   std::size_t sent = 0;
   testkit::SimCluster cluster({.peers = peers, .full_stack = true, .spread = true});

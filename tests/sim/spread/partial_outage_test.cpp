@@ -1,4 +1,4 @@
-// What works, and what ends in time, while one shard or the root has no majority.
+// Which calls succeed, and which fail by their deadline, while one shard or the root has no majority.
 
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>

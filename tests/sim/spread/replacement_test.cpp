@@ -82,7 +82,7 @@ TEST_CASE(
 }
 
 TEST_CASE(
-    "a replaced peer's replicas move to its successor, whenever in the planner's round that joins (S84)") {
+    "a replaced peer's replicas move to its successor, whenever it joins in the planner's round (S84)") {
   const int delay_ms = GENERATE(range(0, 2'000, 200));
   CAPTURE(delay_ms);
   Replacement test;
@@ -113,7 +113,7 @@ TEST_CASE("a replica whose log cannot be synced is replaced") {
   CHECK(drain_bodies(test.queue_at(test.follower)).size() == 11);
 }
 
-TEST_CASE("a peer has at most three failed replicas of a shard replaced") {
+TEST_CASE("a shard's failed replica on one peer is replaced at most three times") {
   FailingReplicas test;
   for (int failures = 1; failures <= 4; ++failures) {
     CAPTURE(failures);

@@ -99,7 +99,7 @@ TEST_CASE("after ten minutes a cluster rebuilds a lost peer's replicas and retir
   CHECK(drain_bodies(queue).size() == 30);
 }
 
-TEST_CASE("a move to a full disk is given up, and tried again after five minutes (S84)", "[heavy]") {
+TEST_CASE("a move to a full disk is abandoned and retried after five minutes (S84)", "[heavy]") {
   SpreadSimCluster cluster;
   Node& node = cluster.start_first(3);
   send_all(node.create_queue("jobs", spread_over(2)).value(), one_per_group(20));
@@ -122,7 +122,7 @@ TEST_CASE("a move to a full disk is given up, and tried again after five minutes
   CHECK(node.cluster_status().value().is_settled());
 }
 
-TEST_CASE("the items of a part without a leader are told why they failed (S80)") {
+TEST_CASE("batch items for a part without a leader report the cause of their failure (S80)") {
   SpreadSimCluster cluster;
   Node& node = cluster.start_first(3);
   const Queue queue = node.create_queue("jobs", spread_over(2, {.visibility_timeout = 1h})).value();
