@@ -35,7 +35,7 @@ constexpr std::size_t text_size_max = 400;
 constexpr std::size_t kinds_max = 64;
 constexpr std::uint64_t reports_max = 40;
 
-/// What one opener says to its parent, in shared memory.
+/// The result that an opener reports to its parent, in shared memory.
 struct Verdict {
   enum class Kind : std::uint8_t { none, harmless, detected, wrong };
   Kind kind = Kind::none;
@@ -47,7 +47,7 @@ struct Verdict {
   }
 };
 
-/// How often something went wrong in one way.
+/// The number of violations of one kind.
 struct KindCount {
   std::array<char, 80> name{};
   std::uint64_t count = 0;
@@ -79,9 +79,9 @@ T& shared() {
   return *new (memory) T;
 }
 
-/// The errors with which damage is refused.
+/// Whether the error reports corruption.
 bool says_damage(const Error& error) {
-  // An entry that is in the log and met damage when it was applied.
+  // A logged entry that hit corruption when it was applied.
   if (error == errc::outcome_unknown) {
     return error.detail.find("could not be applied: corrupt") != std::string::npos ||
            error.detail.find("could not be returned: corrupt") != std::string::npos;
@@ -100,7 +100,7 @@ std::map<history::BodyTag, std::string> messages_of(const Recovered& recovered) 
   return out;
 }
 
-/// Runs in a process of its own, which the damage may bring down.
+/// Runs in its own process, because the corruption may crash it.
 class Opener {
  public:
   Opener(const std::string& store, const Recovered& truth, Verdict& verdict)
@@ -113,7 +113,7 @@ class Opener {
     auto recovered = recover_store(store_);
     if (!recovered) return refused("open", recovered.error());
     if (!is_truth(*recovered)) return;
-    // It looks whole. Damage may still lie where only writing comes by: work with it, and look again.
+    // The store looks intact, but some corruption only shows on writes: run a workload and check again.
     auto node = Node::open({.data_dir = store_, .memory_budget = limits::memory_budget_min});
     if (!node) return refused("node", node.error());
     if (!work(*node)) return;
@@ -168,7 +168,7 @@ class Opener {
     return true;
   }
 
-  /// Everything not drained is there, and nothing else; but for what expired meanwhile.
+  /// Exactly the messages that were not drained remain, except for those that expired meanwhile.
   bool holds_expected(const Recovered& after) {
     for (const auto& [tag, queue] : messages_of(after)) {
       if (!expected_.contains(tag)) return wrong("a message is back after work"), false;
@@ -176,7 +176,7 @@ class Opener {
     }
     for (const auto& [tag, queue] : expected_) {
       if (queue == "orders" || queue.ends_with(".dead")) continue;  // may have expired, or moved
-      // A queue whose deletion the damage found half done is gone now.
+      // A queue that was half deleted at the time of the corruption is gone now.
       const bool known = std::find(truth_->names.begin(), truth_->names.end(), queue) != truth_->names.end();
       if (queue == "memory" || !known) continue;
       return wrong(fmt::format("silent: message {}:{} of {} is lost after work", tag.producer, tag.number,
@@ -190,7 +190,7 @@ class Opener {
   const Recovered* truth_;
   Verdict* verdict_;
   std::map<history::BodyTag, std::string> expected_;
-  /// Damaged places that `inspect` found.
+  /// The number of corrupt locations that `inspect` found.
   std::uint64_t inspected_ = 0;
 };
 

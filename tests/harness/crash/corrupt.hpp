@@ -1,7 +1,7 @@
 #pragma once
-// Damage: files of closed and killed directories with flipped bits, zeroed, swapped and stale pages,
-// cut ends. What is opened must be whole, or refused: nothing wrong is served, nothing is lost in silence,
-// nothing crashes.
+// Corruption tests: the files of closed and killed directories get flipped bits, zeroed, swapped or stale
+// pages, or are truncated. A directory must open intact or be rejected: no wrong data, no silent loss, no
+// crash.
 
 #include <cstdint>
 #include <functional>
@@ -16,7 +16,7 @@ struct CorruptOptions {
   std::uint64_t workers = 2;
   std::uint64_t workloads = 2;
   std::uint64_t calls = 1'000;
-  /// A directory with a kept recording, instead of recording; and only this run of it.
+  /// Replays the recording saved in this directory, and only this run of it.
   std::string recording;
   std::uint64_t only_run = 0;
   std::function<void(std::uint64_t)> progress;
@@ -25,10 +25,10 @@ struct CorruptOptions {
 
 struct CorruptResult {
   std::uint64_t runs = 0;
-  /// How many ended with an error in words; the others were harmless.
+  /// Runs that ended with a reported error; the others were harmless.
   std::uint64_t detected = 0;
   std::uint64_t violations = 0;
-  /// Violations by kind of damage and what went wrong.
+  /// Violations by kind of corruption and failure.
   std::map<std::string, std::uint64_t> kinds;
 };
 

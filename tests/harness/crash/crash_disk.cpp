@@ -84,7 +84,7 @@ void CrashDisk::sync_file(File& file, std::uint64_t upto) {
   file.pending = std::move(left);
 }
 
-/// Earlier unsynced changes of the same bytes are covered by it: it must not be undone by them.
+/// A synced write supersedes earlier unsynced changes to the same bytes, which must not undo it.
 void CrashDisk::sync_write(File& file, std::uint64_t record) {
   const auto found = std::find_if(file.pending.begin(), file.pending.end(), [&](const Change& change) {
     return change.record == record && !change.resize;
@@ -197,7 +197,7 @@ Image CrashDisk::crash(Random& random) const {
   Image image = image_of(entries);
   for (const auto& [path, entry] : entries) {
     if (entry.directory || !image.has_directory(parent_of(path))) continue;
-    // Each file fares on its own: two files of one moment are two places of the disk.
+    // Each file has its own fate, because files are at different locations on the disk.
     const Fate own = random.chance(1, 2) ? fate : static_cast<Fate>(random.below(5));
     image.files[path] = remains(files_.at(entry.file), own, random);
   }

@@ -1,5 +1,5 @@
 #pragma once
-// A disk as a power loss may leave it: what was synced is there; of every change since, any part may be.
+// Models a disk after a power loss: synced data survives, and any part of each later change may.
 //
 // The model is harder than real file systems: unsynced changes reach the disk in any order and torn at 512
 // bytes, a file's size on its own, and a directory entry only with the sync of its directory, whatever is
@@ -27,7 +27,7 @@ struct Image {
       std::uint64_t offset = 0;
       std::string_view data;
     };
-    /// In this order over `base`.
+    /// Applied over `base` in this order.
     std::vector<Patch> patches;
     std::uint64_t size = 0;
   };
@@ -45,7 +45,7 @@ class CrashDisk {
  public:
   explicit CrashDisk(const Trace& trace) : trace_(&trace) {}
 
-  /// Takes in the records before `position`; it only goes forward.
+  /// Applies the records before `position`, which must not decrease.
   void advance(std::uint64_t position);
   /// What is left after a crash now.
   Image crash(Random& random) const;
@@ -66,13 +66,13 @@ class CrashDisk {
     std::string durable;
     std::vector<Change> pending;
   };
-  /// What a name stands for.
+  /// The target of a directory entry.
   struct Entry {
     bool directory = false;
     std::uint32_t file = 0;
   };
   using Entries = std::map<std::string, Entry, std::less<>>;
-  /// A change of names that is not synced.
+  /// An unsynced change to a directory entry.
   struct NameChange {
     std::uint64_t record = 0;
     TraceKind kind = TraceKind::create;
@@ -80,7 +80,7 @@ class CrashDisk {
     std::string to;
     std::uint32_t file = 0;
   };
-  /// How the unsynced changes of one image fare.
+  /// What happens to the unsynced changes in one image.
   enum class Fate : std::uint8_t { lost, kept, any, torn, prefix };
 
   void take(std::uint64_t number, const TraceRecord& record);

@@ -144,7 +144,7 @@ std::string Damage::make_stale(const std::string& path, std::string& bytes, std:
                                     [](const OldPage& page, std::uint64_t at) { return page.record < at; });
   const auto count = static_cast<std::uint64_t>(end - pages.begin());
   for (int tries = 0; tries < 50 && count > 0; ++tries) {
-    // One in two is young: a lost write.
+    // Half of the time the stale page is recent, which simulates a lost write.
     const std::uint64_t back =
         random.below(random.chance(1, 2) ? count : std::min<std::uint64_t>(count, 200));
     const OldPage& old = pages[count - 1 - back];

@@ -1,5 +1,5 @@
 #pragma once
-// Ways to damage the files of an image.
+// Ways to corrupt the files of an image.
 
 #include <map>
 #include <optional>
@@ -18,8 +18,8 @@ class Damage {
  public:
   explicit Damage(const Trace& trace);
 
-  /// Changes one of the files; what was done, in words that begin with the kind. `position` is where the
-  /// trace stands. It spares the newest frame of the journal, whose loss cannot be told from a torn write.
+  /// Corrupts one file and returns a description that starts with the kind. `position` is the current trace
+  /// position. Spares the journal's newest frame, whose loss is indistinguishable from a torn write.
   std::string inflict(DamagedFiles& files, std::uint64_t position, Random& random) const;
 
  private:

@@ -14,7 +14,7 @@ void wait_until_quiet(const std::vector<RecordedCalls*>& queues);
 /// Records where each message is, under the number of this dump.
 void dump(const std::vector<RecordedCalls*>& queues, std::uint32_t number);
 void kick_parked(RecordedCalls& calls);
-/// Receives and deletes, so many at once, until three polls are empty.
+/// Receives and deletes in batches of `max_messages` until three polls are empty.
 void drain(RecordedCalls& calls, std::uint32_t max_messages = 100);
 
 }  // namespace peerq::crash

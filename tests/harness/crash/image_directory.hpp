@@ -1,5 +1,5 @@
 #pragma once
-// Puts images into a real directory, one after the other, changing only what differs from what is there.
+// Writes successive images to a real directory, changing only what differs from its current contents.
 
 #include <cstddef>
 #include <map>
@@ -13,7 +13,7 @@ namespace peerq::crash {
 /// time.
 class ImageDirectory {
  public:
-  /// `root` exists and is on a tmpfs, best.
+  /// `root` must exist, preferably on a tmpfs.
   explicit ImageDirectory(std::string root) : root_(std::move(root)) {}
   ~ImageDirectory();
   ImageDirectory(const ImageDirectory&) = delete;
@@ -25,7 +25,7 @@ class ImageDirectory {
   const std::string& root() const noexcept { return root_; }
 
  private:
-  /// A file that was put before, with its pages at hand.
+  /// A previously written file and its mapping.
   struct Open {
     int file = -1;
     std::byte* pages = nullptr;

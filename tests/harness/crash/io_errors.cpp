@@ -78,7 +78,7 @@ struct Notes {
   }
 };
 
-/// Opens the directory without faults and compares it with the notes. The exit status: 0 fine, 1 not.
+/// Opens the directory without faults and compares it with the notes. Returns 0 if they match, else 1.
 int verify(const std::string& store, const Notes& notes,
            const std::function<void(const std::string&)>& wrong) {
   const auto check = [&](const Result<Recovered>& recovered) {
@@ -148,7 +148,7 @@ class IoErrorRun {
   }
 
  private:
-  /// Of the calls, those with number = worker modulo workers, until one is beyond the scenario's last.
+  /// Fails each call whose number equals `worker` modulo `workers`, up to the scenario's last call.
   int work(std::uint64_t worker) {
     const std::uint64_t stride = options_->stride;
     for (std::uint64_t call = 1 + seed_ % stride + worker * stride;; call += stride * options_->workers) {

@@ -1,6 +1,5 @@
 #pragma once
-// I/O errors: a scenario is run again and again, each time with another call of it failing in another
-// way.
+// I/O errors: runs a scenario repeatedly, each time with a different failing call or failure mode.
 
 #include <array>
 #include <cstdint>
@@ -16,12 +15,12 @@ inline constexpr std::array<const char*, 4> io_error_ways = {"EIO", "ENOSPC", "E
 
 struct IoErrorOptions {
   std::uint64_t seed = 1;
-  /// How many scenarios, of different seeds.
+  /// The number of scenarios, each with its own seed.
   std::uint64_t runs = 1;
   std::uint64_t workers = 2;
-  /// Only every so many-th call, from one on that the seed chooses; 1 = all.
+  /// Fails only every n-th call, from an offset chosen by the seed; 1 = all.
   std::uint64_t stride = 1;
-  /// Only this call, and only this way; 0 and empty = all.
+  /// Only this call and this failure mode; 0 and empty = all.
   std::uint64_t only_call = 0;
   std::string only_way;
   std::function<void(std::uint64_t)> progress;
@@ -29,9 +28,9 @@ struct IoErrorOptions {
 };
 
 struct IoErrorResult {
-  /// Calls that were made to fail, each way once.
+  /// Calls that were made to fail, once per failure mode.
   std::uint64_t sites = 0;
-  /// Scenarios that were gone through, and sends that were acknowledged in them.
+  /// Completed scenarios, and the sends acknowledged in them.
   std::uint64_t runs = 0;
   std::uint64_t acknowledged = 0;
   std::uint64_t violations = 0;
@@ -40,7 +39,7 @@ struct IoErrorResult {
 /// **Thread** the process must have no other. Throws std::runtime_error.
 IoErrorResult run_io_errors(const IoErrorOptions& options);
 
-/// The process of the scenario. The exit status.
+/// The scenario process. Returns its exit status.
 int run_scenario_task(const Task& task);
 
 }  // namespace peerq::crash

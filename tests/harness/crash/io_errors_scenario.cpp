@@ -24,7 +24,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// So small that a few messages call for a checkpoint.
+/// Small enough that a few messages trigger a checkpoint.
 constexpr std::uint64_t disk_bytes_max = std::uint64_t{3} << 20;
 
 class Scenario {
@@ -63,7 +63,7 @@ class Scenario {
     return result.has_value();
   }
 
-  /// The node before may still let go of the directory, if it was not closed.
+  /// The previous node may still be releasing the directory if it was not closed.
   Result<Node> open() const {
     for (int tries = 0;; ++tries) {
       auto node = Node::open(
@@ -73,8 +73,7 @@ class Scenario {
     }
   }
 
-  /// A node would wait longer for this than the scenario takes. A step that fails is repeated, as a node
-  /// does.
+  /// A node would not start a shrink within the scenario's duration. A failed step is retried, as in a node.
   void shrink() {
     note("session 3");
     test::StoreDriver driver(store_, disk_bytes_max);

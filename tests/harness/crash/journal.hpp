@@ -1,7 +1,6 @@
 #pragma once
-// What a recorded workload was told, with the place in the trace at which each call began and at which it
-// returned: a crash at position p comes after every call with end <= p, and before every call with start >=
-// p.
+// The replies that a recorded workload received, with the trace positions at which each call began and
+// returned. A crash at position p follows every call with end <= p and precedes every call with start >= p.
 
 #include <cstdint>
 #include <mutex>
@@ -18,9 +17,9 @@ enum class Did : std::uint8_t {
   created_queue,
   deleted_queue,
   sent,
-  /// Handed out under a lease.
+  /// Delivered under a lease.
   leased,
-  /// Handed out and removed in one step.
+  /// Delivered and removed in one step.
   took,
   erased,
   /// Nacked, released, rejected or extended.
@@ -33,18 +32,18 @@ struct JournalEntry {
   std::uint64_t start = 0;
   std::uint64_t end = 0;
   std::int64_t end_us = 0;
-  /// Acknowledged; else whether it happened is unknown. Calls that were refused are not in the journal.
+  /// If false, the outcome is unknown. Rejected calls are not in the journal.
   bool acknowledged = true;
   std::string queue;
   MessageId id;
   std::uint32_t attempt = 0;
   history::BodyTag body;
   std::uint64_t body_size = 0;
-  /// Sent with a time-to-live: may go by itself.
+  /// Sent with a time-to-live, so it may expire.
   bool may_expire = false;
 };
 
-/// A name of a message as text, for reports.
+/// A message id as text, for reports.
 std::string text_of(const MessageId& id);
 
 /// **Thread** `add` any.

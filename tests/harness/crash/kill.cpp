@@ -29,7 +29,7 @@ using history::Kind;
 using history::Operation;
 using history::Outcome;
 
-/// A sync send that began this much after an interval's end shows that the writer had its turn.
+/// A sync send that began this long after an interval's end proves that the writer has run.
 constexpr auto interval_slack = 50ms;
 
 class KillRun : AnyKillRun {
@@ -55,7 +55,7 @@ class KillRun : AnyKillRun {
   }
 
   bool live_and_die(std::uint32_t cycle, Random& random) {
-    // A quarter of them hardly live: kills during start and recovery.
+    // A quarter of the processes are killed early, during startup and recovery.
     const bool young = random.chance(1, 4);
     const auto most = static_cast<std::uint64_t>(options_->life_max.count());
     const auto life = std::chrono::milliseconds(young ? random.below(60) : random.below(most));
@@ -72,7 +72,8 @@ class KillRun : AnyKillRun {
     return true;
   }
 
-  /// However slow the machine is: the others' lives begin when they have opened the directory and sent.
+  /// Waits until the worker has opened the directory and sent, so that a slow machine does not shorten its
+  /// run.
   std::optional<Ended> wait_until_open(pid_t child, std::size_t openings) const {
     for (auto waited = 0ms; waited < 60s; waited += 5ms) {
       if (test::read_file(paths_.openings).size() > openings) break;
@@ -122,8 +123,8 @@ class KillRun : AnyKillRun {
     }
   }
 
-  /// I10, message by message, each with the lost replies of the processes that can have touched it: a reply
-  /// that was lost to a kill belongs to a call that took effect before the next process began, or never.
+  /// Checks I10 per message, with the lost replies of the processes that may have touched it. A call whose
+  /// reply was lost to a kill took effect before the next process started, or never.
   static history::Findings check_orders(const History& history, const history::Rules& rules) {
     std::map<std::uint32_t, std::int64_t> begins;
     std::map<history::BodyTag, std::int64_t> sends;
@@ -172,7 +173,7 @@ class KillRun : AnyKillRun {
     take(history::check_deleted_stays_deleted(history, {}));
   }
 
-  /// Of what one process sent to the interval queue, a beginning is left; what is missing is young.
+  /// A prefix of each process's sends to the interval queue must survive; only recent sends may be lost.
   void check_interval() {
     const History history = history::read_files({paths_.interval});
     count_records(history);

@@ -13,11 +13,11 @@ namespace peerq::crash {
 struct KillOptions {
   std::uint64_t cycles = 200;
   std::uint64_t seed = 1;
-  /// A process lives at most this long.
+  /// The maximum lifetime of a process.
   std::chrono::milliseconds life_max{900};
-  /// Told now and then how many cycles are done; may be empty.
+  /// Called periodically with the number of completed cycles; may be empty.
   std::function<void(std::uint64_t)> progress;
-  /// Told what is wrong, one line each.
+  /// Called with one line per violation.
   std::function<void(const std::string&)> report;
 };
 
@@ -28,9 +28,9 @@ struct KillResult {
   std::uint64_t lost = 0;
   /// Deliveries beyond a message's first.
   std::uint64_t duplicates = 0;
-  /// Opening a directory after a kill, in 99 of 100 cases at most.
+  /// The 99th percentile of the time to open a directory after a kill.
   std::uint64_t recovery_p99_ms = 0;
-  /// Of peers: how often one was stopped for a while, and how often all were killed at once.
+  /// Clusters only: how often a peer was paused, and how often all were killed at once.
   std::uint64_t pauses = 0;
   std::uint64_t restarts_of_all = 0;
   std::uint64_t violations = 0;
@@ -39,7 +39,7 @@ struct KillResult {
 /// Throws std::runtime_error when a worker cannot be started.
 KillResult run_kill(const KillOptions& options);
 
-/// The process that is killed, and the one that drains. The exit status.
+/// The process that is killed, or the one that drains. Returns its exit status.
 int run_kill_task(const Task& task);
 int run_heal_task(const Task& task);
 

@@ -72,7 +72,7 @@ class KillPeersRun : AnyKillRun {
 
   std::vector<std::uint64_t> recoveries() const { return numbers_in(inside("recoveries")); }
 
-  /// The cluster is formed first: how that bears kills is another test's.
+  /// Waits for the cluster to form. Kills during bootstrap are tested elsewhere.
   bool await_all_at_work() {
     for (auto waited = 0ms; waited < 2min; waited += 20ms) {
       founding_ = recoveries().size();
@@ -95,8 +95,8 @@ class KillPeersRun : AnyKillRun {
     return true;
   }
 
-  /// One of them dies, in one of ten cycles all; and in one of four another one stands still for a while,
-  /// which the others must take for dead, too. A run of three cycles has both.
+  /// Kills one peer, or all in one cycle of ten. In one cycle of four, another peer is paused for so long
+  /// that the others must consider it dead too. A run of three cycles covers both cases.
   bool live_and_die() {
     const auto most = static_cast<std::uint64_t>(options_->life_max.count());
     std::this_thread::sleep_for(std::chrono::milliseconds(random_.below(2 * most)));
@@ -133,10 +133,10 @@ class KillPeersRun : AnyKillRun {
     check_recoveries();
   }
 
-  /// I12. Nobody asks them for anything, so all get equally far.
+  /// I12. Without client requests, all peers reach the same applied index.
   void check_states() {
     for (std::size_t peer = 0; peer < processes_.size(); ++peer) {
-      // A peer that differed from the others earlier was rebuilt from them, and does not show it any more.
+      // A peer that diverged earlier was rebuilt from the others, which hides the divergence.
       if (test::has_rebuilt_a_shard(fmt::format("{}/peer{}", directory_.path(), peer)))
         violation(fmt::format("I12: peer {} was damaged: {}", peer, last_words()));
     }
@@ -147,7 +147,7 @@ class KillPeersRun : AnyKillRun {
     violation("the peers do not get equally far: " + last_words());
   }
 
-  /// Whether all have applied the same; it is told when that made different states.
+  /// Whether all peers have the same applied index. Reports a violation and returns true if states diverge.
   bool have_equal_states() {
     std::string told = test::read_file(inside("states"));
     told.resize(told.rfind('\n') + 1);  // the last line may be half written
@@ -166,8 +166,8 @@ class KillPeersRun : AnyKillRun {
            std::ranges::all_of(last, [&](const auto& one) { return one.second == applied; });
   }
 
-  /// While another peer takes over, a call may be made twice: the answer is that of the second time, and
-  /// nobody was told what the first one did. Such a call took long, or somebody had just begun to lead.
+  /// During a failover a call may execute twice, and the caller only sees the second result. Adds the
+  /// possible first execution of calls that were slow or began close to a leader change.
   void add_first_times(History& history) const {
     constexpr std::int64_t took_over_us = 100'000;
     const std::vector<std::uint64_t> takeovers_us = numbers_in(inside("takeovers"));
@@ -222,7 +222,7 @@ class KillPeersRun : AnyKillRun {
       violation(fmt::format("only {} sends were acknowledged", result_.records));
   }
 
-  /// Where the next kill did not come first.
+  /// Covers the recoveries that finished before the next kill.
   void check_recoveries() {
     std::vector<std::uint64_t> all = recoveries();
     all.erase(all.begin(), all.begin() + static_cast<std::ptrdiff_t>(std::min(founding_, all.size())));
@@ -230,10 +230,10 @@ class KillPeersRun : AnyKillRun {
   }
 
   Random random_;
-  /// 0: it does not run.
+  /// 0 = not running.
   std::vector<pid_t> processes_;
   std::uint32_t last_process_ = 0;
-  /// Recoveries that were none: the first starts.
+  /// The number of initial starts, which do not count as recoveries.
   std::size_t founding_ = 0;
 };
 

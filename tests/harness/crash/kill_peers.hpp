@@ -13,11 +13,11 @@ namespace peerq::crash {
 /// The FIFO queues of the workload. The first is shared, and the second is spread over several shards.
 inline constexpr std::array<const char*, 2> line_queues{"line", "spread_line"};
 
-/// `recovery_p99_ms`: from the start of a killed peer's process to the first send that it got acknowledged.
+/// `recovery_p99_ms`: from the restart of a killed peer to its first acknowledged send.
 /// Throws std::runtime_error when a process cannot be started.
 KillResult run_kill_peers(const KillOptions& options, std::size_t peers);
 
-/// A peer that works until it is killed, one that only serves, and the one that drains. The exit status.
+/// A peer that runs the workload until killed, only serves requests, or drains. Returns its exit status.
 int run_kill_peer_task(const Task& task);
 int run_heal_peers_task(const Task& task);
 

@@ -26,7 +26,7 @@ using namespace std::chrono_literals;
 
 constexpr Milliseconds peers_visibility = 500ms;
 
-/// Writes down when this peer begins to lead, in the time of histories.
+/// Records when this peer becomes leader, on the clock that histories use.
 class TakeoverNotes final : public Observer {
  public:
   explicit TakeoverNotes(const std::string& directory) : file_(directory + "/takeovers") {}
@@ -46,7 +46,7 @@ Node open_noting_takeovers(const std::string& directory, std::size_t peer) {
   return Node::open(options).value();
 }
 
-/// One life of a peer's process.
+/// One incarnation of a peer's process.
 class PeerLife {
  public:
   explicit PeerLife(const Task& task)
@@ -57,7 +57,7 @@ class PeerLife {
         node_(open_noting_takeovers(directory_, peer_)),
         recorder_(fmt::format("{}/history{}", directory_, peer_), process_) {}
 
-  /// Until it is killed.
+  /// Runs the workload until the process is killed.
   void work() {
     // While other peers are dead too, there may be no leader.
     while (!create_queues()) std::this_thread::sleep_for(5ms);
@@ -74,7 +74,7 @@ class PeerLife {
       });
     }
   }
-  /// Answers the others until it is killed, and tells what its own state is: "<peer> <applied> <digest>".
+  /// Serves the other peers until killed, and records its own state as "<peer> <applied> <digest>".
   [[noreturn]] void serve() {
     for (std::uint64_t told = 0;; std::this_thread::sleep_for(100ms)) {
       const auto status = node_.cluster_status();
@@ -98,7 +98,7 @@ class PeerLife {
       drain(dead);
     }
     for (RecordedCalls& line : lines_) drain(line, 1);
-    // What is left in the last dump is all there is.
+    // The last dump must list every remaining message.
     if (!queues_.front().orders.send(tag(), history::body_size_min))
       throw std::runtime_error("the last send failed");
     dump(all, 2);
@@ -173,8 +173,8 @@ class PeerLife {
     }
   }
 
-  /// Each life has a group, and sends to it one after the other. Takeovers last longer than it waits, so that
-  /// it often does not know what became of a send.
+  /// Each incarnation sends sequentially to its own group. Failovers outlast its timeout, so the outcome of a
+  /// send is often unknown.
   void produce_in_line(Random& random) {
     for (std::uint64_t i = 1;; ++i) {
       RecordedCalls& line = one_of(lines_, random);
@@ -188,7 +188,7 @@ class PeerLife {
     }
   }
 
-  /// One at a time, as the check of the order needs it.
+  /// Receives one message at a time, as the ordering check requires.
   void consume_in_line(Random& random) {
     for (;;) {
       RecordedCalls& line = one_of(lines_, random);

@@ -1,6 +1,6 @@
 #pragma once
-// What the runs of kill.hpp and kill_peers.hpp share: a directory for their processes, and how they tell what
-// is wrong there.
+// Shared by the runs of kill.hpp and kill_peers.hpp: a directory for their processes, and violation
+// reporting.
 
 #include <cstdint>
 #include <optional>
@@ -22,19 +22,19 @@ class AnyKillRun {
 
   /// A file of the directory.
   std::string inside(const char* name) const { return directory_.path() + "/" + name; }
-  /// The end of what the processes said, in the file `log`.
+  /// The tail of the processes' output, from the file `log`.
   std::string last_words() const;
 
   void count_cycle();
-  /// Counts it, and tells the first ones.
+  /// Counts a violation, and reports the first 20.
   void violation(const std::string& what);
   void take(const history::Findings& findings);
   void count_records(const history::History& history);
-  /// Of the process that drains.
+  /// Whether the draining process exited cleanly; reports a violation if not.
   bool has_healed(const std::optional<Ended>& ended);
-  /// How long killed processes took to come back to work, in milliseconds.
+  /// Records the recovery times of killed processes, in milliseconds.
   void take_recoveries(std::vector<std::uint64_t> recoveries);
-  /// What the run came to. The directory is kept if something was wrong.
+  /// Returns the run's result. The directory is kept if there were violations.
   const KillResult& finish();
 
   const KillOptions* options_;

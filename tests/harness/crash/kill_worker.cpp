@@ -25,7 +25,7 @@ namespace peerq::crash {
 
 namespace {
 
-/// A process opens the node at most so often.
+/// The maximum number of times that a process opens the node.
 constexpr std::uint32_t turns_max = 1'000;
 
 template <class T>
@@ -56,7 +56,7 @@ void note_opening(const KillPaths& paths, std::chrono::steady_clock::duration to
   Lines(paths.openings).add(fmt::format("{}", std::chrono::ceil<std::chrono::milliseconds>(took).count()));
 }
 
-/// One life of the process, with what its threads share.
+/// One incarnation of the process, with the state that its threads share.
 class Life {
  public:
   explicit Life(const Task& task)
@@ -82,7 +82,7 @@ class Life {
       interval_.emplace(paths_.interval, process_ * turns_max + turn);
       memory_.emplace(paths_.memory, process_ * turns_max + turn);
       scratch_.emplace(paths_.scratch, process_ * turns_max + turn);
-      // Whose opening is known has sent something: who kills waits for that, however slow the machine is.
+      // Send before recording the open: the parent waits for that record, even on a slow machine.
       calls(node, "orders", *durable_, orders_visibility).send(tag(), 64);
       if (turn == 0) note_opening(paths_, took);
       stopping_ = false;
@@ -254,7 +254,7 @@ class Life {
   KillPaths paths_;
   std::uint32_t process_;
   std::uint64_t seed_;
-  // One of each for every opening of the node: what a node that was not closed forgets is its own.
+  // Recreated each time the node is opened, so that losses from a missing close are attributed to that run.
   std::optional<history::Recorder> durable_;
   std::optional<history::Recorder> interval_;
   std::optional<history::Recorder> memory_;
@@ -265,7 +265,7 @@ class Life {
   std::atomic<bool> stopping_{false};
 };
 
-/// The last process: waits everything out, kicks what is parked, drains.
+/// The last process: waits for leases and delays to end, kicks parked messages, and drains.
 class Healing {
  public:
   explicit Healing(const Task& task)
@@ -293,7 +293,7 @@ class Healing {
     RecordedCalls interval_calls = calls("interval", interval);
     drain(interval_calls);
     drain(scratch_calls);
-    // What is left in the last dump is all there is.
+    // The last dump must list every remaining message.
     queues.front().orders.send({process_, 1}, 64);
     dump(durable, 2);
     if (auto closed = node_.close(); !closed) throw std::runtime_error("close: " + closed.error().text());

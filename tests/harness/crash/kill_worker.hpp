@@ -18,7 +18,7 @@ inline constexpr Milliseconds kill_sync_interval = 20ms;
 /// Delays of sends and nacks.
 inline constexpr Milliseconds kill_delay_max = 300ms;
 
-/// Histories are apart where one's freedoms would excuse the other's losses.
+/// Histories are separate where the weaker guarantees of one would hide losses in another.
 struct KillPaths {
   explicit KillPaths(const std::string& directory)
       : store(directory + "/store"),
@@ -37,11 +37,11 @@ struct KillPaths {
   std::string memory;
   /// A queue that is purged, and taken from without leases.
   std::string scratch;
-  /// Queues that come and go: "<begin|made|end|gone> <name>", one line each.
+  /// Queues that are created and deleted: "<begin|made|end|gone> <name>", one line each.
   std::string queues;
   /// How long each process took to open what its predecessor left: milliseconds, one line each.
   std::string openings;
-  /// What workers say.
+  /// The workers' output.
   std::string log;
 };
 

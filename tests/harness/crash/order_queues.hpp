@@ -1,5 +1,5 @@
 #pragma once
-// The queues with dead letters that the kill tests keep busy: one for each way across the shards.
+// The dead-lettering queues that the kill tests keep busy: one for each route between shards.
 
 #include <array>
 #include <cstdint>

@@ -29,14 +29,14 @@ namespace {
 
 using Clock = std::chrono::steady_clock;
 
-/// Every so many images one goes through a node.
+/// Every n-th image is opened through a node.
 constexpr std::uint64_t node_every = 20;
-/// An image that takes longer hangs.
+/// An image that takes longer is considered hung.
 constexpr auto image_time_max = std::chrono::seconds(60);
 constexpr std::uint64_t printed_violations_max = 10;
 constexpr std::size_t workers_max = 16;
 
-/// What a worker tells its parent, in shared memory.
+/// The progress that a worker reports to its parent, in shared memory.
 struct WorkerState {
   std::atomic<std::uint64_t> done{0};
   /// The image being worked on, as a number in the whole run, from 1.
@@ -99,7 +99,7 @@ class Campaign {
   }
 
  private:
-  /// The trace told everything: the last image without a crash is what the files are.
+  /// Checks that the trace is complete: the final image without a crash must equal the real files.
   void check_trace() const {
     CrashDisk disk(trace_);
     disk.advance(trace_.records().size());
@@ -199,8 +199,8 @@ class Campaign {
       report(image, position, "node does not close: " + closed.error().text());
   }
 
-  /// What is ready is delivered as it was listed, once; perhaps by the dead-letter queue, where it went
-  /// meanwhile.
+  /// Each ready message must be delivered once, as listed; possibly from the dead-letter queue, if it has
+  /// moved there meanwhile.
   void drain_queue(std::uint64_t image, std::uint64_t position, Node& node, const std::string& queue,
                    std::map<MessageId, const RecoveredMessage*>& left) {
     auto drained = drain(node, queue);
@@ -209,7 +209,7 @@ class Campaign {
       const auto found = left.find(message.id);
       const std::string name = text_of(message.id) + " in " + queue;
       if (found == left.end()) {
-        // One past its time is not listed, and goes to the dead-letter queue soon.
+        // An expired message is not listed, and soon moves to the dead-letter queue.
         if (oracle_.may_expire(message.id) && !drained_.contains(message.id)) continue;
         report(image, position, name + " is delivered twice, or was not listed");
         continue;
@@ -242,7 +242,7 @@ class Campaign {
   std::set<MessageId> drained_;
 };
 
-/// The run: parts, workers, and what becomes of them.
+/// Splits the run into parts and supervises the workers.
 class PowerRun {
  public:
   explicit PowerRun(const PowerOptions& options)
@@ -317,7 +317,7 @@ class PowerRun {
     return 0;
   }
 
-  /// False when the worker is through.
+  /// Returns false when the worker has finished.
   bool look_after(Child& child) {
     WorkerState& state = states_->workers[child.worker];
     if (state.image != child.image) {

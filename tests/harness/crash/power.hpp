@@ -10,25 +10,25 @@ namespace peerq::crash {
 struct PowerOptions {
   std::uint64_t images = 1'000;
   std::uint64_t seed = 1;
-  /// Processes side by side.
+  /// The number of parallel processes.
   std::uint64_t workers = 2;
   /// How many workloads are recorded.
   std::uint64_t workloads = 8;
   std::uint64_t calls = 1'500;
-  /// A directory with a kept recording, instead of recording.
+  /// Replays the recording saved in this directory.
   std::string recording;
-  /// Only this image; of a kept recording.
+  /// Checks only this image of a saved recording.
   std::uint64_t only_image = 0;
-  /// Told now and then how many images are done; may be empty.
+  /// Called periodically with the number of completed images; may be empty.
   std::function<void(std::uint64_t)> progress;
-  /// Told what is wrong, one line each.
+  /// Called with one line per violation.
   std::function<void(const std::string&)> report;
 };
 
 struct PowerResult {
   std::uint64_t images = 0;
   std::uint64_t violations = 0;
-  /// Of the workers: making images, opening and checking them.
+  /// Time that the workers spent building images, and opening and checking them.
   double make_seconds = 0;
   double open_seconds = 0;
 };

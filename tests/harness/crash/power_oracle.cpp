@@ -8,7 +8,7 @@ namespace peerq::crash {
 
 namespace {
 
-/// Of interval queues: what is older than this is written, however busy the machine was.
+/// For interval queues: older sends must be on disk, however busy the machine was.
 constexpr std::int64_t interval_slack_us = 1'500'000;
 
 std::string dead_letter_queue_of(const std::string& queue) { return queue + ".dead"; }
@@ -69,7 +69,7 @@ std::vector<std::string> PowerOracle::check(const Recovered& recovered, std::uin
   for (const auto& queue : recovered.queues) {
     for (const auto& message : queue.messages) {
       const bool fresh = check.lives.emplace(message.id, &message).second;
-      if (!fresh && !recovered.shards.empty()) {  // a node goes on while it is listed
+      if (!fresh && !recovered.shards.empty()) {  // a node keeps running while it is listed
         check.violation(fmt::format("{} is in two places, one of them {}", text_of(message.id), queue.name));
       }
     }
@@ -102,7 +102,7 @@ void PowerOracle::check_queues(Check& check) const {
   }
 }
 
-/// Nothing from nowhere, no altered body, nothing in the wrong place.
+/// No phantom message, no altered body, no misplaced message.
 void PowerOracle::check_shown(Check& check) const {
   for (const auto& queue : check.recovered->queues) {
     for (const auto& message : queue.messages) {
@@ -139,7 +139,7 @@ bool PowerOracle::is_in(const Message& message, Durability durability) const {
   return !interval && !memory;
 }
 
-/// What was acknowledged is there.
+/// Acknowledged operations must have survived.
 void PowerOracle::check_acknowledged(Check& check) const {
   for (const auto& message : messages_) {
     if (!is_in(message, Durability::sync)) continue;
@@ -160,8 +160,7 @@ void PowerOracle::check_acknowledged(Check& check) const {
   }
 }
 
-/// Interval queues: what is left of one producer is a beginning of what it sent, and only the newest is
-/// missing.
+/// Interval queues: a prefix of each producer's sends survives, and only the most recent may be missing.
 void PowerOracle::check_interval(Check& check) const {
   const auto& records = trace_->records();
   const std::int64_t crash_us =
@@ -210,7 +209,7 @@ void PowerOracle::check_counters(Check& check) const {
   }
 }
 
-/// However much of it came from the tables and how much from the log: the same log gives the same state.
+/// The same log must give the same state, however much of it came from tables or from replay.
 void PowerOracle::check_same_history(Check& check) {
   for (const auto& [shard, found] : check.recovered->shards) {
     for (const auto& [index, sum] : found.records) {

@@ -1,6 +1,6 @@
 #pragma once
-// What must hold for a directory that was recovered after a crash at some place of a recorded trace (I11):
-// everything acknowledged before is there, nothing else is, and it is the state that this very log leads to.
+// Invariants of a directory recovered after a crash at some trace position (I11): everything acknowledged
+// before it survives, nothing else appears, and the state is the one that its log produces.
 
 #include <cstdint>
 #include <map>
@@ -19,12 +19,12 @@ class PowerOracle {
  public:
   PowerOracle(const Trace& trace, const std::vector<JournalEntry>& journal);
 
-  /// What is wrong with what was recovered after a crash at `position`; empty = nothing.
+  /// The violations in the state recovered after a crash at `position`; empty if none.
   std::vector<std::string> check(const Recovered& recovered, std::uint64_t position);
 
   bool may_expire(const MessageId& id) const;
 
-  /// Where the first node had been opened.
+  /// The trace position at which the first node was open.
   std::uint64_t first_opened() const noexcept { return first_opened_; }
 
  private:
@@ -62,7 +62,7 @@ class PowerOracle {
   std::map<history::BodyTag, std::size_t> by_body_;
   std::map<MessageId, std::size_t> by_id_;
   std::map<std::string, QueueLife> queues_;
-  /// By shard and index: what any image had there.
+  /// By shard and index: the record seen in any image.
   std::map<std::pair<std::uint32_t, std::uint64_t>, std::uint64_t> records_;
   std::map<std::pair<std::uint32_t, std::uint64_t>, std::uint64_t> digests_;
 };

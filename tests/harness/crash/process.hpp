@@ -1,5 +1,5 @@
 #pragma once
-// Child processes of tests: this same program, started anew with a task in its environment.
+// Child processes of tests: the same program, started again with a task in its environment.
 //
 // A program that starts workers calls `run_task` (tasks.hpp) first of all; the task's name and arguments come
 // in PEERQ_TASK, not on the command line, so that test runners can be workers too.
@@ -31,7 +31,7 @@ struct Launch {
   /// Library for LD_PRELOAD by its name in tests/preload; empty = none.
   std::string preload = {};
   std::map<std::string, std::string> environment = {};
-  /// File that gets what the child says on stdout and stderr; empty = nowhere.
+  /// The file that receives the child's stdout and stderr; empty = discarded.
   std::string output = {};
 };
 
@@ -44,20 +44,20 @@ struct Ended {
   std::string text() const;
 };
 
-/// Where the task came from, if this process is a worker.
+/// This process's task, if it is a worker.
 std::optional<Task> task_of_this_process();
 
 /// Starts this program again with a task. Throws std::runtime_error.
 pid_t start(const Task& task, const Launch& launch);
 Ended wait_for(pid_t child);
-/// None when it did not end in time; it goes on.
+/// Empty on timeout; the child keeps running.
 std::optional<Ended> wait_for(pid_t child, std::chrono::milliseconds time);
 void kill_hard(pid_t child) noexcept;
 
 /// Runs `work` in a fork of this process, which must have one thread; its result is the exit status.
 pid_t start_fork(const std::function<int()>& work);
 
-/// A directory that goes with its object, below $TMPDIR or where memory is the disk.
+/// A directory under $TMPDIR or on a tmpfs, removed by the destructor.
 class ScratchDirectory {
  public:
   enum class Where : std::uint8_t { memory, disk };
@@ -67,7 +67,7 @@ class ScratchDirectory {
   ScratchDirectory& operator=(const ScratchDirectory&) = delete;
 
   const std::string& path() const noexcept { return path_; }
-  /// It stays, for somebody to look at; not what a planted bug did. Whether it does.
+  /// Keeps the directory for inspection, unless a bug was planted. Returns whether it is kept.
   bool keep() noexcept;
 
  private:

@@ -9,7 +9,7 @@ namespace peerq::crash {
 class Random {
  public:
   explicit Random(std::uint64_t seed) noexcept : state_(seed) {}
-  /// Of the parts of a seed: the stream of one image, one run, one thread.
+  /// A substream of a seed, for one image, run or thread.
   Random(std::uint64_t seed, std::uint64_t part) noexcept : state_(seed * 0xd1342543de82ef95 + part) {
     next();
   }

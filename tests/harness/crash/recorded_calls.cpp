@@ -12,7 +12,7 @@ using history::Kind;
 using history::Operation;
 using history::Outcome;
 
-/// What an error says of a call.
+/// Sets the outcome of a call from its error.
 void set_failure(Operation& operation, const Error& error) {
   operation.outcome = error.happened() == Happened::no ? Outcome::fail : Outcome::info;
   operation.code = error.code;

@@ -17,11 +17,11 @@ class RecordedCalls {
       : queue_(std::move(queue)), recorder_(&recorder), visibility_timeout_(visibility_timeout) {}
 
   const Queue& queue() const noexcept { return queue_; }
-  /// So many messages wait that who sends is to pause.
+  /// Whether the backlog is so large that producers should pause.
   bool is_full() const;
 
-  /// With a deduplication id it is sent again as long as nobody knows what became of it, and is one call and
-  /// one message all the same (I7).
+  /// With a deduplication id, the send is retried while its outcome is unknown, and still counts as one call
+  /// and one message (I7).
   bool send(history::BodyTag tag, std::size_t size, const SendOptions& options = {});
   void send_batch(const std::vector<history::BodyTag>& tags, std::size_t size, bool atomic);
   std::vector<Delivery> receive(const ReceiveOptions& options);
@@ -34,7 +34,7 @@ class RecordedCalls {
   void extend(const Delivery& delivery, Milliseconds duration);
   void purge();
   void kick(const MessageId& id);
-  /// Says that the queue is drained.
+  /// Records that the queue is drained.
   void drained();
   /// Records where a message is in a state dump.
   void state(const MessageId& id, std::string_view body, std::uint32_t dump);
@@ -42,7 +42,7 @@ class RecordedCalls {
  private:
   history::Operation operation(history::Kind kind) const;
   history::Operation operation(history::Kind kind, const Delivery& delivery) const;
-  /// One call about a delivery; `note` writes what a success tells.
+  /// One call on a delivery; `note` records the result of a success.
   template <class Call, class Note>
   void settle(history::Operation operation, Call&& call, Note&& note);
 

@@ -24,8 +24,8 @@ constexpr std::size_t kept_through_shrink = 40;
 constexpr std::uint64_t shrink_disk_bytes_max = std::uint64_t{8} << 20;
 constexpr std::uint64_t shrunk_state_bytes_max = std::uint64_t{3} << 19;
 
-/// Opens what a crash left; empty if it has all that it must have. `sent` messages of queue 0 were
-/// acknowledged, and one more may have been on its way.
+/// Opens a crash image; returns an empty string if nothing is missing. `sent` messages of queue 0 were
+/// acknowledged, and one more may have been in flight.
 std::string fault_after_shrink(const std::string& directory, std::size_t sent) {
   test::StoreDriver driver(directory, shrink_disk_bytes_max);
   if (auto opened = driver.open(); !opened) return "refused: " + opened.error().text();

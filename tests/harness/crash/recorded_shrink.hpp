@@ -20,7 +20,7 @@ struct ShrinkResult {
 /// be recorded.
 ShrinkResult run_shrink(std::uint64_t images, std::uint64_t seed);
 
-/// The recorded process. The exit status.
+/// The recorded process. Returns its exit status.
 int run_shrink_task(const Task& task);
 
 }  // namespace peerq::crash

@@ -26,17 +26,17 @@ test::Chunks chunks_up_to(std::uint64_t applied) {
   return test::rest_of(state);
 }
 
-/// Where in the trace the steps of the recorded take-over were.
+/// The trace positions of the steps of the snapshot installation.
 struct Positions {
   /// The old state was complete.
   std::uint64_t begun = 0;
-  /// The log began to name the new one, and had.
+  /// Before and after the log recorded the new snapshot.
   std::uint64_t naming = 0;
   std::uint64_t named = 0;
   std::uint64_t end = 0;
 };
 
-/// One take-over: everything but the log's write can be torn apart by a crash.
+/// One snapshot installation. A crash can tear every step except the log write.
 Positions take_over(port::Store& store) {
   Positions at;
   at.begun = recorded_position();
@@ -53,7 +53,7 @@ Positions take_over(port::Store& store) {
   return at;
 }
 
-/// Opens what a crash left; empty when it has the state that it may have.
+/// Opens a crash image; returns an empty string if its state is an allowed one.
 std::string fault_in(const std::string& directory, bool may_be_old, bool may_be_new, TakeOverResult& result) {
   test::StoreDriver driver(directory);
   if (auto opened = driver.open(); !opened) return "refused: " + opened.error().text();
@@ -92,7 +92,7 @@ TakeOverResult run_take_over(const TakeOverOptions& options) {
   Random random(options.seed, 0);
   std::vector<std::uint64_t> positions;
   for (std::uint64_t i = 0; i < options.images; ++i) {
-    // The commit that decides is short: every third image is of a moment in it.
+    // The deciding commit is short, so every third image is taken during it.
     const bool near = i % 3 == 0;
     const std::uint64_t first = near ? at.naming : at.begun;
     positions.push_back(first + random.below((near ? at.named : at.end) - first + 1));

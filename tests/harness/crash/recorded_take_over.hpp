@@ -1,6 +1,6 @@
 #pragma once
-// A shard that takes over the state of another peer while its disk writes are recorded, and what a power loss
-// at any moment leaves of it.
+// Records the disk writes of a shard that installs a snapshot from another peer, and checks what a power loss
+// at any point leaves.
 
 #include <cstdint>
 #include <functional>
@@ -13,7 +13,7 @@ namespace peerq::crash {
 struct TakeOverOptions {
   std::uint64_t images = 200;
   std::uint64_t seed = 1;
-  /// Told what is wrong, one line each.
+  /// Called with one line per violation.
   std::function<void(const std::string&)> report;
 };
 
@@ -24,11 +24,11 @@ struct TakeOverResult {
   std::uint64_t violations = 0;
 };
 
-/// Records a take-over and opens images of what a power loss may leave. Throws std::runtime_error when it
-/// cannot be recorded.
+/// Records a snapshot installation and opens its power-loss images. Throws std::runtime_error if recording
+/// fails.
 TakeOverResult run_take_over(const TakeOverOptions& options);
 
-/// The recorded process. The exit status.
+/// The recorded process. Returns its exit status.
 int run_take_over_task(const Task& task);
 
 }  // namespace peerq::crash

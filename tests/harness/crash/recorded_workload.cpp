@@ -25,13 +25,13 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// More than this many messages are not kept, so that images stay small.
+/// The maximum backlog, which keeps images small.
 constexpr std::uint64_t recorded_backlog_max = 250;
 /// Most sessions have this limit. It keeps the write-ahead journal so small that it is recycled, and that
 /// records move to the LMDB log.
 constexpr std::uint64_t recorded_disk_bytes_max = std::uint64_t{3} << 20;
 
-/// What a thread of the workload works with.
+/// The state of one workload thread.
 class Worker {
  public:
   Worker(Node& node, Journal& journal, std::atomic<std::int64_t>& calls_left,
@@ -221,7 +221,7 @@ void consume(Worker& worker) {
   }
 }
 
-/// Queues that come and go.
+/// Creates and deletes queues.
 void operate(Worker& worker, std::uint64_t session) {
   for (std::uint64_t round = 0; worker.go_on(); ++round) {
     const std::string name = fmt::format("temporary-{}-{}", session, round);
@@ -278,7 +278,7 @@ void run_session(Node& node, Journal& journal, const Task& task, std::uint64_t s
   }
 }
 
-/// The session before may still let go of the directory, if it ended without a close.
+/// The previous session may still be releasing the directory if it ended without a close.
 Result<Node> open_unlocked(const NodeOptions& options) {
   for (int tries = 0;; ++tries) {
     auto node = Node::open(options);
@@ -287,7 +287,7 @@ Result<Node> open_unlocked(const NodeOptions& options) {
   }
 }
 
-/// A node would wait longer for this than the workload takes.
+/// A node would not start a shrink within the workload's duration.
 void shrink_between_sessions(const std::string& directory) {
   test::StoreDriver driver(directory, recorded_disk_bytes_max);
   driver.open().value();

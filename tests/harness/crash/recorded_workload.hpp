@@ -30,10 +30,10 @@ void record(const std::string& directory, const WorkloadOptions& options);
 /// above.
 void record(const std::string& directory, Task task);
 
-/// The place in the trace, as the recorder tells a process that is recorded.
+/// The current trace position, as the recorder reports it to the recorded process.
 std::uint64_t recorded_position();
 
-/// The process of `record`. The exit status.
+/// The process that `record` starts. Returns its exit status.
 int run_record_task(const Task& task);
 
 }  // namespace peerq::crash

@@ -57,7 +57,7 @@ class StoreReader {
   }
 
  private:
-  /// Members that cannot answer an error answer nothing when damage was found; this one tells.
+  /// Methods that cannot return an error return nothing on corruption; this check reports it.
   Result<void> check_health(ShardId shard) {
     port::StateMachine& machine = testkit::machine_of(*store_, shard);
     return machine.pass(next(machine.applied()), Term(1), false, Bytes());

@@ -1,5 +1,5 @@
 #pragma once
-// What is in a data directory after recovery: by log and tables alone, or through a node.
+// The contents of a data directory after recovery, read from its log and tables or through a node.
 
 #include <cstdint>
 #include <map>
@@ -25,7 +25,7 @@ struct RecoveredMessage {
 struct RecoveredQueue {
   std::string name = {};
   Durability durability = Durability::sync;
-  /// All that are listed.
+  /// All listed messages.
   std::vector<RecoveredMessage> messages = {};
   /// As the queue counts them.
   std::uint64_t ready = 0;
@@ -37,7 +37,7 @@ struct RecoveredQueue {
 /// A durable shard's log and tables.
 struct RecoveredShard {
   std::uint64_t applied = 0;
-  /// Over all rows that can be asked for.
+  /// Covers all rows that can be queried.
   std::uint64_t digest = 0;
   /// Index and checksum of term, type and body.
   std::vector<std::pair<std::uint64_t, std::uint64_t>> records;
@@ -58,7 +58,7 @@ Result<Recovered> recover_store(const std::string& directory);
 /// Opens a node and lists what it has.
 Result<Recovered> list_node(Node& node);
 
-/// Opens a queue. Waits for one whose creation a crash cut in two: the node finishes it soon after it opened.
+/// Opens a queue. If a crash interrupted its creation, waits for the node to complete it.
 Result<Queue> open_soon(Node& node, const std::string& name);
 
 /// Receives and deletes what is ready, until three polls are empty. **Errors** those of the calls.

@@ -16,7 +16,7 @@ class SoakProgram {
   CLI::App& options() noexcept { return app_; }
   std::uint64_t seed() const noexcept { return seed_; }
 
-  /// Reads the command line; what to exit with, if the program is not to go on.
+  /// Parses the command line. Returns the exit status, or `go_on` if the program should continue.
   int parse(int count, char** arguments);
   /// Shows a figure on a terminal.
   void progress(const std::string& text) const;
@@ -33,11 +33,11 @@ class SoakProgram {
   std::int64_t started_us_;
 };
 
-/// Go on: no exit status.
+/// Not an exit status: the program should continue.
 inline constexpr int go_on = -1;
 
-/// What `main` of the soak program `name` does: the task of a worker process (tasks.hpp), or else `run`. The
-/// exit status; 1 when something was thrown, which is told.
+/// The `main` of the soak program `name`: runs a worker's task (tasks.hpp), or else `run`. Returns the exit
+/// status; an exception is printed and gives 1.
 int run_soak(const char* name, int (*run)(int count, char** arguments), int count, char** arguments);
 
 }  // namespace peerq::crash

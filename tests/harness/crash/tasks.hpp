@@ -5,7 +5,7 @@
 
 namespace peerq::crash {
 
-/// Runs the task of this process, if it was started for one; the exit status.
+/// Runs this process's task, if it has one, and returns the exit status.
 std::optional<int> run_task();
 
 }  // namespace peerq::crash

@@ -29,7 +29,7 @@ constexpr std::uint64_t mebibyte = std::uint64_t{1} << 20;
 constexpr std::uint64_t transfer_memory_max_mib = 64;
 constexpr std::size_t bulk_body_bytes = 64 * 1024;
 constexpr std::size_t bulk_batch = 16;
-/// A peer that stands still so long does not serve.
+/// A peer that stalls this long counts as unavailable.
 constexpr auto traffic_gap_max = 5s;
 
 /// A process, and what memory it takes beyond what it took when it was idle.
@@ -64,7 +64,7 @@ class MeasuredProcess {
   }
 
  private:
-  /// With what it said.
+  /// Throws an error that includes the process's output.
   [[noreturn]] void fail(const Ended& end) {
     process_ = 0;
     throw std::runtime_error(fmt::format("a peer ended with {}: {}", end.text(), test::read_file(output_)));
@@ -170,7 +170,7 @@ class TransferRun {
     }
   }
 
-  /// By a process that ends then, so that what it took does not count as idle.
+  /// Uses a separate process, so that the memory for filling does not count as idle usage.
   void fill() {
     MeasuredProcess filled({"giver", {{"directory", directory_.path()}}}, inside("giver.log"));
     Client client = connect();
@@ -184,10 +184,10 @@ class TransferRun {
     }
   }
 
-  /// Until the new peer votes, as only who has everything does.
+  /// Runs until the new peer is a voter, which requires it to have caught up.
   void transfer(Client& client, test::FaultProxy& network, MeasuredProcess& giver, MeasuredProcess& getter) {
     auto asked = Clock::now();
-    // At a mebibyte a second it would be over: one that never goes on is to fail, not to hang.
+    // The deadline allows for 1 MiB/s, so that a stalled transfer fails instead of hanging.
     const auto give_up = asked + 5min + std::chrono::seconds(options_->state_bytes / mebibyte);
     for (;; std::this_thread::sleep_for(5ms)) {
       if (Clock::now() > give_up) throw std::runtime_error("the new peer does not get the state");

@@ -1,5 +1,5 @@
 #pragma once
-// A new peer gets a large state over a network that breaks, while the peer that gives it serves on.
+// A new peer receives a large snapshot over a faulty network, while the sender keeps serving requests.
 
 #include <cstdint>
 #include <functional>
@@ -11,21 +11,20 @@ namespace peerq::crash {
 
 struct TransferOptions {
   std::uint64_t state_bytes = std::uint64_t{5} << 30;
-  /// How often the connection is cut on the way, evenly.
+  /// How often the connection is dropped, at even intervals of the transfer.
   std::uint64_t cuts = 3;
-  /// Told now and then how far it is; may be empty.
+  /// Called periodically with the progress; may be empty.
   std::function<void(const std::string&)> progress;
-  /// Told what is wrong, one line each.
+  /// Called with one line per violation.
   std::function<void(const std::string&)> report;
 };
 
 struct TransferResult {
   std::uint64_t cuts = 0;
-  /// Most memory above that of an idle process (anonymous, without the pages of files), of who gives the
-  /// state and of who gets it.
+  /// Peak anonymous memory above that of an idle process, for the snapshot's sender and receiver.
   std::uint64_t giver_mib = 0;
   std::uint64_t getter_mib = 0;
-  /// Of messages that were sent, received and deleted meanwhile: the longest time between two answers.
+  /// The longest gap between two replies to the concurrent sends, receives and deletes.
   std::uint64_t longest_gap_ms = 0;
   std::uint64_t violations = 0;
 };
@@ -33,7 +32,7 @@ struct TransferResult {
 /// Throws std::runtime_error, BadResult when the peers cannot be started or filled.
 TransferResult run_transfer(const TransferOptions& options);
 
-/// The peer that has the state, and the one that gets it and then looks whether it is all there. The exit
+/// The peer that sends the snapshot, and the peer that receives and verifies it. Both return their exit
 /// status.
 int run_giver_task(const Task& task);
 int run_getter_task(const Task& task);

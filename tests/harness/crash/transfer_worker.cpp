@@ -21,7 +21,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// Whether this peer got a state; else it got the entries of the log, which is another test's.
+/// Whether this peer received a snapshot. Catching up from the log is tested elsewhere.
 class StateSeen final : public Observer {
  public:
   void event(NodeEvent event, std::string_view, std::uint64_t) noexcept override {

@@ -17,7 +17,7 @@ struct Taken {
   bool inside = false;
 };
 
-/// The frames of a stream that comes in pieces of at most so many bytes; the sizes change with `cuts`.
+/// Splits a stream into frames, feeding it in pieces of at most `piece_max` bytes that vary with `cuts`.
 Taken take_apart(Bytes stream, std::size_t piece_max, unsigned cuts) {
   port::FrameSplitter splitter(fuzzed_stream_frame_max);
   Taken taken;

@@ -1,6 +1,6 @@
 #pragma once
-// What is given any bytes: by a fuzzer (tests/fuzz), by replays of its corpus, and by tests that damage good
-// ones. Each takes every input, and ends the process when something is wrong.
+// Fuzz targets, used by the fuzzers (tests/fuzz), corpus replays and tests that corrupt valid input. Each
+// accepts any input and aborts the process on a failure.
 
 #include <array>
 #include <cstddef>
@@ -10,15 +10,13 @@
 
 namespace peerq::test {
 
-/// A stream of bytes, cut into frames in two ways, which must not matter.
+/// A byte stream, split into frames in two ways that must give the same result.
 void fuzz_frames(Bytes input);
-/// One frame between client and server, as it comes from a transport. What can be read can be written, and
-/// read again.
+/// One client-server frame from a transport. Whatever decodes must encode and decode again.
 void fuzz_protocol(Bytes input);
-/// The same of a peer that has logged in.
+/// The same for a frame from an authenticated peer.
 void fuzz_peers(Bytes input);
-/// A stream from somebody who has not logged in, to a server with users, or to a peer: he is let in by no
-/// bytes.
+/// An unauthenticated stream to a server with users, or to a peer. No input may pass authentication.
 void fuzz_handshake(Bytes input);
 /// What another process does to a ring of shared memory.
 void fuzz_ring(Bytes input);
@@ -29,14 +27,14 @@ void fuzz_runs(Bytes input);
 void fuzz_journal(Bytes input);
 
 struct FuzzTarget {
-  /// Of its folder in tests/fuzz/corpus, too.
+  /// Also the name of its folder in tests/fuzz/corpus.
   std::string_view name;
   void (*run)(Bytes input);
-  /// In bytes, what a fuzzer makes up.
+  /// The maximum size of a generated input, in bytes.
   std::size_t longest = 4'096;
 };
 
-/// Those that take longest come first. A ring takes a step for a byte, and each may fill it.
+/// Slowest first. The ring target runs one step per byte, and each step may fill the ring.
 inline constexpr std::array<FuzzTarget, 7> fuzz_targets = {{{"ring", fuzz_ring, 512},
                                                             {"journal", fuzz_journal, 512},
                                                             {"handshake", fuzz_handshake},

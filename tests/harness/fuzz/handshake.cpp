@@ -17,7 +17,7 @@ namespace peerq::test {
 
 namespace {
 
-/// A client whose bytes are the fuzzer's. Nobody knows it: it comes over a network.
+/// An unauthenticated network client that sends the fuzzer's bytes.
 class Stranger final : public port::Connection {
  public:
   explicit Stranger(bool is_private) { identity_.is_private = is_private; }
@@ -44,11 +44,11 @@ class Stranger final : public port::Connection {
 
  private:
   port::PeerIdentity identity_;
-  /// A password is looked at on a thread of its own.
+  /// Passwords are verified on a separate thread.
   std::atomic<bool> has_ended_{false};
 };
 
-/// Keeps the server's acceptor for whoever wants to connect.
+/// Exposes the server's acceptor, so that the fuzz target can connect.
 class StrangersTransport final : public port::Transport {
  public:
   bool has_scheme(std::string_view scheme) const noexcept override { return scheme == "strangers"; }

@@ -36,7 +36,7 @@ class Script {
   Bytes bytes_;
 };
 
-/// The memory as its other owner treats it.
+/// The other process's access to the shared memory.
 class Intruder {
  public:
   explicit Intruder(RingMemory& memory) noexcept : memory_(memory) {}
@@ -59,7 +59,7 @@ class Intruder {
   }
 
  private:
-  /// As a writer would, but without a look at the room.
+  /// Appends like a writer, but without checking the capacity.
   void append(Bytes bytes) {
     const std::uint64_t written = memory_.head().written.load();
     const std::size_t at = written % fuzzed_ring_size;
@@ -72,7 +72,7 @@ class Intruder {
   RingMemory& memory_;
 };
 
-/// Whether the reader goes on.
+/// Returns whether the reader can continue.
 bool read_all(shm::FrameReader& reader) {
   for (;;) {
     const auto frame = reader.next(fuzzed_frame_max);
@@ -82,7 +82,7 @@ bool read_all(shm::FrameReader& reader) {
   }
 }
 
-/// Whether the writer goes on.
+/// Returns whether the writer can continue.
 bool write_some(shm::RingWriter& writer, Bytes bytes) {
   const auto room = writer.room(bytes.size());
   if (!room) return false;

@@ -1,6 +1,6 @@
 #pragma once
-// The reference model of the catalog: names, parameters, dead-letter settings (S5-S7, S9-S11, S83), said
-// naively. Ranges of single parameters are not its business.
+// A naive reference model of the catalog: names, parameters, dead-letter settings (S5-S7, S9-S11, S83). It
+// does not check the ranges of individual parameters.
 
 #include <map>
 #include <string>

@@ -112,7 +112,7 @@ class CatalogRun {
     if (roll < 35) {
       engine::CreateQueue create{name, some_options(dice)};
       if (name.empty() || name.front() != 'q')
-        create.options = {};  // one fault at a time: their order is the gate's
+        create.options = {};  // one fault at a time: admission decides their order
       if (known != model_.queues.end() && dice.chance(40)) create.options = known->second.config.options;
       return push(create);
     }

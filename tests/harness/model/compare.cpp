@@ -387,7 +387,7 @@ std::string show(const engine::MovingMessage& moving) {
 
 std::string show(MessageId id, const engine::OutcomeRow* row) {
   if (row == nullptr) return fmt::format("outcome of {}: nobody waits\n", show(id));
-  // Which of the two times came first is open.
+  // Which of the two deadlines passed first is unspecified.
   const auto cause = row->fate == engine::Fate::expired ? engine::Cause::none : row->cause;
   return fmt::format("outcome of {}: fate {} cause {} error '{}' result '{}' until {}\n", show(id),
                      static_cast<int>(row->fate), static_cast<int>(cause), row->error,
@@ -400,13 +400,13 @@ std::string header_line(const engine::QueueConfig& config, engine::QueueFacts fa
                      config.paused, show(facts));
 }
 
-/// Without groups and priorities what comes next is in the order of the sequence.
+/// Without groups and priorities, messages are delivered in sequence order.
 bool plain(const std::vector<engine::MessageInfo>& messages) {
   return std::all_of(messages.begin(), messages.end(),
                      [](const auto& message) { return message.sequence.lane() == limits::priority_default; });
 }
 
-/// What the model keeps too, in its words.
+/// Reduces a message to the fields that the model tracks, in the model's form.
 engine::MessageInfo canonical(engine::MessageInfo message) {
   if (message.state == MessageState::fresh) message.state = MessageState::ready;
   if (message.state != MessageState::delayed) message.due = {};

@@ -1,5 +1,5 @@
 #pragma once
-// Whether two answers are the same, in words, and how commands and states are shown.
+// Compares two replies and describes the difference; formats commands and states.
 
 #include <set>
 #include <span>
@@ -20,7 +20,7 @@ std::string difference(const engine::Effects& expected, const engine::Effects& a
 std::string show(const engine::EntryHeader& header, std::span<const engine::Command> commands);
 std::string show(const engine::Reply& reply);
 std::string show(const engine::MessageInfo& message);
-/// What holds it in the order of the kinds.
+/// Lists the holds sorted by kind.
 std::string show(engine::Explanation explanation);
 std::string show(const engine::GroupInfo& group);
 /// Canonical text of a queue's counters and parameters that both sides know.
@@ -28,7 +28,7 @@ std::string show(const engine::QueueFacts& facts);
 
 /// Canonical listing of everything the model holds.
 std::string dump(const ReferenceModel& model);
-/// The same of the system, by its queries; pages have `page` messages.
+/// The same for the system, through its queries, with `page` messages per page.
 std::string dump(System& system, Stamps now, std::size_t page);
 /// What is known of these messages' outcomes.
 std::string outcomes(const std::set<MessageId>& ids, const ReferenceModel& model);

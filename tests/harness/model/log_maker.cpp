@@ -45,7 +45,7 @@ void LogMaker::begin(Dice& dice) {
     now.wall.ms += std::max<std::int64_t>(0, dice.pick<std::int64_t>({1, 3, 10, 30, 100, 700, to_due, to_due,
                                                                       to_due - 1, to_due + 1, 2500, 60'000}));
   }
-  // What expires does so in an order that is left open: no run of a schedule drops any of it.
+  // The order of expiry is unspecified, so no schedule run may drop an expiring message.
   const WallTime expiry = next_expiry();
   const WallTime run = next_run(next_run(false) == expiry);
   now.wall = std::max(before, std::min(now.wall, WallTime{std::max(run, expiry).ms - 1}));
@@ -136,7 +136,7 @@ void LogMaker::draw_kind(Dice& dice) {
   }
 }
 
-/// Mostly a live queue, now and then a deleted one or one that never was.
+/// Mostly a live queue, sometimes a deleted one or one that never existed.
 QueueId LogMaker::some_queue(Dice& dice) const {
   if (dice.chance(1)) return removed_.empty() ? QueueId(12345) : removed_[dice.below(removed_.size())];
   std::vector<QueueId> live;
@@ -161,7 +161,7 @@ Bytes LogMaker::keep(std::string text) {
   return as_bytes(texts_.back());
 }
 
-/// Half of what has an origin is asked in a session, mostly with the next sequence.
+/// Half of the commands with an origin are sent in a session, mostly with the next sequence.
 void LogMaker::push(Dice& dice, engine::CommandBody body) {
   auto& command = commands_.emplace_back();
   command.body = std::move(body);
@@ -187,8 +187,7 @@ void LogMaker::push(Dice& dice, engine::CommandBody body) {
   requests_.push_back(command);
 }
 
-/// Opens, closes, or repeats a request, mostly a late one.
-/// One that a lease in flight ends with; 0 = there is none.
+/// A session to which an in-flight lease is bound; 0 if there is none.
 SessionId LogMaker::bound_session() const {
   for (const auto& [id, queue] : model_.queues) {
     for (const auto& [position, message] : queue.messages) {
@@ -198,6 +197,7 @@ SessionId LogMaker::bound_session() const {
   return {};
 }
 
+/// Opens or closes a session, or repeats a request, mostly a recent one.
 void LogMaker::add_session(Dice& dice) {
   const SessionId session(1 + dice.below(session_count));
   const bool known = model_.sessions.contains(session);
@@ -390,7 +390,7 @@ engine::SettleItem LogMaker::settle_item(Dice& dice, Verb verb, QueueId queue) {
 }
 
 /// Mostly a receipt that was given out for this queue; sometimes one of another queue, an older or newer
-/// attempt, or one for a message that is gone or never was.
+/// attempt, or one for a message that was removed or never existed.
 engine::LeaseRef LogMaker::some_lease(Dice& dice, QueueId queue) {
   engine::LeaseRef lease = dice.any_of(receipts_).lease;
   for (std::size_t tries = 0; tries < 8 && !dice.chance(2); ++tries) {
@@ -419,7 +419,7 @@ Sequence LogMaker::some_position(Dice& dice) const {
   return Sequence::make(lane, dice.below(60));
 }
 
-/// From now on.
+/// Random future times.
 std::span<const std::int64_t> LogMaker::some_times(Dice& dice, std::size_t most) {
   auto& times = turns_.emplace_back();
   std::int64_t at = header_.stamps.wall.ms;
@@ -497,7 +497,7 @@ void LogMaker::add_arrive(Dice& dice) {
   push(dice, arrive);
 }
 
-/// What the other shard says about a message that waits; now and then again, or about none.
+/// The other shard's reply about a message that waits to move; sometimes a duplicate, or about no message.
 void LogMaker::add_moved(Dice& dice) {
   if (model_.moving.empty()) return add_settle(dice);
   const auto at =
@@ -508,8 +508,8 @@ void LogMaker::add_moved(Dice& dice) {
   push(dice, moved);
 }
 
-/// As after a time in which nobody was there; now and then it was none, or others were faster. Not while a
-/// message waits to expire: a run that is sent late might drop it.
+/// Simulates runs missed during downtime; sometimes there was none, or the command is stale. Skipped while a
+/// message waits to expire, because a late run might drop it.
 void LogMaker::pass_runs(Dice& dice, const ModelSchedule& row, engine::ExtendSchedule& extend) {
   if (next_expiry() <= header_.stamps.wall) return;
   const std::int64_t last = (row.runs.empty() ? row.last : row.runs.back()).ms;
@@ -543,7 +543,7 @@ void LogMaker::add_schedule(Dice& dice) {
   put.zone = "UTC";
   put.missed = dice.pick({MissedRuns::one, MissedRuns::none, MissedRuns::all});
   if (dice.chance(5)) put.elsewhere = static_cast<std::uint32_t>(limits::schedules_max - dice.below(4));
-  if (there && dice.chance(30)) {  // as it is
+  if (there && dice.chance(30)) {  // unchanged
     const ModelSchedule& row = known->second.schedules.at(std::string(name));
     put.specification = as_text(keep(row.specification));
     put.missed = row.missed;

@@ -33,7 +33,7 @@ class LogMaker {
   void begin(Dice& dice);
   /// Adds a command.
   void add(Dice& dice);
-  /// Remembers what the entry gave out, and forgets the entry.
+  /// Remembers what the entry delivered, and discards the entry.
   void finish(const engine::Effects& effects);
 
  private:
@@ -80,7 +80,7 @@ class LogMaker {
   System& system_;
   engine::EntryHeader header_;
   std::vector<engine::Command> commands_;
-  /// What commands point to; kept, so that a session can ask for the same again.
+  /// Data that commands point to, kept so that a session can repeat a request.
   std::deque<std::string> texts_;
   std::deque<std::vector<engine::SendItem>> sends_;
   std::deque<std::vector<engine::SettleItem>> settles_;
@@ -90,9 +90,9 @@ class LogMaker {
   std::deque<std::vector<engine::Transact::Part>> parts_;
   static constexpr std::size_t session_count = 3;
   std::array<std::uint64_t, session_count> last_sequences_{};
-  /// All that were asked in sessions.
+  /// All requests made in sessions.
   std::vector<engine::Command> requests_;
-  /// The live queue of each name, or 0. A queue's dead-letter queue has a higher place.
+  /// The live queue of each name, or 0. A queue's dead-letter queue has a higher index.
   std::vector<QueueId> names_;
   /// The first commands decide what kind of queues this log is about.
   std::vector<QueueType> types_;

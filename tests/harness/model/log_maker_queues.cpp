@@ -1,4 +1,4 @@
-// LogMaker: queues and their parameters, and what operators say.
+// LogMaker: queues, their parameters, and operator commands.
 #include "harness/model/log_maker.hpp"
 #include "harness/model/model_views.hpp"
 #include "peerq/base/limits.hpp"

@@ -66,13 +66,13 @@ class LogRun {
     if (!result_.violation.empty()) return;
     if (maker_.empty()) {
       maker_.begin(dice);
-      // What expires may do so in an order that the semantics leave open: it gets an entry of its own.
+      // The order of expiry is unspecified, so expiry gets its own entry.
       if (maker_.next_expiry() <= maker_.header().stamps.wall) apply(maker_.header(), {});
     }
     if (result_.violation.empty()) maker_.add(dice);
   }
 
-  /// A new retention acts at the next entry at the latest; whether in the same one already is left open.
+  /// A new retention applies by the next entry; whether it applies in the same entry is unspecified.
   bool retention_was_configured() const {
     if (maker_.empty()) return false;
     const auto* configure = std::get_if<engine::Configure>(&maker_.commands().back().body);
@@ -88,7 +88,7 @@ class LogRun {
       if (!maker_.header().expiry_halted) compare_states(1 + dice.below(5));
     } else if (dice.below(1000) < options_.restarts && system_.restart()) {
       note("restart", Situation::restarted);
-      // A halt ends with a restart (S64): what the time has passed for is then hidden again.
+      // A halt ends with a restart (S64), which hides expired messages again.
       if (!maker_.header().expiry_halted) compare_states(1 + dice.below(5));
     } else if (dice.chance(3)) {
       compare_states(1 + dice.below(5));
@@ -183,7 +183,8 @@ class LogRun {
     }
   }
 
-  /// Exact without groups; else there is something to get when, and only when, the model has something.
+  /// Exact without groups; otherwise the system must have a deliverable message if and only if the model
+  /// does.
   void check_deliverable(QueueId queue, const ModelQueue& state) {
     const std::uint64_t mine = model_.deliverable(queue);
     const std::uint64_t other = system_.deliverable(queue);
@@ -245,7 +246,7 @@ class LogRun {
     met(Situation::compared);
     fail(first_difference(dump(model_), dump(system_, maker_.header().stamps, page)));
     for (const auto& [id, outcome] : model_.outcomes) awaited_.insert(id);
-    // Who waits for what was purged is told when its space is freed.
+    // Callers that await purged messages are notified when the space is freed.
     if (!system_.next_due().more)
       fail(first_difference(outcomes(awaited_, model_), outcomes(awaited_, system_)));
     for (const auto& [id, queue] : model_.queues) count_tasks(queue);
@@ -266,7 +267,7 @@ class LogRun {
     }
   }
 
-  /// Why a message waits, and what the groups are.
+  /// Compares the explanations of waiting messages, and the groups.
   void ask(Dice& dice) {
     const Stamps now = maker_.header().stamps;
     for (const auto& [id, queue] : model_.queues) {
@@ -298,7 +299,7 @@ class LogRun {
     fail(first_difference(mine, other));
   }
 
-  /// None when the system does not tell.
+  /// Empty if the system does not report groups.
   std::optional<std::vector<engine::GroupInfo>> groups_of(QueueId queue, std::size_t page,
                                                           std::optional<GroupState> state) {
     std::vector<engine::GroupInfo> all;
@@ -318,7 +319,7 @@ class LogRun {
 
   void met(Situation situation) { ++result_.met[static_cast<std::size_t>(situation)]; }
 
-  /// What a command finds, seen before it is applied.
+  /// Records the situations that the commands meet, before they are applied.
   void aim(std::span<const engine::Command> commands) {
     for (const auto& command : commands) {
       if (const auto* close = std::get_if<engine::CloseSession>(&command.body)) count_bound(close->session);
@@ -499,7 +500,7 @@ class LogRun {
   std::ostringstream trace_;
   LeaseTime last_lease_due_;
   bool had_rates_ = false;
-  /// Nothing says any more in which order groups are served, or how long a retry delay is: the log ends.
+  /// The order of groups or the length of a retry delay can no longer be determined, so the log ends.
   bool undecided_ = false;
   std::set<MessageId> awaited_;
   std::map<std::pair<QueueId, engine::LeaseRef>, bool> given_;

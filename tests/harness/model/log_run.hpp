@@ -1,7 +1,7 @@
 #pragma once
 // One random log: steps made from genes, applied to the model and to a system, with every reply and state
 // compared. A gene is a number from which one step is decoded, given the state so far; so any part of a list
-// of genes is a log too, and a failing one can be cut down.
+// of genes is a log too, and a failing one can be shrunk.
 
 #include <array>
 #include <cstdint>
@@ -55,7 +55,7 @@ struct LogResult {
   std::uint64_t entries = 0;
   /// The first difference; empty = none.
   std::string violation;
-  /// The log in words, when it was asked for.
+  /// The log as text, if requested.
   std::string trace;
   Situations met{};
 
@@ -67,7 +67,7 @@ struct LogOptions {
   /// Of 1,000 entries, how many are followed by a checkpoint, and by a restart.
   std::uint64_t checkpoints = 0;
   std::uint64_t restarts = 0;
-  /// And by a move into other tables by a stream of chunks.
+  /// And by a snapshot restore into other tables.
   std::uint64_t restores = 0;
 };
 
@@ -77,11 +77,11 @@ LogResult run_log(System& system, const Genes& genes, const LogOptions& options)
 /// `count` genes out of a seed.
 Genes make_genes(std::uint64_t seed, std::size_t count);
 
-/// Cuts a failing log down, as far as `runs` runs reach, and returns it.
+/// Shrinks a failing log in at most `runs` runs, and returns it.
 Genes shrink(const Genes& genes, const std::function<bool(const Genes&)>& fails, std::size_t runs = 3000);
 
-/// Many logs out of one seed until `steps` commands were applied or one fails; the failure is cut down and
-/// told in words in `violation`.
+/// Runs logs from one seed until `steps` commands were applied or one log fails. The failing log is shrunk
+/// and described in `violation`.
 LogResult run_logs(const SystemFactory& make, std::uint64_t seed, std::uint64_t steps,
                    const LogOptions& options, const std::function<void(std::uint64_t)>& progress = {});
 

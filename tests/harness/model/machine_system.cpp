@@ -63,7 +63,7 @@ class LmdbHome final : public StateHome {
   };
 
   test::ScratchDirectory scratch_;
-  /// Nothing is logged, but a state is only taken where the log has room too.
+  /// Nothing is logged, but a snapshot is only accepted if the log has space too.
   std::unique_ptr<std::FILE, Closer> log_{std::fopen((scratch_.path() + "/log").c_str(), "w+")};
   storage::SystemFileSystem file_system_;
   std::unique_ptr<storage::DiskSpace> space_;

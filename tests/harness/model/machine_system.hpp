@@ -23,7 +23,7 @@ class StateHome {
   virtual ~StateHome() = default;
   virtual storage::StagingStateStore& store() = 0;
   virtual void reopen() = 0;
-  /// The data shard's spare tables become those in use, also after it is opened again.
+  /// Activates the data shard's staging tables. The swap survives a reopen.
   virtual void swap_sets() = 0;
 };
 
@@ -74,8 +74,7 @@ class MachineSystem : public System {
   /// finished.
   bool checkpoint() override;
   bool restart() override;
-  /// The spare tables get the last checkpoint in chunks and are the ones in use from then on, and what the
-  /// log has is applied again.
+  /// Streams the last checkpoint into the staging tables, activates them, and replays the log.
   bool restore(std::size_t chunk_bytes) override;
 
  private:

@@ -1,5 +1,5 @@
 #pragma once
-// The reference model: what a shard is asked to do with its queues and messages.
+// The reference model: a shard's commands on queues and messages.
 
 #include <cmath>
 #include <set>
@@ -11,10 +11,10 @@
 namespace peerq::model {
 
 struct ModelCommands : ModelShard {
-  Reply reply;        // to the command that runs
-  SessionId session;  // that asks
+  Reply reply;        // to the current command
+  SessionId session;  // of the current command
 
-  /// Of a command, or of an item of it.
+  /// Runs a command or one of its items, and turns a thrown error into the reply's code.
   template <class Answer>
   static Answer guarded(auto run) {
     Answer answer;
@@ -29,7 +29,7 @@ struct ModelCommands : ModelShard {
     for (const auto& i : items) reply.items.push_back(guarded<ItemReply>([&] { return run(i); }));
   }
 
-  /// As they are now.
+  /// The current state of those grants that are still leased.
   std::vector<Grant> still_leased(const std::vector<Grant>& given) {
     std::vector<Grant> grants;
     for (const auto& grant : given) {
@@ -59,7 +59,7 @@ struct ModelCommands : ModelShard {
     auto& queue = need_batch(send.queue, send.items.size(), limits::send_entries_max);
     if (send.atomic) drop(in_the_way(queue, send.items));
     std::map<std::string, errc> failed;  // S14
-    bool waits = false;                  // S15: nobody overtakes
+    bool waits = false;                  // S15: no item overtakes a blocked one
     for (const auto& i : send.items) {
       const std::string group(as_text(i.group_id));
       each(std::span(&i, 1), [&](const SendItem&) {
@@ -95,7 +95,7 @@ struct ModelCommands : ModelShard {
     return known != queue.firsts.end() && known->second.second > now.wall ? &known->second.first : nullptr;
   }
 
-  /// Whether so many more fit (S15).
+  /// Whether `more` fits in the queue (S15).
   static bool fits(const ModelQueue& queue, Depth more) {
     more.messages += queue.messages.size() + queue.totals.moving;
     more.bytes += queue.counters().bytes + queue.totals.moving_bytes;
@@ -103,10 +103,10 @@ struct ModelCommands : ModelShard {
            more.bytes <= queue.options.max_bytes.value_or(more.bytes);
   }
 
-  /// What has to go for those that are no duplicates; all at once (S14, S15). `freed` goes anyway.
+  /// The messages to drop so that all non-duplicate items fit (S14, S15). `freed` is removed in any case.
   std::vector<ModelMessage*> in_the_way(ModelQueue& queue, std::span<const SendItem> items,
                                         Depth freed = {}) const {
-    Depth more{0 - freed.messages, 0 - freed.bytes};  // wraps when more goes than comes
+    Depth more{0 - freed.messages, 0 - freed.bytes};  // wraps if more is freed than added
     std::uint8_t highest = limits::priority_max;
     std::set<std::string> ids;
     bool sends = false;
@@ -119,7 +119,7 @@ struct ModelCommands : ModelShard {
       sends = true;
     }
     std::map<std::tuple<int, WallTime, Sequence>, ModelMessage*> oldest;  // of the lowest priority first
-    std::map<std::pair<int, int>, WallTime> latest;  // what came back counts from its place
+    std::map<std::pair<int, int>, WallTime> latest;  // a returned message ages by position
     for (auto& [position, m] : queue.messages) {
       const bool parked = !m.group_id.empty() && queue.groups.at(m.group_id).parked;
       if (m.state != MessageState::ready || m.priority > highest || parked) continue;
@@ -165,7 +165,7 @@ struct ModelCommands : ModelShard {
       m.time_to_live_ms = queue.options.time_to_live.value_or(Milliseconds(0)).count();
     if (m.time_to_live_ms > 0) m.expires = std::max(now.wall, due) + Milliseconds(m.time_to_live_ms);
     const WallTime until = when(i.outcome_until);
-    if (until > now.wall && m.expires > until) m.expires = until;  // S77: of no use later
+    if (until > now.wall && m.expires > until) m.expires = until;  // S77: useless after the wait
     ++queue.totals.sent;
     const MessageId id = put(queue, std::move(m)).id;
     if (until > now.wall) outcomes[id].until = until;
@@ -185,7 +185,7 @@ struct ModelCommands : ModelShard {
     require(size > 0);
     require(size <= limits::send_entries_max, errc::batch_too_large);
     for (const auto& part : transact.parts) need(part.queue);
-    std::map<QueueId, std::pair<std::vector<SendItem>, Depth>> changes;  // what comes and what goes
+    std::map<QueueId, std::pair<std::vector<SendItem>, Depth>> changes;  // added and removed
     for (const auto& [queue, erases, sends] : transact.parts) {
       auto& [items, freed] = changes[queue];
       for (const auto& i : erases) {
@@ -215,7 +215,7 @@ struct ModelCommands : ModelShard {
     std::uint64_t room = queue->room();
     std::uint64_t taken = 0;
     bool ended = false;
-    std::string group = {};  // FIFO: that goes on giving
+    std::string group = {};  // FIFO: the group being delivered
   };
 
   void run(const Receive& receive) {
@@ -247,7 +247,7 @@ struct ModelCommands : ModelShard {
             receive.attempt_id.size() <= limits::owned_attempt_id_size_max);
   }
 
-  /// Whichever queue has the least for its weight gives the next (S27).
+  /// The queue that has delivered the least relative to its weight delivers next (S27).
   void hand_out(std::vector<Share> shares, const Receive& receive) {
     std::uint64_t bytes = 0;
     ++receives;
@@ -296,7 +296,7 @@ struct ModelCommands : ModelShard {
     if (receive.erase) remove(m, &QueueRow::deleted);
   }
 
-  /// What the queue gives next, null when nothing (S25, S26, S29, S43, S47).
+  /// The queue's next message to deliver, or null (S25, S26, S29, S43, S47).
   ModelMessage* choose(ModelQueue& queue, const std::string& goes_on) const {
     const auto& options = queue.options;
     if (queue.bucket.ready(options.rate) > now.lease) return nullptr;
@@ -343,21 +343,22 @@ struct ModelCommands : ModelShard {
     each(all.items, [&](const SettleItem& i) { return settle(all.queue, all.verb, i); });
   }
 
-  /// A message that a command names is judged by its times, however it came to be here; null when it is gone.
+  /// Applies the deadlines of a message that a command names, whatever its origin. Returns null if it is
+  /// gone.
   ModelMessage* judge(ModelMessage* m) {
     const auto cause = m == nullptr ? std::nullopt : expiry(*m);
     if (cause) dead_letter(*m, *cause);
     return cause ? nullptr : m;
   }
 
-  /// Checks in the order of S60. A transaction's check wants the lease to live, and changes nothing (S76).
+  /// Checks in the order of S60. A transaction's check requires a live lease and changes nothing (S76).
   ItemReply settle(QueueId id, Verb verb, const SettleItem& i, bool only_check = false) {
     require(verb != Verb::nack || within(i.value_ms, -1, limits::delay_max.count()));
     require(verb != Verb::extend || i.value_ms >= 0);
     auto& queue = queues.at(id);
     const Sequence at = i.lease.sequence;
     require(at.lane() < limits::lane_count && at.number() > 0 && at < next_position(queue, at.lane()),
-            errc::invalid_receipt);  // S59: no message was ever there
+            errc::invalid_receipt);  // S59: no such message ever existed
     auto* m = judge(find(id, at));
     const bool removes = verb == Verb::erase || verb == Verb::reject;
     require(m != nullptr || (removes && !only_check), errc::message_not_found);
@@ -374,7 +375,7 @@ struct ModelCommands : ModelShard {
     return settle_latest(queue, *m, verb, i);
   }
 
-  /// By the latest attempt: its lease lives, or has ended and the verb does not care (S32).
+  /// Settles the latest attempt: its lease is live, or has ended and the verb allows that (S32).
   ItemReply settle_latest(ModelQueue& queue, ModelMessage& m, Verb verb, const SettleItem& i) {
     if (verb == Verb::erase) {
       const bool told = tell(m, Fate::done, Cause::none, i.result);
@@ -413,7 +414,7 @@ struct ModelCommands : ModelShard {
     end_lease(m, true, Milliseconds(static_cast<std::int64_t>(most)));
   }
 
-  // What operators say: kick (S67), cancel (S66), groups, windows (S78), purge (S8), parameters.
+  // Operator commands: kick (S67), cancel (S66), groups, windows (S78), purge (S8), parameters.
 
   ModelMessage* named(ModelQueue& queue, MessageId id) {
     return judge(queue.first([&](const auto& m) { return m.id == id; }));
@@ -484,10 +485,10 @@ struct ModelCommands : ModelShard {
       group.parked = false;
       look(queue, name);
     }
-    forget_groups(queue);  // who comes now is new
+    forget_groups(queue);  // later sends start new groups
   }
 
-  /// Who waits is told when the space is freed.
+  /// Waiting callers are notified when the space is freed.
   void clear(ModelQueue& queue) {
     const auto told = effects.outcomes;
     for (const auto& [position, m] : queue.messages) tell(m, Fate::cancelled);

@@ -1,5 +1,5 @@
 #pragma once
-// The reference model: what happens to messages, whoever asks for it.
+// The reference model: message state transitions, independent of the command that causes them.
 
 #include <tuple>
 
@@ -27,14 +27,14 @@ struct ModelShard {
     if (cause == Cause::time_to_live) return m.expires.ms == 0 ? WallTime::never() : m.expires;
     return retention ? std::max(m.arrived, m.due) + *retention : WallTime::never();
   }
-  /// Why its time is over; none in flight, where the lease wins (S40, S63).
+  /// Why the message has expired, if it has. An in-flight message does not: the lease wins (S40, S63).
   std::optional<Cause> expiry(const ModelMessage& m) const {
     if (halted || m.state == MessageState::in_flight) return std::nullopt;
     if (end(m, Cause::time_to_live) <= now.wall) return Cause::time_to_live;
     return end(m, Cause::retention) <= now.wall ? std::optional(Cause::retention) : std::nullopt;
   }
 
-  // Messages come, change and go; their groups open and close (Additions: groups, levels, rates).
+  // Adding, changing and removing messages; opening and closing groups (Additions: groups, levels, rates).
 
   static void require(bool holds, errc code = errc::invalid_argument) {
     if (!holds) throw code;
@@ -52,9 +52,9 @@ struct ModelShard {
   }
   void event(EventKind kind, const ModelMessage& m) { effects.events.push_back({kind, m.queue, 1}); }
 
-  /// Something happened to the group.
+  /// Updates the group's position in the ring after a change.
   void look(ModelQueue& queue, const std::string& name) const {
-    if (!queue.groups.contains(name)) return;  // to a message without one
+    if (!queue.groups.contains(name)) return;  // the message has no group
     auto& place = queue.groups.at(name).place;
     const bool open = queue.opens(name) <= now.lease;
     if (!open) place.reset();
@@ -215,7 +215,7 @@ struct ModelShard {
     m.dead_lettered = dead_lettered;
   }
 
-  /// What became of it: the first fate counts (S77). False when nobody waits.
+  /// Records the message's outcome; the first one counts (S77). Returns false if no caller awaits it.
   bool tell(const ModelMessage& m, Fate fate, Cause cause = Cause::none, Bytes result = {}) {
     if (!outcomes.contains(m.id) || outcomes.at(m.id).fate != Fate::open) return false;
     const std::string error = fate == Fate::failed ? m.note.last_error : "";

@@ -17,17 +17,17 @@ namespace peerq::model {
 
 using namespace engine;
 
-/// What an operator sees of it, and the rest. `due` 0 = never delayed, `expires` 0 = no time-to-live.
+/// MessageInfo plus internal state. `due` 0 = never delayed, `expires` 0 = no time-to-live.
 struct ModelMessage : MessageInfo {
   QueueId queue;
   LeaseTime deadline;
   LeaseTime latest;                     // how far the lease can be extended (S9, S35)
   SessionId bound;                      // the session that its lease ends with (S70)
   bool holds = false;                   // FIFO: its retry delay holds its group (S46)
-  std::uint64_t leased = 0;             // the receive that gave it last
-  std::int64_t time_to_live_ms = 0;     // as it was sent, 0 = none: a redrive starts it anew (S39)
+  std::uint64_t leased = 0;             // the last receive that delivered it
+  std::int64_t time_to_live_ms = 0;     // as sent, 0 = none; a redrive restarts it (S39)
   WallTime due_least;                   // its delay has jitter: it may fall due from then on (S36)
-  std::optional<std::uint64_t> opened;  // the place that its group got when it came
+  std::optional<std::uint64_t> opened;  // its group's ring position when it arrived
 };
 
 /// S30: in units of 1 / 1,000,000,000 token, as it was at a stamp; full at first.
@@ -59,7 +59,7 @@ struct ModelGroup {
   bool paused = false;
   bool parked = false;
   ModelBucket bucket;
-  std::uint64_t leased = 0;  // the last receive that got something of it (S32)
+  std::uint64_t leased = 0;  // the last receive that delivered from it (S32)
 };
 
 /// S18.
@@ -70,14 +70,14 @@ struct ModelSession {
   Milliseconds idle{};
 };
 
-/// S39: what was asked, how far it is, and what is left of what was there when it began.
+/// S39: the request, its progress, and which of the initial messages remain.
 struct ModelRedrive : RedriveRow {
   std::vector<Sequence> waiting;
   ModelBucket tokens;
   LeaseTime next;
 };
 
-/// S41: on its way to another shard.
+/// S41: in transit to another shard.
 struct ModelMoving {
   std::uint64_t after = 0;    // the number before it in its chain; 0 = the first
   std::uint64_t redrive = 0;  // which one; 0 = it was dead-lettered
@@ -96,8 +96,8 @@ struct ModelQueue : QueueConfig {
   std::map<std::string, ModelGroup> groups;
   std::map<std::string, std::pair<MessageId, WallTime>> firsts;  // S17: of a deduplication id, and until when
   std::map<std::string, std::vector<Grant>> attempts;            // S21: what each attempt id got
-  std::uint64_t turn = 0;  // last place given in a ring, or age of a group
-  /// Of messages without a group, which stand before all others at first.
+  std::uint64_t turn = 0;                                        // last ring position or group age assigned
+  /// The ring positions of messages without a group, which initially precede all others.
   std::array<std::uint64_t, limits::priority_count> plain_places{};
   std::array<int, limits::priority_count> credits{};
   ModelBucket bucket;
@@ -168,7 +168,7 @@ struct ModelQueue : QueueConfig {
     return closed ? LeaseTime::never() : groups.at(group_id).bucket.ready(options.group_rate);
   }
 
-  /// The first message that is so, null when none is.
+  /// The first message that matches, or null.
   ModelMessage* first(auto is) {
     for (auto& [position, m] : messages) {
       if (is(m)) return &m;

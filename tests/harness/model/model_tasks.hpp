@@ -1,6 +1,5 @@
 #pragma once
-// The reference model: tasks that go on by themselves. Redrives, what goes to other shards and comes back,
-// and schedules.
+// The reference model's background tasks: redrives, moves between shards, and schedules.
 
 #include "harness/model/catalog_model.hpp"
 #include "harness/model/model_commands.hpp"
@@ -77,7 +76,7 @@ struct ModelTasks : ModelCommands {
     if (auto& redrive = need(stop.queue).redrive) redrive->finished = true;
   }
 
-  /// As far as its rate and the depth of its target let it.
+  /// Advances the redrive as far as its rate and its target's depth allow.
   void go_on(ModelQueue& queue, ModelRedrive& redrive) {
     const RateLimit rate{std::uint64_t{redrive.rate} * 1000, std::max<std::uint32_t>(1, redrive.rate / 10)};
     for (auto& waiting = redrive.waiting; redrive.tokens.ready(rate) <= now.lease;
@@ -152,7 +151,7 @@ struct ModelTasks : ModelCommands {
     reply.count = need(removed.queue).schedules.erase(std::string(removed.name));
   }
 
-  /// Those that come after the last known one, as far as there is room for them.
+  /// Adds the runs after the last known one, up to the capacity.
   static void add_runs(ScheduleRow& row, std::span<const std::int64_t> runs_ms) {
     for (const std::int64_t ms : runs_ms) {
       const WallTime last = row.runs.empty() ? row.last : row.runs.back();
@@ -160,7 +159,7 @@ struct ModelTasks : ModelCommands {
     }
   }
 
-  /// All that is due.
+  /// Executes all due runs.
   void take_runs(ModelQueue& queue, ModelSchedule& row) {
     const auto catch_up = [&] {  // one for all that were missed
       row.caught_up = 0;

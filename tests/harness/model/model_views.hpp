@@ -1,5 +1,5 @@
 #pragma once
-// The reference model as the engine shows itself: effects, facts, lists.
+// Presents the reference model in the engine's types: effects, stats, lists.
 
 #include <span>
 #include <vector>
@@ -15,7 +15,7 @@ engine::Effects apply(ReferenceModel& model, const engine::EntryHeader& header,
                       std::span<const engine::Command> commands);
 
 engine::QueueFacts facts(const ModelQueue& queue);
-/// By position: every live message whose time has not passed.
+/// Every live, unexpired message, by position.
 std::vector<engine::MessageInfo> list(const ReferenceModel& model, QueueId queue);
 std::vector<engine::GroupInfo> groups(const ModelQueue& queue, std::optional<GroupState> state = {});
 engine::MovingMessage moving_of(const engine::MovingRow::Key& key, const ModelMoving& moving);

@@ -60,7 +60,7 @@ void adopt_cause(ReferenceModel& model, const OpenQuestion& question, engine::No
   note.cause = note.history.back().cause = cause;
 }
 
-/// Gives the values that these groups have to them in another order.
+/// Reassigns these groups' values in ascending order.
 void hand_out(const std::map<Sequence, ModelGroup*>& in_order, auto value) {
   std::set<std::uint64_t> values;
   for (const auto& [position, group] : in_order) values.insert(value(*group));
@@ -139,7 +139,7 @@ bool places_left_open(const ReferenceModel& before, const ReferenceModel& model,
       const auto& [position, m] = entry;
       return m.group_id == name && m.state == engine::MessageState::ready && is.messages.contains(position);
     });
-    // Alone it comes first in either case.
+    // A group that is alone comes first in either case.
     const bool has_others = std::ranges::any_of(is.messages, [&](const auto& entry) {
       const ModelMessage& m = entry.second;
       return m.state == engine::MessageState::ready && m.group_id != name;
@@ -164,7 +164,7 @@ std::string adopt(ReferenceModel& model, const std::vector<OpenQuestion>& questi
       continue;
     }
     const auto at = find(messages, question.id);
-    if (answer == nullptr && at == messages.end()) continue;  // it went on at once
+    if (answer == nullptr && at == messages.end()) continue;  // it moved on immediately
     if (answer == nullptr || at == messages.end())
       return "an expired message is not in the dead-letter queue";
     adopt_cause(model, question, at->second.note, answer->note);

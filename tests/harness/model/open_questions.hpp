@@ -1,7 +1,7 @@
 #pragma once
-// What the semantics leave open about an entry, and how the model takes over the engine's answer once it is
-// seen to be among the allowed ones: where dead-lettered messages of one entry stand among each other when
-// times are among the causes, and how long a retry with jitter waits.
+// Where the semantics leave an entry's result unspecified, the model adopts the engine's answer if it is an
+// allowed one: the relative order of messages dead-lettered by one entry when deadlines are among the causes,
+// and the length of a retry delay with jitter.
 
 #include <string>
 #include <vector>
@@ -17,19 +17,19 @@ struct OpenQuestion {
   MessageId id;
   bool either_cause = false;  // time-to-live and retention both had passed
 
-  /// Its answer stands in the row of a message that waits to be moved.
+  /// Whether the answer is in the row of a message that waits to be moved.
   bool moves() const { return kind == transfer || kind == moved_retry; }
 };
 
-/// About an entry, out of the states before and after it.
+/// The open questions of an entry, derived from the states before and after it.
 std::vector<OpenQuestion> open_questions(const ReferenceModel& before, const ReferenceModel& model);
 
-/// Whether a group's place in its ring is open, which no answer shows: all that it had went because of times,
-/// before or after the next ones came because of times.
+/// Whether a group's ring position is unspecified and unobservable: timers removed all its messages, either
+/// before or after timers added the next ones.
 bool places_left_open(const ReferenceModel& before, const ReferenceModel& model,
                       const std::vector<OpenQuestion>& questions);
 
-/// Takes over the answers to all questions about `queue`; says what is not allowed about them, or nothing.
+/// Adopts the answers to all questions about `queue`. Returns the violation, or an empty string.
 /// `turn` is the queue's before the entry.
 std::string adopt(ReferenceModel& model, const std::vector<OpenQuestion>& questions, QueueId queue,
                   std::uint64_t turn, const std::vector<engine::MessageInfo>& answers);
@@ -37,8 +37,8 @@ std::string adopt(ReferenceModel& model, const std::vector<OpenQuestion>& questi
 std::string adopt(ReferenceModel& model, const std::vector<OpenQuestion>& questions, QueueId queue,
                   const std::vector<engine::MovingMessage>& answers);
 
-/// Takes over how long groups of a FIFO queue are held by retry delays with jitter (S46); says what is not
-/// allowed about it, or nothing.
+/// Adopts how long retry delays with jitter hold the groups of a FIFO queue (S46). Returns the violation, or
+/// an empty string.
 std::string adopt_held(ModelQueue& queue, const std::vector<engine::GroupInfo>& answers);
 
 /// Whether a retry delay with jitter shows in no answer: of a FIFO group only the longest does, and none of a

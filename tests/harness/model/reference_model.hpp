@@ -1,6 +1,6 @@
 #pragma once
-// The reference model: docs/semantics.md said naively, in maps and linear scans. Here are an entry and what
-// it finds due, sessions, and explanations. Must not share any logic with the engine.
+// The reference model: a naive implementation of docs/semantics.md with maps and linear scans. This file
+// covers entries, timers, sessions and explanations. Must not share any logic with the engine.
 
 #include <functional>
 
@@ -11,7 +11,7 @@ namespace peerq::model {
 struct ReferenceModel : ModelTasks {
   using ModelTasks::run;
 
-  /// What the stamps made due, one after the other, then the commands (S3).
+  /// Fires the timers that are due at the entry's stamps, in order, then runs the commands (S3).
   Effects apply(const EntryView& entry) {
     effects = {};
     now = entry.header.stamps;
@@ -36,10 +36,10 @@ struct ReferenceModel : ModelTasks {
   /// In the order in which an entry handles them.
   enum Stage : std::uint8_t { lease, token, session_end, calendar, window, run_due, outcome_end, redriving };
   static bool by_calendar(Stage stage) { return stage >= calendar && stage <= outcome_end; }
-  /// Of one time by the place of a message, or the age of a group.
+  /// Ties are broken by the message's position or the group's age.
   using Timer = std::tuple<Stage, std::int64_t, QueueId, std::uint64_t>;
 
-  /// All that happens by itself, and when.
+  /// Visits every pending timer.
   void timers(auto visit) {
     for (auto& [id, queue] : queues) {
       for (auto& [position, m] : queue.messages) {
@@ -117,7 +117,7 @@ struct ReferenceModel : ModelTasks {
     return first;
   }
 
-  /// Nothing happened: who waits on, for messages or for room, makes the same request again.
+  /// Whether the request had no effect, so that a caller waiting for messages or capacity repeats it.
   bool waits(const CommandBody& body, const Reply& first) const {
     std::set<errc> codes;
     if (first.code != errc::ok) codes.insert(first.code);
@@ -151,7 +151,7 @@ struct ReferenceModel : ModelTasks {
     }
   }
 
-  // What it shows: the same questions that the engine answers.
+  // Queries: the same ones that the engine answers.
 
   /// What one receive without bounds of its own would get; exact without rates and caps of groups.
   std::uint64_t deliverable(QueueId id) const {

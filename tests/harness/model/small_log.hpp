@@ -101,7 +101,7 @@ class SmallLog {
     return numbers;
   }
 
-  /// The calendar is suspect from the next entry on, or no more.
+  /// Sets whether the wall clock is suspect, from the next entry on.
   void halt(bool halted) { header_.expiry_halted = halted; }
 
   engine::Reply receive(QueueId queue, std::uint32_t most) {

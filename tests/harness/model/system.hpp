@@ -1,5 +1,5 @@
 #pragma once
-// What a random log is run against: the engine in one of its settings, behind the model's questions.
+// The system that a random log runs against: one configuration of the engine, behind the model's interface.
 
 #include <memory>
 #include <optional>
@@ -51,7 +51,7 @@ class System {
   virtual bool checkpoint() { return false; }
   /// Forgets what is in memory and recovers; false when this system cannot.
   virtual bool restart() { return false; }
-  /// Goes on with tables that got the state in chunks of this size; false when this system cannot.
+  /// Continues on tables restored from a snapshot in chunks of this size; false if unsupported.
   virtual bool restore(std::size_t /*chunk_bytes*/) { return false; }
 };
 

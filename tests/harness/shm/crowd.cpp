@@ -28,7 +28,7 @@ std::size_t descriptors_count() {
   return static_cast<std::size_t>(std::distance(begin(all), end(all)));
 }
 
-/// Something that is counted until it is enough.
+/// A counter that can be awaited.
 class Tally {
  public:
   void add() {
@@ -49,7 +49,7 @@ class Tally {
   std::size_t count_ = 0;
 };
 
-/// Counts what happens, and on the listening side sends back what comes.
+/// Counts connection events and, on the listening side, echoes frames.
 class Guest final : public port::ConnectionHandler {
  public:
   Guest(Tally& opened, Tally& frames, std::shared_ptr<port::Connection> echoes = nullptr)

@@ -11,7 +11,7 @@ namespace peerq::test {
 struct CrowdResult {
   /// How many were open at one time.
   std::size_t connections = 0;
-  /// How many of those got back what they sent while all were open.
+  /// How many of them received their echo while all were open.
   std::size_t answers = 0;
   /// Memory and descriptors that the listening process took for them.
   std::size_t resident_bytes = 0;

@@ -17,7 +17,7 @@ namespace {
 constexpr std::size_t hostile_ring_bytes = 4'096;
 constexpr std::size_t memory_growth_max = std::size_t{64} * 1024 * 1024 + sanitizer_bytes;
 
-/// A listener that sends back what comes, and counts how connections end.
+/// An echo listener that counts how connections end.
 class EchoHost {
  public:
   EchoHost()
@@ -31,7 +31,7 @@ class EchoHost {
 
   const std::string& address() const noexcept { return listener_->address(); }
 
-  /// Waits until so many connections have ended; false when that takes too long.
+  /// Waits until `count` connections have ended; returns false on timeout.
   bool wait_for_ends(std::uint64_t count) {
     std::unique_lock lock(mutex_);
     return changed_.wait_for(lock, patience, [&] { return count_ >= count; });
@@ -70,7 +70,7 @@ class EchoHost {
   std::unique_ptr<port::Listener> listener_;
 };
 
-/// A number of the kind that finds mistakes.
+/// An edge-case number that is likely to expose bugs.
 std::uint64_t odd_number(crash::Random& random, std::uint64_t near) {
   switch (random.below(5)) {
     case 0: return random.next();
@@ -96,7 +96,7 @@ void intrude(RawSide& side, crash::Random& random) {
       break;
     case 5: out.bytes[random.below(hostile_ring_bytes)] = static_cast<std::byte>(random.next()); break;
     default: {
-      // Something that is read: a frame's head, and as many bytes as come.
+      // Data that the listener reads: a frame header and an arbitrary number of bytes.
       const auto head = port::frame_head(random.chance(1, 4) ? random.next() : 1 + random.below(3'000));
       std::uint64_t written = out.head->written.load();
       for (const std::byte byte : head) out.bytes[written++ % hostile_ring_bytes] = byte;
@@ -106,7 +106,7 @@ void intrude(RawSide& side, crash::Random& random) {
   if (random.chance(1, 2)) side.wire().wake_other();
 }
 
-/// Whether an honest connection gets back what it sends.
+/// Whether a well-behaved connection receives its echo.
 bool is_served(RawSide& honest, std::uint64_t round) {
   std::vector<std::byte> frame(port::frame_head_size + 1'024, static_cast<std::byte>(round));
   const auto head = port::frame_head(1'024);

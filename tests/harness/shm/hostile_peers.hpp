@@ -1,6 +1,6 @@
 #pragma once
-// Peers that write anything into the memory they share, while an honest one at the same listener must not
-// notice.
+// Peers that write garbage to their shared memory. A well-behaved peer of the same listener must be
+// unaffected.
 
 #include <cstdint>
 #include <map>

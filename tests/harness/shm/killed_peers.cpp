@@ -27,12 +27,12 @@ namespace {
 
 using Clock = std::chrono::steady_clock;
 
-/// Small, so that writers wait and what is written goes round.
+/// Small, so that writers block and the ring wraps around.
 constexpr std::size_t peer_ring_bytes = 4'096;
 constexpr std::size_t greeting_bytes = 6'000;
 constexpr std::size_t frame_bytes_max = 10'000;
 
-/// A frame as it lies in the stream; its bytes follow from its size and its first byte.
+/// An encoded frame, determined by its size and its first byte.
 std::vector<std::byte> framed(std::size_t size, std::uint8_t first) {
   const auto head = port::frame_head(size);
   std::vector<std::byte> bytes(head.begin(), head.end());
@@ -46,7 +46,7 @@ bool is_whole(Bytes frame) {
   return equal(Bytes(expected).subspan(port::frame_head_size, frame.size()), frame);
 }
 
-/// What the process sees that is not killed.
+/// What the surviving process observes.
 class Survivor {
  public:
   Survivor()
@@ -100,7 +100,7 @@ class Survivor {
    private:
     Survivor& survivor_;
     std::shared_ptr<port::Connection> connection_;
-    /// Who is killed early ends before.
+    /// A peer that is killed early disconnects before this is set.
     bool is_open_ = false;
   };
 
@@ -125,7 +125,7 @@ class Survivor {
   std::unique_ptr<port::Listener> listener_;
 };
 
-/// Sends frames of all sizes and reads what comes back, until it is killed.
+/// Sends frames of all sizes and reads the replies until it is killed.
 int talk(const std::string& address, std::uint64_t seed, std::atomic<std::uint64_t>& connected) {
   RawSide side(address);
   connected = seed;
@@ -164,7 +164,7 @@ int send_and_receive(const std::string& address) {
   return 0;
 }
 
-/// Kills a child after so many instructions. **Returns** how many it made: fewer when it came to its end.
+/// Kills a child after `steps` instructions. **Returns** how many it executed: fewer if it finished first.
 std::uint64_t kill_after(const std::string& address, std::uint64_t steps) {
   const pid_t child = crash::start_fork([&] { return send_and_receive(address); });
   std::uint64_t made = 0;
@@ -180,7 +180,7 @@ std::uint64_t kill_after(const std::string& address, std::uint64_t steps) {
   return made;
 }
 
-/// Every other one has connected before, however long that takes here.
+/// Kills children at random times. Every second child is first given time to connect.
 void kill_by_time(const std::string& address, std::uint64_t kills, std::uint64_t seed) {
   void* const shared = ::mmap(nullptr, sizeof(std::atomic<std::uint64_t>), PROT_READ | PROT_WRITE,
                               MAP_SHARED | MAP_ANONYMOUS, -1, 0);
@@ -213,7 +213,7 @@ int run_killed_peers_task(const crash::Task& task) {
   const std::uint64_t steps = kill_after(address, ~std::uint64_t{0});
   for (std::uint64_t i = 1; i < kills; ++i) kill_after(address, steps < kills ? i : steps * i / kills);
   std::ofstream(task.at("steps")) << steps;
-  return steps > 100 ? 0 : 1;  // fewer are no send and no receive
+  return steps > 100 ? 0 : 1;  // a send and a receive take more steps
 }
 
 KilledPeersResult run_killed_peers(const KilledPeersOptions& options) {

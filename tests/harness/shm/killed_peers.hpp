@@ -1,5 +1,5 @@
 #pragma once
-// Processes that die at a connection, at any moment and at every step, while this one looks at what is left.
+// Kills connected processes at random times or at each instruction, and checks what the survivor observes.
 // The workers are single threads (raw_side.hpp), so that they can be forked a thousand times in a second.
 
 #include <cstdint>
@@ -19,7 +19,7 @@ struct KilledPeersOptions {
 
 struct KilledPeersResult {
   std::uint64_t kills = 0;
-  /// Of those killed, how many had been connected, and what had come from them.
+  /// How many of the killed processes had connected, and what was received from them.
   std::uint64_t connections = 0;
   std::uint64_t frames = 0;
   /// Machine instructions of the steps, when killed by step.

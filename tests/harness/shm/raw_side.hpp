@@ -1,5 +1,5 @@
 #pragma once
-// The dialling side of a connection by hand: one thread, no transport, every step in the open.
+// A manually driven client side of a connection: one thread, no transport, every step explicit.
 
 #include <chrono>
 #include <string>
@@ -8,20 +8,20 @@
 
 namespace peerq::test {
 
-/// The end of the other side is noticed at once, on a busy machine later; after this, never.
+/// The timeout for detecting a disconnect, which is immediate unless the machine is busy.
 inline constexpr auto patience = std::chrono::seconds(20);
 
-/// **Ownership** its end is the death of its process to the other side.
+/// **Ownership** to the other side, its destruction looks like the death of the process.
 class RawSide {
  public:
-  /// Throws std::runtime_error when nobody listens, or this side is refused.
+  /// Throws std::runtime_error if there is no listener or the connection is refused.
   explicit RawSide(const std::string& address);
 
-  /// Blocks until all of it is in the ring. False when the other side ended.
+  /// Blocks until all bytes are in the ring. Returns false if the other side disconnected.
   bool write(Bytes bytes);
-  /// Blocks until something came; how much, 0 when the other side ended.
+  /// Blocks until data arrives. Returns the byte count, or 0 if the other side disconnected.
   std::size_t read(std::span<std::byte> room);
-  /// Blocks until the other side ended, and says whether it has told so.
+  /// Blocks until the other side disconnects. Returns whether it closed cleanly.
   bool wait_for_end();
 
   shm::Wire& wire() noexcept { return wire_; }
@@ -29,7 +29,7 @@ class RawSide {
   shm::RingReader& reader() noexcept { return reader_; }
 
  private:
-  /// Until something happens. False when that is the other side's end.
+  /// Blocks until the next event. Returns false if the other side disconnected.
   bool sleep();
 
   shm::Wire wire_;

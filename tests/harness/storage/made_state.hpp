@@ -1,6 +1,5 @@
 #pragma once
-// A state of the data shard that never was one: messages with payloads, as many as a test wants, made while
-// they are asked for.
+// A synthetic snapshot of the data shard: any number of messages with payloads, generated on demand.
 
 #include <cstddef>
 #include <cstdint>
@@ -15,7 +14,7 @@ struct MadeStateOptions {
   std::uint64_t messages = 100;
   std::size_t payload_bytes = 1'000;
   std::size_t chunk_bytes = 100'000;
-  /// Tells it from others.
+  /// Distinguishes this snapshot from others.
   LogIndex applied{100};
 };
 

@@ -1,6 +1,6 @@
 #pragma once
-// The test kit's StateStore by itself: what LmdbState is on disk. What `write` was given is durable at once;
-// a write can be told to fail.
+// The test kit's StateStore on its own, the in-memory counterpart of LmdbState. Writes are durable at once,
+// and can be made to fail.
 
 #include <utility>
 
@@ -13,7 +13,7 @@ class MemoryState {
   storage::StagingStateStore& store() noexcept { return state_; }
   const testkit::SimTables& tables() const noexcept { return tables_; }
 
-  /// The next write does nothing and answers this.
+  /// The next write does nothing and returns this error.
   void fail_next_write(Error error) { failure_ = std::move(error); }
 
  private:

@@ -1,5 +1,5 @@
 #pragma once
-// A directory of its own for a test, gone afterwards.
+// A temporary directory for one test.
 
 #include <cstdlib>
 #include <filesystem>

@@ -1,5 +1,5 @@
 #pragma once
-// A node in small for tests of storage: commits each entry to the store's log, applies it, checkpoints and
+// A minimal node for storage tests: commits each entry to the store's log, applies it, checkpoints and
 // trims when due, and recovers as a node does. One thread, its own clock.
 
 #include <cstdint>
@@ -31,7 +31,7 @@ class StoreDriver {
   port::Store& store() { return *store_; }
   port::QueueMachine& machine() { return store_->queues(data_shard); }
   port::StateMachine& machine(ShardId shard) { return testkit::machine_of(*store_, shard); }
-  /// Another seam than the system's; before `open`.
+  /// Replaces the real file system. Call before `open`.
   void use(port::FileSystem& file_system) { file_system_ = &file_system; }
   void use(std::shared_ptr<storage::DiskShare> share) { share_ = std::move(share); }
   void use(storage::ShrinkOptions shrink) { shrink_ = shrink; }
@@ -47,7 +47,7 @@ class StoreDriver {
   /// Receives up to `max` and reads every payload.
   Result<std::vector<engine::Grant>> receive(std::uint32_t max, std::uint64_t queue = 0);
   Result<void> erase(const std::vector<engine::Grant>& grants, std::uint64_t queue = 0);
-  /// Receives and deletes until nothing is left; how many.
+  /// Receives and deletes until the queue is empty. Returns the count.
   Result<std::size_t> drain(std::uint64_t queue = 0);
 
   /// Freezes, writes, finishes and trims, due or not.

@@ -1,5 +1,5 @@
 #pragma once
-// A file's bytes at once, for tests that look at or replace what is on disk.
+// Whole-file I/O, for tests that inspect or replace what is on disk.
 
 #include <fstream>
 #include <iterator>
