@@ -1,6 +1,5 @@
-// What went wrong: creating or deleting a queue is an entry of the catalog and then one of the queue's shard.
-// When the second could not be written, nobody answered the caller, not even at its deadline. Found by I/O
-// errors.
+// Disk errors during a checkpoint, or while a queue is created or deleted. Creating or deleting a queue takes
+// a catalog entry and then an entry in the queue's shard. The caller gets a reply even if the second fails.
 #include <catch2/catch_test_macros.hpp>
 
 #include "peerq/testkit/node.hpp"
@@ -52,6 +51,27 @@ TEST_CASE("a queue whose configuration meets a full disk is answered at the dead
   simulation.disk().set_full(false);
   simulation.run_for(1s);
   CHECK(node.open_queue("second"));
+}
+
+TEST_CASE("a checkpoint that fails to be written stops the node, and loses nothing") {
+  Simulation simulation;
+  {
+    auto node = open_node(simulation).value();
+    const auto queue = node.create_queue("work").value();
+    const auto other = node.create_queue("other", {.durability = Durability::interval}).value();
+    REQUIRE(queue.send("acknowledged"));
+    simulation.disk().fail_next_checkpoint();
+    const auto closed = node.close();
+    REQUIRE_FALSE(closed);
+    CHECK(closed.error() == errc::node_failed);
+    CHECK(simulation.observer()->count(NodeEvent::node_failed) == 1);
+  }
+  simulation.boot();
+  auto node = open_node(simulation).value();
+  const auto received = node.open_queue("work").value().receive().value();
+  REQUIRE(received.size() == 1);
+  CHECK(received[0].body() == "acknowledged");
+  CHECK(node.open_queue("other"));
 }
 
 }  // namespace

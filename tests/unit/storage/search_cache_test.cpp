@@ -1,14 +1,12 @@
-// A shard remembers its last search in the tables on disk until they change. It knew that by the address of
-// the snapshot: the one after the next could lie where the old one had been, and what a checkpoint had added
-// meanwhile was not found.
+// A shard caches its last search in the on-disk tables. A new snapshot must invalidate the cache, even if it
+// is allocated at the address of an earlier snapshot.
 #include <catch2/catch_test_macros.hpp>
 
 #include "harness/storage/memory_state.hpp"
 #include "storage/machines/shard_delta.hpp"
 #include "storage/tables/delta_budget.hpp"
 
-using namespace peerq;
-
+namespace peerq::search_cache_test {
 namespace {
 
 engine::ReadyRow::Key key_of(std::uint64_t number) { return {QueueId(1), Sequence{number}}; }
@@ -20,8 +18,6 @@ void insert_and_checkpoint(storage::ShardDelta& shard, std::uint64_t number) {
   REQUIRE(shard.write().has_value());
   REQUIRE(shard.finish().has_value());
 }
-
-}  // namespace
 
 TEST_CASE("a row of a checkpoint is found after checkpoints of other shards") {
   test::MemoryState state;
@@ -39,3 +35,6 @@ TEST_CASE("a row of a checkpoint is found after checkpoints of other shards") {
   REQUIRE(first().has_value());
   CHECK(first()->key == key_of(1));
 }
+
+}  // namespace
+}  // namespace peerq::search_cache_test

@@ -1,7 +1,5 @@
-// What went wrong: what is erased stands in a delta until a checkpoint is through, and some looks at the
-// first row of a range passed all of it again each time: taking n messages from a group, giving back n leases
-// of a session, reclaiming n groups took n * n steps. Found by the benchmark of a deep group. So did n sends
-// to a full queue that drops its oldest messages; found by a review.
+// Erased rows stay in a delta as tombstones until the next checkpoint. The engine must not scan them again
+// each time it looks up the first row of a range, or n operations would take n * n steps.
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 #include <iterator>
@@ -13,7 +11,7 @@
 #include "peerq/engine/queue/queue_engine.hpp"
 #include "storage/tables/memory_tables.hpp"
 
-namespace peerq::engine {
+namespace peerq::engine::range_scan_cost {
 namespace {
 
 /// Tables that keep in mind what was erased, and count how much of it is passed on the way to a first row.
@@ -182,4 +180,4 @@ TEST_CASE("asking for the counters of a queue does not pass the messages that we
 }
 
 }  // namespace
-}  // namespace peerq::engine
+}  // namespace peerq::engine::range_scan_cost

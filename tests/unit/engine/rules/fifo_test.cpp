@@ -1,7 +1,4 @@
-// What went wrong with the retry delay of a FIFO group: retention and aging did not count from its end; it
-// did not end while the calendar was suspect; it stayed on a group that had no message any more; a shorter
-// one of an earlier message cut it off; it stayed when its message was deleted, cancelled or expired. Found
-// by random logs and by a review.
+// FIFO queues: batches, retry delays, parked groups and receives from several queues.
 #include <catch2/catch_test_macros.hpp>
 
 #include "harness/model/small_log.hpp"
@@ -9,6 +6,28 @@
 
 namespace peerq::model {
 namespace {
+
+TEST_CASE("S14 in a FIFO batch entries of a group fail after a failed one of that group") {
+  const auto system = setting("naive").make();
+  SmallLog log(*system);
+  QueueOptions options;
+  options.type = QueueType::fifo;
+  options.max_message_size = 10;
+  const QueueId queue = log.create(options);
+  std::vector<engine::SendItem> items(4);
+  for (auto& item : items) {
+    item.payload = as_bytes("body");
+    item.counted_bytes = 4;
+    item.group_id = as_bytes("a");
+  }
+  items[1].counted_bytes = 11;
+  items[3].group_id = as_bytes("b");
+  const auto reply = log.run(engine::Send{queue, false, items});
+  CHECK(reply.items.at(0).code == errc::ok);
+  CHECK(reply.items.at(1).code == errc::message_too_large);
+  CHECK(reply.items.at(2).code == errc::message_too_large);
+  CHECK(reply.items.at(3).code == errc::ok);
+}
 
 /// A FIFO queue with messages in group a that are leased.
 struct Fifo {
@@ -128,6 +147,38 @@ TEST_CASE("S46 the next longest retry delay of a FIFO group holds it when the lo
   CHECK(fifo.log.receive(fifo.queue, 3).grants.empty());
   fifo.log.pass(Milliseconds(1), Milliseconds(1));
   CHECK(fifo.log.receive(fifo.queue, 3).grants.size() == 2);
+}
+
+TEST_CASE(
+    "S40 S45 that the attempts are used up wins over a time that passed in flight, also with park_group") {
+  const auto system = setting("naive").make();
+  SmallLog log(*system);
+  QueueOptions options;
+  options.type = QueueType::fifo;
+  options.poison = Poison::park_group;
+  options.max_receives = 1;
+  const QueueId queue = log.create(options);
+  log.send_to(queue, "a", limits::priority_default, {}, 10);
+  const auto lease = log.receive(queue, 1).grants.at(0).lease;
+  log.pass(Milliseconds(0), Milliseconds(100));
+  log.settle(queue, engine::Verb::nack, lease);
+  CHECK(system->facts(queue, log.now())->counters.expired == 0);
+  log.send_to(queue, "a");
+  CHECK(log.receive(queue, 1).grants.empty());  // parked
+}
+
+TEST_CASE("S27 S43 a FIFO group goes on giving in a receive from several queues") {
+  const auto system = setting("naive").make();
+  SmallLog log(*system);
+  QueueOptions options;
+  options.type = QueueType::fifo;
+  const QueueId queue = log.create(options);
+  for (int i = 0; i < 3; ++i) log.send_to(queue, "a");
+  engine::ReceiveSeveral several;
+  const std::vector<engine::WeightedQueue> queues{{queue, 1}};
+  several.queues = queues;
+  several.max_messages = 2;
+  CHECK(log.run(several).grants.size() == 2);
 }
 
 }  // namespace

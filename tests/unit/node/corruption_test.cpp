@@ -1,5 +1,4 @@
-// What went wrong: a shard that met a damaged row while it was only asked (for a queue, for what is ready)
-// answered as if there were nothing: queue_not_found, or an empty receive. Found by damaged files.
+// Reads that hit a corrupt row report the corruption instead of an empty result.
 #include <catch2/catch_test_macros.hpp>
 #include <filesystem>
 
@@ -11,7 +10,7 @@ namespace peerq {
 namespace {
 
 /// The first error that the queue and its one message meet; ok when both are there.
-errc look(const std::string& directory) {
+errc first_read_error(const std::string& directory) {
   auto node = Node::open({.data_dir = directory});
   if (!node) return node.error().code;
   const auto listed = node->list_queues({});
@@ -41,7 +40,7 @@ TEST_CASE("damage of a queue's rows is told as damage, never as a queue or a mes
     std::string bytes = state;
     bytes[at + 2] = static_cast<char>(bytes[at + 2] ^ 1);
     test::write_file(damaged + "/state/data.mdb", bytes);
-    const errc met = look(damaged);
+    const errc met = first_read_error(damaged);
     INFO("at " << at << ": " << name_of(met));
     CHECK((met == errc::ok || met == errc::corrupt));
     if (met == errc::corrupt) ++found;

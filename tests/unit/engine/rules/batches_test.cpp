@@ -1,6 +1,4 @@
-// What went wrong: a transaction that failed had dropped messages; one on a queue above its limit deleted,
-// but did not send; one that dropped a message into a queue to which it sent did not send there, and said
-// that it had succeeded. Found by random logs.
+// Batches and transactions: queue limits, overflow policies and deduplication.
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 
@@ -9,6 +7,74 @@
 
 namespace peerq::model {
 namespace {
+
+TEST_CASE("S14 S15 behind a message of a batch that waits for room all wait, but for duplicates") {
+  const auto system = setting("naive").make();
+  SmallLog log(*system);
+  QueueOptions options;
+  options.max_message_size = 10;
+  options.max_bytes = 10;
+  options.overflow = Overflow::block;
+  const QueueId queue = log.create(options);
+  log.send(queue, {SmallLog::item({}, limits::priority_default, "id")});
+  auto items = std::vector<engine::SendItem>(4, SmallLog::item());
+  items[1].counted_bytes = 7;
+  items[2] = SmallLog::item({}, limits::priority_default, "id");
+  items[3].counted_bytes = 1;
+  const auto reply = log.send(queue, items);
+  CHECK(reply.items.at(0).code == errc::ok);
+  CHECK(reply.items.at(1).code == errc::queue_full);
+  CHECK(reply.items.at(2).deduplicated);
+  CHECK(reply.items.at(3).code == errc::queue_full);
+  options.overflow = Overflow::reject;
+  log.change(queue, options);
+  items[0].counted_bytes = 0;
+  CHECK(log.send(queue, items).items.at(3).code == errc::ok);  // nobody waits: what fits is sent
+}
+
+TEST_CASE("S17 a cancel forgets the id of the message that it takes out, not that of a newer one") {
+  const auto system = setting("naive").make();
+  SmallLog log(*system);
+  QueueOptions options;
+  options.deduplication_window = Milliseconds(1000);
+  const QueueId queue = log.create(options);
+  const auto once = SmallLog::item({}, limits::priority_default, "once");
+  const MessageId old = log.send(queue, {once}).items.at(0).id;
+  log.pass(Milliseconds(1000), Milliseconds(1000));
+  const MessageId newer = log.send(queue, {once}).items.at(0).id;
+  CHECK(newer != old);
+  log.run(engine::Cancel{queue, std::span(&old, 1)});
+  const auto again = log.send(queue, {once}).items.at(0);
+  CHECK(again.deduplicated);
+  CHECK(again.id == newer);
+}
+
+TEST_CASE("S14 S17 an atomic batch of duplicates succeeds in a queue above its limit") {
+  const auto system = setting("naive").make();
+  SmallLog log(*system);
+  const QueueId queue = log.create({});
+  const auto once = SmallLog::item({}, limits::priority_default, "once");
+  log.send(queue, {once, SmallLog::item()});
+  QueueOptions options;
+  options.max_messages = 1;
+  log.change(queue, options);
+  const auto again = log.send(queue, {once}, true);
+  CHECK(again.code == errc::ok);
+  CHECK(log.send(queue, {once}).items.at(0).deduplicated);
+}
+
+TEST_CASE("S14 S15 an atomic batch drops nothing for a message of a lower priority") {
+  const auto system = setting("naive").make();
+  SmallLog log(*system);
+  QueueOptions options;
+  options.overflow = Overflow::drop_oldest;
+  options.max_messages = 2;
+  const QueueId queue = log.create(options);
+  log.send(queue, {SmallLog::item({}, 5), SmallLog::item({}, 5)});
+  // One by one the second of these would be refused: both that are there have a higher priority.
+  CHECK(log.send(queue, {SmallLog::item({}, 9), SmallLog::item({}, 0)}, true).code == errc::queue_full);
+  CHECK(system->facts(queue, log.now())->counters.dropped == 0);
+}
 
 TEST_CASE("S76 a transaction that fails has dropped nothing") {
   const auto system = setting("naive").make();
