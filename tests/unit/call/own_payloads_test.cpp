@@ -4,7 +4,7 @@
 #include <catch2/catch_test_macros.hpp>
 #include <string>
 
-TEST_CASE("a payload of up to 16 KiB lets go of its log entry when it is detached") {
+TEST_CASE("detaching a payload of up to 16 KiB releases its log entry") {
   using namespace peerq;
   const SharedBytes entry = SharedBytes::copy(as_bytes(std::string(60'000, 'e')));
   const auto owners_after = [&entry](std::size_t size, bool shares_entry) {

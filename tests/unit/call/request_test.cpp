@@ -1,4 +1,4 @@
-// Requests, and the parts that carry them, without a node.
+// Requests and the components that carry them, tested without a node.
 
 #include "call/request.hpp"
 
@@ -53,7 +53,7 @@ TEST_CASE("a request is finished once, and a command of the node is handed back 
   CHECK_FALSE(results.take_handed_back());
 }
 
-TEST_CASE("a certain task runs exactly once, and says whether its executor dropped it") {
+TEST_CASE("a certain task runs exactly once, and is told whether its executor dropped it") {
   std::vector<bool> runs;
   const auto note = [&runs](bool is_stopped) { runs.push_back(is_stopped); };
   {

@@ -1,4 +1,4 @@
-// For which peers the answer to a change of users waits.
+// Which peers must apply a change of users before it is acknowledged.
 
 #include "catalog/access_barrier.hpp"
 
@@ -13,7 +13,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// Peer 1 leads, and has applied entry 1. Peer 2 has a replica of a spread shard, and peer 3 has none.
+/// Peer 1 is the leader and has applied entry 1. Peer 2 has a replica of a spread shard, and peer 3 has none.
 struct GuardedCatalog : test::BareShards {
   GuardedCatalog() {
     REQUIRE(catalog.replica.machine->pass(LogIndex(1), Term(1), false, {}).has_value());
@@ -53,7 +53,7 @@ TEST_CASE("a change of users is answered once every reachable peer has applied i
   test.report(2, 1);
   CHECK_FALSE(test.is_answered(test.removal));
   SECTION("the last peer applies it") { test.report(3, 1); }
-  SECTION("it falls silent") { test.advance(900ms); }
+  SECTION("it stops responding") { test.advance(900ms); }
   SECTION("its catalog has stopped") { test.catalog.replica.raft.peers.reports[PeerId(3)].status = {}; }
   SECTION("it stays behind, but has no replica") {
     test.advance(900ms);
@@ -63,7 +63,8 @@ TEST_CASE("a change of users is answered once every reachable peer has applied i
   CHECK(test.removal->error == errc::ok);
 }
 
-TEST_CASE("the removal of a user is not acknowledged while a peer with a replica answers and lacks it") {
+TEST_CASE(
+    "the removal of a user is not acknowledged while a responsive peer with a replica has not applied it") {
   GuardedCatalog test;
   const RequestPointer grant = test.change(engine::GrantRights{"bob", "*", Right::send});
   test.advance(9s);

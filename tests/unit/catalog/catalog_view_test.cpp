@@ -1,4 +1,4 @@
-// The view of the catalog that all shards read, and the rights and places that follow from it.
+// The catalog view that all shards read, and the permissions and queue placement derived from it.
 
 #include <catch2/catch_test_macros.hpp>
 #include <memory>
@@ -134,7 +134,7 @@ TEST_CASE("a change of the desired members reaches the view and the network") {
   CHECK(test.network->expected == std::vector<std::string>{"sim://4"});
 }
 
-TEST_CASE("each request to a queue takes its own right, and the owner and administrators have all (S60)") {
+TEST_CASE("each request to a queue needs its own right, and the owner and administrators have all (S60)") {
   PublishedCatalog test;
   const QueueId queue = test.configure(test.create("jobs"));
   const PrincipalId ann = test.add_user("ann");
@@ -161,7 +161,7 @@ TEST_CASE("each request to a queue takes its own right, and the owner and admini
   CHECK(check(ann, request_to<SendRequest>(QueueId(1))) == errc::ok);  // the engine refuses an unknown queue
 }
 
-TEST_CASE("a request that names several queues takes a right on each, also on another shard (S60)") {
+TEST_CASE("a request that names several queues needs a right on each, even on another shard (S60)") {
   PublishedCatalog test;
   const QueueId own = test.configure(test.create("own"));
   const QueueId other = test.configure(test.create("other"));
@@ -210,7 +210,7 @@ TEST_CASE("every user may send to a reply queue, and only the user of its sessio
   CHECK(check(ann, request_to<ReceiveRequest>(queue)) == errc::permission_denied);
 }
 
-TEST_CASE("finding a queue takes any right, and naming a new dead-letter queue takes manage on both (S60)") {
+TEST_CASE("finding a queue needs any right, and naming a new dead-letter queue needs manage on both (S60)") {
   PublishedCatalog test;
   test.create("jobs", {.dead_letter_queue = "dead"});
   const PrincipalId ann = test.add_user("ann");

@@ -1,5 +1,5 @@
-// The group commit: when it is due, what each shard gets back, and whose turn it is. When storage is full,
-// nothing is lost, the order stays, and writes that free space go first (S54).
+// Group commit: when a commit is due, what each shard gets back, and which shard goes next. When storage is
+// full, no write is lost, the order is kept, and writes that free space go first (S54).
 
 #include "host/log_writer.hpp"
 
@@ -15,7 +15,7 @@ namespace {
 
 using Writes = std::vector<port::LogWrite>;
 
-/// Takes what `has_room` says, and notes it: indices of records, and of trims with a minus.
+/// Accepts the writes that `has_room` allows, and records their indices (negative for trims).
 class NarrowLog final : public port::Log {
  public:
   std::function<bool(const Writes&)> has_room = [](const Writes&) { return true; };
@@ -91,7 +91,7 @@ struct Writer {
   }
 };
 
-TEST_CASE("what fits into the log is not held up by what does not (S54)") {
+TEST_CASE("a nearly full log takes the queued writes in smaller commits, in order (S54)") {
   Writer test;
   test.log.has_room = [](const Writes& writes) { return writes.size() <= 2; };
   for (std::uint64_t index = 1; index <= 9; ++index) test.enqueue(index);
@@ -103,9 +103,9 @@ TEST_CASE("what fits into the log is not held up by what does not (S54)") {
   CHECK(test.writer.room_needed() == 0);
 }
 
-TEST_CASE("a full log forgets what it need not keep before it takes more (S54)") {
+TEST_CASE("a full log is trimmed before it accepts more records (S54)") {
   Writer test;
-  // Room for a record comes with the second trim.
+  // A record fits only after the second trim.
   test.log.has_room = [&](const Writes& writes) {
     const bool trims = writes.size() == 1 && writes[0].records.empty();
     return trims || test.log.written.size() >= 2;
@@ -119,7 +119,7 @@ TEST_CASE("a full log forgets what it need not keep before it takes more (S54)")
   CHECK(test.log.written == std::vector<std::int64_t>{-1, -2, 7, 8});
 }
 
-TEST_CASE("what was due is written to its end, also when a full log had made the writer careful (S82)") {
+TEST_CASE("a due commit writes all queued records, even after a full log has reduced the commit size (S82)") {
   Writer test;
   test.log.has_room = [](const Writes& writes) { return writes.size() <= 2; };
   for (std::uint64_t index = 1; index <= 9; ++index) test.enqueue(index);
@@ -210,7 +210,7 @@ TEST_CASE("a shard that has waited for a commit may build one entry, even if the
   CHECK_FALSE(writer.takes_entry(data_shard));
 }
 
-TEST_CASE("a commit takes what is queued until it goes to the disk") {
+TEST_CASE("a commit includes every write that is queued before it reaches the disk") {
   Writer test;
   LogWriter& writer = test.writer;
   test.enqueue(data_shard, 1);

@@ -18,7 +18,7 @@ std::vector<std::uint64_t> take_numbers(Mailbox& mailbox) {
   return out;
 }
 
-TEST_CASE("a mailbox gives what was put in, oldest first") {
+TEST_CASE("a mailbox returns its requests oldest first") {
   Mailbox mailbox;
   CHECK(take_numbers(mailbox).empty());
   for (std::uint64_t i = 0; i < 5; ++i) mailbox.push(numbered(i));
@@ -26,7 +26,7 @@ TEST_CASE("a mailbox gives what was put in, oldest first") {
   CHECK(mailbox.empty());
 }
 
-TEST_CASE("a mailbox that goes away lets go of what is left in it") {
+TEST_CASE("destroying a mailbox releases the requests left in it") {
   auto request = numbered(1);
   const std::weak_ptr<Request> weak = request;
   {
@@ -37,7 +37,7 @@ TEST_CASE("a mailbox that goes away lets go of what is left in it") {
   CHECK(weak.expired());
 }
 
-TEST_CASE("many threads fill a mailbox; each thread's requests keep their order") {
+TEST_CASE("a mailbox filled by many threads keeps the order of each thread's requests") {
   constexpr std::uint64_t threads = 4;
   constexpr std::uint64_t each = 5'000;
   Mailbox mailbox;

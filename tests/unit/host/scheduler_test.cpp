@@ -148,7 +148,7 @@ TEST_CASE("tasks that a strand sends run after its step, in order, on the thread
   CHECK(simulation.executor()->waiting() == 0);
 }
 
-TEST_CASE("what is posted before its group joins the scheduler waits for the first step") {
+TEST_CASE("tasks posted before their group joins the scheduler wait for the first step") {
   const testkit::Simulation simulation(callers_run);
   Strands test(simulation);
   std::vector<int> seen;
@@ -254,7 +254,7 @@ TEST_CASE("during a commit, small sends share steps unless a deadline could be m
   CHECK(submit(100, 10s) == 1);
 
   test.first.post([&test] { test.enqueue(interval_shard, LogWriter::at_once); });
-  CHECK(submit(100, 10s) == 2);  // nothing says that the commit wakes this shard
+  CHECK(submit(100, 10s) == 2);  // this commit is not known to wake this shard
   REQUIRE_FALSE(test.writer.takes_entry(data_shard));
   for (int i = 0; i < 15; ++i) CHECK(submit(100, 10s) == 2);
   CHECK(submit(100, 10s) == 18);
@@ -440,7 +440,7 @@ TEST_CASE("a step that a stopped executor drops closes the node, and the closing
   CHECK(was_in_closer == std::vector{true});
 }
 
-TEST_CASE("a strand that is held up in a step holds up neither its callers nor another strand") {
+TEST_CASE("a strand that is blocked in a step blocks neither its callers nor another strand") {
   std::promise<void> timer_fired;
   const std::future<void> has_timer_fired = timer_fired.get_future();
   std::vector<int> seen;

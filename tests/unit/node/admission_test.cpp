@@ -1,4 +1,4 @@
-// The way of a request into a shard: routing, admission, the order of sends, and sessions.
+// The path of a request into a shard: routing, admission, the order of sends, and sessions.
 
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>
@@ -216,7 +216,7 @@ TEST_CASE("admission takes a delete on a full disk, and voids receipts of anothe
   }
 }
 
-TEST_CASE("a new leader's sequencer holds sends until it serves, and releases them as they came (S61)") {
+TEST_CASE("a new leader's sequencer holds sends until it is active, then releases them in order (S61)") {
   RoutedShards test;
   SendSequencer& sequencer = test.at_data.sequencer;
   const std::vector<RequestPointer> sends{RoutedShards::send(), RoutedShards::send(), RoutedShards::send()};

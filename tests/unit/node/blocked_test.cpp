@@ -1,4 +1,5 @@
-// Senders that wait for room, in virtual time (S15): what needs no room does not wait, and is no reason to.
+// Senders blocked on a full queue, in virtual time (S15). A send that needs no capacity neither waits nor
+// makes other sends wait.
 
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
@@ -15,7 +16,7 @@ namespace {
 using namespace std::chrono_literals;
 using Results = std::vector<Result<Sent>>;
 
-/// A full queue, and a sender in its line.
+/// A full queue with one blocked sender.
 struct FullQueue {
   std::optional<Result<Sent>> waiting;
   Simulation sim;
@@ -33,7 +34,7 @@ struct FullQueue {
   Transaction duplicate() const { return Transaction().send(queue, "a", {.deduplication_id = "a"}); }
 };
 
-TEST_CASE("a duplicate behind a sender that waits is a success at once (S17, S60)") {
+TEST_CASE("a duplicate succeeds immediately even behind a blocked sender (S17, S60)") {
   FullQueue full;
   const auto begun = full.sim.scheduler().now();
   const auto again = full.queue.send("a", {.deduplication_id = "a", .timeout = 500ms});
@@ -54,9 +55,9 @@ TEST_CASE("a duplicate behind a sender that waits is a success at once (S17, S60
   CHECK(full.waiting->value().id != full.first);
 }
 
-TEST_CASE("the message of a request that waited for room goes at its requester's deadline (S15, S77)") {
+TEST_CASE("the message of a request that was blocked expires at the requester's deadline (S15, S77)") {
   FullQueue full;
-  full.queue.purge().value();  // the first in line is in the queue now
+  full.queue.purge().value();  // admits the blocked sender's message
   full.sim.run_for(1s);
   std::optional<Result<RequestOutcome>> outcome;
   full.queue.request_async("question", {.timeout = 10s},
@@ -71,7 +72,7 @@ TEST_CASE("the message of a request that waited for room goes at its requester's
   CHECK(full.queue.statistics().value().expired == 1);
 }
 
-TEST_CASE("when a batch has waited in vain its duplicates succeed all the same (S15, S17)") {
+TEST_CASE("the duplicates in a blocked batch succeed even if the batch times out (S15, S17)") {
   FullQueue full;
   const std::vector<Message> batch{{"c", {.deduplication_id = "c"}}, {"a", {.deduplication_id = "a"}}};
   const Results results = full.queue.send(batch, {.timeout = 100ms}).value();
@@ -80,7 +81,7 @@ TEST_CASE("when a batch has waited in vain its duplicates succeed all the same (
   CHECK(full.queue.statistics().value().sent == 1);
 }
 
-TEST_CASE("who waits while another sends the same gets that one's message (S15, S17)") {
+TEST_CASE("two blocked sends with the same deduplication id get the same message id (S15, S17)") {
   std::vector<Result<Sent>> told;
   FullQueue full;
   const SendOptions same{.deduplication_id = "c", .timeout = 60s};
@@ -99,7 +100,8 @@ TEST_CASE("who waits while another sends the same gets that one's message (S15, 
   CHECK(told[1].value().id == told[0].value().id);
 }
 
-TEST_CASE("a transaction whose sends are duplicates needs no room, whoever waits (S17, S76)") {
+TEST_CASE(
+    "a transaction that sends only duplicates succeeds on a full queue with blocked senders (S17, S76)") {
   FullQueue full;
   const auto job = full.work.receive().value().at(0);
   CHECK(full.node.transact(Transaction().send(full.queue, "c")).error() == errc::queue_full);
@@ -110,7 +112,7 @@ TEST_CASE("a transaction whose sends are duplicates needs no room, whoever waits
   CHECK(mixed.error() == errc::queue_full);
 }
 
-TEST_CASE("of a transaction a stale receipt is told before a full queue (S60, S76)") {
+TEST_CASE("a transaction reports a stale receipt before a full queue (S60, S76)") {
   FullQueue full;
   const auto job = full.work.receive({.visibility_timeout = 1s}).value().at(0);
   full.sim.run_for(2s);
@@ -120,7 +122,7 @@ TEST_CASE("of a transaction a stale receipt is told before a full queue (S60, S7
   CHECK_FALSE(full.waiting);
 }
 
-TEST_CASE("a session's batch with a duplicate waits until what is new fits (S15, S17)") {
+TEST_CASE("a session's batch with a duplicate waits until its new messages fit (S15, S17)") {
   const bool atomic = GENERATE(false, true);
   std::optional<Result<Results>> told;
   Simulation sim;
@@ -148,7 +150,7 @@ TEST_CASE("a session's batch with a duplicate waits until what is new fits (S15,
   for (std::size_t i = 0; i < 3; ++i) CHECK(again[i].value().id == results[i].value().id);
 }
 
-TEST_CASE("a session's batch that found no room is no answer: it is made when there is room (S15, S18)") {
+TEST_CASE("a session's batch that timed out on a full queue is executed when it is retried (S15, S18)") {
   Simulation sim;
   auto node = open_node(sim).value();
   auto queue = node.create_queue("q", {.max_messages = 3, .overflow = Overflow::block}).value();
@@ -164,7 +166,7 @@ TEST_CASE("a session's batch that found no room is no answer: it is made when th
   for (const auto& one : queue.in(session.request(1)).send(batch).value()) CHECK(one);
 }
 
-TEST_CASE("a batch that must go whole and is larger than the queue is refused at once (S15)") {
+TEST_CASE("an all-or-nothing batch that is larger than the queue is rejected immediately (S15)") {
   Simulation sim;
   auto node = open_node(sim).value();
   QueueOptions options{
@@ -181,7 +183,7 @@ TEST_CASE("a batch that must go whole and is larger than the queue is refused at
   refused(queue.in(session.request(1)).send(std::vector<Message>(4)), "max_messages is 3");
   refused(queue.send(std::vector<Message>(4), {.atomic = true}), "max_messages is 3");
   refused(queue.send(std::vector<Message>(3, {"1234567", {}}), {.atomic = true}), "max_bytes is 20");
-  // What the queue refuses by itself needs no room.
+  // A message that the queue rejects anyway needs no capacity.
   const std::vector<Message> mixed{{"1234567", {}}, {"too large for it", {}}, {"1234567", {}}};
   const Results sent = queue.in(session.request(2)).send(mixed).value();
   CHECK(sent[0]);
@@ -189,7 +191,7 @@ TEST_CASE("a batch that must go whole and is larger than the queue is refused at
   CHECK(sent[2]);
 }
 
-TEST_CASE("who waits for more than a queue holds since its limit was lowered holds up nobody (S9, S15)") {
+TEST_CASE("a blocked batch that exceeds a lowered limit fails, and does not block later sends (S9, S15)") {
   std::optional<Result<Results>> batch;
   std::optional<Result<Sent>> behind;
   Simulation sim;
@@ -212,8 +214,7 @@ TEST_CASE("who waits for more than a queue holds since its limit was lowered hol
   CHECK(*behind);
 }
 
-TEST_CASE(
-    "who sends while a queue begins to let its senders wait is answered, at any moment of it (S9, S15)") {
+TEST_CASE("a send that races with a change to Overflow::block always gets a reply (S9, S15)") {
   for (std::chrono::microseconds at = 0us; at < 4ms; at += 100us) {
     int answered = 0;
     Simulation sim;

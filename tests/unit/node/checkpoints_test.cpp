@@ -1,4 +1,4 @@
-// Checkpoints of the whole node in virtual time: that they come, and whom they hold up.
+// Checkpoints of a whole node in virtual time: when they happen, and what they may block.
 #include <catch2/catch_test_macros.hpp>
 #include <string>
 #include <vector>
@@ -14,7 +14,7 @@ using testkit::Simulation;
 namespace {
 
 const QueueOptions kept_by_interval{.durability = Durability::interval, .sync_interval = 1s};
-/// Small, so that a few thousand messages are worth a checkpoint.
+/// Small, so that a few thousand messages trigger a checkpoint.
 const testkit::SimNodeOptions small_memory{.memory_budget = 2 << 20};
 
 std::vector<Message> thousand() {
@@ -23,12 +23,12 @@ std::vector<Message> thousand() {
 
 }  // namespace
 
-TEST_CASE("an interval queue under sends without a pause gets its checkpoints (S82)") {
+TEST_CASE("an interval queue is checkpointed under continuous sends (S82)") {
   Simulation sim;
   auto node = open_node(sim).value();
   auto queue = node.create_queue("i", kept_by_interval).value();
   const std::string body(200'000, 'x');
-  // A send each 20 us: some are always on their way to the disk.
+  // One send every 20 us, so that some writes are always in flight.
   int sent = 0;
   for (int i = 0; i < 1'000; ++i) {
     sim.scheduler().after(i * 20us, [&] {
@@ -41,7 +41,7 @@ TEST_CASE("an interval queue under sends without a pause gets its checkpoints (S
   CHECK(sent == 1'000);
 }
 
-TEST_CASE("a shard whose checkpoint met a damaged page holds up no other shard (S55)") {
+TEST_CASE("a shard whose checkpoint hits a corrupt page does not block other shards (S55)") {
   Simulation sim;
   auto node = open_node(sim, small_memory).value();
   const auto damaged = node.create_queue("i", kept_by_interval).value();
@@ -53,7 +53,7 @@ TEST_CASE("a shard whose checkpoint met a damaged page holds up no other shard (
   CHECK(sim.observer()->times(NodeEvent::checkpoint_done) > 1);
 }
 
-TEST_CASE("a node closes in time, though much is due (S56)") {
+TEST_CASE("a node closes promptly even when many messages are due (S56)") {
   Simulation sim;
   auto node = open_node(sim).value();
   const auto queue = node.create_queue("t", {.delay = 1min}).value();
@@ -62,6 +62,6 @@ TEST_CASE("a node closes in time, though much is due (S56)") {
   sim.run_for(1s);
   const SteadyTime begin = sim.scheduler().now();
   REQUIRE(node.close());
-  // A thousand are swept with an entry, and an entry takes a sync.
+  // Each entry sweeps a thousand messages and needs one sync.
   CHECK(sim.scheduler().now() - begin < 100ms);
 }

@@ -21,7 +21,7 @@ constexpr Milliseconds one_year = 365 * 24h;
 
 enum class RunEnd : std::uint8_t { close, destroy, kill };
 
-/// A program that opens one directory again and again.
+/// A program that opens the same directory repeatedly.
 struct RecurringProgram {
   explicit RecurringProgram(RunEnd how = RunEnd::close) : end(how) { start(); }
 

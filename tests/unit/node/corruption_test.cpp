@@ -9,7 +9,7 @@
 namespace peerq {
 namespace {
 
-/// The first error that the queue and its one message meet; ok when both are there.
+/// Returns the first error from reading the queue and its only message, or ok if both are found.
 errc first_read_error(const std::string& directory) {
   auto node = Node::open({.data_dir = directory});
   if (!node) return node.error().code;
@@ -24,7 +24,7 @@ errc first_read_error(const std::string& directory) {
   return errc::ok;
 }
 
-TEST_CASE("damage of a queue's rows is told as damage, never as a queue or a message that is not there") {
+TEST_CASE("corrupt queue rows are reported as corruption, never as a missing queue or message") {
   crash::ScratchDirectory scratch("damage");
   const std::string good = scratch.path() + "/good";
   {

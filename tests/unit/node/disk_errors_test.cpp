@@ -9,7 +9,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// Calls `then` while the commit of this number is under way.
+/// Calls `then` while the commit with this number is in progress.
 void during_commit(Simulation& simulation, std::uint64_t number, std::function<void()> then) {
   if (simulation.disk().facts().commits >= number) return then();
   simulation.scheduler().after(10us, [&simulation, number, then = std::move(then)]() mutable {
@@ -17,7 +17,7 @@ void during_commit(Simulation& simulation, std::uint64_t number, std::function<v
   });
 }
 
-TEST_CASE("a queue whose configuration meets a failing disk is answered with node_failed") {
+TEST_CASE("creating or deleting a queue fails with node_failed if the shard's sync fails") {
   Simulation simulation;
   auto node = open_node(simulation).value();
   REQUIRE(node.create_queue("first"));
@@ -38,7 +38,7 @@ TEST_CASE("a queue whose configuration meets a failing disk is answered with nod
   }
 }
 
-TEST_CASE("a queue whose configuration meets a full disk is answered at the deadline, and there later") {
+TEST_CASE("creating a queue on a full disk returns outcome_unknown, and completes once there is space") {
   Simulation simulation;
   auto node = open_node(simulation).value();
   REQUIRE(node.create_queue("first"));
@@ -53,7 +53,7 @@ TEST_CASE("a queue whose configuration meets a full disk is answered at the dead
   CHECK(node.open_queue("second"));
 }
 
-TEST_CASE("a checkpoint that fails to be written stops the node, and loses nothing") {
+TEST_CASE("a failed checkpoint write stops the node and loses no data") {
   Simulation simulation;
   {
     auto node = open_node(simulation).value();

@@ -1,5 +1,5 @@
-// The whole node in virtual time, through one awkward moment each: a restart, a cancel, a clock that jumps, a
-// disk that is full while the node closes.
+// Edge cases of a whole node in virtual time: restarts, cancellations, clock jumps, and a disk that is full
+// while the node closes.
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 #include <optional>
@@ -20,7 +20,7 @@ namespace {
 const QueueOptions by_interval{.durability = Durability::interval, .sync_interval = 1s};
 constexpr auto year = std::chrono::hours(24 * 365);
 
-/// One life of a node with the queue "i", killed before anything of it is written.
+/// One run of a node with the queue "i", killed before any of its changes are written.
 struct LostLife {
   MessageId id;
   std::string receipt;
@@ -39,7 +39,7 @@ LostLife lose_a_life(Simulation& sim) {
 
 }  // namespace
 
-TEST_CASE("an interval queue never gives an id or a receipt twice, whenever it was killed (S58, S82)") {
+TEST_CASE("an interval queue never reuses an id or a receipt after a kill (S58, S82)") {
   Simulation sim;
   {
     auto node = open_node(sim).value();
@@ -66,7 +66,7 @@ TEST_CASE("an interval queue never gives an id or a receipt twice, whenever it w
   CHECK(queue.statistics().value().in_flight == 1);
 }
 
-TEST_CASE("receipts of an interval queue stay good over a clean restart") {
+TEST_CASE("receipts of an interval queue stay valid across a clean restart") {
   Simulation sim;
   std::string receipt;
   {
@@ -83,7 +83,7 @@ TEST_CASE("receipts of an interval queue stay good over a clean restart") {
   CHECK(queue.statistics().value().deleted == 1);
 }
 
-TEST_CASE("a receive that was cancelled loses no message, and says so if it took one (S23, S57, S69)") {
+TEST_CASE("a cancelled receive either returns its message or leaves it in the queue (S23, S57, S69)") {
   const bool erase = GENERATE(false, true);
   for (std::chrono::microseconds stop_at = 0us; stop_at < 3ms; stop_at += 50us) {
     Simulation sim;
@@ -110,7 +110,7 @@ TEST_CASE("a receive that was cancelled loses no message, and says so if it took
   }
 }
 
-TEST_CASE("a calendar that was wrong for a while expires nothing (S64)") {
+TEST_CASE("a temporarily wrong wall clock expires no messages (S64)") {
   const bool restart = GENERATE(false, true);
   Simulation sim;
   std::optional<Node> node = open_node(sim).value();
@@ -135,7 +135,7 @@ TEST_CASE("a calendar that was wrong for a while expires nothing (S64)") {
   CHECK(queue.statistics().value().ready == 3);
 }
 
-TEST_CASE("after confirm_clock an idle node expires what is due (S64)") {
+TEST_CASE("after confirm_clock an idle node expires overdue messages (S64)") {
   Simulation sim;
   auto node = open_node(sim).value();
   auto queue = node.create_queue("t", {.retention = std::chrono::hours(24 * 30)}).value();
@@ -148,7 +148,7 @@ TEST_CASE("after confirm_clock an idle node expires what is due (S64)") {
   CHECK(queue.statistics().value().expired == 1);
 }
 
-TEST_CASE("a node whose checkpoint waits for room still ends in time (S56)") {
+TEST_CASE("a node closes promptly while its checkpoint waits for disk space (S56)") {
   const bool sync_fails = GENERATE(false, true);
   Simulation sim(
       testkit::SimulationOptions{.disk = {.checkpoint = {Microseconds(20'000), Microseconds(30'000)}}});
@@ -172,7 +172,7 @@ TEST_CASE("a node whose checkpoint waits for room still ends in time (S56)") {
   CHECK(sim.scheduler().now() - begun < 2s);
 }
 
-TEST_CASE("a node that goes while its disk is full leaves nothing behind") {
+TEST_CASE("a node destroyed while its disk is full can be reopened") {
   Simulation sim(
       testkit::SimulationOptions{.disk = {.checkpoint = {Microseconds(20'000), Microseconds(30'000)}}});
   {
@@ -190,7 +190,7 @@ TEST_CASE("a node that goes while its disk is full leaves nothing behind") {
   CHECK(open_node(sim));
 }
 
-TEST_CASE("a call that meets the queue's deletion is told queue_deleted (S7)") {
+TEST_CASE("a call that races with the deletion of its queue fails with queue_deleted (S7)") {
   int deleted = 0;
   for (std::uint64_t seed = 1; seed <= 300; ++seed) {
     Simulation sim({.seed = seed});
@@ -211,7 +211,7 @@ TEST_CASE("a call that meets the queue's deletion is told queue_deleted (S7)") {
   CHECK(deleted > 0);
 }
 
-TEST_CASE("from send to a waiting receiver it takes one commit") {
+TEST_CASE("delivering a sent message to a waiting receiver takes one commit") {
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
     Simulation sim({.seed = seed});
     std::size_t got = 0;
@@ -229,7 +229,7 @@ TEST_CASE("from send to a waiting receiver it takes one commit") {
   }
 }
 
-TEST_CASE("receivers are served in the order they came, with or without an attempt id (S22)") {
+TEST_CASE("receivers are served in arrival order, with or without an attempt id (S22)") {
   for (std::uint64_t seed = 1; seed <= 50; ++seed) {
     Simulation sim({.seed = seed});
     std::string served;
@@ -257,7 +257,7 @@ TEST_CASE("receivers are served in the order they came, with or without an attem
   }
 }
 
-TEST_CASE("waiters have a limit, also those with an attempt id (S83)") {
+TEST_CASE("the waiter limit also applies to receives with an attempt id (S83)") {
   Simulation sim;
   std::size_t refused = 0;
   auto node = open_node(sim).value();
@@ -274,9 +274,9 @@ TEST_CASE("waiters have a limit, also those with an attempt id (S83)") {
   CHECK(refused == 2);
 }
 
-TEST_CASE("the same attempt that waits twice takes its former place (S21)") {
+TEST_CASE("a repeated receive attempt replaces the first and keeps its position (S21)") {
   Simulation sim;
-  std::vector<std::string> ends;  // before the node, whose end ends receivers too
+  std::vector<std::string> ends;  // declared before the node, whose destructor completes receives
   auto node = open_node(sim).value();
   auto queue = node.create_queue("t").value();
   const auto note = [&](const char* who) {
@@ -295,7 +295,7 @@ TEST_CASE("the same attempt that waits twice takes its former place (S21)") {
   CHECK(ends == std::vector<std::string>{"first cancelled", "second served"});
 }
 
-TEST_CASE("an existing queue is found again on a full disk (S6)") {
+TEST_CASE("create_queue returns an existing queue even on a full disk (S6)") {
   Simulation sim;
   auto node = open_node(sim).value();
   node.create_queue("t").value();
@@ -305,8 +305,7 @@ TEST_CASE("an existing queue is found again on a full disk (S6)") {
   CHECK(node.create_queue("t"));
 }
 
-TEST_CASE(
-    "S60 on a full disk what is too large is told so, and only then that there is no room, duplicates too") {
+TEST_CASE("S60 on a full disk message_too_large takes precedence, and duplicates fail with storage_full") {
   std::optional<Result<Sent>> unwritten;
   Simulation sim;
   auto node = open_node(sim).value();
@@ -315,7 +314,7 @@ TEST_CASE(
   const MessageId first = queue.send("x", same).value().id;
   sim.disk().set_full(true);
   queue.send_async("y", {}, [&](const Result<Sent>& sent) { unwritten = sent; });
-  sim.run_for(1s);  // its write fails, and is tried again: now the node knows
+  sim.run_for(1s);  // the write fails and is retried, so the node knows that the disk is full
   CHECK(queue.send("much too large", same).error() == errc::message_too_large);
   CHECK(queue.send("x", same).error() == errc::storage_full);
   CHECK_FALSE(unwritten);
@@ -327,7 +326,7 @@ TEST_CASE(
   CHECK(again.id == first);
 }
 
-TEST_CASE("what a purge left is reclaimed after a restart, though nobody asks for anything (S8, S77)") {
+TEST_CASE("purged messages are reclaimed after a restart without any further command (S8, S77)") {
   Simulation sim;
   MessageId asked;
   {
@@ -341,7 +340,7 @@ TEST_CASE("what a purge left is reclaimed after a restart, though nobody asks fo
   }
   sim.boot();
   auto node = open_node(sim).value();
-  // Who waits is told when the space is freed.
+  // The waiter gets the outcome when the message is reclaimed.
   const auto outcome = node.open_queue("t").value().outcome(asked, {.timeout = 1min});
   REQUIRE(outcome);
   CHECK(outcome->kind == OutcomeKind::cancelled);

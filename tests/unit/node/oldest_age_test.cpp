@@ -1,4 +1,4 @@
-// oldest_age counts the time that a message has waited for a receiver, and no delay.
+// oldest_age counts the time that a message has waited for a receiver, excluding delays.
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 #include <chrono>

@@ -1,4 +1,5 @@
-// What the node lets others do than the owner (S18, S60): requests as a server makes them for its clients.
+// What the node allows users other than the owner to do (S18, S60). The requests are built as a server builds
+// them for its clients.
 
 #include <catch2/catch_test_macros.hpp>
 #include <functional>
@@ -30,7 +31,7 @@ struct Office {
 
   QueueId orders_id() const { return detail::Access::handle(orders)->id; }
 
-  /// Of a request that asks for something of `orders` unless it says otherwise.
+  /// Prepares a request, which is addressed to `orders` unless it names another queue.
   template <class Request>
   std::shared_ptr<Request> prepare(std::shared_ptr<Request> request, std::string_view who = "ann") const {
     const auto& handle = detail::Access::handle(orders);
@@ -74,7 +75,7 @@ RequestPointer send_request(const node::Service& core) {
   return request;
 }
 
-/// What is asked of one queue, and the right that it takes.
+/// The requests to a single queue, each with the right that it needs.
 std::vector<std::pair<Right, std::function<RequestPointer()>>> requests_to_a_queue(const Office& office) {
   return {
       {Right::send, [&] { return send_request(office.core()); }},
@@ -104,8 +105,7 @@ std::string description_of(const node::Request& request) {
                           : "command " + std::to_string(request.command().index());
 }
 
-TEST_CASE(
-    "permissions: each request needs its own right, by name; a right that is taken back acts at once (S60)") {
+TEST_CASE("permissions: each request needs its own right by queue name, and revocation is immediate (S60)") {
   Office office;
   for (const auto& [right, make] : requests_to_a_queue(office)) {
     INFO(name_of(right) << ", " << description_of(*make()));
@@ -123,7 +123,7 @@ TEST_CASE(
   }
 }
 
-TEST_CASE("permissions: what is asked of a shard that has no queues is refused, whoever asks it") {
+TEST_CASE("permissions: queue and session requests to the catalog shard are rejected") {
   Office office;
   auto requests = requests_to_a_queue(office);
   requests.emplace_back(Right::send, maker<node::TransactRequest>());
@@ -147,7 +147,7 @@ TEST_CASE("permissions: what is asked of a shard that has no queues is refused, 
   CHECK(office.orders.send("x"));
 }
 
-TEST_CASE("permissions: who may send to a queue is not told what became of messages in another (S77)") {
+TEST_CASE("permissions: the right to send to a queue does not reveal outcomes in another queue (S77)") {
   Office office;
   const Queue secret = office.node.create_queue("secret").value();
   office.node.grant("ann", "orders", Right::send).value();
@@ -166,7 +166,7 @@ TEST_CASE("permissions: who may send to a queue is not told what became of messa
   CHECK(foreign->answer.outcome.value_or(engine::OutcomeRow()).result.empty());
 }
 
-TEST_CASE("permissions: a transaction, a receive from several and a redrive need rights to each queue") {
+TEST_CASE("permissions: transactions, multi-queue receives and redrives need rights on each queue") {
   Office office;
   const Queue other = office.node.create_queue("other").value();
   const auto& handle = detail::Access::handle(other);
@@ -217,7 +217,7 @@ RequestPointer lookup_of(std::string_view name) {
   return node::make_query({.question = Question::find_queue, .name = name});
 }
 
-TEST_CASE("permissions: queues are made, changed and deleted by those who may manage the name") {
+TEST_CASE("permissions: creating, updating and deleting a queue need the manage right on its name") {
   Office office;
   for (const auto& request : {about<engine::CreateQueue>("eu.new"), about<engine::UpdateQueue>("eu.new"),
                               about<engine::PauseQueue>("eu.new"), about<engine::DeleteQueue>("eu.new")}) {
@@ -226,7 +226,7 @@ TEST_CASE("permissions: queues are made, changed and deleted by those who may ma
   office.node.grant("ann", "eu.*", Right::manage).value();
   CHECK(office.ask(about<engine::CreateQueue>("eu.new")).code == errc::ok);
   CHECK(office.ask(about<engine::PauseQueue>("eu.new")).code == errc::ok);
-  // Who names a dead-letter queue sends there, and makes it if there is none.
+  // Naming a dead-letter queue sends messages to it, and creates it if it does not exist.
   CHECK(office.ask(about<engine::UpdateQueue>("eu.new", "orders"))
             .detail.ends_with("manage right on queue \"orders\""));
   CHECK(office.ask(about<engine::CreateQueue>("eu.other", "dead"))
@@ -237,7 +237,7 @@ TEST_CASE("permissions: queues are made, changed and deleted by those who may ma
   CHECK(office.ask(about<engine::CreateQueue>("_sys.own")) == errc::permission_denied);
 }
 
-TEST_CASE("permissions: what may not be seen is not found and not listed, whatever lies between") {
+TEST_CASE("permissions: queues that a user may not see are neither found nor listed") {
   Office office;
   for (int i = 0; i < 60; ++i) office.node.create_queue("hidden." + std::to_string(i)).value();
   for (const char* name : {"a", "hidden", "hidden.30.x", "z"}) office.node.create_queue(name).value();
@@ -269,7 +269,7 @@ TEST_CASE("permissions: what may not be seen is not found and not listed, whatev
   CHECK(listed("_sys.").empty());
 }
 
-TEST_CASE("permissions: users, and what the disk holds, are for administrators") {
+TEST_CASE("permissions: only administrators may manage users and read the disk usage") {
   Office office;
   office.node.grant("ann", "*", Rights::all()).value();
   const auto add = [] { return node::make_command(engine::PutUser{.name = "eve", .create = true}); };
@@ -282,7 +282,7 @@ TEST_CASE("permissions: users, and what the disk holds, are for administrators")
   CHECK(office.node.list_users().value().size() == 2);
 }
 
-TEST_CASE("permissions: a receive that waits ends when its right is taken back, others go on") {
+TEST_CASE("permissions: revoking a right ends the waiting receives that need it, and no others") {
   Office office;
   office.node.add_user("bob").value();
   for (const char* name : {"ann", "bob"}) office.node.grant(name, "orders", Right::receive).value();
@@ -306,7 +306,7 @@ TEST_CASE("permissions: a receive that waits ends when its right is taken back, 
   CHECK(bob->reply.grants.size() == 1);
 }
 
-TEST_CASE("permissions: who was removed may do nothing, not even open a session") {
+TEST_CASE("permissions: a removed user can do nothing, not even open a session") {
   Office office;
   office.node.grant("ann", "*", Rights::all()).value();
   const PrincipalId ann = office.principal();
@@ -326,7 +326,7 @@ TEST_CASE("permissions: who was removed may do nothing, not even open a session"
   CHECK(as_former(open).detail == "the logged-in user was removed");
 }
 
-TEST_CASE("permissions: a session is its opener's on every shard, and so is its reply queue (S18, S77)") {
+TEST_CASE("permissions: a session and its reply queue belong to their creator on every shard (S18, S77)") {
   Office office;
   office.node.add_user("bob").value();
   const auto session_request = [](node::SessionRequest::Verb verb) {
@@ -368,7 +368,7 @@ TEST_CASE("permissions: a session is its opener's on every shard, and so is its 
   CHECK(office.ask(lookup_of("_sys.reply.x"), "bob").code != errc::ok);
 }
 
-TEST_CASE("permissions: users and rights are there after a power cut") {
+TEST_CASE("permissions: users and rights survive a power cut") {
   Simulation sim;
   {
     Node node = open_node(sim).value();

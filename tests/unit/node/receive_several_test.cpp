@@ -24,7 +24,7 @@ struct SeveralQueues {
   explicit SeveralQueues(Simulation& sim) : node(open_node(sim).value()) {}
 };
 
-TEST_CASE("several queues of several shards are waited for in virtual time too (S27)") {
+TEST_CASE("a receive can wait on queues of several shards in virtual time (S27)") {
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
     Simulation sim({.seed = seed});
     SeveralQueues queues(sim);
@@ -41,13 +41,13 @@ TEST_CASE("several queues of several shards are waited for in virtual time too (
   }
 }
 
-TEST_CASE("what several shards give at once beyond max_messages goes back uncounted (S27)") {
+TEST_CASE("messages from several shards beyond max_messages are returned without counting a receive (S27)") {
   std::size_t both = 0;
   for (std::uint64_t seed = 1; seed <= 100; ++seed) {
     Simulation sim({.seed = seed});
     Deliveries got;
     SeveralQueues queues(sim);
-    // One that acknowledges at once and one that may: both can have a message in the same step.
+    // Both queues can deliver a message in the same step, because they need not wait for the same sync.
     const Queue& first = seed % 2 == 0 ? queues.durable : queues.memory;
     const std::vector<WeightedQueue> all{{first}, {queues.interval}};
     queues.node.receive_from_async(all, {.max_messages = 1, .wait = 10s},
@@ -73,8 +73,7 @@ TEST_CASE("what several shards give at once beyond max_messages goes back uncoun
   CHECK(both > 0);
 }
 
-TEST_CASE(
-    "a message that one of several queues' receivers was promised and left is another's at once (S22)") {
+TEST_CASE("a message that a multi-queue receiver leaves goes to the next waiter immediately (S22)") {
   std::size_t left = 0;
   for (std::uint64_t seed = 1; seed <= 100; ++seed) {
     // With commits this slow, "x" arrives during the commit of the nack for about half of the seeds.

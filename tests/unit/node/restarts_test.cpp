@@ -1,5 +1,5 @@
-// What a killed process leaves to the next one: leases go on, waiting is forgotten (S2, S19, S71, S81),
-// schedules catch up (S4, S79).
+// State after a process is killed: leases continue, waiters are forgotten (S2, S19, S71, S81), and schedules
+// catch up (S4, S79).
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 #include <chrono>
@@ -13,14 +13,14 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// The node's process was killed and everything of it is gone; the next one begins later.
+/// Opens the node again after its process was killed and `outage` has passed.
 Node open_later(Simulation& sim, std::chrono::seconds outage) {
   sim.run_for(outage);
   sim.boot();
   return open_node(sim).value();
 }
 
-/// A life in which a message is leased for a minute, of which so much passes before the kill.
+/// One run in which a message is leased for a minute. The given time passes before the kill.
 void lease_and_die(Simulation& sim, std::chrono::seconds used, bool cuts_power) {
   auto node = open_node(sim).value();
   auto queue = node.create_queue("q", {.visibility_timeout = 60s}).value();
@@ -46,7 +46,7 @@ TEST_CASE("S2 a lease ends on time after a kill, and at most 10 s and the outage
   CHECK(lasted <= 60s + (cuts_power ? 10s + 5s : 0s) + 100ms);
 }
 
-TEST_CASE("S19 who is handed a message has a lease that survives a loss of power at that instant") {
+TEST_CASE("S19 the lease of a delivered message survives a power cut at the moment of delivery") {
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
     Simulation sim({.seed = seed});
     {
@@ -63,7 +63,7 @@ TEST_CASE("S19 who is handed a message has a lease that survives a loss of power
   }
 }
 
-TEST_CASE("S71 the lease of a killed process lapses at its deadline, and counts") {
+TEST_CASE("S71 the lease of a killed process expires at its deadline and counts as a receive") {
   Simulation sim;
   bool served = false;
   {
@@ -87,7 +87,7 @@ TEST_CASE("S71 the lease of a killed process lapses at its deadline, and counts"
   CHECK(again[0].attempt() == 2);
 }
 
-TEST_CASE("S4 S79 a schedule of every second goes on at once after a week in which nobody was there") {
+TEST_CASE("S4 S79 a schedule that runs every second resumes immediately after a week of downtime") {
   const auto missed = GENERATE(MissedRuns::one, MissedRuns::none);
   Simulation sim;
   ScheduleSummary before;
@@ -117,7 +117,7 @@ TEST_CASE("S4 S79 a schedule of every second goes on at once after a week in whi
   CHECK(queue.statistics().value().sent == after.sent);
 }
 
-TEST_CASE("S81 receivers and senders that wait are not remembered across a restart") {
+TEST_CASE("S81 waiting receivers and senders do not survive a restart") {
   Simulation sim;
   int ends = 0;
   const auto count = [&](const auto&) { ++ends; };

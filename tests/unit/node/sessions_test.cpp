@@ -24,7 +24,7 @@ struct Queues {
   }
 };
 
-TEST_CASE("a session is opened on every shard at once, and taken up again by the next process (S18)") {
+TEST_CASE("a session is opened on every shard at once, and can be resumed after a restart (S18)") {
   Simulation sim;
   SessionId id;
   {
@@ -41,7 +41,7 @@ TEST_CASE("a session is opened on every shard at once, and taken up again by the
   for (const char* name : {"durable", "interval", "memory"}) {
     const auto queue = node.open_queue(name).value();
     CHECK(queue.in(session.request(1)).send("x"));
-    CHECK(queue.statistics().value().ready == 1);  // memory forgot the message, and the request with it
+    CHECK(queue.statistics().value().ready == 1);  // the memory shard lost both the message and the request
   }
 }
 
@@ -62,7 +62,7 @@ TEST_CASE("a session ends 10 minutes after its last request, on every shard (S18
   CHECK(queues.node.open_session(queues.session.id()).error() == errc::session_expired);
 }
 
-TEST_CASE("a session ends when its own idle time is over, and is kept alive for it everywhere (S18)") {
+TEST_CASE("a session expires after its own idle time, and stays alive on every shard until then (S18)") {
   Simulation sim;
   Queues queues(sim);
   queues.session = queues.node.open_session({.idle = 20s}).value();
@@ -82,7 +82,7 @@ TEST_CASE("a session ends when its own idle time is over, and is kept alive for 
   CHECK(short_one.detail == "SessionOptions::idle is 9s999ms, but must be between 10s and 1d");
 }
 
-TEST_CASE("no session has the last of all ids, on no shard (S18)") {
+TEST_CASE("every shard rejects the maximum session id (S18)") {
   Simulation sim;
   const Queues queues(sim);
   const SessionId last(~std::uint64_t{0});
@@ -99,7 +99,7 @@ TEST_CASE("no session has the last of all ids, on no shard (S18)") {
   }
 }
 
-TEST_CASE("the memory shard takes a session up with the idle time that it has (S18)") {
+TEST_CASE("the memory shard resumes a session with its original idle time (S18)") {
   Simulation sim;
   SessionId id;
   {
@@ -115,7 +115,7 @@ TEST_CASE("the memory shard takes a session up with the idle time that it has (S
   CHECK(memory.in(session.request(1)).send("x"));
 }
 
-TEST_CASE("requests of one durability keep their session alive on the others (S18)") {
+TEST_CASE("requests to one durability's shard keep their session alive on the other shards (S18)") {
   for (std::uint64_t seed = 1; seed <= 5; ++seed) {
     Simulation sim({.seed = seed});
     Queues queues(sim);
@@ -131,7 +131,7 @@ TEST_CASE("requests of one durability keep their session alive on the others (S1
   }
 }
 
-TEST_CASE("after a power cut a session repeats what was acknowledged and nothing twice (S18)") {
+TEST_CASE("after a power cut a session replays acknowledged replies and executes no request twice (S18)") {
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
     Simulation sim({.seed = seed});
     std::vector<MessageId> ids;

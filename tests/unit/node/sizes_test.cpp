@@ -12,7 +12,7 @@
 namespace peerq::testkit {
 namespace {
 
-TEST_CASE("S13 attributes count with the body of a message, of a schedule and of a worker's result") {
+TEST_CASE("S13 attributes count towards the size of a message, a schedule and a worker's result") {
   Simulation sim;
   auto node = open_node(sim).value();
   const Queue queue = node.create_queue("q", {.max_message_size = limits::max_message_size_max}).value();
@@ -30,7 +30,7 @@ TEST_CASE("S13 attributes count with the body of a message, of a schedule and of
   CHECK(delivery.done("", most));
 }
 
-TEST_CASE("S13 a schedule whose message its queue does not take is refused before anything is written") {
+TEST_CASE("S13 a schedule whose message is too large for its queue is rejected before any write") {
   Simulation sim;
   auto node = open_node(sim).value();
   const Queue queue = node.create_queue("q", {.max_message_size = 1'000}).value();
@@ -44,13 +44,13 @@ TEST_CASE("S13 a schedule whose message its queue does not take is refused befor
   CHECK(queue.put_schedule("s", schedule));
 }
 
-TEST_CASE("the largest batch there is, with all attributes there may be, is not taken for damage") {
+TEST_CASE("the largest possible batch with the most attributes is not mistaken for corruption") {
   test::ScratchDirectory directory;
   auto node = Node::open({.data_dir = directory.path()}).value();
   const Queue queue = node.create_queue("q").value();
   Attributes attributes;
   for (std::size_t i = 0; i < limits::attributes_max; ++i) attributes.emplace(std::to_string(i + 10), "");
-  // One message and its duplicates: there is so little to keep that no checkpoint writes meanwhile.
+  // One message and its duplicates store so little that no checkpoint runs meanwhile.
   const Message message{std::string(16'600, 'x'), {.attributes = attributes, .deduplication_id = "d"}};
   queue.send(std::vector<Message>(limits::send_entries_max, message)).value();
   const auto found = inspect(directory.path(), {.check = true}).value();

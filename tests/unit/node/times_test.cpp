@@ -1,4 +1,4 @@
-// What a node promises of time, in virtual time: S3, S10, S56, S65. Real clocks could only tell it roughly.
+// Timing guarantees of a node (S3, S10, S56, S65). Virtual time allows exact checks, unlike real clocks.
 
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
@@ -15,7 +15,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-TEST_CASE("S3 a delayed message is with who waits for it at most 100 ms after its due time") {
+TEST_CASE("S3 a delayed message reaches a waiting receiver at most 100 ms after its due time") {
   const Durability durability = GENERATE(Durability::sync, Durability::memory);
   for (std::uint64_t seed = 1; seed <= 10; ++seed) {
     Simulation sim({.seed = seed});
@@ -33,7 +33,7 @@ TEST_CASE("S3 a delayed message is with who waits for it at most 100 ms after it
   }
 }
 
-TEST_CASE("S10 who waits goes on waiting through a pause, and is served when the queue is resumed") {
+TEST_CASE("S10 receivers keep waiting while a queue is paused, and are served when it resumes") {
   std::size_t served = 0;
   Simulation sim;
   auto node = open_node(sim).value();
@@ -52,7 +52,7 @@ TEST_CASE("S10 who waits goes on waiting through a pause, and is served when the
   CHECK(served == 2);
 }
 
-TEST_CASE("S10 a paused queue lets its messages expire when their time is over") {
+TEST_CASE("S10 messages expire on time in a paused queue") {
   Simulation sim;
   auto node = open_node(sim).value();
   const auto queue = node.create_queue("q", {.retention = 1h}).value();
@@ -65,7 +65,7 @@ TEST_CASE("S10 a paused queue lets its messages expire when their time is over")
   CHECK(queue.statistics().value().expired == 2);
 }
 
-TEST_CASE("S56 a node that goes without close is gone within 100 ms, and leaves its leases to lapse") {
+TEST_CASE("S56 destroying a node without close takes at most 100 ms, and leaves its leases to expire") {
   int ends = 0;
   Simulation sim({.disk = {.log_sync = {10ms, 20ms}}});
   {
@@ -87,7 +87,7 @@ TEST_CASE("S56 a node that goes without close is gone within 100 ms, and leaves 
   CHECK(queue.statistics().value().in_flight == 0);
 }
 
-TEST_CASE("S65 a handler's token is stopped a tenth of the lease before its end, at most 5 s") {
+TEST_CASE("S65 a handler's stop token fires a tenth of the lease, at most 5 s, before the lease ends") {
   struct Expected {
     Milliseconds lease;
     Milliseconds margin;
@@ -111,7 +111,8 @@ TEST_CASE("S65 a handler's token is stopped a tenth of the lease before its end,
   CHECK(left <= expected.margin);
   CHECK(left >= expected.margin - 20ms);
   CHECK(consumer.statistics().leases_lost == 1);
-  // Ends its receive: the consumer's destructor waits for that in real time, in which nothing happens here.
+  // Ends the consumer's receive. Its destructor waits for that in real time, when the simulation does not
+  // run.
   node.delete_queue("q").value();
   sim.run_for(1s);
 }

@@ -1,4 +1,4 @@
-// Many who wait at once, in virtual time: what they hold in memory is bounded (S83), and each ends by itself.
+// Many concurrent waiters in virtual time: their memory is bounded (S83), and each ends independently.
 
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>
@@ -19,7 +19,7 @@ using namespace std::chrono_literals;
 
 constexpr std::size_t mebibyte = 1024 * 1024;
 
-/// How the sends of a flood have ended so far.
+/// Counts the results of a flood of sends.
 struct Flood {
   std::map<errc, std::size_t> ended;
   std::string refusal;
@@ -34,7 +34,8 @@ struct Flood {
   }
 };
 
-TEST_CASE("senders that wait for room hold so many bytes, more is refused and names the limit (S15, S83)") {
+TEST_CASE(
+    "blocked sends beyond max_waiting_bytes are rejected with an error that names the limit (S15, S83)") {
   Flood flood;
   Simulation sim;
   auto node = open_node(sim, {.max_waiting_bytes = 4 * mebibyte}).value();
@@ -45,7 +46,7 @@ TEST_CASE("senders that wait for room hold so many bytes, more is refused and na
   CHECK(flood.ended[errc::limit_exceeded] >= 13);
   CHECK(flood.ended[errc::limit_exceeded] <= 14);
   CHECK(flood.refusal.find("max_waiting_bytes is 4 MiB") != std::string::npos);
-  // Who blocks has sent no more than this one, and waits as ever.
+  // A blocking caller has only one send outstanding, so it is exempt from the limit and waits.
   CHECK(queue.send("y", {.timeout = 1s}).error() == errc::queue_full);
   for (std::size_t taken = 0; taken < 10; ++taken)
     REQUIRE(queue.receive_and_delete({.wait = 1s}).value().size() == 1);
@@ -56,7 +57,7 @@ TEST_CASE("senders that wait for room hold so many bytes, more is refused and na
   CHECK(flood.ended[errc::limit_exceeded] <= 14);
 }
 
-TEST_CASE("what is sent faster than the disk writes it is bounded, and nothing accepted is lost (S83)") {
+TEST_CASE("the backlog of sends on a slow disk is bounded, and no accepted send is lost (S83)") {
   Flood flood;
   Simulation sim({.disk = {.log_sync = {20ms, 30ms}}});
   auto node = open_node(sim, {.max_waiting_bytes = 2 * mebibyte}).value();
@@ -66,15 +67,14 @@ TEST_CASE("what is sent faster than the disk writes it is bounded, and nothing a
   const std::size_t sent = flood.ended[errc::ok];
   CHECK(sent + flood.ended[errc::limit_exceeded] == 200);
   CHECK(sent >= 8);
-  CHECK(sent < 120);  // 16 MiB more are under way
+  CHECK(sent < 120);  // another 16 MiB can be in flight
   CHECK(queue.statistics().value().ready == sent);
   flood.send(queue, 1, "again");
   sim.run_for(1s);
   CHECK(flood.ended[errc::ok] == sent + 1);
 }
 
-TEST_CASE(
-    "of senders and requesters that wait each ends at its own deadline, or when it is stopped (S15, S77)") {
+TEST_CASE("each waiting sender and requester ends at its own deadline, or when it is cancelled (S15, S77)") {
   constexpr int count = 5'000;
   std::vector<int> late;
   int stopped = 0;
@@ -114,8 +114,7 @@ TEST_CASE(
   CHECK(std::is_sorted(late.begin(), late.end(), [&](int a, int b) { return deadline(a) < deadline(b); }));
 }
 
-TEST_CASE(
-    "thousands of senders that a slow disk keeps waiting are each told, at the latest when it has synced") {
+TEST_CASE("thousands of sends waiting on a slow disk all time out, at the latest when the sync ends") {
   constexpr int count = 6'000;
   int ended = 0;
   Milliseconds latest{0};
@@ -136,10 +135,10 @@ TEST_CASE(
   }
   sim.run_for(5s);
   CHECK(ended == count);
-  CHECK(latest <= 3s + 20ms);  // the simulation calls nobody back while it syncs
+  CHECK(latest <= 3s + 20ms);  // the simulation runs no callbacks during a sync
 }
 
-TEST_CASE("a batch that returns the messages of many groups holds up nobody, and is answered whole (S44)") {
+TEST_CASE("a nack batch over many groups does not block other requests, and gets one complete reply (S44)") {
   const Durability durability = GENERATE(Durability::sync, Durability::memory);
   constexpr std::size_t groups = 12;
   std::vector<std::string> order;

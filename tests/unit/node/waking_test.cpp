@@ -1,4 +1,4 @@
-// Who is woken, in virtual time: as many receivers as can get something (S22).
+// Waking receivers, in virtual time: only as many are woken as can get a message (S22).
 
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>
@@ -16,7 +16,7 @@ namespace {
 using namespace std::chrono_literals;
 using Received = Result<std::vector<Delivery>>;
 
-/// Receivers that ask again as soon as they were served, and delete what they got.
+/// Receivers that delete their messages and receive again as soon as they are served.
 struct Receivers {
   std::uint64_t got = 0;
   bool open = true;
@@ -35,7 +35,7 @@ struct Receivers {
   }
 };
 
-TEST_CASE("a FIFO group that can be given to one receiver does not wake all of them (S22, S43)") {
+TEST_CASE("a FIFO group that only one receiver can lease does not wake all receivers (S22, S43)") {
   Simulation sim;
   auto node = open_node(sim).value();
   const auto queue = node.create_queue("q", {.type = QueueType::fifo}).value();
@@ -48,11 +48,10 @@ TEST_CASE("a FIFO group that can be given to one receiver does not wake all of t
   CHECK(receivers.got == 500);
   CHECK((sim.observer()->counter("log.bytes") - before) / 500 < 1'500);
   receivers.open = false;
-  REQUIRE(node.close());  // they are told so while they are there
+  REQUIRE(node.close());  // completes the receives while `receivers` still exists
 }
 
-TEST_CASE(
-    "a receive that does not wait finds what is ready behind thousands that are past their time (S22)") {
+TEST_CASE("a receive without a wait finds a ready message behind thousands of expired ones (S22)") {
   Simulation sim;
   auto node = open_node(sim).value();
   const auto queue = node.create_queue("q").value();
@@ -66,7 +65,7 @@ TEST_CASE(
   CHECK(got[0].body() == "new");
 }
 
-TEST_CASE("as many receivers get a message in one entry as there are groups that give one (S22, S43)") {
+TEST_CASE("a batch for many FIFO groups serves one waiter per group in a few commits (S22, S43)") {
   Simulation sim;
   std::size_t served = 0;
   auto node = open_node(sim).value();
@@ -88,7 +87,7 @@ TEST_CASE("as many receivers get a message in one entry as there are groups that
   CHECK(sim.disk().facts().commits - before <= 8);
 }
 
-TEST_CASE("receivers that take out at once are all served from one group, in one entry (S22, S69)") {
+TEST_CASE("one FIFO group serves all receive-and-delete waiters in a few commits (S22, S69)") {
   Simulation sim;
   std::size_t served = 0;
   auto node = open_node(sim).value();
@@ -108,7 +107,7 @@ TEST_CASE("receivers that take out at once are all served from one group, in one
   CHECK(sim.disk().facts().commits - before <= 4);
 }
 
-TEST_CASE("no receive waits beside a ready message, in any order of the calls in an entry (S22)") {
+TEST_CASE("no receive waits while a message is ready, in any order of the calls in an entry (S22)") {
   constexpr unsigned calls = 5;
   const QueueType type = GENERATE(QueueType::standard, QueueType::fifo);
   const unsigned sends_mask = GENERATE(range(0U, 1U << calls));
@@ -135,7 +134,7 @@ TEST_CASE("no receive waits beside a ready message, in any order of the calls in
   REQUIRE(node.close());
 }
 
-TEST_CASE("what one receiver has no room for wakes the next one (S22)") {
+TEST_CASE("messages beyond one receive's size limit wake the next receiver (S22)") {
   Simulation sim;
   std::vector<std::size_t> served;
   auto node = open_node(sim).value();
@@ -150,13 +149,13 @@ TEST_CASE("what one receiver has no room for wakes the next one (S22)") {
   const auto before = sim.observer()->counter("log.bytes");
   sim.run_for(20s);
   CHECK(served == std::vector<std::size_t>{4, 4, 2});
-  // The others are left alone.
+  // The other receivers are not woken.
   CHECK(sim.observer()->counter("log.bytes") - before < 5'000);
   served.clear();
   REQUIRE(node.close());
 }
 
-TEST_CASE("whoever waits for a queue's rate is served at that rate (S22, S30)") {
+TEST_CASE("receivers waiting on a rate-limited queue are served at that rate (S22, S30)") {
   for (std::uint64_t seed = 1; seed <= 5; ++seed) {
     INFO("seed " << seed);
     Simulation sim({.seed = seed});
@@ -218,7 +217,7 @@ struct MixedReceivers {
   }
 };
 
-TEST_CASE("whoever waits on a FIFO queue is woken as long as it has something to give (S22)") {
+TEST_CASE("waiters on a FIFO queue are woken as long as it has deliverable messages (S22)") {
   for (std::uint64_t seed = 1; seed <= 10; ++seed) {
     INFO("seed " << seed);
     MixedReceivers life(seed);
@@ -232,7 +231,7 @@ TEST_CASE("whoever waits on a FIFO queue is woken as long as it has something to
       const auto now = queue.statistics().value();
       return now.ready - now.held;
     };
-    // Whatever is lost on the way comes back when its lease ends: then all is served at once.
+    // A message that is never settled returns when its lease expires, and is then delivered immediately.
     for (int i = 0; i < 200; ++i) {
       life.sim.run_for(1s);
       CHECK(left(life.queue) == 0);

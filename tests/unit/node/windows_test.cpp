@@ -1,4 +1,4 @@
-// Delivery windows in virtual time: what an update sets is so when it returns (S9, S78).
+// Delivery windows in virtual time: an update is in effect when it returns (S9, S78).
 
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
@@ -13,7 +13,7 @@ using namespace std::chrono_literals;
 
 const DeliveryWindow always{.from = std::chrono::minutes(0), .to = std::chrono::minutes(24 * 60)};
 
-/// Closed whenever the simulation begins in it: it is open for a minute two hours from now.
+/// A window that is closed now, whatever the start time: it opens for one minute about two hours from now.
 DeliveryWindow later(Simulation& sim) {
   const auto minute = sim.clock()->wall().ms / 60'000 % (24 * 60);
   const std::chrono::minutes from((minute + 120) % (23 * 60));
@@ -23,7 +23,7 @@ DeliveryWindow later(Simulation& sim) {
 TEST_CASE("a window that was opened by an update is open when the update returns (S9, S78)") {
   const auto durability = GENERATE(Durability::sync, Durability::interval, Durability::memory);
   for (std::uint64_t seed = 1; seed <= 5; ++seed) {
-    // As outside of a simulation: who updates goes on as soon as it is told.
+    // As outside a simulation, the caller of an update continues as soon as it gets the reply.
     Simulation sim({.seed = seed, .executor = {.callers_may_run = true}});
     auto node = open_node(sim).value();
     const auto options = [&](DeliveryWindow window) {

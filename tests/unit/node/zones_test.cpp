@@ -1,4 +1,4 @@
-// Zones that cannot be read, in virtual time: what else there is of windows and schedules goes on (S78, S79).
+// Unreadable time zones in virtual time: other windows and schedules keep working (S78, S79).
 
 #include <catch2/catch_test_macros.hpp>
 #include <memory>
@@ -16,10 +16,10 @@ using namespace std::chrono_literals;
 
 constexpr std::int64_t minute = 60'000;
 
-/// Windows are open in every other minute, schedules run in each, if the zone can be read.
+/// If the zone is readable, windows are open every other minute and schedules run every minute.
 class OwnCalendar final : public port::Calendar {
  public:
-  /// This zone cannot.
+  /// The zone that cannot be read.
   std::string broken;
   mutable int failures = 0;
 
@@ -65,7 +65,7 @@ Node open(Simulation& sim, std::shared_ptr<const port::Calendar> calendar) {
 
 const std::vector<std::string> zones{"A", "B", "C", "D", "E"};
 
-TEST_CASE("a zone that cannot be read holds up its own windows and schedules alone (S78, S79)") {
+TEST_CASE("an unreadable time zone blocks only its own windows and schedules (S78, S79)") {
   const auto calendar = std::make_shared<OwnCalendar>();
   Simulation sim;
   auto node = open(sim, calendar);
@@ -81,7 +81,7 @@ TEST_CASE("a zone that cannot be read holds up its own windows and schedules alo
     return queue.statistics().value().window_closed != closed;
   };
   calendar->broken = "C";
-  sim.run_for(3h);  // more than is known ahead
+  sim.run_for(3h);  // longer than the precomputed times last
   for (std::size_t i = 0; i < zones.size(); ++i) {
     INFO("zone " << zones[i]);
     CHECK(has_turned(queues[i]) == (zones[i] != calendar->broken));

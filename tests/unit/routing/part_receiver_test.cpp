@@ -51,7 +51,7 @@ TEST_CASE("a revocation ends a receive that waits for several parts") {
   CHECK(receive->error == errc::permission_denied);
 }
 
-TEST_CASE("what a shard's own waiter leaves wakes a receive that waits for several shards (S22, S27)") {
+TEST_CASE("a message left by a shard's own waiter wakes a receive that waits on several shards (S22, S27)") {
   TwoParts test;
   const Queue single = test.create_spread("single", {.partitions = 1});
   const QueueId single_id = detail::Access::handle(single)->id;
@@ -77,7 +77,7 @@ TEST_CASE("what a shard's own waiter leaves wakes a receive that waits for sever
   }
 }
 
-TEST_CASE("waits that end together share one question to each part (S84)") {
+TEST_CASE("waits that end together share one query to each part (S84)") {
   TwoParts test;
   const auto first = test.start_waiting(1s);
   const auto close_behind = test.start_waiting(1100ms);
@@ -100,7 +100,7 @@ TEST_CASE("waits that end together share one question to each part (S84)") {
   }
 }
 
-TEST_CASE("a wait that ends during another one's question shares the answer, unless that is slow (S84)") {
+TEST_CASE("a wait that ends during another wait's query shares the reply, unless the reply is slow (S84)") {
   TwoParts test;
   const bool is_slow = GENERATE(false, true);
   const auto first = test.start_waiting(1s);

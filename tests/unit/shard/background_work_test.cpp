@@ -1,4 +1,4 @@
-// What a shard does besides applying requests: ticks, outcomes, schedules, moves and the catalog's work.
+// A shard's background work: ticks, outcomes, schedules, moves and catalog maintenance.
 
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>
@@ -26,7 +26,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// Windows are closed and turn at two fixed times. Schedules run every hour.
+/// Windows start closed and change state at two fixed times. Schedules run every hour.
 struct HourlyCalendar final : port::Calendar {
   Result<void> check(std::span<const DeliveryWindow>) const override { return {}; }
   Result<void> check_schedule(std::string_view, std::string_view) const override { return {}; }
@@ -111,7 +111,7 @@ struct WorkingShards : test::BareShards {
   const std::shared_ptr<HourlyCalendar> calendar = std::make_shared<HourlyCalendar>();
 };
 
-TEST_CASE("the ticker wants no tick for an idle shard, and one at once if an entry left due work") {
+TEST_CASE("the ticker requests no tick for an idle shard, and an immediate one if an entry left due work") {
   WorkingShards test;
   Ticker& ticker = test.memory.runner.ticker;
   test.apply_pending(test.memory);  // the first tick of a new leader
@@ -126,7 +126,7 @@ TEST_CASE("the ticker wants no tick for an idle shard, and one at once if an ent
   CHECK(ticker.next_deadline() == SteadyTime::never());
 }
 
-TEST_CASE("while something waits for lease time, the ticker wants an entry every stamp interval (S2)") {
+TEST_CASE("while a lease-time timer is pending, the ticker requests an entry every stamp interval (S2)") {
   WorkingShards test;
   Ticker& ticker = test.memory.runner.ticker;
   const auto open = std::make_shared<SessionRequest>();
@@ -141,7 +141,7 @@ TEST_CASE("while something waits for lease time, the ticker wants an entry every
   CHECK(ticker.wants_tick);
 }
 
-TEST_CASE("while something waits for wall time, the ticker reads the clock every second without a tick") {
+TEST_CASE("while a wall-time timer is pending, the ticker reads the clock every second without a tick") {
   WorkingShards test;
   Ticker& ticker = test.memory.runner.ticker;
   test.configure_jobs();

@@ -1,4 +1,4 @@
-// Messages between shards in virtual time (S39, S41): what waits for room holds up nobody else.
+// Moves between shards in virtual time (S39, S41). A move that waits for capacity blocks no other move.
 
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
@@ -33,7 +33,7 @@ void fail(const Queue& queue, std::size_t count) {
 std::uint64_t ready(const Queue& queue) { return queue.statistics().value().ready; }
 std::uint64_t moving(const Queue& queue) { return queue.statistics().value().moving; }
 
-TEST_CASE("chains have their turn one after the other, and one that is put off holds up nobody") {
+TEST_CASE("move chains are served round-robin, and a postponed chain does not block the others") {
   node::MoveChains chains;
   CHECK_FALSE(chains.next(SteadyTime{5}));
   CHECK(chains.next_at() == SteadyTime::never());
@@ -65,7 +65,7 @@ TEST_CASE("a chain whose attempts fail backs off to one second, once for each ba
   CHECK(chains.next_at() == now + Milliseconds(100));
 }
 
-TEST_CASE("a redrive to a full queue of another shard holds up no other of its shard (S39, S41)") {
+TEST_CASE("a redrive to a full queue on another shard does not block other redrives (S39, S41)") {
   const bool second_is_full = GENERATE(false, true);
   Simulation sim;
   auto node = open_node(sim).value();
@@ -117,7 +117,7 @@ TEST_CASE("dead letters of an interval queue do not wait behind a redrive to a f
   CHECK(ready(last) == 1'000);
 }
 
-TEST_CASE("in an interval shard that is busy all the time dead letters move (S41)") {
+TEST_CASE("dead letters leave an interval shard that is continuously busy (S41)") {
   Simulation sim;
   auto node = open_node(sim).value();
   const auto last = node.create_queue("last").value();
@@ -131,7 +131,7 @@ TEST_CASE("in an interval shard that is busy all the time dead letters move (S41
   CHECK(ready(last) == 10);
 }
 
-TEST_CASE("one full source holds up no other source of the same dead-letter queue (S39)") {
+TEST_CASE("a full source queue does not block redrives to other sources of its dead-letter queue (S39)") {
   const std::string full_name = GENERATE(std::string("a"), std::string("b"));
   Simulation sim;
   auto node = open_node(sim).value();
@@ -151,7 +151,7 @@ TEST_CASE("one full source holds up no other source of the same dead-letter queu
   CHECK(moving(dead) == 70);
 }
 
-TEST_CASE("a redrive that is stopped brings back what a full queue does not take (S39)") {
+TEST_CASE("stopping a redrive returns the messages that a full target has not accepted (S39)") {
   const bool restart = GENERATE(false, true);
   Simulation sim;
   std::optional<Node> node = open_node(sim).value();
@@ -191,7 +191,7 @@ TEST_CASE("a redrive that is stopped brings back what a full queue does not take
   CHECK(dead.redrive_status().value()->finished);
 }
 
-TEST_CASE("what a stopped redrive sent away comes back although another redrive is under way (S39)") {
+TEST_CASE("the moving messages of a stopped redrive are returned even while another redrive runs (S39)") {
   Simulation sim;
   auto node = open_node(sim).value();
   const auto dead = node.create_queue("dead").value();
@@ -214,7 +214,7 @@ TEST_CASE("what a stopped redrive sent away comes back although another redrive 
   CHECK(ready(dead) + ready(other) == 10);
 }
 
-TEST_CASE("a full queue of another shard is not asked again and again for the same (S39)") {
+TEST_CASE("retrying a move to a full queue on another shard writes little to the log (S39)") {
   Simulation sim;
   auto node = open_node(sim).value();
   const auto dead = node.create_queue("dead").value();
@@ -231,7 +231,7 @@ TEST_CASE("a full queue of another shard is not asked again and again for the sa
   CHECK(sim.observer()->counter("log.bytes") - before < 20'000);
 }
 
-/// A queue, the dead-letter queue of another shard, and somebody who redrives, stops, drains and restarts.
+/// A queue with a dead-letter queue on another shard, under random redrives, stops, drains and restarts.
 struct MovingLife {
   Simulation sim;
   std::minstd_rand dice;
@@ -287,7 +287,7 @@ struct MovingLife {
   }
 };
 
-TEST_CASE("what moves between shards and comes back is there once, over restarts (S41)") {
+TEST_CASE("messages moved between shards are neither lost nor duplicated across restarts (S41)") {
   for (std::uint64_t seed = 1; seed <= 30; ++seed) {
     INFO("seed " << seed);
     MovingLife life(seed);

@@ -6,7 +6,7 @@
 namespace peerq::node {
 namespace {
 
-TEST_CASE("what waits for an entry keeps its order, whoever gives up, and its bytes are counted") {
+TEST_CASE("pending requests keep their order and byte count when some are removed") {
   Pending pending;
   std::vector<std::shared_ptr<Request>> requests;
   for (std::size_t i = 0; i < 6; ++i) {
@@ -28,7 +28,7 @@ TEST_CASE("what waits for an entry keeps its order, whoever gives up, and its by
   CHECK(pending.bytes().value() == 0);
 }
 
-TEST_CASE("after all that waited for an entry was refused others may wait and give up") {
+TEST_CASE("pending requests can be added and removed after the list is cleared") {
   Pending pending;
   for (int i = 0; i < 3; ++i) pending.push(make_command(engine::Purge{}), 5);
   pending.clear();

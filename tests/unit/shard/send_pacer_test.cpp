@@ -74,18 +74,18 @@ TEST_CASE("pacer: each delivery lets sends complete in order, for three quarters
   CHECK(rig.pacer.next_deadline() == SteadyTime::never());
 }
 
-TEST_CASE("pacer: sends complete when a remote consumer is back, or when it has stayed away too long") {
+TEST_CASE("pacer: sends complete when a remote consumer returns, or when it has been absent too long") {
   PacerRig rig;
   rig.hold();
   rig.pacer.note_delivery(paced_queue, 100, SendPacer::backlog_min, true);
   CHECK(rig.step() == 0);
   rig.advance(SendPacer::remote_patience - 1ns);
   CHECK(rig.step() == 0);
-  SECTION("back") {
+  SECTION("the consumer returns") {
     rig.pacer.note_receive(paced_queue, rig.now());
     CHECK(rig.step() == 75);
   }
-  SECTION("away") {
+  SECTION("the consumer stays absent") {
     rig.advance(1ns);
     CHECK(rig.step() == 225);
   }

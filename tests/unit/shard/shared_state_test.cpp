@@ -91,7 +91,7 @@ TEST_CASE("a shard sees its own changes at once, and another shard's after publi
   CHECK_FALSE(other.refresh());
 }
 
-TEST_CASE("the progress of a Raft group is published when it has news, and wakes no shard") {
+TEST_CASE("the progress of a Raft group is published when it changes, and wakes no shard") {
   BareShards shards;
   shards.data.group().matches[PeerId(2)] = LogIndex(9);
   shards.data.view.publish();
@@ -166,7 +166,7 @@ TEST_CASE("the data shard's status follows its queues and sessions") {
   CHECK_FALSE(status().sessions.contains(SessionId(5)));
 }
 
-TEST_CASE("a shard that is asked sees the status that the asking shard had, and the answer comes back") {
+TEST_CASE("a shard that is queried sees the status that the caller saw, and its reply reaches the caller") {
   BareShards shards;
   std::vector<std::uint64_t> answers;
   shards.data.strand.post(Task([&] {
@@ -250,7 +250,7 @@ TEST_CASE("a shard that does not ask for the table lock in a step loses its posi
   CHECK(lock.try_lock(data_shard));
 }
 
-TEST_CASE("a record takes half as much again on disk, or whole pages if two do not fit into one") {
+TEST_CASE("a record takes 1.5 times its size on disk, or whole pages if two do not fit into one page") {
   CHECK(LogWriter::room_of(1'000) == 1'650);
   CHECK(LogWriter::room_of(1'948) == 3'072);
   CHECK(LogWriter::room_of(1'949) == 4'096);

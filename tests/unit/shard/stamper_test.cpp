@@ -7,7 +7,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// A clock that shows what the test sets.
+/// A clock that the test sets.
 class SetClock final : public port::Clock {
  public:
   SteadyTime steady() const noexcept override { return steady_; }
@@ -23,7 +23,7 @@ class SetClock final : public port::Clock {
   WallTime wall_{1'700'000'000'000};
 };
 
-TEST_CASE("stamps go on from the newest in the log, and lease time runs with the monotonic clock (S2)") {
+TEST_CASE("stamps continue from the newest in the log, and lease time follows the monotonic clock (S2)") {
   SetClock clock;
   Stamper stamper(clock, {{5'000'000}, {0}});
   CHECK(stamper.stamp().lease == LeaseTime{5'000'000});
@@ -33,7 +33,7 @@ TEST_CASE("stamps go on from the newest in the log, and lease time runs with the
   CHECK(stamper.steady_at({5'250'000}) == clock.steady());
 }
 
-TEST_CASE("a jump of the calendar never moves lease time (S1)") {
+TEST_CASE("a wall clock jump never moves lease time (S1)") {
   SetClock clock;
   Stamper stamper(clock, {});
   const LeaseTime before = stamper.stamp().lease;
@@ -43,7 +43,7 @@ TEST_CASE("a jump of the calendar never moves lease time (S1)") {
   CHECK(stamper.stamp().lease == before);
 }
 
-TEST_CASE("a calendar set back slows wall time to half, and never turns it back") {
+TEST_CASE("setting the wall clock back slows wall time to half speed, and never reverses it") {
   SetClock clock;
   Stamper stamper(clock, {});
   const WallTime start = stamper.stamp().wall;
@@ -107,7 +107,7 @@ TEST_CASE("a leader whose clock is behind the voters' median does not shift the 
   CHECK(stamper.offset().lead == 0ms);
 }
 
-TEST_CASE("while the calendar is suspect, wall time goes on with the monotonic clock (S64)") {
+TEST_CASE("while the wall clock is suspect, wall time advances with the monotonic clock (S64)") {
   SetClock clock;
   Stamper stamper(clock, {});
   const WallTime start = stamper.stamp().wall;
@@ -122,18 +122,18 @@ TEST_CASE("while the calendar is suspect, wall time goes on with the monotonic c
   CHECK(stamper.stamp().wall == clock.wall());
 }
 
-TEST_CASE("the median of several clocks is the one in the middle, of two the earlier") {
+TEST_CASE("the median of several clocks is the middle one, or the earlier of two") {
   CHECK(median({{5}}) == WallTime{5});
   CHECK(median({{9}, {5}}) == WallTime{5});
   CHECK(median({{9}, {1}, {5}}) == WallTime{5});
   CHECK(median({{9}, {1}, {7}, {5}}) == WallTime{5});
 }
 
-TEST_CASE("a calendar up to 10 s ahead of the voters' median is stamped, and the median beyond that") {
+TEST_CASE("stamps use a wall clock up to 10 s ahead of the voters' median, and the median beyond that") {
   SetClock clock;
   Stamper stamper(clock, {});
   const WallTime start = stamper.stamp().wall;
-  SECTION("just so far") {
+  SECTION("exactly 10 s ahead") {
     stamper.take_median(start + -10s);
     CHECK(stamper.stamp().wall == start);
     clock.pass(1s);
@@ -148,13 +148,13 @@ TEST_CASE("a calendar up to 10 s ahead of the voters' median is stamped, and the
     clock.jump(-1h);
     CHECK(stamper.stamp().wall == start + 5s);
   }
-  SECTION("the others' calendars have jumped too") {
+  SECTION("the other voters' clocks have jumped too") {
     stamper.take_median(start);
     clock.jump(1h);
     stamper.take_median(clock.wall());
     CHECK(stamper.stamp().wall == start + 1h);
   }
-  SECTION("what was stamped is not taken back") {
+  SECTION("stamps never go backwards") {
     stamper.take_median(start + -1h);
     CHECK(stamper.stamp().wall == start);
     clock.pass(10s);

@@ -7,7 +7,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-TEST_CASE("the interval shard is written as often as its most demanding queue wants, while that is there") {
+TEST_CASE("the interval shard uses the shortest sync interval of its current queues") {
   SyncIntervals intervals;
   CHECK(intervals.shortest() == limits::sync_interval_max);
   intervals.set(QueueId(1), 100ms);
@@ -16,7 +16,7 @@ TEST_CASE("the interval shard is written as often as its most demanding queue wa
   CHECK(intervals.shortest() == 5ms);
   intervals.erase(QueueId(2));
   intervals.erase(QueueId(2));
-  CHECK(intervals.shortest() == 5ms);  // another one wants it, too
+  CHECK(intervals.shortest() == 5ms);  // queue 3 has the same interval
   intervals.set(QueueId(3), 1s);
   CHECK(intervals.shortest() == 100ms);
   intervals.erase(QueueId(1));

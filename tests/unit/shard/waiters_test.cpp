@@ -12,7 +12,7 @@ std::shared_ptr<ReceiveRequest> waiter(std::uint64_t queue, std::int64_t until_n
   return request;
 }
 
-TEST_CASE("waiters are served in the order in which they came, per queue (S22)") {
+TEST_CASE("the waiters of each queue are served in arrival order (S22)") {
   Waiters waiters;
   const auto a = waiter(1, 100);
   const auto b = waiter(1, 50);
@@ -27,7 +27,7 @@ TEST_CASE("waiters are served in the order in which they came, per queue (S22)")
   CHECK(waiters.count() == 2);
 }
 
-TEST_CASE("a waiter that rode in vain gets its old place back") {
+TEST_CASE("a waiter whose piggybacked receive got nothing regains its position") {
   Waiters waiters;
   const auto a = waiter(1, 100);
   const auto b = waiter(1, 100);
@@ -37,7 +37,7 @@ TEST_CASE("a waiter that rode in vain gets its old place back") {
   CHECK(waiters.first(QueueId(1)) == a.get());
 }
 
-TEST_CASE("waiters expire at their own deadlines, also those with the same one") {
+TEST_CASE("waiters expire at their own deadlines, including equal deadlines") {
   Waiters waiters;
   const auto a = waiter(1, 100);
   const auto b = waiter(1, 50);
@@ -54,8 +54,7 @@ TEST_CASE("waiters expire at their own deadlines, also those with the same one")
   CHECK(waiters.next_deadline() == SteadyTime::never());
 }
 
-TEST_CASE(
-    "a waiter of several queues stands in the line of each with one ticket, and leaves all at once (S27)") {
+TEST_CASE("a waiter on several queues has one ticket for all wait queues, and leaves them together (S27)") {
   Waiters waiters;
   const auto several = waiter(1, 100);
   several->several = {{QueueId(1), 1}, {QueueId(2), 5}};
@@ -70,7 +69,7 @@ TEST_CASE(
   CHECK(waiters.remove(*several) == nullptr);
   CHECK(waiters.first(QueueId(1)) == after.get());
   CHECK(waiters.count(QueueId(2)) == 1);
-  waiters.add(several);  // rode in vain
+  waiters.add(several);  // its piggybacked receive got nothing
   CHECK(waiters.first(QueueId(1)) == several.get());
   CHECK(waiters.take_all(QueueId(2)).size() == 2);
   CHECK(waiters.first(QueueId(1)) == after.get());

@@ -14,7 +14,7 @@
 namespace peerq::engine::range_scan_cost {
 namespace {
 
-/// Tables that keep in mind what was erased, and count how much of it is passed on the way to a first row.
+/// Tables that remember erased keys, and count how many of them a lookup of the first row has to skip.
 class LeavingTables : public storage::MemoryTables {
  public:
   template <class Row>
@@ -53,7 +53,7 @@ class LeavingTables : public storage::MemoryTables {
 };
 
 constexpr std::size_t count = 1'000;
-/// Enough for a few looks at each row; passing all of them again each time would be half a million.
+/// Allows a few scans of each row. Scanning all of them on every lookup would take half a million steps.
 constexpr std::size_t passed_max = 20 * count;
 
 class Bench {
@@ -74,7 +74,7 @@ class Bench {
     engine_.apply(LogIndex(++index_), {header_, std::span(&command, 1), {}}, effects_);
     return effects_.replies.at(0);
   }
-  /// One message each to as many groups, again and again; 0: without a group.
+  /// Sends `count` messages round-robin to `groups` groups, or without a group if `groups` is 0.
   void send(std::size_t groups) {
     for (std::size_t i = 0; i < count; ++i) {
       const std::string group = groups == 0 ? "" : "group" + std::to_string(i % groups);
@@ -98,7 +98,7 @@ class Bench {
   std::uint64_t index_ = 0;
 };
 
-TEST_CASE("taking messages from the front of a deep group does not pass those that were taken before") {
+TEST_CASE("receiving from a deep group does not rescan erased messages") {
   Bench bench(QueueType::fifo);
   bench.send(1);
   for (std::size_t left = count; left > 0;) {
@@ -115,7 +115,7 @@ TEST_CASE("taking messages from the front of a deep group does not pass those th
   CHECK(bench.tables.passed() < passed_max);
 }
 
-TEST_CASE("reclaiming the groups of a purged and of a deleted queue does not pass those that are gone") {
+TEST_CASE("reclaiming the groups of a purged or deleted queue does not rescan erased groups") {
   Bench bench(QueueType::fifo);
   bench.send(count);
   SECTION("purged") { bench.run(Purge{bench.queue}); }
@@ -132,7 +132,7 @@ TEST_CASE("reclaiming the groups of a purged and of a deleted queue does not pas
   CHECK(bench.tables.passed() < passed_max);
 }
 
-TEST_CASE("the end of a session does not pass the leases and replies that it took away before") {
+TEST_CASE("closing a session does not rescan its erased leases and replies") {
   Bench bench(QueueType::standard);
   bench.send(1);
   const SessionId session(7);
@@ -147,20 +147,20 @@ TEST_CASE("the end of a session does not pass the leases and replies that it too
   CHECK(bench.tables.passed() < passed_max);
 }
 
-TEST_CASE("dropping the oldest message of a full queue does not pass those that were dropped before") {
+TEST_CASE("dropping the oldest message of a full queue does not rescan dropped messages") {
   const std::size_t groups = GENERATE(0, 2);
   QueueOptions options{.max_messages = count, .overflow = Overflow::drop_oldest};
   if (groups != 0) options.type = QueueType::fifo;
   Bench bench(options);
   bench.send(groups);
-  Receive receive;  // what is at the front stays there
+  Receive receive;  // keeps the first message in place
   receive.queue = bench.queue;
   REQUIRE(bench.run(receive).grants.size() == 1);
   bench.send(groups);
   CHECK(bench.tables.passed() < passed_max);
 }
 
-TEST_CASE("asking for the counters of a queue does not pass the messages that were taken before") {
+TEST_CASE("reading a queue's counters does not rescan erased messages") {
   Bench bench(GENERATE(QueueType::standard, QueueType::fifo));
   bench.send(1);
   const std::size_t batch = GENERATE(std::size_t{10}, count);  // some are ready; all are in flight

@@ -8,7 +8,7 @@
 namespace peerq::model {
 namespace {
 
-TEST_CASE("S14 S15 behind a message of a batch that waits for room all wait, but for duplicates") {
+TEST_CASE("S14 S15 once a batch entry blocks on a full queue, all later entries but duplicates block") {
   const auto system = setting("naive").make();
   SmallLog log(*system);
   QueueOptions options;
@@ -29,10 +29,10 @@ TEST_CASE("S14 S15 behind a message of a batch that waits for room all wait, but
   options.overflow = Overflow::reject;
   log.change(queue, options);
   items[0].counted_bytes = 0;
-  CHECK(log.send(queue, items).items.at(3).code == errc::ok);  // nobody waits: what fits is sent
+  CHECK(log.send(queue, items).items.at(3).code == errc::ok);  // without blocking, an entry that fits is sent
 }
 
-TEST_CASE("S17 a cancel forgets the id of the message that it takes out, not that of a newer one") {
+TEST_CASE("S17 cancelling a message does not forget the deduplication id of a newer message") {
   const auto system = setting("naive").make();
   SmallLog log(*system);
   QueueOptions options;
@@ -63,7 +63,7 @@ TEST_CASE("S14 S17 an atomic batch of duplicates succeeds in a queue above its l
   CHECK(log.send(queue, {once}).items.at(0).deduplicated);
 }
 
-TEST_CASE("S14 S15 an atomic batch drops nothing for a message of a lower priority") {
+TEST_CASE("S14 S15 an atomic batch never drops a message to admit one of lower priority") {
   const auto system = setting("naive").make();
   SmallLog log(*system);
   QueueOptions options;
@@ -71,12 +71,12 @@ TEST_CASE("S14 S15 an atomic batch drops nothing for a message of a lower priori
   options.max_messages = 2;
   const QueueId queue = log.create(options);
   log.send(queue, {SmallLog::item({}, 5), SmallLog::item({}, 5)});
-  // One by one the second of these would be refused: both that are there have a higher priority.
+  // Sent separately, the second would be rejected: both queued messages have a higher priority.
   CHECK(log.send(queue, {SmallLog::item({}, 9), SmallLog::item({}, 0)}, true).code == errc::queue_full);
   CHECK(system->facts(queue, log.now())->counters.dropped == 0);
 }
 
-TEST_CASE("S76 a transaction that fails has dropped nothing") {
+TEST_CASE("S76 a failed transaction drops no messages") {
   const auto system = setting("naive").make();
   SmallLog log(*system);
   QueueOptions drops;
@@ -94,7 +94,7 @@ TEST_CASE("S76 a transaction that fails has dropped nothing") {
   CHECK(log.receive_numbers(dropping, 1) == std::vector<std::uint64_t>{1});
 }
 
-TEST_CASE("S76 a transaction on a queue above its limit happens wholly or not at all") {
+TEST_CASE("S76 a transaction on a queue above its limit is all-or-nothing") {
   const auto system = setting("naive").make();
   SmallLog log(*system);
   const QueueId queue = log.create({});
@@ -106,14 +106,14 @@ TEST_CASE("S76 a transaction on a queue above its limit happens wholly or not at
   log.change(queue, options);
   const std::vector<engine::SendItem> one{SmallLog::item()};
   const std::vector<engine::Transact::Part> parts{{queue, std::span(&erase, 1), one}};
-  // Two would be left with the new one: still above.
+  // The queue would still be above its limit after the delete.
   CHECK(log.run(engine::Transact{parts}).code == errc::queue_full);
   const auto counters = system->facts(queue, log.now())->counters;
   CHECK(counters.deleted == 0);
   CHECK(counters.sent == 3);
 }
 
-TEST_CASE("S76 what a transaction drops takes no room from what it sends") {
+TEST_CASE("S76 messages that a transaction drops into a queue do not displace its sends to that queue") {
   const auto system = setting("naive").make();
   SmallLog log(*system);
   QueueOptions options;
@@ -130,7 +130,7 @@ TEST_CASE("S76 what a transaction drops takes no room from what it sends") {
   CHECK(system->facts(dead, log.now())->counters.ready == 2);
 }
 
-TEST_CASE("S14 an atomic send drops no more than another when the dead-letter queue is elsewhere") {
+TEST_CASE("S14 atomic and plain sends drop equally when the dead-letter queue is on another shard") {
   const bool atomic = GENERATE(false, true);
   const auto system = setting("naive").make();
   SmallLog log(*system);

@@ -38,13 +38,13 @@ TEST_CASE("S60 arguments are checked before the receipt") {
 
 constexpr QueueId missing(999);
 
-TEST_CASE("S60 a transaction's queues are looked for before its receipts") {
+TEST_CASE("S60 a transaction's queues are checked before its receipts") {
   const auto system = setting("naive").make();
   SmallLog log(*system);
   const QueueId queue = log.create({});
   log.send(queue, 1);
   engine::SettleItem erase;
-  erase.lease = {Sequence::make(4, 1), 7};  // never given
+  erase.lease = {Sequence::make(4, 1), 7};  // never issued
   const std::vector<engine::SendItem> one{SmallLog::item()};
   const std::vector<engine::Transact::Part> parts{{queue, std::span(&erase, 1), {}}, {missing, {}, one}};
   CHECK(log.run(engine::Transact{parts}).code == errc::queue_not_found);

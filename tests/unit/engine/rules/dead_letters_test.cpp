@@ -9,8 +9,7 @@
 namespace peerq::model {
 namespace {
 
-TEST_CASE(
-    "S38 S67 a dead-lettered message is named by its own id, not by its place in the dead-letter queue") {
+TEST_CASE("S38 S67 a dead letter is addressed by its original id, not by its dead-letter queue position") {
   const auto system = setting("naive").make();
   SmallLog log(*system);
   const QueueId dead = log.create({});

@@ -7,7 +7,7 @@
 namespace peerq::model {
 namespace {
 
-TEST_CASE("S14 in a FIFO batch entries of a group fail after a failed one of that group") {
+TEST_CASE("S14 a failed entry of a FIFO batch fails the later entries of its group") {
   const auto system = setting("naive").make();
   SmallLog log(*system);
   QueueOptions options;
@@ -29,7 +29,7 @@ TEST_CASE("S14 in a FIFO batch entries of a group fail after a failed one of tha
   CHECK(reply.items.at(3).code == errc::ok);
 }
 
-/// A FIFO queue with messages in group a that are leased.
+/// A FIFO queue whose messages are all leased and belong to group a.
 struct Fifo {
   std::unique_ptr<System> system = setting("naive").make();
   SmallLog log{*system};
@@ -68,7 +68,7 @@ TEST_CASE("S26 S36 a message ages from the end of its retry delay in a FIFO grou
   CHECK(fifo.log.receive_numbers(fifo.queue, 1) == std::vector<std::uint64_t>{2});
 }
 
-TEST_CASE("S46 S64 a retry delay of a group ends while the calendar is suspect") {
+TEST_CASE("S46 S64 a group's retry delay ends even while the wall clock is suspect") {
   Fifo fifo;
   fifo.nack(0, 5);
   fifo.log.halt(true);
@@ -76,7 +76,7 @@ TEST_CASE("S46 S64 a retry delay of a group ends while the calendar is suspect")
   CHECK(fifo.log.receive(fifo.queue, 1).grants.size() == 1);
 }
 
-TEST_CASE("a group without messages is forgotten, its retry delay with it") {
+TEST_CASE("an empty group is forgotten together with its retry delay") {
   Fifo fifo;
   fifo.nack(0, 5000);
   CHECK(fifo.log.settle(fifo.queue, engine::Verb::erase, fifo.leases[0]).code == errc::ok);
@@ -84,7 +84,7 @@ TEST_CASE("a group without messages is forgotten, its retry delay with it") {
   CHECK(fifo.log.receive(fifo.queue, 1).grants.size() == 1);
 }
 
-TEST_CASE("S46 a retry delay is not cut off by a shorter one of an earlier message of the group") {
+TEST_CASE("S46 a retry delay is not shortened by that of an earlier message in the group") {
   Fifo fifo({}, 2);
   fifo.nack(1, 2000);
   fifo.nack(0, 5);
@@ -94,7 +94,7 @@ TEST_CASE("S46 a retry delay is not cut off by a shorter one of an earlier messa
   CHECK(fifo.log.receive(fifo.queue, 2).grants.size() == 2);
 }
 
-TEST_CASE("S46 S63 a retry delay does not hold a FIFO group any longer when its message is gone") {
+TEST_CASE("S46 S63 a retry delay stops blocking a FIFO group when its message is removed") {
   Fifo fifo({}, 2);
   fifo.nack(0, 3'600'000);
   CHECK(fifo.log.receive(fifo.queue, 1).grants.empty());
@@ -127,7 +127,7 @@ TEST_CASE("S46 S63 a retry delay ends when its message's time-to-live does") {
   CHECK(fifo.log.receive(fifo.queue, 1).grants.size() == 1);
 }
 
-TEST_CASE("S46 S67 a kicked message holds its group no longer by a retry delay that it was rejected in") {
+TEST_CASE("S46 S67 a message rejected during its retry delay does not block its group after a kick") {
   Fifo fifo({}, 2);
   fifo.nack(1, 3'600'000);
   CHECK(fifo.log.settle(fifo.queue, engine::Verb::reject, fifo.leases.at(1)).code == errc::ok);
@@ -138,7 +138,7 @@ TEST_CASE("S46 S67 a kicked message holds its group no longer by a retry delay t
   CHECK(fifo.log.receive(fifo.queue, 1).grants.size() == 1);
 }
 
-TEST_CASE("S46 the next longest retry delay of a FIFO group holds it when the longest is gone") {
+TEST_CASE("S46 when a FIFO group's longest retry delay is removed, the next longest applies") {
   Fifo fifo({}, 3);
   fifo.nack(1, 2000);
   fifo.nack(0, 500);
@@ -149,8 +149,7 @@ TEST_CASE("S46 the next longest retry delay of a FIFO group holds it when the lo
   CHECK(fifo.log.receive(fifo.queue, 3).grants.size() == 2);
 }
 
-TEST_CASE(
-    "S40 S45 that the attempts are used up wins over a time that passed in flight, also with park_group") {
+TEST_CASE("S40 S45 with park_group, exhausted attempts take precedence over expiry in flight") {
   const auto system = setting("naive").make();
   SmallLog log(*system);
   QueueOptions options;
@@ -167,7 +166,7 @@ TEST_CASE(
   CHECK(log.receive(queue, 1).grants.empty());  // parked
 }
 
-TEST_CASE("S27 S43 a FIFO group goes on giving in a receive from several queues") {
+TEST_CASE("S27 S43 a receive from several queues can take several messages of one FIFO group") {
   const auto system = setting("naive").make();
   SmallLog log(*system);
   QueueOptions options;

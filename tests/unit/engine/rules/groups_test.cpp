@@ -8,7 +8,7 @@
 namespace peerq::model {
 namespace {
 
-TEST_CASE("a delivery names its group") {
+TEST_CASE("a delivery carries the group id of its message") {
   const auto system = setting("naive").make();
   SmallLog log(*system);
   const QueueId queue = log.create({});
@@ -16,7 +16,7 @@ TEST_CASE("a delivery names its group") {
   CHECK(log.receive(queue, 1).grants.at(0).group_id == "a");
 }
 
-TEST_CASE("the oldest message of a queue may be one that came back to its group") {
+TEST_CASE("a message released back to its group counts as the queue's oldest message") {
   const auto system = setting("naive").make();
   SmallLog log(*system);
   const QueueId queue = log.create({});
@@ -29,7 +29,7 @@ TEST_CASE("the oldest message of a queue may be one that came back to its group"
   CHECK(system->facts(queue, log.now())->oldest == first);
 }
 
-TEST_CASE("S9 S24 a cap of groups that is lowered counts for the next receive") {
+TEST_CASE("S9 S24 a lowered max_in_flight_per_group applies to the next receive") {
   const auto system = setting("naive").make();
   SmallLog log(*system);
   QueueOptions options;
@@ -39,11 +39,11 @@ TEST_CASE("S9 S24 a cap of groups that is lowered counts for the next receive") 
   log.receive(queue, 1);
   options.max_in_flight_per_group = 1;
   log.change(queue, options);
-  // The counter of held messages follows when the group is next looked at.
+  // The counter of held messages is updated the next time the group is examined.
   CHECK(log.receive(queue, 1).grants.empty());
 }
 
-TEST_CASE("S28 peek shows the messages of a group in the order of their sends, also those that came back") {
+TEST_CASE("S28 peek lists a group's messages in send order, including nacked ones") {
   const auto system = setting("naive").make();
   SmallLog log(*system);
   const QueueId queue = log.create({});
@@ -71,11 +71,11 @@ TEST_CASE("S26 every message of a FIFO group takes a credit of its own level") {
   CHECK(log.receive_numbers(queue, 2) == std::vector<std::uint64_t>{1, 2});
   log.send_to(queue, "b", 4);
   log.send_to(queue, "c", 5);
-  // Both levels have one of two left: of equals the higher.
+  // Both levels have one of two credits left, and the higher level wins the tie.
   CHECK(log.receive_numbers(queue, 1) == std::vector<std::uint64_t>{4});
 }
 
-TEST_CASE("S26 a level that has nothing more to give starts no new round, messages without a group") {
+TEST_CASE("S26 a level that runs out of ungrouped messages does not start a new round") {
   const auto system = setting("naive").make();
   SmallLog log(*system);
   QueueOptions options;
@@ -90,10 +90,10 @@ TEST_CASE("S26 a level that has nothing more to give starts no new round, messag
   log.send_to(queue, "", 4);
   const auto grants = log.receive(queue, 1).grants;
   REQUIRE(grants.size() == 1);
-  CHECK(grants[0].lease.sequence.lane() == 4);  // two of three left there, none of one at 9
+  CHECK(grants[0].lease.sequence.lane() == 4);  // level 4 has two credits left, and level 9 has none
 }
 
-TEST_CASE("S26 a level that has nothing more to give starts no new round, groups at their cap") {
+TEST_CASE("S26 a level whose groups are at their in-flight limit does not start a new round") {
   const auto system = setting("naive").make();
   SmallLog log(*system);
   QueueOptions options;
@@ -111,7 +111,7 @@ TEST_CASE("S26 a level that has nothing more to give starts no new round, groups
   CHECK(log.receive_numbers(queue, 1) == std::vector<std::uint64_t>{5});
 }
 
-TEST_CASE("S47 FIFO groups of equal rank give in the order in which they became free") {
+TEST_CASE("S47 FIFO groups of equal rank are served in the order in which they became available") {
   const auto system = setting("naive").make();
   SmallLog log(*system);
   QueueOptions options;
@@ -173,7 +173,7 @@ TEST_CASE("S8 a parked group without messages is forgotten when the queue is pur
   for (const char* group : {"new", "old", "new", "old"}) log.send_to(queue, group);
   for (const auto& grant : log.receive(queue, 2).grants) log.settle(queue, engine::Verb::erase, grant.lease);
   log.pass(Milliseconds(1000), Milliseconds(0));
-  // Both get their token at the same time: the one that is there for longer is first.
+  // Both groups get a token at the same time, and the older group goes first.
   CHECK(log.receive_numbers(queue, 2) == std::vector<std::uint64_t>{3, 4});
 }
 

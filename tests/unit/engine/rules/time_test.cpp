@@ -8,7 +8,7 @@
 namespace peerq::model {
 namespace {
 
-TEST_CASE("S3 a message that fell due and expired since the last entry opened its group in between") {
+TEST_CASE("S3 a message that became due and expired between two entries still sets its group's position") {
   const auto system = setting("naive").make();
   SmallLog log(*system);
   QueueOptions options;
@@ -19,11 +19,11 @@ TEST_CASE("S3 a message that fell due and expired since the last entry opened it
   log.send_to(queue, "b", limits::priority_default, at(15));
   log.send_to(queue, "a", limits::priority_default, at(20));
   log.pass(Milliseconds(0), Milliseconds(100));
-  // Group a is open from 10 on, first by its first message and then by its second.
+  // Group a is available from 10 on, first through its first message and then through its second.
   CHECK(log.receive_numbers(queue, 1) == std::vector<std::uint64_t>{3});
 }
 
-TEST_CASE("S3 what retention ends is handled in the order of the times") {
+TEST_CASE("S3 retention expiries and due times are processed in time order") {
   const auto system = setting("naive").make();
   SmallLog log(*system);
   QueueOptions options;
@@ -37,7 +37,7 @@ TEST_CASE("S3 what retention ends is handled in the order of the times") {
   log.send_to(queue, "b");
   log.send_to(queue, "a", limits::priority_default, log.now().wall + Milliseconds(800));  // due at 1,400
   log.pass(Milliseconds(0), Milliseconds(950));
-  // At 1,400 group a gets its second message, and so it stays open when its first one goes at 1,500.
+  // Group a gets its second message at 1,400, so it stays available when its first expires at 1,500.
   CHECK(log.receive_numbers(queue, 1) == std::vector<std::uint64_t>{3});
 }
 
@@ -57,13 +57,13 @@ Milliseconds granted_after_change(Milliseconds before, Milliseconds after) {
   return Milliseconds(log.settle(queue, engine::Verb::extend, lease, 100'000).granted_ms);
 }
 
-TEST_CASE("S9 S35 a lease is extended up to the max_lease_time under which it was given out") {
+TEST_CASE("S9 S35 a lease extension is limited by the max_lease_time in force when the lease was granted") {
   CHECK(granted_after_change(Milliseconds(5000), Milliseconds(5000)) == Milliseconds(5000));
   CHECK(granted_after_change(Milliseconds(5000), Milliseconds(2000)) == Milliseconds(5000));
   CHECK(granted_after_change(Milliseconds(5000), Milliseconds(60'000)) == Milliseconds(5000));
 }
 
-TEST_CASE("S30 a group's bucket holds at most its burst, however long nobody asks") {
+TEST_CASE("S30 a group's token bucket holds at most its burst, however long it is idle") {
   for (const auto type : {QueueType::standard, QueueType::fifo}) {
     const auto system = setting("naive").make();
     SmallLog log(*system);
@@ -77,7 +77,7 @@ TEST_CASE("S30 a group's bucket holds at most its burst, however long nobody ask
   }
 }
 
-TEST_CASE("S9 S30 a raised rate acts at once, also for those who wait") {
+TEST_CASE("S9 S30 a raised rate takes effect immediately, even for waiting receivers") {
   const auto system = setting("naive").make();
   SmallLog log(*system);
   QueueOptions options;
@@ -108,7 +108,7 @@ TEST_CASE("S30 a bucket fills by the rate that is in force, not by one that is s
   CHECK(log.receive(queue, 2).grants.size() == 1);
 }
 
-TEST_CASE("S30 a bucket has no more than the former burst when a greater one is set") {
+TEST_CASE("S30 raising the burst does not add tokens to a bucket") {
   const bool asked = GENERATE(false, true);
   const auto system = setting("naive").make();
   SmallLog log(*system);
@@ -122,7 +122,7 @@ TEST_CASE("S30 a bucket has no more than the former burst when a greater one is 
   CHECK(log.receive(queue, 3).grants.size() == 1);
 }
 
-TEST_CASE("S30 the bucket of a rate that is set again is full at first") {
+TEST_CASE("S30 a rate that is removed and set again starts with a full bucket") {
   const auto system = setting("naive").make();
   SmallLog log(*system);
   QueueOptions options;
@@ -135,7 +135,7 @@ TEST_CASE("S30 the bucket of a rate that is set again is full at first") {
   CHECK(log.receive(queue, 3).grants.size() == 1);
 }
 
-TEST_CASE("a state with delivery windows is opened again after a checkpoint") {
+TEST_CASE("a state with delivery windows can be reopened after a checkpoint") {
   const auto system = setting("lmdb").make();
   SmallLog log(*system);
   QueueOptions options;
@@ -148,7 +148,7 @@ TEST_CASE("a state with delivery windows is opened again after a checkpoint") {
   CHECK(log.receive(queue, 1).grants.empty());
 }
 
-TEST_CASE("S64 S78 delivery windows open and close while the calendar is suspect") {
+TEST_CASE("S64 S78 a delivery window opens even while the wall clock is suspect") {
   const auto system = setting("naive").make();
   SmallLog log(*system);
   QueueOptions options;
