@@ -1,4 +1,4 @@
-// The functions of support/fuzz/fuzz.hpp under libFuzzer, one process each, as many at a time as there are
+// The functions of harness/fuzz/fuzz.hpp under libFuzzer, one process each, as many at a time as there are
 // cores. What it finds that is new goes into a directory that is kept when something was wrong, or when
 // --keep names one: for the corpus in the tree.
 

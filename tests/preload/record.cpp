@@ -1,4 +1,4 @@
-// Records what a process does to the files below one directory: see support/crash/trace_format.hpp.
+// Records what a process does to the files below one directory: see harness/crash/trace_format.hpp.
 //
 // PEERQ_RECORD_DIRECTORY  absolute path of the directory
 // PEERQ_RECORD_TRACE      file that gets the trace
@@ -29,7 +29,7 @@
 #include <string_view>
 #include <vector>
 
-#include "../support/crash/trace_format.hpp"
+#include "../harness/crash/trace_format.hpp"
 
 #define PEERQ_EXPORT extern "C" __attribute__((visibility("default")))
 

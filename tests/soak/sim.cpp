@@ -1,7 +1,7 @@
 // Simulated lives of whole clusters, each with faults of other kinds: crashes, power cuts, cut links, disks
 // that are slow, full or lost, pauses, calendars that jump, peers that come and go. Each life is from one
 // seed and in a process of its own, so that one that dies is told too. A run of many must have met every
-// situation that support/sim/sometimes.hpp names. Further lives have their queues on spread shards.
+// situation that harness/sim/sometimes.hpp names. Further lives have their queues on spread shards.
 
 #include <fmt/format.h>
 #include <unistd.h>

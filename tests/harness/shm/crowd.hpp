@@ -23,7 +23,7 @@ struct CrowdResult {
 /// Raises this process's soft limit of descriptors as far as it may.
 CrowdResult run_crowd(std::size_t count);
 
-/// The process that dials (support/crash/tasks.hpp).
+/// The process that dials (harness/crash/tasks.hpp).
 int run_crowd_task(const crash::Task& task);
 
 }  // namespace peerq::test

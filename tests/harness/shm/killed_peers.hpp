@@ -30,7 +30,7 @@ struct KilledPeersResult {
 
 KilledPeersResult run_killed_peers(const KilledPeersOptions& options);
 
-/// The process that forks and kills the peers (support/crash/tasks.hpp).
+/// The process that forks and kills the peers (harness/crash/tasks.hpp).
 int run_killed_peers_task(const crash::Task& task);
 
 }  // namespace peerq::test
