@@ -28,13 +28,23 @@ inline bool sends_messages(const Request& request) {
                      [](const auto& part) { return !part.sends.items.empty(); });
 }
 
+/// What a waiting request counts towards `max_waiting_bytes`.
+inline std::uint64_t sent_bytes_of(const Request& request) {
+  if (const auto* send = request.as<SendRequest>()) return send->payload_bytes;
+  std::uint64_t bytes = 0;
+  if (const auto* transact = request.as<TransactRequest>()) {
+    for (const auto& part : transact->parts) bytes += part.sends.payload_bytes;
+  }
+  return bytes;
+}
+
 /// **Thread** the strand.
 class ReorderBuffer {
  public:
   /// `request->arrival` must be set and unique.
   void add(RequestPointer request) {
     request->move_to(Stage::held);
-    bytes_ += bytes_of(*request);
+    bytes_ += sent_bytes_of(*request);
     const std::uint64_t position = request->arrival;
     const bool is_free = held_.emplace(position, std::move(request)).second;
     PEERQ_ASSERT(is_free);
@@ -76,19 +86,10 @@ class ReorderBuffer {
  private:
   using Held = std::map<std::uint64_t, RequestPointer>;
 
-  static std::uint64_t bytes_of(const Request& request) {
-    if (const auto* send = request.as<SendRequest>()) return send->payload_bytes;
-    std::uint64_t bytes = 0;
-    if (const auto* transact = request.as<TransactRequest>()) {
-      for (const auto& part : transact->parts) bytes += part.sends.payload_bytes;
-    }
-    return bytes;
-  }
-
   RequestPointer take(Held::iterator at) {
     auto out = std::move(held_.extract(at).mapped());
     out->move_to(Stage::fresh);
-    bytes_ -= bytes_of(*out);
+    bytes_ -= sent_bytes_of(*out);
     return out;
   }
 

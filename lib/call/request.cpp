@@ -152,6 +152,8 @@ bool involves_spread(const Request& request) {
   if (request.scope != Scope::queue) return false;
   // The shard comes first: the router changes the queues only after it has set that.
   if (engine::is_spread(request.shard.load()) || engine::is_spread(request.queue)) return true;
+  if (asks(request, port::Question::backup))
+    return engine::is_spread(request.get<QueryRequest>().ask.backup.shard);
   const auto names_spread = [](const auto& one) { return engine::is_spread(one.queue); };
   if (const auto* receive = request.as<ReceiveRequest>())
     return std::ranges::any_of(receive->several, names_spread);

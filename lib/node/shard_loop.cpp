@@ -38,7 +38,7 @@ ShardComponents::ShardComponents(ShardId id, ShardParts&& parts, SharedParts& sh
       backups(id == data_shard ? std::make_unique<BackupSource>(runner) : nullptr),
       sequencer(runner, shared.forwards),
       sessions(runner),
-      copier(copies_sessions(runner) ? std::make_unique<SessionCopier>(runner) : nullptr),
+      copier(copies_sessions(runner) ? std::make_unique<SessionCopier>(runner, sequencer) : nullptr),
       admission(runner, sessions, sequencer),
       dispatcher(runner, {sequencer, sessions, admission, shared.forwards, catalog.get(), raft.get(),
                           spread.get(), backups.get(), copier.get()}) {}

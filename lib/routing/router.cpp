@@ -141,8 +141,6 @@ Router::~Router() = default;
 
 bool Router::is_for_root(const node::Request& request) const {
   if (request.scope == node::Scope::node || request.kind == node::Kind::backup) return !has_shards_;
-  if (node::asks(request, port::Question::backup))
-    return request.get<node::QueryRequest>().ask.backup.shard == ShardId() && !node::involves_spread(request);
   return !node::involves_spread(request);
 }
 
@@ -166,7 +164,7 @@ void Router::route(RequestPointer request, Caller caller) {
     return catalog()->shards->shards.empty() ? send(std::move(request)) : end(request, errc::cross_shard);
   if (node::asks(*request, port::Question::backup)) {
     const ShardId named = request->get<node::QueryRequest>().ask.backup.shard;
-    request->shard = named != ShardId() ? named : data_shard;
+    request->shard = engine::is_spread(named) ? named : data_shard;
     return send(std::move(request));
   }
   // The peer that forwards a call has decided its shard.

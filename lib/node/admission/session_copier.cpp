@@ -23,6 +23,14 @@ constexpr auto refresh_interval = limits::session_idle_max / 8;
 
 }  // namespace
 
+SessionCopier::SessionCopier(ShardRunner& shard, const SendSequencer& sequencer)
+    : shard_(shard),
+      context_(shard.services.context),
+      sequencer_(sequencer),
+      asks_leader_(context_.is_spread()) {
+  shard.services.storage.waiting_bytes.watch(waiting_bytes_);
+}
+
 bool SessionCopier::admit(const RequestPointer& request) {
   const Key key{request->origin.session, request->origin.principal};
   if (key.first == SessionId() || request->kind == Kind::session) return true;
@@ -47,7 +55,10 @@ bool SessionCopier::admit(const RequestPointer& request) {
 /// Returns whether the request can go on at once.
 bool SessionCopier::await_opening(Key key, const RequestPointer& request) {
   if (!asks_leader_ && !waiting_.contains(key) && open_if_known(key.first)) return admit(request);
+  if (sends_messages(*request) && context_.results.refuse(request, sequencer_.check_waiting(*request)))
+    return false;
   const auto [waiting, is_new] = waiting_.try_emplace(key);
+  waiting_bytes_ += sent_bytes_of(*request);
   request->move_to(Stage::unopened);
   waiting->second.requests.push_back(request);
   if (!is_new) return false;
@@ -83,10 +94,16 @@ bool SessionCopier::has_ended(SessionId session, const Use& use) const {
   return was_in_root && !root.is_stopped() && !shard_.view.sessions().contains(session);
 }
 
+void SessionCopier::stop_waiting(Request& request) {
+  request.move_to(Stage::fresh);
+  waiting_bytes_ -= sent_bytes_of(request);
+}
+
 void SessionCopier::cancel(const RequestPointer& request) {
   const auto removed =
       std::erase(waiting_.at({request->origin.session, request->origin.principal}).requests, request);
   PEERQ_ASSERT(removed == 1);
+  stop_waiting(*request);
   context_.results.finish(request, errc::cancelled);
 }
 
@@ -97,6 +114,7 @@ std::size_t SessionCopier::expire() {
     if (!asks_leader_ && waiting.known_by > context_.now) context_.note_deadline(waiting.known_by);
     for (const RequestPointer& request : std::exchange(waiting.requests, {})) {
       if (request->deadline <= context_.now) {
+        stop_waiting(*request);
         context_.results.finish(request, errc::no_quorum);
         continue;
       }
@@ -136,21 +154,29 @@ void SessionCopier::answered(Key key, const Error& error) {
   release_answered();
 }
 
+/// At a home, a session that is never found must not delay the others.
 void SessionCopier::release_answered() {
-  for (; !waiting_order_.empty() && waiting_.at(waiting_order_.front()).answer; waiting_order_.pop_front()) {
-    const auto waiting = waiting_.extract(waiting_order_.front());
-    const Error& error = *waiting.mapped().answer;
-    const bool is_refused = error != errc::ok && !is_unanswered(error);
-    for (const RequestPointer& request : waiting.mapped().requests) {
-      request->move_to(Stage::fresh);
-      if (is_refused || shard_.replica.is_stopped()) {
-        context_.results.finish(request, is_refused ? error : shard_.replica.stopped);
-      } else if (request->deadline <= context_.now) {
-        context_.results.finish(request, error == errc::ok ? errc::timeout : errc::no_quorum);
-      } else {
-        context_.results.hand_back(Results::Next::route, request);
-      }
+  for (auto at = waiting_order_.begin(); at != waiting_order_.end();) {
+    if (!waiting_.at(*at).answer) {
+      if (asks_leader_) return;
+      ++at;
+      continue;
     }
+    const Waiting waiting = std::move(waiting_.extract(*at).mapped());
+    at = waiting_order_.erase(at);
+    for (const RequestPointer& request : waiting.requests) release(request, *waiting.answer);
+  }
+}
+
+void SessionCopier::release(const RequestPointer& request, const Error& answer) {
+  stop_waiting(*request);
+  const bool is_refused = answer != errc::ok && !is_unanswered(answer);
+  if (is_refused || shard_.replica.is_stopped()) {
+    context_.results.finish(request, is_refused ? answer : shard_.replica.stopped);
+  } else if (request->deadline <= context_.now) {
+    context_.results.finish(request, answer == errc::ok ? errc::timeout : errc::no_quorum);
+  } else {
+    context_.results.hand_back(Results::Next::route, request);
   }
 }
 
@@ -169,7 +195,7 @@ void SessionCopier::reset() {
   sweep_at_ = SteadyTime::never();
   for (const Key& key : std::exchange(waiting_order_, {})) {
     for (const RequestPointer& request : waiting_.at(key).requests) {
-      request->move_to(Stage::fresh);
+      stop_waiting(*request);
       context_.results.hand_back(Results::Next::route, request);
     }
   }

@@ -14,15 +14,14 @@
 #include <utility>
 #include <vector>
 
-#include "shard/shard_runner.hpp"
+#include "node/admission/send_sequencer.hpp"
 
 namespace peerq::node {
 
 /// Only the shard's leader has a state. **Thread** the shard's strand.
 class SessionCopier {
  public:
-  explicit SessionCopier(ShardRunner& shard)
-      : shard_(shard), context_(shard.services.context), asks_leader_(context_.is_spread()) {}
+  SessionCopier(ShardRunner& shard, const SendSequencer& sequencer);
 
   /// Whether the request can go on. Otherwise it is handed back to the dispatcher once its session is open
   /// here.
@@ -67,16 +66,21 @@ class SessionCopier {
   void keep_at_root(Key key);
   void answered(Key key, const Error& error);
   void release_answered();
+  void release(const RequestPointer& request, const Error& answer);
+  void stop_waiting(Request& request);
   void sweep();
 
   ShardRunner& shard_;
   Context& context_;
+  const SendSequencer& sequencer_;
   const bool asks_leader_;
+  /// The payloads of the waiting requests.
+  Gauge waiting_bytes_;
   /// The sessions that are open, or will be when the proposed entries are applied.
   std::map<SessionId, Use> open_;
   /// The requests that wait for the root's answer, and their sessions in the order in which they began to
-  /// wait. They are released in that order, because a client with many pending sends goes on in a new session
-  /// (S61).
+  /// wait. A spread shard releases them in that order, because a client with many pending sends goes on in a
+  /// new session (S61).
   std::map<Key, Waiting> waiting_;
   std::deque<Key> waiting_order_;
   /// The root's sessions at the last sweep.

@@ -315,7 +315,7 @@ struct HomeSessions : RoutedShards {
     return calls.size();
   }
 
-  SessionCopier copier{memory.runner};
+  SessionCopier copier{memory.runner, at_home.sequencer};
   const std::shared_ptr<SendRequest> request = send();
 };
 
@@ -355,6 +355,25 @@ TEST_CASE("a home waits one second to learn of a session, and does not open an u
     CHECK(RoutedShards::take_verbs(test.memory).empty());
   }
   CHECK(test.take_keeps() == 0);
+}
+
+TEST_CASE("a session that a home never finds delays no other, and waiting sends count against the limit") {
+  HomeSessions test;
+  const auto unknown = RoutedShards::send({100});
+  unknown->origin.session = SessionId(99);
+  REQUIRE_FALSE(test.copier.admit(unknown));
+  REQUIRE_FALSE(test.copier.admit(test.request));
+  CHECK(test.shared.storage.waiting_bytes.value() == 110);
+  test.open_session(test.data);
+  test.copier.poll();
+  CHECK(test.memory.context.results.take_handed_back().value().request == test.request);
+  CHECK(unknown->stage == Stage::unopened);
+
+  test.memory.context.max_waiting_bytes = 100;
+  const auto refused = RoutedShards::send();
+  refused->origin.session = SessionId(99);
+  CHECK_FALSE(test.copier.admit(refused));
+  CHECK(refused->error == errc::limit_exceeded);
 }
 
 TEST_CASE("a restarted home closes a session that the data shard lacks, once that has caught up") {
