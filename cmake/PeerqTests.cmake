@@ -69,8 +69,9 @@ endfunction()
 # those that start their own.
 #
 # WAYS: the values of PEERQ_TEST_WAY. A test case tagged [ways] is registered for each of them, one tagged
-# [cluster] for each but `node` and `spread`, unless it is tagged [not_<way>]. Most rules do not depend on the transport,
-# so outside USUAL_WAYS only cases tagged [every_way] run by default; the others get the label `matrix`.
+# [cluster] for each but `node` and `spread`, unless it is tagged [not_<way>]. Most rules do not depend on the
+# transport, so outside USUAL_WAYS only cases tagged [every_way] run by default; the others get the label
+# `matrix`.
 # A usual way for only one kind of case is written api:<way> or cluster:<way>.
 # With a sanitizer, cases tagged [heavy] get the label `matrix` too.
 function(peerq_test_suite name)

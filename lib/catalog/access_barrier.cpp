@@ -15,6 +15,7 @@ bool may_take_access(const Request& request) {
 void AccessBarrier::applied(const RequestPointer& request) {
   if (!context_.is_clustered() || catalog_.view.catalog().shards->shards.empty())
     return context_.results.finish(request);
+  PEERQ_ASSERT(changes_.empty() || changes_.back().index <= catalog_.replica.machine->applied());
   changes_.push_back({request, catalog_.replica.machine->applied(), context_.now});
 }
 

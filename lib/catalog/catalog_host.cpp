@@ -31,6 +31,7 @@ Error check_room_for_queue(ShardRunner& catalog, const engine::CreateQueue& crea
 }  // namespace
 
 void CatalogHost::admit_queues(const RequestPointer& request) {
+  PEERQ_ASSERT(catalog_.services.strand.is_current());
   Results& results = context_.results;
   if (results.refuse(request, catalog_.replica.stopped) ||
       results.refuse(request, access_.check_catalog(context_.catalog(), *request)))
@@ -107,6 +108,7 @@ void CatalogHost::list_queues(QueryRequest& query) const {
 }
 
 void CatalogHost::admit_users(const RequestPointer& request) {
+  PEERQ_ASSERT(catalog_.services.strand.is_current() && request->scope == Scope::users);
   Results& results = context_.results;
   if (catalog_.stop_if_damaged()) return results.finish(request, catalog_.replica.stopped);
   if (results.refuse(request, access_.check_administrator(*request, "list or change users"))) return;

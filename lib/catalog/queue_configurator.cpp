@@ -28,6 +28,7 @@ void configure_for_catalog(ShardRunner& shard, const engine::Configure& command,
 }  // namespace
 
 void QueueConfigurator::changed(const RequestPointer& request) {
+  PEERQ_ASSERT(request->reply.config.has_value());
   const engine::QueueConfig& queue = *request->reply.config;
   std::vector<engine::Configure> targets = std::move(request->reply.to_configure);
   const auto is_it = [&queue](const engine::Configure& target) { return target.config.id == queue.id; };

@@ -26,6 +26,7 @@ void ClusterManager::connect() {
 }
 
 void ClusterManager::admit(const std::shared_ptr<CommandRequest>& request) {
+  PEERQ_ASSERT(catalog_.services.strand.is_current() && request->scope == Scope::members);
   Results& results = context_.results;
   if (catalog_.stop_if_damaged()) return results.finish(request, catalog_.replica.stopped);
   if (results.refuse(request, catalog_.access.check_administrator(*request, "inspect or change the cluster")))
@@ -51,6 +52,7 @@ bool ClusterManager::leads_any() const {
 }
 
 void ClusterManager::poll() {
+  PEERQ_ASSERT(catalog_.services.strand.is_current());
   leadership_.poll_transfers();
   quarantine_.poll();
   feature_admission_.poll();

@@ -28,6 +28,7 @@ ReplicaManager::ReplicaManager(ShardRunner& shard, RaftHost& raft)
       quarantine_(shard) {}
 
 void ReplicaManager::poll() {
+  PEERQ_ASSERT(shard_.services.strand.is_current());
   quarantine_.poll();
   Replica& replica = shard_.replica;
   if (!replica.is_raft_leader()) {
@@ -50,6 +51,7 @@ void ReplicaManager::poll() {
 
 /// Takes one step towards the replicas of the shard map. Returns false if that has begun a transfer.
 bool ReplicaManager::reconcile(const engine::ShardPlace& place) {
+  PEERQ_ASSERT(place.id == context_.spread->shard);
   Replica& replica = shard_.replica;
   // An earlier leader had a newer copy of the map.
   const auto is_newer = [this](const port::Server& server) {

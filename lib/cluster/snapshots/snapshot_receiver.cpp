@@ -106,6 +106,7 @@ void SnapshotReceiver::poll() {
 }
 
 void SnapshotReceiver::store(Incoming& incoming) {
+  PEERQ_ASSERT(!incoming.is_storing && incoming.stored + incoming.chunks.size() == incoming.arrived);
   incoming.is_storing = true;
   const std::size_t count = incoming.chunks.size();
   services_.strand.offload(
@@ -138,6 +139,7 @@ void SnapshotReceiver::failed(const Error& error) {
 void SnapshotReceiver::log_install(const port::SnapshotMeta& snapshot) {
   Context& context = services_.context;
   auto& incoming = current();
+  PEERQ_ASSERT(incoming && incoming->has_all);
   const bool is_taken = replica_.drive([&](port::ReplicatorUpdate& update) {
     replica_.is_stopped()
         ? replica_.group->rebuild_from(snapshot, update)
