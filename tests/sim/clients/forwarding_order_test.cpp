@@ -13,8 +13,8 @@
 #include "peerq/transports/inproc.hpp"
 #include "remote/client/client.hpp"
 #include "security/body_digest.hpp"
+#include "support/net/wire.hpp"
 #include "support/test_peer.hpp"
-#include "wire.hpp"
 #include "wire/codec.hpp"
 #include "wire/protocol.hpp"
 

@@ -85,14 +85,14 @@ TEST_CASE("the forward queue keeps its order, and ends requests once the forward
   items.emplace_back(Cancellation{request});
   CHECK_FALSE(queue.has_published());
   queue.publish(items);
-  queue.flush(*simulation.executor(), nullptr);
+  queue.flush(*simulation.executor(), *simulation.executor(), nullptr);
   CHECK(forwarder->calls == "lrc");
 
   forwarder.reset();
   request->may_have_happened = true;
   items.emplace_back(RequestPointer(request));
   queue.publish(items);
-  queue.flush(*simulation.executor(), nullptr);
+  queue.flush(*simulation.executor(), *simulation.executor(), nullptr);
   CHECK(request->finished());
   CHECK(request->error == errc::outcome_unknown);
 }

@@ -18,8 +18,8 @@
 #include "remote/frame_limits.hpp"
 #include "security/body_digest.hpp"
 #include "security/receipt_sealer.hpp"
+#include "support/net/wire.hpp"
 #include "support/test_peer.hpp"
-#include "wire.hpp"
 #include "wire/codec.hpp"
 #include "wire/protocol.hpp"
 

@@ -10,8 +10,8 @@
 
 #include "peerq/testkit/node.hpp"
 #include "peerq/transports/inproc.hpp"
+#include "support/net/wire.hpp"
 #include "support/test_peer.hpp"
-#include "wire.hpp"
 #include "wire/protocol.hpp"
 
 namespace peerq::test {

@@ -17,7 +17,7 @@
 #include "remote/client/connection_manager.hpp"
 #include "remote/forwarding.hpp"
 #include "remote/peer/bootstrap.hpp"
-#include "wire.hpp"
+#include "support/net/wire.hpp"
 #include "wire/protocol.hpp"
 
 namespace peerq::remote {

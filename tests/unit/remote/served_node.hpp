@@ -10,7 +10,7 @@
 #include "peerq/node.hpp"
 #include "peerq/server.hpp"
 #include "peerq/testkit/node.hpp"
-#include "wire.hpp"
+#include "support/net/wire.hpp"
 
 namespace peerq::test {
 

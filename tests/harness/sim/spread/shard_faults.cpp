@@ -143,11 +143,11 @@ void ShardFaults::damage_replica(std::size_t peer) {
   if (replicas.empty()) return;
   const port::ReplicaName name = replicas[scheduler.below(replicas.size())];
   const engine::ShardPlace* const place = watch_.map().find(name.shard);
-  const auto replica = shard_router_of(cluster, peer)->replicas().find(name.shard).node;
+  const auto replica = local_node_of(cluster, peer)->find(name.shard).host;
   if (place == nullptr || place->is_moving() || replica == nullptr || replica->serves_queues()) return;
   const auto rebuilds = [&] { return cluster.observer(peer).times(NodeEvent::shard_rebuilt); };
   const std::uint64_t before = rebuilds();
-  replica->report_damage(data_shard, Error(errc::corrupt, simulated_damage));
+  replica->stop_shard(data_shard, Error(errc::corrupt, simulated_damage));
   const auto is_over = [&] { return rebuilds() > before || cluster.replica_disk(peer, name) == nullptr; };
   if (!scheduler.run_until(is_over, scheduler.now() + 60s))
     return world_.violation(

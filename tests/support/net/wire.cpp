@@ -1,4 +1,4 @@
-#include "wire.hpp"
+#include "support/net/wire.hpp"
 
 namespace peerq::test {
 
