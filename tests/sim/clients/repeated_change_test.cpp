@@ -11,8 +11,8 @@
 #include "api/node_state.hpp"
 #include "call/request.hpp"
 #include "peerq/testkit/cluster.hpp"
-#include "served_node.hpp"
 #include "shard/change_guard.hpp"
+#include "support/net/simulated_server.hpp"
 
 namespace peerq::test {
 namespace {
@@ -64,7 +64,7 @@ Revertible revertible_change(std::size_t index) {
   return index < queues.size() ? queues.at(index) : revertible_user_changes().at(index - queues.size());
 }
 
-void prepare_for(ServedNode& served, const Revertible& change) {
+void prepare_for(SimulatedServer& served, const Revertible& change) {
   REQUIRE(served.node.create_queue("orders"));
   REQUIRE(served.node.add_user("ann"));
   REQUIRE(served.node.grant("ann", "orders", Right::send));
@@ -72,7 +72,7 @@ void prepare_for(ServedNode& served, const Revertible& change) {
 }
 
 /// The server applies the change, but the client does not get the answer.
-void apply_unanswered(ServedNode& served, const Revertible& change) {
+void apply_unanswered(SimulatedServer& served, const Revertible& change) {
   prepare_for(served, change);
   served.wire->silent.insert(first_address);
   detail::Access::state(served.client)->service()->submit(change.request);
@@ -83,7 +83,7 @@ void apply_unanswered(ServedNode& served, const Revertible& change) {
 TEST_CASE("a repeated catalog change does not undo a later one") {
   const Revertible change = revertible_change(GENERATE(0U, 1U, 2U, 3U, 4U, 5U, 6U, 7U));
   INFO(change.name);
-  ServedNode served;
+  SimulatedServer served;
   apply_unanswered(served, change);
   REQUIRE(change.revert(served.node));
   served.wire->cut();
@@ -98,7 +98,7 @@ TEST_CASE("a repeated addition of an access key succeeds, but does not bring bac
                           [](Node& node) { return node.remove_access_key("ann", "id"); },
                           [](Node& node) { return !node.list_users().value().at(0).access_keys.empty(); }};
   const bool is_removed = GENERATE(false, true);
-  ServedNode served;
+  SimulatedServer served;
   apply_unanswered(served, change);
   if (is_removed) REQUIRE(change.revert(served.node));
   served.wire->cut();
@@ -112,7 +112,7 @@ TEST_CASE("a repeated catalog change succeeds if it is still in effect") {
   // Adding a user and revoking fail when they are repeated, so their outcome is unknown.
   const Revertible change = revertible_change(GENERATE(0U, 1U, 2U, 4U, 5U, 6U));
   INFO(change.name);
-  ServedNode served;
+  SimulatedServer served;
   apply_unanswered(served, change);
   served.wire->cut();
   served.run_for(2s);
@@ -124,7 +124,7 @@ TEST_CASE("a repeated catalog change succeeds if it is still in effect") {
 TEST_CASE("a catalog change whose first attempt is delayed is applied once, by the second attempt") {
   const Revertible change = revertible_change(GENERATE(0U, 1U, 2U, 3U, 4U, 5U, 6U, 7U));
   INFO(change.name);
-  ServedNode served({first_address, second_address});
+  SimulatedServer served({first_address, second_address});
   prepare_for(served, change);
   served.wire->frozen.insert(first_address);
   detail::Access::state(served.client)->service()->submit(change.request);
@@ -143,7 +143,7 @@ TEST_CASE("a repeated creation does not bring back a queue that was deleted mean
   const Revertible create{"create", node::make_command(engine::CreateQueue{.name = "jobs", .options = {}}),
                           [](Node& node) { return node.delete_queue("jobs"); },
                           [](Node& node) { return node.open_queue("jobs").has_value(); }};
-  ServedNode served;
+  SimulatedServer served;
   apply_unanswered(served, create);
   REQUIRE(create.revert(served.node));
   served.wire->cut();
@@ -154,11 +154,12 @@ TEST_CASE("a repeated creation does not bring back a queue that was deleted mean
 
 TEST_CASE("a repeated catalog change that is older than what the server remembers is not applied") {
   const Revertible grant = revertible_change(6);
-  ServedNode served;
+  SimulatedServer served;
   prepare_for(served, grant);
   served.run_for(1s);
   grant.request->condition.change_id = 7;
-  grant.request->guard = {.repeated = true, .first_sent_at = served.simulation.clock()->steady()};
+  grant.request->condition.repeated = true;
+  grant.request->condition.first_sent_at = served.simulation.clock()->steady();
   const auto core = detail::Access::state(served.node)->service();
   for (std::size_t i = 0; i <= node::AppliedChanges::capacity; ++i) {
     const auto other = revertible_queue_changes().at(1).request;
@@ -173,7 +174,7 @@ TEST_CASE("a repeated catalog change that is older than what the server remember
 
 TEST_CASE("a repeated catalog change does not undo a later one that is not applied yet") {
   const Revertible grant = revertible_change(6);
-  ServedNode served;
+  SimulatedServer served;
   apply_unanswered(served, grant);
   served.simulation.disk().set_log_sync({1s, 1s});
   // With the disk busy, the revoke and the repeated grant share an entry.

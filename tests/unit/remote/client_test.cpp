@@ -14,7 +14,7 @@
 #include "api/node_state.hpp"
 #include "call/request.hpp"
 #include "peerq/port/protocol.hpp"
-#include "served_node.hpp"
+#include "support/net/simulated_server.hpp"
 #include "wire/protocol.hpp"
 
 namespace peerq::test {
@@ -72,7 +72,7 @@ class OpenedSessions {
 
 TEST_CASE("a client that closes in the middle of a burst completes the calls that were answered in it") {
   std::optional<errc> told;
-  ServedNode served;
+  SimulatedServer served;
   const Queue queue = served.client.create_queue("orders").value();
   REQUIRE(queue.send("opens the session"));
   served.wire->begin_burst();
@@ -86,7 +86,7 @@ TEST_CASE("a client that closes in the middle of a burst completes the calls tha
 
 TEST_CASE("a client that closes first writes the sends that linger") {
   int succeeded = 0;
-  ServedNode served;
+  SimulatedServer served;
   const Queue queue = served.client.create_queue("orders").value();
   REQUIRE(queue.send("opens the session"));
   int written = 0;
@@ -104,7 +104,7 @@ TEST_CASE("a client that closes first writes the sends that linger") {
 TEST_CASE("S61 sends keep their order when the client was idle for so long that its session has ended") {
   for (std::uint64_t seed = 1; seed <= 10; ++seed) {
     INFO("seed " << seed);
-    ServedNode served({first_address}, {.seed = seed});
+    SimulatedServer served({first_address}, {.seed = seed});
     const Queue queue = served.client.create_queue("orders").value();
     REQUIRE(queue.send("before"));
     served.run_for(11min);
@@ -121,7 +121,7 @@ TEST_CASE("S61 sends keep their order when the client was idle for so long that 
 }
 
 TEST_CASE("S61 sends that wait for room keep their order when their connection breaks") {
-  ServedNode served;
+  SimulatedServer served;
   const Queue queue =
       served.client.create_queue("orders", {.max_messages = 3, .overflow = Overflow::block}).value();
   REQUIRE(queue.send("0"));
@@ -142,7 +142,7 @@ TEST_CASE("S61 sends that wait for room keep their order when their connection b
 }
 
 TEST_CASE("S15 a client's send keeps waiting for room while its later duplicate succeeds") {
-  ServedNode served;
+  SimulatedServer served;
   const Queue queue =
       served.client.create_queue("orders", {.max_messages = 1, .overflow = Overflow::block}).value();
   REQUIRE(queue.send("first", {.deduplication_id = "one"}));
@@ -157,7 +157,7 @@ TEST_CASE("S15 a client's send keeps waiting for room while its later duplicate 
 }
 
 TEST_CASE("a client that was given the same address twice waits for its frozen server") {
-  ServedNode served;
+  SimulatedServer served;
   Client client = connect_client(served.simulation, served.wire, {first_address, first_address});
   const Queue queue = client.create_queue("orders").value();
   served.wire->frozen.insert(first_address);
@@ -168,7 +168,7 @@ TEST_CASE("a client that was given the same address twice waits for its frozen s
 TEST_CASE("S18 a send that was never made outlives the session that nobody opened for it") {
   std::optional<errc> first;
   std::optional<errc> late;
-  ServedNode served;
+  SimulatedServer served;
   const Queue queue = served.client.create_queue("orders").value();
   served.wire->silent.insert(first_address);
   queue.send_async("first", {}, noting<Sent>(first));
@@ -192,7 +192,7 @@ TEST_CASE("a client that a busy server does not come to waits longer each time")
     void on_frame(SharedBytes) override {}
     void on_end(const Error&) override {}
   };
-  ServedNode served;
+  SimulatedServer served;
   std::vector<SteadyTime> accepted;
   std::vector<std::shared_ptr<port::Connection>> connections;
   served.server.close();
@@ -212,7 +212,7 @@ TEST_CASE("a client that a busy server does not come to waits longer each time")
 TEST_CASE("S83 what a client keeps for a server that is gone is bounded, and nothing accepted is lost") {
   constexpr std::size_t mebibyte = 1024 * 1024;
   std::map<errc, std::size_t> told;
-  ServedNode served({first_address}, {.max_waiting_bytes = 4 * mebibyte});
+  SimulatedServer served({first_address}, {.max_waiting_bytes = 4 * mebibyte});
   const Queue queue = served.client.create_queue("orders").value();
   const auto flood = [&](std::size_t count, std::size_t size) {
     const std::string body(size, 'x');
@@ -243,7 +243,7 @@ TEST_CASE("S83 what a client keeps for a server that is gone is bounded, and not
 }
 
 TEST_CASE("a client that sends more than a connection holds waits for it") {
-  ServedNode served;
+  SimulatedServer served;
   constexpr std::size_t size = 15 * 1024 * 1024;
   const Queue queue =
       served.client.create_queue("large", {.max_message_size = size, .max_messages = 0}).value();
@@ -256,7 +256,7 @@ TEST_CASE("a client that sends more than a connection holds waits for it") {
 }
 
 TEST_CASE("the most that a batch may hold is one call, with all that may stand around its messages") {
-  ServedNode served;
+  SimulatedServer served;
   const Queue queue = served.client.create_queue("orders").value();
   Message message;
   for (std::size_t i = 0; i < limits::attributes_max; ++i)
@@ -279,7 +279,7 @@ TEST_CASE("the most that a batch may hold is one call, with all that may stand a
 }
 
 TEST_CASE("S18 a send that is made again when its session has ended is outcome_unknown") {
-  ServedNode served;
+  SimulatedServer served;
   const Queue queue = served.client.create_queue("orders").value();
   REQUIRE(queue.send("before"));
   std::optional<errc> told;
@@ -297,7 +297,7 @@ TEST_CASE("S18 a send that is made again when its session has ended is outcome_u
 }
 
 TEST_CASE("a call by name that is made again does not take its own work for another's") {
-  ServedNode served;
+  SimulatedServer served;
   Client& client = served.client;
   REQUIRE(client.create_queue("orders"));
   REQUIRE(client.add_user("ann"));
@@ -317,7 +317,7 @@ TEST_CASE("a call by name that is made again does not take its own work for anot
 }
 
 TEST_CASE("S7 a deletion that is made again succeeds, and leaves a new queue of that name alone") {
-  ServedNode served;
+  SimulatedServer served;
   REQUIRE(served.client.create_queue("orders"));
   const bool is_made_anew = GENERATE(false, true);
   auto& scheduler = served.simulation.scheduler();
@@ -336,7 +336,7 @@ TEST_CASE("S7 a deletion that is made again succeeds, and leaves a new queue of 
 }
 
 TEST_CASE("S22 a receive that was stopped ends, although the server's answer is lost") {
-  ServedNode served;
+  SimulatedServer served;
   const Queue queue = served.client.create_queue("orders").value();
   std::stop_source stop;
   std::optional<errc> told;
@@ -354,7 +354,7 @@ TEST_CASE("S22 a receive that was stopped ends, although the server's answer is 
 TEST_CASE("S21 a session's receive that is made again takes its former place in line") {
   const bool erase = GENERATE(false, true);
   std::size_t got = 0;
-  ServedNode served;
+  SimulatedServer served;
   const Session session = served.client.open_session().value();
   const Queue queue = served.client.create_queue("orders").value().in(session.request(1));
   const auto count = [&got](const auto& answer) { got += answer ? answer->size() : 0; };
@@ -373,7 +373,7 @@ TEST_CASE("S21 a session's receive that is made again takes its former place in 
 }
 
 TEST_CASE("S22 a receive that is stopped while it goes out ends") {
-  ServedNode served;
+  SimulatedServer served;
   const Queue queue = served.client.create_queue("orders").value();
   std::stop_source stop;
   std::optional<errc> told;
@@ -389,7 +389,7 @@ TEST_CASE("S21 a receive that is made again has its messages for itself, wheneve
     for (const Milliseconds noticed : {0ms, 20ms, 60ms, 110ms, 160ms, 300ms}) {
       INFO("lost after " << lost.count() << " ms, noticed " << noticed.count() << " ms later");
       std::size_t got = 0;
-      ServedNode served({first_address}, {.disk = {.log_sync = {100ms, 100ms}}});
+      SimulatedServer served({first_address}, {.disk = {.log_sync = {100ms, 100ms}}});
       const Queue queue = served.client.create_queue("orders").value();
       const Queue here = served.node.open_queue("orders").value();
       if (!waits) REQUIRE(here.send("x"));
@@ -408,7 +408,7 @@ TEST_CASE("S21 a receive that is made again has its messages for itself, wheneve
 }
 
 TEST_CASE("S71 what was being leased to a client that never comes back lapses at its deadline") {
-  ServedNode served({first_address}, {.disk = {.log_sync = {100ms, 100ms}}});
+  SimulatedServer served({first_address}, {.disk = {.log_sync = {100ms, 100ms}}});
   const Queue queue = served.client.create_queue("orders", {.visibility_timeout = 5s}).value();
   const Queue here = served.node.open_queue("orders").value();
   REQUIRE(here.send("x"));
@@ -425,7 +425,7 @@ TEST_CASE("S71 what was being leased to a client that never comes back lapses at
 }
 
 TEST_CASE("S69 a receive_and_delete whose answer is lost is outcome_unknown") {
-  ServedNode served;
+  SimulatedServer served;
   const Queue queue = served.client.create_queue("orders").value();
   REQUIRE(queue.send("first"));
   REQUIRE(queue.send("second"));
@@ -438,7 +438,7 @@ TEST_CASE("S69 a receive_and_delete whose answer is lost is outcome_unknown") {
 }
 
 TEST_CASE("a client goes on at the next server when one falls silent, before its calls have timed out") {
-  ServedNode served({first_address, second_address});
+  SimulatedServer served({first_address, second_address});
   const Queue queue = served.client.create_queue("orders").value();
   served.wire->silent.insert(first_address);
   const SteadyTime begin = served.simulation.scheduler().now();
@@ -448,7 +448,7 @@ TEST_CASE("a client goes on at the next server when one falls silent, before its
 }
 
 TEST_CASE("a client that a silent server does not let in tries the next one") {
-  ServedNode served({first_address, second_address});
+  SimulatedServer served({first_address, second_address});
   const Queue queue = served.client.create_queue("orders").value();
   served.wire->cut();
   served.wire->silent.insert(first_address);
@@ -458,7 +458,7 @@ TEST_CASE("a client that a silent server does not let in tries the next one") {
 }
 
 TEST_CASE("a server that only pings is not taken for gone") {
-  ServedNode served;
+  SimulatedServer served;
   served.run_for(1s);
   served.wire->silent.insert(first_address);
   for (int i = 0; i < 10; ++i) {
@@ -469,7 +469,7 @@ TEST_CASE("a server that only pings is not taken for gone") {
 }
 
 TEST_CASE("S18 a client that is closed leaves no session behind, however many it needed") {
-  ServedNode served;
+  SimulatedServer served;
   const OpenedSessions opened(*served.wire);
   const Queue queue = served.client.create_queue("orders").value();
   const Queue full =

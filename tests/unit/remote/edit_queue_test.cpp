@@ -8,7 +8,7 @@
 #include "api/node_state.hpp"
 #include "call/request.hpp"
 #include "peerq/port/protocol.hpp"
-#include "served_node.hpp"
+#include "support/net/simulated_server.hpp"
 
 namespace peerq::test {
 namespace {
@@ -17,12 +17,12 @@ using namespace std::chrono_literals;
 
 void raise_max_receives(QueueOptions& options) { ++options.max_receives; }
 
-QueueOptions options_of_jobs(ServedNode& served) {
+QueueOptions options_of_jobs(SimulatedServer& served) {
   return served.node.open_queue("jobs").value().options().value();
 }
 
 TEST_CASE("edit_queue starts again when the queue has changed since it was read") {
-  ServedNode served;
+  SimulatedServer served;
   REQUIRE(served.node.create_queue("jobs", {.dead_letter_queue = "failed"}));
   QueueOptions expected{.max_receives = 5, .dead_letter_queue = "failed"};
   std::function<void()> interfere;
@@ -61,7 +61,7 @@ TEST_CASE("edit_queue starts again when the queue has changed since it was read"
 }
 
 TEST_CASE("edit_queue times out if other changes always come first") {
-  ServedNode served;
+  SimulatedServer served;
   REQUIRE(served.node.create_queue("jobs"));
   served.simulation.disk().set_log_sync({1s, 1s});
   const auto edited = served.client.edit_queue("jobs", [&](QueueOptions& options) {
@@ -74,7 +74,7 @@ TEST_CASE("edit_queue times out if other changes always come first") {
 }
 
 TEST_CASE("edit_queue applies an edit once when its answer is lost") {
-  ServedNode served;
+  SimulatedServer served;
   REQUIRE(served.node.create_queue("jobs"));
   const auto edited = served.client.edit_queue("jobs", [&](QueueOptions& options) {
     raise_max_receives(options);
@@ -87,7 +87,7 @@ TEST_CASE("edit_queue applies an edit once when its answer is lost") {
 }
 
 TEST_CASE("a server that would ignore a guard gets no edit, but other changes are repeated there") {
-  ServedNode served;
+  SimulatedServer served;
   REQUIRE(served.node.create_queue("jobs"));
   use_server_without_features(served);
   const auto edited = served.client.edit_queue("jobs", raise_max_receives);
@@ -109,7 +109,7 @@ TEST_CASE("a server that would ignore a guard gets no edit, but other changes ar
 }
 
 TEST_CASE("the creation of a queue is repeated at a server that has no guards") {
-  ServedNode served;
+  SimulatedServer served;
   use_server_without_features(served);
   REQUIRE(served.client.list_queues());
   const auto create = node::make_command(engine::CreateQueue{.name = "jobs", .options = {}});

@@ -12,7 +12,7 @@
 #include "api/node_state.hpp"
 #include "fake_peer_service.hpp"
 #include "peerq/transports/inproc.hpp"
-#include "served_node.hpp"
+#include "support/net/simulated_server.hpp"
 #include "support/test_peer.hpp"
 
 namespace peerq::test {
@@ -203,7 +203,7 @@ TEST_CASE("a purge that timed out at a frozen server does not remove later messa
 }
 
 TEST_CASE("a client with one address is back within a second and a half of its server's restart") {
-  ServedNode served({first_address}, {.seed = GENERATE(1U, 2U, 3U, 4U, 5U)});
+  SimulatedServer served({first_address}, {.seed = GENERATE(1U, 2U, 3U, 4U, 5U)});
   const Queue queue = served.client.create_queue("orders").value();
   served.server.close();
   served.run_for(1min);

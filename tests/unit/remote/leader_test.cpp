@@ -12,7 +12,7 @@
 #include "api/node_state.hpp"
 #include "fake_peer_service.hpp"
 #include "peerq/transports/inproc.hpp"
-#include "served_node.hpp"
+#include "support/net/simulated_server.hpp"
 #include "support/test_peer.hpp"
 
 namespace peerq::test {

@@ -4,12 +4,12 @@
 #include <chrono>
 
 #include "api/calls.hpp"
-#include "served_node.hpp"
+#include "support/net/simulated_server.hpp"
 
 namespace peerq::test {
 
 TEST_CASE("a server that is too old for a backup or for spread queues is reported as such") {
-  ServedNode served;
+  SimulatedServer served;
   use_server_without_features(served);
   const Error backup = detail::query(*detail::Access::state(served.client),
                                      {.question = port::Question::backup}, std::chrono::seconds(30))

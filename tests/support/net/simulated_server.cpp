@@ -1,4 +1,4 @@
-#include "served_node.hpp"
+#include "support/net/simulated_server.hpp"
 
 #include <chrono>
 #include <span>
@@ -41,7 +41,7 @@ Client connect_client(testkit::Simulation& simulation, const std::shared_ptr<Wir
                                     .keep_alive = nullptr}));
 }
 
-ServedNode::ServedNode(const std::vector<std::string>& at, const ServedNodeOptions& options)
+SimulatedServer::SimulatedServer(const std::vector<std::string>& at, const SimulatedServerOptions& options)
     : simulation({.seed = options.seed, .disk = options.disk}),
       network(std::make_shared<testkit::SimExecutor>(simulation.scheduler())),
       wire(std::make_shared<Wire>(make_inproc_transport({.executor = network}))),
@@ -50,9 +50,9 @@ ServedNode::ServedNode(const std::vector<std::string>& at, const ServedNodeOptio
       server(Server::start(node, addresses, {.transports = {wire}}).value()),
       client(connect_client(simulation, wire, addresses, options.max_waiting_bytes)) {}
 
-void ServedNode::serve() { server = Server::start(node, addresses, {.transports = {wire}}).value(); }
+void SimulatedServer::serve() { server = Server::start(node, addresses, {.transports = {wire}}).value(); }
 
-void use_server_without_features(ServedNode& served) {
+void use_server_without_features(SimulatedServer& served) {
   using namespace std::chrono_literals;
   served.wire->before_send = [&served](std::span<const SharedBytes> parts) {
     const std::shared_ptr<port::ProtocolCodec> codec = wire::make_protocol_codec();

@@ -22,7 +22,7 @@ Client connect_client(testkit::Simulation& simulation, const std::shared_ptr<Wir
                       const std::vector<std::string>& addresses,
                       std::uint64_t max_waiting_bytes = limits::max_waiting_bytes_default);
 
-struct ServedNodeOptions {
+struct SimulatedServerOptions {
   std::uint64_t seed = 1;
   testkit::SimDiskOptions disk{};
   /// The client's.
@@ -30,9 +30,9 @@ struct ServedNodeOptions {
 };
 
 /// **Thread** one.
-struct ServedNode {
-  explicit ServedNode(const std::vector<std::string>& addresses = {first_address},
-                      const ServedNodeOptions& options = {});
+struct SimulatedServer {
+  explicit SimulatedServer(const std::vector<std::string>& addresses = {first_address},
+                           const SimulatedServerOptions& options = {});
 
   /// Another life of the server; the node goes on.
   void serve();
@@ -49,6 +49,6 @@ struct ServedNode {
 };
 
 /// From the next connection on, the server greets without features, as one of the first release does.
-void use_server_without_features(ServedNode& served);
+void use_server_without_features(SimulatedServer& served);
 
 }  // namespace peerq::test
