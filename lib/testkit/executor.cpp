@@ -4,12 +4,11 @@
 #include <utility>
 
 #include "peerq/base/assert.hpp"
-#include "runtime/timer_set.hpp"
 
 namespace peerq::testkit {
 
 SimExecutor::SimExecutor(SimScheduler& scheduler, const SimExecutorOptions& options, const MachineTime& time)
-    : scheduler_(scheduler), options_(options), time_(time), timers_(std::make_unique<runtime::TimerSet>()) {
+    : scheduler_(scheduler), options_(options), time_(time) {
   scheduler_.executors_.push_back(this);
 }
 
@@ -28,9 +27,16 @@ void SimExecutor::post(port::Lane lane, Task task) {
 
 void SimExecutor::set_timer(const void* owner, SteadyTime at, Task task) {
   if (stopped_) return;
+  // Destroyed last, because the destructor of its task may set timers.
+  decltype(timers_)::node_type replaced;
+  if (owner != nullptr) {
+    const auto found = std::ranges::find_if(timers_, [&](const auto& t) { return t.second.owner == owner; });
+    if (found != timers_.end()) replaced = timers_.extract(found);
+  }
+  if (!task) return;
   // Never at once: a timer that sets itself again must let time pass.
-  if (task) at = std::max(time_.to_virtual(at), scheduler_.now() + scheduler_.draw(options_.delays.core));
-  timers_->set(owner, at, std::move(task));
+  at = std::max(time_.to_virtual(at), scheduler_.now() + scheduler_.draw(options_.delays.core));
+  timers_.emplace(at, Timer{owner, std::move(task)});
 }
 
 void SimExecutor::wait(std::atomic<std::uint32_t>& word, std::uint32_t old, SteadyTime deadline) {
@@ -55,7 +61,7 @@ void SimExecutor::drop_tasks() {
     // What the destructors of tasks post is destroyed at once.
     for (auto tasks = std::exchange(lane.tasks, {}); !tasks.empty();) tasks.pop_front();
   }
-  timers_->close();
+  std::exchange(timers_, {}).clear();
 }
 
 bool SimExecutor::stands_still() const noexcept {
@@ -88,19 +94,23 @@ SteadyTime SimExecutor::ready_at(std::size_t lane) const noexcept {
   const auto& state = lanes_[lane];
   if (state.running || stopped_ || paused_) return SteadyTime::never();
   const SteadyTime task = state.tasks.empty() ? SteadyTime::never() : state.ready_at;
-  return static_cast<port::Lane>(lane) == port::Lane::core ? std::min(task, timers_->next()) : task;
+  return static_cast<port::Lane>(lane) == port::Lane::core ? std::min(task, next_timer()) : task;
+}
+
+SteadyTime SimExecutor::next_timer() const noexcept {
+  return timers_.empty() ? SteadyTime::never() : timers_.begin()->first;
 }
 
 bool SimExecutor::timer_before_task() const noexcept {
   const auto& core = lanes_[static_cast<std::size_t>(port::Lane::core)];
-  return timers_->next() <= scheduler_.now() && (core.tasks.empty() || timers_->next() <= core.ready_at);
+  return next_timer() <= scheduler_.now() && (core.tasks.empty() || next_timer() <= core.ready_at);
 }
 
 void SimExecutor::run(std::size_t lane) {
   auto& state = lanes_[lane];
   Task task;
   if (static_cast<port::Lane>(lane) == port::Lane::core && timer_before_task()) {
-    task = timers_->take_due(scheduler_.now());
+    task = std::move(timers_.extract(timers_.begin()).mapped().task);
   } else {
     task = std::move(state.tasks.front());
     state.tasks.pop_front();

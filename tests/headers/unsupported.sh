@@ -27,7 +27,7 @@ one_error() {
 compiler_refuses() {
   reason=$1
   shift
-  for header in peerq.hpp asio.hpp fmt.hpp http.hpp version.hpp testkit/cluster.hpp engine/rows.hpp; do
+  for header in peerq.hpp asio.hpp fmt.hpp http.hpp version.hpp testkit/cluster.hpp engine/wording.hpp; do
     echo "#include <peerq/$header>" >"$work/host.cpp"
     one_error 'error:' "$reason" "$compiler" -fsyntax-only -I "$source_dir/include" "$@" "$work/host.cpp"
   done

@@ -5,14 +5,10 @@
 #include <array>
 #include <atomic>
 #include <deque>
-#include <memory>
+#include <map>
 
 #include "peerq/port/executor.hpp"
 #include "peerq/testkit/scheduler.hpp"
-
-namespace peerq::runtime {
-class TimerSet;
-}  // namespace peerq::runtime
 
 namespace peerq::testkit {
 
@@ -75,6 +71,11 @@ class SimExecutor final : public port::Executor {
     bool running = false;
   };
 
+  struct Timer {
+    const void* owner = nullptr;
+    Task task;
+  };
+
   LaneState& at(port::Lane lane) noexcept { return lanes_[static_cast<std::size_t>(lane)]; }
   Duration delay_of(std::size_t lane) const noexcept;
   void begin_next(std::size_t lane);
@@ -82,6 +83,7 @@ class SimExecutor final : public port::Executor {
   void drop_tasks();
   /// Returns whether a task is on the stack, blocked in `wait` or by a disk.
   bool stands_still() const noexcept;
+  SteadyTime next_timer() const noexcept;
   bool timer_before_task() const noexcept;
   SteadyTime ready_at(std::size_t lane) const noexcept;
 
@@ -90,7 +92,7 @@ class SimExecutor final : public port::Executor {
   MachineTime time_;
   std::array<LaneState, lane_count> lanes_;
   /// In virtual time, like all times stored here.
-  std::unique_ptr<runtime::TimerSet> timers_;
+  std::multimap<SteadyTime, Timer> timers_;
   bool stopped_ = false;
   bool paused_ = false;
 };

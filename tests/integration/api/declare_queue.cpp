@@ -15,7 +15,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-TEST_CASE("declare_queue keeps the options that it does not name (S9)", "[api][ways]") {
+TEST_CASE("declare_queue keeps the options that it does not name (S9)", "[api][ways][not_spread]") {
   Opened opened;
   const auto declare = [&](const QueueDeclaration& named) {
     return opened.node.declare_queue("jobs", named).value().options().value();
@@ -90,7 +90,7 @@ TEST_CASE("a declaration is written like the options, and sets each of them", "[
 #undef PEERQ_EVERY_OPTION
 }
 
-TEST_CASE("concurrent declarations of a new queue all take effect (S9)", "[api][ways]") {
+TEST_CASE("concurrent declarations of a new queue all take effect (S9)", "[api][ways][not_spread]") {
   Opened opened;
   std::vector<QueueDeclaration> declarations{{.max_receives = 3}, {.max_in_flight = 4}, {.delay = 5s}};
   for (const char* key : {"a", "b", "c"}) declarations.push_back({.tags = {{key, "x"}}});

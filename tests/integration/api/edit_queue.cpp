@@ -38,7 +38,7 @@ void edit_concurrently(const std::function<QueueService&(std::size_t)>& service_
   CHECK(options.max_in_flight == 3);
 }
 
-TEST_CASE("create_or_update_queue sets the options and keeps the messages", "[api][ways]") {
+TEST_CASE("create_or_update_queue sets the options and keeps the messages", "[api][ways][not_spread]") {
   Opened opened;
   QueueOptions options{.max_receives = 3};
   const Queue queue = opened.node.create_or_update_queue("orders", options).value();
@@ -68,7 +68,8 @@ TEST_CASE("concurrent edits of a queue at different peers all survive (S9)", "[c
   edit_concurrently([&](std::size_t i) -> QueueService& { return cluster.node(i % 3); });
 }
 
-TEST_CASE("edit_queue refuses what update_queue refuses, and changes nothing then (S9)", "[api][ways]") {
+TEST_CASE("edit_queue refuses what update_queue refuses, and changes nothing then (S9)",
+          "[api][ways][not_spread]") {
   Opened opened;
   const Queue queue = opened.node.create_queue("orders").value();
   const auto code_of = [&](std::string_view name, UniqueFunction<void(QueueOptions&)> edit) {

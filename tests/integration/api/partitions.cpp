@@ -106,7 +106,7 @@ TEST_CASE("S80 by content, different bodies are of different partitions too", "[
   CHECK(queue.send(std::vector<Message>(2, bodies[0]), {.atomic = true}));
 }
 
-TEST_CASE("S80 a transaction over several partitions of a queue is cross_shard", "[api][ways]") {
+TEST_CASE("S80 a transaction over several partitions of a queue is cross_shard", "[api][ways][not_spread]") {
   Opened opened;
   const Queue queue = opened.node.create_queue("orders", {.partitions = partition_count}).value();
   const Queue bills = opened.node.create_queue("bills").value();

@@ -43,7 +43,8 @@ struct Three : Opened {
   Queue memory = node.create_queue("m", {.durability = Durability::memory}).value();
 };
 
-TEST_CASE("api receive_from: queues give their weights' parts, and name themselves (S27)", "[api][ways]") {
+TEST_CASE("api receive_from: queues give their weights' parts, and name themselves (S27)",
+          "[api][ways][not_spread]") {
   Three opened;
   fill(opened.a, 100);
   fill(opened.b, 100);
@@ -86,7 +87,8 @@ TEST_CASE("api receive_from: weights hold over many calls, however few messages 
   CHECK(counts["b"] == static_cast<int>(18 * most));
 }
 
-TEST_CASE("api receive_from: weights hold where max_bytes lets only one message go (S27)", "[api][ways]") {
+TEST_CASE("api receive_from: weights hold where max_bytes lets only one message go (S27)",
+          "[api][ways][not_spread]") {
   Three opened;
   fill(opened.a, 100);
   fill(opened.b, 100);

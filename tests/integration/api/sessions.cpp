@@ -203,7 +203,7 @@ TEST_CASE("api sessions: a kick of parked messages by their ids is made once (S6
 }
 
 TEST_CASE("api sessions: a transaction and a receive from several queues are made once (S76, S27)",
-          "[api][ways]") {
+          "[api][ways][not_spread]") {
   InSession opened;
   auto other = opened.node.create_queue("other").value();
   REQUIRE(opened.queue.send("in"));
@@ -259,7 +259,7 @@ TEST_CASE("api sessions: a known outcome comes before size, depth and what the q
 }
 
 TEST_CASE("api sessions: another call under the number of the first is told so, or has its outcome",
-          "[api][ways]") {
+          "[api][ways][not_spread]") {
   InSession opened;
   const auto sent = opened.in(1).send("x").value();
   const std::vector<Message> batch(3, Message{"y", {}});
@@ -293,14 +293,15 @@ TEST_CASE("api sessions: bound leases end with their session (S70)", "[api][ways
   REQUIRE(opened.in(1).receive({.bind_to_session = true}).value().size() == 1);
   REQUIRE(opened.in(2).receive().value().size() == 1);
   REQUIRE(opened.session.close());
-  const auto got = opened.queue.receive({.max_messages = 10}).value();
+  const bool is_spread = opened.queue.options().value().placement == QueuePlacement::spread;
+  const auto got = opened.queue.receive({.max_messages = 10, .wait = is_spread ? 10s : 0s}).value();
   REQUIRE(got.size() == 1);
   CHECK(got[0].body() == "bound");
   CHECK(got[0].receive_count() == 2);
   CHECK(got[0].failure().last_error == "session ended");
 }
 
-TEST_CASE("api sessions: leases from several queues can be bound too (S27, S70)", "[api][ways]") {
+TEST_CASE("api sessions: leases from several queues can be bound too (S27, S70)", "[api][ways][not_spread]") {
   InSession opened;
   const Queue other = opened.node.create_queue("other").value();
   REQUIRE(opened.queue.send("x"));

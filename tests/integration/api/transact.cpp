@@ -22,7 +22,8 @@ Delivery leased(const Queue& queue, const std::string& body, Milliseconds visibi
   return got[0];
 }
 
-TEST_CASE("api transact: a delete and sends to two queues happen together, and stay (S76)", "[api][ways]") {
+TEST_CASE("api transact: a delete and sends to two queues happen together, and stay (S76)",
+          "[api][ways][not_spread]") {
   Opened opened;
   auto orders = opened.node.create_queue("orders").value();
   auto bills = opened.node.create_queue("bills").value();
@@ -42,7 +43,7 @@ TEST_CASE("api transact: a delete and sends to two queues happen together, and s
   CHECK(bills.receive({.max_messages = 10}).value().size() == 2);
 }
 
-TEST_CASE("api transact: a stale, ended or gone receipt fails all of it (S76)", "[api][ways]") {
+TEST_CASE("api transact: a stale, ended or gone receipt fails all of it (S76)", "[api][ways][not_spread]") {
   Opened opened;
   auto orders = opened.node.create_queue("orders").value();
   auto bills = opened.node.create_queue("bills").value();
@@ -66,7 +67,7 @@ TEST_CASE("api transact: a stale, ended or gone receipt fails all of it (S76)", 
   CHECK(opened.node.transact(Transaction().erase(live).send(bills, "sent")));
 }
 
-TEST_CASE("api transact: the receipt that fails it is named (S76)", "[api][ways]") {
+TEST_CASE("api transact: the receipt that fails it is named (S76)", "[api][ways][not_spread]") {
   Opened opened;
   auto orders = opened.node.create_queue("orders").value();
   auto bills = opened.node.create_queue("bills").value();
@@ -90,7 +91,7 @@ TEST_CASE("api transact: the receipt that fails it is named (S76)", "[api][ways]
 }
 
 TEST_CASE("api transact: a worker's result reaches the requester together with what was sent (S76, S77)",
-          "[api][ways]") {
+          "[api][ways][not_spread]") {
   Opened opened;
   auto orders = opened.node.create_queue("orders").value();
   auto small = opened.node.create_queue("small", {.max_messages = 1}).value();
@@ -111,7 +112,8 @@ TEST_CASE("api transact: a worker's result reaches the requester together with w
   CHECK(opened.node.transact(large).error() == errc::batch_too_large);
 }
 
-TEST_CASE("api transact: a full queue fails all of it, what is deleted makes room (S76)", "[api][ways]") {
+TEST_CASE("api transact: a full queue fails all of it, what is deleted makes room (S76)",
+          "[api][ways][not_spread]") {
   Opened opened;
   auto orders = opened.node.create_queue("orders").value();
   auto small = opened.node.create_queue("small", {.max_messages = 1}).value();
@@ -171,7 +173,8 @@ TEST_CASE("api transact: a waiting receiver gets what a transaction sent (S22)",
   CHECK(got[0].body() == "late");
 }
 
-TEST_CASE("api transact: each check is made of all queues before the next one (S60, S76)", "[api][ways]") {
+TEST_CASE("api transact: each check is made of all queues before the next one (S60, S76)",
+          "[api][ways][not_spread]") {
   Opened opened;
   const Queue small = opened.node.create_queue("small", {.max_message_size = 5}).value();
   const Queue deleted = opened.node.create_queue("deleted").value();
@@ -237,7 +240,7 @@ TEST_CASE("api transact: bad input is refused by name, at the bound and one past
 }
 
 TEST_CASE("api transact: what fails drops nothing from a queue that drops its oldest (S15, S76)",
-          "[api][ways]") {
+          "[api][ways][not_spread]") {
   Opened opened;
   auto drops =
       opened.node.create_queue("drops", {.max_messages = 1, .overflow = Overflow::drop_oldest}).value();

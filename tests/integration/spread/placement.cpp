@@ -44,7 +44,7 @@ TEST_CASE("new spread queues get new shards up to the target, and then the least
   CHECK(status.shard_options.replicas_per_peer == 3);
 }
 
-TEST_CASE("one setting spreads the new sync queues whose placement is unset (S84)", "[ways]") {
+TEST_CASE("one setting spreads the new sync queues whose placement is unset (S84)", "[ways][not_spread]") {
   Opened opened;
   const auto placement_of = [&](const char* name, const QueueOptions& options) {
     return opened.node.create_queue(name, options).value().options().value().placement;

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "api/node_state.hpp"
+#include "harness/sim/one_peer.hpp"
 #include "peerq/testkit/cluster.hpp"
 #include "peerq/testkit/node.hpp"
 #include "testkit/machine_of.hpp"
@@ -22,7 +23,7 @@ namespace {
 
 /// Simulates a read that detects corruption in the shard.
 void lose(SimCluster& cluster, std::size_t peer, ShardId shard) {
-  detail::Access::state(cluster.node(peer))->core().report_damage(shard, Error(errc::corrupt, "by a test"));
+  test::root_of(cluster, peer)->stop_shard(shard, Error(errc::corrupt, "by a test"));
   cluster.scheduler().run_for(10ms);
   CHECK(cluster.observer(peer).times(NodeEvent::shard_stopped) == 1);
 }

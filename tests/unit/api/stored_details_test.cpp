@@ -18,7 +18,11 @@ TEST_CASE("the engine's stored details keep their text, and callers see them rew
   const Queue jobs = node.create_queue("jobs").value();
   const QueueId source = detail::Access::handle(jobs)->id;
   const QueueId target = detail::Access::handle(node.create_queue("other").value())->id;
-  for (int i = 0; i < 5; ++i) REQUIRE(jobs.send("body"));
+  const Queue failing = node.create_queue("failing", {.dead_letter_queue = "jobs"}).value();
+  for (int i = 0; i < 5; ++i) {
+    REQUIRE(failing.send("body"));
+    REQUIRE(failing.receive().value().at(0).reject());
+  }
   const auto check = [&](const engine::CommandBody& command, const char* stored, const char* shown) {
     const auto request = node::make_command(command);
     request->shard = data_shard;
@@ -30,6 +34,7 @@ TEST_CASE("the engine's stored details keep their text, and callers see them rew
   redrive.queue = redrive.target = source;
   check(redrive, "a queue is not redriven to itself",
         "a queue cannot be redriven to itself; choose another target");
+  simulation.run_for(std::chrono::seconds(1));
   REQUIRE(jobs.redrive({.target = "other", .rate = 1}));
   redrive.target = target;
   check(redrive, "a redrive of this queue is under way; stop it first",

@@ -106,7 +106,7 @@ TEST_CASE("a handler that read the receipt and outlived its lease still deletes 
 }
 
 TEST_CASE("a handler's failed transaction keeps the message unless it returns done",
-          "[api][consumer][ways]") {
+          "[api][consumer][ways][not_spread]") {
   Opened opened;
   auto full = opened.node.create_queue("full", {.max_messages = 1}).value();
   const auto forward = [&](const Queue&, const Delivery& delivery) {
