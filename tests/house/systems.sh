@@ -149,6 +149,14 @@ run 1 ./run test --all
 has output '^  the AWS CLI: aws$'
 lacks calls '^apt-get'
 
+for release in 'ID=debian/11.9' 'ID=ubuntu ID_LIKE=debian UBUNTU_CODENAME=jammy/bookworm'; do
+  title="a release with old packages installs none: $release"
+  system "${release%/*}" "${release#*/}"
+  run 1 ./run test
+  has output environment.yml
+  lacks calls '^(sudo|apt-get)'
+done
+
 title="another distribution lists all that is missing, even if it has dpkg"
 system 'ID=fedora'
 program system/bin/dpkg-query

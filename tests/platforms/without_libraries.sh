@@ -134,5 +134,5 @@ write_project
 try static "-DPEERQ_LMDB_SOURCE=$work/sources/lmdb.tar.gz" \
   "-DPEERQ_RAFT_SOURCE=file://$work/sources/raft.tar.gz"
 try shared "-DPEERQ_LMDB_SOURCE=$work/sources/lmdb" "-DPEERQ_RAFT_SOURCE=$work/sources/raft" \
-  -DBUILD_SHARED_LIBS=ON -DPEERQ_WITH_TCP=OFF
+  -DBUILD_SHARED_LIBS=ON -DPEERQ_WITH_TCP=OFF -DPEERQ_WITH_TESTKIT=ON
 echo "without_libraries: all held"

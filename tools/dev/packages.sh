@@ -15,6 +15,7 @@ distribution() (
   [ ! -f "$etc/os-release" ] || . "$etc/os-release"
   command -v dpkg-query >/dev/null || exit 0
   case " $ID $ID_LIKE :$UBUNTU_CODENAME:$(cat "$etc/debian_version" 2>/dev/null)" in
+    *:focal:* | *:jammy:* | *:1[01] | *:1[01].*) ;; # their CMake and Boost are too old
     *:noble:*) echo noble ;;
     *" ubuntu "*) echo ubuntu ;;
     *" debian "*:12 | *" debian "*:12.*) echo bookworm ;;
