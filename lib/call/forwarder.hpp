@@ -1,5 +1,5 @@
 #pragma once
-// Takes the requests that this peer cannot serve to the peer that can (implemented in lib/remote).
+// Takes the requests that this peer cannot serve to the peer that can (implemented in lib/routing).
 
 #include "call/request.hpp"
 

@@ -29,10 +29,10 @@ class ReplicaNetwork final : public port::PeerNetwork {
   }
 
   void send(PeerId replica, std::vector<port::PeerEnvelope>&& messages) override {
-    for (port::PeerEnvelope& word : messages) {
-      word.shard = self_.shard;
-      word.sender = self_.replica;
-      word.receiver = ReplicaId(replica.value);
+    for (port::PeerEnvelope& message : messages) {
+      message.shard = self_.shard;
+      message.sender = self_.replica;
+      message.receiver = ReplicaId(replica.value);
     }
     if (const PeerId peer = peer_of(replica); peer != PeerId()) peers_->send(peer, std::move(messages));
   }

@@ -178,10 +178,10 @@ void StoreHost::on_messages(PeerId from, std::vector<port::PeerEnvelope>&& messa
     RaftHost* const raft = loop->parts.raft.get();
     if (raft == nullptr) continue;
     PeerFrame frame{.from = from, .is_partial = messages.empty()};
-    for (port::PeerEnvelope& word : messages) {
-      if (word.shard == loop->parts.runner.replica.id) {
-        frame.messages.push_back({word.shard, std::move(word.what)});
-      } else if (follows && std::holds_alternative<port::StatusReport>(word.what)) {
+    for (port::PeerEnvelope& message : messages) {
+      if (message.shard == loop->parts.runner.replica.id) {
+        frame.messages.push_back({message.shard, std::move(message.what)});
+      } else if (follows && std::holds_alternative<port::StatusReport>(message.what)) {
         ++frame.other_reports;
       }
     }

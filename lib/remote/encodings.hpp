@@ -1,6 +1,6 @@
 #pragma once
 // Values for which the protocol has no field, and which therefore travel in fields that are otherwise unused
-// in their call. Released peers and clients know only these encodings. Nothing outside this file does.
+// in their call. Released peers and clients know only these encodings.
 
 #include <algorithm>
 #include <cstdint>

@@ -55,13 +55,13 @@ void RequestGate::close(Task then) {
 }
 
 /// Requests leave one by one, so that the others can still be cancelled.
-void RequestGate::open(const std::function<void(RequestPointer)>& pass_on) {
+void RequestGate::open(const std::function<void(RequestPointer)>& deliver) {
   std::unique_lock lock(mutex_);
   while (!held_.empty()) {
     RequestPointer request = std::move(held_.front());
     held_.pop_front();
     lock.unlock();
-    pass_on(std::move(request));
+    deliver(std::move(request));
     lock.lock();
   }
   is_open_ = true;

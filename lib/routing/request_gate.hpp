@@ -34,8 +34,8 @@ class RequestGate : public std::enable_shared_from_this<RequestGate> {
 
   /// Holds new requests, and calls `then` once all that have passed have left.
   void close(Task then);
-  /// Calls `pass_on` for each held request, and then lets new ones pass. One call at a time.
-  void open(const std::function<void(RequestPointer)>& pass_on);
+  /// Calls `deliver` for each held request, and then lets new ones pass. One call at a time.
+  void open(const std::function<void(RequestPointer)>& deliver);
   /// Returns whether the request was held. The caller then ends it.
   bool remove(const node::Request& request);
   bool holds_any() const;

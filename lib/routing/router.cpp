@@ -75,13 +75,13 @@ class CatalogGates {
     return entry != RequestGate::Entry::passed;
   }
 
-  /// Calls `pass_on` for the requests whose queues the catalog has now. One call at a time.
-  void release(const std::function<void(RequestPointer)>& pass_on) {
+  /// Calls `deliver` for the requests whose queues the catalog has now. One call at a time.
+  void release(const std::function<void(RequestPointer)>& deliver) {
     if (!has_gates_) return;
     for (const auto& [queue, gate] : gates()) {
       if (!engine::is_assigned(queue, router_.catalog()->next_queue)) continue;
       gate->open([&](RequestPointer request) {
-        if (!hold(request, false)) pass_on(std::move(request));
+        if (!hold(request, false)) deliver(std::move(request));
       });
     }
     const std::lock_guard lock(mutex_);

@@ -64,11 +64,11 @@ void ShardRoute::submit(RequestPointer request, Caller caller) {
     case RequestGate::Entry::full: return end_request(*completions_, request, too_many_held());
     case RequestGate::Entry::passed: break;
   }
-  pass_on(std::move(request), caller);
+  deliver(std::move(request), caller);
   gate_->leave();
 }
 
-void ShardRoute::pass_on(RequestPointer request, Caller caller) {
+void ShardRoute::deliver(RequestPointer request, Caller caller) {
   std::unique_lock lock(mutex_);
   const auto replica = is_running_ ? replica_ : nullptr;
   const Error failure = is_closed_ ? Error(errc::closed) : replica == nullptr ? failure_ : Error();
@@ -176,7 +176,7 @@ void ShardRoute::resume(Error failure) {
     is_running_ = replica_ != nullptr;
     if (client_ == nullptr) failure_ = std::move(failure);
   }
-  gate_->open([this](RequestPointer request) { pass_on(std::move(request), Caller::network); });
+  gate_->open([this](RequestPointer request) { deliver(std::move(request), Caller::network); });
 }
 
 /// The root refuses its requests itself when it closes.

@@ -103,7 +103,7 @@ class ShardRoute final : public node::Forwarder {
 
  private:
   bool is_root() const noexcept { return gate_ == nullptr; }
-  void pass_on(RequestPointer request, Caller caller);
+  void deliver(RequestPointer request, Caller caller);
   void submit_to(node::StoreHost& replica, RequestPointer request, Caller caller) const;
   std::shared_ptr<node::StoreHost> running_replica() const;
   std::shared_ptr<remote::Client> client_for(const node::Request& request) const;

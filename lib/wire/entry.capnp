@@ -172,7 +172,7 @@ struct Cancel {
 }
 
 struct ChangeGroup {
-  # Of GroupVerb in engine/command.hpp.
+  # Of GroupVerb in engine/commands/command.hpp.
   verb @0 :UInt8;
   groupId @1 :Data;
 }
@@ -269,7 +269,7 @@ struct AccessKey {
 }
 
 struct ChangeMembers {
-  # Of MemberVerb in engine/command.hpp.
+  # Of MemberVerb in engine/commands/command.hpp.
   verb @0 :UInt8;
   votes @1 :Bool;
   peer @2 :UInt64;

@@ -56,7 +56,7 @@ struct Pong {
 struct LeaderPong {
   number @0 :UInt64;
   nowNs @1 :Int64;
-  # Who serves, and where the other peers reach it.
+  # The leader, and its address for other peers.
   leader @2 :UInt64;
   address @3 :Text;
 }
@@ -277,7 +277,7 @@ struct Shown {
   }
 
   struct Hold {
-    # Of HoldKind in engine/query.hpp.
+    # Of HoldKind in engine/commands/query.hpp.
     kind @0 :UInt8;
     attempt @1 :UInt32;
     sequence @2 :UInt64;

@@ -1,7 +1,7 @@
 #pragma once
 // The simplest tables there can be: one ordered map per kind of row. They check the rules of
-// engine/tables.hpp that faster ones may not look at (`insert` needs the row absent, `update` and `erase`
-// need it present), and can be compared and written out as text.
+// engine/rows/tables.hpp that faster ones may not look at (`insert` needs the row absent, `update` and
+// `erase` need it present), and can be compared and written out as text.
 
 #include <map>
 #include <optional>

@@ -22,8 +22,8 @@
 
 namespace peerq::storage {
 
-/// Hashes the fields of one change into 128 bits. It is an archive in the sense of engine/layout.hpp. It runs
-/// for every message, so it does not encode the row first.
+/// Hashes the fields of one change into 128 bits. It is an archive in the sense of engine/rows/layout.hpp. It
+/// runs for every message, so it does not encode the row first.
 class ChangeHasher {
  public:
   static constexpr bool reading = false;

@@ -8,7 +8,7 @@
 //
 // A lookup goes from top to bottom, and the first level with an entry for the key decides. Changes go to the
 // active level and never read a lower one, because the caller knows whether the row exists
-// (engine/tables.hpp).
+// (engine/rows/tables.hpp).
 
 #include <cstddef>
 #include <memory>
