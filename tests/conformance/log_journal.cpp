@@ -48,7 +48,7 @@ LogFactory journals(bool waits = false) {
 }
 
 TEST_CASE("the journal: an empty one says so") { check_empty_log(journals()); }
-TEST_CASE("the journal: what was appended is read back after a restart") {
+TEST_CASE("the journal: appended records are read back after a restart") {
   check_append_and_read(journals());
 }
 TEST_CASE("the journal: records of every size are kept") { check_records_of_all_sizes(journals()); }

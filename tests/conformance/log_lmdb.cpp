@@ -39,7 +39,7 @@ class LmdbSubject final : public LogSubject {
 std::unique_ptr<LogSubject> make() { return std::make_unique<LmdbSubject>(); }
 
 TEST_CASE("LMDB's log: an empty one says so") { check_empty_log(make); }
-TEST_CASE("LMDB's log: what was appended is read back after a restart") { check_append_and_read(make); }
+TEST_CASE("LMDB's log: appended records are read back after a restart") { check_append_and_read(make); }
 TEST_CASE("LMDB's log: records of every size are kept") { check_records_of_all_sizes(make); }
 TEST_CASE("LMDB's log: a cut removes the tail before the append") { check_cut(make); }
 TEST_CASE("LMDB's log: term and vote survive a restart") { check_hard_state(make); }

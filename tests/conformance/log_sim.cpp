@@ -22,7 +22,7 @@ class SimSubject final : public LogSubject {
 std::unique_ptr<LogSubject> make_sim() { return std::make_unique<SimSubject>(); }
 
 TEST_CASE("The simulated log: an empty one says so") { check_empty_log(make_sim); }
-TEST_CASE("The simulated log: what was appended is read back after a restart") {
+TEST_CASE("The simulated log: appended records are read back after a restart") {
   check_append_and_read(make_sim);
 }
 TEST_CASE("The simulated log: records of every size are kept") { check_records_of_all_sizes(make_sim); }

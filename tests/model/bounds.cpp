@@ -93,7 +93,7 @@ TEST_CASE("S3 S16 of 2,500 delays, times-to-live and retentions that end at once
   CHECK(b.counters(old).expired == 900);
 }
 
-TEST_CASE("what is past its time and not swept yet is neither handed out nor listed nor found") {
+TEST_CASE("expired messages that are not yet swept cannot be received or listed or fetched") {
   Bounded b;
   const QueueId first = b.log.create({});
   const QueueId second = b.log.create({});

@@ -83,7 +83,7 @@ void AdminWorkload::begin(Node& node) {
 
 void AdminWorkload::judge(std::string_view doing, const Error& error) {
   if (error.code != errc::ok && !is_expected(error))
-    world_.violation(fmt::format("steward, {}: {}", doing, error.text()));
+    world_.violation(fmt::format("admin workload, {}: {}", doing, error.text()));
 }
 
 void AdminWorkload::act() {

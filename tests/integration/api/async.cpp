@@ -27,7 +27,7 @@ Error refused_later(const std::function<void(UniqueFunction<void(Result<T>)>)>& 
   return error;
 }
 
-TEST_CASE("what is refused is told on the callback lane, not inside the call", "[api][ways]") {
+TEST_CASE("validation errors are delivered on the callback lane, not inside the call", "[api][ways]") {
   Opened opened;
   auto queue = opened.node.create_queue("orders").value();
   REQUIRE(queue.send("x"));
@@ -60,7 +60,7 @@ TEST_CASE("what is refused is told on the callback lane, not inside the call", "
         }) == errc::invalid_argument);
 }
 
-TEST_CASE("what is refused is told once although the node is closed", "[api][ways]") {
+TEST_CASE("a validation error is delivered once even if the node is closed", "[api][ways]") {
   Opened opened;
   auto queue = opened.node.create_queue("orders").value();
   REQUIRE(opened.node.close());

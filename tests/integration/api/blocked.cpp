@@ -165,7 +165,7 @@ TEST_CASE("api blocked: in a batch nobody overtakes, whatever would fit (S14, S1
   for (const auto& result : told.get_future().get().value()) CHECK(result);
 }
 
-TEST_CASE("api blocked: what of a batch found room before its timeout stays sent (S15)", "[api]") {
+TEST_CASE("api blocked: batch items accepted before the timeout stay sent (S15)", "[api]") {
   Blocking opened;
   std::vector<Message> batch;
   for (int i = 0; i < 4; ++i) batch.push_back({std::to_string(i), {}});

@@ -13,7 +13,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-TEST_CASE("what is sent is received once, and deleted for good", "[api][ways][every_way]") {
+TEST_CASE("a sent message is received once and deleted permanently", "[api][ways][every_way]") {
   Opened opened;
   auto queue = opened.node.create_queue("orders").value();
   const auto sent = queue.send("hello").value();

@@ -105,7 +105,7 @@ TEST_CASE("a result for which nobody waits is a success that says so (S77)", "[w
   CHECK(work.outcome(MessageId{}).error() == errc::message_not_found);
 }
 
-TEST_CASE("who sends a request and waits later has its id, also after a restart (S77)", "[ways]") {
+TEST_CASE("a request's outcome can be awaited later by id, also after a restart (S77)", "[ways]") {
   Opened opened;
   Queue work = opened.node.create_queue("work").value();
   const RequestOptions options{.message = {.deduplication_id = "order-7"}, .timeout = 1h};

@@ -72,8 +72,7 @@ TEST_CASE("api sessions: each durability keeps its own requests (S18, S82)", "[a
   }
 }
 
-TEST_CASE("api sessions: whoever is killed goes on where it was and sends nothing twice (S18)",
-          "[api][kill]") {
+TEST_CASE("api sessions: a killed sender resumes its session without duplicates (S18)", "[api][kill]") {
   TemporaryDirectory directory;
   const NodeOptions options{.data_dir = directory.inside("data")};
   int pipe[2];
@@ -145,8 +144,7 @@ TEST_CASE("api sessions: a receive in a session waits like any other; an empty o
   CHECK(opened.in(1).receive().value().at(0).id() == got[0].id());
 }
 
-TEST_CASE("api sessions: a FIFO receiver in a session that rode in vain is served later (S22, S43)",
-          "[api][ways]") {
+TEST_CASE("api sessions: a FIFO receiver woken with no message is served later (S22, S43)", "[api][ways]") {
   InSession opened;
   auto lines = opened.node.create_queue("lines", {.type = QueueType::fifo}).value();
   REQUIRE(lines.send("1", {.group_id = "a"}));

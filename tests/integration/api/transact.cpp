@@ -239,7 +239,7 @@ TEST_CASE("api transact: bad input is refused by name, at the bound and one past
   CHECK(queue.statistics().value().sent == 1'000);
 }
 
-TEST_CASE("api transact: what fails drops nothing from a queue that drops its oldest (S15, S76)",
+TEST_CASE("api transact: a failed transaction drops nothing from a drop_oldest queue (S15, S76)",
           "[api][ways][not_spread]") {
   Opened opened;
   auto drops =

@@ -50,7 +50,7 @@ TEST_CASE("api users: users and their rights are there after a restart", "[api][
   CHECK(users[0].rights.at("orders.*") == Rights(Right::look));
 }
 
-TEST_CASE("api users: what is wrong is refused and named", "[api][ways]") {
+TEST_CASE("api users: invalid requests are rejected with a specific error", "[api][ways]") {
   Opened opened;
   opened.node.add_user("ann").value();
   CHECK(opened.node.add_user("ann").error().text() == "user_exists: user \"ann\" already exists");

@@ -63,7 +63,7 @@ TEST_CASE("a receiver waits on while the leader closes, and gets what is sent th
   CHECK(next_body(cluster.node(sending).open_queue("orders").value()) == "again");
 }
 
-TEST_CASE("what was acknowledged outlives the leader, and is sent once (S18, S48)", "[cluster][every_way]") {
+TEST_CASE("acknowledged sends survive leader failure without duplicates (S18, S48)", "[cluster][every_way]") {
   Clustered cluster;
   cluster.open();
   REQUIRE(cluster.node(0).create_queue("orders"));
@@ -178,7 +178,7 @@ TEST_CASE("a client may be given any peer's address, and finds the next one", "[
   CHECK(client.close());
 }
 
-TEST_CASE("a client that knows one follower has learned who leads when that one closes", "[cluster]") {
+TEST_CASE("a client given one follower finds the leader after that follower closes", "[cluster]") {
   Clustered cluster;
   cluster.open();
   cluster.admit_client();
@@ -217,7 +217,7 @@ TEST_CASE("a receive that another peer serves can be cancelled, and its peer clo
 }
 
 // Inside one process nobody is asked for a key.
-TEST_CASE("a founder with another key is turned away, and all say so",
+TEST_CASE("an initial member with another key is rejected and all peers report it",
           "[cluster][every_way][not_inproc][not_shm]") {
   Clustered cluster;
   const std::string other_key = cluster.directory().inside("other.key");
@@ -263,11 +263,11 @@ TEST_CASE("a directory that was lost does not come back as the peer that it was 
   CHECK(cluster.node(0).open_queue("orders"));
 }
 
-TEST_CASE("peers that do not belong together form no cluster, and say who is missing", "[cluster]") {
+TEST_CASE("mismatched peers form no cluster and report the missing members", "[cluster]") {
   Clustered cluster;
   auto options = cluster.options(0);
   options.cluster->forming_timeout = 500ms;
-  SECTION("nobody is there") {
+  SECTION("the other peers are not running") {
     const auto opened = Node::open(options);
     REQUIRE_FALSE(opened);
     CHECK(opened.error() == errc::timeout);

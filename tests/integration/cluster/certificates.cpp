@@ -73,7 +73,7 @@ TEST_CASE(
   CHECK(peer_id_of(cluster.authority().file() + "/below").error() == errc::data_dir_unsupported);
 }
 
-TEST_CASE("certificates of peers: who has a wrong one does not open, and says which one it needs") {
+TEST_CASE("certificates of peers: a wrong certificate fails open and the error names the required one") {
   Clustered cluster(1, 1, "tls");
   const bool was_open = GENERATE(false, true);
   if (was_open) {
@@ -92,7 +92,7 @@ TEST_CASE("certificates of peers: who has a wrong one does not open, and says wh
   CHECK(cluster.open(0));
 }
 
-TEST_CASE("certificates of peers: a client or another peer of the host cannot take a newcomer's place") {
+TEST_CASE("certificates of peers: a client or another peer of the host cannot pose as a joining peer") {
   Clustered cluster(2, 1, "tls");
   cluster.open();
   REQUIRE(cluster.node(0).add_peer(cluster.address(1)));

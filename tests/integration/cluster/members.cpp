@@ -107,7 +107,7 @@ TEST_CASE("a peer that has left says so to clients that know no other one", "[cl
   CHECK(settles(cluster, (removed + 1) % 3, 2));
 }
 
-TEST_CASE("who was not added is not let in, and is told so", "[cluster][every_way]") {
+TEST_CASE("a peer that was not added is rejected with the reason", "[cluster][every_way]") {
   Clustered cluster(2, 1);
   cluster.open();
   auto options = cluster.options(1);
@@ -191,7 +191,7 @@ TEST_CASE("a first peer that lost its directory begins no second cluster beside 
   CHECK(back.error().detail.find("refusing to start a new cluster") != std::string::npos);
 }
 
-TEST_CASE("a founder that lost its directory is turned away when no log says any more who began (S51)",
+TEST_CASE("an initial member that lost its directory is rejected after the bootstrap log is trimmed (S51)",
           "[cluster]") {
   Clustered cluster(4, 3);
   cluster.open();

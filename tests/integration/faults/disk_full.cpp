@@ -492,7 +492,7 @@ TEST_CASE("api node: a refused send makes the log drop what the last checkpoint 
   CHECK(refusal_empties_the_log());
 }
 
-TEST_CASE("api node: what expires on a full disk leaves room, also with dead letters (S38, S54)", "[disk]") {
+TEST_CASE("api node: expiry on a full disk frees space, also with dead letters (S38, S54)", "[disk]") {
   TemporaryDirectory directory;
   const NodeOptions options{
       .data_dir = directory.inside("data"), .max_disk_bytes = 16 << 20, .call_timeout = 10s};
@@ -610,7 +610,7 @@ TEST_CASE("api node: of many results and transactions at once those happen that 
   small.check_purge();
 }
 
-TEST_CASE("api node: who waited for room in a queue finds the disk full when his turn comes (S15, S54)",
+TEST_CASE("api node: blocked sends are checked against the disk limit when they resume (S15, S54)",
           "[disk]") {
   SmallLimit small;
   const auto narrow =

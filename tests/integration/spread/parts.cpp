@@ -160,7 +160,7 @@ TEST_CASE("batches from queues on different shards follow their weights (S27, S8
   for (const WeightedQueue& one : queues) CHECK(one.queue.statistics().value().received == 40U * one.weight);
 }
 
-TEST_CASE("what must be atomic or compared across parts is refused with cross_shard (S80)", "[ways]") {
+TEST_CASE("atomic operations and deduplication across parts fail with cross_shard (S80)", "[ways]") {
   Opened opened;
   const Queue in = opened.node.create_queue("in", spread_over(6)).value();
   const Queue out = opened.node.create_queue("out", {.partitions = 6, .beside = "in"}).value();

@@ -66,7 +66,7 @@ struct Door {
 
 }  // namespace
 
-TEST_CASE("logins: who is let in by which way with what, and as whom") {
+TEST_CASE("logins: each transport and credential yields the expected principal or error") {
   const Door door;
   const Credentials nothing;
   const Credentials password{.user = "ann", .password = "right"};

@@ -73,7 +73,7 @@ struct Conversation {
       transport->dial("inproc://here", {.limits = {.frame_bytes_max = 1024 * 1024}}, heard);
 };
 
-TEST_CASE("protocol: what the first version wrote is understood by a server of this one") {
+TEST_CASE("protocol: the current server understands frames written by version 1") {
   Conversation with;
   with.say(port::Hello{.version_min = 1, .version_max = 1, .features = 0, .cluster = {}, .nonce = {}});
   CHECK(with.hear<port::Greeting>().version == 1);

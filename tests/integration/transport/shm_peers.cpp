@@ -52,7 +52,7 @@ TEST_CASE("shm: peers that write anything into the shared memory disturb nobody"
   CHECK(result.ends.contains(errc::frame_invalid));
 }
 
-TEST_CASE("shm: who greets when nobody listens any more is not refused", "[transport]") {
+TEST_CASE("shm: a handshake after the listener stops fails as unreachable", "[transport]") {
   const TemporaryDirectory directory;
   const auto transport = make_shm_transport();
   RecordingHost host(*transport, "shm://" + directory.inside("socket"));

@@ -107,7 +107,7 @@ TEST_CASE("tcp:// listens for other machines only when that is called insecure")
   }
 }
 
-TEST_CASE("who connects and says nothing is dropped") {
+TEST_CASE("a connection that sends nothing is dropped") {
   const auto transport = make_tcp_transport({.first_byte_time = std::chrono::milliseconds(100)});
   RecordingHost host(*transport, "tcp://127.0.0.1:0");
   const auto silent = dial(*transport, host.address());

@@ -320,7 +320,7 @@ TEST_CASE("files that TLS cannot or must not use are named") {
     scene.server.tls.key_file = scene.authority.issue("another").key;
     CHECK(error_of(scene.server) == errc::invalid_argument);
   }
-  SECTION("who dials is told by the end of the connection") {
+  SECTION("the dialling side gets the error when the connection ends") {
     const auto dialling = make_tcp_transport(TlsScene::trusting("/no/such/file"));
     const auto listening = make_tcp_transport(scene.server);
     RecordingHost host(*listening, any_port);

@@ -209,7 +209,7 @@ TEST_CASE(
   CHECK(catalog.apply(UpdateQueue{"q", QueueId{0}, options}).code == errc::invalid_argument);
 }
 
-TEST_CASE("S82 a queue keeps its home, whoever asks for it without naming one") {
+TEST_CASE("S82 a queue keeps its home shard, even when a request names none") {
   Catalog catalog;
   QueueOptions options;
   options.durability = Durability::memory;

@@ -138,7 +138,7 @@ TEST_CASE("S14 an atomic batch needs no room for duplicates; in FIFO what follow
   CHECK(sent.items.at(3).code == errc::message_too_large);
 }
 
-TEST_CASE("S15 drop_oldest takes the oldest of the lowest priority, never a higher one than the newcomer") {
+TEST_CASE("S15 drop_oldest drops the oldest of the lowest priority, never one above the new message's") {
   Full shard({.max_messages = 3, .overflow = Overflow::drop_oldest});
   const MessageId low = shard.put("low", "", 2).id;
   const MessageId high = shard.put("high", "", 8).id;

@@ -56,7 +56,7 @@ TEST_CASE("members: a catalog that was never told begins with those who are ther
   CHECK(catalog.rows() == rows);
 }
 
-TEST_CASE("members: who was added comes once, under an id of its own (S51)") {
+TEST_CASE("members: an added address is claimed by one peer, under a unique id (S51)") {
   MemberCatalog catalog;
   CHECK(catalog.by_address(MemberVerb::add, "tls://c:1") == errc::ok);
   CHECK(catalog.by_address(MemberVerb::claim, "tls://d:1", 7) == errc::peer_rejected);
@@ -67,7 +67,7 @@ TEST_CASE("members: who was added comes once, under an id of its own (S51)") {
   CHECK(catalog.rows().at("tls://c:1").peer == PeerId(7));
 }
 
-TEST_CASE("members: who is replaced stays until the new one has come") {
+TEST_CASE("members: a replaced member stays until its replacement has joined") {
   MemberCatalog catalog;
   CHECK(catalog.by_address(MemberVerb::replace, "tls://c:1", 2) == errc::ok);
   CHECK(catalog.rows().size() == 3);
@@ -83,7 +83,7 @@ TEST_CASE("members: who is replaced stays until the new one has come") {
   CHECK(catalog.by_address(MemberVerb::claim, "tls://a:1", 9) == errc::ok);
 }
 
-TEST_CASE("members: changes by id are of who is there") {
+TEST_CASE("members: changes by id apply only to existing members") {
   MemberCatalog catalog;
   CHECK(catalog.by_id(MemberVerb::drain, 1) == errc::ok);
   CHECK(catalog.rows().at("tls://a:1").drained);

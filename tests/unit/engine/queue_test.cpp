@@ -188,7 +188,7 @@ TEST_CASE("S7 deleting is idempotent, also for a queue that this shard never had
   CHECK(shard.tables.dump().empty());
 }
 
-TEST_CASE("a dead-letter queue that is deleted takes no more dead letters: who moves them says so") {
+TEST_CASE("a deleted dead-letter queue takes no more dead letters: the failed move parks the message") {
   QueueOptions options;
   options.max_receives = 1;
   WithDeadLetter shard(options);
@@ -378,7 +378,7 @@ TEST_CASE("S9 changed caps, rates and ways to choose act at once") {
   CHECK(urgent_ones == 5);
 }
 
-TEST_CASE("S9 S26 lower weights act at once: nobody keeps what is left of a higher one") {
+TEST_CASE("S9 S26 lowered weights apply at once: no credit remains from the higher weight") {
   OneQueue shard({.priority_mode = PriorityMode::weighted});
   const auto weigh = [&](std::uint16_t highest) {
     shard.config.options.weights.fill(1);

@@ -34,7 +34,7 @@ struct Redriven : Shard {
   RedriveRow task() { return engine().redrive(failed).value().value(); }
 };
 
-TEST_CASE("S39 a redriven message keeps its id and attempts, its receive count begins anew") {
+TEST_CASE("S39 a redriven message keeps its id and attempts, and its receive count is reset") {
   Redriven shard;
   const MessageId id = shard.reject_one("a");
   shard.redrive();
@@ -63,7 +63,7 @@ TEST_CASE("S39 S54 a redrive waits while the disk is full") {
   CHECK(shard.task().moved == 1);
 }
 
-TEST_CASE("S39 time-to-live and retention start anew at a redrive") {
+TEST_CASE("S39 a redrive restarts time-to-live and retention") {
   Redriven shard;
   shard.send_expiring(work, "a", 10s);
   shard.pass(6s);

@@ -202,7 +202,7 @@ TEST_CASE("S79 a changed schedule ignores runs that were resolved for the old on
   CHECK(shard.schedule().version > old);
 }
 
-TEST_CASE("S79 setting a schedule to what it is changes nothing, to something else begins anew") {
+TEST_CASE("S79 setting an identical schedule changes nothing, and a different one resets it") {
   Scheduled shard;
   REQUIRE(shard.put(shard.minutes(30)).code == errc::ok);
   shard.tick(60s);

@@ -150,7 +150,7 @@ TEST_CASE("users: a new one has a number that nobody had, also after others were
   CHECK(catalog.engine.user("bob")->row.created == WallTime{1'700'000'000'000});
 }
 
-TEST_CASE("users: what is not there and what is there already is said by name") {
+TEST_CASE("users: errors for a missing or duplicate user name the user") {
   UserCatalog catalog;
   catalog.add("ann");
   const Reply again = catalog.apply(PutUser{.name = "ann", .create = true});
@@ -229,7 +229,7 @@ TEST_CASE("users: a name has the rights of all its patterns together, and none b
   CHECK(catalog.rights("ann", "ORDERS").empty());
 }
 
-TEST_CASE("users: what is revoked is what was granted for that pattern, or an error") {
+TEST_CASE("users: revoking fails unless a right was granted for that exact pattern") {
   UserCatalog catalog;
   catalog.add("ann");
   catalog.apply(GrantRights{"ann", "ord*", Right::send | Right::look});
@@ -245,7 +245,7 @@ TEST_CASE("users: what is revoked is what was granted for that pattern, or an er
   CHECK(catalog.tables.rows<UserRightRow>().empty());
 }
 
-TEST_CASE("users: who is removed takes his rights along, and nobody else's") {
+TEST_CASE("users: removing a user removes only that user's rights") {
   UserCatalog catalog;
   for (const std::string_view name : {"ann", "bob", "eve"}) {
     catalog.add(name);
@@ -337,7 +337,7 @@ TEST_CASE("permissions: random patterns give what a look at each of them gives")
   }
 }
 
-TEST_CASE("permissions: the owner and administrators may do everything, who is unknown nothing") {
+TEST_CASE("permissions: the owner and administrators have all rights, unknown principals none") {
   UserInfo root = user_of("root", 3, {});
   root.row.administrator = true;
   const port::Permissions all({user_of("ann", 5, {{"*", Right::look}}), root});

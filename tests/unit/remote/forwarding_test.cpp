@@ -170,7 +170,7 @@ TEST_CASE("forwarding: a peer that learns that its server is the leader repeats 
   CHECK(received->reply.grants.size() == 1);
 }
 
-TEST_CASE("passed on: who leads himself by now gets the open requests back") {
+TEST_CASE("passed on: a forwarder that becomes leader gets its pending requests back") {
   PassingScene scene;
   REQUIRE(scene.node.create_queue("jobs"));
   scene.client->redirect({"inproc://1"});
@@ -186,7 +186,7 @@ TEST_CASE("passed on: who leads himself by now gets the open requests back") {
   CHECK(error == errc::no_quorum);
 }
 
-TEST_CASE("passed on: who leads himself by now does not refuse what the first try has done (S57)") {
+TEST_CASE("passed on: a forwarder that becomes leader accepts a retry of an applied command (S57)") {
   PassingScene scene;
   REQUIRE(scene.node.create_queue("jobs"));
   scene.client->redirect({"inproc://1"});
@@ -260,7 +260,7 @@ TEST_CASE("passed on: a second try at a shard that has stopped is unknown, unles
   }
 }
 
-TEST_CASE("passed on: who has gone while he was given messages finds them when he asks again (S21)") {
+TEST_CASE("passed on: a receive cancelled during delivery gets its messages on retry (S21)") {
   PassingScene scene;
   const Queue jobs = scene.node.create_queue("jobs").value();
   REQUIRE(jobs.send("x"));
@@ -315,7 +315,7 @@ TEST_CASE("passed on: a send that may have happened is not refused as if it had 
   }
 }
 
-TEST_CASE("passed on: who handed over a send hears that it waits for room (S15)") {
+TEST_CASE("passed on: the forwarder is notified when a send waits for capacity (S15)") {
   struct Noted final : node::WaitObserver {
     void waits(std::uint64_t call_number, bool is_forwarded) override {
       CHECK(is_forwarded);

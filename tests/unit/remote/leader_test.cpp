@@ -66,7 +66,7 @@ std::vector<std::string> bodies_of(const Queue& queue) {
 
 }  // namespace
 
-TEST_CASE("leader: a client goes to who serves, and what waits goes along") {
+TEST_CASE("leader: a client moves to the active leader, along with its pending calls") {
   LedScene scene;
   const Queue orders = scene.client.create_queue("orders").value();
   const Queue jobs = scene.client.create_queue("jobs").value();
@@ -97,7 +97,7 @@ TEST_CASE("leader: a client goes to who serves, and what waits goes along") {
   CHECK(scene.clients() == Clients{1, 0});
 }
 
-TEST_CASE("leader: sends keep their order on the way to who serves, and are made once") {
+TEST_CASE("leader: sends stay in order across a move to the active leader, without duplicates") {
   LedScene scene({first_address}, {.log_sync = {100ms, 100ms}});
   const Queue queue = scene.client.create_queue("orders").value();
   scene.at_first->serving = scene.second.server_at();
@@ -136,14 +136,16 @@ TEST_CASE("leader: a client stays while a send waits for room, and holds nothing
   CHECK(bodies_of(queue) == std::vector<std::string>{"second"});
 }
 
-TEST_CASE("leader: whoever is not found where he should be leaves the client where it is") {
+TEST_CASE("leader: a client keeps its connection if the advertised leader is not reachable") {
   LedScene scene;
   TestPeerOptions stranger = scene.peer(2, "inproc://stranger");
   stranger.cluster = {{std::byte{8}}};
   const TestPeer of_another_cluster(scene.node, stranger);
   const Queue queue = scene.client.create_queue("orders").value();
   std::size_t dials = 2;
-  SECTION("nobody is there") { scene.at_first->serving = port::Server{PeerId(2), "inproc://nobody"}; }
+  SECTION("no peer listens at the address") {
+    scene.at_first->serving = port::Server{PeerId(2), "inproc://nobody"};
+  }
   SECTION("another peer is") { scene.at_first->serving = port::Server{PeerId(3), second_address}; }
   SECTION("another cluster's is") { scene.at_first->serving = of_another_cluster.server_at(); }
   SECTION("it says nothing") {
@@ -179,7 +181,7 @@ TEST_CASE("a client says when its next address belongs to another cluster") {
   CHECK(warnings().front().starts_with("inproc://stranger belongs to a different cluster"));
 }
 
-TEST_CASE("leader: a client finds who serves at an address of its own") {
+TEST_CASE("leader: a client finds the active leader among its configured addresses") {
   LedScene scene({first_address, "inproc://nobody", second_address});
   scene.at_first->serving = port::Server{PeerId(2), "inproc://behind-a-wall"};
   scene.run_for(15s);

@@ -19,7 +19,7 @@ std::shared_ptr<Request> call_of(std::uint64_t number, Arguments... arguments) {
   return request;
 }
 
-TEST_CASE("open calls: what waits for others does not stop the reading, and is so much at most") {
+TEST_CASE("open calls: waiting calls do not pause reading, and their number is limited") {
   OpenCalls calls;
   std::uint64_t number = 0;
   while (number < limits::waiters_max)
@@ -36,7 +36,7 @@ TEST_CASE("open calls: what waits for others does not stop the reading, and is s
             .code == errc::ok);
 }
 
-TEST_CASE("open calls: what the node works on is bounded in number, and a send that waits is none of it") {
+TEST_CASE("open calls: active calls are limited in number, and blocked sends do not count") {
   OpenCalls calls;
   for (std::uint64_t i = 1; i <= 8'192; ++i)
     CHECK(calls.add(call_of<node::SendRequest>(i), false) == errc::ok);
@@ -53,7 +53,7 @@ TEST_CASE("open calls: what the node works on is bounded in number, and a send t
   CHECK(calls.has_drained());
 }
 
-TEST_CASE("open calls: what the node works on is bounded in bytes and in questions") {
+TEST_CASE("open calls: active calls are limited in bytes and in number of queries") {
   OpenCalls calls;
   for (std::uint64_t i = 1; i <= 33; ++i) {
     CHECK_FALSE(calls.is_overloaded());

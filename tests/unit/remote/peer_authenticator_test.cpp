@@ -93,7 +93,7 @@ struct Met {
 
 }  // namespace
 
-TEST_CASE("peers: what each way has to prove before anything is said") {
+TEST_CASE("peers: each transport requires its own proof of identity before any message") {
   const std::shared_ptr<const port::LoginKey> key = security::generate_login_key();
   const std::shared_ptr<const port::LoginKey> other_key = security::generate_login_key();
   const auto one = peer(1);
@@ -170,7 +170,7 @@ TEST_CASE("peers: a proof is of no use for another connection, peer or side") {
   CHECK(one->identify(handshake(), network, login_of(2, welcome.proof)).error() == errc::peer_rejected);
 }
 
-TEST_CASE("peers: who is no member, and who answers in another's place, is left") {
+TEST_CASE("peers: non-members, and peers other than the one dialled, are rejected") {
   const auto one = peer(1);
   CHECK(one->identify(handshake(), here, login_of(2)).value() == PeerId(2));
   for (const std::uint64_t id : {0, 1, 4})
@@ -207,7 +207,7 @@ TEST_CASE("peers: others are believed about who joined, the own log about who le
   CHECK_FALSE(known.has(PeerId(4)));
 }
 
-TEST_CASE("peers: a list that is older than the own log's brings nobody back who has left (S51)") {
+TEST_CASE("peers: a member list older than the local log's does not restore a removed peer (S51)") {
   const auto server = [](std::uint64_t id) {
     return port::Server{PeerId(id), "inproc://x", port::ServerRole::voter};
   };
@@ -237,7 +237,7 @@ TEST_CASE("peers: a change of members that is taken back locks nobody out") {
   CHECK(known.has(PeerId(3)));
 }
 
-TEST_CASE("peers: what comes on a connection that a newer one replaced is not heard") {
+TEST_CASE("peers: messages on a superseded connection are ignored") {
   struct Counter final : port::PeerListener {
     void on_messages(PeerId, std::vector<port::PeerEnvelope>&&) override { ++count; }
     int count = 0;

@@ -69,7 +69,7 @@ class Caller final : public port::ConnectionHandler {
 
 }  // namespace
 
-TEST_CASE("peers: who has logged in as a client says nothing of a peer, and the other way round") {
+TEST_CASE("peers: a client connection cannot send peer messages, and vice versa") {
   PeerScene scene;
   const auto one = scene.open(1);
   one->links->connect(PeerScene::servers({1, 2}), {});
@@ -103,7 +103,7 @@ TEST_CASE("peers: who has logged in as a client says nothing of a peer, and the 
   CHECK(caller->has_ended);
 }
 
-TEST_CASE("peers: what is said at once arrives at once, with the name of who said it") {
+TEST_CASE("peers: messages sent together arrive together, with the sender's id") {
   PeerScene scene;
   const auto one = scene.open(1);
   const auto two = scene.open(2);
@@ -289,7 +289,7 @@ TEST_CASE("peers: two that have left find out, though they let each other in") {
   CHECK_FALSE(known.is_outsider());
 }
 
-TEST_CASE("peers: who has left is not let in on the word of one that was away (S51)") {
+TEST_CASE("peers: a removed peer is not admitted based on a stale peer's member list (S51)") {
   PeerScene scene;
   const auto one = scene.open(1);
   const auto away = scene.open(2);

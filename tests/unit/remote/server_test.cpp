@@ -271,7 +271,7 @@ TEST_CASE("server: clients of a peer that is in no cluster any more, or not yet,
   CHECK_FALSE(StagedClient(scene, "ann").connection->is_closed);
 }
 
-TEST_CASE("server: a pong tells a client who serves, when that is another peer") {
+TEST_CASE("server: a pong names the active leader, when that is another peer") {
   StagedServer scene;
   const StagedClient client(scene, "ann");
   client.say(port::Ping{7});
@@ -318,7 +318,7 @@ TEST_CASE("server: messages that a client has asked for go out as it takes them"
   CHECK(scene.lines().empty());
 }
 
-TEST_CASE("server: who gives a call up says whether it may be made again") {
+TEST_CASE("server: a cancellation states whether the call may be retried") {
   StagedServer scene;
   const StagedClient client(scene, "ann");
   client.receive(1);
@@ -330,7 +330,7 @@ TEST_CASE("server: who gives a call up says whether it may be made again") {
   CHECK_FALSE(scene.service->may_ask_again);
 }
 
-TEST_CASE("server: what nobody takes goes back with what another peer wants to see of its leases (S23)") {
+TEST_CASE("server: undelivered messages are released with their lease epochs and seals (S23)") {
   StagedServer scene;
   const StagedClient client(scene, "ann");
   client.receive(1);
@@ -347,7 +347,7 @@ TEST_CASE("server: what nobody takes goes back with what another peer wants to s
   CHECK(release.seals == std::vector<std::uint64_t>{9});
 }
 
-TEST_CASE("server: who takes nothing of what it asks for is let go before it fills the memory") {
+TEST_CASE("server: a slow consumer is disconnected before it exhausts memory") {
   StagedServer scene;
   const StagedClient client(scene, "ann");
   client.connection->unsent = 32 * mebibyte;
@@ -447,7 +447,7 @@ TEST_CASE("server: a call to a shard that has no queues is refused, whatever it 
   CHECK(scene.service->requests.size() == 1);
 }
 
-TEST_CASE("server: nobody waits for an outcome until the end of time (S77)") {
+TEST_CASE("server: a request with an out-of-range outcome timeout is rejected (S77)") {
   StagedServer scene;
   const StagedClient client(scene, "ann");
   const SharedBytes message = client.message(1);
@@ -496,7 +496,7 @@ TEST_CASE("server: bytes that a message has and does not show count against its 
   CHECK(counted(scene.service->codec().make_message(parts)) == port::counted_size(parts));
 }
 
-TEST_CASE("server: who is turned away hears the error's name, and the log says why") {
+TEST_CASE("server: a rejected client gets the error code, and the log has the reason") {
   StagedServer scene;
   const std::string from = "client tcp://192.0.2.1:9";
   SECTION("for a wrong login") {
@@ -536,7 +536,7 @@ TEST_CASE("server: who is turned away hears the error's name, and the log says w
   }
 }
 
-TEST_CASE("server: of many that come at once nobody is turned away because the others came first") {
+TEST_CASE("server: no client in a burst of connections is rejected because others came first") {
   StagedServer scene;
   std::list<StagedClient> crowd;
   for (int i = 0; i < 1'000; ++i) crowd.emplace_back(scene);
@@ -553,7 +553,7 @@ TEST_CASE("server: of many that come at once nobody is turned away because the o
   CHECK(turned_away() == 999);
 }
 
-TEST_CASE("server: who comes while it closes is not refused, and sees it close") {
+TEST_CASE("server: a connection accepted during shutdown is closed without a refusal") {
   StagedServer scene;
   const auto connection = std::make_shared<StagedConnection>();
   std::shared_ptr<port::ConnectionHandler> handler;
@@ -575,7 +575,7 @@ TEST_CASE("server: it closes in time, also with a connection that does not end (
   client.handler->on_end(errc::closed);
 }
 
-TEST_CASE("server: who knocks again and again does not fill the log") {
+TEST_CASE("server: logging of rejected connections is rate-limited") {
   StagedServer scene;
   for (int i = 0; i < 1'000; ++i) StagedClient(scene, "bob").handler->on_end(errc::closed);
   CHECK(scene.lines().size() == 20);

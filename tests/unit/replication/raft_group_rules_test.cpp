@@ -17,7 +17,7 @@ const std::vector<std::string> no_violations;
 
 }  // namespace
 
-TEST_CASE("R2: nothing committed is lost where the disk of who leads is slow and the network fast") {
+TEST_CASE("R2: no committed entry is lost when the leader's disk is slow and the network fast") {
   // Followers have stored everything long before the leader has.
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
     RaftCluster cluster({.seed = seed});
@@ -54,7 +54,7 @@ TEST_CASE("R3: a steady load waits for nothing but disks and network") {
   CHECK(cluster.violations() == no_violations);
 }
 
-TEST_CASE("R15: a lone write does not wait for a beat") {
+TEST_CASE("R15: a single write does not wait for a heartbeat") {
   RaftCluster cluster({.seed = 15});
   REQUIRE(cluster.elect());
   cluster.scheduler().run_for(1s);
@@ -65,7 +65,7 @@ TEST_CASE("R15: a lone write does not wait for a beat") {
   CHECK(cluster.violations() == no_violations);
 }
 
-TEST_CASE("R19: a newcomer gets the log, and then it votes") {
+TEST_CASE("R19: a joining peer receives the log, and then becomes a voter") {
   RaftCluster cluster({.seed = 19, .machines = 4, .founders = 3});
   REQUIRE(cluster.elect());
   CHECK(cluster.run_until([&] { return cluster.has_wanted(); }, 5s));

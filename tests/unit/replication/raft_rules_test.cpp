@@ -197,7 +197,7 @@ TEST_CASE("a peer with nothing gets the state, also when the log has forgotten i
   CHECK(peer.behind() == std::set<PeerId>{third});
 }
 
-TEST_CASE("R1: an entry that a write under way will cut is not acknowledged") {
+TEST_CASE("R1: an entry that a pending write will truncate is not acknowledged") {
   Peer peer;
   REQUIRE(peer.receive(second, 1, append(1, 1, {command(2, 1), command(3, 1)})));  // being written
   REQUIRE(peer.receive(third, 2,
@@ -233,7 +233,7 @@ TEST_CASE("R5: a vote leaves when it is durable, not before") {
   CHECK(std::get<VoteResult>(peer.sent<VoteResult>().front().body).granted);
 }
 
-TEST_CASE("R8: what is committed never falls, also when a leader begins again further back") {
+TEST_CASE("R8: the commit index never decreases, even when a leader resends from an earlier index") {
   Peer peer(3);
   REQUIRE(peer.receive(second, 1, append(4, 1, {}, 4)));
   REQUIRE(peer.committed() == LogIndex(4));
@@ -241,7 +241,7 @@ TEST_CASE("R8: what is committed never falls, also when a leader begins again fu
   CHECK(peer.committed() == LogIndex(4));
 }
 
-TEST_CASE("R8: what is committed is applied when it is durable here") {
+TEST_CASE("R8: a committed entry is applied once it is durable locally") {
   Peer peer;
   REQUIRE(peer.receive(second, 1, append(1, 1, {command(2, 1)}, 2)));
   CHECK(peer.committed() == LogIndex(1));
@@ -275,7 +275,7 @@ TEST_CASE("R11: a late copy of entries that the log has trimmed changes nothing"
     CHECK(std::get<AppendResult>(answer.body).rejected == LogIndex(0));
 }
 
-TEST_CASE("a damaged peer begins anew behind a state that reaches beyond its log, and does not vote twice") {
+TEST_CASE("a corrupted peer rebuilds from a snapshot beyond its log, and does not vote twice") {
   Peer peer(3);
   REQUIRE(peer.receive(second, 2, RequestVote{LogIndex(4), Term(1)}));
   peer.sync_all();
@@ -353,7 +353,7 @@ TEST_CASE("R13: a late rejection does not stop replication to a peer") {
   CHECK(sent);
 }
 
-TEST_CASE("R14: who is denied a trial vote learns the term of who denied it") {
+TEST_CASE("R14: a rejected pre-vote tells the candidate the voter's term") {
   Peer peer(3, 7);
   REQUIRE(peer.receive(second, 4, RequestVote{.last = LogIndex(1), .last_term = Term(1), .is_trial = true}));
   REQUIRE(peer.sent<VoteResult>().size() == 1);
@@ -361,7 +361,7 @@ TEST_CASE("R14: who is denied a trial vote learns the term of who denied it") {
   CHECK(peer.sent<VoteResult>().front().term >= Term(7));
 }
 
-TEST_CASE("R9: what nobody says who keeps to Raft is refused before it does harm") {
+TEST_CASE("R9: messages that no correct Raft peer would send are rejected") {
   Peer peer(3, 3);
   const auto refused = [&](PeerId from, std::uint64_t term, decltype(PeerMessage::body) body) {
     return peer.receive(from, term, std::move(body)).error().code == errc::frame_invalid;
@@ -420,7 +420,7 @@ TEST_CASE("R20: the members change when the term has committed something, not be
   CHECK(peer.reconcile_members(wanted).value() == replication::MemberStep::removing);
 }
 
-TEST_CASE("who only listens gets the first entry of a term when the voters have committed it") {
+TEST_CASE("a learner gets the first entry of a term after the voters have committed it") {
   constexpr PeerId listener{4};
   Peer peer;
   LogRecord added = change(2, 1, ServerRole::voter);
@@ -441,7 +441,7 @@ TEST_CASE("who only listens gets the first entry of a term when the voters have 
   CHECK(got_entries(listener));
 }
 
-TEST_CASE("the answer to a beat is not answered with another beat") {
+TEST_CASE("a heartbeat response does not trigger another heartbeat") {
   Peer peer(3);
   peer.lead();
   const AppendResult has_all{peer.replicator().last(), LogIndex(0)};

@@ -54,7 +54,7 @@ TEST_CASE("a proposal is one write of one record, committed once it is durable")
   CHECK(after.committed == LogIndex(2));
 }
 
-TEST_CASE("several proposals may be under way, and each report is about the oldest") {
+TEST_CASE("several proposals may be in flight, and each persistence report commits the oldest") {
   const auto replicator = replication::make_single_replicator({}, {.shard = catalog_shard});
   ReplicatorUpdate update;
   for (std::uint64_t i = 1; i <= 5; ++i) CHECK(propose(*replicator, update) == LogIndex(i));

@@ -320,7 +320,7 @@ TEST_CASE("stop lets the running task end, destroys those that wait, and refuses
   CHECK(destroyed == 14);
 }
 
-TEST_CASE("who adds a task too late destroys it himself, so that nobody else has to") {
+TEST_CASE("a task pushed after the queue closes is destroyed at once, by the caller") {
   std::atomic<int> destroyed{0};
   runtime::TaskQueue queue;
   const auto push = [&] { queue.push([mark = std::make_shared<Marker>(destroyed)] {}); };

@@ -147,7 +147,7 @@ TEST_CASE("login: a thread exists only while a password is checked") {
   }
 }
 
-TEST_CASE("login: whoever still waits when the server ends is told") {
+TEST_CASE("login: pending logins are completed when the server shuts down") {
   const auto credentials = std::make_shared<SlowCredentials>();
   auto authenticator = security::make_authenticator(credentials);
   std::atomic<int> good{0};

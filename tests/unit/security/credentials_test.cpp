@@ -95,7 +95,7 @@ TEST_CASE("a hash that was made with other parameters is compared by those") {
   CHECK_FALSE(credentials().is_password(Secret("new"), older.data()));
 }
 
-TEST_CASE("nobody's, a wrong, an empty and a huge password cost the same as the right one") {
+TEST_CASE("an unknown user and a wrong, empty or huge password cost the same as the right password") {
   const std::string hash = credentials().hash(Secret("right")).value();
   const auto checks = [](const char* password, const std::string& compared) {
     return [password = std::string(password), compared] {
@@ -143,7 +143,7 @@ TEST_CASE("a signature is checked as long for no key as for four") {
   CHECK(cost_the_same(checks(keys.size()), checks(1)));
 }
 
-TEST_CASE("what is signed at a login names everything it is bound to") {
+TEST_CASE("the signed login text includes every field that the login is bound to") {
   using namespace std::string_view_literals;
   const std::array<std::byte, 2> channel{std::byte{4}, std::byte{5}};
   const std::string expected = std::string("\x0d\0\0\0peerq login 1"sv) + std::string("\x10\0\0\0"sv) +

@@ -58,7 +58,7 @@ TEST_CASE("a key file that others can use is config_insecure and says what to do
   CHECK(security::read_key_file(path).error() == errc::config_insecure);
 }
 
-TEST_CASE("what is no key file is refused by name") {
+TEST_CASE("an invalid key file is rejected with an error that names it") {
   const test::ScratchDirectory scratch;
   const std::string path = scratch / "key";
   CHECK(security::read_key_file(path).error() == errc::invalid_argument);

@@ -66,7 +66,7 @@ TEST_CASE("a receipt that a client put together opens at the server, and no othe
   }
 }
 
-TEST_CASE("what a client does not understand is no receipt") {
+TEST_CASE("a client rejects a malformed receipt") {
   const auto client = security::make_carried_receipts();
   const std::string text = client->seal(parts);
   CHECK_FALSE(client->open(text + "A"));

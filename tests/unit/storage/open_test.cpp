@@ -299,7 +299,7 @@ TEST_CASE("a state that does not belong to the log is refused") {
   CHECK_THAT(error.detail, ContainsSubstring("do not belong together"));
 }
 
-TEST_CASE("what was checkpointed and what was only logged are both there after a restart") {
+TEST_CASE("checkpointed and log-only messages both survive a restart") {
   ScratchDirectory scratch;
   StoreDriver driver(scratch / "data");
   REQUIRE(driver.open().has_value());

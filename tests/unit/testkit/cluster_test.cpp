@@ -45,7 +45,7 @@ TEST_CASE("the calendar of a machine is set, and a lease is as long as it was (S
   CHECK(got.front().body() == "late");
 }
 
-TEST_CASE("who waits for a machine that is lost learns it, and the others go on") {
+TEST_CASE("calls waiting on a lost machine fail, and the other peers continue") {
   testkit::SimCluster cluster;
   for (std::size_t i = 0; i < cluster.size(); ++i) REQUIRE(cluster.start(i));
   const std::size_t first = cluster.leader().value();
@@ -72,7 +72,7 @@ TEST_CASE("the store of a peer can be seen while its process lives") {
   CHECK(cluster.store(0) == nullptr);
 }
 
-TEST_CASE("what peers say and what their disks keep can be looked at after every event") {
+TEST_CASE("peer messages and disk contents can be inspected after every event") {
   std::set<std::size_t> speakers;
   std::uint64_t looks = 0;
   testkit::SimCluster cluster;

@@ -85,7 +85,7 @@ TEST_CASE("a commit takes virtual time and the core runs meanwhile") {
   CHECK_FALSE(callback_ran);
 }
 
-TEST_CASE("what a commit returned for survives every power cut, and at most the one under way is added") {
+TEST_CASE("completed commits survive every power cut, and at most the one in flight is added") {
   std::uint64_t kept = 0;
   std::uint64_t torn = 0;
   std::uint64_t lost = 0;

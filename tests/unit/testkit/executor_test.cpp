@@ -120,7 +120,7 @@ TEST_CASE("a caller who waits lets the others run until the word changes") {
   CHECK(word == 1);
 }
 
-TEST_CASE("a caller who waits in vain returns at its deadline in virtual time") {
+TEST_CASE("a wait that is never woken returns at its deadline in virtual time") {
   World world;
   std::atomic<std::uint32_t> word{0};
   const auto deadline = world.scheduler.now() + 20s;

@@ -61,7 +61,7 @@ TEST_CASE("a commit that lacks one sector is torn and takes the later ones with 
   CHECK(torn_at(10) == 2);
 }
 
-TEST_CASE("what a killed process had written stays in whole commits from the front") {
+TEST_CASE("a killed process's writes survive as a prefix of whole commits") {
   auto journal = journal_of(4);
   const auto losses = journal.keep_first(2);
   CHECK(losses.kept == 2);

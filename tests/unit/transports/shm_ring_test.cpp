@@ -48,7 +48,7 @@ TEST_CASE("a ring gives the bytes in order, however they are cut", "[transports]
   }
 }
 
-TEST_CASE("who sleeps at a ring is woken once, when it is worth it", "[transports]") {
+TEST_CASE("a thread sleeping on a ring is woken once, when it can make progress", "[transports]") {
   test::RingMemory memory(ring_size);
   RingWriter writer(memory.ring());
   RingReader reader(memory.ring());
@@ -107,7 +107,7 @@ TEST_CASE("an impossible index of the other side is found", "[transports]") {
   }
 }
 
-TEST_CASE("what is written after the end is not looked at", "[transports]") {
+TEST_CASE("bytes written after the reader freezes the ring are ignored", "[transports]") {
   test::RingMemory memory(ring_size);
   RingReader reader(memory.ring());
   memory.head().written.store(10);

@@ -91,7 +91,7 @@ TEST_CASE("a received record keeps its receive buffer in memory only if it nearl
   CHECK_FALSE(keeps_buffer({body_of(1'000'000, 'a'), body_of(1'000'000, 'b')}));
 }
 
-TEST_CASE("what peers say, and calls with a principal, are frame_invalid from anybody else") {
+TEST_CASE("peer messages, and calls with a principal, are frame_invalid from a non-peer") {
   const auto decoder = protocol_codec().make_decoder();
   const ProtocolSamples samples;
   int only_from_peers = 0;
