@@ -179,7 +179,7 @@ std::string ClusterMembers::doing() const {
   for (const std::size_t peer : here_) {
     port::Store* const store = world_.cluster().store(peer);
     if (store == nullptr) continue;
-    out += fmt::format("; peer {}{} has", peer + 1, world_.cluster().serves(peer) ? ", who serves," : "");
+    out += fmt::format("; peer {}{} has", peer + 1, world_.cluster().serves(peer) ? " (the leader)" : "");
     for (const ShardId shard : replicated_shards) {
       out += fmt::format(" shard {}:", shard.value);
       for (const port::Server& server : configuration_of(*store, shard))
