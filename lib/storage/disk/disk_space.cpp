@@ -18,7 +18,7 @@ constexpr std::uint64_t ample_bytes = std::uint64_t{1} << 30;
 constexpr unsigned cached_queries = 32;
 /// The capacity for messages is a multiple of the minimum. Both bounds are powers of 2.
 constexpr std::uint64_t capacity_min = std::uint64_t{16} << 10;
-constexpr std::uint64_t capacity_max = std::uint64_t{1} << 40;
+constexpr std::uint64_t capacity_max = std::uint64_t{1} << 41;
 /// Holes are filled if they take at most the free disk space divided by this.
 constexpr std::uint64_t holes_divisor = 4;
 /// What a store claims for its folders, its lock files and the file system's extent blocks.
@@ -362,10 +362,18 @@ bool DiskSpace::fits(std::uint64_t bytes, std::uint64_t reserve_divisor, std::ui
   return blocks <= disk_left && (max_bytes_ == 0 || is_within_limit);
 }
 
-std::uint64_t DiskSpace::capacity(std::uint64_t reserve_divisor, std::uint64_t disk_left) const {
-  std::uint64_t bytes = 0;
-  for (std::uint64_t step = capacity_max; step >= capacity_min; step /= 2) {
-    if (fits(bytes + step, reserve_divisor, disk_left)) bytes += step;
+std::uint64_t DiskSpace::capacity(std::uint64_t reserve_divisor, std::uint64_t disk_left,
+                                  std::uint64_t estimate) const {
+  const auto holds = [&](std::uint64_t bytes) {
+    return bytes <= capacity_max && fits(bytes, reserve_divisor, disk_left);
+  };
+  // Steps that double find the range of the result, and steps that halve find it within that range.
+  std::uint64_t bytes = estimate;
+  std::uint64_t step = capacity_min;
+  for (; bytes > 0 && !holds(bytes); step *= 2) bytes -= std::min(bytes, step);
+  for (; holds(bytes + step); step *= 2) bytes += step;
+  while ((step /= 2) >= capacity_min) {
+    if (holds(bytes + step)) bytes += step;
   }
   return bytes;
 }
@@ -379,7 +387,8 @@ port::StoreUsage DiskSpace::measure_room(std::uint64_t unwritten) {
   File& log = files_[index(DataFile::log)];
   File& state = files_[index(DataFile::state)];
   port::StoreUsage room;
-  room.send_room = capacity(data_divisor, left);
+  send_room_ = capacity(data_divisor, left, send_room_);
+  room.send_room = send_room_;
   room.accepts_sends = room.send_room > 0;
   room.replica_room = replica_room();
   // Allocate blocks for what has been accepted now, in case another program fills the disk.
@@ -387,7 +396,7 @@ port::StoreUsage DiskSpace::measure_room(std::uint64_t unwritten) {
   if (held_allowance(state) != 0) top_up(state, promised(state) + allowance_);
   if (share_ != nullptr && max_bytes_ != 0) share_->offer(in_both_files(room.send_room));
   if (PEERQ_PLANTED(growth_not_budgeted)) return room;
-  room.note_room = room.send_room >= reserves() ? room.send_room : capacity(notes_divisor, left);
+  room.note_room = send_room_ >= reserves() ? send_room_ : capacity(notes_divisor, left, send_room_);
   if (room.accepts_sends) return room;
   // Without the allowance, all leases must be able to end in what is left. Each has half of its rows already.
   // Those of one more receive can wait in memory until they are deleted.

@@ -201,8 +201,10 @@ class DiskSpace {
   std::uint64_t disk_left();
   /// Whether `bytes` of new data fit in both files, and leave the reserves divided by `reserve_divisor`.
   bool fits(std::uint64_t bytes, std::uint64_t reserve_divisor, std::uint64_t disk_left) const;
-  /// The most bytes that `fits` accepts; 0 if that is less than a few pages.
-  std::uint64_t capacity(std::uint64_t reserve_divisor, std::uint64_t disk_left) const;
+  /// The most bytes that `fits` accepts; 0 if that is less than a few pages. The search begins at `estimate`,
+  /// an earlier result.
+  std::uint64_t capacity(std::uint64_t reserve_divisor, std::uint64_t disk_left,
+                         std::uint64_t estimate) const;
   /// Bytes that can be written to the file, including its free pages, if it may grow by `growth_max`.
   std::uint64_t writable_bytes(const File& file, std::uint64_t growth_max);
   /// The same without regard to `max_bytes`.
@@ -238,6 +240,8 @@ class DiskSpace {
   std::array<File, 2> files_;
   /// The part of `Options::max_bytes` that other stores leave; 0 = no limit.
   std::uint64_t max_bytes_;
+  /// The `send_room` of the last `measure_room`.
+  std::uint64_t send_room_ = 0;
   std::uint64_t allowance_ = 0;
   ReserveFile reserve_file_;
   /// Bytes written since `sync_free_space`.
