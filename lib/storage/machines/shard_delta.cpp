@@ -5,7 +5,6 @@
 #include "storage/runs/run_merge.hpp"
 #include "storage/snapshot/snapshot_stream.hpp"
 #include "storage/state/write_checkpoint.hpp"
-#include "storage/tables/level_rows.hpp"
 
 namespace peerq::storage {
 
@@ -15,6 +14,25 @@ using engine::ShardRow;
 
 /// The number of entries between two polls of the available disk space.
 constexpr std::uint32_t disk_poll_interval = 1024;
+
+/// A delta level as the rows of a checkpoint. **Ownership** the level must outlive it and must not change.
+class LevelRows final : public RowSource {
+ public:
+  LevelRows(ShardId shard, const DeltaLevel& level, std::uint64_t write_size)
+      : shard_(shard), level_(&level), write_size_(write_size) {}
+
+  /// The `payload_pages_per_row` of DeltaLevel::dirty_pages that counts a whole page for each payload, as a
+  /// safe estimate of the space needed.
+  static constexpr std::uint64_t whole_pages = 1024;
+
+  Result<void> write_to(RowSink& sink) const override { return level_->write_to(shard_, sink); }
+  std::uint64_t write_size() const override { return write_size_; }
+
+ private:
+  ShardId shard_;
+  const DeltaLevel* level_;
+  std::uint64_t write_size_;
+};
 
 }  // namespace
 
