@@ -212,17 +212,21 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
 /// For a call whose result is lost. The text is short enough to need no allocation.
 inline Error out_of_memory() { return {errc::outcome_unknown, "out of memory"}; }
 
+/// Returns the result of `make`, or an error if there is no memory for it.
+template <class T, class Make>
+Result<T> unless_out_of_memory(Make make) {
+  try {
+    return make();
+  } catch (const std::bad_alloc&) {
+    return out_of_memory();
+  }
+}
+
 /// Calls the handler of an asynchronous call with the result of `make`. The handler is owed an answer even if
 /// there is no memory for the result.
 template <class T, class Make>
 void answer_with(UniqueFunction<void(Result<T>)>& answer, Make make) {
-  answer([&make]() -> Result<T> {
-    try {
-      return make();
-    } catch (const std::bad_alloc&) {
-      return out_of_memory();
-    }
-  }());
+  answer(unless_out_of_memory<T>(std::move(make)));
 }
 
 inline engine::Origin origin_of(const RequestId& request) noexcept {

@@ -171,7 +171,8 @@ struct Completion {
 struct Routing {
   /// The router replaces the id of a spread queue by that of a part.
   QueueId queue;
-  /// A caller names a shard of the root, and `data_shard` for a spread queue. The router replaces that.
+  /// The caller sets the shard under which the catalog lists the queue, which is `data_shard` for a spread
+  /// one. The router replaces that by the shard of a part.
   std::atomic<ShardId> shard{ShardId()};
   /// It was cancelled while proposed or in transit. The component that gets it next ends it, and what a
   /// receive was granted is released (S23).
@@ -219,6 +220,8 @@ struct ShardProgress {
 struct CallResult {
   /// `reply` is valid if this is ok.
   Error error;
+  /// `error` is `corrupt` because of one message, and the shard may still serve the others (S55).
+  bool is_message_corrupt = false;
   engine::Reply reply;
   /// If only some parts of a split batch have failed: for each item, the detail of its error code.
   std::vector<std::string> item_details;

@@ -51,6 +51,8 @@ inline void decode_result(node::Request& request) {
     found.count = found.is_remembered ? 0 : request.reply.count;
   }
   if (auto* transact = request.as<node::TransactRequest>()) transact->deleted_part = request.reply.count;
+  // The protocol has one code for a corrupt message and for a stopped shard.
+  request.is_message_corrupt = request.error == errc::corrupt && request.error.detail.starts_with("message ");
   if (request.error != errc::ok || request.error.detail.empty()) return;
   std::string_view lines = request.error.detail;
   while (!lines.empty() && request.item_details.size() < request.reply.items.size()) {

@@ -14,12 +14,9 @@ namespace peerq::node {
 
 class ShardRunner;
 
-/// The error that names a message whose payload could not be read because of `cause`.
+/// The error that names a message whose payload could not be read because of `cause`. Clients recognise
+/// it by its first word (lib/remote/encodings.hpp).
 Error corrupt_message_error(std::string_view queue, MessageId id, const Error& cause);
-/// Whether `error` is about one message, and not that of a stopped shard. The protocol has one code for both.
-inline bool is_corrupt_message(const Error& error) noexcept {
-  return error == errc::corrupt && error.detail.starts_with("message ");
-}
 
 /// A message of a request that has met a corrupt payload.
 struct FetchedMessage {

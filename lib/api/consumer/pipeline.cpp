@@ -7,7 +7,7 @@
 #include <iterator>
 #include <utility>
 
-#include "shard/corrupt_messages.hpp"
+#include "api/queue/receive.hpp"
 
 namespace peerq::detail {
 
@@ -155,13 +155,15 @@ void ConsumerPipeline::receive_more() {
     if (!options) break;
     ++activity_.requests;
     lock.unlock();
-    auto answer = [pending = Pending(*this),
-                   options = *options](Result<std::vector<Delivery>> result) mutable {
+    auto answer = [pending = Pending(*this), options = *options](Result<std::vector<Delivery>> result,
+                                                                 bool is_message_corrupt) mutable {
       pending.end([&](ConsumerPipeline& self) {
-        result ? self.received(options, std::move(*result)) : self.receive_failed(options, result.error());
+        if (result) return self.received(options, std::move(*result));
+        const bool is_final = ends_consumer(result.error().code) && !is_message_corrupt;
+        self.receive_failed(options, result.error(), is_final);
       });
     };
-    with_.queue.receive_async(*options, std::move(answer), RunOn::any_thread);
+    receive_for_consumer(with_.queue, *options, std::move(answer));
     lock.lock();
   }
   receiving_ = false;
@@ -228,8 +230,7 @@ ConsumerPipeline::HeldList ConsumerPipeline::drop_surplus() {
   return order_.drop_waiting(was_often_released || std::ranges::none_of(held_, is_running) ? 1 : 0);
 }
 
-void ConsumerPipeline::receive_failed(const ReceiveOptions& options, const Error& error) {
-  const bool is_final = ends_consumer(error.code) && !node::is_corrupt_message(error);
+void ConsumerPipeline::receive_failed(const ReceiveOptions& options, const Error& error, bool is_final) {
   const bool was_cancelled = error.code == errc::cancelled && options.stop.stop_requested();
   const bool pauses = !is_final && !was_cancelled;
   if (is_final) stop(error);

@@ -97,7 +97,7 @@ class ConsumerPipeline : public std::enable_shared_from_this<ConsumerPipeline> {
   void read_limit(bool is_first);
   void receive_more();
   void received(const ReceiveOptions& options, std::vector<Delivery> deliveries);
-  void receive_failed(const ReceiveOptions& options, const Error& error);
+  void receive_failed(const ReceiveOptions& options, const Error& error, bool is_final);
   void resume_receiving();
   std::size_t occupancy() const;
   HeldList drop_surplus();

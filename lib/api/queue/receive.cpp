@@ -115,6 +115,24 @@ void receive_later(const HandlePointer& queue, const ReceiveOptions& options,
 
 }  // namespace
 
+void receive_for_consumer(const Queue& queue, const ReceiveOptions& options, ConsumerAnswer answer) {
+  const HandlePointer& handle = Access::handle(queue);
+  auto request = make_request(*handle, options, false);
+  if (!request) {
+    auto refuse = [answer = std::move(answer), error = std::move(request).error()](node::Request&) mutable {
+      answer(std::move(error), false);
+    };
+    return handle->node->notify(std::move(refuse), RunOn::any_thread);
+  }
+  auto ended = [handle, answer = std::move(answer)](ReceiveRequest& finished) mutable {
+    auto result =
+        unless_out_of_memory<Deliveries>([&] { return deliveries_of(finished, std::span(&handle, 1)); });
+    answer(std::move(result), finished.is_message_corrupt);
+  };
+  submit(handle->node, *request, whole_timeout(options, handle->timeout), options.stop, RunOn::any_thread,
+         std::move(ended));
+}
+
 Milliseconds whole_timeout(const ReceiveOptions& options, Milliseconds timeout) {
   return longest(options.wait) + longest(options.timeout.value_or(timeout));
 }
@@ -151,7 +169,8 @@ Result<Deliveries> deliveries_of(ReceiveRequest& request, std::span<const Handle
     // A corrupt message is never delivered, and stops its shard unless that is on another peer. The intact
     // messages of the batch are still returned (S55).
     if (request.home == PeerId()) (*queue)->node->core().report_damage(request.shard, delivery.error());
-    if (grants.size() == 1) return std::move(delivery).error();
+    request.is_message_corrupt = grants.size() == 1;
+    if (request.is_message_corrupt) return std::move(delivery).error();
   }
   return out;
 }

@@ -23,4 +23,9 @@ std::shared_ptr<node::ReceiveRequest> receive_request(const ReceiveOptions& opti
 Result<std::vector<Delivery>> deliveries_of(node::ReceiveRequest& request,
                                             std::span<const HandlePointer> queues);
 
+/// Gets the result of a receive, and its `node::CallResult::is_message_corrupt`.
+using ConsumerAnswer = UniqueFunction<void(Result<std::vector<Delivery>>, bool)>;
+/// Like `Queue::receive_async` with `RunOn::any_thread`.
+void receive_for_consumer(const Queue& queue, const ReceiveOptions& options, ConsumerAnswer answer);
+
 }  // namespace peerq::detail

@@ -1,6 +1,7 @@
 // The values that share a field of the protocol with another, as released peers and clients encode them.
 
 #include "remote/encodings.hpp"
+#include "shard/corrupt_messages.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <cstdint>
@@ -53,6 +54,18 @@ TEST_CASE("the details of a batch's items travel as the lines of a successful re
   decode_result(sent);
   CHECK(sent.item_details == std::vector<std::string>{"", "two lines", ""});
   CHECK(sent.error.detail.empty());
+}
+
+TEST_CASE("a client tells a corrupt message from a stopped shard") {
+  const Error cause(errc::corrupt, "wrong checksum");
+  node::ReceiveRequest sent;
+  sent.error = node::corrupt_message_error("jobs", {}, cause);
+  decode_result(sent);
+  CHECK(sent.is_message_corrupt);
+
+  sent.error = cause;
+  decode_result(sent);
+  CHECK_FALSE(sent.is_message_corrupt);
 }
 
 TEST_CASE("the id of a catalog change travels as a request number without a session") {
