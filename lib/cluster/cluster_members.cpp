@@ -1,4 +1,5 @@
 #include "cluster/cluster_members.hpp"
+#include "peerq/port/replica_stores.hpp"
 
 namespace peerq::node {
 namespace {
@@ -38,7 +39,7 @@ const std::vector<engine::MemberInfo>& ClusterMembers::desired() const noexcept 
 bool ClusterMembers::is_drained(PeerId peer) const {
   if (context_.is_spread()) {
     const engine::ReplicaPlace* const replica =
-        view_.place() != nullptr ? view_.place()->find(ReplicaId(peer.value)) : nullptr;
+        view_.place() != nullptr ? view_.place()->find(port::replica_id(peer)) : nullptr;
     if (replica == nullptr || !replica->stays()) return replica != nullptr;
     peer = replica->peer;
   }

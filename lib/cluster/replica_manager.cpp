@@ -1,4 +1,5 @@
 #include "cluster/replica_manager.hpp"
+#include "peerq/port/replica_stores.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -15,7 +16,7 @@ constexpr auto preferred_transfer_pause = std::chrono::seconds(1);
 std::vector<port::Server> servers_of(const std::vector<engine::ReplicaPlace>& replicas) {
   std::vector<port::Server> servers;
   for (const engine::ReplicaPlace& replica : replicas) {
-    if (replica.stays()) servers.push_back({PeerId(replica.id.value), std::to_string(replica.peer.value)});
+    if (replica.stays()) servers.push_back({port::member_id(replica.id), std::to_string(replica.peer.value)});
   }
   return servers;
 }
@@ -55,7 +56,7 @@ bool ReplicaManager::reconcile(const engine::ShardPlace& place) {
   Replica& replica = shard_.replica;
   // An earlier leader had a newer copy of the map.
   const auto is_newer = [this](const port::Server& server) {
-    return server.id.value > shard_.view.catalog().shards->last_replica.value;
+    return port::replica_id(server.id) > shard_.view.catalog().shards->last_replica;
   };
   if (std::ranges::any_of(shard_.view.raft(replica.id).members, is_newer)) return true;
   const auto desired = servers_of(place.replicas);
@@ -71,7 +72,7 @@ bool ReplicaManager::reconcile(const engine::ShardPlace& place) {
 void ReplicaManager::move_to_preferred(const engine::ShardPlace& place) {
   const engine::ReplicaPlace* const preferred = place.on(place.leader);
   if (preferred == nullptr || !preferred->stays() || context_.now < transfer_at_) return;
-  const PeerId target(preferred->id.value);
+  const PeerId target = port::member_id(preferred->id);
   const ClusterMembers& members = raft_.members;
   const PeerReport* const report = members.recent_report(shard_.replica.id, target);
   if (target == context_.self || report == nullptr || !report->status.may_lead || report->status.is_full ||

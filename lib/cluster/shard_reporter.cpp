@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "cluster/replica_manager.hpp"
+#include "peerq/port/replica_stores.hpp"
 
 namespace peerq::node {
 
@@ -48,7 +49,7 @@ void ShardReporter::add_replicas(port::ShardView& view) const {
                        std::ranges::is_permutation(desired, group.members());
   const port::ClusterView members = raft_->health.view();
   for (port::ReplicaView& replica : view.replicas) {
-    const port::PeerView* const member = row_of(members, PeerId(replica.place.id.value));
+    const port::PeerView* const member = row_of(members, port::member_id(replica.place.id));
     if (member == nullptr) continue;
     replica.votes = is_voter(member->server);
     replica.lacks_bytes = member->lacks_bytes;

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "cluster/peer_problems.hpp"
+#include "peerq/port/replica_stores.hpp"
 
 namespace peerq::node {
 namespace {
@@ -39,7 +40,7 @@ bool awaits_replacement(ShardRunner& shard) {
   if (!context.is_spread() || !shard.replica.is_beyond_repair()) return false;
   const engine::ShardPlace* const place = shard.view.place();
   const engine::ReplicaPlace* const own =
-      place != nullptr ? place->find(ReplicaId(context.self.value)) : nullptr;
+      place != nullptr ? place->find(port::replica_id(context.self)) : nullptr;
   return own != nullptr && own->is_lost;
 }
 

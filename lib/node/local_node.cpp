@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "peerq/base/plant.hpp"
+#include "peerq/port/replica_stores.hpp"
 
 namespace peerq::node {
 
@@ -71,7 +72,7 @@ void LocalNode::on_messages(PeerId from, std::vector<port::PeerEnvelope>&& messa
   if (messages.empty()) {
     for (const RunningReplica& replica : replicas()) {
       if (const ReplicaId sender = replica.network->replica_on(from); sender != ReplicaId())
-        replica.host->on_messages(PeerId(sender.value), {});
+        replica.host->on_messages(port::member_id(sender), {});
     }
   }
   if (std::ranges::all_of(messages, is_root_message)) return root_->on_messages(from, std::move(messages));
@@ -88,7 +89,7 @@ void LocalNode::deliver(PeerId from, std::vector<port::PeerEnvelope>&& messages)
   if (replica.host == nullptr || !is_for_it || sender == ReplicaId() || !replica.network->learn(sender, from))
     return;
   for (port::PeerEnvelope& message : messages) message.shard = data_shard;
-  replica.host->on_messages(PeerId(sender.value), std::move(messages));
+  replica.host->on_messages(port::member_id(sender), std::move(messages));
 }
 
 void LocalNode::confirm_clock() const {

@@ -24,7 +24,7 @@ class ReplicaNetwork final : public port::PeerNetwork {
     for (const port::Server& server : coming) {
       PeerId peer;
       std::from_chars(server.address.data(), server.address.data() + server.address.size(), peer.value);
-      if (peer != PeerId()) learn(ReplicaId(server.id.value), peer);
+      if (peer != PeerId()) learn(port::replica_id(server.id), peer);
     }
   }
 
@@ -32,7 +32,7 @@ class ReplicaNetwork final : public port::PeerNetwork {
     for (port::PeerEnvelope& message : messages) {
       message.shard = self_.shard;
       message.sender = self_.replica;
-      message.receiver = ReplicaId(replica.value);
+      message.receiver = port::replica_id(replica);
     }
     if (const PeerId peer = peer_of(replica); peer != PeerId()) peers_->send(peer, std::move(messages));
   }
@@ -61,7 +61,7 @@ class ReplicaNetwork final : public port::PeerNetwork {
  private:
   PeerId peer_of(PeerId replica) const {
     const std::lock_guard lock(mutex_);
-    const auto found = places_.find(ReplicaId(replica.value));
+    const auto found = places_.find(port::replica_id(replica));
     return found != places_.end() ? found->second : PeerId();
   }
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "call/reorder_buffer.hpp"
+#include "peerq/port/replica_stores.hpp"
 
 namespace peerq::routing {
 namespace {
@@ -126,7 +127,7 @@ void ShardRoute::stop_awaiting_leader() {
 /// Requires the lock. In a spread shard's Raft group, the ids are those of replicas.
 PeerId ShardRoute::leading_peer() const {
   if (is_root()) return leader_;
-  const engine::ReplicaPlace* const leader = place_.find(ReplicaId(leader_.value));
+  const engine::ReplicaPlace* const leader = place_.find(port::replica_id(leader_));
   return leader != nullptr ? leader->peer : PeerId();
 }
 

@@ -13,6 +13,11 @@
 
 namespace peerq::port {
 
+/// The id of a replica as a member of its shard's Raft group. `Consensus`, the log and the protocol have the
+/// type `PeerId` for a member of any group.
+constexpr PeerId member_id(ReplicaId replica) noexcept { return PeerId(replica.value); }
+constexpr ReplicaId replica_id(PeerId member) noexcept { return ReplicaId(member.value); }
+
 struct ReplicaName {
   ShardId shard;
   ReplicaId replica;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "api/node_state.hpp"
+#include "peerq/port/replica_stores.hpp"
 #include "shard/shard_runner.hpp"
 
 namespace peerq::detail {
@@ -42,7 +43,7 @@ Result<Value> read_on_strand(const ShardProbe& probe, Read read) {
 PeerId peer_of_member(const node::ShardRunner& runner, PeerId member) {
   if (!runner.services.context.is_spread()) return member;
   const engine::ShardPlace* const place = runner.view.place();
-  const auto* const replica = place != nullptr ? place->find(ReplicaId(member.value)) : nullptr;
+  const auto* const replica = place != nullptr ? place->find(port::replica_id(member)) : nullptr;
   return replica != nullptr ? replica->peer : PeerId();
 }
 

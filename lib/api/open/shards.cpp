@@ -10,6 +10,7 @@
 #include "api/admin/new_epoch.hpp"
 #include "call/guard/exception_guard.hpp"
 #include "cluster/replica_manager.hpp"
+#include "peerq/port/replica_stores.hpp"
 #include "replication/configuration.hpp"
 #include "replication/raft_factory.hpp"
 #include "replication/single_replicator.hpp"
@@ -109,7 +110,7 @@ Result<std::shared_ptr<port::Store>> open_replica_store(port::ReplicaStores& sto
                                                         port::StoreOptions options,
                                                         const engine::ShardPlace& place, ReplicaId replica,
                                                         WallTime now) {
-  const PeerId self(replica.value);
+  const PeerId self = port::member_id(replica);
   const bool is_founder = std::ranges::count(place.founders, replica, &engine::ReplicaPlace::id) != 0;
   options.identity->peer = self;
   const port::Server joining{self, std::string(joining_address), port::ServerRole::standby};

@@ -96,7 +96,7 @@ class DirectoryInspection {
   bool is_foreign(port::ReplicaName name, const InspectedStore& store) const {
     if (!store.identity || !out_.root.identity) return false;
     const port::Identity& own = store.identity->identity;
-    return own.peer.value != name.replica.value || own.cluster != out_.root.identity->identity.cluster;
+    return port::replica_id(own.peer) != name.replica || own.cluster != out_.root.identity->identity.cluster;
   }
 
   bool must_exist(port::ReplicaName name) const {
