@@ -368,7 +368,7 @@ Attributes attributes_of(const port::MessageView& message);
 Failure failure_of(const engine::NoteRow& note);
 /// Fills in only the counters.
 QueueStatistics statistics_of(const engine::QueueRow& row);
-QueueStatistics statistics_of(const engine::QueueFacts& facts, WallTime now);
+QueueStatistics statistics_of(const engine::QueueStats& facts, WallTime now);
 MessageStatus status_of(engine::MessageState state) noexcept;
 
 inline std::chrono::system_clock::time_point to_time_point(WallTime time) noexcept {

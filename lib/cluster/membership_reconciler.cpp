@@ -52,7 +52,8 @@ bool is_replaced_in_place(const port::Server& server, const std::vector<engine::
   });
 }
 
-Result<port::MemberStep> pursue_members(ShardRunner& shard, const std::vector<port::Server>& desired) {
+Result<port::MemberStep> reconcile_shard_members(ShardRunner& shard,
+                                                 const std::vector<port::Server>& desired) {
   Replica& replica = shard.replica;
   if (!replica.is_raft_leader()) return errc::no_quorum;
   return replica.drive([&](auto& update) {
@@ -191,16 +192,17 @@ void MembershipReconciler::reconcile() {
       desired.push_back(server);
     }
   }
-  const bool is_catalog_done = !data_goes_first(catalog_.view, desired, context_.self) &&
-                               note_step(catalog_shard, pursue_members(catalog_, desired), desired) &&
-                               desired.size() == staying;
+  const bool is_catalog_done =
+      !data_goes_first(catalog_.view, desired, context_.self) &&
+      note_step(catalog_shard, reconcile_shard_members(catalog_, desired), desired) &&
+      desired.size() == staying;
   // Otherwise the data shard alone would transfer its leadership to any of its voters.
   if (find_server(desired, context_.self) == nullptr &&
       std::ranges::none_of(desired, [this](const auto& one) { return members_.votes_on_all(one.id); }))
     desired.push_back({context_.self, {}, port::ServerRole::voter});
   const std::uint64_t version = catalog_.view.catalog().members_version;
   catalog_.ask(
-      data_shard, [desired](ShardRunner& data) { return pursue_members(data, desired); },
+      data_shard, [desired](ShardRunner& data) { return reconcile_shard_members(data, desired); },
       [this, desired, is_catalog_done, version](const Result<port::MemberStep>& step) {
         if (!note_step(data_shard, step, desired) || !is_catalog_done) return;
         reconciled_version_ = version;

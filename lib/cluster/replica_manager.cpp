@@ -66,7 +66,7 @@ bool ReplicaManager::reconcile(const engine::ShardPlace& place) {
   raft_.idle.wake();
   // A snapshot is usually much smaller than the log since the last checkpoint.
   if (*step == port::MemberStep::adding) replica.unsaved.is_pressed = true;
-  return *step != port::MemberStep::giving_way;
+  return *step != port::MemberStep::transferring_leadership;
 }
 
 void ReplicaManager::move_to_preferred(const engine::ShardPlace& place) {

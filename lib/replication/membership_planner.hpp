@@ -15,7 +15,7 @@
 namespace peerq::replication {
 
 struct MembershipPlan {
-  /// `giving_way` asks the caller to transfer leadership.
+  /// `transferring_leadership` asks the caller to transfer leadership.
   port::MemberStep step = port::MemberStep::done;
   /// The server that `configuration` adds, promotes, demotes or removes.
   PeerId peer = {};
@@ -84,14 +84,14 @@ class MembershipPlanner {
   }
 
   MembershipPlan remove(PeerId peer, std::vector<Server> members) const {
-    if (peer == self_) return {port::MemberStep::giving_way};
+    if (peer == self_) return {port::MemberStep::transferring_leadership};
     std::erase_if(members, [&](const Server& member) { return member.id == peer; });
     return when_safe({port::MemberStep::removing, peer, std::move(members)});
   }
 
   /// For the quorum, this is the same as a removal.
   MembershipPlan demote(PeerId peer, std::vector<Server> members) const {
-    if (peer == self_) return {port::MemberStep::giving_way};
+    if (peer == self_) return {port::MemberStep::transferring_leadership};
     std::ranges::find(members, peer, &Server::id)->role = ServerRole::standby;
     return when_safe({port::MemberStep::removing, peer, std::move(members)});
   }

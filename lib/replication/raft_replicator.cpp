@@ -267,10 +267,10 @@ Result<MemberStep> RaftReplicator::reconcile_members(SteadyTime now, const std::
   raft_.advance(now);
   if (raft_.has_stopped()) return stopped();
   if (!leading()) return errc::no_quorum;
-  if (transfer_.in_progress()) return MemberStep::giving_way;
+  if (transfer_.in_progress()) return MemberStep::transferring_leadership;
   auto plan = planner_.plan(wanted);
   if (!plan) return std::move(plan).error();
-  if (plan->step == MemberStep::giving_way) (void)transfer(now, PeerId(0), update);
+  if (plan->step == MemberStep::transferring_leadership) (void)transfer(now, PeerId(0), update);
   if (plan->needs_barrier) (void)propose(now, port::EntryType::barrier, {}, update);
   if (plan->configuration.empty()) return plan->step;
   if (!propose(now, port::EntryType::change, encode_configuration(plan->configuration), update))

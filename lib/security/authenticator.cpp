@@ -129,7 +129,7 @@ class ThreadAuthenticator final : public port::Authenticator {
   ~ThreadAuthenticator() override { checks_->stop(); }
 
   void identify(std::shared_ptr<const port::User> user, const port::Login& login,
-                const port::LoginFacts& facts, Answer answer) override {
+                const port::LoginContext& facts, Answer answer) override {
     switch (login.method) {
       case port::LoginMethod::none:
       case port::LoginMethod::peer: return answer(errc::auth_required);  // no user's

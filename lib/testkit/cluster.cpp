@@ -54,7 +54,7 @@ MachineTime any_time(std::mt19937_64& random, std::int64_t drift_thousandths) {
 /// Simulated clients log in by certificate, so no peer needs threads that check passwords.
 class CertificatesOnly final : public port::Authenticator {
  public:
-  void identify(std::shared_ptr<const port::User>, const port::Login&, const port::LoginFacts&,
+  void identify(std::shared_ptr<const port::User>, const port::Login&, const port::LoginContext&,
                 Answer answer) override {
     answer(errc::auth_failed);
   }
@@ -78,7 +78,7 @@ void count_tasks(detail::NodeDependencies& parts) {
 
 /// The steps of `Node::open` after the store is open. `decorate` may wrap the parts of a peer.
 Result<Node> open_full_stack(detail::NodeDependencies parts, std::size_t peer,
-                             std::shared_ptr<SimTransport> transport, port::Founding entrance,
+                             std::shared_ptr<SimTransport> transport, port::BootstrapStatus entrance,
                              const std::function<void(detail::NodeDependencies&)>& decorate) {
   const std::string address = SimCluster::address(peer);
   auto opening = detail::PeerOpening::begin({.address = address,
@@ -314,8 +314,8 @@ Result<void> SimCluster::start(std::size_t peer) {
     }
     machine.transport = network_->attach(peer, certificate_of(std::to_string(peer), PeerId(peer + 1)));
     const bool is_new = machine.disk->synced(catalog_shard) == LogIndex(0);
-    return open_full_stack(std::move(parts), peer, machine.transport, is_new ? entrance() : port::Founding(),
-                           decorate);
+    return open_full_stack(std::move(parts), peer, machine.transport,
+                           is_new ? entrance() : port::BootstrapStatus(), decorate);
   };
   auto node = open();
   if (!node) return std::move(node).error();
@@ -328,8 +328,8 @@ Result<void> SimCluster::start(std::size_t peer) {
 
 /// What a cluster tells a new peer: its members, according to the newest log. Before any peer has a log, all
 /// machines.
-port::Founding SimCluster::entrance() const {
-  port::Founding out{.peer = PeerId(1)};
+port::BootstrapStatus SimCluster::entrance() const {
+  port::BootstrapStatus out{.peer = PeerId(1)};
   for (std::size_t i = 0; i < size(); ++i)
     out.members.push_back({PeerId(i + 1), address(i), port::ServerRole::voter});
   std::pair<Term, LogIndex> newest;

@@ -26,7 +26,7 @@ struct SimDisk::State {
 
   SimScheduler& scheduler;
   SimDiskOptions options;
-  SimDiskFacts facts;
+  SimDiskStats facts;
   SimJournal journal;
   SimTables tables;
   std::optional<port::Identity> identity;
@@ -294,6 +294,6 @@ port::HardState SimDisk::synced_hard_state(ShardId shard) const {
   return state_->journal.durable(shard).hard;
 }
 
-const SimDiskFacts& SimDisk::facts() const noexcept { return state_->facts; }
+const SimDiskStats& SimDisk::facts() const noexcept { return state_->facts; }
 
 }  // namespace peerq::testkit

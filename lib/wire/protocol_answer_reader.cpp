@@ -82,7 +82,7 @@ void read_config(Shown::Config::Reader from, engine::QueueConfig& config) {
   require(read_options(from.getOptions(), config.options), "invalid queue options");
 }
 
-void read_facts(Shown::Facts::Reader from, engine::QueueFacts& facts) {
+void read_facts(Shown::Facts::Reader from, engine::QueueStats& facts) {
   read_row(from.getCounters(), facts.counters);
   if (from.getHasOldest()) facts.oldest = WallTime{from.getOldestMs()};
   facts.at_in_flight_cap = from.getAtInFlightCap();

@@ -100,7 +100,7 @@ void write_configs(Shown::Builder to, const port::Answer& answer) {
   write(pointer.initAs<capnp::List<Shown::SpreadConfig>>(list_size(configs)));
 }
 
-void write_facts(Shown::Facts::Builder to, const engine::QueueFacts& facts) {
+void write_facts(Shown::Facts::Builder to, const engine::QueueStats& facts) {
   to.setCounters(blob(row_bytes(facts.counters)));
   to.setHasOldest(facts.oldest.has_value());
   to.setOldestMs(facts.oldest.value_or(WallTime{}).ms);

@@ -87,7 +87,7 @@ void read_members(capnp::List<schema::PeerWelcome::Peer>::Reader from, std::size
   }
 }
 
-void read_founding(schema::Founding::Reader from, std::size_t words, port::Founding& founding) {
+void read_founding(schema::Founding::Reader from, std::size_t words, port::BootstrapStatus& founding) {
   founding.peer = PeerId(from.getPeer());
   read_members(from.getMembers(), words, founding.members);
   if (!from.hasCluster()) return;
@@ -305,7 +305,7 @@ void MessageDecoder::read(const Frame& frame) {
                                  message_.emplace<port::PeerEnvelopes>());
     case FrameKind::founding:
       return read_founding(head_alone<schema::Founding>(head, frame), words,
-                           message_.emplace<port::Founding>());
+                           message_.emplace<port::BootstrapStatus>());
     case FrameKind::forwarded:
       return read_forwarded(PrincipalId(head.root<schema::Forwarded>().getPrincipal()), frame.rest);
   }

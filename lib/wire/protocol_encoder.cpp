@@ -292,7 +292,7 @@ struct Encoder {
       return with_payloads<schema::ReplicaWords>(FrameKind::words, said, write_replica_words);
     return with_payloads<schema::PeerWords>(FrameKind::words, said, write_peer_envelopes);
   }
-  std::vector<SharedBytes> operator()(const port::Founding& founding) const {
+  std::vector<SharedBytes> operator()(const port::BootstrapStatus& founding) const {
     const std::size_t blobs = 64 + bytes_of(founding.members);
     return head_only<schema::Founding>(FrameKind::founding, blobs, [&](auto to) {
       to.setPeer(founding.peer.value);

@@ -23,7 +23,9 @@ enum class MemberStep : std::uint8_t {
   promoting,
   removing,
   /// The leader is transferring leadership. It cannot remove itself, so its successor continues (R23).
-  giving_way,
+  transferring_leadership,
+  /// Its name in earlier releases.
+  giving_way = transferring_leadership,
 };
 
 /// The Raft group of one shard, on one peer. **Thread** one at a time (the shard's strand).

@@ -55,7 +55,7 @@ class Secret {
 using Signature = std::array<std::byte, 64>;
 
 /// The data signed in a key login. It makes the signature valid only for this user on this connection.
-struct LoginFacts {
+struct LoginContext {
   ClusterId cluster;
   Nonce client_nonce{};
   Nonce server_nonce{};
@@ -63,6 +63,8 @@ struct LoginFacts {
   /// The connection's channel binding, if it has one (`PeerIdentity::channel_binding`).
   Bytes channel;
 };
+/// Its name in earlier releases.
+using LoginFacts = LoginContext;
 
 /// Builds the text to sign. Each part is prefixed with its size, so the boundaries are unambiguous.
 inline std::string signed_text(std::initializer_list<Bytes> parts) {
@@ -75,26 +77,28 @@ inline std::string signed_text(std::initializer_list<Bytes> parts) {
   return out;
 }
 
-inline std::string login_text(const LoginFacts& facts) {
+inline std::string login_text(const LoginContext& facts) {
   return signed_text({as_bytes("peerq login 1"), facts.cluster.bytes, facts.client_nonce, facts.server_nonce,
                       as_bytes(facts.user), facts.channel});
 }
 
 /// The data that a peer signs with the cluster key. Valid only for these two peers on this connection.
-struct PeerFacts {
+struct PeerLoginContext {
   ClusterId cluster;
   PeerId dialling;
   PeerId dialled;
   Nonce dialling_nonce{};
   Nonce dialled_nonce{};
-  /// As in `LoginFacts`.
+  /// As in `LoginContext`.
   Bytes channel;
 };
+/// Its name in earlier releases.
+using PeerFacts = PeerLoginContext;
 
 /// Each side signs a different text, so that a peer's own signature cannot be replayed to it.
 enum class PeerSide : std::uint8_t { dialling, dialled };
 
-inline std::string peer_text(const PeerFacts& facts, PeerSide signer) {
+inline std::string peer_text(const PeerLoginContext& facts, PeerSide signer) {
   const std::string_view name = signer == PeerSide::dialling ? "peerq peer 1 dials" : "peerq peer 1 answers";
   return signed_text({as_bytes(name), facts.cluster.bytes, std::as_bytes(std::span(&facts.dialling.value, 1)),
                       std::as_bytes(std::span(&facts.dialled.value, 1)), facts.dialling_nonce,
@@ -135,7 +139,7 @@ class Authenticator {
   /// Calls `answer` once, from any thread, possibly before returning. `user` is the user that the client
   /// named, or null if there is none. Two passwords are checked at a time, and up to 64 more are queued.
   /// **Errors** auth_failed, auth_busy; auth_required: no proof was given.
-  virtual void identify(std::shared_ptr<const User> user, const Login& login, const LoginFacts& facts,
+  virtual void identify(std::shared_ptr<const User> user, const Login& login, const LoginContext& facts,
                         Answer answer) = 0;
 };
 

@@ -10,20 +10,22 @@
 
 namespace peerq::port {
 
-struct FileSystemFacts {
+struct FileSystemInfo {
   /// The type number that `statfs` reports.
   std::uint64_t type = 0;
   bool network = false;
   bool read_only = false;
   std::uint64_t free_bytes = 0;
 };
+/// Its name in earlier releases.
+using FileSystemFacts = FileSystemInfo;
 
 /// **Thread** any.
 class FileSystem {
  public:
   virtual ~FileSystem() = default;
   /// Describes the file system that holds `path`. **Errors** data_dir_unsupported.
-  virtual Result<FileSystemFacts> facts(const std::string& path) = 0;
+  virtual Result<FileSystemInfo> facts(const std::string& path) = 0;
   /// Returns the bytes available on the file system of an open file, even if its path now leads elsewhere.
   /// **Errors** data_dir_unsupported.
   virtual Result<std::uint64_t> free_bytes(int descriptor) = 0;

@@ -122,7 +122,7 @@ struct Answer {
 
   /// Queues that were found, created or changed; with `redrive`, the id and name of its target.
   std::vector<engine::QueueConfig> configs;
-  std::optional<engine::QueueFacts> facts;
+  std::optional<engine::QueueStats> facts;
   /// For page and get (one message). The payloads are in memory.
   std::optional<engine::MessagePage> page;
   std::optional<engine::Explanation> explanation;
@@ -148,7 +148,7 @@ struct PeerEnvelopes {
 using PeerWords = PeerEnvelopes;
 
 /// Exchanged between peers that bootstrap or join a cluster, as both the query and its answer.
-struct Founding {
+struct BootstrapStatus {
   /// The sender.
   PeerId peer;
   /// The identity that every data directory of the cluster starts with; its `peer` is ignored. Unset if, as
@@ -156,9 +156,11 @@ struct Founding {
   std::optional<Identity> identity = {};
   std::vector<Server> members = {};
 };
+/// Its name in earlier releases.
+using Founding = BootstrapStatus;
 
 using ProtocolMessage = std::variant<Hello, Greeting, Login, Welcome, Refusal, Ping, Pong, Call, CancelCall,
-                                     Answer, PeerEnvelopes, Founding>;
+                                     Answer, PeerEnvelopes, BootstrapStatus>;
 
 /// A decoded frame. Valid until the decoder's next `decode` or `release`.
 struct DecodedFrame {

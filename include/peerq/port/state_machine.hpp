@@ -122,7 +122,7 @@ class QueueMachine : public StateMachine {
   virtual std::vector<SessionId> sessions() { return {}; }
   /// The epoch of the receipts that the queue issues now (S58).
   virtual std::uint32_t receipt_epoch(QueueId queue) = 0;
-  virtual Result<engine::QueueFacts> facts(QueueId queue, Stamps now) = 0;
+  virtual Result<engine::QueueStats> facts(QueueId queue, Stamps now) = 0;
   virtual Result<engine::MessagePage> page(const engine::PageRequest& request, Stamps now) = 0;
   virtual Result<engine::MessageInfo> get(QueueId queue, MessageId id, Stamps now) = 0;
   virtual Result<engine::Explanation> explain(QueueId queue, MessageId id, Stamps now) = 0;

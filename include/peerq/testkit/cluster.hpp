@@ -73,11 +73,13 @@ struct SimClusterOptions {
 };
 
 /// Statistics of the snapshots that peers sent each other.
-struct SimStateFacts {
+struct SimSnapshotStats {
   std::uint64_t chunks = 0;
   /// Peak bytes in flight. Not measured with `full_stack`.
   std::uint64_t bytes_max = 0;
 };
+/// Its name in earlier releases.
+using SimStateFacts = SimSnapshotStats;
 
 /// A peer's progress in one shard.
 struct SimPeerProgress {
@@ -176,7 +178,7 @@ class SimCluster {
     ear_ = std::move(ear);
   }
 
-  const SimStateFacts& states() const noexcept { return states_; }
+  const SimSnapshotStats& states() const noexcept { return states_; }
 
   /// Returns the active leader, if there is one that is not paused. Waits for one for up to `give_up`.
   std::optional<std::size_t> leader(std::chrono::nanoseconds give_up = std::chrono::seconds(10));
@@ -186,7 +188,7 @@ class SimCluster {
   class Network;
 
   Result<std::unique_ptr<port::Store>> open_store(Machine& machine);
-  port::Founding entrance() const;
+  port::BootstrapStatus entrance() const;
   void end(Machine& machine, bool loses_power = false);
   std::uint64_t carry_chunks(std::vector<port::PeerEnvelope>& words);
   SharedBytes damaged(const SharedBytes& chunk);
@@ -198,7 +200,7 @@ class SimCluster {
   std::size_t clients_ = 0;
   std::function<void(std::size_t from, const port::PeerEnvelope& word)> ear_;
   Filter is_lost_;
-  SimStateFacts states_;
+  SimSnapshotStats states_;
   /// Bytes of snapshot chunks now in flight.
   std::uint64_t chunk_bytes_ = 0;
 };

@@ -24,7 +24,7 @@ struct SimDiskOptions {
 };
 
 /// Statistics of a simulated disk.
-struct SimDiskFacts {
+struct SimDiskStats {
   std::uint64_t commits = 0;
   std::uint64_t checkpoints = 0;
   std::uint64_t power_cuts = 0;
@@ -34,6 +34,8 @@ struct SimDiskFacts {
   std::uint64_t commits_kept = 0;
   std::uint64_t commits_torn = 0;
 };
+/// Its name in earlier releases.
+using SimDiskFacts = SimDiskStats;
 
 /// One simulated data directory. After a power cut, stores opened earlier are disconnected from it: their
 /// operations fail with `node_failed` and change nothing.
@@ -81,7 +83,7 @@ class SimDisk {
   std::optional<Term> synced_term(ShardId shard, LogIndex index) const;
   /// Returns the durable term and vote.
   port::HardState synced_hard_state(ShardId shard) const;
-  const SimDiskFacts& facts() const noexcept;
+  const SimDiskStats& facts() const noexcept;
 
   struct State;
 

@@ -57,8 +57,8 @@ class ByKey final : public Identification {
 
 }  // namespace
 
-port::LoginFacts login_context_of(const Handshake& handshake, std::string_view user,
-                                  const port::PeerIdentity& other) {
+port::LoginContext login_context_of(const Handshake& handshake, std::string_view user,
+                                    const port::PeerIdentity& other) {
   return {.cluster = handshake.greeting.cluster,
           .client_nonce = handshake.hello.nonce,
           .server_nonce = handshake.greeting.nonce,

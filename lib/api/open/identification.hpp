@@ -13,8 +13,8 @@ namespace peerq::detail {
 
 /// The values that a login proof is bound to. `other` is the remote end of the connection.
 /// **Ownership** a view of the arguments.
-port::LoginFacts login_context_of(const remote::Handshake& handshake, std::string_view user,
-                                  const port::PeerIdentity& other);
+port::LoginContext login_context_of(const remote::Handshake& handshake, std::string_view user,
+                                    const port::PeerIdentity& other);
 
 /// **Errors** invalid_argument; config_insecure: other users can read the key file.
 Result<std::shared_ptr<const remote::Identification>> make_identification(const Credentials& credentials);

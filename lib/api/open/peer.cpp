@@ -230,7 +230,8 @@ remote::PeerRules PeerOpening::bootstrap_rules(ClusterId cluster, PeerId place) 
   return out;
 }
 
-std::shared_ptr<const remote::BootstrapPeer> PeerOpening::make_bootstrap_peer(port::Founding answer) const {
+std::shared_ptr<const remote::BootstrapPeer> PeerOpening::make_bootstrap_peer(
+    port::BootstrapStatus answer) const {
   const auto addresses = sorted(options_.peers);
   std::vector<port::Server> places;
   PeerId own;
@@ -256,8 +257,8 @@ remote::BootstrapConfig PeerOpening::bootstrap_config(
 }
 
 /// Listens meanwhile, but answers only the other initial members.
-Result<port::Founding> PeerOpening::discover_initial_members(const NodeDependencies& parts,
-                                                             PeerId self) const {
+Result<port::BootstrapStatus> PeerOpening::discover_initial_members(const NodeDependencies& parts,
+                                                                    PeerId self) const {
   const auto bootstrap_peer = make_bootstrap_peer({.peer = self});
   const auto placeholder = std::make_shared<remote::Client>(node::Environment{.clock = parts.clock,
                                                                               .executor = parts.executor,
@@ -279,7 +280,7 @@ Result<port::Founding> PeerOpening::discover_initial_members(const NodeDependenc
                                                                             .peer = self,
                                                                             .bootstrap = bootstrap_peer});
   server->retire();
-  auto founding = [&]() -> Result<port::Founding> {
+  auto founding = [&]() -> Result<port::BootstrapStatus> {
     if (auto listening = listen(*server); !listening) return listening.error();
     parts.observer->log(LogLevel::info, "waiting for the other peers to form the cluster");
     return remote::bootstrap_cluster(bootstrap_config(parts, bootstrap_peer),
@@ -291,7 +292,7 @@ Result<port::Founding> PeerOpening::discover_initial_members(const NodeDependenc
 }
 
 /// Asks an existing cluster for admission, and waits until this peer has been added.
-Result<port::Founding> PeerOpening::request_join(const NodeDependencies& parts, PeerId self) const {
+Result<port::BootstrapStatus> PeerOpening::request_join(const NodeDependencies& parts, PeerId self) const {
   auto known = std::make_shared<remote::KnownPeers>();
   known->set_committed(remote::provisional_members(options_.peers));
   auto authenticator = std::make_shared<remote::PeerAuthenticator>(
@@ -300,7 +301,7 @@ Result<port::Founding> PeerOpening::request_join(const NodeDependencies& parts, 
                                           options_.address);
   return remote::join_cluster(
       bootstrap_config(parts, std::make_shared<remote::BootstrapPeer>(std::move(authenticator),
-                                                                      port::Founding{.peer = self})),
+                                                                      port::BootstrapStatus{.peer = self})),
       deadline_after(parts.clock->steady(), options_.forming_timeout));
 }
 
@@ -369,9 +370,9 @@ Result<void> PeerOpening::join(NodeDependencies& parts) {
   }
   // Answer even if the log no longer names the initial members: those that find no cluster would bootstrap a
   // second one.
-  port::Founding answer{.peer = joined.identity.peer,
-                        .identity = joined.identity,
-                        .members = std::move(members->initial_members)};
+  port::BootstrapStatus answer{.peer = joined.identity.peer,
+                               .identity = joined.identity,
+                               .members = std::move(members->initial_members)};
   if (!joins()) joined.bootstrap = make_bootstrap_peer(std::move(answer));
   auto joining_peers = std::make_shared<remote::KnownPeers>();
   joined.joining = std::make_shared<remote::JoinConfig>(remote::JoinConfig{

@@ -46,7 +46,7 @@ class PeerOpening {
   /// config_insecure: as port::Transport::listen.
   Result<void> bootstrap(const NodeDependencies& parts, port::StoreOptions& store);
   /// Replaces `bootstrap` for a joining peer that a cluster has already admitted with this reply.
-  void set_join_reply(port::Founding answer) { join_reply_ = std::move(answer); }
+  void set_join_reply(port::BootstrapStatus answer) { join_reply_ = std::move(answer); }
   /// Once the store is open: turns a standalone node into the first member of a cluster, or clears the log of
   /// a joining peer.
   /// **Errors** invalid_argument; corrupt: no other peer has a copy of the corrupt data.
@@ -64,11 +64,11 @@ class PeerOpening {
   Result<void> check_certificate(PeerId self) const;
   /// Whether this peer joins an existing cluster, that is, its address is not in `peers`.
   bool joins() const;
-  Result<port::Founding> request_join(const NodeDependencies& parts, PeerId self) const;
+  Result<port::BootstrapStatus> request_join(const NodeDependencies& parts, PeerId self) const;
   remote::BootstrapConfig bootstrap_config(const NodeDependencies& parts,
                                            std::shared_ptr<const remote::BootstrapPeer> bootstrap_peer) const;
-  Result<port::Founding> discover_initial_members(const NodeDependencies& parts, PeerId self) const;
-  std::shared_ptr<const remote::BootstrapPeer> make_bootstrap_peer(port::Founding answer) const;
+  Result<port::BootstrapStatus> discover_initial_members(const NodeDependencies& parts, PeerId self) const;
+  std::shared_ptr<const remote::BootstrapPeer> make_bootstrap_peer(port::BootstrapStatus answer) const;
   remote::PeerRules rules(ClusterId cluster, PeerId self) const;
   remote::PeerRules bootstrap_rules(ClusterId cluster, PeerId place) const;
   Result<void> listen(remote::Server& server) const;
@@ -81,7 +81,7 @@ class PeerOpening {
   std::shared_ptr<const port::ProtocolCodec> protocol_;
 
   /// The reply of the member that admitted this peer.
-  std::optional<port::Founding> join_reply_;
+  std::optional<port::BootstrapStatus> join_reply_;
 
   // Set by `join`.
   struct Joined;

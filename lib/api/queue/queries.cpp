@@ -109,7 +109,7 @@ Result<QueueStatistics> statistics_of(const QueueHandle& queue, const Result<por
 
 }  // namespace
 
-QueueStatistics detail::statistics_of(const engine::QueueFacts& facts, WallTime now) {
+QueueStatistics detail::statistics_of(const engine::QueueStats& facts, WallTime now) {
   QueueStatistics out = statistics_of(facts.counters);
   out.paused = facts.paused;
   out.at_in_flight_cap = facts.at_in_flight_cap;

@@ -38,8 +38,9 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
 
   /// Blocks until all have answered or the time is up. Returns a result for each of `peers`. This peer itself
   /// is not queried, and its result is an error.
-  std::vector<Result<port::Founding>> run(const std::vector<port::Server>& peers,
-                                          const std::vector<std::shared_ptr<port::Transport>>& transports) {
+  std::vector<Result<port::BootstrapStatus>> run(
+      const std::vector<port::Server>& peers,
+      const std::vector<std::shared_ptr<port::Transport>>& transports) {
     std::unique_lock lock(mutex_);
     for (std::size_t i = 0; i < peers.size(); ++i) {
       if (peers[i].id == config_.self->rules().self) continue;
@@ -54,7 +55,7 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
     for (const Query& query : queries_) {
       if (query.connection != nullptr) query.connection->cancel();
     }
-    std::vector<Result<port::Founding>> results;
+    std::vector<Result<port::BootstrapStatus>> results;
     lock.lock();
     for (const Query& query : queries_)
       results.push_back(query.result.value_or(Error(errc::timeout, "no response")));
@@ -67,7 +68,7 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
     /// Used only by the connection's callbacks.
     bool is_logged_in = false;
     /// The answer or the first error.
-    std::optional<Result<port::Founding>> result;
+    std::optional<Result<port::BootstrapStatus>> result;
   };
 
   std::shared_ptr<port::Connection> dial(std::uint64_t link, const port::Server& peer,
@@ -92,10 +93,10 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
   }
   void on_welcome(std::uint64_t link, port::Welcome&, SteadyTime) override {
     queries_[link].is_logged_in = true;
-    send_on(link, port::Founding{.peer = config_.self->status().peer});
+    send_on(link, port::BootstrapStatus{.peer = config_.self->status().peer});
   }
   Error on_message(std::uint64_t link, port::ProtocolMessage& message) override {
-    auto* const status = std::get_if<port::Founding>(&message);
+    auto* const status = std::get_if<port::BootstrapStatus>(&message);
     if (status == nullptr) return {errc::frame_invalid, "received a frame of an unexpected type"};
     if (!queries_[link].is_logged_in)
       return {errc::frame_invalid, "received a response before the login was accepted"};
@@ -108,7 +109,7 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
   }
   void on_end(std::uint64_t link, const Error& why) override { finish(link, why); }
 
-  void finish(std::uint64_t link, Result<port::Founding> result) {
+  void finish(std::uint64_t link, Result<port::BootstrapStatus> result) {
     const std::lock_guard lock(mutex_);
     if (queries_[link].result.has_value()) return;
     queries_[link].result.emplace(std::move(result));
@@ -151,7 +152,7 @@ class ClusterDiscovery {
         listed_(config.self->authenticator()->known().committed().servers) {}
 
   /// Returns nothing if the cluster is not known yet; `missing` then says why.
-  std::optional<Result<port::Founding>> bootstrap_round() {
+  std::optional<Result<port::BootstrapStatus>> bootstrap_round() {
     missing_.clear();
     auto members = listed_;
     own(members).id = self_;
@@ -177,7 +178,7 @@ class ClusterDiscovery {
     return std::nullopt;
   }
   /// The same for a joining peer, which is not listed itself. Any listed peer can admit it.
-  std::optional<Result<port::Founding>> join_round() {
+  std::optional<Result<port::BootstrapStatus>> join_round() {
     missing_.clear();
     auto results = query_all();
     for (std::size_t i = 0; i < listed_.size(); ++i) {
@@ -196,11 +197,11 @@ class ClusterDiscovery {
     return *std::ranges::find(peers, provisional_id_, &port::Server::id);
   }
 
-  std::vector<Result<port::Founding>> query_all() const {
+  std::vector<Result<port::BootstrapStatus>> query_all() const {
     return std::make_shared<QueryRound>(config_, listed_.size())->run(listed_, config_.transports);
   }
 
-  Result<port::Founding> adopt(const port::Server& from, const port::Founding& theirs) {
+  Result<port::BootstrapStatus> adopt(const port::Server& from, const port::BootstrapStatus& theirs) {
     const port::Server wanted{self_, own(listed_).address, port::ServerRole::voter};
     const auto& members = theirs.members;
     if (std::find(members.begin(), members.end(), wanted) != members.end()) return theirs;
@@ -211,7 +212,7 @@ class ClusterDiscovery {
                              from.address));
   }
 
-  port::Founding create_cluster(std::vector<port::Server> members) const {
+  port::BootstrapStatus create_cluster(std::vector<port::Server> members) const {
     return {.peer = self_, .identity = port::new_identity(*config_.entropy), .members = std::move(members)};
   }
 
@@ -229,9 +230,9 @@ void pause_until(const BootstrapConfig& config, SteadyTime end) {
 }
 
 /// Repeats `round` until it has a result. `failure` begins the detail of a timeout.
-Result<port::Founding> discover(const BootstrapConfig& config, SteadyTime deadline,
-                                std::optional<Result<port::Founding>> (ClusterDiscovery::*round)(),
-                                const char* failure) {
+Result<port::BootstrapStatus> discover(
+    const BootstrapConfig& config, SteadyTime deadline,
+    std::optional<Result<port::BootstrapStatus>> (ClusterDiscovery::*round)(), const char* failure) {
   ClusterDiscovery discovery(config);
   const SteadyTime began = config.clock->steady();
   for (;;) {
@@ -258,7 +259,7 @@ Error check_for_former_peers(const BootstrapConfig& config) {
 
 }  // namespace
 
-Result<port::Founding> bootstrap_cluster(const BootstrapConfig& config, SteadyTime deadline) {
+Result<port::BootstrapStatus> bootstrap_cluster(const BootstrapConfig& config, SteadyTime deadline) {
   if (config.self->is_alone()) {
     if (Error error = check_for_former_peers(config); error.code != errc::ok) return error;
   }
@@ -266,7 +267,7 @@ Result<port::Founding> bootstrap_cluster(const BootstrapConfig& config, SteadyTi
                   "the cluster is not formed yet; missing: ");
 }
 
-Result<port::Founding> join_cluster(const BootstrapConfig& config, SteadyTime deadline) {
+Result<port::BootstrapStatus> join_cluster(const BootstrapConfig& config, SteadyTime deadline) {
   return discover(config, deadline, &ClusterDiscovery::join_round, "cannot join the cluster: ");
 }
 

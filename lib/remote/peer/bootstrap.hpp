@@ -24,12 +24,12 @@ namespace peerq::remote {
 class BootstrapPeer {
  public:
   /// `authenticator` knows the listed peers by their provisional ids. `status` is the answer to queries.
-  BootstrapPeer(std::shared_ptr<const PeerAuthenticator> authenticator, port::Founding status)
+  BootstrapPeer(std::shared_ptr<const PeerAuthenticator> authenticator, port::BootstrapStatus status)
       : authenticator_(std::move(authenticator)), status_(std::move(status)) {}
 
   const PeerRules& rules() const noexcept { return authenticator_->rules(); }
   const std::shared_ptr<const PeerAuthenticator>& authenticator() const noexcept { return authenticator_; }
-  const port::Founding& status() const noexcept { return status_; }
+  const port::BootstrapStatus& status() const noexcept { return status_; }
   bool is_alone() const { return authenticator_->known().committed().servers.size() == 1; }
 
   /// A member of an existing cluster has connected, and takes this address for one of its peers.
@@ -38,7 +38,7 @@ class BootstrapPeer {
 
  private:
   const std::shared_ptr<const PeerAuthenticator> authenticator_;
-  const port::Founding status_;
+  const port::BootstrapStatus status_;
   mutable std::atomic<bool> was_contacted_{false};
 };
 
@@ -54,6 +54,6 @@ struct BootstrapConfig {
 /// Queries the other initial members until the cluster's identity and members are known. Blocks.
 /// **Errors** timeout: the detail lists the missing members; peer_rejected: the cluster was formed without
 /// this directory, or this is the only initial member and peers of an existing cluster connect to it.
-Result<port::Founding> bootstrap_cluster(const BootstrapConfig& config, SteadyTime deadline);
+Result<port::BootstrapStatus> bootstrap_cluster(const BootstrapConfig& config, SteadyTime deadline);
 
 }  // namespace peerq::remote

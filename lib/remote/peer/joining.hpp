@@ -48,6 +48,6 @@ struct JoinConfig {
 
 /// Queries the members that `config.self` knows until one admits this peer. Blocks.
 /// **Errors** timeout: the detail contains each member's response.
-Result<port::Founding> join_cluster(const BootstrapConfig& config, SteadyTime deadline);
+Result<port::BootstrapStatus> join_cluster(const BootstrapConfig& config, SteadyTime deadline);
 
 }  // namespace peerq::remote

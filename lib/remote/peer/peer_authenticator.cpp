@@ -77,8 +77,8 @@ port::Welcome PeerAuthenticator::welcome(const Handshake& handshake, const port:
   return welcome;
 }
 
-port::PeerFacts PeerAuthenticator::facts(const Handshake& handshake, const port::PeerIdentity& other,
-                                         PeerId caller) const {
+port::PeerLoginContext PeerAuthenticator::facts(const Handshake& handshake, const port::PeerIdentity& other,
+                                                PeerId caller) const {
   return {.cluster = rules_.cluster,
           .dialling = caller,
           .dialled = handshake.greeting.peer,
@@ -107,11 +107,11 @@ bool PeerAuthenticator::needs_key(const port::PeerIdentity& other) const noexcep
   return rules_.key != nullptr && !other.same_process;
 }
 
-std::string PeerAuthenticator::sign(const port::PeerFacts& facts, port::PeerSide side) const {
+std::string PeerAuthenticator::sign(const port::PeerLoginContext& facts, port::PeerSide side) const {
   return std::string(as_text(rules_.key->sign(port::peer_text(facts, side))));
 }
 
-Error PeerAuthenticator::check_signature(const port::PeerFacts& facts, port::PeerSide side,
+Error PeerAuthenticator::check_signature(const port::PeerLoginContext& facts, port::PeerSide side,
                                          const std::string& proof) const {
   const PublicKey& key = rules_.key->public_key();
   if (rules_.credentials->is_signed(port::peer_text(facts, side), proof, {&key, 1})) return {};

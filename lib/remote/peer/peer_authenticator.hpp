@@ -51,11 +51,13 @@ class PeerAuthenticator {
   port::Welcome welcome(const Handshake& handshake, const port::PeerIdentity& other, PeerId caller) const;
 
  private:
-  port::PeerFacts facts(const Handshake& handshake, const port::PeerIdentity& other, PeerId caller) const;
+  port::PeerLoginContext facts(const Handshake& handshake, const port::PeerIdentity& other,
+                               PeerId caller) const;
   Error check_transport(const port::PeerIdentity& other, PeerId claimed) const;
   bool needs_key(const port::PeerIdentity& other) const noexcept;
-  std::string sign(const port::PeerFacts& facts, port::PeerSide side) const;
-  Error check_signature(const port::PeerFacts& facts, port::PeerSide side, const std::string& proof) const;
+  std::string sign(const port::PeerLoginContext& facts, port::PeerSide side) const;
+  Error check_signature(const port::PeerLoginContext& facts, port::PeerSide side,
+                        const std::string& proof) const;
 
   const PeerRules rules_;
   const std::shared_ptr<KnownPeers> known_;

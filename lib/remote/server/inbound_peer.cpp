@@ -115,7 +115,7 @@ void InboundPeer::on_partial_frame() {
   if (!channel_->context().inbox.deliver(id_, login_, {})) channel_->connection().cancel();
 }
 
-void InboundPeer::on_cluster_query(const port::Founding& query) {
+void InboundPeer::on_cluster_query(const port::BootstrapStatus& query) {
   if (!is_provisional()) {
     return channel_->refuse(
         {errc::frame_invalid,
@@ -143,9 +143,9 @@ void InboundPeer::admit(PeerId joining) {
   request->on_done = [channel = channel_](node::Request& ended) {
     if (ended.error.code != errc::ok) return channel->refuse(ended.error);
     const ServerConfig& server = channel->config();
-    channel->send(port::Founding{.peer = server.peer,
-                                 .identity = server.joining->identity,
-                                 .members = server.peers->known().committed().servers});
+    channel->send(port::BootstrapStatus{.peer = server.peer,
+                                        .identity = server.joining->identity,
+                                        .members = server.peers->known().committed().servers});
   };
   channel_->service().submit(std::move(request));
 }

@@ -38,7 +38,7 @@ class InboundPeer {
   void deliver_received();
   /// Reports that a large frame is still arriving, so that a follower does not take its leader for dead.
   void on_partial_frame();
-  void on_cluster_query(const port::Founding& query);
+  void on_cluster_query(const port::BootstrapStatus& query);
 
  private:
   void reject_other_cluster(ClusterId wanted);

@@ -50,7 +50,7 @@ class ServerConnection final : public port::ConnectionHandler,
   void handle(const port::Pong&) {}
   void handle(const port::CancelCall& cancel) { calls_->on_cancel(cancel); }
   void handle(port::PeerEnvelopes& messages) { peer_.on_messages(messages); }
-  void handle(const port::Founding& query) { peer_.on_cluster_query(query); }
+  void handle(const port::BootstrapStatus& query) { peer_.on_cluster_query(query); }
   /// Frames that only a server sends.
   template <class Other>
   void handle(const Other&) {

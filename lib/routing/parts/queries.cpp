@@ -33,12 +33,12 @@ void add_counters(engine::QueueRow& total, const engine::QueueRow& part) {
     total.*counter += part.*counter;
 }
 
-engine::QueueFacts merge_facts(const Answers& parts) {
+engine::QueueStats merge_facts(const Answers& parts) {
   const bool has_ready =
       std::ranges::any_of(parts, [](const auto& part) { return part.facts->counters.ready != 0; });
-  engine::QueueFacts total;
+  engine::QueueStats total;
   for (const port::Answer& part : parts) {
-    const engine::QueueFacts& facts = *part.facts;
+    const engine::QueueStats& facts = *part.facts;
     add_counters(total.counters, facts.counters);
     if (facts.oldest && (facts.counters.ready != 0 || !has_ready))
       total.oldest = std::min(*facts.oldest, total.oldest.value_or(*facts.oldest));

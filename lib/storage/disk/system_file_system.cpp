@@ -102,14 +102,14 @@ const char* network_file_system(std::uint64_t type) noexcept {
   }
 }
 
-Result<port::FileSystemFacts> SystemFileSystem::facts(const std::string& path) {
+Result<port::FileSystemInfo> SystemFileSystem::facts(const std::string& path) {
   struct statfs system {};
   struct statvfs portable {};
   if (statfs(path.c_str(), &system) != 0 || statvfs(path.c_str(), &portable) != 0) {
     return Error(errc::data_dir_unsupported,
                  fmt::format("{}: cannot query the file system: {}", path, std::strerror(errno)));
   }
-  port::FileSystemFacts facts;
+  port::FileSystemInfo facts;
   facts.type = static_cast<std::uint32_t>(system.f_type);
   facts.network = network_file_system(facts.type) != nullptr;
   facts.read_only = (portable.f_flag & ST_RDONLY) != 0;

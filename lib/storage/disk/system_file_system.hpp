@@ -8,7 +8,7 @@ namespace peerq::storage {
 /// **Thread** any.
 class SystemFileSystem final : public port::FileSystem {
  public:
-  Result<port::FileSystemFacts> facts(const std::string& path) override;
+  Result<port::FileSystemInfo> facts(const std::string& path) override;
   Result<std::uint64_t> free_bytes(int descriptor) override;
   Result<std::uint64_t> allocated_bytes(int descriptor) override;
   Result<void> preallocate(int descriptor, std::uint64_t size) override;

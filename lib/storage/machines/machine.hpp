@@ -155,7 +155,7 @@ class QueueMachineOver final
   std::uint32_t receipt_epoch(QueueId queue) override {
     return this->guarded_or(std::uint32_t{0}, [&] { return this->engine_.receipt_epoch(queue); });
   }
-  Result<engine::QueueFacts> facts(QueueId queue, Stamps now) override {
+  Result<engine::QueueStats> facts(QueueId queue, Stamps now) override {
     return this->guarded([&] { return this->engine_.facts(queue, now); });
   }
   Result<engine::MessagePage> page(const engine::PageRequest& request, Stamps now) override {

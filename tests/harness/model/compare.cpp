@@ -394,7 +394,7 @@ std::string show(MessageId id, const engine::OutcomeRow* row) {
                      text(as_bytes(row->result)), row->until.ms);
 }
 
-std::string header_line(const engine::QueueConfig& config, engine::QueueFacts facts) {
+std::string header_line(const engine::QueueConfig& config, engine::QueueStats facts) {
   facts.oldest.reset();  // compared with its leeway, in check_counters
   return fmt::format("{} '{}' version {} paused {} {}\n", show(config.id), config.name, config.version,
                      config.paused, show(facts));
@@ -492,7 +492,7 @@ std::string show(const engine::GroupInfo& group) {
                      group.parked ? " parked" : "", group.held_until.ms);
 }
 
-std::string show(const engine::QueueFacts& facts) {
+std::string show(const engine::QueueStats& facts) {
   const auto& c = facts.counters;
   return fmt::format(
       "ready {} delayed {} in_flight {} parked {} moving {} bytes {} sent {} arrived {} received {} "

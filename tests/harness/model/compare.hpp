@@ -24,7 +24,7 @@ std::string show(const engine::MessageInfo& message);
 std::string show(engine::Explanation explanation);
 std::string show(const engine::GroupInfo& group);
 /// Canonical text of a queue's counters and parameters that both sides know.
-std::string show(const engine::QueueFacts& facts);
+std::string show(const engine::QueueStats& facts);
 
 /// Canonical listing of everything the model holds.
 std::string dump(const ReferenceModel& model);

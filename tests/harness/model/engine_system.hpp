@@ -54,7 +54,7 @@ class EngineSystem : public System {
   }
   const engine::QueueConfig* config(QueueId queue) override { return engine_->config(queue); }
   std::uint64_t deliverable(QueueId queue) override { return engine_->deliverable(queue); }
-  Result<engine::QueueFacts> facts(QueueId queue, Stamps now) override { return engine_->facts(queue, now); }
+  Result<engine::QueueStats> facts(QueueId queue, Stamps now) override { return engine_->facts(queue, now); }
   Result<engine::MessagePage> page(const engine::PageRequest& request, Stamps now) override {
     return engine_->page(request, now);
   }

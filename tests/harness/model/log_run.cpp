@@ -196,7 +196,7 @@ class LogRun {
 
   /// Exact if a message is ready; otherwise the first message of a lane is accepted too. Not compared while
   /// expired messages wait to be swept, nor after the entry that ends the log with a due time left open.
-  bool oldest_allowed(QueueId queue, const engine::QueueFacts& mine, const engine::QueueFacts& other) {
+  bool oldest_allowed(QueueId queue, const engine::QueueStats& mine, const engine::QueueStats& other) {
     const bool wait = std::min(model_.next_due().wall, maker_.next_expiry()) <= model_.now.wall;
     if (mine.oldest == other.oldest || wait || undecided_) return true;
     if (!mine.oldest || !other.oldest || mine.counters.ready > 0) return false;

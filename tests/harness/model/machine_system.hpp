@@ -43,7 +43,7 @@ class MachineSystem : public System {
   std::vector<QueueId> queues() override;
   const engine::QueueConfig* config(QueueId queue) override { return machine_->config(queue); }
   std::uint64_t deliverable(QueueId queue) override { return machine_->deliverable(queue); }
-  Result<engine::QueueFacts> facts(QueueId queue, Stamps now) override { return machine_->facts(queue, now); }
+  Result<engine::QueueStats> facts(QueueId queue, Stamps now) override { return machine_->facts(queue, now); }
   Result<engine::MessagePage> page(const engine::PageRequest& request, Stamps now) override {
     return machine_->page(request, now);
   }

@@ -25,7 +25,7 @@ class ModelSystem : public System {
   }
   const engine::QueueConfig* config(QueueId queue) override { return model_.config(queue); }
   std::uint64_t deliverable(QueueId queue) override { return model_.deliverable(queue); }
-  Result<engine::QueueFacts> facts(QueueId queue, Stamps) override {
+  Result<engine::QueueStats> facts(QueueId queue, Stamps) override {
     return model::facts(model_.queues.at(queue));
   }
   Result<engine::MessagePage> page(const engine::PageRequest& request, Stamps) override {

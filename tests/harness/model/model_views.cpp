@@ -22,8 +22,8 @@ engine::Effects apply(ReferenceModel& model, const engine::EntryHeader& header,
   return effects;
 }
 
-engine::QueueFacts facts(const ModelQueue& queue) {
-  engine::QueueFacts facts;
+engine::QueueStats facts(const ModelQueue& queue) {
+  engine::QueueStats facts;
   facts.counters = queue.counters();
   facts.paused = queue.paused;
   facts.at_in_flight_cap = queue.at_cap();

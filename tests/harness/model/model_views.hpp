@@ -14,7 +14,7 @@ namespace peerq::model {
 engine::Effects apply(ReferenceModel& model, const engine::EntryHeader& header,
                       std::span<const engine::Command> commands);
 
-engine::QueueFacts facts(const ModelQueue& queue);
+engine::QueueStats facts(const ModelQueue& queue);
 /// Every live, unexpired message, by position.
 std::vector<engine::MessageInfo> list(const ReferenceModel& model, QueueId queue);
 std::vector<engine::GroupInfo> groups(const ModelQueue& queue, std::optional<GroupState> state = {});

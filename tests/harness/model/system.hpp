@@ -29,7 +29,7 @@ class System {
   virtual std::vector<QueueId> queues() = 0;
   virtual const engine::QueueConfig* config(QueueId queue) = 0;
   virtual std::uint64_t deliverable(QueueId queue) = 0;
-  virtual Result<engine::QueueFacts> facts(QueueId queue, Stamps now) = 0;
+  virtual Result<engine::QueueStats> facts(QueueId queue, Stamps now) = 0;
   virtual Result<engine::MessagePage> page(const engine::PageRequest& request, Stamps now) = 0;
   virtual Result<engine::MessageInfo> get(QueueId queue, MessageId id, Stamps now) = 0;
   virtual engine::NextDue next_due() = 0;

@@ -212,7 +212,7 @@ TEST_CASE("redial: an initial member that waits for another slows down to one di
       .protocol = wire::make_protocol_codec(),
       .transports = {wire},
       .self = std::make_shared<BootstrapPeer>(std::make_shared<PeerAuthenticator>(rules, std::move(known)),
-                                              port::Founding{.peer = PeerId(9)})};
+                                              port::BootstrapStatus{.peer = PeerId(9)})};
   CHECK(bootstrap_cluster(config, simulation.clock()->steady() + 60s).error() == errc::timeout);
   CHECK(wire->dials() >= 60);
   CHECK(wire->dials() <= 90);

@@ -31,7 +31,7 @@ std::shared_ptr<const port::User> user_with(std::string password, std::vector<Pu
 }
 
 Result<PrincipalId> ask(port::Authenticator& authenticator, std::shared_ptr<const port::User> user,
-                        const Login& login, const port::LoginFacts& facts) {
+                        const Login& login, const port::LoginContext& facts) {
   std::promise<Result<PrincipalId>> answer;
   authenticator.identify(std::move(user), login, facts,
                          [&answer](Result<PrincipalId> who) { answer.set_value(std::move(who)); });
@@ -69,7 +69,7 @@ TEST_CASE("login: a password or a key tells who it is; all that is wrong is one 
   const auto authenticator = security::make_authenticator(credentials);
   const auto key = security::generate_login_key();
   const auto user = user_with(credentials->hash(port::Secret("right")).value(), {key->public_key()});
-  port::LoginFacts facts;
+  port::LoginContext facts;
   facts.user = "ann";
   const auto signature = key->sign(port::login_text(facts));
   const std::string proof(as_text(signature));

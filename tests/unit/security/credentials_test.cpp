@@ -53,8 +53,8 @@ bool cost_the_same(const One& one, const Other& other) {
 template <class T>
 concept Printable = requires(std::ostream& out, const T& value) { out << value; };
 
-port::LoginFacts facts_for(std::string_view user, Bytes channel = {}) {
-  port::LoginFacts facts;
+port::LoginContext facts_for(std::string_view user, Bytes channel = {}) {
+  port::LoginContext facts;
   facts.cluster.bytes.fill(std::byte{1});
   facts.client_nonce.fill(std::byte{2});
   facts.server_nonce.fill(std::byte{3});

@@ -159,7 +159,7 @@ TEST_CASE("a node that was idle while another filled the shared limit refuses se
 
 /// Counts the blocks that files take from a small disk.
 struct CountedDisk final : port::FileSystem {
-  Result<port::FileSystemFacts> facts(const std::string&) override { return port::FileSystemFacts(); }
+  Result<port::FileSystemInfo> facts(const std::string&) override { return port::FileSystemInfo(); }
   Result<std::uint64_t> free_bytes(int) override { return left; }
   Result<std::uint64_t> allocated_bytes(int descriptor) override { return allocated[descriptor]; }
   Result<void> preallocate(int descriptor, std::uint64_t size) override {

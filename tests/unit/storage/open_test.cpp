@@ -44,8 +44,8 @@ Error refusal(StoreDriver& driver) {
 /// Plays a file system of a chosen kind.
 class PlayedFileSystem final : public port::FileSystem {
  public:
-  port::FileSystemFacts played;
-  Result<port::FileSystemFacts> facts(const std::string&) override { return played; }
+  port::FileSystemInfo played;
+  Result<port::FileSystemInfo> facts(const std::string&) override { return played; }
   Result<std::uint64_t> free_bytes(int) override { return played.free_bytes; }
   Result<std::uint64_t> allocated_bytes(int) override { return 0; }
   Result<void> preallocate(int, std::uint64_t) override { return errc::not_supported; }

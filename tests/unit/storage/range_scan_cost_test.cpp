@@ -85,7 +85,7 @@ class Bench {
       REQUIRE(run(Send{queue, false, std::span(&item, 1)}).items.at(0).code == errc::ok);
     }
   }
-  QueueFacts facts() const { return engine_.facts(queue, header_.stamps).value(); }
+  QueueStats facts() const { return engine_.facts(queue, header_.stamps).value(); }
   bool reclaims() const { return engine_.next_due().more; }
 
   const QueueId queue{1};

@@ -146,7 +146,7 @@ void check(const std::vector<std::string>& found, const std::vector<std::string>
   CHECK(found.size() <= acknowledged.size() + cuts);
 }
 
-void live_many_lives(std::uint64_t seed, std::size_t lives, testkit::SimDiskFacts& facts) {
+void live_many_lives(std::uint64_t seed, std::size_t lives, testkit::SimDiskStats& facts) {
   Simulation sim({.seed = seed});
   std::vector<std::string> acknowledged;
   std::uint64_t number = 0;
@@ -168,7 +168,7 @@ void live_many_lives(std::uint64_t seed, std::size_t lives, testkit::SimDiskFact
 }  // namespace
 
 TEST_CASE("after any number of power cuts everything acknowledged is there, in order") {
-  testkit::SimDiskFacts facts;
+  testkit::SimDiskStats facts;
   for (std::uint64_t seed = 0; seed < 40; ++seed) live_many_lives(seed, 6, facts);
   CHECK(facts.checkpoints > 500);
   CHECK(facts.commits_lost > 5);

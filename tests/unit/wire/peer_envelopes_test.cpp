@@ -99,7 +99,7 @@ TEST_CASE("peer messages, and calls with a principal, are frame_invalid from a n
     INFO(name);
     const auto* call = std::get_if<port::Call>(&message);
     const bool is_peers = std::holds_alternative<port::PeerEnvelopes>(message) ||
-                          std::holds_alternative<port::Founding>(message) ||
+                          std::holds_alternative<port::BootstrapStatus>(message) ||
                           (call != nullptr && call->principal);
     const auto frame = joined(protocol_codec().encode(message));
     CHECK(decoder->decode_from_peer(frame).has_value());

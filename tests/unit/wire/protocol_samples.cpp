@@ -39,7 +39,7 @@ PEERQ_FIELDS(ClusterId, a)
 PEERQ_FIELDS(engine::LeaseRef, a, b)
 PEERQ_FIELDS(engine::PageRequest, a, b, c, d, e, f)
 PEERQ_FIELDS(engine::Grant, a, b, c, d, e, f, g, h, i, j, k)
-PEERQ_FIELDS(engine::QueueFacts, a, b, c, d, e, f)
+PEERQ_FIELDS(engine::QueueStats, a, b, c, d, e, f)
 PEERQ_FIELDS(engine::MessageInfo, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p)
 PEERQ_FIELDS(engine::MessagePage, a, b, c)
 PEERQ_FIELDS(engine::Hold, a, b, c, d)
@@ -49,7 +49,7 @@ PEERQ_FIELDS(engine::GroupPage, a, b)
 PEERQ_FIELDS(engine::ScheduleInfo, a, b)
 PEERQ_FIELDS(engine::UserSummary, a, b, c, d, e, f, g)
 PEERQ_FIELDS(port::PeerEnvelopes, a)
-PEERQ_FIELDS(port::Founding, a, b, c)
+PEERQ_FIELDS(port::BootstrapStatus, a, b, c)
 PEERQ_FIELDS(port::Server, a, b, c)
 PEERQ_FIELDS(port::LogRecord, a, b, c, d)
 PEERQ_FIELDS(port::SnapshotMeta, a, b, c, d, e)
@@ -398,7 +398,7 @@ void ProtocolSamples::add_peers() {
   say(port::SnapshotRequest());
   say(port::SnapshotChunk());
   all_.push_back({"words", std::move(said)});
-  port::Founding founding;
+  port::BootstrapStatus founding;
   filler.fill(founding);
   all_.push_back({"founding", std::move(founding)});
   port::StatusReport own;

@@ -50,7 +50,7 @@ struct Depth {
 };
 
 /// A queue's exact counters at one point of its log.
-struct QueueFacts {
+struct QueueStats {
   QueueRow counters;
   /// When the longest-waiting ready message became due in this queue; if none is ready, the same for the
   /// other messages. In the future if all are delayed; none when the queue is empty.
@@ -64,6 +64,8 @@ struct QueueFacts {
   /// The queue's bucket has no whole token (S30).
   bool at_rate = false;
 };
+/// Its name in earlier releases.
+using QueueFacts = QueueStats;
 
 /// One message as an operator sees it.
 struct MessageInfo {

@@ -31,10 +31,10 @@ class Inspector {
         messages_(state.messages),
         browser_(browser) {}
 
-  Result<QueueFacts> statistics(QueueId id, Stamps now) const {
+  Result<QueueStats> statistics(QueueId id, Stamps now) const {
     const QueueContext* queue = queues_.inspect(id);
     if (Error error = check_live(queue); error.code != errc::ok) return error;
-    QueueFacts facts;
+    QueueStats facts;
     facts.counters = queue->row;
     facts.oldest = oldest(*queue);
     facts.paused = queue->config.paused;

@@ -94,7 +94,7 @@ class QueueEngine {
   /// The epoch of the receipts that the queue issues now (S58).
   std::uint32_t receipt_epoch(QueueId queue) const;
   /// The queue's exact counters. **Errors** queue_not_found, queue_deleted.
-  Result<QueueFacts> facts(QueueId queue, Stamps now) const;
+  Result<QueueStats> facts(QueueId queue, Stamps now) const;
   /// A page of messages, in delivery order with `deliverable_only` and otherwise by sequence (S28).
   /// **Errors** queue_not_found, queue_deleted, invalid_argument.
   Result<MessagePage> page(const PageRequest& request, Stamps now) const;
@@ -307,7 +307,7 @@ std::optional<SessionRow> QueueEngine<T>::session(SessionId id) const {
 }
 
 template <Tables T>
-Result<QueueFacts> QueueEngine<T>::facts(QueueId queue, Stamps now) const {
+Result<QueueStats> QueueEngine<T>::facts(QueueId queue, Stamps now) const {
   return inspector_.statistics(queue, now);
 }
 
