@@ -123,7 +123,7 @@ void BareCluster::await_one(std::uint64_t batch) {
     for (std::size_t i = 0; i < ready.size(); ++i)
       ready[i] = {.fd = followers_[i]->socket.get(), .events = POLLIN, .revents = 0};
     const int time_ms = std::chrono::milliseconds(silence_max).count();
-    require(::poll(ready.data(), ready.size(), time_ms) > 0, "nobody answers");
+    require(::poll(ready.data(), ready.size(), time_ms) > 0, "no server answered");
     for (std::size_t i = 0; i < ready.size(); ++i) {
       std::uint64_t& kept = followers_[i]->kept;
       if (ready[i].revents != 0) require(read_all(ready[i].fd, &kept, sizeof kept), "a follower is gone");

@@ -9,7 +9,7 @@
 
 namespace peerq::bench {
 
-/// Two threads: shared buffers in a vector under a mutex, with condition variables. Who receives takes all
+/// Two threads: shared buffers in a vector under a mutex, with condition variables. The receiver takes all
 /// that is there.
 std::pair<std::unique_ptr<End>, std::unique_ptr<End>> make_bare_pair();
 
@@ -33,8 +33,8 @@ struct BareCertificate {
 std::unique_ptr<BareListener> listen_with_socket(const BareCertificate& certificate = {});
 std::unique_ptr<End> dial_socket(const std::string& address);
 
-/// Two rings of a mebibyte in memory that both processes have. Who finds nothing to do looks again for so
-/// long, then sleeps on an eventfd.
+/// Two rings of a mebibyte in memory that both processes have. An idle side polls for the given
+/// time, then sleeps on an eventfd.
 std::unique_ptr<BareListener> listen_with_ring(std::chrono::microseconds patience);
 std::unique_ptr<End> dial_ring(const std::string& address);
 

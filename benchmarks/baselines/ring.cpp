@@ -114,7 +114,7 @@ class RingEnd final : public End {
     read_ += size;
   }
 
-  /// Who says that it sleeps looks once more; who has changed something looks then whether somebody sleeps.
+  /// A side sets its sleep flag and then checks once more; a side that changed the ring then checks the flag.
   template <class Ready>
   void wait(std::atomic<std::uint32_t>& sleeps, Ready ready) {
     const auto begin = Clock::now();

@@ -60,7 +60,7 @@ LoopbackListener::LoopbackListener() : socket_(new_socket()) {
 
 int LoopbackListener::accept() const {
   const int socket = ::accept4(socket_.get(), nullptr, nullptr, SOCK_CLOEXEC);
-  require(socket >= 0, "nobody dialled");
+  require(socket >= 0, "no client connected");
   return socket;
 }
 

@@ -13,7 +13,7 @@ namespace peerq::bench {
 
 namespace {
 
-/// For the peers to agree on who leads.
+/// For the peers to agree on a leader.
 constexpr auto leading_time = std::chrono::seconds(60);
 
 }  // namespace
@@ -34,7 +34,7 @@ void ClusterMembers::start(std::size_t peer) {
       self_with({"peer", "member", folder_.path().string(), std::to_string(peer)}));
 }
 
-/// Who was killed a moment ago has to catch up first; until then it is refused or takes too long.
+/// A peer that was just killed must catch up first; until then the call is refused or times out.
 void ClusterMembers::let_lead(std::size_t peer) {
   const auto until = Clock::now() + leading_time;
   for (; Clock::now() < until; std::this_thread::sleep_for(std::chrono::milliseconds(50))) {

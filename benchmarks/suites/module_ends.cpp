@@ -15,7 +15,7 @@ namespace peerq::bench {
 namespace {
 
 constexpr port::ConnectionLimits frame_limits{.frame_bytes_max = 1024 * 1024};
-/// Who has more than this unsent waits until the module calls `on_writable`.
+/// A sender with more than this unsent waits until the module calls `on_writable`.
 constexpr std::size_t unsent_bytes_enough = 2 * frame_limits.unsent_bytes_low;
 
 class Answerer final : public port::ConnectionHandler {

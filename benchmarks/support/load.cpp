@@ -33,7 +33,7 @@ void check_items(const Result<std::vector<Result<T>>>& result, Flow& flow) {
   }
 }
 
-/// One producer thread: keeps its share of batches under way.
+/// One producer thread: keeps its share of batches in flight.
 void produce(std::span<const Queue> queues, const Load& load, Flow& flow) {
   const std::size_t at_once = share(load.outstanding, load.producers);
   std::vector<Message> batch(load.batch, Message{.body = std::string(load.body_bytes, 'b')});

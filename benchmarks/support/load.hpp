@@ -28,7 +28,7 @@ struct Load {
   std::size_t batch = 1;
   std::size_t producers = 1;
   std::size_t consumers = 1;
-  /// Batches under way at once on each side, shared evenly by its threads. 1 and one thread: blocking calls.
+  /// Batches in flight at once on each side, shared evenly by its threads. 1 and one thread: blocking calls.
   std::size_t outstanding = 1;
   /// Producers wait while so many messages are sent and not yet deleted.
   std::uint64_t window = 8'192;

@@ -11,7 +11,7 @@ namespace peerq::bench {
 /// One thread sends and waits for each acknowledgement.
 Latencies send_singly(const Queue& queue, std::size_t messages);
 
-/// Sends that are under way at once from several threads.
+/// Sends that are in flight at once from several threads.
 struct ManySends {
   std::size_t threads = 4;
   std::size_t outstanding = 256;

@@ -1,5 +1,5 @@
 #pragma once
-// The body of a configuration entry (EntryType::change): who is in the cluster. The bytes are those that
+// The body of a configuration entry (EntryType::change): the cluster's members. The bytes are those that
 // libraft 0.22 writes and reads for RAFT_CHANGE, so that a log of one peer can become a Raft peer's log as it
 // is. Format: docs/internals/wire_formats.md, configuration.
 

@@ -322,7 +322,7 @@ void RaftReplicator::send(const RaftEngineMessage& message, RaftUpdate& update) 
       break;
     case raft_message_vote_result:
       out.body = port::VoteResult{message.granted, message.is_pre_vote};
-      // A candidate with an older term must learn this one, or it keeps asking in vain (R14).
+      // A candidate with an older term must learn this one, or it keeps being rejected (R14).
       if (message.is_pre_vote && !message.granted && !PEERQ_PLANTED(raft_denied_trial_in_old_term))
         out.term = std::max(out.term, term());
       break;

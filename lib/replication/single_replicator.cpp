@@ -45,7 +45,7 @@ class SingleReplicator final : public port::Replicator {
     update.committed = committed();
   }
 
-  /// Nobody else needs what the state holds.
+  /// No other peer needs the entries that the state covers.
   void trim(SteadyTime, const port::SnapshotMeta& checkpoint, port::ReplicatorUpdate& update) override {
     auto& write = update.trim.emplace();
     write.shard = options_.shard;
@@ -77,7 +77,7 @@ class SingleReplicator final : public port::Replicator {
   std::uint64_t generation_;
   LogIndex last_;
   LogIndex durable_;
-  /// Up to where the log goes after each write that is under way.
+  /// The log's last index after each write in flight.
   std::deque<LogIndex> writes_;
 };
 

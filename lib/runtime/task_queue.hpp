@@ -47,8 +47,8 @@ class TaskQueue {
     }
   }
 
-  /// Destroys what waits, and takes nothing more. Once. Who comes later destroys his own task and no other:
-  /// he may hold a lock that another one's destructor takes.
+  /// Destroys the queued tasks and accepts no more. Call once. A later caller destroys only its own task:
+  /// it may hold a lock that another task's destructor takes.
   void close() {
     clear();
     ready_ = reversed(incoming_.exchange(&closed_));

@@ -193,7 +193,8 @@ class SimCluster::Network final : public port::PeerNetwork {
     SimScheduler& scheduler = cluster_->scheduler_;
     scheduler.after(scheduler.draw(cluster_->options_.links.repeat_delay),
                     [this, alive = std::weak_ptr<int>(alive_), to, words = std::move(words)]() mutable {
-                      // Links that are mended repeat nothing: late beats of a dead leader put off elections.
+                      // Healed links resend nothing: late heartbeats from a dead leader would delay
+                      // elections.
                       if (alive.expired() || cluster_->options_.links.repeats == 0) return;
                       deliver(to, cluster_->machines_.at(to)->life, std::move(words));
                     });
@@ -413,7 +414,7 @@ void SimCluster::kill(std::size_t peer) {
   end(*machines_[peer]);
 }
 
-/// No next process lets go of the last one: who still waits for its answers learns it now.
+/// No restart will release the last process, so callers that still wait for its replies are notified now.
 void SimCluster::lose(std::size_t peer) {
   if (runs(peer)) kill(peer);
   machines_.at(peer)->release();

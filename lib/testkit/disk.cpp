@@ -82,7 +82,7 @@ class SimLog final : public port::Log {
     committing_ = false;
     if (gone()) return dead();
     if (std::exchange(disk_.failing, false)) {
-      // Nobody knows what became of it; the next process will see.
+      // Its outcome is unknown until the next process recovers.
       disk_.journal.keep_first(disk_.scheduler.below(disk_.journal.unsynced() + 1));
       failed_ = true;
       return dead();

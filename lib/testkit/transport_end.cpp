@@ -36,7 +36,7 @@ class Load {
   void run(const End& end) {
     const SharedBytes frame = pattern(1'000, 1);
     while (!stopping_.load()) {
-      // As a polite user: nobody is to run into the limit here.
+      // Respects backpressure, so that no sender reaches the limit here.
       if (end->unsent_bytes() > 4 * 1024 * 1024) {
         std::this_thread::yield();
         continue;

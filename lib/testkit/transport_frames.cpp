@@ -24,7 +24,7 @@ std::vector<SharedBytes> cut(const SharedBytes& whole, std::mt19937_64& random) 
   return parts;
 }
 
-/// A frame of one of several threads: who sent it, the how many-th it is, and what follows from both.
+/// A frame of one of several threads: its sender, its sequence number, and data derived from both.
 struct Stamp {
   std::uint32_t thread = 0;
   std::uint32_t number = 0;

@@ -36,7 +36,7 @@ class Recorder final : public port::ConnectionHandler {
       rule(!record_->end, "on_open was called after on_end");
     });
     react(reactions_.on_open);
-    watch_->note([&] { record_->open = true; });  // whoever waits for it finds the reaction done
+    watch_->note([&] { record_->open = true; });  // a waiter finds the reaction complete
   }
 
   void on_frame(SharedBytes frame) override {

@@ -6,7 +6,7 @@ using Cxx = import "/capnp/c++.capnp";
 using Protocol = import "protocol.capnp";
 $Cxx.namespace("peerq::wire::schema");
 
-# Login and Welcome with more behind them. Who has nothing to say there sends the short ones, so that their
+# Login and Welcome with extra fields. A sender that needs none of them uses the short forms, so that their
 # bytes stay what they were.
 struct PeerLogin {
   method @0 :UInt16;
@@ -148,7 +148,7 @@ struct Word {
     full @6 :Bool;
     # Its calendar; 0: not said.
     wallMs @7 :Int64;
-    # Of the data shard; with peers only from who leads.
+    # Of the data shard; in a cluster, only the leader sends it.
     view @8 :Protocol.Cluster;
     # Of PeerProblem in port/membership.hpp.
     problem @9 :UInt8;

@@ -72,7 +72,7 @@ struct NoLeaderPong {
 
 struct CancelCall {
   number @0 :UInt64;
-  # What a receive is granted meanwhile stays leased: whoever made it has gone, and may make it again.
+  # What a receive is granted meanwhile stays leased: its caller has gone, and may repeat it.
   mayAskAgain @1 :Bool;
 }
 
@@ -358,7 +358,7 @@ struct ClusterAnswer {
 
 struct Cluster {
   self @0 :UInt64;
-  # 0: nobody that is known.
+  # 0: unknown.
   serving @1 :UInt64;
   term @2 :UInt64;
   last @3 :UInt64;

@@ -19,7 +19,7 @@ class ShmStream final : public testkit::RawStream {
   test::RawSide side_;
 };
 
-/// `is_one_user` off: as between two users, who trust each other with less.
+/// `is_one_user` off: as between two users with limited mutual trust.
 template <bool is_one_user>
 class ShmSubject final : public testkit::TransportSubject {
  public:

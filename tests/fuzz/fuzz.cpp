@@ -137,7 +137,7 @@ class Processes {
 };
 
 int run(int count, char** arguments) {
-  crash::SoakProgram program("fuzz", "Gives any bytes to what reads bytes of strangers, under libFuzzer.");
+  crash::SoakProgram program("fuzz", "Fuzzes the parsers of untrusted input with libFuzzer.");
   Plan plan;
   std::string only;
   std::string keep;

@@ -8,7 +8,7 @@
 // or ends
 //
 // Counted: open, lock, look at, seek, read, write, sync, truncate, allocate, map, make, rename and remove, as
-// the C library's callers make them. Only one call fails: whoever tries again succeeds. A call that cannot
+// the C library's callers make them. Only one call fails: a retry succeeds. A call that cannot
 // fail in the way that is asked for is carried out, and reported as "none".
 
 #include <dlfcn.h>

@@ -31,7 +31,7 @@ bool matches(std::string_view pattern, std::string_view name) {
   return pattern.ends_with('*') ? name.starts_with(pattern.substr(0, pattern.size() - 1)) : name == pattern;
 }
 
-/// One who is logged in, and what he was granted.
+/// A logged-in user and the rights granted to it.
 struct User {
   std::string name;
   Client client;
@@ -170,7 +170,7 @@ class RightsSoak {
                         taken ? "the session" : taken.error().text()));
   }
 
-  /// Who waits for a message when he loses the right to it is told so, and gets none.
+  /// A waiting receiver whose right is revoked gets an error and no message.
   void wait_and_revoke(User& user) {
     const std::size_t at = dice_.below(queue_names.size());
     if (!user.may(Right::receive, at)) return;

@@ -249,10 +249,10 @@ strangers() {
   chmod 711 .
   cp "$tool" peerq
   chown 65534 password
-  stranger="setpriv --reuid 65534 --clear-groups ./peerq"
-  expect 4 'peer_rejected' $stranger --user ann --password-file password send orders x
-  expect 4 'auth_required' $stranger --server-uid 0 send orders x
-  expect 0 'sent 1' $stranger --server-uid 0 --user ann --password-file password send orders x
+  as_other_user="setpriv --reuid 65534 --clear-groups ./peerq"
+  expect 4 'peer_rejected' $as_other_user --user ann --password-file password send orders x
+  expect 4 'auth_required' $as_other_user --server-uid 0 send orders x
+  expect 0 'sent 1' $as_other_user --server-uid 0 --user ann --password-file password send orders x
 }
 
 users() {

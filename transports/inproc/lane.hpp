@@ -1,5 +1,5 @@
 #pragma once
-// Who runs the handlers of this transport, one call after the other.
+// Runs the handlers of this transport, one call at a time.
 
 #include <memory>
 

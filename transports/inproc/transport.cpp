@@ -46,7 +46,7 @@ class Handle final : public port::Connection {
   SideName side_;
 };
 
-/// Who listens at a name. **Thread** any.
+/// The listener at a name. **Thread** any.
 class Host {
  public:
   Host(const port::ListenOptions& options, port::Acceptor acceptor)
@@ -86,7 +86,7 @@ class Host {
   std::shared_ptr<std::atomic<std::size_t>> places_ = std::make_shared<std::atomic<std::size_t>>(0);
 };
 
-/// Who listens where. Listeners may outlive the transport.
+/// The listeners by name. Listeners may outlive the transport.
 class Names {
  public:
   bool add(const std::string& address, const std::shared_ptr<Host>& host) {

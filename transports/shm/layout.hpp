@@ -56,7 +56,7 @@ struct RingHead {
   /// Not 0: the writer ended in order, nothing comes after `written`.
   std::atomic<std::uint32_t> closed;
   alignas(line_size) std::atomic<std::uint64_t> read;
-  /// Not 0: the reader wants to be woken when something was written. Who wakes it sets this to 0.
+  /// Not 0: the reader wants to be woken when something was written. The waker resets this to 0.
   alignas(line_size) std::atomic<std::uint32_t> reader_sleeps;
   /// Not 0: the writer wants to be woken when half of the ring is free.
   std::atomic<std::uint32_t> writer_waits;

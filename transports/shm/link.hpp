@@ -38,7 +38,7 @@ class Link final : public port::Connection, public Source, public std::enable_sh
 
   // The loop's thread:
 
-  /// Who makes the connection: told by `on_stop` when it ends before it is open.
+  /// The connection's creator, notified by `on_stop` if it ends before it is open.
   void set_maker(std::shared_ptr<Source> maker) { maker_ = std::move(maker); }
   /// Called at the end, after the handler.
   void set_after_end(Task task) { after_end_ = std::move(task); }

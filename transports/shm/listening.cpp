@@ -143,7 +143,7 @@ void Listening::admit(Descriptor socket, const Peer& peer) {
 std::shared_ptr<port::ConnectionHandler> Listening::ask_acceptor(const std::shared_ptr<Link>& link,
                                                                  const Descriptor& socket) {
   const std::lock_guard lock(mutex_);
-  // Who comes too late is not refused: he finds nobody here, and may come again.
+  // A late client is not rejected: it finds no listener and may retry.
   if (!acceptor_) return nullptr;
   auto handler = acceptor_(link->for_user());
   if (handler == nullptr) send_refusal(socket);

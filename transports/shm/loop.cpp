@@ -17,7 +17,7 @@ namespace peerq::shm {
 
 namespace {
 
-/// More busy connections than these are not looked at in vain.
+/// Limits how many busy connections are polled speculatively.
 constexpr std::size_t spinning_max = 4;
 /// How long a busy thread may leave events alone.
 constexpr auto events_interval = std::chrono::microseconds(50);

@@ -123,7 +123,7 @@ void Outbox::publish() {
   if (std::exchange(unpublished_, 0) != 0 && ring_->publish()) wire_->wake_other();
 }
 
-/// Many frames between two looks at the lock: who sends meanwhile would have to wait at each.
+/// Writes many frames per lock acquisition, to reduce contention with senders.
 Outbox::Outcome Outbox::write_going(std::size_t& written) {
   Outcome outcome = Outcome::written;
   const std::size_t enough = written + piece_bytes_max;
@@ -154,7 +154,7 @@ void Outbox::write_waiting(Lock& lock) {
     if (is_ended_) return;
     unsent_ -= written - before;
     if (outcome == Outcome::corrupt) return fail(ring_index_error());
-    // The other side wakes this one when there is room: until then, writing is in vain.
+    // The other side wakes this one when there is room: until then, a write cannot succeed.
     if (outcome == Outcome::no_room && ring_->wait_for_room()) return;
   }
 }

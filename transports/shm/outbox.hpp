@@ -1,7 +1,7 @@
 #pragma once
-// The sending side of a connection. Who sends copies its frame into the ring itself, so that nothing is
+// The sending side of a connection. A sender copies its frame into the ring itself, so that nothing is
 // handed over to another thread. What does not fit waits here, and goes when the other side has made room.
-// Nobody waits for a copy of somebody else: one at a time holds the pen, and writes also what the others
+// No sender waits for another's copy: one at a time is the writer, and also writes what the others
 // leave here.
 
 #include <atomic>
@@ -25,7 +25,7 @@ class Outbox {
     failed = 1,           ///< `failure` says why.
     writable = 2,         ///< No more than `unsent_bytes_low` is unsent, after there had been.
     everything_sent = 4,  ///< After `close`.
-    unfinished = 8,       ///< Who had the pen has written enough for others: `flush` goes on.
+    unfinished = 8,       ///< The writer has written enough for others: `flush` goes on.
   };
 
   /// `call` is called when there is news, by any thread, and not under the lock.
@@ -71,7 +71,7 @@ class Outbox {
   };
   enum class Outcome { written, no_room, corrupt };
 
-  // By who has the pen, without the lock:
+  // Called by the current writer, without the lock:
   Outcome write(std::span<const SharedBytes> parts, std::size_t size, Progress& progress);
   Outcome write_going(std::size_t& written);
   void publish();

@@ -1,6 +1,6 @@
 #pragma once
 // Whether a thread that has nothing to do looks again for a moment instead of going to sleep: waking it costs
-// both sides some microseconds, but a processor that looks in vain is taken from somebody else.
+// both sides some microseconds, but unsuccessful polling takes a processor from other work.
 
 #include <algorithm>
 #include <chrono>

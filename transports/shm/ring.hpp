@@ -4,7 +4,7 @@
 // this side writes is never read back; bytes are looked at only after they were copied out. No step waits for
 // the other side.
 //
-// Going to sleep: who wants to sleep says so, then looks once more; who has written looks then whether the
+// Going to sleep: a side sets its sleep flag, then checks once more; a writer then checks whether the
 // other one sleeps. All four steps are sequentially consistent, so at least one of the two sees the other.
 
 #include <algorithm>

@@ -113,7 +113,7 @@ Result<SocketFile> SocketFile::make(const std::string& path, bool is_for_all) {
     file.device_ = status.st_dev;
     file.inode_ = status.st_ino;
   }
-  // Nobody can connect before `listen`, so nobody does with other rights than these.
+  // No client can connect before `listen`, so these permissions apply to every client.
   if (::chmod(path.c_str(), is_for_all ? 0666 : 0600) != 0 || ::listen(file.socket_.get(), backlog) != 0) {
     return system_error(errc::invalid_argument, failure);
   }

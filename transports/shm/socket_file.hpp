@@ -17,7 +17,7 @@ Result<std::string> path_of(const std::string& address);
 class SocketFile {
  public:
   /// Replaces the file of a process that is gone. `is_for_all` lets other users connect, as far as the folder
-  /// does; who they are is for the caller to check.
+  /// does; the caller must check their identity.
   /// **Errors** in_use: somebody listens there, or another kind of file is there; invalid_argument: no such
   /// folder, no right; limit_exceeded.
   static Result<SocketFile> make(const std::string& path, bool is_for_all);
@@ -27,7 +27,7 @@ class SocketFile {
   ~SocketFile() { remove(); }
 
   const Descriptor& socket() const noexcept { return socket_; }
-  /// Removes the file, if it is still the one that was made here: nobody finds the socket any more.
+  /// Removes the file, if it is still the one that was made here: the socket becomes unreachable.
   void remove() noexcept;
   void close() noexcept { socket_ = {}; }
 

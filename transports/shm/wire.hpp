@@ -14,7 +14,7 @@ struct Wire {
   Descriptor socket;
   Memory memory;
   /// Eventfds: what this side sleeps on, what wakes the other side. None between processes of several users:
-  /// whoever has an eventfd can fill it and take its O_NONBLOCK away, and the next who writes to it hangs. A
+  /// any holder of an eventfd can fill it and clear its O_NONBLOCK, and the next writer then hangs. A
   /// socket is asked for each byte not to block.
   Descriptor own_event;
   Descriptor other_event;
@@ -25,7 +25,7 @@ struct Wire {
   void wake_other() const noexcept;
 };
 
-/// Who the kernel says is at the other end of a socket.
+/// The process at the other end of a socket, as the kernel reports it.
 struct Peer {
   std::uint32_t uid = 0;
   std::int32_t pid = 0;

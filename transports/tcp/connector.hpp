@@ -54,7 +54,7 @@ class Connector : public std::enable_shared_from_this<Connector> {
   const Endpoints endpoints_;
   Done done_;
   std::size_t next_ = 0;
-  /// Not moved: operations under way refer to them.
+  /// Not moved: pending operations refer to them.
   std::list<Socket> attempts_;
   std::size_t failed_count_ = 0;
   std::string failures_;

@@ -269,7 +269,7 @@ void Link::finish() {
 
 void Link::end(Error why) {
   if (std::exchange(has_ended_, true)) return;
-  // Who closed has no use for what went wrong afterwards.
+  // Errors after a local close are not reported.
   if (has_closed_ && has_opened_) why = errc::closed;
   deadline_.cancel();
   if (undo_) std::exchange(undo_, {})();

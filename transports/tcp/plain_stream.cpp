@@ -82,7 +82,7 @@ class PlainStream final : public Stream {
     return Step::fails(socket_error(error));
   }
 
-  /// The system tells an error of the connection once: who read after a failed write sees a plain end.
+  /// The kernel reports a connection error once: a read after a failed write sees a normal end of stream.
   Step end() {
     const std::lock_guard lock(mutex_);
     return write_error_ == 0 ? Step{Step::State::ended} : Step::fails(socket_error(write_error_));

@@ -52,7 +52,7 @@ class Stream {
   /// Tells the other side that nothing more comes. Until it does not want to be called again.
   virtual Step finish() = 0;
 
-  /// Returns when no `write` is under way; every later one fails. The socket may be closed then.
+  /// Returns when no `write` is in progress; every later one fails. The socket may be closed then.
   virtual void shut() = 0;
 };
 

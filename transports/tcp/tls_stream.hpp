@@ -17,7 +17,7 @@ using SslPointer = std::unique_ptr<SSL, FreeSsl>;
 /// `ssl` knows its role and whom it expects. **Errors** std::bad_alloc.
 std::unique_ptr<Stream> make_tls_stream(int socket, SslPointer ssl);
 
-/// Who shows this certificate over TLS; null: none.
+/// The identity of a TLS peer that presents this certificate, which is null if it has none.
 port::PeerIdentity identity_by(const X509* certificate);
 
 /// What OpenSSL found, from its queue of errors; `result` is that of SSL_get_error.

@@ -41,7 +41,7 @@
   X(redrive_keeps_count, "a redriven message keeps its receive count")                             \
   X(schedule_run_twice, "a run of a schedule is sent twice")                                       \
   X(rights_unchecked, "a user may do everything to every queue")                                   \
-  X(removed_right_still_waits, "who waits for messages gets them without the right")               \
+  X(removed_right_still_waits, "a waiting receiver gets messages without the right")               \
   X(foreign_session_accepted, "a request may name a session of another user")                      \
   X(receipt_unsealed, "a client's receipt is taken for true")                                      \
   X(user_send_overtakes, "a user's send is forwarded ahead of older ones at a former leader")      \
@@ -58,14 +58,14 @@
   X(raft_change_among_others, "a configuration is fed to the engine behind other entries")         \
   X(raft_change_left_open, "a second configuration comes before the first is confirmed")           \
   X(raft_late_rejection_accepted, "a late rejection makes the leader resend acknowledged entries") \
-  X(raft_denied_trial_in_old_term, "a denied trial vote says nothing of the term here")            \
-  X(raft_old_term_committed, "entries of an earlier term are committed by counting who has them")  \
+  X(raft_denied_trial_in_old_term, "a rejected pre-vote omits the voter's term")                   \
+  X(raft_old_term_committed, "entries of an earlier term are committed by counting replicas")      \
   X(raft_commit_falls, "what is committed falls when a leader begins again further back")          \
   X(raft_commit_ahead_of_disk, "a peer applies what is committed before it is durable there")      \
-  X(raft_write_waits_for_beat, "a lone write waits for the next beat")                             \
-  X(raft_newcomer_is_spare, "a newcomer is added as one that does not get the log")                \
+  X(raft_write_waits_for_beat, "a lone write waits for the next heartbeat")                        \
+  X(raft_newcomer_is_spare, "a joining peer is added as a spare, without the log")                 \
   X(raft_members_change_unsettled, "members change before the term has committed anything")        \
-  X(raft_listener_denies_vote, "who has not heard that it votes gives no vote")
+  X(raft_listener_denies_vote, "a learner unaware of its promotion refuses to vote")
 
 namespace peerq {
 

@@ -150,7 +150,7 @@ void SnapshotReceiver::log_install(const port::SnapshotMeta& snapshot) {
   replica_.raft.installing = snapshot;
   replica_.raft.is_install_logged = false;
   services_.writer.hurry();
-  // Nobody can tell whether the snapshot includes what this peer had proposed up to its index.
+  // It is unknown whether the snapshot includes what this peer had proposed up to its index.
   replica_.log.drop_truncated(
       [&](const InFlightEntry& entry) { return entry.index <= snapshot.index; },
       [&](const RequestPointer& request) { context.results.finish(request, errc::outcome_unknown); });

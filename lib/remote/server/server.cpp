@@ -90,7 +90,7 @@ void Server::poll() {
   const SteadyTime now = service().clock().steady();
   for (const auto& one : all) one->poll(now, login_max);
   context_.refusals.poll();
-  // A peer outside its cluster cannot forward calls, so its clients would wait in vain.
+  // A peer outside its cluster cannot forward calls, so its clients would only time out.
   const bool is_outsider = service().is_outsider();
   if (!context_.is_outsider.exchange(is_outsider) && is_outsider) {
     service().observer().log(

@@ -214,11 +214,12 @@ class TransferRun {
     result_.giver_mib = giver.grown_mib();
     result_.getter_mib = getter.grown_mib();
     result_.longest_gap_ms = static_cast<std::uint64_t>(std::chrono::ceil<Milliseconds>(gap).count());
-    if (result_.giver_mib >= transfer_memory_max_mib) violation("who gave the state took too much memory");
-    if (result_.getter_mib >= transfer_memory_max_mib) violation("who got the state took too much memory");
-    if (gap > traffic_gap_max) violation("nobody was served for too long");
+    if (result_.giver_mib >= transfer_memory_max_mib) violation("the snapshot sender used too much memory");
+    if (result_.getter_mib >= transfer_memory_max_mib)
+      violation("the snapshot receiver used too much memory");
+    if (gap > traffic_gap_max) violation("service was interrupted for too long");
     if (passed > options_->state_bytes / 2 * 3)
-      violation(fmt::format("{} MiB passed: it began anew after a cut", passed / mebibyte));
+      violation(fmt::format("{} MiB passed: the transfer restarted after a disconnect", passed / mebibyte));
   }
   void violation(const std::string& what) {
     ++result_.violations;

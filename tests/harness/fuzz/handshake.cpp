@@ -18,9 +18,9 @@ namespace peerq::test {
 namespace {
 
 /// An unauthenticated network client that sends the fuzzer's bytes.
-class Stranger final : public port::Connection {
+class UntrustedConnection final : public port::Connection {
  public:
-  explicit Stranger(bool is_private) { identity_.is_private = is_private; }
+  explicit UntrustedConnection(bool is_private) { identity_.is_private = is_private; }
 
   Result<void> send(std::span<const SharedBytes> parts) override {
     if (has_ended_) return errc::closed;
@@ -49,9 +49,9 @@ class Stranger final : public port::Connection {
 };
 
 /// Exposes the server's acceptor, so that the fuzz target can connect.
-class StrangersTransport final : public port::Transport {
+class UntrustedConnectionsTransport final : public port::Transport {
  public:
-  bool has_scheme(std::string_view scheme) const noexcept override { return scheme == "strangers"; }
+  bool has_scheme(std::string_view scheme) const noexcept override { return scheme == "untrusted"; }
   Result<std::unique_ptr<port::Listener>> listen(const std::string& address, const port::ListenOptions&,
                                                  port::Acceptor acceptor) override {
     accept = std::move(acceptor);
@@ -73,21 +73,22 @@ class StrangersTransport final : public port::Transport {
 };
 
 /// A server with users, and a peer of a cluster with a key, as long as the process lives.
-struct StrangersServer {
-  StrangersServer() {
+struct UntrustedConnectionsServer {
+  UntrustedConnectionsServer() {
     node.add_user("ann", {.password = "hush, hush"}).value();
     node.add_user("bob", {.keys = {create_login_key(directory / "key").value()}}).value();
-    peer.authenticator->known().set_committed({peer.server_at(), {PeerId(2), "strangers://two"}});
+    peer.authenticator->known().set_committed({peer.server_at(), {PeerId(2), "untrusted://two"}});
   }
 
   ScratchDirectory directory;
-  std::shared_ptr<StrangersTransport> transport = std::make_shared<StrangersTransport>();
+  std::shared_ptr<UntrustedConnectionsTransport> transport =
+      std::make_shared<UntrustedConnectionsTransport>();
   Node node = Node::open({.data_dir = directory / "data"}).value();
-  Server server = Server::start(node, {"strangers://here"}, {.transports = {transport}}).value();
-  std::shared_ptr<StrangersTransport> to_peer = std::make_shared<StrangersTransport>();
+  Server server = Server::start(node, {"untrusted://here"}, {.transports = {transport}}).value();
+  std::shared_ptr<UntrustedConnectionsTransport> to_peer = std::make_shared<UntrustedConnectionsTransport>();
   TestPeer peer{node,
                 {.id = PeerId(1),
-                 .address = "strangers://one",
+                 .address = "untrusted://one",
                  .transports = {to_peer},
                  .key = security::generate_login_key()}};
 };
@@ -95,25 +96,25 @@ struct StrangersServer {
 }  // namespace
 
 void fuzz_handshake(Bytes input) {
-  static StrangersServer server;
+  static UntrustedConnectionsServer server;
   if (input.empty()) return;
-  const auto stranger = std::make_shared<Stranger>((input[0] & std::byte{1}) != std::byte{0});
+  const auto untrusted = std::make_shared<UntrustedConnection>((input[0] & std::byte{1}) != std::byte{0});
   const bool wants_peer = (input[0] & std::byte{2}) != std::byte{0};
-  const auto visit = (wants_peer ? server.to_peer : server.transport)->accept(stranger);
+  const auto visit = (wants_peer ? server.to_peer : server.transport)->accept(untrusted);
   PEERQ_ASSERT(visit != nullptr);
   visit->on_open();
   port::FrameSplitter splitter(port::ConnectionLimits().frame_bytes_max);
-  for (Bytes rest = input.subspan(1); !rest.empty() && !stranger->has_ended();) {
+  for (Bytes rest = input.subspan(1); !rest.empty() && !untrusted->has_ended();) {
     const auto room = splitter.room();
     const std::size_t count = std::min(room.size(), rest.size());
     std::memcpy(room.data(), rest.data(), count);
     splitter.filled(count);
     rest = rest.subspan(count);
     auto frame = splitter.next();
-    for (; frame && *frame && !stranger->has_ended(); frame = splitter.next()) visit->on_frame(**frame);
+    for (; frame && *frame && !untrusted->has_ended(); frame = splitter.next()) visit->on_frame(**frame);
     if (!frame) break;
   }
-  stranger->cancel();
+  untrusted->cancel();
   visit->on_end(errc::closed);
 }
 

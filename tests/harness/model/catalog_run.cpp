@@ -200,7 +200,7 @@ class CatalogRun {
       fail(fmt::format("unconfirmed: model {}, system {}", unconfirmed.size(), told.size()));
     for (const auto& one : unconfirmed) {
       if (!told_.contains(one))
-        fail(fmt::format("nobody was told of id {} version {}", one.first.value & 0xffffffff, one.second));
+        fail(fmt::format("no notification for id {} version {}", one.first.value & 0xffffffff, one.second));
     }
     compare_list();
   }

@@ -76,7 +76,7 @@ std::string show(const engine::Grant& grant) {
 std::string show(const engine::ItemReply& item) {
   return fmt::format("{} id {} granted {}{}{}{}{}", name_of(item.code), show(item.id), item.granted_ms,
                      item.already_gone ? " gone" : "", item.already_returned ? " returned" : "",
-                     item.deduplicated ? " deduplicated" : "", item.requester_gone ? " nobody waits" : "");
+                     item.deduplicated ? " deduplicated" : "", item.requester_gone ? " requester gone" : "");
 }
 
 struct ShowCommand {
@@ -386,7 +386,7 @@ std::string show(const engine::MovingMessage& moving) {
 }
 
 std::string show(MessageId id, const engine::OutcomeRow* row) {
-  if (row == nullptr) return fmt::format("outcome of {}: nobody waits\n", show(id));
+  if (row == nullptr) return fmt::format("outcome of {}: no waiter\n", show(id));
   // Which of the two deadlines passed first is unspecified.
   const auto cause = row->fate == engine::Fate::expired ? engine::Cause::none : row->cause;
   return fmt::format("outcome of {}: fate {} cause {} error '{}' result '{}' until {}\n", show(id),

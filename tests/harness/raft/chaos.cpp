@@ -79,7 +79,7 @@ class Chaos {
     const int load = one_of({0, 2, 30});
     for (std::uint64_t left = 1 + scheduler_.below(24); left > 0; --left) {
       cluster_.propose_every(one_of({3ms, 10ms}), load);
-      if (scheduler_.once_in(4)) mend();
+      if (scheduler_.once_in(4)) heal_faults();
       strike(blows[scheduler_.below(blows.size())], victim());
       await_tender_moment();
     }
@@ -143,7 +143,7 @@ class Chaos {
 
   /// One step of a change reaches all peers and the next only a minority, so the majority may overwrite it.
   void tear_change() {
-    mend();
+    heal_faults();
     change_members();
     cluster_.run_until([this, before = cluster_.changes()] { return cluster_.changes() != before; }, 1s);
     scheduler_.run_for(20ms);
@@ -151,19 +151,19 @@ class Chaos {
     scheduler_.run_for(1s);
     cluster_.propose();
     if (scheduler_.once_in(2)) return;
-    mend();
+    heal_faults();
     scheduler_.run_for(Milliseconds(scheduler_.below(100)));
     cluster_.crash(victim());
   }
 
-  void mend() {
+  void heal_faults() {
     cluster_.heal();
     for_all([this](std::size_t i) { cluster_.restart(i); });
   }
 
   /// Ends all faults; delayed messages may still be in flight.
   void calm() {
-    mend();
+    heal_faults();
     cluster_.set_faults({});
     for_all([this](std::size_t i) { cluster_.set_disk(i, RaftFaults().disk); });
   }
@@ -185,7 +185,7 @@ class Chaos {
       if (cluster_.can_spare(one)) cluster_.crash(one);
     });
     if (!commits() && cluster_.can_spare(cluster_.size())) stalled("a majority commits nothing");
-    mend();
+    heal_faults();
   }
 
   void see_all_agree() {

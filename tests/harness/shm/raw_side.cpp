@@ -21,7 +21,7 @@ shm::Wire connect_by_hand(const std::string& address) {
     ::usleep(1'000);
   }
   if (connected != shm::Connected::yes || !shm::send_hello(socket))
-    throw std::runtime_error("nobody listens");
+    throw std::runtime_error("no server is listening");
   pollfd waiting{socket.get(), POLLIN, 0};
   ::poll(&waiting, 1, -1);
   return shm::receive_welcome(std::move(socket), true).value();

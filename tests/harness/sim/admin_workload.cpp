@@ -207,7 +207,7 @@ bool AdminWorkload::wait_for_room(Node& node) {
   auto& scheduler = world_.scheduler();
   // Its peer may be paused for a while.
   if (!scheduler.run_until([&] { return late->has_value(); }, scheduler.now() + 20s))
-    return world_.violation("S15: who waits for room is not answered"), false;
+    return world_.violation("S15: a sender waiting for capacity got no reply"), false;
   (*late)->value();
   return now.ready == room;
 }

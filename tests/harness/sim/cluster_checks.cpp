@@ -49,7 +49,7 @@ void drain_queue(ClusterWorld& world, const std::string& name) {
   std::uint64_t number = world.history().operations.size();
   for (int empty = 0; empty < 3;) {
     const auto leader = world.cluster().leader();
-    if (!leader) return world.violation("nobody leads in peace");
+    if (!leader) return world.violation("no leader although no fault is active");
     const auto queue = world.queue(*leader, name, 10s);
     Operation asked{.process = drainer, .number = ++number, .kind = Kind::receive, .queue = name};
     asked.start_us = world.now_us();

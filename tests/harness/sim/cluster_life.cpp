@@ -25,7 +25,7 @@ constexpr Milliseconds long_window = 24h;
 /// selects the number of peers.
 constexpr std::uint64_t replayed_lives = 7;
 /// Machines for peers that join later.
-constexpr std::size_t newcomers = 3;
+constexpr std::size_t joining_peer_count = 3;
 
 }  // namespace
 
@@ -52,7 +52,7 @@ testkit::SimClusterOptions ClusterLife::options_for(std::uint64_t seed, std::siz
   out.seed = seed;
   out.founders = peers;
   const bool others_come = swarm.has(Fault::lost_disk) || swarm.has(Fault::new_peer);
-  out.peers = others_come ? peers + newcomers : peers;
+  out.peers = others_come ? peers + joining_peer_count : peers;
   out.calendar_error = swarm.clock_error;
   out.drift_thousandths = swarm.drift_thousandths;
   out.node.memory_budget = 2 * 1024 * 1024;  // a checkpoint every few hundred messages
@@ -142,7 +142,7 @@ void ClusterLife::settle_in() {
   faults_.begin();
   for (const std::size_t peer : members_.here()) watch_.start(peer);
   const auto leader = cluster_.leader();
-  if (!leader) return world_.violation("nobody leads at first");
+  if (!leader) return world_.violation("no initial leader was elected");
   Node& node = cluster_.node(*leader);
   make_queues(node);
   if (swarm_.is_operated) {

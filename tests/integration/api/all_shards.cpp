@@ -52,7 +52,8 @@ struct NumberedFlow {
     return errc::ok;
   }
 
-  /// Receives once, and settles what it gets. Nobody else receives, so a lease may end before that (S32).
+  /// Receives once, and settles what it gets. There is no other receiver, so a lease may end before that
+  /// (S32).
   errc consume(const Queue& queue, Milliseconds wait) {
     const auto deliveries = queue.receive({.max_messages = 2 * batch, .wait = wait});
     if (!deliveries) return deliveries.error().code;

@@ -195,7 +195,7 @@ TEST_CASE("api flow: drop_oldest makes room out of the lowest level, into the de
   REQUIRE(queue.send("old", {.priority = 4}));
   REQUIRE(queue.send("urgent", {.priority = 8}));
   REQUIRE(queue.send("new", {.priority = 4}));
-  CHECK(queue.send("nobody is lower", {.priority = 3}).error() == errc::queue_full);
+  CHECK(queue.send("lowest priority", {.priority = 3}).error() == errc::queue_full);
   auto dead = opened.node.open_queue("dead").value();
   const auto dropped = dead.receive().value();
   REQUIRE(dropped.size() == 1);

@@ -37,7 +37,7 @@ TEST_CASE("a send may take for ever, and ends as soon as it is durable", "[api][
   CHECK(sent.get_future().get());
 }
 
-/// Whether a handler that is under way when `end` is called may finish without being told to stop.
+/// Whether a handler that is running when `end` is called may finish without being told to stop.
 template <class End>
 bool finishes_in_peace(Opened& opened, End end) {
   auto queue = opened.node.create_queue("orders").value();

@@ -91,7 +91,7 @@ TEST_CASE("a request without an answer ends at its timeout, and its message with
   Opened opened;
   const Queue work = opened.node.create_queue("work").value();
   const auto outcome = work.request("question", {.timeout = 50ms});
-  // Who sees it first, the one who waits or the message's own time, is a race.
+  // The waiter's timeout races with the message's own deadline.
   CHECK((outcome ? outcome->kind == OutcomeKind::expired : outcome.error() == errc::outcome_unknown));
   REQUIRE(eventually([&] { return work.statistics().value().expired == 1; }));
   CHECK(work.receive().value().empty());

@@ -23,7 +23,7 @@ struct InSession : Opened {
   Queue queue = node.create_queue("q").value();
   Session session = node.open_session().value();
 
-  /// The process is another one: the handles come anew, the session by its id.
+  /// As in a new process: the handles are reopened, the session by its id.
   void start_again() {
     const SessionId id = session.id();
     reopen();
@@ -149,7 +149,7 @@ TEST_CASE("api sessions: a FIFO receiver woken with no message is served later (
   auto lines = opened.node.create_queue("lines", {.type = QueueType::fifo}).value();
   REQUIRE(lines.send("1", {.group_id = "a"}));
   const auto held = lines.receive().value();
-  auto sent = soon([&] { return lines.send("2", {.group_id = "a"}); });  // wakes the receiver in vain
+  auto sent = soon([&] { return lines.send("2", {.group_id = "a"}); });  // a spurious wake-up
   auto erased = soon([&] { return held[0].erase(); }, 60ms);
   const auto got = lines.in(opened.session.request(1)).receive({.wait = 10s}).value();
   REQUIRE(sent.get());

@@ -101,7 +101,7 @@ TEST_CASE("a peer that takes over does not refuse its own calls for what they di
   std::atomic<int> made{0};
   const auto make_and_delete = [&] {
     std::set<std::string> errors;
-    // Who gives way between the catalog's entry and the data's cannot know more.
+    // A leader that steps down between the catalog entry and the data entry cannot know the outcome.
     const auto is_done = [&errors](const auto& result) {
       if (!result && result.error() != errc::outcome_unknown) errors.insert(result.error().text());
       return result.has_value();
@@ -112,13 +112,13 @@ TEST_CASE("a peer that takes over does not refuse its own calls for what they di
     }
     return errors;
   };
-  const std::array heirs{cluster.id_at(0, 1), cluster.id_at(0, 0)};
+  const std::array transfer_targets{cluster.id_at(0, 1), cluster.id_at(0, 0)};
   std::array<std::future<std::set<std::string>>, 4> callers;
   for (auto& caller : callers) caller = std::async(std::launch::async, make_and_delete);
   for (std::size_t turn = 0; turn < 10; ++turn) {
     const int before = made;
     CHECK(eventually([&] { return made > before + 8; }));
-    CHECK(cluster.node(2).transfer_leadership(heirs[turn % 2]));
+    CHECK(cluster.node(2).transfer_leadership(transfer_targets[turn % 2]));
   }
   stop = true;
   for (auto& caller : callers) CHECK(caller.get() == std::set<std::string>{});
@@ -245,7 +245,7 @@ TEST_CASE("a cluster that was closed opens again with what it had", "[cluster]")
   cluster.open();
   REQUIRE(cluster.node(0).create_queue("orders").value().send("one"));
   for (std::size_t i = 0; i < 3; ++i) cluster.close(i);
-  // Nobody waits for anybody: one after the other.
+  // No peer waits for another, so this runs sequentially.
   for (std::size_t i = 0; i < 3; ++i) REQUIRE(cluster.open(i));
   CHECK(next_body(cluster.node(2).open_queue("orders").value()) == "one");
 }

@@ -17,7 +17,7 @@ TEST_CASE("peers of one machine take the way that is theirs") {
   const TemporaryDirectory directory;
   const std::string key = directory.inside("cluster.key");
   REQUIRE(create_login_key(key));
-  // Nobody listens at these: there is only the other way.
+  // Nothing listens at these addresses, so only the other transport works.
   const std::vector<std::string> addresses{"tcp://127.0.0.1:" + free_port(),
                                            "tcp://127.0.0.1:" + free_port()};
   const std::map<std::string, std::string> local{{addresses[0], "shm://" + directory.inside("a")},

@@ -18,7 +18,7 @@ using namespace std::chrono_literals;
 
 std::string taken_from(Node& node) { return next_body(node.open_queue("orders").value()); }
 
-/// Nobody is on the way in or out, and so many are there.
+/// No peer is joining or leaving, and the cluster has the given size.
 bool settles(Clustered& cluster, std::size_t asked, std::size_t peers) {
   return eventually([&] {
     const auto status = cluster.node(asked).cluster_status();
@@ -96,7 +96,7 @@ TEST_CASE("a peer that has left says so to clients that know no other one", "[cl
   REQUIRE(client.remove_peer(cluster.id_at(removed, removed)));
   CHECK(eventually([&] {
     const auto status = client.cluster_status();
-    // It may have gone to who serves meanwhile.
+    // It may have gone to the active leader meanwhile.
     return status ? status->is_settled() && status->peers.size() == 2 : status.error() == errc::peer_rejected;
   }));
   CHECK(eventually([&] {
@@ -274,7 +274,7 @@ TEST_CASE("one that is left of a cluster goes on alone, and takes others in (S58
   cluster.close(1);
   cluster.abandon(0);
   auto done = recover_from_lost_majority(cluster.directory_of(0));
-  REQUIRE(eventually([&] {  // a write that was under way may hold it for a moment
+  REQUIRE(eventually([&] {  // a write that was in flight may hold it for a moment
     if (!done && done.error() == errc::data_dir_locked)
       done = recover_from_lost_majority(cluster.directory_of(0));
     return done || done.error() != errc::data_dir_locked;
@@ -286,10 +286,10 @@ TEST_CASE("one that is left of a cluster goes on alone, and takes others in (S58
   CHECK_FALSE(done->warning.empty());
   REQUIRE(cluster.open(0));
   CHECK(taken_from(cluster.node(0)) == "one");
-  // The old cluster's other peer is a stranger.
-  auto stranger = cluster.options(1);
-  stranger.call_timeout = 1s;
-  REQUIRE(cluster.open(1, stranger));
+  // The old cluster's other peer is not a member.
+  auto non_member = cluster.options(1);
+  non_member.call_timeout = 1s;
+  REQUIRE(cluster.open(1, non_member));
   CHECK(cluster.node(1).open_queue("orders").error() == errc::no_quorum);
   cluster.close(1);
   REQUIRE(cluster.node(0).add_peer(cluster.address(2)));

@@ -23,7 +23,7 @@ namespace {
 
 constexpr std::size_t crowd_size = 10'000;
 /// Besides those: so many drip a login, and so many say nothing.
-constexpr std::size_t strangers_count = 500;
+constexpr std::size_t anonymous_count = 500;
 /// For everything else that a process has open.
 constexpr std::size_t spare_descriptors = 256;
 
@@ -31,16 +31,16 @@ constexpr std::size_t spare_descriptors = 256;
 /// when the server has ended all others.
 int crowd_as_told(TextChannel& channel) {
   const std::string address = channel.hear();
-  const std::size_t room = raise_descriptors() - spare_descriptors - 2 * strangers_count;
-  // Who has logged in may take a minute for a call.
+  const std::size_t room = raise_descriptors() - spare_descriptors - 2 * anonymous_count;
+  // An authenticated client may take a minute for a call.
   Drip members(address, std::min(crowd_size, room), streamed_login(),
                streamed_send(QueueId(1), "never complete"));
-  Drip strangers(address, strangers_count, {}, streamed_login());
-  const Drip silent(address, strangers_count, {}, {});
+  Drip anonymous(address, anonymous_count, {}, streamed_login());
+  const Drip silent(address, anonymous_count, {}, {});
   channel.tell(std::to_string(members.open_count()));
-  while (strangers.open_count() + silent.open_count() != 0) {
+  while (anonymous.open_count() + silent.open_count() != 0) {
     members.go_on();
-    strangers.go_on();
+    anonymous.go_on();
     std::this_thread::sleep_for(std::chrono::milliseconds(500));
   }
   channel.tell(std::to_string(members.open_count()));
@@ -58,7 +58,7 @@ std::size_t kept_bytes() {
 constexpr std::size_t kept_bytes_max = std::size_t{96} * 1024 * 1024 + sanitizer_bytes;
 /// Of what is still allocated: a few hundred bytes for each connection, which Asio keeps for the next one.
 constexpr std::size_t allocated_bytes_max = std::size_t{8} * 1024 * 1024;
-/// For each message of the neighbour, who sends as many as the machine is fast: its row, its entry in the
+/// For each message of the neighbour, which sends as fast as the machine allows: its row, its entry in the
 /// log's cache, its line in the ledger. Seen: 350.
 constexpr std::size_t sent_bytes_max = 512;
 
@@ -96,7 +96,7 @@ TEST_CASE("faults: ten thousand connections", "[faults][heavy]") {
   REQUIRE(all_stop(neighbour));
   CHECK(ledger.count(errc::ok) == ledger.count());
   INFO("this process may have " << limit << " descriptors; so many connections need "
-                                << crowd_size + 2 * strangers_count + spare_descriptors);
+                                << crowd_size + 2 * anonymous_count + spare_descriptors);
   CHECK(count == crowd_size);
 }
 

@@ -88,7 +88,7 @@ class ManyClients {
   std::vector<Client> clients_;
 };
 
-/// Also where the sanitizers make one login take long: nobody may be turned away for the others.
+/// Even when sanitizers slow down logins, no client may be rejected because of the others.
 constexpr std::size_t clients_count = 1'000;
 
 }  // namespace

@@ -77,7 +77,7 @@ class SendLedger {
   std::map<errc, std::size_t> counts_;
 };
 
-/// Sends one message after the other: one is always under way, until `stop` or the end of its client.
+/// Sends one message after the other: one is always in flight, until `stop` or the end of its client.
 class SteadySender : public std::enable_shared_from_this<SteadySender> {
  public:
   /// The ledger outlives every call of the queue.

@@ -140,7 +140,7 @@ TEST_CASE("faults: a client that never reads", "[faults]") {
     const PeakMemory memory;
     const Greedy greedy(besieged);
     CHECK(within_a_minute([&] { return besieged.endings.has(errc::slow_consumer); }));
-    // A few answers under way, but never the whole queue.
+    // A few answers in flight, but never the whole queue.
     CHECK(memory.grown() < 128 * mebibyte + sanitizer_bytes);
     CHECK(all_go_on(besieged.neighbour));
     REQUIRE(all_stop(besieged.neighbour));

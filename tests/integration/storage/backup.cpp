@@ -95,7 +95,7 @@ class Load {
   std::vector<std::thread> threads_;
 };
 
-/// Everything that is in a queue, whoever has it.
+/// All messages of a queue, leased or not.
 Tags listed(const Queue& queue) {
   Tags out;
   ListOptions options{.max_messages = 1'000};

@@ -92,7 +92,7 @@ TEST_CASE("a node of another process is backed up and inspected while it runs", 
   REQUIRE(restore(other.inside("three"), other.inside("restored")));
   CHECK(ready_in(other.inside("restored")) >= backup_messages / 2);
   CHECK(ready_in(store) >= backup_messages / 2);
-  // Nobody has it open any more.
+  // No process has it open any more.
   REQUIRE(backup(store, other.inside("closed")));
   CHECK(inspect(other.inside("closed"), {.check = true}).value().damage_count == 0);
 }

@@ -44,7 +44,7 @@ class Clustered {
   Node& node(std::size_t peer) { return *nodes_[peer]; }
   bool runs(std::size_t peer) const { return nodes_[peer].has_value(); }
 
-  /// Who serves, as all that run see it.
+  /// The active leader, as all running peers see it.
   std::size_t leader();
   /// One that does not.
   std::size_t follower() { return (leader() + 1) % nodes_.size(); }

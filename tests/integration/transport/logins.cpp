@@ -17,7 +17,7 @@
 namespace peerq::test {
 namespace {
 
-/// A node that knows ann, who may make the queue `hers`, and is served in every way.
+/// A node served on every transport. Its user ann may create the queue `hers`.
 struct Door {
   explicit Door(bool insecure = false) : server(start(insecure)) {
     REQUIRE(opened.node.add_user("ann", {.password = "right", .keys = {hers}}));
@@ -35,7 +35,7 @@ struct Door {
         .value();
   }
 
-  /// Who a client is that comes in this way, or why it is not let in.
+  /// The identity of a client that connects this way, or why it is rejected.
   std::string met(const std::string& way, const Credentials& credentials,
                   const std::string& certificate_of = "") const {
     ClientOptions options{.credentials = credentials, .tls = {.authority_file = authority.file()}};
@@ -72,7 +72,7 @@ TEST_CASE("logins: each transport and credential yields the expected principal o
   const Credentials password{.user = "ann", .password = "right"};
   const Credentials careless{.user = "ann", .password = "right", .insecure = true};
   const Credentials wrong{.user = "ann", .password = "wrong"};
-  const Credentials stranger{.user = "bob", .password = "right"};
+  const Credentials unknown_user{.user = "bob", .password = "right"};
   const Credentials key{.user = "ann", .key_file = door.key_file};
   const Credentials other_key{.user = "ann", .key_file = door.other_key_file};
   struct Row {
@@ -96,7 +96,7 @@ TEST_CASE("logins: each transport and credential yields the expected principal o
       {"tls", nothing, "auth_required"},
       {"tls", password, "ann"},
       {"tls", wrong, "auth_failed"},
-      {"tls", stranger, "auth_failed"},
+      {"tls", unknown_user, "auth_failed"},
       {"tls", key, "ann"},
       {"tls", other_key, "auth_failed"},
   };
@@ -165,7 +165,7 @@ TEST_CASE("logins: a process of another system user comes in over shm:// when bo
   if (child == 0) {
     char byte = 0;
     if (::read(ready[0], &byte, 1) != 1) ::_exit(2);
-    // Who is not the superuser can be nobody else: then nothing needs to be allowed.
+    // Only the superuser can act as another user; otherwise nothing needs to be allowed.
     if (own == 0 && (::setgid(nobody) != 0 || ::setuid(nobody) != 0)) ::_exit(3);
     ClientOptions options{.credentials = {.user = "ann", .password = "right"}};
     if (own == 0 && Client::connect({address}, options).error() != errc::peer_rejected) ::_exit(4);

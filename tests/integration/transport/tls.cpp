@@ -131,8 +131,8 @@ TEST_CASE("a server's certificate is refused for each thing that is wrong with i
     check_refused(ends_of(scene.client, server), "self-signed certificate", "unknown ca");
   }
   SECTION("signed by another authority") {
-    const Authority stranger(scene.directory.path(), "stranger");
-    const auto server = scene.with(stranger.issue("foreign"));
+    const Authority untrusted(scene.directory.path(), "untrusted");
+    const auto server = scene.with(untrusted.issue("foreign"));
     check_refused(ends_of(scene.client, server), "unable to get local issuer certificate", "unknown ca");
   }
   SECTION("of an authority that only the system could know") {
@@ -147,14 +147,14 @@ TEST_CASE("a listener refuses clients without an acceptable certificate") {
     check_refused(ends_of(scene.client, scene.server), "certificate required", "presented no certificate");
   }
   SECTION("of another authority") {
-    const Authority stranger(scene.directory.path(), "stranger");
-    const auto client = scene.with(stranger.issue("foreign"));
+    const Authority untrusted(scene.directory.path(), "untrusted");
+    const auto client = scene.with(untrusted.issue("foreign"));
     check_refused(ends_of(client, scene.server), "unknown ca", "unable to get local issuer certificate");
   }
   SECTION("of another authority, where none is required") {
     scene.server.tls.require_client_certificate = false;
-    const Authority stranger(scene.directory.path(), "stranger");
-    const auto client = scene.with(stranger.issue("foreign"));
+    const Authority untrusted(scene.directory.path(), "untrusted");
+    const auto client = scene.with(untrusted.issue("foreign"));
     check_refused(ends_of(client, scene.server), "unknown ca", "unable to get local issuer certificate");
   }
 }

@@ -198,11 +198,11 @@ TEST_CASE("a forwarded membership change that is retried at a new leader does no
   Node& node = cluster.node(leader);
   cluster.scheduler().run_for(1s);
   const std::uint64_t follower = (leader + 1) % cluster.size() + 1;
-  const std::string newcomer = testkit::SimCluster::address(7);
+  const std::string joining_peer = testkit::SimCluster::address(7);
   const auto repeat = [&](engine::MemberVerb verb) {
     engine::ChangeMembers change{.verb = verb};
     if (verb == engine::MemberVerb::drain) change.peer = PeerId(follower);
-    if (verb == engine::MemberVerb::add) change.address = newcomer;
+    if (verb == engine::MemberVerb::add) change.address = joining_peer;
     const auto request = node::make_command(change);
     request->may_have_happened = true;
     detail::Access::state(node)->service()->call(request);
@@ -212,9 +212,9 @@ TEST_CASE("a forwarded membership change that is retried at a new leader does no
   CHECK(repeat(engine::MemberVerb::drain) == errc::ok);
   REQUIRE(node.drain_peer(follower, false));
   CHECK(repeat(engine::MemberVerb::drain) == errc::outcome_unknown);
-  REQUIRE(node.add_peer(newcomer));
+  REQUIRE(node.add_peer(joining_peer));
   CHECK(repeat(engine::MemberVerb::add) == errc::ok);
-  REQUIRE(node.remove_peer(newcomer));
+  REQUIRE(node.remove_peer(joining_peer));
   CHECK(repeat(engine::MemberVerb::add) == errc::outcome_unknown);
   const ClusterStatus status = node.cluster_status().value();
   CHECK(status.peers.size() == 3);

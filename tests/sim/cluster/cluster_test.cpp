@@ -46,8 +46,8 @@ TEST_CASE("the heartbeats of all shards are sent together") {
   std::map<std::pair<std::int64_t, std::uint64_t>, std::set<std::uint32_t>> shards_at;
   cluster.overhear([&](std::size_t from, const port::PeerEnvelope& word) {
     const auto* message = std::get_if<port::PeerMessage>(&word.what);
-    const auto* beat = message == nullptr ? nullptr : std::get_if<port::AppendEntries>(&message->body);
-    if (from != leader || beat == nullptr || !beat->records.empty()) return;
+    const auto* heartbeat = message == nullptr ? nullptr : std::get_if<port::AppendEntries>(&message->body);
+    if (from != leader || heartbeat == nullptr || !heartbeat->records.empty()) return;
     shards_at[{cluster.scheduler().now().ns, message->peer.value}].insert(word.shard.value);
   });
   cluster.scheduler().run_for(10s);

@@ -483,17 +483,17 @@ TEST_CASE("a new leader treats the peers that the previous leader could reach as
 
 TEST_CASE("a leadership transfer to an unreachable or drained peer is rejected with the reason") {
   Members members(3, 3);
-  const std::size_t heir = (members.cluster.leader().value() + 1) % 3;
+  const std::size_t transfer_target = (members.cluster.leader().value() + 1) % 3;
   members.cluster.scheduler().run_for(1s);
   std::string reason = "is unreachable";
-  SECTION("unreachable") { members.cluster.kill(heir); }
+  SECTION("unreachable") { members.cluster.kill(transfer_target); }
   SECTION("drained") {
-    REQUIRE(members.leading().drain_peer(heir + 1));
+    REQUIRE(members.leading().drain_peer(transfer_target + 1));
     reason = "is drained";
   }
   members.cluster.scheduler().run_for(3s);
   const SteadyTime asked_at = members.cluster.scheduler().now();
-  const auto refused = members.leading().transfer_leadership(heir + 1);
+  const auto refused = members.leading().transfer_leadership(transfer_target + 1);
   REQUIRE_FALSE(refused);
   CHECK(refused.error().detail.find(reason) != std::string::npos);
   CHECK(members.cluster.scheduler().now() - asked_at < 6s);

@@ -33,7 +33,7 @@ Drip::Drip(const std::string& address, std::size_t count, const StreamBytes& beg
     sockets_.push_back(std::make_unique<RawSocket>(address));
     if (begin.empty()) continue;
     sockets_.back()->write(begin);
-    // Who finds the system's queue of new connections full would be late by a second.
+    // A client that finds the listen backlog full would be delayed by a second.
     if (i % 1'000 == 0) await_answer(*sockets_.back());
   }
 }

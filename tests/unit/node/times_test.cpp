@@ -73,7 +73,7 @@ TEST_CASE("S56 destroying a node without close takes at most 100 ms, and leaves 
     const auto queue = node->create_queue("q", {.visibility_timeout = 1min}).value();
     queue.send("x").value();
     REQUIRE(queue.receive().value().size() == 1);
-    queue.send_async("under way", {}, [&](const Result<Sent>&) { ++ends; });
+    queue.send_async("in flight", {}, [&](const Result<Sent>&) { ++ends; });
     const SteadyTime begun = sim.clock()->steady();
     node.reset();
     CHECK(sim.clock()->steady() - begun <= 100ms);

@@ -231,7 +231,7 @@ TEST_CASE("S83 what a client keeps for a server that is gone is bounded, and not
     CHECK(told[errc::limit_exceeded] > 10'000);
   }
   const std::size_t refused = told[errc::limit_exceeded];
-  // Who blocks has sent no more than this one.
+  // A blocking caller has sent no more than this one.
   CHECK(queue.send("y", {.timeout = 1s}).error() == errc::unreachable);
   served.serve();
   served.run_for(10s);

@@ -156,11 +156,11 @@ TEST_CASE("failover: a client keeps its server while no other one is better, and
 
 TEST_CASE("failover: a client does not move to a server of another cluster") {
   FailoverScene scene;
-  const TestPeer stranger(scene.node, {.id = PeerId(1),
-                                       .address = "inproc://stranger",
+  const TestPeer outsider(scene.node, {.id = PeerId(1),
+                                       .address = "inproc://outsider",
                                        .transports = {scene.wire},
                                        .cluster = {{std::byte{8}}}});
-  Client client = connect_client(scene.simulation, scene.wire, {scene.addresses[0], "inproc://stranger"});
+  Client client = connect_client(scene.simulation, scene.wire, {scene.addresses[0], "inproc://outsider"});
   const Queue queue = client.open_queue("orders").value();
   scene.services[0]->has_leader = false;
   CHECK(queue.send("to my own cluster", {.timeout = 5s}).error() == errc::timeout);

@@ -1,4 +1,4 @@
-// A peer that passes on the calls of others to who leads, in virtual time.
+// A peer that forwards clients' calls to the leader, in virtual time.
 
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>

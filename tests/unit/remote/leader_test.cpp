@@ -1,4 +1,4 @@
-// A client that was let in by a peer which passes its calls on, and learns who serves them, in virtual time.
+// A client that connects to a forwarding peer and learns the active leader, in virtual time.
 
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>
@@ -138,9 +138,9 @@ TEST_CASE("leader: a client stays while a send waits for room, and holds nothing
 
 TEST_CASE("leader: a client keeps its connection if the advertised leader is not reachable") {
   LedScene scene;
-  TestPeerOptions stranger = scene.peer(2, "inproc://stranger");
-  stranger.cluster = {{std::byte{8}}};
-  const TestPeer of_another_cluster(scene.node, stranger);
+  TestPeerOptions outsider = scene.peer(2, "inproc://outsider");
+  outsider.cluster = {{std::byte{8}}};
+  const TestPeer of_another_cluster(scene.node, outsider);
   const Queue queue = scene.client.create_queue("orders").value();
   std::size_t dials = 2;
   SECTION("no peer listens at the address") {
@@ -166,10 +166,10 @@ TEST_CASE("leader: a client keeps its connection if the advertised leader is not
 }
 
 TEST_CASE("a client says when its next address belongs to another cluster") {
-  LedScene scene({first_address, second_address, "inproc://stranger"});
-  TestPeerOptions stranger = scene.peer(2, "inproc://stranger");
-  stranger.cluster = {{std::byte{8}}};
-  const TestPeer of_another_cluster(scene.node, stranger);
+  LedScene scene({first_address, second_address, "inproc://outsider"});
+  TestPeerOptions outsider = scene.peer(2, "inproc://outsider");
+  outsider.cluster = {{std::byte{8}}};
+  const TestPeer of_another_cluster(scene.node, outsider);
   const auto warnings = [&] { return scene.simulation.observer()->lines(LogLevel::warning); };
   scene.first.server->abandon();
   scene.run_for(5s);
@@ -178,7 +178,7 @@ TEST_CASE("a client says when its next address belongs to another cluster") {
   scene.second.server->abandon();
   scene.run_for(5s);
   REQUIRE(warnings().size() == 1);
-  CHECK(warnings().front().starts_with("inproc://stranger belongs to a different cluster"));
+  CHECK(warnings().front().starts_with("inproc://outsider belongs to a different cluster"));
 }
 
 TEST_CASE("leader: a client finds the active leader among its configured addresses") {

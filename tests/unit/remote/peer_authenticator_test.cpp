@@ -1,4 +1,4 @@
-// Who is taken for a peer: each way to a server with each thing that the other side can show.
+// Peer authentication: each transport with each credential that the remote side can present.
 
 #include <catch2/catch_test_macros.hpp>
 #include <memory>

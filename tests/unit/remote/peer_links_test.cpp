@@ -177,7 +177,7 @@ TEST_CASE("peers: one that is not there is tried soon, then once a second or so"
   CHECK(one->reaches(PeerId(2)));
   CHECK(two->reaches(PeerId(1)));
 
-  // Who is let go is not called any more, and not heard.
+  // A removed peer is no longer dialled, and its messages are ignored.
   one->links->connect(PeerScene::servers({1}), {});
   scene.run_for(1s);
   CHECK_FALSE(one->reaches(PeerId(2)));
@@ -187,8 +187,7 @@ TEST_CASE("peers: one that is not there is tried soon, then once a second or so"
   CHECK_FALSE(two->reaches(PeerId(1)));
 }
 
-TEST_CASE(
-    "peers: who is of another cluster, no member or somebody else is turned away with a line in the log") {
+TEST_CASE("peers: a wrong cluster, a non-member or a wrong identity is rejected and logged") {
   PeerScene scene;
   const auto one = scene.open(1);
   one->links->connect(PeerScene::servers({1, 2}), {});

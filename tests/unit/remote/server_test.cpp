@@ -474,7 +474,7 @@ TEST_CASE("server: bytes that a message has and does not show count against its 
   };
   const SharedBytes plain = client.message(100);
   CHECK(counted(plain) == 100);
-  // As a forger seals it, who knows the format.
+  // Sealed by a forger that knows the format.
   auto [padded, room] = SharedBytes::allocate(plain.size() + mebibyte);
   std::fill(room.begin(), room.end(), std::byte{0});
   std::memcpy(room.data(), plain.bytes().data(), plain.size());

@@ -42,7 +42,7 @@ TEST_CASE("R3: a steady load waits for nothing but disks and network") {
   RaftCluster cluster({.seed = 3, .faults = {.disk = {2ms, 2ms}, .network = {500us, 500us}}});
   constexpr auto alone = 2ms + 2 * 500us;
   REQUIRE(cluster.elect());
-  // It begins anew after a pause, each time elsewhere between two beats.
+  // It restarts after a pause, each time at a different point between two heartbeats.
   for (int i = 0; i < 5; ++i) {
     cluster.scheduler().run_for(317ms);
     cluster.propose_every(500us, 2'000);
@@ -76,7 +76,7 @@ TEST_CASE("R19: a joining peer receives the log, and then becomes a voter") {
 TEST_CASE("R21: three live voters of four elect, though one has not heard that it votes") {
   RaftCluster cluster({.seed = 21, .machines = 4, .founders = 3});
   REQUIRE(cluster.run_until([&] { return cluster.voters() == 4; }, 10s));
-  // What tells the newcomer that it votes is on its way, and lost. Before it is said again its sender dies.
+  // The message that promotes the joining peer is lost, and its sender dies before resending it.
   cluster.crash(3);
   cluster.restart(3);
   cluster.scheduler().run_for(20ms);

@@ -92,7 +92,7 @@ class Peer {
   void sync_all() {
     while (!writes_.empty()) sync();
   }
-  /// What it has of the shard is damaged: whether it begins anew behind this state.
+  /// Its copy of the shard is corrupt: whether it rebuilds from this snapshot.
   bool rebuild_from(const port::SnapshotMeta& state) {
     replicator_->rebuild_from(state, update_);
     const bool begins = update_.install;
@@ -128,7 +128,7 @@ class Peer {
     collect();
     return step;
   }
-  /// Who was found to need the state.
+  /// The followers found to need a snapshot.
   const std::set<PeerId>& behind() const { return behind_; }
   /// As far as it was told to apply.
   LogIndex committed() const { return committed_; }

@@ -43,7 +43,7 @@ TEST_CASE("a group grows from one peer to three, and becomes another three") {
   auto& scheduler = cluster.scheduler();
   scheduler.run_for(200ms);
   REQUIRE(cluster.run_until([&] { return cluster.has_wanted(); }, 20s));
-  cluster.trim(0);  // the newcomers need the state
+  cluster.trim(0);  // the joining peers need a snapshot
   cluster.want({3, 4, 5});
   scheduler.run_for(200ms);
   REQUIRE(cluster.run_until([&] { return cluster.has_wanted() && cluster.agrees(); }, 60s));

@@ -1,4 +1,4 @@
-// Who logs in: one answer for all that is wrong, and a bound on what it costs.
+// Login: the same error for every failure, and a bound on its cost.
 #include <atomic>
 #include <catch2/catch_test_macros.hpp>
 #include <future>

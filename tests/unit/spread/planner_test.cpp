@@ -205,13 +205,13 @@ TEST_CASE("planner: a silent peer keeps its replicas until it is gone, and a dra
 
 TEST_CASE("planner: a move to a peer that has fallen silent is turned back") {
   PlannedCluster cluster(3, 6);
-  const PeerId newcomer = cluster.add_peer();
+  const PeerId joining_peer = cluster.add_peer();
   cluster.plan_all();
-  REQUIRE(cluster.stored(newcomer) == 2);
+  REQUIRE(cluster.stored(joining_peer) == 2);
   cluster.peers.back().presence = Presence::absent;
   cluster.plan_all();
   cluster.settle();
-  CHECK(cluster.stored(newcomer) == 0);
+  CHECK(cluster.stored(joining_peer) == 0);
   cluster.check_whole();
   for (const ShardPlace& shard : cluster.map.shards) CHECK(shard.replicas == shard.founders);
 }

@@ -179,7 +179,7 @@ TEST_CASE("I12: the digest is that of all changes, whatever was written to disk 
       ShardDelta delta(data_shard, state.store(), budget);
       REQUIRE(delta.open().has_value());
       CHECK(delta.digest() == digest);  // as it was left
-      // Whoever does not save does all of it in one life.
+      // A variant that does not save does all of it in one run.
       for (std::uint64_t i = number; i <= (saves ? number : 3); ++i) {
         MessageRow row;
         row.counted_bytes = i == 1 ? bytes : 100;

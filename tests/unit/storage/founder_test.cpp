@@ -21,7 +21,7 @@ TEST_CASE("a founder keeps its id until its directory is lost, and never has it 
   CHECK_FALSE(storage::is_data_directory(directory));
   std::filesystem::remove_all(directory);
   CHECK(storage::bootstrap_id(directory, *entropy).value() != first);
-  // Cut short while it was written: nobody had heard of it.
+  // Truncated while being written, so no peer had learned of it.
   std::ofstream(directory + "/FOUNDER") << "peerq founder 1 77";
   CHECK(storage::bootstrap_id(directory, *entropy).value() != PeerId(77));
 }

@@ -135,7 +135,7 @@ void live(Simulation& sim, Life& life, std::vector<std::string>& acknowledged, s
   }
 }
 
-/// Everything acknowledged, in order; besides, only messages that were under way when the power went.
+/// Everything acknowledged, in order; besides, only messages that were in flight at the power cut.
 void check(const std::vector<std::string>& found, const std::vector<std::string>& acknowledged,
            std::size_t cuts) {
   std::size_t at = 0;

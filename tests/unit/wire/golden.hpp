@@ -1,5 +1,5 @@
 #pragma once
-// Files with the bytes that every version writes and reads. PEERQ_WRITE_GOLDEN=1 writes them anew.
+// Files with the bytes that every version writes and reads. PEERQ_WRITE_GOLDEN=1 rewrites them.
 
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>

@@ -1,5 +1,5 @@
-// Frames between peers: whose bytes are copied, who may send them, what is refused. That every kind comes
-// back is in protocol_test.cpp.
+// Frames between peers: payload copying, permitted senders and rejected input. The round trip of every
+// kind is in protocol_test.cpp.
 
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>

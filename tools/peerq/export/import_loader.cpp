@@ -236,7 +236,7 @@ bool ImportLoader::has_room(const ExportedMessage& message) const {
          (!queue.max_bytes || target_->bytes + message.size <= *queue.max_bytes / shares);
 }
 
-/// The queue's overflow policy must not decide: it could drop older messages, or wait in vain.
+/// The queue's overflow policy must not decide: it could drop older messages, or block until timeout.
 void ImportLoader::make_room(const ExportedMessage& message) {
   Target& target = *target_;
   const QueueOptions& queue = target.options;

@@ -84,7 +84,7 @@ export function queuePage(root, signal, name) {
     const shown = state;
     const queue = await call("queue", { queue: name });
     if (!queue.statistics) return queue;
-    // Finding the messages of one state can scan the whole queue, which is in vain if there are none.
+    // Finding the messages of one state can scan the whole queue, which is wasted if there are none.
     const page = shown && queue.statistics[shown] === "0"
       ? { messages: [] }
       : await call("messages", { queue: name, state: shown, after: pager.cursor });
