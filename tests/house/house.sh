@@ -147,6 +147,10 @@ test_text() {
   for word in '/wo''rk/main' '../sha''red/X.md' 'TO''DO: later' 'see RU''N.md'; do
     text_of '^lib/a.cpp:1: ' 1 lib/a.cpp "// $word\n"
   done
+  for word in 'an''ew' 'He''ir' 'trial'' votes' 'turned'' away' 'in'' vain' 'men''ded'; do
+    text_of '^lib/a.cpp:1: use the standard technical term' 1 lib/a.cpp "// $word\n"
+  done
+  text_of . 0 lib/a.cpp '// their amended begin_anew\n'
   text_of 'no test has S2 ' 1 docs/semantics.md '- S1 One.\n- S2 Two.\n'
   text_of 'no test has S1 ' 1 tests/a.cpp 'TEST_CASE("S12") {}\n'
 }

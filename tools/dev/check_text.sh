@@ -30,6 +30,12 @@ search . "names a place outside the project" -e '/[w]ork/|\.\./[s]hared|[m]irror
 search . "names a document that is not part of the project" \
   -w '[R]ELIABILITY|[D]ESIGN|[B]ENCH|([R]AFT|[R]UN|[S]EMANTICS|[S]TYLE)\.md'
 
+# Words with a standard equivalent: restart, forwarded, transfer target, joining peer, pre-vote, reject,
+# transfer leadership, wasted, heal, admin workload, authenticator.
+search "$code" "use the standard technical term" -iw \
+  -e '[a]new|[a]stray|[h]eirs?|[n]ewcomers?|[t]rial votes?|[t]urn(s|ed)? away|[g]ives? way|[i]n vain' \
+  -e '[m]end(s|ed)?|[s]teward|[d]oorkeeper'
+
 # Each numbered rule is named in the title of a test, so that ./run test S12 finds it.
 titled=$(grep -E '^tests/.*\.cpp$' "$list" | xargs -r grep -h -A 2 TEST_CASE | grep -o '".*"' |
   grep -owE 'S[0-9]+' || true)
