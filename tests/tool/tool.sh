@@ -1,7 +1,7 @@
 #!/bin/sh
 # Tests the tool's exit statuses and output. Usage: tool.sh PEERQ STEP
 # PEERQ_PRELOAD_FAIL names the library that makes a disk fail (tests/preload/fail.cpp), for `failure`.
-# steps: messages arguments writing full batches commands users strangers copies cluster cluster_address
+# steps: messages arguments writing full batches commands users other_user copies cluster cluster_address
 # steps: leaving replacing quorum removed_user old_copy full_peer forming failure pages
 . "$(dirname "$0")/common.sh"
 
@@ -238,7 +238,7 @@ failure() {
 }
 
 # Another system user can log in once each side allows the other's uid.
-strangers() {
+other_user() {
   [ "$(id -u)" = 0 ] || return 0 # only root can switch users
   options="--allow-uid 65534"
   serve "shm://$work/socket"
