@@ -44,7 +44,7 @@ class ViewCopier {
     share(command.payload, command.own);
   }
   void operator()(engine::ChangeMembers& command) {
-    copy(command.address);
+    copy_all(command.address, command.zone);
     command.present = {};  // the leader sets it
   }
   void operator()(OneOf<engine::GrantRights, engine::RevokeRights> auto& command) {

@@ -11,8 +11,8 @@ bool may_change(const Request& request) {
   return receive != nullptr ? receive->erase : request.kind != Kind::query;  // a lease expires by itself
 }
 
-/// Ids of queues and peers are never reused, a voter is never demoted, and leadership is not stored. Creating
-/// a queue is repeated unless it is known to have been applied: at worst an empty queue comes back.
+/// Ids of queues and peers are never reused, no caller demotes a voter, and leadership is not stored.
+/// Creating a queue is repeated unless it is known to have been applied: at worst an empty queue comes back.
 bool can_undo_later_change(const Request& request) {
   if (request.kind != Kind::command || holds<engine::CreateQueue>(request)) return false;
   if (holds<engine::DeleteQueue>(request)) return request.queue == QueueId();

@@ -273,9 +273,13 @@ struct ChangeMembers {
   verb @0 :UInt8;
   votes @1 :Bool;
   peer @2 :UInt64;
-  address @3 :Text;
+  union {
+    address @3 :Text;
+    zone @6 :Text;
+  }
   present @4 :List(Member);
   holdsShards @5 :Bool;
+  reserve @7 :Bool;
 
   struct Member {
     peer @0 :UInt64;

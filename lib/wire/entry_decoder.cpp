@@ -328,7 +328,7 @@ engine::PutUser Decoder::read_user(schema::PutUser::Reader put) {
 }
 
 engine::ChangeMembers Decoder::read_members(schema::ChangeMembers::Reader change) {
-  const auto verb = enumerator(change.getVerb(), engine::MemberVerb::begin, "an unknown verb");
+  const auto verb = enumerator(change.getVerb(), engine::MemberVerb::pass_vote, "an unknown verb");
   const auto from = change.getPresent();
   require(fits<schema::ChangeMembers::Member>(from.size(), words_), "more members than fit");
   const auto present = members_.take(from.size());
@@ -336,10 +336,12 @@ engine::ChangeMembers Decoder::read_members(schema::ChangeMembers::Reader change
     present[i] = {PeerId(from[i].getPeer()), from_text(from[i].getAddress()), from[i].getVotes()};
   return {.verb = verb,
           .peer = PeerId(change.getPeer()),
-          .address = from_text(change.getAddress()),
+          .address = change.isAddress() ? from_text(change.getAddress()) : std::string_view(),
           .votes = change.getVotes(),
           .present = present,
-          .holds_shards = change.getHoldsShards()};
+          .holds_shards = change.getHoldsShards(),
+          .is_reserve = change.getReserve(),
+          .zone = change.isZone() ? from_text(change.getZone()) : std::string_view()};
 }
 
 void Decoder::read_placed(schema::PlacedQueue::Reader placed, engine::CreateQueue& out) {

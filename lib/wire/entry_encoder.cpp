@@ -212,7 +212,10 @@ class Writer {
     out.setVotes(change.votes);
     out.setHoldsShards(change.holds_shards);
     out.setPeer(change.peer.value);
+    out.setReserve(change.is_reserve);
+    PEERQ_ASSERT(change.address.empty() || change.zone.empty());
     set_address(out, change.address);
+    if (!change.zone.empty()) fill(out.initZone(list_size(change.zone)), change.zone);
     if (change.present.empty()) return;
     auto list = out.initPresent(list_size(change.present));
     for (unsigned i = 0; i < list.size(); ++i) {

@@ -88,7 +88,8 @@ std::size_t body_words(const engine::PutUser& put) {
 }
 
 std::size_t body_words(const engine::ChangeMembers& change) {
-  std::size_t words = schema_words<schema::ChangeMembers> + text_words(change.address);
+  std::size_t words =
+      schema_words<schema::ChangeMembers> + text_words(change.address) + text_words(change.zone);
   for (const auto& member : change.present) words += text_words(member.address);
   return words + list_words<schema::ChangeMembers::Member>(change.present.size());
 }

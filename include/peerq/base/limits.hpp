@@ -157,6 +157,8 @@ inline constexpr std::size_t password_checks_waiting_max = 64;
 /// Peers of a cluster, including those that are joining, and the length of a peer's address.
 inline constexpr std::size_t peers_max = 64;
 inline constexpr std::size_t peer_address_size_max = 255;
+/// The length of the name of a peer's zone.
+inline constexpr std::size_t peer_zone_size_max = 63;
 
 /// Spread shards of a cluster, and the defaults of `ShardOptions`.
 inline constexpr std::size_t shards_max = 64;

@@ -26,7 +26,7 @@ Error CatalogEngine<T>::place(const CreateQueue& command, ShardMap& map, QueueCo
       return {errc::invalid_argument,
               "a spread FIFO queue with several partitions needs deduplication_scope group"};
     }
-    config.shards = choose_shards(map, command.holders, can_split ? options.partitions : 1);
+    config.shards = choose_shards(map, command.holders, can_split ? options.partitions : 1, members());
     return {};
   }
   const auto refuse = [&options](errc code, const std::string& why) {

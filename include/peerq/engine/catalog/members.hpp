@@ -6,6 +6,7 @@
 #include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -30,6 +31,29 @@ inline Error validate_peer_address(std::string_view address) {
           in_quotes(address) + " is not a valid peer address; use a form such as tls://host:port"};
 }
 
+/// Accepts an empty name, which means no zone, and printable ASCII without spaces.
+/// **Errors** invalid_argument.
+inline Error validate_peer_zone(std::string_view zone) {
+  const auto is_printable = [](char c) { return c > ' ' && c <= '~'; };
+  if (zone.size() <= limits::peer_zone_size_max && std::ranges::all_of(zone, is_printable)) return {};
+  return {errc::invalid_argument, in_quotes(zone) + " is not a valid zone; use up to " +
+                                      std::to_string(limits::peer_zone_size_max) +
+                                      " printable ASCII characters without spaces"};
+}
+
+/// Empty if the peer has no zone or is not among `members`.
+inline std::string_view zone_of(std::span<const MemberInfo> members, PeerId peer) noexcept {
+  for (const MemberInfo& member : members) {
+    if (member.row.peer == peer) return member.row.zone;
+  }
+  return {};
+}
+
+/// Whether two different peers are lost together. A peer without a zone shares it with no other.
+constexpr bool is_same_zone(std::string_view one, std::string_view other) noexcept {
+  return !one.empty() && one == other;
+}
+
 namespace detail {
 
 class MemberChange {
@@ -48,6 +72,8 @@ class MemberChange {
       case MemberVerb::resume: return change([](MemberRow& row) { row.drained = false; });
       case MemberVerb::lead: return change([](MemberRow&) {});
       case MemberVerb::begin: return {};
+      case MemberVerb::set_zone: return set_zone();
+      case MemberVerb::pass_vote: return pass_vote();
     }
     return invalid("unknown kind of membership change");
   }
@@ -81,7 +107,7 @@ class MemberChange {
     return {};
   }
 
-  Error insert(MemberRow row) {
+  Error insert(const MemberRow& row) {
     if (members_.size() >= limits::peers_max) return limit_reached(limits::peers_max, "peers");
     members_.push_back({std::string(command_.address), row});
     return {};
@@ -91,10 +117,15 @@ class MemberChange {
   Error add() {
     if (Error error = validate_peer_address(command_.address); error.code != errc::ok) return error;
     const MemberInfo* const existing = find_by_address(command_.address);
-    const MemberRow row{
-        .peer = {}, .votes = command_.votes, .replaces = {}, .holds_shards = command_.holds_shards};
+    const MemberRow row{.peer = {},
+                        .votes = command_.votes,
+                        .replaces = {},
+                        .holds_shards = command_.holds_shards,
+                        .is_reserve = command_.is_reserve};
     if (existing == nullptr) return insert(row);
-    const bool is_same = existing->row.votes == row.votes && existing->row.holds_shards == row.holds_shards;
+    // A reserve may have been promoted since.
+    const bool is_same = (existing->row.is_reserve && row.is_reserve) ||
+                         (existing->row.votes == row.votes && existing->row.holds_shards == row.holds_shards);
     if (is_same && existing->row.replaces == PeerId(0)) return {};
     return invalid("the cluster already has a peer at " + existing->address +
                    "; promote, replace or remove it");
@@ -136,7 +167,8 @@ class MemberChange {
     const MemberRow row{.peer = {},
                         .votes = old->row.votes,
                         .replaces = command_.peer,
-                        .holds_shards = old->row.holds_shards};
+                        .holds_shards = old->row.holds_shards,
+                        .is_reserve = old->row.is_reserve};
     if (existing == old) return old->row = row, Error();
     if (existing != nullptr) return invalid("the cluster already has a peer at " + existing->address);
     return insert(row);
@@ -158,6 +190,24 @@ class MemberChange {
     for (MemberInfo& other : members_) {
       if (gone != PeerId(0) && other.row.replaces == gone) other.row.replaces = {};
     }
+    return {};
+  }
+
+  Error set_zone() {
+    if (Error error = validate_peer_zone(command_.zone); error.code != errc::ok) return error;
+    return change([this](MemberRow& row) { row.zone = command_.zone; });
+  }
+
+  /// The former voter keeps its replicas, and takes the place of a reserve.
+  Error pass_vote() {
+    MemberInfo* const from = find_by_id(command_.peer);
+    MemberInfo* const to = find_by_address(command_.address);
+    if (from == nullptr || !from->row.votes || to == nullptr || to->row.votes || to->row.peer == PeerId(0))
+      return invalid("a vote can pass only from a voter to a learner that has joined");
+    from->row.votes = false;
+    from->row.holds_shards = true;
+    from->row.is_reserve = from->row.is_reserve || to->row.is_reserve;
+    to->row.votes = true;
     return {};
   }
 

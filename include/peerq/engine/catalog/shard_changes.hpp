@@ -6,10 +6,12 @@
 #include <cstddef>
 #include <span>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
 #include "peerq/base/plant.hpp"
+#include "peerq/engine/catalog/members.hpp"
 #include "peerq/engine/commands/command.hpp"
 #include "peerq/engine/rows/shard_map.hpp"
 #include "peerq/engine/wording.hpp"
@@ -81,21 +83,29 @@ std::vector<ReplicaPlace> survivors_of(const ShardPlace& shard, const auto& is_u
 
 namespace detail {
 
-/// Places a new shard on the reachable peers that have the fewest replicas.
-inline void add_shard(ShardMap& map, std::span<const ShardHolder> holders) {
+/// Places a new shard on reachable peers: in different zones, and on those that have the fewest replicas.
+inline void add_shard(ShardMap& map, std::span<const ShardHolder> holders,
+                      std::span<const MemberInfo> members) {
   const auto count = [&map](auto has) { return std::ranges::count_if(map.shards, has); };
+  std::vector<ShardHolder> chosen;
   const auto by_replicas = [&](const ShardHolder& holder) {
-    return std::pair(!holder.is_reachable, count([&](const auto& one) { return one.on(holder.peer); }));
+    const auto shares_zone = [&, zone = zone_of(members, holder.peer)](const ShardHolder& other) {
+      return is_same_zone(zone, zone_of(members, other.peer));
+    };
+    return std::tuple(!holder.is_reachable, std::ranges::count_if(chosen, shares_zone),
+                      count([&](const auto& one) { return one.on(holder.peer); }));
   };
   const auto by_leaders = [&](const ShardHolder& holder) {
     return std::pair(!holder.is_reachable, count([&](const auto& one) { return one.leader == holder.peer; }));
   };
   // The rotation breaks ties differently each time, so that the same peers do not always share their shards.
-  std::vector<ShardHolder> chosen(holders.begin(), holders.end());
-  std::ranges::rotate(chosen,
-                      chosen.begin() + static_cast<std::ptrdiff_t>(map.shards.size() % chosen.size()));
-  std::ranges::stable_sort(chosen, {}, by_replicas);
-  chosen.resize(replica_target(map.options, chosen.size()));
+  std::vector<ShardHolder> left(holders.begin(), holders.end());
+  std::ranges::rotate(left, left.begin() + static_cast<std::ptrdiff_t>(map.shards.size() % left.size()));
+  while (chosen.size() < replica_target(map.options, holders.size())) {
+    const auto best = std::ranges::min_element(left, {}, by_replicas);
+    chosen.push_back(*best);
+    left.erase(best);
+  }
 
   ShardPlace shard{.id = ShardId(++map.last_shard.value)};
   shard.leader = std::ranges::min_element(chosen, {}, by_leaders)->peer;
@@ -176,9 +186,9 @@ inline bool lacks_majority(const ShardPlace& shard, std::span<const ShardHolder>
 
 /// Chooses distinct shards for the parts of a new queue: new ones while there are fewer than `shard_target`,
 /// and otherwise those with the fewest queues. Shards without a majority come last. Returns at most `parts`.
-/// `holders` must not be empty.
+/// `holders` must not be empty. `members` gives their zones.
 inline std::vector<ShardId> choose_shards(ShardMap& map, std::span<const ShardHolder> holders,
-                                          std::size_t parts) {
+                                          std::size_t parts, std::span<const MemberInfo> members = {}) {
   const std::size_t target = shard_target(map.options, holders.size());
   parts = std::min(parts, target);
   const auto is_free = [holders](const ShardPlace& shard) {
@@ -186,7 +196,7 @@ inline std::vector<ShardId> choose_shards(ShardMap& map, std::span<const ShardHo
   };
   const auto empty = static_cast<std::size_t>(std::ranges::count_if(map.shards, is_free));
   for (std::size_t free = empty; free < parts && map.shards.size() < target; ++free)
-    detail::add_shard(map, holders);
+    detail::add_shard(map, holders, members);
   std::vector<const ShardPlace*> open;
   for (const ShardPlace& shard : std::span(map.shards).first(std::min(target, map.shards.size())))
     open.push_back(&shard);

@@ -35,6 +35,8 @@ inline constexpr std::uint16_t entry_version_shards = 5;
 inline constexpr std::uint16_t entry_version_access_keys = 6;
 /// From this version on, a spread shard that has lost its majority can be recovered.
 inline constexpr std::uint16_t entry_version_shard_recovery = 7;
+/// From this version on, members have zones, and the cluster can choose its voters.
+inline constexpr std::uint16_t entry_version_zones = 7;
 
 /// The entry versions that the peers of a cluster can read. The leader writes no version that a peer cannot
 /// read.
@@ -432,11 +434,13 @@ enum class MemberVerb : std::uint8_t {
   claim = 1,    ///< the peer added at `address` has joined with the id `peer`
   promote = 2,  ///< makes a learner a voter
   remove = 3,
-  replace = 4,  ///< adds a successor at `address`; the old peer stays until it has joined
-  drain = 5,    ///< stops leading while another peer can lead
-  resume = 6,   ///< undoes `drain`
-  lead = 7,     ///< requests a leadership transfer; changes no stored state
-  begin = 8     ///< resets the desired membership to `present`
+  replace = 4,    ///< adds a successor at `address`; the old peer stays until it has joined
+  drain = 5,      ///< stops leading while another peer can lead
+  resume = 6,     ///< undoes `drain`
+  lead = 7,       ///< requests a leadership transfer; changes no stored state
+  begin = 8,      ///< resets the desired membership to `present`
+  set_zone = 9,   ///< records that `peer` is in `zone`
+  pass_vote = 10  ///< the voter `peer` becomes a learner, and the learner at `address` a voter
 };
 
 /// A current member, according to the Raft configuration in the proposer's log.
@@ -459,6 +463,10 @@ struct ChangeMembers {
   std::span<const PresentMember> present = {};
   /// add: a learner is to store replicas of spread shards, as voters do.
   bool holds_shards = false;
+  /// add: a learner is to be promoted when the cluster has too few voters.
+  bool is_reserve = false;
+  /// Only for `set_zone`, which has no `address`.
+  std::string_view zone = {};
 };
 
 /// A kind of change of the shard map. The values are stored on disk.
@@ -515,11 +523,18 @@ inline bool is_shard_recovery(const CommandBody& body) noexcept {
   return change != nullptr && change->verb == ShardVerb::recover;
 }
 
+/// Whether a version without zones and reserve voters would misread the command.
+inline bool concerns_zones(const CommandBody& body) noexcept {
+  const auto* change = std::get_if<ChangeMembers>(&body);
+  return change != nullptr && (change->is_reserve || change->verb > MemberVerb::begin);
+}
+
 /// The lowest entry version under which these commands follow the current rules.
 inline std::uint16_t version_needed(std::span<const Command> commands) noexcept {
   std::uint16_t version = entry_version_base;
   for (const Command& command : commands) {
     if (is_shard_recovery(command.body)) return entry_version_shard_recovery;
+    if (concerns_zones(command.body)) return entry_version_zones;
     if (concerns_access_keys(command.body)) version = entry_version_access_keys;
     if (concerns_shards(command.body) && version < entry_version_shards) version = entry_version_shards;
     const auto* moved = std::get_if<Moved>(&command.body);

@@ -4,6 +4,8 @@
 
 #include <string>
 
+#include <string>
+
 #include "peerq/base/ids.hpp"
 #include "peerq/engine/rows/rows.hpp"
 
@@ -26,6 +28,13 @@ struct MemberRow {
   PeerId replaces;
   /// As a learner, it stores replicas of spread shards. A voter always does.
   bool holds_shards = false;
+  /// As a learner, it is promoted when the cluster has too few voters.
+  bool is_reserve = false;
+  /// The zone that the peer last reported; empty if it has none.
+  std::string zone = {};
+
+  /// Whether it has a field of `entry_version_zones`.
+  bool is_extended() const noexcept { return is_reserve || !zone.empty(); }
 
   friend bool operator==(const MemberRow&, const MemberRow&) = default;
   static void layout(auto& archive, auto& row) {
@@ -33,7 +42,11 @@ struct MemberRow {
     archive.field(row.votes);
     archive.field(row.drained);
     archive.field(row.replaces);
-    if (archive.more(row.holds_shards)) archive.field(row.holds_shards);
+    if (!archive.more(row.holds_shards || row.is_extended())) return;
+    archive.field(row.holds_shards);
+    if (!archive.more(row.is_extended())) return;
+    archive.field(row.is_reserve);
+    archive.text(row.zone);
   }
 };
 
