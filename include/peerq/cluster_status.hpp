@@ -58,7 +58,18 @@ struct PeerStatus {
   std::optional<bool> reachable = {};
   /// Always `none` for an unreachable peer.
   PeerProblem problem = PeerProblem::none;
+  /// Its writes have taken 100 ms or more for several seconds. It leaves the leadership to faster peers.
+  bool is_disk_slow = false;
+  /// It has recently refused a request for lack of disk space, although smaller ones fit. It leaves the
+  /// leadership to peers with more space.
+  bool is_disk_low = false;
+  /// The peers that run, as this one does, but have had no connection with it for several seconds.
+  std::vector<std::uint64_t> cut_off_from = {};
 };
+
+/// Returns the cause and the remedy of a slow or nearly full disk and of each cut link, worded to follow
+/// "peer 7 ". Unlike a `problem`, these do not keep the peer from storing entries.
+PEERQ_API std::vector<std::string> warnings_of(const PeerStatus& peer);
 
 /// Whether a replica is a `member` of its shard, or is `joining` or `leaving` in a move.
 using engine::ReplicaStage;

@@ -86,6 +86,11 @@ struct DiskMetrics {
   std::uint64_t limit_bytes = 0;
   /// About how many bytes of messages fit before sends get `storage_full`.
   std::uint64_t send_room_bytes = 0;
+  /// As `PeerStatus::is_disk_slow` and `PeerStatus::is_disk_low`.
+  bool is_slow = false;
+  bool is_low = false;
+  /// The requests that this peer has refused because their data did not fit on its disk.
+  std::uint64_t refusals = 0;
 };
 
 struct MemoryMetrics {
@@ -118,6 +123,12 @@ struct ShardMetrics {
   std::uint64_t follower_lag = 0;
 };
 
+/// This peer's connection to another member of the cluster.
+struct LinkMetrics {
+  std::uint64_t peer = 0;
+  bool is_connected = false;
+};
+
 /// What one peer knows. The parts are read one after another, not at one instant.
 struct Metrics {
   /// Sorted by name and partition. System queues are left out, also of the totals.
@@ -141,13 +152,18 @@ struct Metrics {
   DiskMetrics disk = {};
   MemoryMetrics memory = {};
   std::vector<ShardMetrics> shards = {};
+  /// The spread shards of the whole cluster, including those without a replica on this peer.
+  std::uint64_t spread_shards = 0;
+  /// Empty on a single node.
+  std::vector<LinkMetrics> links = {};
 };
 
 /// Whether a node can serve requests now.
 struct Readiness {
   /// The node is open and has not failed.
   bool alive = false;
-  /// It is alive, can commit requests, and has disk space for sends.
+  /// It is alive, can commit requests, and has disk space for sends. A peer has also caught up with the
+  /// leaders of all its shards since it was opened.
   bool ready = false;
   /// Why it is not ready.
   std::string reason = {};

@@ -9,6 +9,20 @@ namespace peerq::node {
 namespace {
 
 constexpr auto transfer_pause = std::chrono::seconds(1);
+/// A leader leaves for a disk that is this many times as fast, or has this many times the room. Disks that
+/// are alike never differ so much for long.
+constexpr int disk_advantage_min = 4;
+/// With this much room, a disk takes a message of any size.
+constexpr int ample_room_mib = 16;
+
+bool has_much_more_room(const port::DiskReport& one, const port::DiskReport& other) {
+  return one.room_mib >= disk_advantage_min * std::max<int>(other.room_mib, 1);
+}
+
+/// A follower refuses nothing, so only its room tells that it would as a leader.
+bool is_short_of_room(const port::DiskReport& disk, const port::DiskReport& leaders) {
+  return disk.is_low || (disk.room_mib < ample_room_mib && has_much_more_room(leaders, disk));
+}
 
 }  // namespace
 
@@ -22,20 +36,45 @@ bool LeaderPlacement::can_take_over(ShardId shard, PeerId peer) const {
   return may_lead(shard, peer) && view_.raft(shard).match_of(peer) >= view_.raft(shard).compared_at;
 }
 
+/// It compares this peer's best recent commits with the other's worst, so that a change of all disks at once
+/// causes no transfer, whoever notices it first.
+bool LeaderPlacement::is_better_off(const port::StatusReport& other) const {
+  const StorageMonitor& storage = catalog_.services.storage;
+  if (other.is_full) return false;
+  if (!storage.accepts_sends()) return true;
+  const port::DiskReport own = storage.report(context_.now);
+  if (storage.is_stalled(context_.now))
+    return !other.disk || disk_advantage_min * other.disk->write_ms <= own.write_ms;
+  // An older version would give a spread shard back at once.
+  if (!other.disk || is_short_of_room(*other.disk, own)) return false;
+  if (own.is_low && has_much_more_room(*other.disk, own)) return true;
+  const Milliseconds best_write = context_.disk_health->condition(context_.now).best_write;
+  return best_write >= slow_write_min &&
+         Milliseconds(disk_advantage_min * other.disk->write_ms) <= best_write;
+}
+
+/// Its limits are tighter than those of `is_better_off`, so leadership does not move back and forth.
+bool LeaderPlacement::is_worse_off(const port::StatusReport& other) const {
+  if (other.is_full || !other.disk) return other.is_full;
+  const port::DiskReport own = catalog_.services.storage.report(context_.now);
+  const bool is_as_slow = own.is_slow && other.disk->write_ms < 2 * own.write_ms;
+  return is_short_of_room(*other.disk, own) || (other.disk->is_slow && !is_as_slow);
+}
+
 PeerId LeaderPlacement::find_target(Candidates candidates) const {
   const ShardId shard = view_.role(data_shard).is_raft_leader ? data_shard : catalog_shard;
   const RaftStatus& raft = view_.raft(shard);
-  std::tuple<bool, bool, bool, LogIndex, PeerId> best;
+  std::tuple<bool, bool, bool, bool, LogIndex, PeerId> best;
   for (const port::Server& server : raft.members) {
     if (!is_voter(server) || !may_lead(shard, server.id)) continue;
     const bool is_desired = !members_.is_drained(server.id) && members_.votes_on_all(server.id) &&
                             members_.stage_of(server) != port::PeerStage::leaving;
-    const bool has_space = !raft.peers.report_of(server.id)->status.is_full;
-    if ((candidates == Candidates::with_space && !has_space) ||
+    const port::StatusReport& report = raft.peers.report_of(server.id)->status;
+    if ((candidates == Candidates::better_off && !is_better_off(report)) ||
         (candidates != Candidates::any && !is_desired))
       continue;
-    best = std::max(
-        best, {can_take_over(shard, server.id), is_desired, has_space, raft.match_of(server.id), server.id});
+    best = std::max(best, {can_take_over(shard, server.id), is_desired, !report.is_full,
+                           !is_worse_off(report), raft.match_of(server.id), server.id});
   }
   return std::get<PeerId>(best);
 }
@@ -75,14 +114,17 @@ void LeaderPlacement::align() {
   transfer_to(target);
 }
 
-/// A full leader would stop the whole cluster. It chooses only a peer with space, or two full ones would
-/// alternate.
+/// The leader's disk limits the whole shard. It chooses only a peer that is better off, or two with the same
+/// trouble would alternate.
 void LeaderPlacement::leave_if_unfit() {
+  if (context_.now < leave_at_) return;
   const bool is_drained = members_.is_drained(context_.self);
-  if (context_.now < leave_at_ || !(is_drained || catalog_.services.storage.is_full_or_stalled(context_.now)))
+  const DiskCondition disk = context_.disk_health->condition(context_.now);
+  if (!is_drained && !disk.is_slow && !disk.is_low &&
+      !catalog_.services.storage.is_full_or_stalled(context_.now))
     return;
   leave_at_ = context_.now + transfer_pause;
-  transfer_to(find_target(is_drained ? Candidates::desired : Candidates::with_space));
+  transfer_to(find_target(is_drained ? Candidates::desired : Candidates::better_off));
 }
 
 Error LeaderPlacement::check_target(PeerId target) const {

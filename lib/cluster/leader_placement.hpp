@@ -11,13 +11,13 @@
 
 namespace peerq::node {
 
-/// A spread shard has its own, and uses only `find_target`, `transfer_to` and `leave_if_unfit`.
+/// A spread shard has its own, and does not use `leave_if_stopped`, `align` or requested transfers.
 /// **Thread** the strand of the runner, which in a root is the catalog's.
 class LeaderPlacement {
  public:
   /// The peers that may be chosen as the next leader. Each value includes those before it.
   enum class Candidates : std::uint8_t {
-    with_space,  ///< Desired voters whose disk has space.
+    better_off,  ///< Desired voters that do not have the trouble that this peer has with its disk.
     desired,     ///< Voters that are not drained, joining or leaving.
     any
   };
@@ -36,8 +36,10 @@ class LeaderPlacement {
   void leave_if_stopped();
   /// Brings the shards together if two peers lead them.
   void align();
-  /// A leader that is drained or has no disk space steps down.
+  /// A leader that is drained steps down, and so does one whose disk is full, stalled, low or slow.
   void leave_if_unfit();
+  /// Whether the disk of the report's sender is so much worse than this peer's that it should not take over.
+  bool is_worse_off(const port::StatusReport& other) const;
 
   /// Starts a transfer that a user has asked for. **Errors** of the request: invalid_argument, timeout.
   void request_transfer(const RequestPointer& request, PeerId target);
@@ -55,6 +57,7 @@ class LeaderPlacement {
 
   bool may_lead(ShardId shard, PeerId peer) const;
   bool can_take_over(ShardId shard, PeerId peer) const;
+  bool is_better_off(const port::StatusReport& other) const;
   Error check_target(PeerId target) const;
 
   Context& context_;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -21,6 +22,9 @@ constexpr auto disk_measure_pause = std::chrono::seconds(1);
 constexpr auto progress_patience = std::chrono::seconds(5);
 /// How often the leader sends its view. With every heartbeat would be too much.
 constexpr auto view_interval = std::chrono::milliseconds(250);
+/// How often a peer checks its connections, its leader and the condition of its disk.
+constexpr auto health_check_pause = std::chrono::milliseconds(500);
+constexpr auto leaderless_log_delay = std::chrono::seconds(10);
 
 /// A follower hears only from the leader. It takes the members from its own logs.
 void merge_leaders_row(const port::PeerView& told, const port::ClusterView& leaders, PeerId self,
@@ -28,7 +32,10 @@ void merge_leaders_row(const port::PeerView& told, const port::ClusterView& lead
   peer.has = told.has;
   peer.lacks_bytes = told.lacks_bytes;
   if (peer.problem == PeerProblem::none) peer.problem = told.problem;
+  peer.cut_off_from = told.cut_off_from;
   if (peer.server.id == self) return;
+  peer.is_disk_slow = told.is_disk_slow;
+  peer.is_disk_low = told.is_disk_low;
   peer.progress = told.progress;
   if (peer.stage == port::PeerStage::member && told.stage == port::PeerStage::damaged)
     peer.stage = told.stage;
@@ -58,6 +65,14 @@ void PeerHealth::poll() {
   const PeerProblem problem = own_problem();
   const bool is_disk = problem == PeerProblem::disk_full || problem == PeerProblem::disk_stalled;
   if (is_disk || problem == PeerProblem::none) log_change(context.self, problem);
+  if (context.now < check_at_) return;
+  check_at_ = context.now + health_check_pause;
+  const DiskCondition disk = context.disk_health->condition(context.now);
+  if (disk.is_low && !storage.is_retrying()) storage.refresh();
+  if (disk.is_low) context.disk_health->note_room(context.now, storage.send_room());
+  log_disk(context.self, disk.is_slow, disk.is_low);
+  log_leader();
+  if (!context.is_spread()) links.measure();
 }
 
 PeerProblem PeerHealth::own_problem() const {
@@ -80,10 +95,47 @@ void PeerHealth::log_change(PeerId peer, PeerProblem problem) {
   if (context.is_spread()) return;  // the root reports the problems of peers, and a shard logs why it stops
   Logged& logged = logged_[peer];
   if (problem == logged.problem || context.now < logged.quiet_until) return;
-  logged = {problem, context.now + problem_log_pause};
+  logged.problem = problem;
+  logged.quiet_until = context.now + problem_log_pause;
+  if (problem == PeerProblem::none) return log(LogLevel::info, peer, "has recovered");
+  log(LogLevel::warning, peer, explain(problem));
+}
+
+void PeerHealth::log_disk(PeerId peer, bool is_slow, bool is_low) {
+  if (services_.context.is_spread()) return;
+  Logged& logged = logged_[peer];
+  if (std::exchange(logged.is_disk_slow, is_slow) != is_slow)
+    log(is_slow ? LogLevel::warning : LogLevel::info, peer,
+        is_slow ? slow_disk_text : "no longer has a slow disk");
+  if (std::exchange(logged.is_disk_low, is_low) != is_low)
+    log(is_low ? LogLevel::warning : LogLevel::info, peer,
+        is_low ? low_disk_text : "no longer reports a lack of disk space");
+}
+
+void PeerHealth::log(LogLevel level, PeerId peer, std::string_view text) const {
+  const Context& context = services_.context;
   const std::string name = peer == context.self ? "this peer " : "peer " + std::to_string(peer.value) + " ";
-  if (problem == PeerProblem::none) return context.observer->log(LogLevel::info, name + "has recovered");
-  context.observer->log(LogLevel::warning, name + std::string(explain(problem)));
+  context.observer->log(level, name + std::string(text));
+}
+
+/// A stopped replica learns of no leader, and neither does one that is not a member.
+void PeerHealth::log_leader() {
+  const Context& context = services_.context;
+  if (data_.is_stopped() || find_server(data_.group->members(), context.self) == nullptr) {
+    leaderless_since_ = SteadyTime::never();
+  } else if (data_.group->leading() || members_.recent_report(data_shard, data_.group->leader()) != nullptr) {
+    leaderless_since_ = SteadyTime::never();
+    if (std::exchange(is_leaderless_logged_, false))
+      context.observer->log(LogLevel::info, data_.name + " shard: has a leader again");
+  } else {
+    leaderless_since_ = std::min(leaderless_since_, context.now);
+    if (context.now - leaderless_since_ < leaderless_log_delay || std::exchange(is_leaderless_logged_, true))
+      return;
+    context.observer->log(LogLevel::warning,
+                          data_.name +
+                              " shard: this peer has heard from no leader for 10 s; check that a "
+                              "majority of the shard's peers runs and is reachable");
+  }
 }
 
 void PeerHealth::view_for_followers(port::ClusterView& view) {
@@ -99,7 +151,10 @@ void PeerHealth::view_for_followers(port::ClusterView& view) {
     peer.problem = problem_of(id);
     // The start of a snapshot has its own log line.
     if (id != view.self && peer.problem != PeerProblem::receiving_snapshot) log_change(id, peer.problem);
+    if (id != view.self) log_disk(id, peer.is_disk_slow, peer.is_disk_low);
   }
+  if (!services_.context.is_spread()) links.update(view);
+  for (port::PeerView& peer : view.peers) peer.cut_off_from = links.cut_off_from(peer.server.id);
   leaders_view_ = view;
   leaders_view_at_ = services_.context.now;
 }
@@ -156,7 +211,8 @@ Reachability PeerHealth::reachability_of(PeerId peer, bool expects_messages) con
 }
 
 void PeerHealth::take_view(const port::StatusReport& report) {
-  if (!report.view || report.view->peers.empty()) return;
+  // The view in a follower's report does not name its sender.
+  if (!report.view || report.view->peers.empty() || report.view->self == PeerId(0)) return;
   leaders_view_ = *report.view;
   leaders_view_at_ = services_.context.now;
   const port::PeerView* const self = row_of(*report.view, services_.context.self);
@@ -206,7 +262,9 @@ port::PeerView PeerHealth::describe(const port::Server& server) const {
   if (const auto heard = members_.heard_at(server.id))
     peer.silent_for =
         std::chrono::duration_cast<Milliseconds>(std::max(services_.context.now, *heard) - *heard);
+  std::optional<port::DiskReport> disk;
   if (server.id == services_.context.self) {
+    disk = services_.storage.report(services_.context.now);
     peer.progress = data_.progress();
     if (data_.group->leading()) peer.has = data_.group->last();
   } else if (data_.group->leading()) {
@@ -217,7 +275,10 @@ port::PeerView PeerHealth::describe(const port::Server& server) const {
       peer.lacks_bytes += found->second;
     const PeerReport* const report = peers.report_of(server.id);
     if (report != nullptr && report->status.view) peer.progress = report->status.view->progress;
+    if (report != nullptr && services_.context.is_recent(report->at)) disk = report->status.disk;
   }
+  peer.is_disk_slow = disk && disk->is_slow;
+  peer.is_disk_low = disk && disk->is_low;
   return peer;
 }
 
@@ -242,6 +303,7 @@ port::ClusterView PeerHealth::view() const {
     if (id == PeerId(0)) continue;
     if (leads || id == view.self || id == view.serving) peer.reachability = reachability_of(id, true);
     if (peer.reachability == Reachability::reachable) peer.problem = problem_of(id);
+    if (leads) peer.cut_off_from = links.cut_off_from(id);
     const port::PeerView* const told = was_told ? row_of(leaders, id) : nullptr;
     if (told == nullptr) continue;
     merge_leaders_row(*told, leaders, view.self, peer);

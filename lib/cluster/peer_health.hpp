@@ -3,8 +3,10 @@
 
 #include <cstdint>
 #include <map>
+#include <string_view>
 
 #include "cluster/cluster_members.hpp"
+#include "cluster/link_monitor.hpp"
 #include "shard/shard_runner.hpp"
 
 namespace peerq::node {
@@ -13,9 +15,13 @@ namespace peerq::node {
 class PeerHealth {
  public:
   PeerHealth(ShardRunner& shard, const ClusterMembers& members) noexcept
-      : services_(shard.services), view_(shard.view), data_(shard.replica), members_(members) {}
+      : links(shard.services.context, shard.replica),
+        services_(shard.services),
+        view_(shard.view),
+        data_(shard.replica),
+        members_(members) {}
 
-  /// Logs a change of this peer's own problem.
+  /// Measures this peer's disk and connections, and logs the changes of its own health.
   void poll();
   port::PeerProblem own_problem() const;
 
@@ -26,11 +32,15 @@ class PeerHealth {
   /// What this peer knows of the cluster, including what the leader has reported.
   port::ClusterView view() const;
 
+  LinkMonitor links;
+
  private:
-  /// The problem that was last logged for a peer.
+  /// What was last logged for a peer.
   struct Logged {
     port::PeerProblem problem = port::PeerProblem::none;
     SteadyTime quiet_until;
+    bool is_disk_slow = false;
+    bool is_disk_low = false;
   };
   /// When a follower last applied something, or had nothing to apply.
   struct Progress {
@@ -46,6 +56,9 @@ class PeerHealth {
   port::PeerProblem problem_of(PeerId peer) const;
   void track_progress(const port::PeerView& peer);
   void log_change(PeerId peer, port::PeerProblem problem);
+  void log_disk(PeerId peer, bool is_slow, bool is_low);
+  void log_leader();
+  void log(LogLevel level, PeerId peer, std::string_view text) const;
 
   const ShardServices& services_;
   NodeView& view_;
@@ -56,6 +69,10 @@ class PeerHealth {
   /// The term in which `progress_` was collected.
   Term term_;
   SteadyTime measure_disk_at_;
+  SteadyTime check_at_;
+  /// Since when the shard has had no leader, and whether that has been logged.
+  SteadyTime leaderless_since_ = SteadyTime::never();
+  bool is_leaderless_logged_ = false;
   /// The leader's last view, which may be this peer's own, and when it was made or received.
   port::ClusterView leaders_view_;
   SteadyTime leaders_view_at_;

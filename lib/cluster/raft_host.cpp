@@ -202,6 +202,7 @@ bool RaftHost::poll() {
       if (group.wake_at() <= context_.now) group.wake(context_.now, update);
     });
     if (group.leading() && is_due) send_heartbeats();
+    status.poll_catch_up();
     has_had_leader_ = has_had_leader_ || group.leader() != PeerId();
   }
   // `Shutdown` chooses the next leader from the status.

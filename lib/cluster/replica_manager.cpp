@@ -75,8 +75,8 @@ void ReplicaManager::move_to_preferred(const engine::ShardPlace& place) {
   const PeerId target = port::member_id(preferred->id);
   const ClusterMembers& members = raft_.members;
   const PeerReport* const report = members.recent_report(shard_.replica.id, target);
-  if (target == context_.self || report == nullptr || !report->status.may_lead || report->status.is_full ||
-      !members.votes_on_all(target) || members.is_drained(target))
+  if (target == context_.self || report == nullptr || !report->status.may_lead ||
+      leadership_.is_worse_off(report->status) || !members.votes_on_all(target) || members.is_drained(target))
     return;
   raft_.idle.wake();
   transfer_at_ = context_.now + preferred_transfer_pause;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "cluster/peer_problems.hpp"
@@ -56,7 +57,8 @@ port::StatusReport StatusExchange::own_report() const {
                          .digest = check.digest.value_or(StateDigest()),
                          .is_full = shard_.services.storage.is_full_or_stalled(context_.now),
                          .wall = context_.clock->wall(),
-                         .problem = health_.own_problem()};
+                         .problem = health_.own_problem(),
+                         .disk = shard_.services.storage.report(context_.now)};
   // The catalog's progress is for the `AccessBarrier`. Peers of older versions never get it.
   if (replica_.id == data_shard || shard_.view.catalog().shards->is_used())
     own.view.emplace().progress = replica_.progress();
@@ -153,7 +155,27 @@ void StatusExchange::on_report(PeerId from, const port::StatusReport& report) {
   }
   if (report.is_agreed && check.digest && *check.digest != report.digest)
     return shard_.stop(state_differs(check));
-  context_.send(from, {replica_.id, own_report()});
+  port::StatusReport own = own_report();
+  if (own.view) health_.links.report(*own.view);
+  context_.send(from, {replica_.id, std::move(own)});
+}
+
+/// A report travels behind the entries that were sent before it, so it may be seconds old. What the leader
+/// had heard from this peer at that moment tells the true lag. `compared_at` is what it had applied within
+/// the second before, which in a new term may be much less than is committed.
+void StatusExchange::poll_catch_up() {
+  if (shard_.view[replica_.id].caught_up_at) return;
+  if (!replica_.serves) {
+    const PeerReport* const leader = recent_report(replica_.group->leader());
+    if (leader == nullptr) return;
+    const port::StatusReport& report = leader->status;
+    const bool is_older_version = report.term == Term(0);
+    if (is_older_version ? report.compared_at == LogIndex(0) : report.term != replica_.group->term()) return;
+    if (std::exchange(first_report_term_, report.term) != report.term) first_report_last_ = report.last;
+    const LogIndex goal = std::max(first_report_last_, report.compared_at);
+    if (replica_.machine->applied() < goal || (!is_older_version && report.acknowledged < goal)) return;
+  }
+  shard_.view.edit().caught_up_at = context_.now;
 }
 
 /// Within a term no acknowledged entry is ever removed. The peer may have forgotten votes too, so it stays

@@ -31,6 +31,8 @@ class StatusExchange {
   /// A stopped shard takes no part in Raft, but still tells the leader why.
   void on_report_while_stopped(PeerId from, const port::StatusReport& report);
 
+  /// Sets `ShardStatus::caught_up_at` when it is due.
+  void poll_catch_up();
   /// Gives the leader's stamper the median of the voters' wall clocks.
   void compare_clocks() const;
   /// For the catalog: how far this peer can rely on its copy of the users.
@@ -46,6 +48,9 @@ class StatusExchange {
   Replica& replica_;
   PeerContacts& contacts_;
   PeerHealth& health_;
+  /// The leader's term, and the end of its log when it first reported to this peer in that term.
+  Term first_report_term_;
+  LogIndex first_report_last_;
 };
 
 }  // namespace peerq::node

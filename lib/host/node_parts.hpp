@@ -8,6 +8,7 @@
 
 #include "call/node_budgets.hpp"
 #include "call/service.hpp"
+#include "host/disk_health.hpp"
 #include "peerq/port/clock_records.hpp"
 #include "peerq/port/consensus.hpp"
 
@@ -38,6 +39,8 @@ struct NodeResources : Environment {
   /// Of a root: its peer can store replicas of spread shards.
   bool has_replica_stores = false;
   NodeBudgets budgets = {};
+  /// The root and its replicas share it.
+  std::shared_ptr<DiskHealth> disk_health = std::make_shared<DiskHealth>();
   /// Without them, lease time does not count the time that the node was closed.
   std::shared_ptr<port::ClockRecords> clock_records = nullptr;
   /// Runs the store's steps, commits and reads, so that stores work in parallel. Null for the root, which

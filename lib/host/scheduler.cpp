@@ -215,7 +215,10 @@ void Scheduler::gather(StrandGroup& group, Runner runner) {
 /// Blocks on the disk, then runs a round for the shards that waited. Returns as `finish`.
 bool Scheduler::commit(StrandGroup& group, Runner runner) {
   gather(group, runner);
-  if (group.writer_.commit() == errc::storage_full) group.storage_.note_full();
+  const SteadyTime began = clock_->steady();
+  const errc result = group.writer_.commit();
+  if (result == errc::ok) group.storage_.note_commit(began);
+  if (result == errc::storage_full) group.storage_.note_full();
   note_progress(group);
   Round round;
   for (Strand* strand : group.strands_) {

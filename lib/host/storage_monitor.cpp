@@ -1,6 +1,7 @@
 #include "host/storage_monitor.hpp"
 
 #include <algorithm>
+#include <chrono>
 #include <string>
 
 namespace peerq::node {
@@ -43,17 +44,37 @@ bool StorageMonitor::await_surplus(std::uint64_t bytes) noexcept {
   return true;
 }
 
-bool StorageMonitor::is_full_or_stalled(SteadyTime now) const {
-  return !accepts_sends() || now - writer_.busy_since() >= stall_timeouts * resources_.election_timeout;
+bool StorageMonitor::is_stalled(SteadyTime now) const {
+  return now - writer_.busy_since() >= stall_timeouts * resources_.election_timeout;
+}
+
+port::DiskReport StorageMonitor::report(SteadyTime now) const {
+  const auto capped = [](std::uint64_t value) {
+    return static_cast<std::uint16_t>(
+        std::min<std::uint64_t>(value, std::numeric_limits<std::uint16_t>::max()));
+  };
+  const DiskCondition disk = resources_.disk_health->condition(now);
+  const auto busy = std::chrono::duration_cast<Milliseconds>(now - std::min(now, writer_.busy_since()));
+  return {.write_ms = capped(static_cast<std::uint64_t>(std::max(disk.worst_write, busy).count())),
+          .room_mib = capped(send_room() >> 20),
+          .is_slow = disk.is_slow,
+          .is_low = disk.is_low};
+}
+
+bool StorageMonitor::find_room(std::uint64_t bytes) {
+  if (has_room(bytes)) return true;
+  if (!is_retrying()) refresh();  // another program may have freed space
+  request_checkpoints();
+  if (has_room(bytes)) return true;
+  // The trim after a checkpoint waits for the next write, and none may come while sends are refused.
+  writer_.hurry();
+  return false;
 }
 
 Error StorageMonitor::check_room(std::size_t bytes) {
-  if (has_room(bytes)) return {};
-  if (!is_retrying()) refresh();  // another program may have freed space
-  request_checkpoints();
-  if (has_room(bytes)) return {};
-  // The trim after a checkpoint waits for the next write, and none may come while sends are refused.
-  writer_.hurry();
+  if (find_room(bytes)) return {};
+  resources_.disk_health->note_refusal(resources_.clock->steady(),
+                                       LogWriter::room_of(bytes) + pending_bytes(), !accepts_sends());
   const std::string limit = resources_.store->capacity_limit();
   return {errc::storage_full, limit.empty() ? limit : "there is no room for more data: " + limit};
 }
@@ -110,7 +131,7 @@ std::uint64_t StorageMonitor::pending_bytes() const {
 bool StorageMonitor::has_room(std::uint64_t bytes) const {
   if (bytes == 0 || !accepts_sends()) return accepts_sends();
   const std::uint64_t needed = LogWriter::room_of(bytes) + pending_bytes();
-  return needed <= send_room_.load(std::memory_order_relaxed) && resources_.store->claim_room(needed);
+  return needed <= send_room() && resources_.store->claim_room(needed);
 }
 
 void StorageMonitor::set_accepts_sends(bool accepts) {

@@ -10,6 +10,7 @@
 #include "host/log_writer.hpp"
 #include "host/node_parts.hpp"
 #include "host/table_lock.hpp"
+#include "peerq/port/peer_network.hpp"
 
 namespace peerq::node {
 
@@ -37,6 +38,10 @@ class StorageMonitor {
   void refresh();
   /// A write found no space: sends are refused until `refresh` finds some.
   void note_full() { set_accepts_sends(false); }
+  /// A commit has just succeeded.
+  void note_commit(SteadyTime began) {
+    resources_.disk_health->note_commit(began, resources_.clock->steady());
+  }
 
   bool accepts_sends() const noexcept { return accepts_sends_.load(std::memory_order_relaxed); }
   /// Whether a commit or a checkpoint waits for space.
@@ -47,12 +52,20 @@ class StorageMonitor {
   }
   /// Whether `Growth::leases` can be refused at all.
   bool limits_leases() const noexcept { return lease_room_.load(std::memory_order_relaxed) != unlimited; }
-  /// Whether the disk is full, or a commit has taken several election timeouts.
-  bool is_full_or_stalled(SteadyTime now) const;
+  /// Whether the commit in progress has taken several election timeouts.
+  bool is_stalled(SteadyTime now) const;
+  bool is_full_or_stalled(SteadyTime now) const { return !accepts_sends() || is_stalled(now); }
+  /// The space for new data, as of the last `refresh`.
+  std::uint64_t send_room() const noexcept { return send_room_.load(std::memory_order_relaxed); }
+  /// What this store tells the other peers about its disk.
+  port::DiskReport report(SteadyTime now) const;
 
   /// Whether `bytes` of new data fit, as of the last `refresh`. If so, it claims the space.
   bool has_room(std::uint64_t bytes) const;
-  /// Checks that `bytes` of new data fit; 0 stands for a small command. **Errors** storage_full.
+  /// As `has_room`, but if they do not fit it measures again and starts what may free some space.
+  bool find_room(std::uint64_t bytes);
+  /// Admits or refuses a request with `bytes` of new data; 0 stands for a small command.
+  /// **Errors** storage_full.
   Error check_room(std::size_t bytes);
   /// Checks that the budget allows this growth. **Errors** storage_full.
   Error check(Growth growth, std::uint64_t amount);

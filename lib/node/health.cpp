@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <chrono>
 
+#include "cluster/cluster_members.hpp"
+#include "node/local_node.hpp"
 #include "node/shared_parts.hpp"
 #include "shard/node_view.hpp"
 
@@ -10,6 +12,20 @@ namespace peerq::node {
 namespace {
 
 constexpr auto healthy_commit_max = std::chrono::seconds(10);
+/// How long readiness waits for a shard to get a leader, and for the planner to give this peer another
+/// replica.
+constexpr auto readiness_patience = std::chrono::seconds(10);
+
+/// Whether a shard that has no replica on `self` has one on a peer that is no longer to store any.
+bool may_inherit_replica(const CatalogView& catalog, PeerId self) {
+  const auto is_orphan = [&catalog](const engine::ReplicaPlace& replica) {
+    return replica.stays() && !holds_shards(catalog.members, replica.peer);
+  };
+  return holds_shards(catalog.members, self) &&
+         std::ranges::any_of(catalog.shards->shards, [&](const engine::ShardPlace& shard) {
+           return shard.on(self) == nullptr && std::ranges::any_of(shard.replicas, is_orphan);
+         });
+}
 
 }  // namespace
 
@@ -46,6 +62,30 @@ Health health_of(const SharedParts& shared, PeerId self) {
     if (!is_served || !status.role.covers_access) return Health::no_quorum;
   }
   return Health::good;
+}
+
+bool has_caught_up(const LocalNode& node) {
+  if (!node.is_clustered()) return true;
+  const SteadyTime now = node.environment().clock->steady();
+  SteadyTime last_progress;
+  const auto is_caught_up = [&](const ShardStatus& status) {
+    last_progress = std::max(last_progress, status.caught_up_at.value_or(SteadyTime()));
+    return status.caught_up_at || status.role.serves;
+  };
+  const StatusBoard::Statuses root = node.root()->board()->all();
+  if (!is_caught_up(*root[catalog_shard.value]) || !is_caught_up(*root[data_shard.value])) return false;
+  const CatalogView& catalog = *root[catalog_shard.value]->catalog;
+  for (const engine::ShardPlace& shard : catalog.shards->shards) {
+    const engine::ReplicaPlace* const own = shard.on(node.self());
+    if (own == nullptr || own->is_lost) continue;
+    const RunningReplica replica = node.find(shard.id);
+    if (replica.host == nullptr || replica.name.replica != own->id) return false;
+    const auto status = replica.host->board()->get(data_shard);
+    if (is_caught_up(*status) || status->role.is_stopped()) continue;
+    if (status->raft == nullptr || now - status->raft->led_at < readiness_patience) return false;
+  }
+  // A peer that replaces another gets its replicas a few at a time, and their shards lack a vote until then.
+  return now - last_progress >= readiness_patience || !may_inherit_replica(catalog, node.self());
 }
 
 }  // namespace peerq::node

@@ -8,6 +8,7 @@
 
 namespace peerq::node {
 
+class LocalNode;
 struct SharedParts;
 struct ShardStatus;
 
@@ -15,7 +16,16 @@ struct ShardStatus;
 inline constexpr std::uint64_t healthy_room_min = std::uint64_t{16} << 10;
 
 /// The gravest condition of a node, in rising order.
-enum class Health : std::uint8_t { good, no_quorum, disk_stalled, disk_full, shard_stopped, failed, closed };
+enum class Health : std::uint8_t {
+  good,
+  catching_up,
+  no_quorum,
+  disk_stalled,
+  disk_full,
+  shard_stopped,
+  failed,
+  closed
+};
 
 /// The member that leads a replicated shard: `self`, or one that has reported within three election timeouts.
 /// Otherwise 0. A learner never campaigns, so its Raft group alone would name a lost leader for ever.
@@ -24,5 +34,10 @@ PeerId live_leader(const ShardStatus& status, PeerId self, SteadyTime now, Milli
 /// Never waits for a strand or the disk. A replica of a spread shard is judged by its disk alone, because
 /// other peers can serve its shard. **Thread** any.
 Health health_of(const SharedParts& shared, PeerId self);
+
+/// Whether the root and every replica that the shard map gives this peer have caught up with their leaders
+/// since they started, so that another peer can stop without stalling a shard. It waits only a while for a
+/// shard without a leader. Never waits for a strand or the disk. **Thread** any.
+bool has_caught_up(const LocalNode& node);
 
 }  // namespace peerq::node

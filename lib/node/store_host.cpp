@@ -209,7 +209,7 @@ Health StoreHost::check_health() {
   parts_->next_space_check.store(now + space_check_pause);
   Strand* const strand = &parts_->shard(data_shard).strand;
   strand->mailbox().push(
-      Task([&storage = parts_->shared.storage] { (void)storage.check_room(healthy_room_min); }));
+      Task([&storage = parts_->shared.storage] { (void)storage.find_room(healthy_room_min); }));
   guarded(environment().guard.get(), [&] { scheduler_->poke_on_lane(*strand); });
   return health;
 }

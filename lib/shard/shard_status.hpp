@@ -8,6 +8,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -140,6 +141,8 @@ struct ShardStatus {
   /// In how many terms this replica has seen a leader, and the last of them.
   std::uint64_t elections = 0;
   Term led_term;
+  /// When this replica first had nearly all that its leader has committed. It is never reset.
+  std::optional<SteadyTime> caught_up_at;
   /// Null if no other peer has the shard.
   std::shared_ptr<const RaftStatus> raft;
   /// Of the catalog.

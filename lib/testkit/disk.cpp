@@ -34,6 +34,7 @@ struct SimDisk::State {
   std::uint64_t life = 1;
   bool open = false;
   bool full = false;
+  std::optional<std::uint64_t> room;
   bool failing = false;
   errc failing_checkpoint = errc::ok;
   /// For those who come without a process.
@@ -154,7 +155,9 @@ class SimStore final : public port::Store {
   port::QueueMachine& queues(ShardId shard) noexcept override { return machines_->queues(shard); }
   Result<void> refresh(ShardId shard) override { return machines_->refresh(shard); }
   port::StoreUsage usage() override {
-    return {disk_->journal.live_bytes(), SimState::bytes(disk_->tables), !disk_->full};
+    port::StoreUsage out{disk_->journal.live_bytes(), SimState::bytes(disk_->tables), !disk_->full};
+    if (disk_->room) out.send_room = *disk_->room;
+    return out;
   }
   Result<std::unique_ptr<port::StateReceiver>> receive(ShardId shard) override {
     return machines_->receive(shard);
@@ -247,6 +250,7 @@ void SimDisk::kill() {
 
 void SimDisk::set_log_sync(Duration time) noexcept { state_->options.log_sync = time; }
 void SimDisk::set_full(bool full) noexcept { state_->full = full; }
+void SimDisk::set_room(std::optional<std::uint64_t> bytes) noexcept { state_->room = bytes; }
 void SimDisk::fail_next_sync() noexcept { state_->failing = true; }
 void SimDisk::fail_next_checkpoint(errc why) noexcept { state_->failing_checkpoint = why; }
 

@@ -158,5 +158,11 @@ struct Word {
     acknowledged @12 :UInt64;
     idle @13 :Bool;
     replicated @14 :Bool;
+    # Of DiskReport in port/peer_network.hpp, if `hasDisk`. They fill the last free bits of the first word.
+    hasDisk @15 :Bool;
+    diskSlow @16 :Bool;
+    diskLow @17 :Bool;
+    writeMs @18 :UInt16;
+    roomMib @19 :UInt16;
   }
 }

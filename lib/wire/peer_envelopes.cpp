@@ -111,6 +111,12 @@ struct WordWriter {
     out.setLast(standing.last.value);
     out.setAcknowledged(standing.acknowledged.value);
     if (standing.view) write_cluster(out.initView(), *standing.view);
+    if (!standing.disk) return;
+    out.setHasDisk(true);
+    out.setWriteMs(standing.disk->write_ms);
+    out.setRoomMib(standing.disk->room_mib);
+    out.setDiskSlow(standing.disk->is_slow);
+    out.setDiskLow(standing.disk->is_low);
   }
 };
 
@@ -171,6 +177,8 @@ port::StatusReport read_status_report(Word::Standing::Reader from, std::size_t w
                               .is_idle = from.getIdle(),
                               .is_replicated = from.getReplicated()};
   if (from.hasView()) read_cluster(from.getView(), words, standing.view.emplace());
+  if (from.getHasDisk())
+    standing.disk = {from.getWriteMs(), from.getRoomMib(), from.getDiskSlow(), from.getDiskLow()};
   return standing;
 }
 

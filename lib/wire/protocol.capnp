@@ -390,6 +390,10 @@ struct Cluster {
     # Of Reachability and PeerProblem in port/membership.hpp.
     reachability @14 :UInt8;
     problem @15 :UInt8;
+    diskSlow @16 :Bool;
+    diskLow @17 :Bool;
+    # If no peer of the list needs the pointers from here on, they are left out.
+    cutOffFrom @18 :List(UInt64);
   }
 }
 

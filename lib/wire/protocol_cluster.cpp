@@ -1,5 +1,7 @@
 // What is said of the cluster, in an answer of its own or between peers.
 
+#include <capnp/any.h>
+
 #include <algorithm>
 
 #include "wire/protocol_answer.hpp"
@@ -22,6 +24,41 @@ port::PeerProgress read_progress(auto from) {
   return {Term(from.getTerm()), LogIndex(from.getApplied()), {from.getDigestHigh(), from.getDigestLow()}};
 }
 
+bool needs_long_row(const port::PeerView& peer) { return !peer.cut_off_from.empty(); }
+
+/// The rows have only the pointer of their address unless one needs more, so their bytes stay what they were.
+capnp::List<capnp::AnyStruct>::Builder init_peers(schema::Cluster::Builder cluster,
+                                                  const std::vector<port::PeerView>& peers) {
+  constexpr std::uint16_t data_words = 9;
+  constexpr std::uint16_t all_pointers = 2;
+  static_assert(schema_words<schema::Cluster::Peer> == data_words + all_pointers);
+  const std::uint16_t pointers = std::ranges::any_of(peers, needs_long_row) ? all_pointers : 1;
+  return capnp::AnyStruct::Builder(cluster).getPointerSection()[0].initAsListOfAnyStruct(data_words, pointers,
+                                                                                         list_size(peers));
+}
+
+/// Touches the later pointers only if `needs_long_row`.
+void write_peer(schema::Cluster::Peer::Builder to, const port::PeerView& peer) {
+  to.setId(peer.server.id.value);
+  to.setRole(static_cast<std::uint8_t>(peer.server.role));
+  to.setStage(static_cast<std::uint8_t>(peer.stage));
+  to.setDrained(peer.drained);
+  to.setIsKnown(peer.has.has_value());
+  to.setHas(peer.has.value_or(LogIndex()).value);
+  to.setLacksBytes(peer.lacks_bytes);
+  to.setSilentMs(peer.silent_for.value_or(Milliseconds(-1)).count());
+  to.setReachability(static_cast<std::uint8_t>(peer.reachability));
+  to.setProblem(static_cast<std::uint8_t>(peer.problem));
+  to.setDiskSlow(peer.is_disk_slow);
+  to.setDiskLow(peer.is_disk_low);
+  to.setHasProgress(peer.progress.has_value());
+  if (peer.progress) write_progress(to, *peer.progress);
+  if (!peer.server.address.empty()) to.setAddress(to_text(peer.server.address));
+  if (peer.cut_off_from.empty()) return;
+  auto others = to.initCutOffFrom(list_size(peer.cut_off_from));
+  for (unsigned i = 0; i < others.size(); ++i) others.set(i, peer.cut_off_from[i].value);
+}
+
 }  // namespace
 
 port::PeerProblem read_problem(std::uint8_t number) noexcept {
@@ -31,7 +68,8 @@ port::PeerProblem read_problem(std::uint8_t number) noexcept {
 std::size_t guess_words(const port::ClusterView& cluster) noexcept {
   std::size_t words = schema_words<schema::Cluster> + 1;
   for (const port::PeerView& peer : cluster.peers)
-    words += schema_words<schema::Cluster::Peer> + words_of(peer.server.address.size() + 1);
+    words += schema_words<schema::Cluster::Peer> + words_of(peer.server.address.size() + 1) +
+             peer.cut_off_from.size();
   return words;
 }
 
@@ -40,23 +78,9 @@ void write_cluster(schema::Cluster::Builder out, const port::ClusterView& cluste
   out.setServing(cluster.serving.value);
   out.setLast(cluster.last.value);
   write_progress(out, cluster.progress);
-  auto peers = out.initPeers(list_size(cluster.peers));
-  for (unsigned i = 0; i < peers.size(); ++i) {
-    const port::PeerView& peer = cluster.peers[i];
-    peers[i].setId(peer.server.id.value);
-    peers[i].setRole(static_cast<std::uint8_t>(peer.server.role));
-    peers[i].setStage(static_cast<std::uint8_t>(peer.stage));
-    peers[i].setDrained(peer.drained);
-    peers[i].setIsKnown(peer.has.has_value());
-    peers[i].setHas(peer.has.value_or(LogIndex()).value);
-    peers[i].setLacksBytes(peer.lacks_bytes);
-    peers[i].setSilentMs(peer.silent_for.value_or(Milliseconds(-1)).count());
-    peers[i].setReachability(static_cast<std::uint8_t>(peer.reachability));
-    peers[i].setProblem(static_cast<std::uint8_t>(peer.problem));
-    peers[i].setHasProgress(peer.progress.has_value());
-    if (peer.progress) write_progress(peers[i], *peer.progress);
-    if (!peer.server.address.empty()) peers[i].setAddress(to_text(peer.server.address));
-  }
+  auto peers = init_peers(out, cluster.peers);
+  for (unsigned i = 0; i < peers.size(); ++i)
+    write_peer(peers[i].as<schema::Cluster::Peer>(), cluster.peers[i]);
 }
 
 void read_cluster(schema::Cluster::Reader from, std::size_t words, port::ClusterView& cluster) {
@@ -75,6 +99,10 @@ void read_cluster(schema::Cluster::Reader from, std::size_t words, port::Cluster
     out.reachability =
         enumerator(peer.getReachability(), port::Reachability::unreachable, "an unknown reachability");
     out.problem = read_problem(peer.getProblem());
+    out.is_disk_slow = peer.getDiskSlow();
+    out.is_disk_low = peer.getDiskLow();
+    require(peer.getCutOffFrom().size() <= 2 * limits::peers_max, "too many cut links");
+    for (const std::uint64_t other : peer.getCutOffFrom()) out.cut_off_from.emplace_back(other);
     out.drained = peer.getDrained();
     if (peer.getIsKnown()) out.has = LogIndex(peer.getHas());
     out.lacks_bytes = peer.getLacksBytes();

@@ -93,6 +93,13 @@ struct PeerView {
   /// Older versions send neither of these.
   Reachability reachability = Reachability::unknown;
   PeerProblem problem = PeerProblem::none;
+  /// As in `DiskReport`. They are not problems, because the peer keeps up, and because an older version would
+  /// read an unknown problem as `not_applying`.
+  bool is_disk_slow = false;
+  bool is_disk_low = false;
+  /// The peers that run but have no connection with this one. In a follower's report, the only row is its
+  /// own, and this lists all members that it is not connected to.
+  std::vector<PeerId> cut_off_from = {};
 
   friend bool operator==(const PeerView&, const PeerView&) = default;
 };

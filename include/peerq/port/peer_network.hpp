@@ -57,6 +57,20 @@ struct SnapshotChunk {
   SharedBytes bytes;
 };
 
+/// The condition of a peer's disk. A leader compares it with its own.
+struct DiskReport {
+  /// How long the recent commits have taken, or the one in progress if that is longer.
+  std::uint16_t write_ms = 0;
+  /// The space that is left for sends, rounded down. Both numbers stop at their maximum.
+  std::uint16_t room_mib = 0;
+  /// Its commits have been slow for several seconds.
+  bool is_slow = false;
+  /// It has recently refused a request for lack of space, although it is not full.
+  bool is_low = false;
+
+  friend bool operator==(const DiskReport&, const DiskReport&) = default;
+};
+
 /// A peer's status report for one shard. The leader sends its own with each heartbeat, and the other peers
 /// answer with theirs.
 struct StatusReport {
@@ -88,6 +102,9 @@ struct StatusReport {
   bool is_idle = false;
   /// Every member has acknowledged `last`, so no peer needs to keep the entries up to it for another.
   bool is_replicated = false;
+
+  /// Set by leaders and followers, but not by older versions.
+  std::optional<DiskReport> disk = {};
 };
 
 /// One message between peers about a shard.

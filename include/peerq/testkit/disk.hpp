@@ -64,6 +64,9 @@ class SimDisk {
   void set_log_sync(Duration time) noexcept;
   /// While `full` is true, commits and checkpoints get `storage_full`, and sends are refused.
   void set_full(bool full) noexcept;
+  /// Makes the disk nearly full: sends that need more than `bytes` are refused. Writes do not use the room
+  /// up. An empty value removes the limit.
+  void set_room(std::optional<std::uint64_t> bytes) noexcept;
   /// Makes the next log sync fail. The store is unusable afterwards.
   void fail_next_sync() noexcept;
   /// Makes the next checkpoint fail at its sync, leaving the tables unchanged. `errc::corrupt` simulates a

@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "api/calls.hpp"
 #include "cluster/peer_problems.hpp"
@@ -115,7 +116,12 @@ PeerStatus shown(port::PeerView&& peer, const port::ClusterView& cluster) {
   }
   out.silent_for = peer.silent_for;
   out.reachable = is_reachable(peer, cluster);
-  if (out.reachable.value_or(true)) out.problem = peer.problem;
+  if (out.reachable.value_or(true)) {
+    out.problem = peer.problem;
+    out.is_disk_slow = peer.is_disk_slow;
+    out.is_disk_low = peer.is_disk_low;
+  }
+  for (const PeerId other : peer.cut_off_from) out.cut_off_from.push_back(other.value);
   if (peer.progress) {
     out.term = peer.progress->term.value;
     out.applied = peer.progress->applied.value;
@@ -145,6 +151,17 @@ ShardSummary summary_of(const port::ShardView& shard) {
 }  // namespace
 
 std::string_view explanation_of(PeerProblem problem) noexcept { return node::explain(problem); }
+
+std::vector<std::string> warnings_of(const PeerStatus& peer) {
+  std::vector<std::string> warnings;
+  if (peer.is_disk_low) warnings.emplace_back(node::low_disk_text);
+  if (peer.is_disk_slow) warnings.emplace_back(node::slow_disk_text);
+  for (const std::uint64_t other : peer.cut_off_from) {
+    warnings.push_back(fmt::format(
+        "has no connection with peer {}, although both run; check the network between them", other));
+  }
+  return warnings;
+}
 
 Result<ClusterStatus> QueueService::cluster_status() {
   auto answer = detail::query(*state_, {.question = port::Question::cluster}, state_->call_timeout());

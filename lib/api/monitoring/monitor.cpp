@@ -52,6 +52,10 @@ Result<void> add_shard_metrics(const ShardProbe& probe, Metrics& out) {
   const port::StoreUsage& usage = reading->usage;
   out.disk.used_bytes += usage.log_bytes + usage.state_bytes;
   out.disk.send_room_bytes = std::min(out.disk.send_room_bytes, usage.send_room);
+  out.disk.is_slow = reading->disk.is_slow;
+  out.disk.is_low = reading->disk.is_low;
+  out.disk.refusals = reading->disk.refusals;
+  out.links.insert(out.links.end(), reading->links.begin(), reading->links.end());
   return {};
 }
 
@@ -77,11 +81,14 @@ Readiness readiness_of_node(const NodeState& state) {
     case Health::disk_full: return not_ready("no disk space: the disk or max_disk_bytes is full");
     case Health::disk_stalled: return not_ready("a write to the disk has taken more than 10 s");
     case Health::no_quorum:
+    case Health::catching_up:
     case Health::good: break;
   }
   if (state.core().is_outsider()) return not_ready("this peer is not a member of the cluster");
   if (health == Health::no_quorum || !state.core().reaches_leader())
     return not_ready("no quorum: this peer is not in contact with a leader");
+  if (health == Health::catching_up)
+    return not_ready("catching up: this peer is behind the leader of a shard");
   return {.alive = true, .ready = true};
 }
 
@@ -111,6 +118,7 @@ Result<Metrics> NodeMonitor::collect(const MetricsOptions& options, SteadyTime d
         survey_.run(queue_shards, *catalog, root->environment().clock->steady(), options.max_queues, out);
     if (!surveyed) return surveyed.error();
   }
+  out.spread_shards = catalog->shards->shards.size();
   const node::Meters& meters = *root->environment().meters;
   add_user_metrics(meters, *catalog->permissions, options.max_users, out);
   out.send_latency = histogram_of(meters.send_latency);
@@ -121,10 +129,13 @@ Result<Metrics> NodeMonitor::collect(const MetricsOptions& options, SteadyTime d
   return out;
 }
 
-node::Health NodeMonitor::health() const {
+node::Health NodeMonitor::health() {
   node::Health gravest = parts_.node->root()->check_health();
   for (const node::RunningReplica& replica : parts_.node->replicas())
     gravest = std::max(gravest, replica.host->check_health());
+  if (gravest != node::Health::good || has_caught_up_.load()) return gravest;
+  if (!node::has_caught_up(*parts_.node)) return node::Health::catching_up;
+  has_caught_up_.store(true);
   return gravest;
 }
 

@@ -1,6 +1,7 @@
 #pragma once
 // Collects the metrics and the readiness of a peer from its root and its replicas of spread shards.
 
+#include <atomic>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -26,13 +27,15 @@ class NodeMonitor {
   /// **Errors** closed, timeout.
   Result<Metrics> collect(const MetricsOptions& options, SteadyTime deadline);
   /// Never blocks.
-  node::Health health() const;
+  node::Health health();
 
  private:
   const MonitorDependencies parts_;
   /// Held while `survey_` runs.
   std::mutex mutex_;
   QueueSurvey survey_;
+  /// It is never reset, so that neither load nor the move of a replica makes a ready peer unready.
+  std::atomic<bool> has_caught_up_{false};
 };
 
 }  // namespace peerq::detail

@@ -69,6 +69,16 @@ void add_raft_figures(const node::ShardRunner& runner, ShardMetrics& out) {
   }
 }
 
+std::vector<LinkMetrics> links_of(const node::ShardRunner& catalog) {
+  const node::Context& context = catalog.services.context;
+  std::vector<LinkMetrics> links;
+  for (const port::Server& member : catalog.replica.group->members()) {
+    if (member.id != context.self)
+      links.push_back({member.id.value, context.network->unsent_bytes(member.id).has_value()});
+  }
+  return links;
+}
+
 ShardReading reading_of(const node::ShardRunner& runner) {
   const node::Context& context = runner.services.context;
   const node::Replica& replica = runner.replica;
@@ -77,8 +87,10 @@ ShardReading reading_of(const node::ShardRunner& runner) {
   out.shard.is_stopped = replica.is_stopped();
   out.shard.applied = replica.machine->applied().value;
   if (replica.id == data_shard) out.usage = context.store->usage();
+  out.disk = context.disk_health->condition(context.now);
   if (replica.group != nullptr) {
     add_raft_figures(runner, out.shard);
+    if (replica.id == catalog_shard) out.links = links_of(runner);
   } else if (!replica.is_stopped()) {
     out.shard.leader = peer_of_member(runner, context.self).value;
     out.shard.is_leader = true;

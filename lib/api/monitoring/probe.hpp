@@ -14,6 +14,10 @@ struct ShardReading {
   ShardMetrics shard;
   /// Only for a data shard: its store.
   port::StoreUsage usage;
+  /// Of the whole peer.
+  node::DiskCondition disk;
+  /// Only for the catalog.
+  std::vector<LinkMetrics> links;
 };
 
 /// **Errors** of each method: closed; timeout. **Thread** any; the methods block.

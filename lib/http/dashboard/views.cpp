@@ -61,7 +61,9 @@ Json view_of_peer(const PeerStatus& peer) {
   view["lag"] = scalar(peer.lag);
   view["silent_for"] = scalar(peer.silent_for);
   view["reachable"] = scalar(peer.reachable);
-  view["problem"] = explanation_of(peer.problem);
+  const auto warnings = warnings_of(peer);
+  const bool only_warns = peer.problem == PeerProblem::none && !warnings.empty();
+  view["problem"] = only_warns ? std::string_view(warnings.front()) : explanation_of(peer.problem);
   return view;
 }
 

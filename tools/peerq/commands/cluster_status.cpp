@@ -14,6 +14,25 @@ namespace peerq::tool {
 
 namespace {
 
+/// A warning is shown only in place of "ok".
+std::string peer_health_text(const PeerStatus& peer) {
+  std::string health = health_text(peer.reachable, peer.problem);
+  if (health != "ok") return health;
+  if (peer.is_disk_low) return "disk_low";
+  if (peer.is_disk_slow) return "disk_slow";
+  return peer.cut_off_from.empty() ? health : "link_cut";
+}
+
+std::string name_in_notes(const PeerStatus& peer) {
+  return fmt::format("peer {} at {}", peer.id, peer.address);
+}
+
+std::vector<std::string> warning_notes(const PeerStatus& peer) {
+  std::vector<std::string> notes = warnings_of(peer);
+  for (std::string& note : notes) note.insert(0, name_in_notes(peer) + " ");
+  return notes;
+}
+
 Json row_of(const PeerStatus& peer) {
   Json row{{"peer", peer.id},
            {"address", peer.address},
@@ -28,7 +47,7 @@ Json row_of(const PeerStatus& peer) {
   row["term"] = or_null(peer.term);
   row["applied"] = or_null(peer.applied);
   row["digest"] = or_null(peer.digest);
-  row["health"] = health_text(peer.reachable, peer.problem);
+  row["health"] = peer_health_text(peer);
   return row;
 }
 
@@ -37,6 +56,8 @@ Json json_row_of(const PeerStatus& peer, const ClusterStatus& status) {
   const std::string trouble = trouble_of(peer);
   row["reachable"] = peer.reachable ? Json(*peer.reachable) : Json();
   row["problem"] = trouble.empty() ? Json() : Json(trouble);
+  row["warnings"] = warning_notes(peer);
+  row["cut_off_from"] = peer.cut_off_from;
   row["has_leader"] = status.has_leader;
   row["has_quorum"] = status.has_quorum;
   row.update(shard_counts_of(status, peer.id));
@@ -76,6 +97,7 @@ void print_peers(const Common& common, const ClusterStatus& status) {
   for (const PeerStatus& peer : status.peers) {
     rows.push_back(common.json ? json_row_of(peer, status) : text_row_of(peer, status));
     if (const std::string trouble = trouble_of(peer); !trouble.empty()) notes += "\n" + printable(trouble);
+    for (const std::string& warning : warning_notes(peer)) notes += "\n" + printable(warning);
   }
   if (!digests_agree(status))
     notes += "\nPeers at the same applied entry have different digests; one of them is corrupt";
@@ -102,7 +124,7 @@ std::string health_text(std::optional<bool> reachable, PeerProblem problem) {
 }
 
 std::string trouble_of(const PeerStatus& peer) {
-  const std::string name = fmt::format("peer {} at {}", peer.id, peer.address);
+  const std::string name = name_in_notes(peer);
   if (!peer.reachable.value_or(true)) {
     if (peer.is_this) return name + " hears the leader, but the leader does not hear it";
     if (!peer.silent_for) return name + " is unreachable";
