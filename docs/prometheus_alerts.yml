@@ -26,6 +26,33 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "No peer leads shard {{ $labels.shard }}"
+      - alert: PeerqSpreadShardMissing
+        # A shard whose peers are all down has no series of its own.
+        expr: >-
+          max by (job) (peerq_spread_shards)
+          > (count by (job) (count by (job, shard) (peerq_shard_leader{shard=~"data-.+"}))
+             or 0 * max by (job) (peerq_spread_shards))
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No replica of a spread shard runs; see peerq cluster status"
+      - alert: PeerqLinkCut
+        expr: peerq_peer_connected == 0 and on (job, peer) max by (job, peer) (peerq_peer_connected) == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has no connection to peer {{ $labels.peer }}, which others reach"
+      - alert: PeerqDiskSlow
+        expr: peerq_disk_slow == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Writes to the disk of {{ $labels.instance }} take 100 ms or more"
+      - alert: PeerqDiskRefusesSends
+        expr: peerq_disk_low == 1 or increase(peerq_disk_refusals_total[5m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has refused requests for lack of disk space"
       - alert: PeerqFrequentElections
         expr: increase(peerq_shard_elections_total[15m]) > 4
         labels: {severity: warning}

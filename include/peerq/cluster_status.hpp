@@ -65,6 +65,8 @@ struct PeerStatus {
   bool is_disk_low = false;
   /// The peers that run, as this one does, but have had no connection with it for several seconds.
   std::vector<std::uint64_t> cut_off_from = {};
+  /// The peer's `ClusterOptions::zone`. Empty if it has none, or the cluster has not recorded it yet.
+  std::string zone = {};
 };
 
 /// Returns the cause and the remedy of a slow or nearly full disk and of each cut link, worded to follow
@@ -154,6 +156,18 @@ struct ClusterStatus {
     return true;
   }
 };
+
+/// What would stop if all peers of one zone were lost now.
+struct ZoneRisk {
+  std::string zone = {};
+  /// The cluster's voters would have no majority.
+  bool stops_cluster = false;
+  /// The spread shards that would have no majority.
+  std::vector<std::uint32_t> shards = {};
+};
+
+/// Returns the zones whose loss would stop something that works now, in the order of their names.
+PEERQ_API std::vector<ZoneRisk> zone_risks(const ClusterStatus& status);
 
 struct ShardRecoveryOptions {
   /// The peer from whose replica the shard continues. It may be 0 if only one has survived.

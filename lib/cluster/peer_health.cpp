@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "cluster/peer_problems.hpp"
+#include "peerq/engine/catalog/members.hpp"
 
 namespace peerq::node {
 
@@ -259,6 +260,7 @@ port::PeerView PeerHealth::describe(const port::Server& server) const {
   if (peer.stage == port::PeerStage::member && members_.has_lost_shard(server.id))
     peer.stage = port::PeerStage::damaged;
   peer.drained = members_.is_drained(server.id);
+  peer.zone = engine::zone_of(members_.desired(), server.id);
   if (const auto heard = members_.heard_at(server.id))
     peer.silent_for =
         std::chrono::duration_cast<Milliseconds>(std::max(services_.context.now, *heard) - *heard);

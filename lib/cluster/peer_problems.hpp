@@ -37,8 +37,8 @@ constexpr std::string_view explain(port::PeerProblem problem) noexcept {
 // The same for the conditions that are not problems.
 
 inline constexpr std::string_view slow_disk_text =
-    "has a slow disk, on which a write takes 100 ms or more; check the disk. Peers with much faster disks lead "
-    "in its place";
+    "has a slow disk, on which a write takes 100 ms or more; check the disk. Peers with much faster disks "
+    "lead in its place";
 inline constexpr std::string_view low_disk_text =
     "has recently refused a request for lack of disk space; free space there or raise max_disk_bytes "
     "(--max-disk). Peers with much more space lead in its place";

@@ -59,6 +59,7 @@ port::StatusReport StatusExchange::own_report() const {
                          .wall = context_.clock->wall(),
                          .problem = health_.own_problem(),
                          .disk = shard_.services.storage.report(context_.now)};
+  if (replica_.id == catalog_shard) own.zone = context_.zone;
   // The catalog's progress is for the `AccessBarrier`. Peers of older versions never get it.
   if (replica_.id == data_shard || shard_.view.catalog().shards->is_used())
     own.view.emplace().progress = replica_.progress();

@@ -32,6 +32,8 @@ struct NodeResources : Environment {
   /// Null for a node that is not in a cluster.
   std::shared_ptr<port::PeerNetwork> network = nullptr;
   Milliseconds election_timeout{300};
+  /// See `ClusterOptions::zone`.
+  std::string zone = {};
   engine::EntryVersions entry_versions = {};
   std::uint64_t max_waiting_bytes = limits::max_waiting_bytes_default;
   /// Null for a root.

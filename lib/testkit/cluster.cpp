@@ -116,6 +116,7 @@ struct SimCluster::Machine {
   std::optional<Node> ended;
   std::weak_ptr<port::PeerListener> listener;
   engine::EntryVersions versions;
+  std::string zone;
   /// Raised when a process ends: what was said to it is lost.
   std::uint64_t life = 0;
 
@@ -301,6 +302,7 @@ Result<void> SimCluster::start(std::size_t peer) {
   parts.call_timeout = options_.node.call_timeout;
   parts.log_cache_bytes = options_.log_cache_bytes;
   parts.entry_versions = machine.versions;
+  parts.zone = machine.zone;
   if (options_.spread) {
     parts.spread = machine.replicas->start_process();
     count_tasks(parts);
@@ -392,6 +394,8 @@ void SimCluster::lose_replica(std::size_t peer, port::ReplicaName replica) {
 void SimCluster::set_versions(std::size_t peer, const engine::EntryVersions& versions) {
   machines_.at(peer)->versions = versions;
 }
+
+void SimCluster::set_zone(std::size_t peer, std::string zone) { machines_.at(peer)->zone = std::move(zone); }
 
 bool SimCluster::runs(std::size_t peer) const noexcept { return machines_[peer]->node.has_value(); }
 

@@ -164,5 +164,7 @@ struct Word {
     diskLow @17 :Bool;
     writeMs @18 :UInt16;
     roomMib @19 :UInt16;
+    # The last pointer. A report without a zone is written without it.
+    zone @20 :Text;
   }
 }

@@ -1,5 +1,7 @@
 #include "wire/peer_envelopes.hpp"
 
+#include <capnp/any.h>
+
 #include <algorithm>
 #include <limits>
 #include <string>
@@ -23,6 +25,18 @@ constexpr std::size_t head_words_max = 4 * 1024 * 1024 / word_size;
 std::uint32_t payload_size(const SharedBytes& bytes) {
   PEERQ_ASSERT(bytes.size() <= std::numeric_limits<std::uint32_t>::max());
   return static_cast<std::uint32_t>(bytes.size());
+}
+
+/// Without a zone the report lacks its last pointer, as in versions that have no zones.
+Word::Standing::Builder init_report(Word::Builder word, const std::string& zone) {
+  constexpr std::uint16_t data_words = schema_words<Word::Standing> - 2;
+  word.adoptStanding({});  // selects the member of the union
+  auto out = capnp::toAny(word)
+                 .getPointerSection()[0]
+                 .initAsAnyStruct(data_words, zone.empty() ? 1 : 2)
+                 .as<Word::Standing>();
+  if (!zone.empty()) out.setZone(to_text(zone));
+  return out;
 }
 
 /// Writes each thing that a word can be.
@@ -95,7 +109,7 @@ struct WordWriter {
     out.setBytes(payload_size(chunk.bytes));
   }
   void operator()(const port::StatusReport& standing) {
-    auto out = to.initStanding();
+    auto out = init_report(to, standing.zone);
     out.setMayLead(standing.may_lead);
     out.setEntryVersion(standing.entry_version);
     out.setComparedAt(standing.compared_at.value);
@@ -175,7 +189,8 @@ port::StatusReport read_status_report(Word::Standing::Reader from, std::size_t w
                               .last = LogIndex(from.getLast()),
                               .acknowledged = LogIndex(from.getAcknowledged()),
                               .is_idle = from.getIdle(),
-                              .is_replicated = from.getReplicated()};
+                              .is_replicated = from.getReplicated(),
+                              .zone = std::string(from_text(from.getZone()))};
   if (from.hasView()) read_cluster(from.getView(), words, standing.view.emplace());
   if (from.getHasDisk())
     standing.disk = {from.getWriteMs(), from.getRoomMib(), from.getDiskSlow(), from.getDiskLow()};
@@ -235,6 +250,7 @@ std::size_t guess_words(const port::PeerEnvelopes& said) noexcept {
     if (const auto* offer = std::get_if<port::SnapshotOffer>(&word.what))
       words += words_of(offer->meta.configuration.size());
     const auto* standing = std::get_if<port::StatusReport>(&word.what);
+    if (standing != nullptr) words += words_of(standing->zone.size() + 1);
     if (standing != nullptr && standing->view) words += guess_words(*standing->view);
     const auto* message = std::get_if<port::PeerMessage>(&word.what);
     const auto* append = message == nullptr ? nullptr : std::get_if<port::AppendEntries>(&message->body);

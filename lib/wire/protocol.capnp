@@ -394,6 +394,7 @@ struct Cluster {
     diskLow @17 :Bool;
     # If no peer of the list needs the pointers from here on, they are left out.
     cutOffFrom @18 :List(UInt64);
+    zone @19 :Text;
   }
 }
 

@@ -100,6 +100,8 @@ struct PeerView {
   /// The peers that run but have no connection with this one. In a follower's report, the only row is its
   /// own, and this lists all members that it is not connected to.
   std::vector<PeerId> cut_off_from = {};
+  /// As the catalog records it; empty if there is none.
+  std::string zone = {};
 
   friend bool operator==(const PeerView&, const PeerView&) = default;
 };

@@ -105,6 +105,8 @@ struct StatusReport {
 
   /// Set by leaders and followers, but not by older versions.
   std::optional<DiskReport> disk = {};
+  /// Only for the catalog, from any peer that `may_lead`: its configured zone.
+  std::string zone = {};
 };
 
 /// One message between peers about a shard.

@@ -104,6 +104,8 @@ class SimCluster {
 
   /// Sets the entry versions that the peer reads from its next start, to simulate another release.
   void set_versions(std::size_t peer, const engine::EntryVersions& versions);
+  /// Sets the peer's `ClusterOptions::zone` from its next start.
+  void set_zone(std::size_t peer, std::string zone);
   /// Starts a peer's process. Do not call it from a scheduler event. **Errors** as `Node::open`.
   Result<void> start(std::size_t peer);
   bool runs(std::size_t peer) const noexcept;

@@ -109,7 +109,8 @@ PeerStatus shown(port::PeerView&& peer, const port::ClusterView& cluster) {
                  .votes = peer.server.role == port::ServerRole::voter,
                  .is_this = peer.server.id == cluster.self,
                  .serves = peer.server.id != PeerId(0) && peer.server.id == cluster.serving,
-                 .drained = peer.drained};
+                 .drained = peer.drained,
+                 .zone = std::move(peer.zone)};
   if (peer.has) {
     out.lag = cluster.last.value - std::min(cluster.last, *peer.has).value;
     out.lag_bytes = peer.lacks_bytes;

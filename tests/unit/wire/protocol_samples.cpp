@@ -62,10 +62,10 @@ PEERQ_FIELDS(port::SnapshotOffer, a, b, c, d)
 PEERQ_FIELDS(port::SnapshotRequest, a, b)
 PEERQ_FIELDS(port::SnapshotChunk, a, b, c)
 PEERQ_FIELDS(StateDigest, a, b)
-PEERQ_FIELDS(port::StatusReport, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o)
+PEERQ_FIELDS(port::StatusReport, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p)
 PEERQ_FIELDS(port::DiskReport, a, b, c, d)
 PEERQ_FIELDS(port::PeerProgress, a, b, c)
-PEERQ_FIELDS(port::PeerView, a, b, c, d, e, f, g, h, i, j, k, l)
+PEERQ_FIELDS(port::PeerView, a, b, c, d, e, f, g, h, i, j, k, l, m)
 PEERQ_FIELDS(port::ClusterView, a, b, c, d, e)
 #undef PEERQ_FIELDS
 
@@ -170,20 +170,20 @@ class Filler {
     LogIndex index = value.previous;
     for (auto& record : value.records) record.index = index = next(index);
   }
-  /// The golden frames have neither `is_idle` nor `is_replicated`.
+  /// The golden frames have no `is_idle`, `is_replicated`, disk or zone.
   void fill(port::StatusReport& value) {
-    std::apply([&](auto&... field) { (fill(field), ...); }, fields(value));
-    if (full_) value.is_idle = value.is_replicated = false;
+    const auto fill_all = [&](auto&... field) { (fill(field), ...); };
+    fill_all(value.may_lead, value.entry_version, value.compared_at, value.digest, value.is_agreed,
+             value.is_full, value.wall, value.view, value.problem, value.term, value.last,
+             value.acknowledged);
+    if (!full_) fill_all(value.is_idle, value.is_replicated, value.disk, value.zone);
   }
-  /// The golden frames have no condition of a disk, and no cut links.
-  void fill(std::optional<port::DiskReport>& value) {
-    if (!full_ && has()) fill(value.emplace());
-  }
+  /// The golden frames have no condition of a disk, no cut links and no zones.
   void fill(port::PeerView& peer) {
     const auto fill_all = [&](auto&... field) { (fill(field), ...); };
     fill_all(peer.server, peer.stage, peer.drained, peer.has, peer.lacks_bytes, peer.silent_for,
              peer.progress, peer.reachability, peer.problem);
-    if (!full_ && has()) fill_all(peer.is_disk_slow, peer.is_disk_low, peer.cut_off_from);
+    if (!full_ && has()) fill_all(peer.is_disk_slow, peer.is_disk_low, peer.cut_off_from, peer.zone);
   }
   /// The golden frames have no access keys.
   void fill(engine::UserSummary& user) {

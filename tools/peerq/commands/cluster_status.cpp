@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include <algorithm>
 #include <chrono>
 #include <map>
 #include <thread>
@@ -51,6 +52,26 @@ Json row_of(const PeerStatus& peer) {
   return row;
 }
 
+std::string warning_about(const ZoneRisk& risk) {
+  std::vector<std::string> stopped;
+  if (risk.stops_cluster) stopped.emplace_back("the cluster's voters");
+  if (!risk.shards.empty())
+    stopped.push_back(
+        fmt::format("shard{} {}", risk.shards.size() > 1 ? "s" : "", fmt::join(risk.shards, ", ")));
+  return fmt::format("losing zone {} would leave {} without a majority", risk.zone,
+                     fmt::join(stopped, " and "));
+}
+
+/// Adds nothing in a cluster without zones.
+void add_zone(Json& row, const PeerStatus& peer, const ClusterStatus& status, bool is_json) {
+  if (std::ranges::all_of(status.peers, [](const PeerStatus& one) { return one.zone.empty(); })) return;
+  row["zone"] = !peer.zone.empty() ? Json(peer.zone) : is_json ? Json() : Json("-");
+  if (!is_json) return;
+  const auto risks = zone_risks(status);
+  const auto risk = std::ranges::find(risks, peer.zone, &ZoneRisk::zone);
+  row["zone_warning"] = risk != risks.end() ? Json(warning_about(*risk)) : Json();
+}
+
 Json json_row_of(const PeerStatus& peer, const ClusterStatus& status) {
   Json row = row_of(peer);
   const std::string trouble = trouble_of(peer);
@@ -96,9 +117,11 @@ void print_peers(const Common& common, const ClusterStatus& status) {
   std::string notes;
   for (const PeerStatus& peer : status.peers) {
     rows.push_back(common.json ? json_row_of(peer, status) : text_row_of(peer, status));
+    add_zone(rows.back(), peer, status, common.json);
     if (const std::string trouble = trouble_of(peer); !trouble.empty()) notes += "\n" + printable(trouble);
     for (const std::string& warning : warning_notes(peer)) notes += "\n" + printable(warning);
   }
+  for (const ZoneRisk& risk : zone_risks(status)) notes += "\nwarning: " + printable(warning_about(risk));
   if (!digests_agree(status))
     notes += "\nPeers at the same applied entry have different digests; one of them is corrupt";
   print(common, rows);
