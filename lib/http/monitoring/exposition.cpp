@@ -132,6 +132,9 @@ void add_resource_series(const DiskMetrics& disk, const MemoryMetrics& memory, F
   if (disk.free_bytes) out.add("disk_free_bytes", "Space available on the file system.", *disk.free_bytes);
   if (disk.limit_bytes != 0) out.add("disk_limit_bytes", "The limit for the data files.", disk.limit_bytes);
   out.add("disk_send_room_bytes", "Messages that fit before sends are refused.", disk.send_room_bytes);
+  out.add("disk_slow", "1 if writes have taken 100 ms or more for several seconds.", disk.is_slow);
+  out.add("disk_low", "1 if a request has recently not fit although smaller ones do.", disk.is_low);
+  out.add("disk_refusals_total", "Requests refused for lack of space on this disk.", disk.refusals);
   if (memory.resident_bytes)
     out.add("memory_resident_bytes", "Resident memory of the process.", *memory.resident_bytes);
   out.add("memory_budget_bytes", "The memory budget for changes.", memory.budget_bytes);
@@ -159,7 +162,7 @@ void add_shard_series(const ShardMetrics& shard, Families& out) {
 
 std::string exposition_of(const Metrics& metrics, const Readiness& readiness, Totals totals) {
   Families out;
-  out.add("ready", "1 if this peer has a quorum and disk space.", readiness.ready);
+  out.add("ready", "1 if this peer has a quorum and disk space, and has caught up.", readiness.ready);
   for (const QueueMetrics& queue : metrics.queues) add_queue_series(queue, out);
   if (totals.of_queues) add_queue_totals(metrics, out);
   for (const UserMetrics& user : metrics.users) add_user_series(user, out);
@@ -171,6 +174,11 @@ std::string exposition_of(const Metrics& metrics, const Readiness& readiness, To
                     metrics.commit_latency);
   add_resource_series(metrics.disk, metrics.memory, out);
   for (const ShardMetrics& shard : metrics.shards) add_shard_series(shard, out);
+  out.add("spread_shards", "Spread shards of the whole cluster.", metrics.spread_shards);
+  for (const LinkMetrics& link : metrics.links) {
+    out.add("peer_connected", "1 if this peer is connected to that one.", link.is_connected,
+            {{"peer", std::to_string(link.peer)}});
+  }
   return out.text();
 }
 
