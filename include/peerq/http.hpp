@@ -54,6 +54,16 @@ class PEERQ_API HttpServer {
   static Result<HttpServer> start(const Node& node, const std::vector<std::string>& addresses,
                                   const HttpOptions& options = {});
 
+  /// Like `start`, but before the node is open, so that health probes are answered while `Node::open` waits.
+  /// Until `serve` is called, `/healthz` succeeds, `/readyz` follows `set_readiness`, and all other requests
+  /// get status 503.
+  static Result<HttpServer> listen(const std::vector<std::string>& addresses,
+                                   const HttpOptions& options = {});
+  /// Sets what `/readyz` answers until `serve`; at first it fails. Call it from `ClusterOptions::on_waiting`.
+  void set_readiness(const Readiness& readiness);
+  /// Serves `node` from now on. **Errors** invalid_argument: the server already has a node; closed.
+  Result<void> serve(const Node& node);
+
   HttpServer(HttpServer&&) noexcept;
   HttpServer& operator=(HttpServer&&) noexcept;
   ~HttpServer();

@@ -1,8 +1,11 @@
 // HttpServer: joins the web server, the handlers and their worker threads, and closes them in order.
 
+#include <atomic>
 #include <mutex>
+#include <optional>
 #include <utility>
 
+#include "http/monitoring/monitoring_handler.hpp"
 #include "http/router.hpp"
 #include "http/server/web_server.hpp"
 #include "http/worker_pool.hpp"
@@ -21,13 +24,60 @@ constexpr std::size_t max_call_threads = 64;
 constexpr std::size_t max_password_threads = 2;
 constexpr std::size_t max_response_threads = 4;
 
+/// Writes to the node's log. Keeps the first lines until there is a node.
 class NodeLog final : public Observer {
  public:
-  explicit NodeLog(const Node& node) : node_(node) {}
-  void log(LogLevel level, std::string_view line) noexcept override { node_.log(level, line); }
+  void attach(const Node& node) {
+    std::unique_lock lock(mutex_);
+    node_.emplace(node);
+    const auto early = std::exchange(early_lines_, {});
+    lock.unlock();
+    for (const auto& [level, line] : early) node_->log(level, line);
+  }
+
+  void log(LogLevel level, std::string_view line) noexcept override try {
+    std::unique_lock lock(mutex_);
+    if (node_) {
+      lock.unlock();
+      node_->log(level, line);
+    } else if (early_lines_.size() < early_lines_max) {
+      early_lines_.emplace_back(level, line);
+    }
+  } catch (const std::bad_alloc&) {
+    // The line is dropped.
+  }
 
  private:
-  const NodeAccess node_;
+  static constexpr std::size_t early_lines_max = 100;
+
+  std::mutex mutex_;
+  /// Set once.
+  std::optional<NodeAccess> node_;
+  std::vector<std::pair<LogLevel, std::string>> early_lines_;
+};
+
+/// Answers requests itself until it is given the handler of a node.
+class StartupHandler final : public Handler {
+ public:
+  void set_readiness(const Readiness& readiness) {
+    const std::lock_guard lock(mutex_);
+    readiness_ = readiness;
+  }
+  void pass_to(Handler& handler) noexcept { next_.store(&handler, std::memory_order_release); }
+
+  void handle(Request request, Respond respond) override {
+    if (Handler* const next = next_.load(std::memory_order_acquire))
+      return next->handle(std::move(request), std::move(respond));
+    std::unique_lock lock(mutex_);
+    Response response = startup_response(request, readiness_);
+    lock.unlock();
+    respond(std::move(response));
+  }
+
+ private:
+  std::atomic<Handler*> next_{nullptr};
+  std::mutex mutex_;
+  Readiness readiness_{.alive = true, .reason = "the node is starting"};
 };
 
 HttpOptions normalized(HttpOptions options) {
@@ -39,28 +89,44 @@ HttpOptions normalized(HttpOptions options) {
 
 class Module {
  public:
-  Module(const Node& node, const HttpOptions& options)
-      : log_(std::make_shared<NodeLog>(node)),
+  explicit Module(const HttpOptions& options)
+      : options_(normalized(options)),
         workers_("peerq-http-call", max_call_threads, log_),
         password_workers_("peerq-http-auth", max_password_threads, log_),
-        response_workers_("peerq-http-send", max_response_threads, log_),
-        context_{NodeAccess(node), normalized(options), workers_, password_workers_, response_workers_} {}
+        response_workers_("peerq-http-send", max_response_threads, log_) {}
   ~Module() { close(); }
 
-  Result<void> start(const std::vector<std::string>& addresses) {
-    if (auto started = workers_.start(); !started) return started;
-    if (auto started = password_workers_.start(); !started) return started;
-    if (auto started = response_workers_.start(); !started) return started;
-    router_ = make_router(context_);
-    auto server = WebServer::start(addresses, context_.options, *router_, log_);
+  Result<void> listen(const std::vector<std::string>& addresses) {
+    auto server = WebServer::start(addresses, options_, front_, log_);
     if (!server) return std::move(server).error();
     server_ = std::move(*server);
     return {};
   }
 
+  Result<void> start_workers() {
+    if (auto started = workers_.start(); !started) return started;
+    if (auto started = password_workers_.start(); !started) return started;
+    return response_workers_.start();
+  }
+
+  Result<void> serve(const Node& node) {
+    if (is_in_forked_child()) return errc::closed;
+    const std::lock_guard lock(close_mutex_);
+    if (is_closed_) return errc::closed;
+    if (context_) return Error(errc::invalid_argument, "this HTTP server already serves a node");
+    log_->attach(node);
+    context_.emplace(Context{NodeAccess(node), options_, workers_, password_workers_, response_workers_});
+    router_ = make_router(*context_);
+    front_.pass_to(*router_);
+    return {};
+  }
+
+  void set_readiness(const Readiness& readiness) { front_.set_readiness(readiness); }
+
   void close() {
     if (is_in_forked_child()) return;
     const std::lock_guard lock(close_mutex_);
+    is_closed_ = true;
     if (server_) server_->close();  // the workers are still needed to answer its requests
     password_workers_.close();
     workers_.close();
@@ -74,23 +140,44 @@ class Module {
 
  private:
   const pid_t process_ = os::process_id();
-  const std::shared_ptr<Observer> log_;
+  const HttpOptions options_;
+  const std::shared_ptr<NodeLog> log_ = std::make_shared<NodeLog>();
   WorkerPool workers_;
   WorkerPool password_workers_;
   WorkerPool response_workers_;
-  const Context context_;
+  std::optional<Context> context_;
   std::unique_ptr<Handler> router_;
+  StartupHandler front_;
   std::unique_ptr<WebServer> server_;
   std::mutex close_mutex_;
+  bool is_closed_ = false;
 };
 
 }  // namespace http
 
 Result<HttpServer> HttpServer::start(const Node& node, const std::vector<std::string>& addresses,
                                      const HttpOptions& options) {
-  auto module = std::make_unique<http::Module>(node, options);
-  if (auto started = module->start(addresses); !started) return std::move(started).error();
+  auto module = std::make_unique<http::Module>(options);
+  if (auto started = module->start_workers(); !started) return std::move(started).error();
+  if (auto serving = module->serve(node); !serving) return std::move(serving).error();
+  if (auto listening = module->listen(addresses); !listening) return std::move(listening).error();
   return HttpServer(std::move(module));
+}
+
+Result<HttpServer> HttpServer::listen(const std::vector<std::string>& addresses, const HttpOptions& options) {
+  auto module = std::make_unique<http::Module>(options);
+  if (auto started = module->start_workers(); !started) return std::move(started).error();
+  if (auto listening = module->listen(addresses); !listening) return std::move(listening).error();
+  return HttpServer(std::move(module));
+}
+
+void HttpServer::set_readiness(const Readiness& readiness) {
+  if (module_) module_->set_readiness(readiness);
+}
+
+Result<void> HttpServer::serve(const Node& node) {
+  if (!module_) return errc::closed;
+  return module_->serve(node);
 }
 
 HttpServer::HttpServer(std::unique_ptr<http::Module> module) noexcept : module_(std::move(module)) {}

@@ -28,6 +28,11 @@ Response refusal_response(const Error& error) {
                         error.detail.empty() ? error.text() : error.detail);
 }
 
+Response probe_response(const Request& request, const Readiness& readiness) {
+  const bool is_ok = request.path == "/healthz" ? readiness.alive : readiness.ready;
+  return is_ok ? plain_response(200, "ok") : plain_response(503, readiness.reason);
+}
+
 class MonitoringHandler final : public Handler {
  public:
   explicit MonitoringHandler(const Context& context) : context_(context), login_(context) {}
@@ -35,11 +40,7 @@ class MonitoringHandler final : public Handler {
   void handle(Request request, Respond respond) override {
     if (request.method != "GET" && request.method != "HEAD")
       return respond(plain_response(405, "use GET or HEAD", {{"Allow", "GET, HEAD"}}));
-    if (request.path != "/metrics") {
-      const Readiness readiness = context_.node.readiness();
-      const bool is_ok = request.path == "/healthz" ? readiness.alive : readiness.ready;
-      return respond(is_ok ? plain_response(200, "ok") : plain_response(503, readiness.reason));
-    }
+    if (request.path != "/metrics") return respond(probe_response(request, context_.node.readiness()));
     login_.check(request, [this, respond = std::move(respond)](Result<UserIdentity> user) mutable {
       user ? start_scrape(std::move(*user), std::move(respond)) : respond(refusal_response(user.error()));
     });
@@ -81,6 +82,12 @@ class MonitoringHandler final : public Handler {
 
 }  // namespace
 }  // namespace monitoring
+
+Response startup_response(const Request& request, const Readiness& readiness) {
+  if (request.path == "/healthz" || request.path == "/readyz")
+    return monitoring::probe_response(request, readiness);
+  return monitoring::plain_response(503, "the node is starting", {{"Retry-After", "1"}});
+}
 
 std::unique_ptr<Handler> make_monitoring_handler(const Context& context) {
   return std::make_unique<monitoring::MonitoringHandler>(context);

@@ -10,4 +10,7 @@ namespace peerq::http {
 
 std::unique_ptr<Handler> make_monitoring_handler(const Context& context);
 
+/// The response to any request while the server has no node.
+Response startup_response(const Request& request, const Readiness& readiness);
+
 }  // namespace peerq::http
