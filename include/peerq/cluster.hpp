@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -13,6 +14,7 @@
 #include "peerq/base/result.hpp"
 #include "peerq/base/time.hpp"
 #include "peerq/cluster_status.hpp"
+#include "peerq/metrics.hpp"
 #include "peerq/transports/all.hpp"
 
 namespace peerq {
@@ -33,6 +35,7 @@ struct ClusterOptions {
   ///   waits until it is added with `QueueService::add_peer`.
   /// - To make a single node the first peer of a cluster, keeping its data, list only its own address. Then
   ///   add the other peers.
+  /// - With `auto_join`, list the initial members, at least three, on every instance.
   std::vector<std::string> peers = {};
   /// Maps the `address` of each peer on this machine, including this one, to an additional address that it
   /// listens on: `{{"tcp://10.0.0.1:7401", "shm:///run/app/a"}, ...}`. Only these peers use the additional
@@ -42,7 +45,7 @@ struct ClusterOptions {
   /// it can act as a peer. Required for `tcp://`; on other transports it is an additional check.
   std::string key_file = {};
   /// For `tls://`: each peer needs a certificate for the host of its `address` and for its id (`peer_id_of`),
-  /// signed by the one CA in `authority_file`.
+  /// signed by the one CA in `authority_file`. With `auto_join` it needs no id, and may be shared.
   TlsOptions tls = {};
   /// For `shm://`: the system users that may connect, besides this process's user.
   ShmOptions shm = {};
@@ -63,11 +66,25 @@ struct ClusterOptions {
   std::vector<std::shared_ptr<port::Transport>> transports = {};
   /// Creates the default transports. It is a field so that only programs that use a cluster link them.
   decltype(&all_transports) make_transports = &all_transports;
+
+  /// The failure domain of this peer, such as a rack or an availability zone: up to 63 printable ASCII
+  /// characters without spaces. Replicas and voters are spread over the zones. A peer without one counts as
+  /// a zone of its own. It may change at a restart.
+  std::string zone = {};
+  /// Lets all instances use the same options, apart from `address`. Set it on every peer; it needs
+  /// `key_file`. An instance with an empty directory joins the cluster without `add_peer`, and replaces the
+  /// member that had its address. A new cluster is formed only if all of `peers` have empty directories.
+  bool auto_join = false;
+  /// Called from within `Node::open`, at least every few seconds, while it waits to form or join a cluster.
+  /// The argument is what health probes should answer meanwhile. It is `ready` only with `auto_join`, while
+  /// there is no sign of a cluster and an initial member has yet to start, so that instances can be started
+  /// in order.
+  std::function<void(const Readiness&)> on_waiting = {};
 };
 
 /// Returns the peer id of `directory`. If it has no data yet, creates the directory and chooses a random id.
 /// For `tls://`, call this first: a peer's certificate needs the alternative name `URI:urn:peerq:peer:<id>`.
-/// The id never changes during the life of the directory (S51).
+/// The id never changes once the directory has data (S51), and before that only with `auto_join`.
 /// **Errors** data_dir_unsupported, storage_full, corrupt. **Durable** on return.
 /// **Thread** blocks on disk I/O. A node may have the directory open.
 PEERQ_API Result<std::uint64_t> peer_id_of(const std::string& directory);

@@ -2,6 +2,7 @@
 // A node: the durable queues of one data directory, embedded in this process.
 #include "peerq/base/header_begin.ipp"
 
+#include <chrono>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -75,6 +76,14 @@ class PEERQ_API Node : public QueueService {
   Result<Metrics> metrics(const MetricsOptions& options = {}) const;
   /// Returns whether requests can be served now, or why not. Never blocks.
   Readiness readiness() const;
+
+  /// Removes this peer from its cluster for good. Returns once its replicas have moved and it is no longer a
+  /// member; close the node then. Several peers may leave at once, and repeating the call changes nothing.
+  /// Its `interval` and `memory` queues are not moved. The directory can never rejoin the cluster.
+  /// **Errors** timeout: the detail says whether the removal is recorded, and so continues; not_supported:
+  /// this is a single node; invalid_argument: no voter would remain; closed.
+  /// **Thread** blocks; do not call it from a handler.
+  Result<void> leave_cluster(Milliseconds timeout = std::chrono::hours(1));
 
   /// Writes a backup to `directory` while the node keeps running; senders and receivers do not wait for it.
   /// It contains everything acknowledged before the call, except in `memory` queues and in `interval` queues

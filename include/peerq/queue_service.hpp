@@ -220,8 +220,8 @@ class PEERQ_API QueueService {
   /// **Errors** also invalid_argument: the peer is a learner, drained or corrupt; timeout: the transfer did
   /// not complete (after 5 s if the peer is unreachable).
   Result<void> transfer_leadership(std::uint64_t peer);
-  /// Prepares a peer for maintenance: until called with `drained` false, it leads only if no other peer can,
-  /// and its replicas of spread shards move to other peers that have none of the same shard.
+  /// Prepares a peer for maintenance: until called with `drained` false, it leads only if no other peer can.
+  /// Its replicas of spread shards stay.
   /// **Errors** also no_quorum: the other reachable, undrained peers are not a majority.
   Result<void> drain_peer(std::uint64_t peer, bool drained = true);
   /// Continues a spread shard that has lost its majority for good, from one surviving replica or empty.

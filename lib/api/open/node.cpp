@@ -181,13 +181,15 @@ Result<Node> open_standalone(const port::StoreOptions& options, detail::NodeDepe
   return detail::assemble(std::move(parts));
 }
 
-/// Adds advice to an error about corruption that the node cannot repair in place. `address` is empty for a
+/// Adds advice to an error about corruption that the node cannot repair in place. `cluster` is null for a
 /// single node.
-Error with_recovery_advice(Error error, const std::string& directory, const std::string& address) {
+Error with_recovery_advice(Error error, const std::string& directory, const ClusterOptions* cluster) {
   if (error.code != errc::corrupt) return error;
-  if (!address.empty()) {
-    error.detail += "; if the cluster has other peers, run \"peerq cluster replace " + address + " " +
-                    address +
+  if (cluster != nullptr && cluster->auto_join) {
+    error.detail += "; if the other peers are a majority, start this one on an empty directory to replace it";
+  } else if (cluster != nullptr) {
+    error.detail += "; if the cluster has other peers, run \"peerq cluster replace " + cluster->address +
+                    " " + cluster->address +
                     "\" against one of them, then start this one as a new peer on an empty directory";
   }
   error.detail += "; to copy what is intact to a new directory, run \"peerq salvage " + directory + " NEW\"";
@@ -220,6 +222,7 @@ Result<Node> assemble(NodeDependencies parts) {
   resources.max_waiting_bytes = parts.max_waiting_bytes;
   resources.network = std::move(parts.network);
   resources.election_timeout = parts.election_timeout;
+  resources.zone = std::move(parts.zone);
   resources.entry_versions = parts.entry_versions;
   resources.has_replica_stores = parts.spread.has_value();
   resources.budgets = parts.budgets;
@@ -276,7 +279,7 @@ Result<Node> open_once(const NodeOptions& options) {
   parts.call_timeout = options.call_timeout;
   if (!options.cluster) {
     auto node = open_standalone(store_options, std::move(parts), environment);
-    if (!node) return with_recovery_advice(std::move(node).error(), options.data_dir, {});
+    if (!node) return with_recovery_advice(std::move(node).error(), options.data_dir, nullptr);
     return node;
   }
   if (auto started = start_threads(parts, *environment); !started) return started.error();
@@ -288,7 +291,7 @@ Result<Node> open_once(const NodeOptions& options) {
   };
   const std::unique_ptr<detail::NodeDependencies, decltype(stop_executor)> stopper(&parts, stop_executor);
   auto peer = open_peer(cluster, std::move(store_options), parts, environment);
-  if (!peer) return with_recovery_advice(std::move(peer).error(), options.data_dir, cluster.address);
+  if (!peer) return with_recovery_advice(std::move(peer).error(), options.data_dir, &cluster);
   return peer;
 }
 

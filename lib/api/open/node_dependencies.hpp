@@ -66,6 +66,8 @@ struct NodeDependencies {
   /// Null for a standalone node.
   std::shared_ptr<port::PeerNetwork> network = nullptr;
   Milliseconds election_timeout{300};
+  /// See `ClusterOptions::zone`.
+  std::string zone = {};
   /// Bytes of each shard's log that are cached in memory for followers that are slightly behind.
   std::size_t log_cache_bytes = std::size_t{16} * 1024 * 1024;
   /// Lets tests simulate peers of other versions.

@@ -1,7 +1,6 @@
 #include "api/open/peer.hpp"
 
 #include <fmt/format.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <functional>
@@ -12,19 +11,18 @@
 #include <utility>
 #include <vector>
 
-#include "api/deadline.hpp"
 #include "api/node_service.hpp"
 #include "api/node_state.hpp"
 #include "api/open/authenticator.hpp"
 #include "api/open/bootstrap.hpp"
 #include "call/guard/exception_guard.hpp"
+#include "peerq/engine/catalog/members.hpp"
 #include "peerq/engine/wording.hpp"
 #include "peerq/port/transport.hpp"
 #include "remote/peer/joining.hpp"
 #include "remote/peer/peer_certificate.hpp"
 #include "remote/transport_for.hpp"
 #include "replication/configuration.hpp"
-#include "security/body_digest.hpp"
 #include "security/credentials.hpp"
 #include "security/login_key.hpp"
 #include "security/receipt_sealer.hpp"
@@ -82,24 +80,21 @@ namespace {
 
 constexpr Milliseconds election_timeout_min{250};
 constexpr Milliseconds election_timeout_max{60'000};
-
-/// The provisional cluster id under which the initial members meet. A peer with a different list of addresses
-/// gets a different id, and is rejected.
-ClusterId bootstrap_cluster_id(const std::vector<std::string>& addresses) {
-  std::string text = "peerq founding 1";
-  for (const auto& address : addresses) text.append(1, '\0').append(address);
-  const port::Digest::Value digest = security::make_body_digest()->of(as_bytes(text));
-  ClusterId out;
-  std::copy_n(digest.begin(), out.bytes.size(), out.bytes.begin());
-  return out;
-}
-
-std::vector<std::string> sorted(std::vector<std::string> addresses) {
-  std::sort(addresses.begin(), addresses.end());
-  return addresses;
-}
+constexpr std::size_t auto_join_peers_min = 3;
 
 Error invalid(std::string detail) { return {errc::invalid_argument, "cluster: " + std::move(detail)}; }
+
+Error check_auto_join(const ClusterOptions& options) {
+  if (!options.auto_join) return {};
+  if (options.key_file.empty())
+    return {errc::config_insecure,
+            "cluster: auto_join needs a key_file, which proves that an instance is a peer"};
+  if (options.peers.size() >= auto_join_peers_min) return {};
+  return invalid(fmt::format(
+      "auto_join needs at least {} addresses in peers, not {}, so that a lost directory cannot start a "
+      "second cluster",
+      auto_join_peers_min, options.peers.size()));
+}
 
 }  // namespace
 
@@ -133,63 +128,71 @@ struct PeerOpening::Joined {
 
 Result<PeerOpening> PeerOpening::begin(const ClusterOptions& options) {
   PeerOpening out(options);
-  out.transports_ = options.transports;
-  if (out.transports_.empty()) {
+  out.setup_.transports = options.transports;
+  if (out.setup_.transports.empty()) {
     const bool plain = options.plain_tcp || options.insecure;
-    out.transports_ = options.make_transports({.tls = options.tls, .insecure = plain}, options.shm);
+    out.setup_.transports = options.make_transports({.tls = options.tls, .insecure = plain}, options.shm);
   }
   if (Error error = out.check(); error.code != errc::ok) return error;
   if (!options.local_addresses.empty()) {
-    out.transports_ = {std::make_shared<LocalTransport>(std::move(out.transports_), options.local_addresses)};
+    out.setup_.transports = {
+        std::make_shared<LocalTransport>(std::move(out.setup_.transports), options.local_addresses)};
   }
   if (!options.key_file.empty()) {
     auto key = security::read_key_file(options.key_file);
     if (!key) return std::move(key).error();
-    out.key_ = std::move(*key);
+    out.setup_.key = std::move(*key);
   }
-  out.credentials_ = security::make_credentials();
-  out.protocol_ = wire::make_protocol_codec();
+  out.setup_.credentials = security::make_credentials();
+  out.setup_.protocol = wire::make_protocol_codec();
   return out;
 }
 
 Error PeerOpening::check() const {
-  const auto& peers = options_.peers;
-  if (options_.address.empty())
+  const auto& peers = setup_.options.peers;
+  if (setup_.options.address.empty())
     return invalid("address is empty; set it to the address at which the other peers reach this one");
   if (peers.empty()) return invalid("peers is empty; list the initial or existing members");
-  auto in_order = sorted(peers);
+  auto in_order = peers;
+  std::ranges::sort(in_order);
   const auto twice = std::adjacent_find(in_order.begin(), in_order.end());
   if (twice != in_order.end()) return invalid("peers lists " + *twice + " twice");
-  if (joins()) in_order.push_back(options_.address);
-  for (const auto& [address, local] : options_.local_addresses) in_order.push_back(local);
+  if (!setup_.is_listed()) in_order.push_back(setup_.options.address);
+  for (const auto& [address, local] : setup_.options.local_addresses) in_order.push_back(local);
   for (const std::string& address : in_order) {
-    if (remote::transport_for(transports_, address) == nullptr)
+    if (remote::transport_for(setup_.transports, address) == nullptr)
       return invalid(remote::no_transport_text(address));
-    const bool is_open = address.starts_with("tcp://") && options_.key_file.empty() && !options_.insecure;
+    const bool is_open =
+        address.starts_with("tcp://") && setup_.options.key_file.empty() && !setup_.options.insecure;
     if (is_open)
       return {errc::config_insecure,
               "cluster: tcp:// needs a key_file to authenticate the peers; set one, or use tls://"};
-    if (address.starts_with("tls://") && options_.transports.empty() && options_.tls.authority_file.empty())
+    if (address.starts_with("tls://") && setup_.options.transports.empty() &&
+        setup_.options.tls.authority_file.empty())
       return invalid(
           "tls:// needs tls.authority_file (--client-ca-file), "
           "the authority that signs the peers' certificates");
   }
-  if (options_.election_timeout < election_timeout_min || options_.election_timeout > election_timeout_max)
-    return engine::out_of_range("election_timeout", options_.election_timeout, election_timeout_min,
+  if (setup_.options.election_timeout < election_timeout_min ||
+      setup_.options.election_timeout > election_timeout_max)
+    return engine::out_of_range("election_timeout", setup_.options.election_timeout, election_timeout_min,
                                 election_timeout_max);
-  return {};
+  if (Error error = engine::validate_peer_zone(setup_.options.zone); error != errc::ok) return error;
+  return check_auto_join(setup_.options);
 }
 
 /// Checked here because the other peers would reject this one without giving a reason.
 Result<void> PeerOpening::check_certificate(PeerId self) const {
-  std::vector<std::string> addresses = options_.peers;
-  addresses.push_back(options_.address);
+  std::vector<std::string> addresses = setup_.options.peers;
+  addresses.push_back(setup_.options.address);
   for (const std::string& address : addresses) {
-    const auto shown = remote::transport_for(transports_, address)->own_identity(address);
+    const auto shown = remote::transport_for(setup_.transports, address)->own_identity(address);
     if (!shown) return shown.error();
-    Error error = remote::check_certified_id(*shown, self);
-    if (error.code == errc::ok) error = remote::check_certified_host(*shown, options_.address);
+    const auto kind = setup_.rules({}, self).certificates();
+    Error error = remote::check_certified_id(*shown, self, kind);
+    if (error.code == errc::ok) error = remote::check_certified_host(*shown, setup_.options.address, kind);
     if (error.code == errc::ok) continue;
+    if (kind == remote::PeerCertificates::shared) return invalid(error.detail);
     return invalid(
         fmt::format("this directory is peer {}, but {}; it needs a certificate for "
                     "the host of its address, with the alternative name URI:{}",
@@ -198,129 +201,32 @@ Result<void> PeerOpening::check_certificate(PeerId self) const {
   return {};
 }
 
-bool PeerOpening::joins() const {
-  const auto& peers = options_.peers;
-  return std::find(peers.begin(), peers.end(), options_.address) == peers.end();
-}
-
-Result<void> PeerOpening::listen(remote::Server& server) const {
-  std::vector<std::string> places{options_.listen.empty() ? options_.address : options_.listen};
-  const auto local = options_.local_addresses.find(options_.address);
-  if (local != options_.local_addresses.end()) places.push_back(local->second);
-  for (const std::string& place : places) {
-    const auto transport = remote::transport_for(transports_, place);
-    if (transport == nullptr) return invalid(remote::no_transport_text(place));
-    if (auto at = server.listen(transport, place); !at) return std::move(at).error();
-  }
-  return {};
-}
-
-remote::PeerRules PeerOpening::rules(ClusterId cluster, PeerId self) const {
-  return {.cluster = cluster,
-          .self = self,
-          .uid = ::geteuid(),
-          .key = key_,
-          .credentials = credentials_,
-          .insecure = options_.insecure};
-}
-
-remote::PeerRules PeerOpening::bootstrap_rules(ClusterId cluster, PeerId place) const {
-  remote::PeerRules out = rules(cluster, place);
-  out.ids_are_provisional = true;
-  return out;
-}
-
-std::shared_ptr<const remote::BootstrapPeer> PeerOpening::make_bootstrap_peer(
-    port::BootstrapStatus answer) const {
-  const auto addresses = sorted(options_.peers);
-  std::vector<port::Server> places;
-  PeerId own;
-  for (const std::string& address : addresses) {
-    places.push_back({PeerId(places.size() + 1), address, port::ServerRole::voter});
-    if (address == options_.address) own = places.back().id;
-  }
-  auto known = std::make_shared<remote::KnownPeers>();
-  known->set_committed(places);
-  auto authenticator = std::make_shared<remote::PeerAuthenticator>(
-      bootstrap_rules(bootstrap_cluster_id(addresses), own), std::move(known));
-  return std::make_shared<remote::BootstrapPeer>(std::move(authenticator), std::move(answer));
-}
-
-remote::BootstrapConfig PeerOpening::bootstrap_config(
-    const NodeDependencies& parts, std::shared_ptr<const remote::BootstrapPeer> bootstrap_peer) const {
-  return {.clock = parts.clock,
-          .executor = parts.executor,
-          .entropy = parts.entropy,
-          .protocol = protocol_,
-          .transports = transports_,
-          .self = std::move(bootstrap_peer)};
-}
-
-/// Listens meanwhile, but answers only the other initial members.
-Result<port::BootstrapStatus> PeerOpening::discover_initial_members(const NodeDependencies& parts,
-                                                                    PeerId self) const {
-  const auto bootstrap_peer = make_bootstrap_peer({.peer = self});
-  const auto placeholder = std::make_shared<remote::Client>(node::Environment{.clock = parts.clock,
-                                                                              .executor = parts.executor,
-                                                                              .codec = wire::make_codec(),
-                                                                              .digest = nullptr,
-                                                                              .calendar = nullptr,
-                                                                              .observer = parts.observer},
-                                                            remote::ClientConfig{.protocol = protocol_,
-                                                                                 .entropy = parts.entropy,
-                                                                                 .identification = nullptr,
-                                                                                 .transports = {},
-                                                                                 .addresses = {}});
-  const auto server = std::make_shared<remote::Server>(remote::ServerConfig{.service = placeholder,
-                                                                            .protocol = protocol_,
-                                                                            .sealer = nullptr,
-                                                                            .entropy = parts.entropy,
-                                                                            .authenticator = nullptr,
-                                                                            .cluster = {},
-                                                                            .peer = self,
-                                                                            .bootstrap = bootstrap_peer});
-  server->retire();
-  auto founding = [&]() -> Result<port::BootstrapStatus> {
-    if (auto listening = listen(*server); !listening) return listening.error();
-    parts.observer->log(LogLevel::info, "waiting for the other peers to form the cluster");
-    return remote::bootstrap_cluster(bootstrap_config(parts, bootstrap_peer),
-                                     deadline_after(parts.clock->steady(), options_.forming_timeout));
-  }();
-  server->abandon();
-  placeholder->shut();
-  return founding;
-}
-
-/// Asks an existing cluster for admission, and waits until this peer has been added.
-Result<port::BootstrapStatus> PeerOpening::request_join(const NodeDependencies& parts, PeerId self) const {
-  auto known = std::make_shared<remote::KnownPeers>();
-  known->set_committed(remote::provisional_members(options_.peers));
-  auto authenticator = std::make_shared<remote::PeerAuthenticator>(
-      bootstrap_rules(remote::joining_cluster(), remote::provisional_id(options_.address)), std::move(known));
-  parts.observer->log(LogLevel::info, "waiting to join the cluster; an administrator must add this peer at " +
-                                          options_.address);
-  return remote::join_cluster(
-      bootstrap_config(parts, std::make_shared<remote::BootstrapPeer>(std::move(authenticator),
-                                                                      port::BootstrapStatus{.peer = self})),
-      deadline_after(parts.clock->steady(), options_.forming_timeout));
-}
-
 Result<void> PeerOpening::bootstrap(const NodeDependencies& parts, port::StoreOptions& store) {
   if (storage::is_data_directory(store.directory)) return {};
-  const auto id = storage::bootstrap_id(store.directory, *parts.entropy);
+  auto id = storage::bootstrap_id(store.directory, *parts.entropy);
   if (!id) return id.error();
   if (auto certified = check_certificate(*id); !certified) return certified;
-  auto founding = joins() ? request_join(parts, *id) : discover_initial_members(parts, *id);
-  if (!founding) return std::move(founding).error();
-  store.identity = founding->identity;
-  store.identity->peer = *id;
-  if (joins()) {
-    store.initial_configuration =
-        replication::encode_configuration({{*id, std::string(joining_address), port::ServerRole::standby}});
-    join_reply_ = std::move(*founding);
-  } else {
-    store.initial_configuration = replication::encode_configuration(founding->members);
+  if (setup_.is_listed()) {
+    const auto formed = discover_initial_members(setup_, parts, *id);
+    if (formed) {
+      store.identity = formed->identity;
+      store.identity->peer = *id;
+      store.initial_configuration = replication::encode_configuration(formed->members);
+      return {};
+    }
+    if (!setup_.options.auto_join || formed.error() != errc::peer_rejected) return formed.error();
+    // The id may be that of an initial member, which nobody can confirm any more. Such an id cannot join.
+    storage::remove_bootstrap_id(store.directory);
+    id = storage::bootstrap_id(store.directory, *parts.entropy);
+    if (!id) return id.error();
   }
+  auto admitted = request_join(setup_, parts, *id);
+  if (!admitted) return std::move(admitted).error();
+  store.identity = admitted->identity;
+  store.identity->peer = *id;
+  store.initial_configuration =
+      replication::encode_configuration({{*id, std::string(joining_address), port::ServerRole::standby}});
+  join_reply_ = std::move(*admitted);
   return {};
 }
 
@@ -342,12 +248,12 @@ Result<void> PeerOpening::prepare(port::Store& store) const {
     if (damage.code != errc::ok) return damage;
   }
   if (members->is_joining()) return clear_initial_log(store.log());
-  if (options_.peers.size() != 1 || joins()) {
+  if (setup_.options.peers.size() != 1 || !setup_.is_listed()) {
     return invalid(
         "this directory holds the queues of a single node, so it can only be the first peer of a "
         "new cluster; list only its own address in peers, and add the others afterwards");
   }
-  return bootstrap_cluster(store, options_.address);
+  return bootstrap_cluster(store, setup_.options.address);
 }
 
 Result<void> PeerOpening::join(NodeDependencies& parts) {
@@ -358,54 +264,55 @@ Result<void> PeerOpening::join(NodeDependencies& parts) {
   auto members = members_of(parts.store->log());
   if (!members) return std::move(members).error();
   if (members->is_empty && !join_reply_) {
-    auto join_reply = request_join(parts, joined.identity.peer);
+    auto join_reply = request_join(setup_, parts, joined.identity.peer);
     if (!join_reply) return std::move(join_reply).error();
     join_reply_ = std::move(*join_reply);
   }
   if (join_reply_) joined.known->set_reported(join_reply_->peer, join_reply_->members);
   for (const auto& member : members->peers) {
-    if (member.id == joined.identity.peer && member.address != options_.address)
+    if (member.id == joined.identity.peer && member.address != setup_.options.address)
       return invalid("this directory belongs to the peer at " + member.address +
-                     ", but the configured address is " + options_.address);
+                     ", but the configured address is " + setup_.options.address);
   }
   // Answer even if the log no longer names the initial members: those that find no cluster would bootstrap a
   // second one.
   port::BootstrapStatus answer{.peer = joined.identity.peer,
                                .identity = joined.identity,
                                .members = std::move(members->initial_members)};
-  if (!joins()) joined.bootstrap = make_bootstrap_peer(std::move(answer));
+  if (setup_.is_listed()) joined.bootstrap = make_bootstrap_peer(setup_, std::move(answer));
   auto joining_peers = std::make_shared<remote::KnownPeers>();
   joined.joining = std::make_shared<remote::JoinConfig>(remote::JoinConfig{
       .authenticator = std::make_shared<remote::PeerAuthenticator>(
-          bootstrap_rules(remote::joining_cluster(), remote::provisional_id(options_.address)),
+          setup_.provisional_rules(remote::joining_cluster(), remote::provisional_id(setup_.options.address)),
           joining_peers),
       .identity = joined.identity});
   joined.authenticator = std::make_shared<remote::PeerAuthenticator>(
-      rules(joined.identity.cluster, joined.identity.peer), joined.known);
+      setup_.rules(joined.identity.cluster, joined.identity.peer), joined.known);
   const auto links = std::make_shared<remote::PeerLinks>(
       remote::PeerLinksConfig{.link = {.clock = parts.clock,
                                        .entropy = parts.entropy,
                                        .observer = parts.observer,
-                                       .protocol = protocol_,
+                                       .protocol = setup_.protocol,
                                        .authenticator = joined.authenticator},
                               .executor = parts.executor,
-                              .transports = transports_,
+                              .transports = setup_.transports,
                               .joining_peers = std::move(joining_peers)});
   parts.network = links;
-  parts.election_timeout = options_.election_timeout;
+  parts.election_timeout = setup_.options.election_timeout;
+  parts.zone = setup_.options.zone;
   parts.forwarding = forwarding(parts);
   parts.connections = joined.connections =
-      std::make_shared<PeerConnections>(joined.known, links, transports_);
+      std::make_shared<PeerConnections>(joined.known, links, setup_.transports);
   return {};
 }
 
 routing::Forwarding PeerOpening::forwarding(const NodeDependencies& parts) const {
   const remote::ClientConfig common{
-      .protocol = protocol_,
+      .protocol = setup_.protocol,
       .entropy = parts.entropy,
       .identification = remote::make_peer_identification(joined_->authenticator),
       .forwards = true,
-      .transports = transports_,
+      .transports = setup_.transports,
       .addresses = {},
       .max_waiting_bytes = parts.max_waiting_bytes};
   auto make_client = [common, waiting = parts.budgets.waiting_bytes](const node::Environment& environment,
@@ -435,10 +342,10 @@ Result<void> PeerOpening::serve(const Node& node, std::unique_ptr<port::Authenti
   const auto& service = Access::state(node)->service();
   const Joined& joined = *joined_;
   const port::Identity& identity = joined.identity;
-  const bool trusts_all = options_.insecure && key_ == nullptr;
+  const bool trusts_all = setup_.options.insecure && setup_.key == nullptr;
   auto server = std::make_shared<remote::Server>(remote::ServerConfig{
       .service = service,
-      .protocol = protocol_,
+      .protocol = setup_.protocol,
       .sealer = security::make_receipt_sealer(identity.receipt_key),
       .entropy = joined.entropy,
       .authenticator = make_client_authenticator(service, trusts_all, std::move(authenticator)),
@@ -449,7 +356,7 @@ Result<void> PeerOpening::serve(const Node& node, std::unique_ptr<port::Authenti
       .bootstrap = joined.bootstrap,
       .joining = joined.joining});
   joined.connections->attach(server);
-  return listen(*server);
+  return setup_.listen(*server);
 }
 
 }  // namespace peerq::detail

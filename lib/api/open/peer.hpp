@@ -6,10 +6,9 @@
 #include <utility>
 #include <vector>
 
+#include "api/open/discovery.hpp"
 #include "api/open/node_dependencies.hpp"
 #include "peerq/cluster.hpp"
-#include "remote/peer/bootstrap.hpp"
-#include "remote/server/server.hpp"
 
 namespace peerq::detail {
 
@@ -58,28 +57,13 @@ class PeerOpening {
   Result<void> serve(const Node& node, std::unique_ptr<port::Authenticator> authenticator = nullptr);
 
  private:
-  explicit PeerOpening(const ClusterOptions& options) : options_(options) {}
+  explicit PeerOpening(const ClusterOptions& options) : setup_{.options = options} {}
 
   Error check() const;
   Result<void> check_certificate(PeerId self) const;
-  /// Whether this peer joins an existing cluster, that is, its address is not in `peers`.
-  bool joins() const;
-  Result<port::BootstrapStatus> request_join(const NodeDependencies& parts, PeerId self) const;
-  remote::BootstrapConfig bootstrap_config(const NodeDependencies& parts,
-                                           std::shared_ptr<const remote::BootstrapPeer> bootstrap_peer) const;
-  Result<port::BootstrapStatus> discover_initial_members(const NodeDependencies& parts, PeerId self) const;
-  std::shared_ptr<const remote::BootstrapPeer> make_bootstrap_peer(port::BootstrapStatus answer) const;
-  remote::PeerRules rules(ClusterId cluster, PeerId self) const;
-  remote::PeerRules bootstrap_rules(ClusterId cluster, PeerId place) const;
-  Result<void> listen(remote::Server& server) const;
   routing::Forwarding forwarding(const NodeDependencies& parts) const;
 
-  ClusterOptions options_;
-  std::vector<std::shared_ptr<port::Transport>> transports_;
-  std::shared_ptr<const port::LoginKey> key_;
-  std::shared_ptr<const port::Credentials> credentials_;
-  std::shared_ptr<const port::ProtocolCodec> protocol_;
-
+  PeerSetup setup_;
   /// The reply of the member that admitted this peer.
   std::optional<port::BootstrapStatus> join_reply_;
 

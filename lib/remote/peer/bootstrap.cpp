@@ -26,7 +26,7 @@ constexpr auto query_timeout = std::chrono::seconds(2);
 constexpr std::chrono::nanoseconds round_pause_min = std::chrono::milliseconds(100);
 constexpr std::chrono::nanoseconds round_pause_max = std::chrono::seconds(1);
 /// Twice the longest pause between the dials of a peer that finds no listener (peer_link.cpp).
-constexpr auto sole_member_pause = std::chrono::seconds(2);
+constexpr auto former_peer_pause = std::chrono::seconds(2);
 
 /// Queries all listed peers at once, each on a connection of its own. A link's id is the peer's index.
 class QueryRound final : public DialListener, public std::enable_shared_from_this<QueryRound> {
@@ -34,6 +34,7 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
   /// Keeps no transport: a transport's thread may be the last owner of this object, and must not destroy one.
   QueryRound(BootstrapConfig config, std::size_t peers) : config_(std::move(config)), queries_(peers) {
     config_.transports.clear();
+    config_.on_waiting = nullptr;
   }
 
   /// Blocks until all have answered or the time is up. Returns a result for each of `peers`. This peer itself
@@ -101,7 +102,9 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
     if (!queries_[link].is_logged_in)
       return {errc::frame_invalid, "received a response before the login was accepted"};
     const auto connection = connection_of(link);
-    if (Error error = check_certified_id(connection->peer(), status->peer); error.code != errc::ok)
+    if (Error error =
+            check_certified_id(connection->peer(), status->peer, config_.self->rules().certificates());
+        error.code != errc::ok)
       return error;
     finish(link, std::move(*status));
     connection->close();
@@ -131,6 +134,9 @@ constexpr std::string_view rejected_at_bootstrap =
     "rejected this peer: it has a different list of peers or a different key, or belongs to another cluster";
 constexpr std::string_view rejected_at_join =
     "rejected this peer: its address has not been added to the cluster, or the keys differ";
+constexpr std::string_view rejected_at_auto_join =
+    "rejected this peer: the keys differ, it has no auto_join or no quorum, or another peer runs at this "
+    "address; its log has the reason";
 
 std::string describe_failure(const port::Server& member, const Error& error, std::string_view rejection) {
   const bool is_rejection = error.code == errc::peer_rejected && error.detail.empty();
@@ -157,24 +163,30 @@ class ClusterDiscovery {
     auto members = listed_;
     own(members).id = self_;
     const auto results = query_all();
+    if (auto existing = find_cluster(results)) return existing;
+    bool is_refused = false;
     for (std::size_t i = 0; i < listed_.size(); ++i) {
       if (listed_[i].id == provisional_id_) continue;
-      if (!results[i]) {
-        missing_.append(missing_.empty() ? "" : "; ")
-            .append(describe_failure(listed_[i], results[i].error(), rejected_at_bootstrap));
-      } else if (results[i]->identity) {
-        return adopt(listed_[i], *results[i]);
-      } else {
+      if (results[i]) {
         members[i].id = results[i]->peer;
+        continue;
       }
+      const Error& why = results[i].error();
+      note_missing(describe_failure(listed_[i], why, rejected_at_bootstrap));
+      // With `auto_join`, a peer that has no cluster closes without a refusal.
+      if (why == errc::closed && config_.self->rules().auto_join)
+        missing_ += ", which may have a different list of peers";
+      is_refused = is_refused || (why != errc::unreachable && why != errc::timeout);
     }
+    const bool may_be_first_start = !is_refused && !config_.self->was_contacted();
+    awaited_ = may_be_first_start && !missing_.empty() ? Awaited::initial_members : Awaited::formation;
     if (!missing_.empty()) return std::nullopt;
     if (!are_distinct(members))
       return Error(errc::invalid_argument,
                    "two initial members have the same peer id because one data directory is a "
                    "copy of the other; start one of them with an empty directory");
-    if (&own(listed_) == &listed_.front()) return create_cluster(std::move(members));
-    missing_ = listed_.front().address + " (has not formed the cluster yet)";
+    missing_ = obstacle_to_creation();
+    if (missing_.empty()) return create_cluster(std::move(members));
     return std::nullopt;
   }
   /// The same for a joining peer, which is not listed itself. Any listed peer can admit it.
@@ -185,14 +197,24 @@ class ClusterDiscovery {
       if (results[i] && results[i]->identity) return std::move(results[i]);
       const Error why = results[i] ? Error(errc::frame_invalid, "its response does not identify a cluster")
                                    : results[i].error();
-      missing_.append(missing_.empty() ? "" : "; ")
-          .append(describe_failure(listed_[i], why, rejected_at_join));
+      note_missing(describe_failure(
+          listed_[i], why, config_.self->rules().auto_join ? rejected_at_auto_join : rejected_at_join));
     }
     return std::nullopt;
   }
+  /// The same for `reach_own_address`.
+  std::optional<Result<port::BootstrapStatus>> own_address_round() {
+    auto results = query_all();
+    if (results.front()) return std::move(results.front());
+    missing_ = describe_failure(listed_.front(), results.front().error(), "another server answers there");
+    return std::nullopt;
+  }
   const std::string& missing() const noexcept { return missing_; }
+  Awaited awaited() const noexcept { return awaited_; }
 
  private:
+  void note_missing(const std::string& text) { missing_.append(missing_.empty() ? "" : "; ").append(text); }
+
   port::Server& own(std::vector<port::Server>& peers) const {
     return *std::ranges::find(peers, provisional_id_, &port::Server::id);
   }
@@ -201,15 +223,36 @@ class ClusterDiscovery {
     return std::make_shared<QueryRound>(config_, listed_.size())->run(listed_, config_.transports);
   }
 
-  Result<port::BootstrapStatus> adopt(const port::Server& from, const port::BootstrapStatus& theirs) {
+  /// Returns nothing if no peer has answered with a cluster. Only some may still know its initial members.
+  std::optional<Result<port::BootstrapStatus>> find_cluster(
+      const std::vector<Result<port::BootstrapStatus>>& results) {
     const port::Server wanted{self_, own(listed_).address, port::ServerRole::voter};
-    const auto& members = theirs.members;
-    if (std::find(members.begin(), members.end(), wanted) != members.end()) return theirs;
+    const port::Server* from = nullptr;
+    for (std::size_t i = 0; i < results.size(); ++i) {
+      if (!results[i] || !results[i]->identity) continue;
+      if (std::ranges::count(results[i]->members, wanted) != 0) return results[i];
+      if (from == nullptr) from = &listed_[i];
+    }
+    if (from == nullptr) return std::nullopt;
     return Error(errc::peer_rejected,
                  fmt::format("{} belongs to a cluster that was formed without this directory; a peer that "
                              "lost its data must join as a new one: run `peerq cluster replace` on the "
                              "cluster, and remove this peer's own address from its list of peers",
-                             from.address));
+                             from->address));
+  }
+
+  /// All initial members have answered that they have no cluster. Returns "" if this peer is to create one.
+  std::string obstacle_to_creation() {
+    if (&own(listed_) != &listed_.front())
+      return listed_.front().address + " (has not formed the cluster yet)";
+    if (!config_.self->rules().auto_join) return {};
+    // They may all have lost their directories, in which case the other members keep dialling.
+    if (config_.self->was_contacted()) {
+      return "nobody, but members of an existing cluster connect to this address; to keep its data, list its "
+             "running members in peers or run `peerq cluster recover` on one; otherwise stop them";
+    }
+    const bool is_early = config_.clock->steady() < began_ + former_peer_pause;
+    return is_early ? "nobody, but this peer is still listening for members of an existing cluster" : "";
   }
 
   port::BootstrapStatus create_cluster(std::vector<port::Server> members) const {
@@ -221,7 +264,9 @@ class ClusterDiscovery {
   /// This peer's provisional id, and the configured peers under theirs.
   const PeerId provisional_id_;
   std::vector<port::Server> listed_;
+  const SteadyTime began_ = config_.clock->steady();
   std::string missing_;
+  Awaited awaited_ = Awaited::admission;
 };
 
 void pause_until(const BootstrapConfig& config, SteadyTime end) {
@@ -237,6 +282,7 @@ Result<port::BootstrapStatus> discover(
   const SteadyTime began = config.clock->steady();
   for (;;) {
     if (auto found = (discovery.*round)()) return std::move(*found);
+    if (config.on_waiting) config.on_waiting(discovery.awaited());
     const SteadyTime now = config.clock->steady();
     if (now >= deadline) return Error(errc::timeout, failure + discovery.missing());
     const auto pause = std::clamp((now - began) / 10, round_pause_min, round_pause_max);
@@ -248,7 +294,7 @@ Result<port::BootstrapStatus> discover(
 /// since. But peers that were added to that cluster keep dialling, if they are running. This is a precaution,
 /// not a proof.
 Error check_for_former_peers(const BootstrapConfig& config) {
-  pause_until(config, config.clock->steady() + sole_member_pause);
+  pause_until(config, config.clock->steady() + former_peer_pause);
   if (!config.self->was_contacted()) return {};
   return {errc::peer_rejected,
           "refusing to start a new cluster: members of an existing one are connecting to this "
@@ -269,6 +315,13 @@ Result<port::BootstrapStatus> bootstrap_cluster(const BootstrapConfig& config, S
 
 Result<port::BootstrapStatus> join_cluster(const BootstrapConfig& config, SteadyTime deadline) {
   return discover(config, deadline, &ClusterDiscovery::join_round, "cannot join the cluster: ");
+}
+
+Result<void> reach_own_address(const BootstrapConfig& config, SteadyTime deadline) {
+  const auto answer = discover(config, deadline, &ClusterDiscovery::own_address_round,
+                               "cannot join the cluster, because this peer's address does not lead to it: ");
+  if (!answer) return answer.error();
+  return {};
 }
 
 }  // namespace peerq::remote

@@ -7,6 +7,8 @@
 // that has it. The creator's data directory is the decision: nobody is told before that is durable.
 
 #include <atomic>
+#include <cstdint>
+#include <functional>
 #include <memory>
 #include <utility>
 #include <vector>
@@ -42,6 +44,13 @@ class BootstrapPeer {
   mutable std::atomic<bool> was_contacted_{false};
 };
 
+/// What a peer without a cluster is waiting for.
+enum class Awaited : std::uint8_t {
+  initial_members,  ///< Some do not answer, and nothing suggests that a cluster exists.
+  formation,        ///< Anything else that keeps the initial members from forming the cluster.
+  admission         ///< It asks to join a cluster.
+};
+
 struct BootstrapConfig {
   std::shared_ptr<port::Clock> clock;
   std::shared_ptr<port::Executor> executor;
@@ -49,11 +58,14 @@ struct BootstrapConfig {
   std::shared_ptr<const port::ProtocolCodec> protocol;
   std::vector<std::shared_ptr<port::Transport>> transports;
   std::shared_ptr<const BootstrapPeer> self;
+  /// Called after each round of queries that has no result. May be empty.
+  std::function<void(Awaited)> on_waiting = {};
 };
 
 /// Queries the other initial members until the cluster's identity and members are known. Blocks.
 /// **Errors** timeout: the detail lists the missing members; peer_rejected: the cluster was formed without
-/// this directory, or this is the only initial member and peers of an existing cluster connect to it.
+/// this directory; without `auto_join` also if this is the only initial member and peers of an existing
+/// cluster connect to it.
 Result<port::BootstrapStatus> bootstrap_cluster(const BootstrapConfig& config, SteadyTime deadline);
 
 }  // namespace peerq::remote

@@ -50,4 +50,9 @@ struct JoinConfig {
 /// **Errors** timeout: the detail contains each member's response.
 Result<port::BootstrapStatus> join_cluster(const BootstrapConfig& config, SteadyTime deadline);
 
+/// Queries the one peer that `config.self` knows, which stands for this peer's own listener, until it
+/// answers.
+/// **Errors** timeout.
+Result<void> reach_own_address(const BootstrapConfig& config, SteadyTime deadline);
+
 }  // namespace peerq::remote

@@ -74,6 +74,12 @@ void KnownPeers::set_login_result(PeerId peer, LoginResult result) {
   }
 }
 
+bool KnownPeers::is_connected(PeerId peer) const {
+  const std::lock_guard lock(mutex_);
+  const auto found = login_results_.find(peer);
+  return found != login_results_.end() && found->second == LoginResult::accepted;
+}
+
 bool KnownPeers::is_outsider() const {
   // Reports count too: after a restart, the log does not yet know that its last change is committed.
   const auto peers = all();

@@ -38,6 +38,8 @@ class KnownPeers {
   /// The result of this peer's login at another one; none while there is no connection.
   enum class LoginResult : std::uint8_t { none, accepted, rejected };
   void set_login_result(PeerId peer, LoginResult result);
+  /// Whether `peer` has accepted a login on a connection that is still open.
+  bool is_connected(PeerId peer) const;
   /// Whether this peer is outside the cluster, whatever its own log says; the log may never learn of the
   /// removal. That is so if some peer rejects it and none accepts it. It is also so if half of the voters
   /// reject it, because other removed peers would still accept it.

@@ -3,8 +3,6 @@
 #include <string>
 #include <utility>
 
-#include "remote/peer/peer_certificate.hpp"
-
 namespace peerq::remote {
 
 namespace {
@@ -41,7 +39,8 @@ Result<port::Login> PeerAuthenticator::login(const Handshake& handshake, const p
   if (expected == PeerId() ? !known_->has(greeting.peer) : greeting.peer != expected)
     return rejected("the server at this address is " + peer_name(greeting.peer) + ", not the expected peer");
   if (Error error = check_transport(other, greeting.peer); error.code != errc::ok) return error;
-  port::Login login{.method = port::LoginMethod::peer, .user = {}, .proof = {}, .peer = rules_.self};
+  port::Login login{
+      .method = port::LoginMethod::peer, .user = rules_.joining_address, .proof = {}, .peer = rules_.self};
   if (needs_key(other)) login.proof = sign(facts(handshake, other, rules_.self), port::PeerSide::dialling);
   return login;
 }
@@ -56,10 +55,17 @@ Result<PeerId> PeerAuthenticator::identify(const Handshake& handshake, const por
                                            const port::Login& login) const {
   const auto peer = known_->find(login.peer);
   if (!peer) return rejected(peer_name(login.peer) + " is not a member of this cluster");
+  return identify_at(peer->address, handshake, other, login);
+}
+
+Result<PeerId> PeerAuthenticator::identify_at(const std::string& address, const Handshake& handshake,
+                                              const port::PeerIdentity& other,
+                                              const port::Login& login) const {
   if (login.peer == rules_.self) return rejected(peer_name(login.peer) + " has the same id as this peer");
   if (Error error = check_transport(other, login.peer); error.code != errc::ok) return error;
   // On the dialling side, the transport checks the host.
-  if (Error error = check_certified_host(other, peer->address); error.code != errc::ok) return error;
+  if (Error error = check_certified_host(other, address, rules_.certificates()); error.code != errc::ok)
+    return error;
   if (needs_key(other)) {
     Error error = check_signature(facts(handshake, other, login.peer), port::PeerSide::dialling, login.proof);
     if (error.code != errc::ok) return error;
@@ -96,7 +102,8 @@ Error PeerAuthenticator::check_transport(const port::PeerIdentity& other, PeerId
                     ", but peers on shm:// must all run as uid " + std::to_string(rules_.uid));
   }
   if (other.is_private)
-    return check_certified_id(other, rules_.ids_are_provisional ? std::nullopt : std::optional(claimed));
+    return check_certified_id(other, rules_.ids_are_provisional ? std::nullopt : std::optional(claimed),
+                              rules_.certificates());
   if (rules_.key != nullptr || rules_.insecure) return {};
   return rejected(
       "peers on an unencrypted connection need the cluster's key; set key_file, use tls://, or set insecure");

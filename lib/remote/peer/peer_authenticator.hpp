@@ -3,10 +3,13 @@
 
 #include <cstdint>
 #include <memory>
+#include <string>
 
+#include "peerq/base/assert.hpp"
 #include "peerq/port/credentials.hpp"
 #include "remote/login.hpp"
 #include "remote/peer/known_peers.hpp"
+#include "remote/peer/peer_certificate.hpp"
 
 namespace peerq::remote {
 
@@ -24,6 +27,14 @@ struct PeerRules {
   /// During bootstrapping and joining, ids stand for addresses. The real ids are exchanged after the login,
   /// and compared with the certificates then.
   bool ids_are_provisional = false;
+  /// `ClusterOptions::auto_join`. Requires `key`.
+  bool auto_join = false;
+  /// For a peer that joins by itself: its address, which it states in its login.
+  std::string joining_address = {};
+
+  PeerCertificates certificates() const noexcept {
+    return auto_join ? PeerCertificates::shared : PeerCertificates::own;
+  }
 };
 
 /// Implements both sides of a peer login. Failures are `peer_rejected`, with a detail for the local log.
@@ -31,7 +42,9 @@ struct PeerRules {
 class PeerAuthenticator {
  public:
   PeerAuthenticator(PeerRules rules, std::shared_ptr<KnownPeers> known)
-      : rules_(std::move(rules)), known_(std::move(known)) {}
+      : rules_(std::move(rules)), known_(std::move(known)) {
+    PEERQ_ASSERT(!rules_.auto_join || rules_.key != nullptr);
+  }
 
   const PeerRules& rules() const noexcept { return rules_; }
   KnownPeers& known() const noexcept { return *known_; }
@@ -47,6 +60,9 @@ class PeerAuthenticator {
   /// Accepting side: verifies the login, and returns the peer's id.
   Result<PeerId> identify(const Handshake& handshake, const port::PeerIdentity& other,
                           const port::Login& login) const;
+  /// The same for a peer at `address` that need not be known.
+  Result<PeerId> identify_at(const std::string& address, const Handshake& handshake,
+                             const port::PeerIdentity& other, const port::Login& login) const;
   /// Accepting side: creates the welcome after a successful login.
   port::Welcome welcome(const Handshake& handshake, const port::PeerIdentity& other, PeerId caller) const;
 

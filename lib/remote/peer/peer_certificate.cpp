@@ -30,9 +30,20 @@ bool same_host(std::string_view a, std::string_view b) {
   return std::ranges::equal(a, b, {}, lower, lower);
 }
 
-/// Wildcard names match nothing.
-bool names_host(const port::PeerIdentity& other, std::string_view host) {
-  const auto matches = [&](const std::string& name) { return !name.empty() && same_host(name, host); };
+/// `*.example.com` covers one label, and never a numeric address (RFC 6125).
+bool matches_wildcard(std::string_view name, std::string_view host) {
+  const std::size_t dot = host.find('.');
+  const bool is_numeric = host.find_first_not_of("0123456789.") == std::string_view::npos ||
+                          host.find(':') != std::string_view::npos;
+  return name.starts_with("*.") && !is_numeric && dot != 0 && dot != std::string_view::npos &&
+         same_host(name.substr(1), host.substr(dot));
+}
+
+bool names_host(const port::PeerIdentity& other, std::string_view host, PeerCertificates kind) {
+  const auto matches = [&](const std::string& name) {
+    return !name.empty() &&
+           (same_host(name, host) || (kind == PeerCertificates::shared && matches_wildcard(name, host)));
+  };
   return matches(other.certificate_name) || std::ranges::any_of(other.certificate_hosts, matches);
 }
 
@@ -40,8 +51,9 @@ bool names_host(const port::PeerIdentity& other, std::string_view host) {
 
 std::string uri_of(PeerId peer) { return fmt::format("{}{}", peer_uri_prefix, peer.value); }
 
-Error check_certified_id(const port::PeerIdentity& identity, std::optional<PeerId> peer) {
-  if (!uses_certificates(identity)) return {};
+Error check_certified_id(const port::PeerIdentity& identity, std::optional<PeerId> peer,
+                         PeerCertificates kind) {
+  if (!uses_certificates(identity) || kind == PeerCertificates::shared) return {};
   std::vector<std::string> named;
   std::copy_if(identity.certificate_uris.begin(), identity.certificate_uris.end(), std::back_inserter(named),
                [](const std::string& uri) { return uri.starts_with(peer_uri_prefix); });
@@ -54,8 +66,9 @@ Error check_certified_id(const port::PeerIdentity& identity, std::optional<PeerI
           fmt::format("the certificate names {}, not peer {}", named.front(), peer->value)};
 }
 
-Error check_certified_host(const port::PeerIdentity& identity, std::string_view address) {
-  if (!uses_certificates(identity) || names_host(identity, host_of(address))) return {};
+Error check_certified_host(const port::PeerIdentity& identity, std::string_view address,
+                           PeerCertificates kind) {
+  if (!uses_certificates(identity) || names_host(identity, host_of(address), kind)) return {};
   const std::string owner = identity.certificate_name.empty() ? "" : " for " + identity.certificate_name;
   return {errc::peer_rejected,
           fmt::format("the certificate{} does not match the peer's address {}", owner, address)};

@@ -2,6 +2,7 @@
 // A peer's certificate must name its id and the host of its address (docs/internals/protocol.md, peers).
 // Connections without certificates, which are local or unencrypted, pass these checks.
 
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -11,15 +12,22 @@
 
 namespace peerq::remote {
 
+enum class PeerCertificates : std::uint8_t {
+  own,    ///< Each names one peer id, and its host without a wildcard.
+  shared  ///< Each only covers the host. The cluster key must prove that its owner is a peer.
+};
+
 /// The subject alternative name that identifies this peer.
 std::string uri_of(PeerId peer);
 
 /// Without `peer`, any peer id is accepted, as for a bootstrapping or joining peer that has not stated its
 /// id.
 /// **Errors** peer_rejected, with what the certificate names instead.
-Error check_certified_id(const port::PeerIdentity& identity, std::optional<PeerId> peer);
+Error check_certified_id(const port::PeerIdentity& identity, std::optional<PeerId> peer,
+                         PeerCertificates kind);
 
 /// **Errors** as above.
-Error check_certified_host(const port::PeerIdentity& identity, std::string_view address);
+Error check_certified_host(const port::PeerIdentity& identity, std::string_view address,
+                           PeerCertificates kind);
 
 }  // namespace peerq::remote

@@ -1,9 +1,11 @@
 #include "remote/server/inbound_peer.hpp"
 
+#include <algorithm>
 #include <chrono>
 #include <string>
 #include <variant>
 
+#include "peerq/engine/catalog/members.hpp"
 #include "remote/frame_limits.hpp"
 #include "remote/peer/peer_certificate.hpp"
 
@@ -11,8 +13,6 @@ namespace peerq::remote {
 
 namespace {
 
-/// The joining peer waits 2 s for its answer.
-constexpr auto admission_max = std::chrono::milliseconds(1'500);
 /// Well below any heartbeat interval that is of use on a network.
 constexpr auto partial_report_interval = std::chrono::milliseconds(10);
 
@@ -30,6 +30,7 @@ bool InboundPeer::on_hello(const port::Hello& hello, port::Greeting& greeting) {
   for (const PeerAuthenticator* const one : {bootstrap, joining}) {
     if (!is_provisional() && one != nullptr && hello.cluster == one->rules().cluster) provisional_ = one;
   }
+  if (is_joining()) members_at_hello_ = config().peers->known().committed().servers;
   greeting.cluster = is_provisional() ? provisional_->rules().cluster : config().cluster;
   greeting.peer = is_provisional() ? provisional_->rules().self : config().peer;
   if (!hello.cluster || *hello.cluster == greeting.cluster) return true;
@@ -37,13 +38,13 @@ bool InboundPeer::on_hello(const port::Hello& hello, port::Greeting& greeting) {
   return false;
 }
 
-/// A peer that is about to form a cluster alone closes without a refusal. A refused peer redials ever more
+/// A peer that listens for former members closes without a refusal. A refused peer redials ever more
 /// rarely, and this one would then not notice it at its next start.
 void InboundPeer::reject_other_cluster(ClusterId wanted) {
   const bool is_bootstrapping = config().peers == nullptr && config().bootstrap;
   if (!is_bootstrapping)
     return channel_->refuse({errc::peer_rejected, "this server belongs to another cluster"});
-  if (!config().bootstrap->is_alone()) {
+  if (!config().bootstrap->is_alone() && !config().bootstrap->rules().auto_join) {
     return channel_->refuse({errc::peer_rejected,
                              "this peer has not joined a cluster yet, which is normal during bootstrap; if "
                              "it persists, check that all members have the same list of peers"},
@@ -58,8 +59,9 @@ void InboundPeer::on_login(const Handshake& handshake, const port::Login& login)
   const PeerAuthenticator* const authenticator = is_provisional() ? provisional_ : members;
   if (authenticator == nullptr)
     return channel_->refuse({errc::peer_rejected, "this server does not accept connections from peers"});
-  if (!authenticator->known().has(login.peer)) {
-    if (authenticator->rules().cluster == joining_cluster()) {
+  join_request_.is_automatic = is_joining() && authenticator->rules().auto_join && !login.user.empty();
+  if (!join_request_.is_automatic && !authenticator->known().has(login.peer)) {
+    if (is_joining()) {
       return channel_->refuse(
           {errc::peer_rejected,
            "a new peer is waiting to join, but its address has not been added to the cluster"},
@@ -69,7 +71,8 @@ void InboundPeer::on_login(const Handshake& handshake, const port::Login& login)
       return channel_->refuse(removed_peer_error(login.peer), RefusalKind::transient);
   }
   port::Connection& connection = channel_->connection();
-  const auto peer = authenticator->identify(handshake, connection.peer(), login);
+  const auto peer = join_request_.is_automatic ? identify_joining(handshake, login)
+                                               : authenticator->identify(handshake, connection.peer(), login);
   if (!peer) return channel_->refuse(peer.error());
   id_ = *peer;
   is_logged_in_ = true;
@@ -80,6 +83,18 @@ void InboundPeer::on_login(const Handshake& handshake, const port::Login& login)
   if (!channel_->become_ready(ServerChannel::Stage::login)) return;
   channel_->send(welcome);
   if (!is_provisional()) authenticator->known().notify_login(id_);
+}
+
+/// For a peer that joins by itself. Its login signs the greeting, so it was running after `members_at_hello_`
+/// was read.
+Result<PeerId> InboundPeer::identify_joining(const Handshake& handshake, const port::Login& login) {
+  const std::string& address = login.user;
+  if (engine::validate_peer_address(address) != errc::ok || provisional_id(address) != login.peer)
+    return Error(errc::peer_rejected, "a joining peer has stated an invalid address");
+  const auto predecessor = std::ranges::find(members_at_hello_, address, &port::Server::address);
+  if (predecessor != members_at_hello_.end()) join_request_.predecessor = predecessor->id;
+  join_request_.address = address;
+  return provisional_->identify_at(address, handshake, channel_->connection().peer(), login);
 }
 
 bool InboundPeer::check_membership() {
@@ -121,33 +136,20 @@ void InboundPeer::on_cluster_query(const port::BootstrapStatus& query) {
         {errc::frame_invalid,
          "received a bootstrap request from neither an initial member nor a joining peer"});
   }
-  if (Error error = check_certified_id(channel_->connection().peer(), query.peer); error.code != errc::ok)
+  if (Error error =
+          check_certified_id(channel_->connection().peer(), query.peer, provisional_->rules().certificates());
+      error.code != errc::ok)
     return channel_->refuse(std::move(error));
-  if (config().joining != nullptr && provisional_ == config().joining->authenticator.get())
-    return admit(query.peer);
-  channel_->send(config().bootstrap->status());
-}
-
-/// The joining peer has stated its real id. The catalog decides whether it may claim the address, so that no
-/// peer can take the place of another.
-void InboundPeer::admit(PeerId joining) {
-  const auto expected = provisional_->known().find(id_);
-  if (!expected)
-    return channel_->refuse(
-        {errc::peer_rejected, "the cluster no longer expects a new peer at that address"});
-  auto request = node::make_command(engine::ChangeMembers{
-      .verb = engine::MemberVerb::claim, .peer = joining, .address = expected->address});
-  request->shard = catalog_shard;
-  request->deadline = channel_->now() + admission_max;
-  request->inline_done = true;
-  request->on_done = [channel = channel_](node::Request& ended) {
-    if (ended.error.code != errc::ok) return channel->refuse(ended.error);
-    const ServerConfig& server = channel->config();
-    channel->send(port::BootstrapStatus{.peer = server.peer,
-                                        .identity = server.joining->identity,
-                                        .members = server.peers->known().committed().servers});
-  };
-  channel_->service().submit(std::move(request));
+  if (!is_joining()) return channel_->send(config().bootstrap->status());
+  if (!join_request_.is_automatic) {
+    const auto expected = provisional_->known().find(id_);
+    if (!expected)
+      return channel_->refuse(
+          {errc::peer_rejected, "the cluster no longer expects a new peer at that address"});
+    join_request_.address = expected->address;
+  }
+  join_request_.peer = query.peer;
+  admit_peer(channel_, join_request_);
 }
 
 }  // namespace peerq::remote

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "remote/server/peer_admission.hpp"
 #include "remote/server/server_channel.hpp"
 
 namespace peerq::remote {
@@ -42,13 +43,19 @@ class InboundPeer {
 
  private:
   void reject_other_cluster(ClusterId wanted);
-  void admit(PeerId joining);
+  bool is_joining() const noexcept {
+    return is_provisional() && provisional_->rules().cluster == joining_cluster();
+  }
+  Result<PeerId> identify_joining(const Handshake& handshake, const port::Login& login);
   const ServerConfig& config() const noexcept { return channel_->config(); }
 
   const std::shared_ptr<ServerChannel> channel_;
   /// The authenticator for provisional ids, owned by the server's configuration. Null for members and
   /// clients.
   const PeerAuthenticator* provisional_ = nullptr;
+  /// For a joining peer: the members before the greeting was sent, and from the login on its request.
+  std::vector<port::Server> members_at_hello_;
+  JoinRequest join_request_;
   std::atomic<bool> is_logged_in_{false};
   /// The id that the peer logged in with.
   PeerId id_;

@@ -275,6 +275,63 @@ void remove_member(QueueService& service, PeerRequest& wanted, const Common& com
   need(service.remove_peer(peer.id));
 }
 
+/// Records the removal of the peer that answers, which is unknown until then. A request can fail during an
+/// election, or while another peer leaves, and is then repeated. Does nothing if the peer has left.
+void request_leave(const Common& common, PeerRequest& wanted) {
+  const auto until = std::chrono::steady_clock::now() + Milliseconds(wanted.wait_ms);
+  Reached service = reach(common);
+  for (;; std::this_thread::sleep_for(std::chrono::milliseconds(200))) {
+    const ClusterStatus status = need(service.cluster_status());
+    if (status.peers.empty()) throw Failure{{errc::not_supported, "this server is not part of a cluster"}};
+    if (!wanted.leaver) {
+      const auto self = std::ranges::find(status.peers, true, &PeerStatus::is_this);
+      if (self == status.peers.end())
+        throw Failure{{errc::no_quorum, "this peer does not list itself as a member; it is still joining"}};
+      confirm(common, fmt::format("Remove peer {} at {} permanently?", self->id, self->address));
+      wanted.leaver = *self;
+    }
+    const auto listed = find_peer(status, std::to_string(wanted.leaver->id));
+    if (!listed || listed->stage == PeerStage::leaving) return;
+    const auto removed = service.remove_peer(listed->id);
+    if (removed) return;
+    const errc code = removed.error().code;
+    const bool may_pass = code == errc::no_quorum || code == errc::timeout || code == errc::outcome_unknown;
+    if (!may_pass || std::chrono::steady_clock::now() >= until) throw Failure{removed.error()};
+    show_progress(removed.error().text());
+  }
+}
+
+void leave(const Common& common, PeerRequest wanted) {
+  if (common.servers.size() != 1 || !common.directory.empty())
+    refuse_usage("cluster leave needs exactly one --server: the peer that is to leave");
+  try {
+    request_leave(common, wanted);
+    wait_until_done(common, wanted);
+  } catch (const Failure& failure) {
+    if (failure.error != errc::peer_rejected ||
+        failure.error.detail.find("no longer a member") == std::string::npos)
+      throw;
+  }
+  Json result{{"leave", wanted.leaver ? wanted.leaver->address : common.servers.front()}};
+  if (wanted.leaver) result["peer_id"] = wanted.leaver->id;
+  say(common, result["leave"].get<std::string>() + " has left the cluster; stop it and delete its directory",
+      result);
+}
+
+void add_leave(CLI::App& cluster, const Common& common) {
+  const auto wanted = std::make_shared<PeerRequest>();
+  wanted->wait_ms = Milliseconds(std::chrono::hours(1)).count();
+  auto* command = cluster.add_subcommand(
+      "leave", "Remove the peer at --server permanently, and wait until its replicas have moved");
+  take_time(command->add_option("--wait", wanted->wait_ms, "Wait up to this long, and show the progress"))
+      ->default_str(duration_text(Milliseconds(wanted->wait_ms)));
+  examples(command, {"peerq --server shm:///run/peerq/socket cluster leave"});
+  command->callback([wanted, &common] {
+    if (wanted->wait_ms <= 0) refuse_usage("--wait must be more than 0; peerq cluster remove does not wait");
+    leave(common, *wanted);
+  });
+}
+
 void add_members(CLI::App& cluster, const Common& common, const std::shared_ptr<PeerRequest>& wanted) {
   auto* add = add_change(
       cluster, "add", "Add a peer. Start it before or afterwards, with --peer naming existing members",
@@ -327,13 +384,12 @@ void add_leadership(CLI::App& cluster, const Common& common, const std::shared_p
   add_peer_option(*transfer, wanted);
   examples(transfer, {"peerq cluster transfer tls://b.example:7400"});
 
-  auto* drain =
-      add_change(cluster, "drain", "Keep leadership and shards away from a peer, before maintenance", common,
-                 wanted, [](QueueService& service, PeerRequest& of) {
-                   const std::uint64_t peer = resolve_peer(service, of).id;
-                   need(service.drain_peer(peer, !of.ends_drain));
-                   if (!of.ends_drain) of.drained = peer;
-                 });
+  auto* drain = add_change(cluster, "drain", "Move leadership away from a peer, before maintenance", common,
+                           wanted, [](QueueService& service, PeerRequest& of) {
+                             const std::uint64_t peer = resolve_peer(service, of).id;
+                             need(service.drain_peer(peer, !of.ends_drain));
+                             if (!of.ends_drain) of.drained = peer;
+                           });
   add_peer_option(*drain, wanted);
   drain->add_flag("--end", wanted->ends_drain, "End the drain, so that the peer may lead again");
   add_wait(*drain, wanted);
@@ -483,6 +539,7 @@ void add_cluster_commands(CLI::App& app, const Common& common) {
   status->callback([&common] { show_cluster_status(common); });
   add_id(cluster, common, wanted);
   add_members(cluster, common, wanted);
+  add_leave(cluster, common);
   add_leadership(cluster, common, wanted);
   add_shard_settings(cluster, common);
   add_recover(cluster, common, wanted);

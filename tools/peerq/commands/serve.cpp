@@ -53,6 +53,8 @@ struct Serve {
   std::string cluster_key_file;
   std::int64_t election_timeout_ms = ClusterOptions().election_timeout.count();
   std::int64_t forming_timeout_ms = ClusterOptions().forming_timeout.count();
+  std::string zone;
+  bool auto_join = false;
 };
 
 /// Writes the server's log. Stops the process when the node fails, so that a supervisor can restart it.
@@ -105,8 +107,33 @@ class ServerLog final : public Observer {
   std::atomic<bool> node_failed_ = false;
 };
 
+/// Each is set if it has an address.
+struct Servers {
+  std::optional<Server> native;
+#ifndef PEERQ_WITHOUT_HTTP
+  std::optional<HttpServer> http;
+#endif
+};
+
+#ifndef PEERQ_WITHOUT_HTTP
+HttpOptions http_options_of(const Serve& wanted, const Common& common) {
+  return {.tls = wanted.tls,
+          .plain_http = wanted.http.plain_http,
+          .insecure = common.insecure,
+          .public_url = wanted.http.public_url};
+}
+#endif
+
+/// While a peer waits for its cluster, tells supervisors whether to start the next instance.
+void report_waiting([[maybe_unused]] Servers& servers, const Readiness& readiness) {
+#ifndef PEERQ_WITHOUT_HTTP
+  if (servers.http) servers.http->set_readiness(readiness);
+#endif
+  if (readiness.ready) (void)notify_systemd("READY=1");
+}
+
 /// A peer accepts other peers and clients at its first --listen address.
-std::optional<ClusterOptions> cluster_of(const Serve& wanted, const Common& common) {
+std::optional<ClusterOptions> cluster_of(const Serve& wanted, const Common& common, Servers& servers) {
   if (wanted.peers.empty()) return std::nullopt;
   const std::string& listen = wanted.addresses.front();
   std::map<std::string, std::string> local_addresses;
@@ -122,7 +149,10 @@ std::optional<ClusterOptions> cluster_of(const Serve& wanted, const Common& comm
                         .plain_tcp = wanted.plain_tcp,
                         .insecure = common.insecure,
                         .election_timeout = Milliseconds(wanted.election_timeout_ms),
-                        .forming_timeout = Milliseconds(wanted.forming_timeout_ms)};
+                        .forming_timeout = Milliseconds(wanted.forming_timeout_ms),
+                        .zone = wanted.zone,
+                        .auto_join = wanted.auto_join,
+                        .on_waiting = [&servers](const Readiness& now) { report_waiting(servers, now); }};
 }
 
 /// A new peer may wait minutes for the others. No client is served yet and the directory survives a crash at
@@ -139,14 +169,6 @@ Node open_unless_stopped(const NodeOptions& options, const sigset_t& stop_signal
   return need(opening.get());
 }
 
-/// Each is set if it has an address.
-struct Servers {
-  std::optional<Server> native;
-#ifndef PEERQ_WITHOUT_HTTP
-  std::optional<HttpServer> http;
-#endif
-};
-
 /// Every connection takes a descriptor, and the usual soft limit is only 1,024.
 void raise_descriptor_limit() {
   rlimit limit{};
@@ -156,12 +178,12 @@ void raise_descriptor_limit() {
 }
 
 /// Listens at the addresses where the node does not listen itself, then reports that the server is ready.
-Servers start_listening(const Node& node, const Serve& wanted, const Common& common, ServerLog& log) {
+void start_listening(Servers& servers, const Node& node, const Serve& wanted, const Common& common,
+                     ServerLog& log) {
   const auto first_other = wanted.addresses.begin() + (wanted.peers.empty() ? 0 : 1);
   std::vector<std::string> bound(wanted.addresses.begin(), first_other);
   for (std::string& address : bound)
     address = standard_address(address, !wanted.tls.certificate_file.empty());
-  Servers servers;
   if (first_other != wanted.addresses.end()) {
     servers.native = need(Server::start(node, {first_other, wanted.addresses.end()},
                                         {.tls = wanted.tls,
@@ -172,11 +194,11 @@ Servers start_listening(const Node& node, const Serve& wanted, const Common& com
   }
 #ifndef PEERQ_WITHOUT_HTTP
   if (!wanted.http.addresses.empty()) {
-    servers.http = need(HttpServer::start(node, wanted.http.addresses,
-                                          {.tls = wanted.tls,
-                                           .plain_http = wanted.http.plain_http,
-                                           .insecure = common.insecure,
-                                           .public_url = wanted.http.public_url}));
+    if (servers.http) {
+      need(servers.http->serve(node));
+    } else {
+      servers.http = need(HttpServer::start(node, wanted.http.addresses, http_options_of(wanted, common)));
+    }
     bound.insert(bound.end(), servers.http->addresses().begin(), servers.http->addresses().end());
   }
 #endif
@@ -192,7 +214,6 @@ Servers start_listening(const Node& node, const Serve& wanted, const Common& com
   for (const std::string& address : bound) say(common, "listening on " + address, {{"listening", address}});
   std::cout.flush();
   if (const auto told = notify_systemd("READY=1"); !told) log.log(LogLevel::warning, told.error().detail);
-  return servers;
 }
 
 void serve(const Serve& wanted, const Common& common, const CLI::App& command) {
@@ -208,16 +229,23 @@ void serve(const Serve& wanted, const Common& common, const CLI::App& command) {
   const auto log = std::make_shared<ServerLog>(common, command, wanted.log_level);
   const std::unique_ptr<ServerLog, void (*)(ServerLog*)> detach_at_end(log.get(),
                                                                        [](ServerLog* of) { of->detach(); });
-  Node node = open_unless_stopped({.data_dir = wanted.directory,
-                                   .max_disk_bytes = wanted.max_disk_bytes,
-                                   .memory_budget = wanted.memory_budget,
-                                   .max_waiting_bytes = wanted.max_waiting_bytes,
-                                   .observer = log,
-                                   .cluster = cluster_of(wanted, common),
-                                   .trim_heap = true,
-                                   .compact_files = !wanted.no_compact},
-                                  stop_signals, *log);
-  std::optional<Servers> servers = start_listening(node, wanted, common, *log);
+  std::optional<Node> node;
+  std::optional<Servers> servers = Servers();
+#ifndef PEERQ_WITHOUT_HTTP
+  // A peer may wait for long, and must answer health probes meanwhile.
+  if (!wanted.peers.empty() && !wanted.http.addresses.empty())
+    servers->http = need(HttpServer::listen(wanted.http.addresses, http_options_of(wanted, common)));
+#endif
+  node = open_unless_stopped({.data_dir = wanted.directory,
+                              .max_disk_bytes = wanted.max_disk_bytes,
+                              .memory_budget = wanted.memory_budget,
+                              .max_waiting_bytes = wanted.max_waiting_bytes,
+                              .observer = log,
+                              .cluster = cluster_of(wanted, common, *servers),
+                              .trim_heap = true,
+                              .compact_files = !wanted.no_compact},
+                             stop_signals, *log);
+  start_listening(*servers, *node, wanted, common, *log);
   int signal = 0;
   sigwait(&stop_signals, &signal);
   (void)notify_systemd("STOPPING=1");
@@ -225,7 +253,7 @@ void serve(const Serve& wanted, const Common& common, const CLI::App& command) {
     log->log(LogLevel::info, signal == SIGINT ? "stopping on SIGINT" : "stopping on SIGTERM");
   say(common, "closing");
   servers.reset();  // closes them
-  const auto closed = node.close();
+  const auto closed = node->close();
   if (log->node_failed())
     throw Failure{
         {errc::node_failed, wanted.directory + " has stopped after a failure; the log has the cause"}};
@@ -291,6 +319,14 @@ void add_cluster_options(CLI::App& command, Serve& wanted) {
       .add_option("--cluster-key-file", wanted.cluster_key_file,
                   "The key that all peers share, from peerq user key; required for tcp://")
       ->type_name("FILE");
+  command
+      .add_option("--zone", wanted.zone,
+                  "This peer's failure domain; replicas and voters are spread over zones")
+      ->type_name("NAME");
+  command.add_flag("--auto-join", wanted.auto_join,
+                   "Let every instance use the same options: a new one joins by itself, one with an empty "
+                   "directory replaces its former self, and all may share a certificate. Needs "
+                   "--cluster-key-file, and at least three initial members in --peer");
   take_time(command.add_option("--election-timeout", wanted.election_timeout_ms,
                                "Elect a new leader if the current one is silent for this long"))
       ->default_str(duration_text(Milliseconds(wanted.election_timeout_ms)));

@@ -1,0 +1,66 @@
+// Node::leave_cluster.
+
+#include <algorithm>
+#include <atomic>
+#include <chrono>
+
+#include "api/calls.hpp"
+#include "api/deadline.hpp"
+#include "peerq/node.hpp"
+
+namespace peerq {
+
+namespace {
+
+constexpr auto leave_poll_interval = std::chrono::milliseconds(100);
+
+/// Errors that pass, or after which the removal may be recorded all the same. `invalid_argument` also answers
+/// a repeated removal, and is final only for the last voter.
+bool may_retry_leave(const Error& error, const ClusterStatus& status) {
+  const auto is_staying_voter = [](const PeerStatus& peer) {
+    return !peer.is_this && peer.votes && peer.stage != PeerStage::leaving;
+  };
+  if (error == errc::invalid_argument) return std::ranges::any_of(status.peers, is_staying_voter);
+  return error == errc::no_quorum || error == errc::timeout || error == errc::outcome_unknown ||
+         error == errc::unreachable || error == errc::peer_rejected;
+}
+
+}  // namespace
+
+/// The leader drops a reachable peer from its log only when no shard has a replica there. The peer itself may
+/// never receive that entry, and learns of it by being refused.
+Result<void> Node::leave_cluster(Milliseconds timeout) {
+  auto status = cluster_status();
+  if (!status) return std::move(status).error();
+  node::Service& core = state_->core();
+  const SteadyTime deadline = detail::deadline_after(core.clock().steady(), timeout);
+  const engine::ChangeMembers removal{.verb = engine::MemberVerb::remove, .peer = state_->identity()->peer};
+  Error obstacle = errc::no_quorum;
+  while (!core.is_outsider() || !core.was_member()) {
+    const auto self = std::ranges::find(status->peers, true, &PeerStatus::is_this);
+    if (self != status->peers.end() && self->stage == PeerStage::leaving) obstacle = {};
+    const auto left = std::chrono::duration_cast<Milliseconds>(deadline - core.clock().steady());
+    if (left <= Milliseconds(0)) {
+      return Error(errc::timeout, obstacle == errc::ok
+                                      ? "the removal is recorded and continues; keep this peer running"
+                                      : "the removal may not be recorded: " + obstacle.text());
+    }
+    if (obstacle != errc::ok) {
+      const auto reply =
+          detail::execute(*state_, node::make_command(removal), std::min(left, state_->call_timeout()));
+      obstacle = reply ? Error() : reply.error();
+      if (!reply && !may_retry_leave(obstacle, *status)) return obstacle;
+    }
+    std::atomic<std::uint32_t> nothing{0};
+    core.executor().wait(nothing, 0, std::min(deadline, core.clock().steady() + leave_poll_interval));
+    auto current = cluster_status();
+    if (current) {
+      status = std::move(current);
+    } else if (!may_retry_leave(current.error(), *status)) {
+      return std::move(current).error();
+    }
+  }
+  return {};
+}
+
+}  // namespace peerq

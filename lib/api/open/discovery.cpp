@@ -1,0 +1,204 @@
+#include "api/open/discovery.hpp"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "api/deadline.hpp"
+#include "remote/client/client.hpp"
+#include "remote/peer/joining.hpp"
+#include "remote/transport_for.hpp"
+#include "security/body_digest.hpp"
+#include "wire/codec.hpp"
+
+namespace peerq::detail {
+
+namespace {
+
+/// The provisional cluster id under which the initial members meet. A peer with a different list of addresses
+/// gets a different id, and is rejected.
+ClusterId bootstrap_cluster_id(const std::vector<std::string>& addresses) {
+  std::string text = "peerq founding 1";
+  for (const auto& address : addresses) text.append(1, '\0').append(address);
+  const port::Digest::Value digest = security::make_body_digest()->of(as_bytes(text));
+  ClusterId out;
+  std::copy_n(digest.begin(), out.bytes.size(), out.bytes.begin());
+  return out;
+}
+
+std::shared_ptr<const remote::BootstrapPeer> provisional_peer(remote::PeerRules rules,
+                                                              const std::vector<port::Server>& others,
+                                                              port::BootstrapStatus status) {
+  auto known = std::make_shared<remote::KnownPeers>();
+  known->set_committed(others);
+  return std::make_shared<remote::BootstrapPeer>(
+      std::make_shared<remote::PeerAuthenticator>(std::move(rules), std::move(known)), std::move(status));
+}
+
+/// The reasons are shown without a login, so they name no addresses.
+Readiness readiness_while(remote::Awaited awaited, bool auto_join) {
+  if (awaited == remote::Awaited::initial_members && auto_join) return {.alive = true, .ready = true};
+  return {.alive = true,
+          .reason = awaited == remote::Awaited::admission ? "this peer is waiting to join the cluster"
+                                                          : "this peer is waiting for the cluster to form"};
+}
+
+remote::BootstrapConfig discovery_config(const PeerSetup& setup, const NodeDependencies& parts,
+                                         std::shared_ptr<const remote::BootstrapPeer> self) {
+  return {.clock = parts.clock,
+          .executor = parts.executor,
+          .entropy = parts.entropy,
+          .protocol = setup.protocol,
+          .transports = setup.transports,
+          .self = std::move(self),
+          .on_waiting = [&options = setup.options](remote::Awaited awaited) {
+            if (options.on_waiting) options.on_waiting(readiness_while(awaited, options.auto_join));
+          }};
+}
+
+/// A server without a node, which answers only bootstrap queries.
+class BootstrapServer {
+ public:
+  BootstrapServer(const PeerSetup& setup, const NodeDependencies& parts,
+                  const std::shared_ptr<const remote::BootstrapPeer>& self)
+      : placeholder_(std::make_shared<remote::Client>(node::Environment{.clock = parts.clock,
+                                                                        .executor = parts.executor,
+                                                                        .codec = wire::make_codec(),
+                                                                        .digest = nullptr,
+                                                                        .calendar = nullptr,
+                                                                        .observer = parts.observer},
+                                                      remote::ClientConfig{.protocol = setup.protocol,
+                                                                           .entropy = parts.entropy,
+                                                                           .identification = nullptr,
+                                                                           .transports = {},
+                                                                           .addresses = {}})),
+        server_(std::make_shared<remote::Server>(remote::ServerConfig{.service = placeholder_,
+                                                                      .protocol = setup.protocol,
+                                                                      .sealer = nullptr,
+                                                                      .entropy = parts.entropy,
+                                                                      .authenticator = nullptr,
+                                                                      .cluster = {},
+                                                                      .peer = self->status().peer,
+                                                                      .bootstrap = self})) {
+    server_->retire();
+  }
+  BootstrapServer(const BootstrapServer&) = delete;
+  BootstrapServer& operator=(const BootstrapServer&) = delete;
+  ~BootstrapServer() {
+    try {
+      server_->abandon();
+      placeholder_->shut();
+    } catch (const std::bad_alloc&) {
+      // The listeners have stopped, and the connections end with their transports.
+    }
+  }
+
+  remote::Server& server() const noexcept { return *server_; }
+
+ private:
+  const std::shared_ptr<remote::Client> placeholder_;
+  const std::shared_ptr<remote::Server> server_;
+};
+
+/// An instance with a wrong address must not be added, nor replace the member that really has it. So it first
+/// logs in at that address, under a random cluster id that only its own listener has.
+Result<void> confirm_own_address(const PeerSetup& setup, const NodeDependencies& parts, PeerId self,
+                                 SteadyTime deadline) {
+  ClusterId cluster;
+  parts.entropy->fill(cluster.bytes);
+  const port::Server listening{PeerId(1), setup.options.address};
+  const port::Server dialling{PeerId(2), setup.options.address};
+  const BootstrapServer listener(
+      setup, parts,
+      provisional_peer(setup.provisional_rules(cluster, listening.id), {dialling}, {.peer = self}));
+  if (auto started = setup.listen(listener.server()); !started) return started;
+  auto dialler = provisional_peer(setup.provisional_rules(cluster, dialling.id), {listening}, {.peer = self});
+  return remote::reach_own_address(discovery_config(setup, parts, std::move(dialler)), deadline);
+}
+
+}  // namespace
+
+bool PeerSetup::is_listed() const { return std::ranges::count(options.peers, options.address) != 0; }
+
+remote::PeerRules PeerSetup::rules(ClusterId cluster, PeerId self) const {
+  return {.cluster = cluster,
+          .self = self,
+          .uid = ::geteuid(),
+          .key = key,
+          .credentials = credentials,
+          .insecure = options.insecure,
+          .auto_join = options.auto_join};
+}
+
+remote::PeerRules PeerSetup::provisional_rules(ClusterId cluster, PeerId self) const {
+  remote::PeerRules out = rules(cluster, self);
+  out.ids_are_provisional = true;
+  return out;
+}
+
+Result<void> PeerSetup::listen(remote::Server& server) const {
+  std::vector<std::string> places{options.listen.empty() ? options.address : options.listen};
+  const auto local = options.local_addresses.find(options.address);
+  if (local != options.local_addresses.end()) places.push_back(local->second);
+  for (const std::string& place : places) {
+    const auto transport = remote::transport_for(transports, place);
+    if (transport == nullptr)
+      return Error(errc::invalid_argument, "cluster: " + remote::no_transport_text(place));
+    if (auto at = server.listen(transport, place); !at) return std::move(at).error();
+  }
+  return {};
+}
+
+std::shared_ptr<const remote::BootstrapPeer> make_bootstrap_peer(const PeerSetup& setup,
+                                                                 port::BootstrapStatus answer) {
+  PEERQ_ASSERT(setup.is_listed());
+  auto addresses = setup.options.peers;
+  std::ranges::sort(addresses);
+  std::vector<port::Server> places;
+  PeerId own;
+  for (const std::string& address : addresses) {
+    places.push_back({PeerId(places.size() + 1), address, port::ServerRole::voter});
+    if (address == setup.options.address) own = places.back().id;
+  }
+  return provisional_peer(setup.provisional_rules(bootstrap_cluster_id(addresses), own), places,
+                          std::move(answer));
+}
+
+Result<port::BootstrapStatus> discover_initial_members(const PeerSetup& setup, const NodeDependencies& parts,
+                                                       PeerId self) {
+  const auto peer = make_bootstrap_peer(setup, {.peer = self});
+  const BootstrapServer listener(setup, parts, peer);
+  if (auto listening = setup.listen(listener.server()); !listening) return listening.error();
+  parts.observer->log(LogLevel::info, "waiting for the other peers to form the cluster");
+  return remote::bootstrap_cluster(discovery_config(setup, parts, peer),
+                                   deadline_after(parts.clock->steady(), setup.options.forming_timeout));
+}
+
+Result<port::BootstrapStatus> request_join(const PeerSetup& setup, const NodeDependencies& parts,
+                                           PeerId self) {
+  const ClusterOptions& options = setup.options;
+  const SteadyTime deadline = deadline_after(parts.clock->steady(), options.forming_timeout);
+  auto rules = setup.provisional_rules(remote::joining_cluster(), remote::provisional_id(options.address));
+  if (options.auto_join) rules.joining_address = options.address;
+  auto others = options.peers;
+  std::erase(others, options.address);
+  const auto config = discovery_config(
+      setup, parts, provisional_peer(std::move(rules), remote::provisional_members(others), {.peer = self}));
+  config.on_waiting(remote::Awaited::admission);
+  if (options.auto_join) {
+    parts.observer->log(LogLevel::info, "joining the cluster as peer " + std::to_string(self.value) + " at " +
+                                            options.address +
+                                            ", in place of any member that had this address");
+    if (auto confirmed = confirm_own_address(setup, parts, self, deadline); !confirmed)
+      return confirmed.error();
+  } else {
+    parts.observer->log(
+        LogLevel::info,
+        "waiting to join the cluster; an administrator must add this peer at " + options.address);
+  }
+  return remote::join_cluster(config, deadline);
+}
+
+}  // namespace peerq::detail
