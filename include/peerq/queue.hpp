@@ -33,8 +33,7 @@ namespace peerq {
 /// fail with `closed`, `queue_deleted` (this incarnation was deleted), `node_failed` or `forked`. The
 /// `*_async` forms never block. They call `answer` exactly once, where `RunOn` says, even for an invalid
 /// argument. With `callback_lane`, they call it inline only in a forked process or after the node was closed.
-/// An exception that leaves `answer` stops the node with `node_failed`.
-/// **Thread** any.
+/// An exception that leaves `answer` stops the node with `node_failed`. **Thread** any.
 class PEERQ_API Queue : private detail::refused::QueueCalls {
  public:
   const std::string& name() const noexcept;
@@ -46,6 +45,8 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
   /// one. A receive gets it in addition to its `wait`. Calls that read several pages (`list`, `peek`,
   /// `schedules`, `redrive_dry_run`) may take that long for each page.
   Queue within(Milliseconds timeout) const;
+  /// Returns a handle whose statistics, `peek`, `list` and `list_groups` omit unavailable parts (S85).
+  Queue allow_partial() const;
   /// Returns the queue's current options.
   Result<QueueOptions> options() const;
 
@@ -103,12 +104,11 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
   Result<Deleted> done(std::string_view receipt, std::string_view result,
                        const Attributes& attributes = {}) const;
 
-  // Inspecting. These calls neither lease messages nor count as receives.
+  // Inspecting. These calls neither lease messages nor count as receives. They read until a page is full.
 
   /// Returns the queue's current counters.
   Result<QueueStatistics> statistics() const;
   /// Returns ready messages: grouped ones in send order, even if held, then ungrouped ones in delivery order.
-  /// Like `list`, it keeps reading until it has the requested number.
   Result<std::vector<MessageSummary>> peek(std::size_t max_messages = 1) const;
   /// The same, in pages.
   Result<ListPage> peek(const PeekOptions& options) const;

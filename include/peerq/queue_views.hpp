@@ -84,6 +84,8 @@ struct ListPage {
   /// Pass it as `after` to get the next page; empty on the last page. An earlier page is short only if the
   /// scan reached the call's timeout (`Queue::within`).
   std::optional<std::uint64_t> next = {};
+  /// With `Queue::allow_partial`: the unavailable shards whose messages this page has skipped, sorted.
+  std::vector<std::uint32_t> missing_shards = {};
 };
 
 /// A consistent snapshot of a queue's counters. All fields except `oldest_age` and the flags are exact.
@@ -130,6 +132,8 @@ struct QueueStatistics {
   bool window_closed = false;
   /// Deliveries wait for the queue's rate limit (S30).
   bool at_rate_limit = false;
+  /// With `Queue::allow_partial`: the unavailable shards whose parts of the queue are not counted, sorted.
+  std::vector<std::uint32_t> missing_shards = {};
 };
 
 /// The state of one message group.
@@ -163,6 +167,8 @@ struct GroupPage {
   /// Pass it as `after` to get the next page; empty on the last page. An earlier page is short only if the
   /// scan reached the call's timeout (`Queue::within`).
   std::optional<std::string> next = {};
+  /// With `Queue::allow_partial`: the unavailable shards whose groups are left out, sorted.
+  std::vector<std::uint32_t> missing_shards = {};
 };
 
 }  // namespace peerq

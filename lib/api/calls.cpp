@@ -1,5 +1,7 @@
 #include "api/calls.hpp"
 
+#include <algorithm>
+
 namespace peerq::detail {
 
 Result<engine::Reply> execute(NodeState& state, const std::shared_ptr<node::CommandRequest>& request,
@@ -34,6 +36,18 @@ Result<port::Answer> query(NodeState& state, const port::Ask& ask, Milliseconds 
 Result<port::Answer> query(const QueueHandle& queue, const port::Ask& ask) {
   const auto request = make_query(queue, ask);
   queue.node->call(request, queue.timeout);
+  return take_answer(*request);
+}
+
+Result<port::Answer> query_parts(const QueueHandle& queue, const port::Ask& ask,
+                                 std::vector<std::uint32_t>& missing_shards) {
+  const auto request = make_query(queue, ask);
+  request->allows_partial = queue.allows_partial;
+  queue.node->call(request, queue.timeout);
+  for (const std::uint32_t shard : request->missing_shards) {
+    const auto at = std::ranges::lower_bound(missing_shards, shard);
+    if (at == missing_shards.end() || *at != shard) missing_shards.insert(at, shard);
+  }
   return take_answer(*request);
 }
 

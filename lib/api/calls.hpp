@@ -1,9 +1,11 @@
 #pragma once
 // Blocking calls that carry one engine command or one query.
 
+#include <cstdint>
 #include <memory>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "api/node_state.hpp"
 
@@ -22,6 +24,9 @@ std::shared_ptr<node::QueryRequest> make_query(const QueueHandle& queue, const p
 Result<port::Answer> query(NodeState& state, const port::Ask& ask, Milliseconds timeout);
 /// Asks the queue's shard.
 Result<port::Answer> query(const QueueHandle& queue, const port::Ask& ask);
+/// The same for the questions that `Queue::allow_partial` affects. Adds to `missing_shards`.
+Result<port::Answer> query_parts(const QueueHandle& queue, const port::Ask& ask,
+                                 std::vector<std::uint32_t>& missing_shards);
 /// Moves the result out of a finished query.
 Result<port::Answer> take_answer(node::Request& finished);
 

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "call/tasks.hpp"
+#include "routing/shard_monitor.hpp"
 
 namespace peerq::detail {
 
@@ -43,6 +44,12 @@ std::shared_ptr<NodeService> NodeService::make(std::shared_ptr<routing::Router> 
     };
     service->node_.root()->board()->observe(note_change);
     service->router_->on_held(note_change);
+  }
+  if (service->connections_ != nullptr) {
+    service->router_->monitor().enable([weak = std::weak_ptr(service->connections_->links)](PeerId peer) {
+      const auto links = weak.lock();
+      return links != nullptr && links->unsent_bytes(peer).has_value();
+    });
   }
   // The clients, the executors and the stores have registered themselves.
   if (const auto& guard = service->environment().guard) {

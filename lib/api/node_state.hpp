@@ -252,6 +252,8 @@ struct QueueHandle {
   std::optional<std::uint64_t> max_bytes;
   /// The queue is spread and has several partitions, so each of its parts has a share of those limits (S84).
   bool divides_limits = false;
+  /// See `Queue::allow_partial`.
+  bool allows_partial = false;
   /// The timeout of calls that specify none.
   Milliseconds timeout = limits::timeout_default;
   /// The session request under which this handle's calls run (`Queue::in`); none by default.

@@ -134,6 +134,8 @@ struct CallOptions {
   bool stale_ok = false;
   /// The client library numbered it, so its session numbers rise in call order (`SendFence`).
   bool in_order = false;
+  /// Its messages have no key and may go to any part of their queue, so no order is promised for them.
+  bool is_unordered = false;
   /// Its caller is blocked until it ends.
   bool holds_caller = false;
   /// The node made it for work that it resumes after a restart, so closing does not wait for it.
@@ -174,8 +176,7 @@ struct Routing {
   /// The caller sets the shard under which the catalog lists the queue, which is `data_shard` for a spread
   /// one. The router replaces that by the shard of a part.
   std::atomic<ShardId> shard{ShardId()};
-  /// It was cancelled while proposed or in transit. The component that gets it next ends it, and what a
-  /// receive was granted is released (S23).
+  /// It was cancelled while proposed or in transit. The next component ends it and releases its grants (S23).
   std::atomic<bool> cancelled{false};
   /// The caller may ask for the same messages again (S21), so they are not released.
   bool keeps_leases = false;
@@ -186,6 +187,8 @@ struct Routing {
   /// It is forwarded to this peer, which stores its queue; 0 = to the leader.
   PeerId home;
   ChangeCondition condition;
+  /// Of a client's send without keys: one bit for each part of the queue that it does not use.
+  std::uint64_t avoided_parts = 0;
   /// Of a send that another peer forwarded.
   std::shared_ptr<ForwardingConnection> forwarded_on;
   /// The frame that its views point into.
@@ -319,6 +322,8 @@ struct SendRequest final : Request, Outgoing {
   }
 
   bool atomic = false;
+  /// Its client resends it if it is refused with other `avoided_parts` (`remote::PartAvoidance`).
+  bool is_steerable = false;
   BatchParts<engine::SendItem> parts;
 
   // For `BlockedSenders`.
@@ -496,6 +501,9 @@ struct QueryRequest final : Request {
   port::Answer answer;
   /// For `Question::available`, instead of the other fields of those two.
   Availability availability;
+  /// For statistics, messages and groups: the answer may leave out parts, and then lists their shards (S85).
+  bool allows_partial = false;
+  std::vector<std::uint32_t> missing_shards;
 
  private:
   std::string name_;
@@ -529,8 +537,7 @@ struct Cancellation {
 inline std::shared_ptr<CommandRequest> make_command(engine::CommandBody command) {
   return std::make_shared<CommandRequest>(std::move(command));
 }
-/// For `Configure` and `Arrive` on their way to another shard's leader. They are routed like a call for a
-/// queue.
+/// For `Configure` and `Arrive` on their way to another shard's leader, like a call for a queue.
 inline std::shared_ptr<CommandRequest> make_routed_command(engine::CommandBody command) {
   auto request = std::make_shared<CommandRequest>(Scope::queue, std::move(command));
   request->shard = data_shard;

@@ -55,7 +55,7 @@ std::optional<engine::QueueConfig> CatalogHost::find_equal(const engine::CreateQ
   auto found = context_.catalog().find(command.name);
   if (!found) return std::nullopt;
   const QueueOptions wanted = engine::at_home(found->options, command.options, command.any_home);
-  if (!engine::first_difference(found->options, wanted).empty() || !configurator_.is_configured(*found))
+  if (!engine::first_difference(found->options, wanted).empty() || !configurator_.is_usable(*found))
     found.reset();
   return found;
 }
@@ -69,12 +69,12 @@ void CatalogHost::find_queue(const RequestPointer& request) {
   const Error& stopped = catalog_.view[shard_of(*found)].stopped;
   if (found->shards.empty() && !placement_.is_remote(home_of(*found)) && stopped != errc::ok)
     return catalog_.finish_read(request, stopped);
-  const bool is_configured = configurator_.is_configured(*found);
-  if (!is_configured && !catalog_.view.serves_both())
+  const bool is_usable = configurator_.is_usable(*found);
+  if (!is_usable && !catalog_.view.serves_both())
     return catalog_.finish_read(request, engine::no_such_queue(query.ask.name));
   query.answer.created.push_back(context_.catalog().created(query.ask.name));
   const engine::QueueConfig& queue = query.answer.configs.emplace_back(std::move(*found));
-  is_configured ? catalog_.finish_read(request, {}) : configurator_.finish_when_configured(request, queue);
+  is_usable ? catalog_.finish_read(request, {}) : configurator_.finish_when_usable(request, queue);
 }
 
 /// The node's own queues are listed only for an administrator who asks for their prefix. Other users see the

@@ -1,10 +1,14 @@
 #include "catalog/part_configurator.hpp"
 
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
 #include <algorithm>
 #include <chrono>
 #include <utility>
 
 #include "call/retries.hpp"
+#include "call/shard_errors.hpp"
 
 namespace peerq::node {
 namespace {
@@ -46,22 +50,49 @@ engine::Configure part_configuration(const engine::Configure& queue, std::size_t
 }
 
 void PartConfigurator::configure(const engine::Configure& command, OnConfigured done) {
-  Job& job = jobs_.try_emplace(command.config.id, Job{command}).first->second;
+  Job& job = jobs_.try_emplace(command.config.id, Job{command, command.config.version == 1}).first->second;
   if (command.config.version > job.command.config.version) job.command = command;
   job.confirmed.clear();
   if (done) job.waiting.push_back(std::move(done));
   if (job.open_calls == 0) attempt(job);
 }
 
+bool PartConfigurator::is_being_created(QueueId queue) const {
+  const auto found = jobs_.find(queue);
+  return found != jobs_.end() && found->second.is_creation;
+}
+
+void PartConfigurator::await_creation(QueueId queue, OnConfigured done) {
+  PEERQ_ASSERT(is_being_created(queue));
+  jobs_.at(queue).lookups.push_back(std::move(done));
+}
+
+std::string PartConfigurator::describe_pending(QueueId queue) const {
+  const auto found = jobs_.find(queue);
+  if (found == jobs_.end()) return {};
+  const engine::QueueConfig& config = found->second.command.config;
+  std::vector<std::uint32_t> shards;
+  for (const std::size_t part : unconfirmed_parts(found->second)) shards.push_back(config.shards[part].value);
+  if (shards.empty()) return {};
+  return fmt::format("the change is stored, but has not reached shard {} yet",
+                     fmt::join(shards, " and shard "));
+}
+
+std::vector<std::size_t> PartConfigurator::unconfirmed_parts(const Job& job) {
+  const engine::QueueConfig& queue = job.command.config;
+  std::vector<std::size_t> parts;
+  for (std::size_t part = 0; part < queue.shards.size(); ++part) {
+    const auto known = job.confirmed.find(part);
+    if (known == job.confirmed.end() || known->second != queue.version) parts.push_back(part);
+  }
+  return parts;
+}
+
 void PartConfigurator::attempt(Job& job) {
   const engine::QueueConfig& queue = job.command.config;
   PEERQ_ASSERT(job.open_calls == 0);
   job.error = {};
-  std::vector<std::size_t> missing;
-  for (std::size_t part = 0; part < queue.shards.size(); ++part) {
-    const auto known = job.confirmed.find(part);
-    if (known == job.confirmed.end() || known->second != queue.version) missing.push_back(part);
-  }
+  const std::vector<std::size_t> missing = unconfirmed_parts(job);
   PEERQ_ASSERT(!missing.empty());
   job.open_calls = missing.size();
   for (const std::size_t part : missing) {
@@ -84,7 +115,12 @@ void PartConfigurator::attempt_ended(QueueId queue, std::uint64_t version) {
   if (job.error != errc::ok) {
     // Only a part whose shard has no space for its store yet reports storage_full. It has nothing to delete.
     const bool is_deleted = job.command.removed && job.error == errc::storage_full;
-    if (!is_unanswered(job.error)) answer(job, is_deleted ? Error() : job.error);
+    if (is_unanswered(job.error)) {
+      job.is_creation = false;  // the other parts must not wait for a silent one
+      for (const OnConfigured& done : std::exchange(job.lookups, {})) done({});
+    }
+    if (!is_unanswered(job.error) || is_caused_by_down_shard(job.error))
+      answer(job, is_deleted ? Error() : job.error);
     job.pause = std::clamp(job.waiting.empty() ? 2 * job.pause : Milliseconds(0), part_retry_pause_min,
                            part_retry_pause_max);
     retry_at_ = std::min(retry_at_, context_.now + job.pause);
@@ -98,6 +134,7 @@ void PartConfigurator::attempt_ended(QueueId queue, std::uint64_t version) {
 
 void PartConfigurator::answer(Job& job, const Error& error) {
   for (const OnConfigured& done : std::exchange(job.waiting, {})) done(error);
+  for (const OnConfigured& done : std::exchange(job.lookups, {})) done(error);
 }
 
 void PartConfigurator::poll() {

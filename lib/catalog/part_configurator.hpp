@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <map>
+#include <string>
 #include <vector>
 
 #include "shard/configure_shard.hpp"
@@ -24,6 +25,13 @@ class PartConfigurator {
   void configure(const engine::Configure& command, OnConfigured done);
   /// Whether a part of the queue may lack its configuration.
   bool is_pending(QueueId queue) const { return jobs_.contains(queue); }
+  /// Whether the queue is new, and its parts are expected to have it soon. Until then, a handle would only
+  /// get errors.
+  bool is_being_created(QueueId queue) const;
+  /// The shards that have yet to confirm the queue's configuration, as the detail of an error.
+  std::string describe_pending(QueueId queue) const;
+  /// Calls `done` when `is_being_created`, which must hold, ends or a part refuses the queue.
+  void await_creation(QueueId queue, OnConfigured done);
   void poll();
   SteadyTime next_deadline() const noexcept { return retry_at_; }
 
@@ -31,7 +39,11 @@ class PartConfigurator {
   struct Job {
     /// The newest version.
     engine::Configure command;
+    /// It began with the queue's first version, and no part has failed to answer.
+    bool is_creation = false;
+    /// Those who wait for all parts, and those who wait only while `is_creation` holds.
     std::vector<OnConfigured> waiting = {};
+    std::vector<OnConfigured> lookups = {};
     /// The calls of the current attempt that have not ended, and the first error among the others.
     std::size_t open_calls = 0;
     Error error = {};
@@ -41,6 +53,7 @@ class PartConfigurator {
     Milliseconds pause = {};
   };
 
+  static std::vector<std::size_t> unconfirmed_parts(const Job& job);
   void attempt(Job& job);
   void attempt_ended(QueueId queue, std::uint64_t version);
   static void answer(Job& job, const Error& error);

@@ -32,19 +32,26 @@ void QueueConfigurator::changed(const RequestPointer& request) {
   const engine::QueueConfig& queue = *request->reply.config;
   std::vector<engine::Configure> targets = std::move(request->reply.to_configure);
   const auto is_it = [&queue](const engine::Configure& target) { return target.config.id == queue.id; };
-  // The queue may exist already while its first creator is still at this point.
+  // The queue may exist already while its first creator is still at this point. A second creator only needs
+  // a handle, but a repeated update must reach all parts.
+  const bool is_done =
+      is_usable(queue) && (holds<engine::CreateQueue>(*request) || !parts_.is_pending(queue.id));
   if (!holds<engine::DeleteQueue>(*request) && std::none_of(targets.begin(), targets.end(), is_it) &&
-      !is_configured(queue))
+      !is_done)
     targets.push_back({queue, false});
   if (targets.empty()) return context_.results.finish(request);
   changes_[++last_change_] = {request, targets.size()};
   for (const auto& target : targets) configure(target, last_change_);
 }
 
-void QueueConfigurator::finish_when_configured(const RequestPointer& lookup,
-                                               const engine::QueueConfig& queue) {
+void QueueConfigurator::finish_when_usable(const RequestPointer& lookup, const engine::QueueConfig& queue) {
   changes_[++last_change_] = {lookup, 1};
+  if (parts_.is_being_created(queue.id)) return parts_.await_creation(queue.id, callback_for(last_change_));
   configure({queue, false}, last_change_);
+}
+
+OnConfigured QueueConfigurator::callback_for(std::uint64_t change) {
+  return [this, change](const Error& error) { error == errc::ok ? confirm(change) : fail(change, error); };
 }
 
 /// A remote home learns of the change from its own catalog, even if it is down now.
@@ -53,9 +60,7 @@ void QueueConfigurator::configure(const engine::Configure& command, std::uint64_
     note_configured(catalog_, command.config.id, command.config.version);
     return confirm(change);
   }
-  OnConfigured done;
-  if (change != 0)
-    done = [this, change](const Error& error) { error == errc::ok ? confirm(change) : fail(change, error); };
+  OnConfigured done = change != 0 ? callback_for(change) : OnConfigured();
   if (!command.config.shards.empty()) {
     if (catalog_.replica.serves || done) parts_.configure(command, std::move(done));
     return;
@@ -85,9 +90,14 @@ void QueueConfigurator::expire() {
   std::erase_if(changes_, [this](const auto& change) {
     const RequestPointer& request = change.second.request;
     const bool is_late = request->deadline <= context_.now;
-    is_late ? context_.results.finish(request,
-                                      request->kind == Kind::query ? errc::timeout : errc::outcome_unknown)
-            : context_.note_deadline(request->deadline);
+    if (!is_late) {
+      context_.note_deadline(request->deadline);
+    } else if (request->kind == Kind::query) {
+      context_.results.finish(request, errc::timeout);
+    } else {
+      context_.results.finish(request,
+                              {errc::outcome_unknown, parts_.describe_pending(request->reply.config->id)});
+    }
     return is_late;
   });
 }

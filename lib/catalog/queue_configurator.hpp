@@ -23,15 +23,16 @@ class QueueConfigurator {
         placement_(context_, catalog.view),
         parts_(catalog) {}
 
-  /// Whether a handle of the queue can be used. For a spread queue only the leader can tell.
-  bool is_configured(const engine::QueueConfig& queue) const {
-    return placement_.is_configured(queue) && !parts_.is_pending(queue.id);
+  /// Whether a handle of the queue can be used, at least for some parts. For a spread queue only the leader
+  /// can tell.
+  bool is_usable(const engine::QueueConfig& queue) const {
+    return placement_.is_configured(queue) && !parts_.is_being_created(queue.id);
   }
 
   /// The catalog has applied this change of a queue. It is finished once the shards have it too.
   void changed(const RequestPointer& request);
-  /// Finishes a lookup of the queue once its shard knows it.
-  void finish_when_configured(const RequestPointer& lookup, const engine::QueueConfig& queue);
+  /// Finishes a lookup of the queue once it `is_usable`.
+  void finish_when_usable(const RequestPointer& lookup, const engine::QueueConfig& queue);
   /// On every peer, after an entry of the catalog: configures the queues whose home is here.
   void configure_local(const engine::Effects& effects);
   /// Configures what the catalog has decided and a shard does not know. The memory shard starts empty.
@@ -57,6 +58,7 @@ class QueueConfigurator {
 
   /// `change` is a key of `changes_`, or 0 if nobody waits.
   void configure(const engine::Configure& command, std::uint64_t change);
+  OnConfigured callback_for(std::uint64_t change);
   void confirm(std::uint64_t change);
   void fail(std::uint64_t change, const Error& error);
 

@@ -1,5 +1,5 @@
 #pragma once
-// What a peer that forwards calls and its server agree on, beyond the protocol of clients.
+// What a server agrees on with a peer that forwards calls, and with a client about routing.
 
 #include <cstdint>
 
@@ -10,6 +10,10 @@ namespace peerq::remote {
 /// Feature bit: a forwarding peer can `restart_forwarding`. Other servers need a new connection.
 inline constexpr std::uint64_t feature_restart_forwarding = 16;
 static_assert((feature_restart_forwarding & port::features_supported) == 0);
+
+/// Feature bit: sends can name parts to avoid, and a server may suggest some (`PartAvoidance`).
+inline constexpr std::uint64_t feature_avoided_parts = 32;
+static_assert((feature_avoided_parts & port::features_supported) == 0);
 
 /// The number in a `CancelCall` with which a peer starts over on a connection whose calls are all answered.
 /// The server then treats the next calls as those of a new connection. No forwarded call has this number.

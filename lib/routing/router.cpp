@@ -6,8 +6,10 @@
 #include <chrono>
 #include <utility>
 
+#include "call/shard_errors.hpp"
 #include "routing/node_queries.hpp"
 #include "routing/parts/part_receiver.hpp"
+#include "routing/shard_monitor.hpp"
 
 namespace peerq::routing {
 namespace {
@@ -133,6 +135,7 @@ Router::Router(std::shared_ptr<node::LocalNode> node, Forwarding forwarding)
       root_(std::make_shared<ShardRoute>(*node_, data_shard, forwarding)),
       gates_(std::make_unique<CatalogGates>(*this)),
       receiver_(std::make_unique<PartReceiver>(*this)),
+      monitor_(std::make_unique<ShardMonitor>(*this)),
       forwarding_(std::move(forwarding)) {
   if (forwarding_->known != nullptr) node_->root()->set_forwarder(root_);
 }
@@ -229,6 +232,10 @@ void Router::dispatch_receive(RequestPointer request, const node::CatalogView& c
 void Router::send(RequestPointer request, Caller caller) {
   const ShardId shard = request->shard;
   if (!engine::is_spread(shard)) return root_->submit(std::move(request), caller);
+  // The local replica may answer these two without a leader.
+  const bool needs_leader = !request->stale_ok && !request->is_forwarded;
+  if (needs_leader && monitor_->is_down(shard) && node::fails_if_shard_is_down(*request))
+    return end(request, node::shard_down(shard));
   if (const auto route = route_to(shard)) return route->submit(std::move(request), caller);
   std::unique_lock lock(mutex_);
   const errc code = forwarding_ ? errc::no_quorum : errc::closed;
@@ -321,6 +328,12 @@ std::shared_ptr<ShardRoute> Router::route_to(ShardId shard) {
   return route;
 }
 
+std::shared_ptr<ShardRoute> Router::find_route(ShardId shard) const {
+  const std::lock_guard lock(mutex_);
+  const auto found = routes_.find(shard);
+  return found != routes_.end() ? found->second : nullptr;
+}
+
 std::vector<std::shared_ptr<ShardRoute>> Router::spread_routes() const {
   const std::lock_guard lock(mutex_);
   std::vector<std::shared_ptr<ShardRoute>> all;
@@ -338,7 +351,10 @@ bool Router::follow_catalog() {
   const auto former = std::exchange(followed_, newest);
   const bool has_new_places = former == nullptr || former->shards != newest->shards ||
                               former->members_version != newest->members_version;
-  if (has_new_places) update_routes();
+  if (has_new_places) {
+    update_routes();
+    monitor_->poll();
+  }
   gates_->release([this](RequestPointer request) { dispatch(std::move(request), Caller::network); });
   if (former == nullptr || former->users_version != newest->users_version) receiver_->check_rights(*newest);
   return has_new_places;
@@ -359,11 +375,13 @@ void Router::update_routes() {
 
 void Router::close() {
   is_closed_ = true;
+  monitor_->close();
   gates_->close();
   receiver_->close();
 }
 
 void Router::stop() noexcept {
+  monitor_->close();
   const std::lock_guard lock(mutex_);
   forwarding_.reset();
 }

@@ -20,6 +20,7 @@ namespace peerq::routing {
 
 class CatalogGates;
 class PartReceiver;
+class ShardMonitor;
 
 using Requests = std::vector<RequestPointer>;
 
@@ -70,7 +71,10 @@ class Router : public std::enable_shared_from_this<Router> {
   ShardRoute& root_route() const noexcept { return *root_; }
   /// For a spread shard. Null if the shard map has no such shard, or after `stop`.
   std::shared_ptr<ShardRoute> route_to(ShardId shard);
+  /// Null unless the route has been used.
+  std::shared_ptr<ShardRoute> find_route(ShardId shard) const;
   std::vector<std::shared_ptr<ShardRoute>> spread_routes() const;
+  ShardMonitor& monitor() const noexcept { return *monitor_; }
 
   /// Whether the catalog has had a spread shard or a setting for them, as of the last `note_catalog_changed`.
   bool has_shards() const noexcept { return has_shards_; }
@@ -99,6 +103,7 @@ class Router : public std::enable_shared_from_this<Router> {
   const std::shared_ptr<ShardRoute> root_;
   const std::unique_ptr<CatalogGates> gates_;
   const std::unique_ptr<PartReceiver> receiver_;
+  const std::unique_ptr<ShardMonitor> monitor_;
   std::function<void()> request_update_;
   std::atomic<bool> has_shards_{false};
   std::atomic<bool> is_closed_{false};

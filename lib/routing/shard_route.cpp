@@ -5,7 +5,10 @@
 #include <utility>
 
 #include "call/reorder_buffer.hpp"
+#include "call/retries.hpp"
+#include "call/shard_errors.hpp"
 #include "peerq/port/replica_stores.hpp"
+#include "shard/shard_runner.hpp"
 
 namespace peerq::routing {
 namespace {
@@ -14,6 +17,18 @@ namespace {
 constexpr auto return_time = std::chrono::seconds(5);
 /// After this time the peer is refused again, so that it finds out whether it can reach the leader.
 constexpr auto relay_time = std::chrono::seconds(30);
+
+/// Ends the calls that a former leader has proposed, as their deadlines would. An entry keeps its position in
+/// the log or is dropped, so no later send can overtake it.
+void give_up_proposed(node::ShardRunner& shard, const Error& error) {
+  if (shard.replica.serves) return;
+  shard.replica.log.visit_open([&](const RequestPointer& request) {
+    if (request->deadline == SteadyTime::never() || !node::fails_if_shard_is_down(*request)) return;
+    if (!request->cancelled) request->keeps_leases = node::is_repeatable(*request);
+    shard.services.context.results.finish(
+        request, node::may_change(*request) ? node::unanswered_change(error) : error);
+  });
+}
 
 }  // namespace
 
@@ -139,6 +154,23 @@ std::optional<port::Server> ShardRoute::leader() const {
   return known_->find(leader);
 }
 
+bool ShardRoute::finds_no_leader() const {
+  PEERQ_ASSERT(client_ != nullptr);
+  if (client_->finds_no_leader()) return true;
+  const std::lock_guard lock(mutex_);
+  return has_stepped_down_;
+}
+
+void ShardRoute::give_up(const Error& error) {
+  PEERQ_ASSERT(client_ != nullptr && !is_root());
+  client_->give_up(error);
+  std::unique_lock lock(mutex_);
+  const auto replica = is_running_ && has_stepped_down_ ? replica_ : nullptr;
+  lock.unlock();
+  if (replica != nullptr)
+    replica->visit(data_shard, [error](node::ShardRunner& shard) { give_up_proposed(shard, error); });
+}
+
 SteadyTime ShardRoute::admit_relay(PeerId from, SteadyTime now) {
   if (client_ == nullptr) return {};
   const bool reaches_leader = !client_->is_stalled();
@@ -164,7 +196,7 @@ void ShardRoute::set_replica(std::shared_ptr<node::StoreHost> replica) {
     const std::lock_guard lock(mutex_);
     PEERQ_ASSERT(!is_root() && (replica == nullptr || replica_ == nullptr));
     replica_.swap(replica);
-    is_running_ = leads_here_ = false;
+    is_running_ = leads_here_ = has_stepped_down_ = false;
     leader_ = {};
   }
   steer();
@@ -248,8 +280,10 @@ void ShardRoute::forward_cancellation(const node::Cancellation& cancellation) {
 void ShardRoute::leader_changed(node::LeaderChange change) {
   std::unique_lock lock(mutex_);
   const auto replica = replica_;
+  const bool has_led = leads_here_ || has_stepped_down_;
   leads_here_ = replica != nullptr && change.is_here;
   leader_ = replica != nullptr ? change.peer : PeerId();
+  has_stepped_down_ = has_led && !leads_here_ && leader_ == PeerId();
   if (leads_here_ || leader_ != PeerId()) awaits_first_leader_ = false;
   lock.unlock();
   if (replica != nullptr && change.is_here) {

@@ -75,6 +75,10 @@ class ShardRoute final : public node::Forwarder {
   std::optional<port::Server> leader() const;
   /// Whether forwarded calls get no answers, or there is no connection for them.
   bool is_stalled() const { return client_ != nullptr && client_->is_stalled(); }
+  /// For a spread shard: whether calls are waiting for a leader that this peer does not find.
+  bool finds_no_leader() const;
+  /// For a spread shard that is down: ends the waiting calls with `error`, or with `outcome_unknown`.
+  void give_up(const Error& error);
   /// As `node::Service::admit_relay`. A refused peer tries the other replicas first, so one that comes back
   /// has not reached the leader.
   SteadyTime admit_relay(PeerId from, SteadyTime now);
@@ -135,6 +139,8 @@ class ShardRoute final : public node::Forwarder {
   /// The leader's id in the Raft group, as the local replica knows it; 0 = unknown.
   PeerId leader_;
   bool leads_here_ = false;
+  /// The local replica has led and knows of no successor, so calls may wait in its log.
+  bool has_stepped_down_ = false;
   /// A new or restarted shard has no leader yet, and the local replica will name it. Trying each replica
   /// meanwhile would only cost handshakes, for all shards at once, when the elections need the CPU.
   bool awaits_first_leader_ = true;

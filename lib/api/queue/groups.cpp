@@ -79,9 +79,10 @@ Result<GroupPage> Queue::list_groups(const ListGroupsOptions& options) const {
   std::string after = options.after;
   do {
     const auto wanted = static_cast<std::uint32_t>(options.max_groups - out.groups.size());
-    auto answer = detail::query(
+    auto answer = detail::query_parts(
         *handle_,
-        {.question = port::Question::groups, .after = after, .max = wanted, .group_state = options.state});
+        {.question = port::Question::groups, .after = after, .max = wanted, .group_state = options.state},
+        out.missing_shards);
     if (!answer) return std::move(answer).error();
     for (auto& info : answer->groups->groups) out.groups.push_back(summary_of(std::move(info)));
     out.next = std::move(answer->groups->next);

@@ -70,12 +70,15 @@ Result<ListPage> read_pages(const QueueHandle& queue, engine::PageRequest wanted
   ListPage out;
   out.applied = std::numeric_limits<std::uint64_t>::max();
   do {
+    const std::size_t missing = out.missing_shards.size();
     auto answer =
-        detail::query(queue, {.question = Question::page, .page = wanted, .stale_ok = options.stale_ok});
+        detail::query_parts(queue, {.question = Question::page, .page = wanted, .stale_ok = options.stale_ok},
+                            out.missing_shards);
     if (!answer) return std::move(answer).error();
     const engine::MessagePage& page = *answer->page;
     const LogIndex applied = page.applied;
-    out.applied = std::min(out.applied, applied.value);  // a client may have switched peers meanwhile
+    // A client may have switched peers meanwhile. The page of a missing part reflects no entry.
+    if (out.missing_shards.size() == missing) out.applied = std::min(out.applied, applied.value);
     for (const auto& info : page.messages) {
       auto summary = summary_of(core.codec(), info, applied, wanted.with_payload);
       if (!summary) return std::move(summary).error();
@@ -87,6 +90,7 @@ Result<ListPage> read_pages(const QueueHandle& queue, engine::PageRequest wanted
     wanted.after = *page.next;
     wanted.max_messages = options.max_messages - out.messages.size();
   } while (wanted.max_messages != 0 && core.clock().steady() < until);
+  if (out.applied == std::numeric_limits<std::uint64_t>::max()) out.applied = 0;
   return out;
 }
 
@@ -102,9 +106,18 @@ Result<std::uint64_t> counted(const Result<engine::Reply>& reply) {
   return reply->count;
 }
 
-Result<QueueStatistics> statistics_of(const QueueHandle& queue, const Result<port::Answer>& answer) {
-  if (!answer) return answer.error();
-  return detail::statistics_of(*answer->facts, queue.node->core().clock().wall());
+std::shared_ptr<node::QueryRequest> statistics_query(const QueueHandle& queue) {
+  auto request = detail::make_query(queue, {.question = Question::facts});
+  request->allows_partial = queue.allows_partial;
+  return request;
+}
+
+Result<QueueStatistics> statistics_of(const QueueHandle& queue, node::QueryRequest& finished) {
+  if (finished.error != errc::ok) return finished.error;
+  QueueStatistics out = detail::statistics_of(*finished.answer.facts, queue.node->core().clock().wall());
+  out.missing_shards = std::move(finished.missing_shards);
+  std::ranges::sort(out.missing_shards);
+  return out;
 }
 
 }  // namespace
@@ -155,6 +168,12 @@ Queue Queue::within(Milliseconds timeout) const {
   return detail::Access::queue(std::move(handle));
 }
 
+Queue Queue::allow_partial() const {
+  auto handle = std::make_shared<QueueHandle>(*handle_);
+  handle->allows_partial = true;
+  return detail::Access::queue(std::move(handle));
+}
+
 Result<QueueOptions> Queue::options() const {
   auto config = detail::find_queue(*handle_->node, handle_->name, handle_->timeout);
   if (!config && config.error() != errc::queue_not_found) return std::move(config).error();
@@ -163,13 +182,15 @@ Result<QueueOptions> Queue::options() const {
 }
 
 Result<QueueStatistics> Queue::statistics() const {
-  return statistics_of(*handle_, detail::query(*handle_, {.question = Question::facts}));
+  const auto request = statistics_query(*handle_);
+  handle_->node->call(request, handle_->timeout);
+  return statistics_of(*handle_, *request);
 }
 
 void Queue::statistics_async(UniqueFunction<void(Result<QueueStatistics>)> answer, RunOn where) const {
-  auto request = detail::make_query(*handle_, {.question = Question::facts});
+  auto request = statistics_query(*handle_);
   request->on_done = [queue = handle_, answer = std::move(answer)](node::Request& finished) mutable {
-    detail::answer_with(answer, [&] { return statistics_of(*queue, detail::take_answer(finished)); });
+    detail::answer_with(answer, [&] { return statistics_of(*queue, finished.get<node::QueryRequest>()); });
   };
   handle_->node->submit(std::move(request), handle_->timeout, where);
 }

@@ -80,13 +80,15 @@ class ApiCall {
     Json reply = row_of(opened.name());
     reply["options"] = view_of(opened.options().value());
     if (!may(Right::look, opened.name())) return reply;
-    reply["statistics"] = view_of(opened.statistics().value());
+    const QueueStatistics counters = opened.allow_partial().statistics().value();
+    reply["statistics"] = view_of(counters);
+    if (!counters.missing_shards.empty()) return reply;  // the status of a redrive needs every part
     if (const auto status = opened.redrive_status().value()) reply["redrive"] = view_of(*status);
     return reply;
   }
 
   Json messages() {
-    const Queue opened = open();
+    const Queue opened = open().allow_partial();
     ListOptions options{.status = state(),
                         .after = number<std::uint64_t>("after"),
                         .max_messages = messages_per_page,
@@ -217,7 +219,8 @@ class ApiCall {
       }
       std::promise<Result<QueueStatistics>> promise;
       pending[rows.size() - 1] = promise.get_future();
-      opened->within(queue_timeout)
+      opened->allow_partial()
+          .within(queue_timeout)
           .statistics_async(
               [answer = std::move(promise)](Result<QueueStatistics> result) mutable {
                 answer.set_value(std::move(result));

@@ -149,6 +149,7 @@ Json view_of(const QueueStatistics& statistics) {
   view["at_in_flight_cap"] = statistics.at_in_flight_cap;
   view["window_closed"] = statistics.window_closed;
   view["at_rate_limit"] = statistics.at_rate_limit;
+  if (!statistics.missing_shards.empty()) view["missing_shards"] = statistics.missing_shards;
   return view;
 }
 

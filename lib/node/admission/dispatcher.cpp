@@ -1,5 +1,7 @@
 #include "node/admission/dispatcher.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -40,18 +42,28 @@ void Dispatcher::admit_to_queues(const RequestPointer& request) {
   }
   if (to_.spread != nullptr && asks(*request, port::Question::shard))
     return to_.spread->reporter.answer(request);
-  if (to_.spread != nullptr && awaits_configuration(request->queue))
-    return context_.results.finish(request, errc::no_quorum);
+  if (to_.spread != nullptr && awaits_configuration(request->queue)) {
+    return context_.results.finish(
+        request, {errc::no_quorum, fmt::format("shard {} has not been given its part of the queue yet",
+                                               request->shard.load().value)});
+  }
+  if (to_.spread != nullptr) note_removal(*request);
   if (to_.copier == nullptr || to_.copier->admit(request)) to_.admission.admit(request);
 }
 
-/// A recovered shard may lack a queue until the catalog's leader has configured it again. It must not report
-/// that queue as deleted.
+/// A shard that was recovered, or was down when a queue was created, lacks the queue until the catalog's
+/// leader has configured it. It must not report that queue as deleted.
 bool Dispatcher::awaits_configuration(QueueId queue) const {
-  if (shard_.replica.is_stopped() || shard_.replica.queues->config(queue) != nullptr) return false;
-  const engine::ShardPlace* const place = view_.place();
-  return place != nullptr && place->origin() != nullptr &&
-         view_.catalog().queues.contains(engine::queue_of(queue));
+  if (!engine::is_spread(queue) || shard_.replica.is_stopped()) return false;
+  return shard_.replica.queues->config(queue) == nullptr && !view_.catalog().has_deleted(queue) &&
+         !removed_parts_.contains(queue);
+}
+
+void Dispatcher::note_removal(const Request& request) {
+  const auto* configure = command_if<engine::Configure>(request);
+  if (configure == nullptr || !configure->removed) return;
+  std::erase_if(removed_parts_, [this](QueueId part) { return view_.catalog().has_deleted(part); });
+  removed_parts_.insert(configure->config.id);
 }
 
 void Dispatcher::admit_to_catalog(const RequestPointer& request) {

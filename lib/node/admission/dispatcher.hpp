@@ -3,6 +3,7 @@
 // Of other shards it knows only their statuses, and of queues only the `CatalogView`.
 
 #include <memory>
+#include <set>
 
 #include "catalog/access_barrier.hpp"
 #include "catalog/catalog_host.hpp"
@@ -86,6 +87,7 @@ class Dispatcher {
  private:
   void admit_to_queues(const RequestPointer& request);
   bool awaits_configuration(QueueId queue) const;
+  void note_removal(const Request& request);
   void admit_to_catalog(const RequestPointer& request);
   bool route_to_home(const RequestPointer& request);
   void forward_to_home(const RequestPointer& request, PeerId home);
@@ -100,6 +102,8 @@ class Dispatcher {
   ShardRunner& shard_;
   const NodeView& view_;
   Destinations to_;
+  /// Of a spread shard: the parts that it was told to delete and this peer's catalog may still have.
+  std::set<QueueId> removed_parts_;
 };
 
 }  // namespace peerq::node

@@ -4,7 +4,9 @@
 
 #include <chrono>
 
+#include "call/reorder_buffer.hpp"
 #include "call/retries.hpp"
+#include "call/shard_errors.hpp"
 #include "remote/client/calls.hpp"
 #include "remote/encodings.hpp"
 #include "remote/releases.hpp"
@@ -95,6 +97,13 @@ Error check_access_key_call(const Request& request, const ClientLink& link, cons
     return {};
   return {errc::config_insecure, "the access key's secret would be sent unencrypted to " + link.address +
                                      "; use tls://, or set insecure"};
+}
+
+/// The error of a forwarded call whose deadline has passed.
+Error forwarding_timeout(const PendingCall& call, const ClientConfig& config) {
+  if (!call.sent) return {errc::no_quorum, config.no_quorum_detail};
+  if (config.spread_shard == ShardId()) return errc::timeout;
+  return {errc::timeout, fmt::format("shard {} did not answer in time", config.spread_shard.value)};
 }
 
 }  // namespace
@@ -188,16 +197,8 @@ void CallDispatcher::take_front(std::deque<std::uint64_t>& queue, const ClientLi
   // instead would fail calls at each change of leader during an upgrade.
   if (request.condition.expected_version != 0 && (link.features & port::feature_guarded_calls) == 0)
     return calls_.fail(*call, unguarded(call->sent_before), done);
-  if ((link.features & port::feature_shards) == 0 && needs_shards(request))
-    return calls_.fail_unanswered(*call, lacks_shards(request), done);
-  if ((link.features & port::feature_shard_recovery) == 0 && request.kind == node::Kind::command &&
-      engine::is_shard_recovery(request.get<node::CommandRequest>().body))
-    return calls_.fail_unanswered(
-        *call, {errc::not_supported, "recovering a shard needs an upgrade of every peer"}, done);
-  if (node::holds<engine::AddAccessKey, engine::RemoveAccessKey>(request)) {
-    if (Error error = check_access_key_call(request, link, config_); error.code != errc::ok)
-      return calls_.fail_unanswered(*call, error, done);
-  }
+  if (Error error = check_features(*call, link); error.code != errc::ok)
+    return calls_.fail_unanswered(*call, std::move(error), done);
   if (auto* receive = request.as<node::ReceiveRequest>();
       receive != nullptr && engine::is_spread(request.queue))
     receive->is_first_try = !std::exchange(call->was_tried, true) && !is_repeatable_by_caller(request);
@@ -206,10 +207,29 @@ void CallDispatcher::take_front(std::deque<std::uint64_t>& queue, const ClientLi
     // A peer or client that sent it before gave it no id, so that attempt would not be recognised.
     if (!request.condition.repeated) request.condition.first_sent_at = clock_.steady();
   }
-  if (&queue == &unsequenced_) session_.assign(*call);
+  if (&queue == &unsequenced_) {
+    session_.assign(*call);
+    if (call->is_send && !avoidance_.is_idle())
+      request.avoided_parts = avoidance_.parts_for(request.get<node::SendRequest>(), clock_.steady());
+  }
+  if ((link.features & feature_avoided_parts) == 0) request.avoided_parts = 0;
   call->sent = true;
   if (!is_small_send(request)) ++batch.large_calls;
   batch.calls.emplace_back(call->number, call->request);
+}
+
+/// Refuses a call that the server would misunderstand.
+Error CallDispatcher::check_features(const PendingCall& call, const ClientLink& link) const {
+  const Request& request = *call.request;
+  if ((link.features & port::feature_shards) == 0 && needs_shards(request)) return lacks_shards(request);
+  if ((link.features & port::feature_shard_recovery) == 0 && request.kind == node::Kind::command &&
+      engine::is_shard_recovery(request.get<node::CommandRequest>().body))
+    return {errc::not_supported, "recovering a shard needs an upgrade of every peer"};
+  // It would choose another part than the server of the first attempt did.
+  if ((link.features & feature_avoided_parts) == 0 && request.avoided_parts != 0 && call.sent_before)
+    return {errc::not_supported, "the server is too old to repeat the send safely"};
+  if (!node::holds<engine::AddAccessKey, engine::RemoveAccessKey>(request)) return {};
+  return check_access_key_call(request, link, config_);
 }
 
 std::vector<std::shared_ptr<node::SettleRequest>> CallDispatcher::on_answer(PendingCall& call,
@@ -217,13 +237,18 @@ std::vector<std::shared_ptr<node::SettleRequest>> CallDispatcher::on_answer(Pend
                                                                             const ServerTime& time,
                                                                             node::Done& done) {
   std::vector<std::shared_ptr<node::SettleRequest>> releases;
+  // Any peer opens a session, so that answer says nothing about the server.
+  if (call.request->kind != Kind::session)
+    was_refused_ = answer.error == errc::no_quorum || answer.error == errc::closed;
+  const bool is_steered = was_refused_ && !config_.forwards && !call.is_abandoned &&
+                          avoidance_.take_refusal(call, answer, clock_.steady());
   if (call.is_abandoned) {
     // If the caller can repeat the receive, the repeat may already hold the same leases.
     const auto& grants = answer.reply.grants;
     if (!is_repeatable_by_caller(*call.request) && !call.is_deleting_receive() &&
         answer.proofs.size() == grants.size())
       releases = releases_of(grants, answer.proofs, node::shard_for_caller(*call.request), clock_.steady());
-  } else if (should_resend(call, answer.error)) {
+  } else if (is_steered || should_resend(call, answer.error)) {
     enqueue(call);
     return releases;
   } else {
@@ -242,7 +267,10 @@ bool CallDispatcher::should_resend(PendingCall& call, Error& error) {
     call.is_recalled = call.sent = false;
     return true;
   }
-  if (config_.forwards && !is_refused_for_majority(*call.request, error)) {
+  // These two come from the root's leader, which would answer a retry in the same way.
+  const bool is_final = is_refused_for_majority(*call.request, error) ||
+                        (node::is_for_node(*call.request) && node::is_caused_by_down_shard(error));
+  if (config_.forwards && !is_final) {
     const bool retries = backoff_.should_retry(call, error.code, clock_.steady());
     timer_.fire_by(backoff_.next_deadline());
     if (retries) return true;
@@ -292,6 +320,16 @@ void CallDispatcher::requeue_all(node::Done& done) {
   });
 }
 
+/// A send that may still be on its way must not be overtaken by its caller's next one. Only its deadline
+/// rules that out (S61).
+void CallDispatcher::give_up(const Error& error, node::Done& done) {
+  calls_.for_each([&](PendingCall& call) {
+    if (call.is_abandoned || !node::fails_if_shard_is_down(*call.request)) return;
+    const bool keeps_order = node::sends_messages(*call.request) && !call.request->is_unordered;
+    if (!keeps_order || !(call.sent || call.sent_before)) calls_.fail_unanswered(call, error, done);
+  });
+}
+
 node::Done CallDispatcher::withdraw() {
   node::Done requests;
   calls_.fail_all(errc::closed, requests);
@@ -332,8 +370,7 @@ void CallDispatcher::expire(SteadyTime now, const Error& error, node::Done& done
     if (const SteadyTime at = expires_at(call); at > now) {
       next_expiry_ = std::min(next_expiry_, at);
     } else if (config_.forwards) {
-      calls_.fail_unanswered(
-          call, call.sent ? Error(errc::timeout) : Error(errc::no_quorum, config_.no_quorum_detail), done);
+      calls_.fail_unanswered(call, forwarding_timeout(call, config_), done);
     } else {
       calls_.fail_unanswered(call, error, done);
     }

@@ -21,6 +21,7 @@
 #include "remote/client/client_session.hpp"
 #include "remote/client/client_timer.hpp"
 #include "remote/client/forward_backoff.hpp"
+#include "remote/client/part_avoidance.hpp"
 #include "remote/client/server_time.hpp"
 
 namespace peerq::remote {
@@ -83,6 +84,10 @@ class CallDispatcher {
   /// The connection has ended: queues all calls for the next one, and fails those that cannot be resent.
   void requeue_all(node::Done& done);
   void fail_all(const Error& error, node::Done& done) { calls_.fail_all(error, done); }
+  /// Fails the calls that need not wait for a shard that is down.
+  void give_up(const Error& error, node::Done& done);
+  /// Whether the last forwarded call was refused by a server that is not the leader.
+  bool was_refused() const noexcept { return was_refused_; }
   /// Removes all requests without finishing them, after `requeue_all`. They keep their sequence numbers.
   node::Done withdraw();
 
@@ -110,6 +115,7 @@ class CallDispatcher {
   void enqueue(PendingCall& call);
   void take_front(std::deque<std::uint64_t>& queue, const ClientLink& link, CallBatch& batch,
                   node::Done& done);
+  Error check_features(const PendingCall& call, const ClientLink& link) const;
   bool should_resend(PendingCall& call, Error& error);
   SteadyTime expires_at(const PendingCall& call) const;
 
@@ -122,6 +128,8 @@ class CallDispatcher {
   ClientSession session_{config_.spread_shard != ShardId()};
   ForwardBackoff backoff_{config_.spread_shard != ShardId(),
                           config_.forwards ? config_.entropy->number() : 0};
+  PartAvoidance avoidance_;
+  bool was_refused_ = false;
   /// The numbers of unsent calls in ascending order: those that can be sent as they are, and those that need
   /// a sequence number first. Both may contain calls that have finished meanwhile.
   std::deque<std::uint64_t> sendable_;

@@ -36,6 +36,7 @@ port::Ask ask_of(const node::QueryRequest& request) {
   port::Ask ask = request.ask;
   ask.queue = node::is_for_node(request) ? QueueId() : request.queue;
   ask.stale_ok = request.stale_ok;
+  if (request.allows_partial) ask.id = partial_answer_id;
   if (ask.question == Question::available) encode_question(request.availability, ask);
   return ask;
 }
@@ -121,7 +122,8 @@ port::Call call_of(const Request& request, std::uint64_t number, SteadyTime now,
   }
   call.body = engine::Command{node::origin_of(request), request.command()};
   call.proofs = proofs;
-  call.expected_version = request.condition.expected_version;
+  call.expected_version =
+      request.kind == node::Kind::send ? request.avoided_parts : request.condition.expected_version;
   call.in_order = request.in_order;
   call.repeated = request.condition.repeated;
   call.first_sent_at = time.to_server(request.condition.first_sent_at);

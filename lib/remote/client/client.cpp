@@ -310,6 +310,18 @@ bool Client::is_stalled() const {
   return connections_.is_stalled();
 }
 
+bool Client::finds_no_leader() const {
+  const std::lock_guard lock(mutex_);
+  return !dispatcher_.calls().empty() && (connections_.is_stalled() || dispatcher_.was_refused());
+}
+
+void Client::give_up(const Error& error) {
+  update([&](ClientEffects& effects) {
+    dispatcher_.give_up(error, effects.done);
+    effects.made_progress = !effects.done.empty();
+  });
+}
+
 void Client::connect_if_idle() {
   const std::lock_guard lock(mutex_);
   connections_.connect_if_idle();
@@ -325,12 +337,13 @@ std::shared_ptr<port::Connection> Client::dial(const ClientLink& link, Milliseco
     (void)link.connection->send_all(frames);  // A failure is reported by the end of the connection.
     return link.connection;
   }
-  DialHandler::Config handler{
-      .link = link.id,
-      .hello = {.features = port::features_supported | feature_restart_forwarding, .cluster = {}},
-      .identification = config_.identification,
-      .clock = environment().clock,
-      .frame_bytes_max = answer_bytes_max};
+  DialHandler::Config handler{.link = link.id,
+                              .hello = {.features = port::features_supported | feature_restart_forwarding |
+                                                    (config_.forwards ? 0 : feature_avoided_parts),
+                                        .cluster = {}},
+                              .identification = config_.identification,
+                              .clock = environment().clock,
+                              .frame_bytes_max = answer_bytes_max};
   auto dialling = std::make_shared<DialHandler>(weak_from_this(), std::move(handler), *config_.protocol,
                                                 *config_.entropy);
   return transport_for(config_.transports, link.address)

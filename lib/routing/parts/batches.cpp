@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <bit>
 #include <map>
 #include <optional>
 #include <utility>
@@ -13,6 +14,7 @@
 #include "peerq/base/plant.hpp"
 #include "peerq/engine/commands/partition.hpp"
 #include "routing/parts/parts.hpp"
+#include "routing/shard_monitor.hpp"
 
 namespace peerq::routing {
 namespace {
@@ -32,26 +34,69 @@ std::optional<std::size_t> part_for_item(const engine::QueueConfig& queue, const
   return partition ? std::optional(*partition % queue.shards.size()) : std::nullopt;
 }
 
-/// For messages without a key. A retry through any peer must meet the same part.
-std::size_t any_part(Router& router, const node::Request& request, const engine::QueueConfig& queue) {
+/// The parts that a call's messages without a key go to. They are divided evenly, because each part has only
+/// a share of the queue's depth limits. The division must not depend on those limits, which can change before
+/// a retry.
+class KeylessParts {
+ public:
+  /// Uses consecutive parts, except `avoided` unless that leaves none. `start` selects the first.
+  KeylessParts(const engine::QueueConfig& queue, std::size_t messages, std::uint64_t start,
+               std::uint64_t avoided = 0) noexcept
+      : usable_(~std::uint64_t{0} >> (64 - queue.shards.size())) {
+    if ((usable_ & ~avoided) != 0) usable_ &= ~avoided;
+    usable_count_ = static_cast<std::size_t>(std::popcount(usable_));
+    first_ = start % usable_count_;
+    used_ =
+        std::clamp<std::size_t>((messages + undivided_batch_max - 1) / undivided_batch_max, 1, usable_count_);
+  }
+
+  /// The part of the call's message without a key that has this index among them.
+  std::size_t of(std::size_t index) const noexcept {
+    std::uint64_t rest = usable_;
+    for (std::size_t skipped = (first_ + index % used_) % usable_count_; skipped != 0; --skipped)
+      rest &= rest - 1;
+    return static_cast<std::size_t>(std::countr_zero(rest));
+  }
+  /// One bit for each part that gets a message.
+  std::uint64_t all() const noexcept {
+    std::uint64_t parts = 0;
+    for (std::size_t index = 0; index < used_; ++index) parts |= std::uint64_t{1} << of(index);
+    return parts;
+  }
+
+ private:
+  std::uint64_t usable_;
+  std::size_t usable_count_ = 0;
+  std::size_t first_ = 0;
+  std::size_t used_ = 0;
+};
+
+/// For a call without any key. In a session, a retry through any peer must meet the same parts, so they
+/// depend on the call alone. Any other call avoids the parts that this peer suspects.
+KeylessParts any_parts(Router& router, const node::Request& request, const engine::QueueConfig& queue,
+                       std::size_t messages) {
   const engine::Origin& origin = request.origin;
-  const std::uint64_t number = origin.session != SessionId()
-                                   ? origin.session.value ^ engine::mix(origin.sequence)
-                                   : router.next_turn();
-  return engine::mix(number) % queue.shards.size();
+  if (origin.session == SessionId())
+    return {queue, messages, engine::mix(router.next_turn()), router.monitor().suspect_parts(queue)};
+  return {queue, messages, engine::mix(origin.session.value ^ engine::mix(origin.sequence)),
+          request.avoided_parts};
 }
 
-/// Messages without a key are divided evenly from part `first` on, because each part has only a share of the
-/// queue's depth limits. The division must not depend on those limits, which can change before a retry.
-Positions divide_items(const engine::QueueConfig& queue, const node::Outgoing& sent, std::size_t first) {
-  const std::size_t parts = queue.shards.size();
-  const std::size_t used =
-      std::min(parts, (sent.items.size() + undivided_batch_max - 1) / undivided_batch_max);
+/// The parts that the send's client should avoid instead; 0 if `chosen` are fine, or none are better.
+std::uint64_t parts_to_avoid(Router& router, const SendRequest& send, const engine::QueueConfig& queue,
+                             const KeylessParts& chosen) {
+  const std::uint64_t suspects = send.is_steerable ? router.monitor().suspect_parts(queue) : 0;
+  const bool has_choice = static_cast<std::size_t>(std::popcount(suspects)) < queue.shards.size();
+  return suspects != 0 && has_choice && (suspects & chosen.all()) != 0 ? suspects : 0;
+}
+
+Positions divide_items(const engine::QueueConfig& queue, const node::Outgoing& sent,
+                       const KeylessParts& keyless_parts) {
   Positions positions;
   std::size_t keyless = 0;
   for (std::size_t i = 0; i < sent.items.size(); ++i) {
     const auto part = part_for_item(queue, sent.items[i]);
-    positions[part ? *part : (first + keyless++ % used) % parts].push_back(i);
+    positions[part ? *part : keyless_parts.of(keyless++)].push_back(i);
   }
   return positions;
 }
@@ -185,8 +230,18 @@ void route_send(Router& router, RequestPointer request, const engine::QueueConfi
     return router.end(request, std::move(error));
   const auto keyed = std::ranges::find_if(
       send.items, [&](const auto& item) { return part_for_item(queue, item).has_value(); });
-  const std::size_t first =
-      keyed != send.items.end() ? *part_for_item(queue, *keyed) : any_part(router, send, queue);
+  send.is_unordered = keyed == send.items.end();
+  const std::size_t divisible = send.atomic ? 1 : send.items.size();
+  const KeylessParts keyless = send.is_unordered
+                                   ? any_parts(router, send, queue, divisible)
+                                   : KeylessParts(queue, divisible, *part_for_item(queue, *keyed));
+  send.avoided_parts = 0;  // the shards do not need them
+  if (const std::uint64_t avoided = send.is_unordered ? parts_to_avoid(router, send, queue, keyless) : 0) {
+    send.reply.count = avoided;
+    const auto part = static_cast<std::size_t>(std::countr_zero(avoided & keyless.all()));
+    return router.end(request, router.monitor().error_for(queue.shards[part]));
+  }
+  const std::size_t first = keyless.of(0);
   const auto goes_to_first = [&](const engine::SendItem& item) {
     const auto part = part_for_item(queue, item);
     return part ? *part == first : send.items.size() <= undivided_batch_max;
@@ -194,7 +249,7 @@ void route_send(Router& router, RequestPointer request, const engine::QueueConfi
   // The part refuses an atomic batch for several partitions.
   if (send.atomic || send.items.size() == 1 || std::ranges::all_of(send.items, goes_to_first))
     return submit_to_part(router, std::move(request), queue, first, caller);
-  Positions positions = divide_items(queue, send, first);
+  Positions positions = divide_items(queue, send, keyless);
   if (positions.size() <= 1) return submit_to_part(router, std::move(request), queue, first, caller);
   split_batch<SendRequest>(router, request, queue, std::move(positions),
                            [&send](SendRequest& part, std::size_t i) {
@@ -237,7 +292,8 @@ void route_transaction(Router& router, RequestPointer request, const node::Catal
   if (first->shards.size() == 1) return submit_to_part(router, std::move(request), *first, 0, caller);
   const auto named = part_of_transaction(transact, catalog, router.environment());
   if (!named) return router.end(request, named.error());
-  const std::size_t number = named->value_or(any_part(router, transact, *first));
+  transact.is_unordered = !named->has_value();
+  const std::size_t number = transact.is_unordered ? any_parts(router, transact, *first, 1).of(0) : **named;
   if (number >= first->shards.size()) return router.end(request, errc::invalid_receipt);
   for (auto& part : transact.parts) {
     part.queue = engine::part_id(part.queue, number);

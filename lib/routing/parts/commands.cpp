@@ -39,11 +39,17 @@ void run_commands(Router& router, const RequestPointer& whole, Requests parts) {
                  [&router, whole](const Requests& ended) { join_commands(router, whole, ended); });
 }
 
-/// One part after the other, until the limit is reached.
+/// One part after the other, until the limit is reached. A part that has certainly kicked nothing because it
+/// has no leader does not hold up the later ones.
 void kick_from(Router& router, const RequestPointer& whole, const SpreadQueue& queue, Requests done) {
   engine::Kick kick = *node::command_if<engine::Kick>(*whole);
   for (const RequestPointer& part : done) kick.max_messages -= static_cast<std::uint32_t>(part->reply.count);
-  const bool is_over = !done.empty() && (kick.max_messages == 0 || done.back()->error != errc::ok);
+  // In a session, an earlier attempt may have used up the limit in such a part.
+  const bool can_skip = whole->origin.session == SessionId();
+  const auto has_failed = [can_skip](const Error& error) {
+    return error != errc::ok && !(can_skip && error == errc::no_quorum);
+  };
+  const bool is_over = !done.empty() && (kick.max_messages == 0 || has_failed(done.back()->error));
   if (is_over || done.size() == queue->shards.size()) return join_commands(router, whole, done);
   Requests next{command_for_part(whole, *queue, done.size(), kick)};
   router.fan_out(whole, std::move(next),

@@ -8,6 +8,7 @@
 #include "call/retries.hpp"
 #include "call/tasks.hpp"
 #include "peerq/engine/wording.hpp"
+#include "routing/shard_monitor.hpp"
 
 namespace peerq::routing {
 namespace {
@@ -15,8 +16,6 @@ namespace {
 using node::QueryRequest;
 using node::ReceiveRequest;
 
-/// How long a part may take before the receive turns to the others. It covers an election.
-constexpr auto part_patience = std::chrono::seconds(3);
 /// How long a watch waits, and how long after its last receive a queue is still watched.
 constexpr auto watch_time = std::chrono::seconds(20);
 /// A watch is delayed by this for each miss of its part beyond the second, up to the tenth.
@@ -76,6 +75,7 @@ void PartReceiver::update(Change change) {
 void PartReceiver::receive(const RequestPointer& request, const node::CatalogView& catalog) {
   const auto receive =
       std::make_shared<Receive>(Receive{.request = node::pointer_as<ReceiveRequest>(request)});
+  receive->is_long_poll = receive->request->wait_until > router_.now();
   auto weighted = receive->request->several;
   if (weighted.empty()) weighted.push_back({request->queue});
   update([&](Actions& actions) {
@@ -117,10 +117,23 @@ void PartReceiver::advance(const ReceivePointer& receive, Actions& actions) {
   }
   if (const auto source = pick(*receive)) return try_part(receive, *source, actions);
   if (router_.now() < std::min(request.wait_until, request.deadline)) return wait(receive, actions);
-  receive->has_probed ? finish(receive, receive->failure, actions) : probe(receive, false, actions);
+  receive->has_probed ? finish(receive, result_if_empty(*receive), actions) : probe(receive, false, actions);
 }
 
-std::optional<PartReceiver::Source> PartReceiver::pick(Receive& receive) {
+bool PartReceiver::is_unavailable(const Source& source) const {
+  return router_.monitor().state_of(source.part().shard) >= ShardState::unavailable;
+}
+
+/// A caller that does not wait may take an empty answer as proof that the queue is drained. A consumer would
+/// pause after an error, and so delay the messages of the other parts.
+Error PartReceiver::result_if_empty(const Receive& receive) const {
+  if (receive.failure != errc::ok || receive.skipped == ShardId()) return receive.failure;
+  const bool has_answer = !receive.passed.empty();
+  return receive.is_long_poll && has_answer ? Error() : router_.monitor().error_for(receive.skipped);
+}
+
+/// A suspect part is left to its watch, and to the last probe.
+std::optional<PartReceiver::Source> PartReceiver::pick(Receive& receive) const {
   if (!receive.first.empty()) {
     Source source = std::move(receive.first.front());
     receive.first.pop_front();
@@ -130,6 +143,7 @@ std::optional<PartReceiver::Source> PartReceiver::pick(Receive& receive) {
     for (std::size_t i = 0; i < queue->parts.size(); ++i) {
       const Source source{queue, (queue->next + i) % queue->parts.size()};
       if (!source.part().may_have || std::ranges::count(receive.passed, source.id()) != 0) continue;
+      if (router_.monitor().state_of(source.part().shard) != ShardState::available) continue;
       queue->next = source.number + 1;
       return source;
     }
@@ -198,7 +212,8 @@ void PartReceiver::probe(const ReceivePointer& receive, bool finds_attempt, Acti
                     : node::Availability();
   // Leases that only an attempt id could find simply lapse, so such a receive does not wait for a silent
   // part.
-  const bool skips_silent = finds_attempt && whole.origin.session == SessionId();
+  const bool needs_all = finds_attempt && whole.origin.session != SessionId();
+  const bool skips_silent = finds_attempt && !needs_all;
   receive->has_probed = !finds_attempt;
   receive->ticket_at_probe = last_ticket_;
   std::vector<Source> sources;
@@ -208,6 +223,10 @@ void PartReceiver::probe(const ReceivePointer& receive, bool finds_attempt, Acti
       if (std::ranges::count(receive->passed, source.id()) != 0 ||
           (skips_silent && source.part().is_unreachable))
         continue;
+      if (!needs_all && is_unavailable(source)) {
+        if (!finds_attempt) receive->skipped = source.part().shard;
+        continue;
+      }
       const auto& question = questions.emplace_back(
           make_part<QueryRequest>(receive->request, source.id(), source.part().shard, ask));
       question->get<QueryRequest>().availability = asked;
@@ -350,7 +369,7 @@ void PartReceiver::watch(const Source& source) {
   query->availability.wait = watch_time;
   query->shard = source.part().shard;
   query->deadline = router_.now() + watch_time + part_patience;
-  query->inline_done = true;
+  query->inline_done = query->is_background = true;
   query->on_done = [self = shared_from_this(), source](node::Request& ended) {
     self->update([&](Actions& actions) { self->watched(source, ended, actions); });
   };

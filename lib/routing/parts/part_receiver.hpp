@@ -4,7 +4,8 @@
 //
 // Receives wait here, not at the shards. They try in rotation the parts that may have messages. A part that
 // was found empty gets one *watch* from this peer, which ends when it has messages again. Before a receive is
-// answered empty, every part must have said during that receive that it has nothing.
+// answered empty, every part must have said during that receive that it has nothing. Only a long poll does
+// without the parts that are unavailable (S85).
 
 #include <cstdint>
 #include <deque>
@@ -95,6 +96,9 @@ class PartReceiver {
     /// failure.
     std::vector<QueueId> passed = {};
     Error failure = {};
+    /// An unavailable shard that its last probe has left out; 0 = none.
+    ShardId skipped = {};
+    bool is_long_poll = false;
     bool has_probed = false;
     /// The newest ticket of all receives when its last probe began.
     std::uint64_t ticket_at_probe = 0;
@@ -114,7 +118,9 @@ class PartReceiver {
   void update(Change change);
   QueuePointer queue_for(QueueId id, const node::QueuePlace& place);
   void advance(const ReceivePointer& receive, Actions& actions);
-  static std::optional<Source> pick(Receive& receive);
+  std::optional<Source> pick(Receive& receive) const;
+  bool is_unavailable(const Source& source) const;
+  Error result_if_empty(const Receive& receive) const;
   void try_part(const ReceivePointer& receive, const Source& source, Actions& actions);
   void tried(const ReceivePointer& receive, const Source& source, node::ReceiveRequest& ended,
              Actions& actions);

@@ -2,6 +2,7 @@
 // How a call for a spread queue is mapped to the queue's parts (docs/internals/sharding.md, parts). Each
 // function takes the request and sees to its end.
 
+#include <chrono>
 #include <cstdint>
 
 #include "routing/router.hpp"
@@ -26,6 +27,9 @@ constexpr std::size_t part_in_epoch(std::uint32_t epoch) noexcept { return epoch
 constexpr std::uint32_t epoch_without_part(std::uint32_t epoch) noexcept {
   return epoch & ((1U << epoch_part_shift) - 1);
 }
+
+/// How long a part may take before a call that can do without it turns to the others. It covers an election.
+inline constexpr auto part_patience = std::chrono::seconds(3);
 
 /// The part of a group, or of a deduplication id without a group.
 std::size_t part_for_key(const engine::QueueConfig& queue, Bytes key);

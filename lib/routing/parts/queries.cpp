@@ -7,7 +7,9 @@
 #include <string>
 #include <utility>
 
+#include "call/retries.hpp"
 #include "routing/parts/parts.hpp"
+#include "routing/shard_monitor.hpp"
 
 namespace peerq::routing {
 namespace {
@@ -130,6 +132,41 @@ Error take_found(QueryRequest& whole, const Requests& parts) {
   return error;
 }
 
+/// The questions for the parts from `first` to before `end`. A query that can do without a part waits for it
+/// only briefly, and does not ask one that is unavailable.
+Requests ask_parts(Router& router, const RequestPointer& whole, const engine::QueueConfig& queue,
+                   std::size_t first, std::size_t end, port::Ask ask) {
+  auto& query = whole->get<QueryRequest>();
+  SteadyTime deadline = query.deadline;
+  if (query.allows_partial) {
+    const SteadyTime now = router.now();
+    deadline = now + std::min<std::chrono::nanoseconds>(part_patience, (deadline - now) / 2);
+    ask.id = {};  // a client has put `allows_partial` there
+  }
+  const bool skips_unavailable = query.allows_partial && !query.stale_ok;
+  Requests parts;
+  for (std::size_t part = first; part < end; ++part) {
+    if (skips_unavailable && router.monitor().state_of(queue.shards[part]) >= ShardState::unavailable) {
+      query.missing_shards.push_back(queue.shards[part].value);
+    } else {
+      parts.emplace_back(request_for_part<QueryRequest>(whole, queue, part, ask))->deadline = deadline;
+    }
+  }
+  return parts;
+}
+
+/// Removes the parts that have not answered and may be left out, and notes their shards.
+Requests without_missing(QueryRequest& whole, Requests parts) {
+  const auto is_missing = [&whole](const RequestPointer& part) {
+    return whole.allows_partial && node::is_unanswered(part->error);
+  };
+  for (const RequestPointer& part : parts) {
+    if (is_missing(part)) whole.missing_shards.push_back(part->shard.load().value);
+  }
+  std::erase_if(parts, is_missing);
+  return parts;
+}
+
 Error merge(QueryRequest& whole, const Requests& parts) {
   const Question question = whole.ask.question;
   if (question == Question::get || question == Question::explain) return take_found(whole, parts);
@@ -153,15 +190,19 @@ void route_page(Router& router, const RequestPointer& whole, const engine::Queue
     return router.end(whole, {errc::invalid_argument, "after is not from a page of this queue"});
   ask.page.after.value &= ~cursor_part_mask;
   const bool is_last = part + 1 == queue.shards.size();
-  router.fan_out(whole, {request_for_part<QueryRequest>(whole, queue, part, ask)},
+  router.fan_out(whole, ask_parts(router, whole, queue, part, part + 1, ask),
                  [&router, whole, part, is_last](const Requests& ended) {
-                   if (ended.front()->error != errc::ok) return router.end(whole, ended.front()->error);
-                   auto& page = whole->get<QueryRequest>().answer.page =
-                       std::move(ended.front()->get<QueryRequest>().answer.page);
-                   if (page->next) {
-                     page->next->value |= part << cursor_part_shift;
+                   auto& query = whole->get<QueryRequest>();
+                   const Requests answered = without_missing(query, ended);
+                   if (Error error = joint_result(answered); error != errc::ok)
+                     return router.end(whole, std::move(error));
+                   engine::MessagePage& page = query.answer.page.emplace();
+                   if (!answered.empty())
+                     page = std::move(*answered.front()->get<QueryRequest>().answer.page);
+                   if (page.next) {
+                     page.next->value |= part << cursor_part_shift;
                    } else if (!is_last) {
-                     page->next = Sequence{(part + 1) << cursor_part_shift};
+                     page.next = Sequence{(part + 1) << cursor_part_shift};
                    }
                    router.end(whole);
                  });
@@ -177,12 +218,13 @@ void route_query(Router& router, const RequestPointer& request, const SpreadQueu
     if (part >= queue->shards.size()) return router.end(request, errc::message_not_found);
     return submit_to_part(router, request, *queue, part, Caller::asynchronous);
   }
-  Requests parts;
-  for (std::size_t part = 0; part < queue->shards.size(); ++part)
-    parts.push_back(request_for_part<QueryRequest>(request, *queue, part, ask));
-  router.fan_out(request, std::move(parts), [&router, request](const Requests& ended) {
-    router.end(request, merge(request->get<QueryRequest>(), ended));
-  });
+  router.fan_out(request, ask_parts(router, request, *queue, 0, queue->shards.size(), ask),
+                 [&router, request](const Requests& ended) {
+                   auto& query = request->get<QueryRequest>();
+                   const Requests answered = without_missing(query, ended);
+                   if (!answered.empty()) return router.end(request, merge(query, answered));
+                   router.end(request, router.monitor().error_for(ShardId(query.missing_shards.front())));
+                 });
 }
 
 }  // namespace peerq::routing

@@ -17,6 +17,8 @@ export const queueBadges = ({ options, statistics, failure, may_look }) => [
   statistics?.window_closed && badge("window closed", "warn"),
   statistics?.at_in_flight_cap && badge("at in-flight limit", "warn"),
   statistics?.at_rate_limit && badge("at rate limit", "warn"),
+  statistics?.missing_shards && badge("partly unavailable", "bad",
+    `The figures lack shard ${statistics.missing_shards.join(", ")}`),
   failure && badge("unavailable", "bad", failure.message),
   !may_look && badge("needs the look right"),
 ];

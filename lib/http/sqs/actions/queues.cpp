@@ -150,7 +150,8 @@ MaybeError add_message_counts(ManagementCall& call, const std::set<std::string_v
   UserHandle reader = call.node.as(ready_only ? UserIdentity() : call.request.user);
   const auto queue = reader.open_queue(call.queue_name);
   if (!queue) return to_sqs_error(queue.error());
-  const auto statistics = queue->statistics();
+  // The figures are approximate in SQS, and a part that is down must not keep workers from starting.
+  const auto statistics = queue->allow_partial().statistics();
   if (!statistics) return to_sqs_error(statistics.error());
   values[ready_count] = std::to_string(statistics->ready);
   if (ready_only) return std::nullopt;

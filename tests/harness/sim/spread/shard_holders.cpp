@@ -96,8 +96,10 @@ void ShardHolders::poll() {
     peers_.push_back(*joining);
     return start(*joining);
   }
-  const bool must_be_empty = change_->subject && change_->verb != MemberVerb::resume;
-  if (must_be_empty && watch_.map().names(PeerId(*change_->subject + 1))) return;
+  const PeerId subject(change_->subject ? *change_->subject + 1 : 0);
+  if (change_->removes() && watch_.map().names(subject)) return;
+  const bool leads = std::ranges::count(watch_.map().shards, subject, &engine::ShardPlace::leader) != 0;
+  if (change_->verb == MemberVerb::drain && leads) return;
   if (has_desired_members(*leader)) finish();
 }
 

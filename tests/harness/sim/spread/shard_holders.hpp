@@ -30,7 +30,7 @@ class ShardHolders {
   /// Adds a voter or a learner.
   void add();
   void remove(std::size_t peer);
-  /// Resumes the peer once it has no replica left.
+  /// Resumes the peer once it is the preferred leader of no shard.
   void drain(std::size_t peer);
   /// Destroys the machine, and then removes or replaces it.
   void lose_peer(std::size_t peer);
