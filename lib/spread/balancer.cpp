@@ -19,6 +19,8 @@ namespace {
 
 constexpr auto round_pause = std::chrono::seconds(1);
 constexpr auto round_timeout = std::chrono::seconds(10);
+/// How long a shard has no leader before that is logged.
+constexpr auto outage_logged_after = std::chrono::seconds(10);
 /// The rounds over which a shard's load is averaged.
 constexpr double load_rounds = 60;
 /// A shard's weight is one unit for itself, and one each for an average share of the load and of the bytes.
@@ -100,7 +102,7 @@ void Balancer::decide(const port::Answer& status) {
   track_full_disks(status);
   const auto peers = planned_peers(*status.cluster, *catalog);
   const auto reports = planned_shards(status.shards->shards);
-  for (const engine::ChangeShards& step : plan(map, peers, reports)) {
+  for (const engine::ChangeShards& step : plan(map, peers, reports, judge_weights(peers))) {
     const std::string text = describe(step, *map.find(step.shard));
     if (!text.empty())
       root_.environment().observer->log(LogLevel::info, fmt::format("shard {}: {}", step.shard.value, text));
@@ -203,7 +205,8 @@ std::vector<PlannedPeer> Balancer::planned_peers(const port::ClusterView& cluste
          .presence = is_reachable ? Presence::reachable : missing,
          .is_drained = peer.drained,
          .is_unfit = peer.problem != port::PeerProblem::none || peer.stage != port::PeerStage::member,
-         .lacks_space = avoided_until_.contains(id)});
+         .lacks_space = avoided_until_.contains(id),
+         .zone = std::string(engine::zone_of(catalog.members, id))});
   }
   // The number of peers decides the number of replicas, so it must not dip during a replacement. The status
   // may be older than the catalog, and a peer that is awaited at the old one's address has no id yet.
@@ -227,9 +230,11 @@ std::map<ShardId, PlannedShard> Balancer::planned_shards(const std::vector<port:
   double mean_load = 0;
   double mean_bytes = 0;
   for (const port::ShardView& shard : shards) {
-    History& history = history_.try_emplace(shard.id, History{0, now, now}).first->second;
+    History& history = history_.try_emplace(shard.id, History{0, now, now, now}).first->second;
+    log_outage(shard, history);
     if (shard.leader != PeerId()) {
-      history.load += (static_cast<double>(shard.operations_per_second) - history.load) / load_rounds;
+      history.rounds = std::min(history.rounds + 1, load_rounds);
+      history.load += (static_cast<double>(shard.operations_per_second) - history.load) / history.rounds;
       history.led_at = now;
       history.is_refusal_logged = false;
     }
@@ -255,11 +260,39 @@ std::map<ShardId, PlannedShard> Balancer::planned_shards(const std::vector<port:
   return reports;
 }
 
+/// If all its replicas are down, no other peer can log that a shard has stopped.
+void Balancer::log_outage(const port::ShardView& shard, History& history) {
+  Observer& observer = *root_.environment().observer;
+  const SteadyTime now = router_->now();
+  if (shard.leader != PeerId()) {
+    history.answered_at = now;
+    if (std::exchange(history.is_outage_logged, false))
+      observer.log(LogLevel::info, fmt::format("shard {} has a leader again", shard.id.value));
+  } else if (now - history.answered_at >= outage_logged_after &&
+             !std::exchange(history.is_outage_logged, true)) {
+    observer.log(LogLevel::warning,
+                 fmt::format("shard {} has had no leader for {} s; the parts of queues on it are unavailable",
+                             shard.id.value, outage_logged_after.count()));
+  }
+}
+
+/// A shard's new leader measures its load afresh, and so does a new leader of the catalog for all shards.
+Weights Balancer::judge_weights(const std::vector<PlannedPeer>& peers) {
+  std::vector<PeerId> in_service;
+  for (const PlannedPeer& peer : peers) {
+    if (peer.presence == Presence::reachable && !peer.is_drained) in_service.push_back(peer.id);
+  }
+  const SteadyTime now = router_->now();
+  if (std::exchange(in_service_, in_service) != in_service) in_service_since_ = now;
+  return now - in_service_since_ >= weights_settle_after ? Weights::settled : Weights::uncertain;
+}
+
 /// The time in which nothing is watched must not count as absence or disuse.
 void Balancer::forget() {
   reached_at_.clear();
   full_since_.clear();
   history_.clear();
+  in_service_.clear();
   root_.board()->set_stopped_replicas({});
 }
 

@@ -20,6 +20,8 @@ inline constexpr auto gone_after = std::chrono::minutes(10);
 /// other.
 inline constexpr auto full_disk_patience = std::chrono::seconds(30);
 inline constexpr auto full_disk_backoff = std::chrono::minutes(5);
+/// How long the same peers must have been in service before the measured load alone moves a replica.
+inline constexpr auto weights_settle_after = std::chrono::minutes(1);
 /// How long a shard has no queue before it is retired.
 inline constexpr auto retire_after = std::chrono::minutes(10);
 /// How long a shard without queues has had no leader before it is recovered, if its majority is gone for
@@ -42,8 +44,13 @@ class Balancer : public std::enable_shared_from_this<Balancer> {
     SteadyTime used_at;
     /// When it last had a leader, or was last considered for a recovery.
     SteadyTime led_at;
+    /// When it last had a leader.
+    SteadyTime answered_at;
+    bool is_outage_logged = false;
     /// A refusal of its recovery has been logged since it last had a leader.
     bool is_refusal_logged = false;
+    /// Over how many rounds `load` is averaged so far.
+    double rounds = 0;
   };
 
   void begin_round();
@@ -55,6 +62,8 @@ class Balancer : public std::enable_shared_from_this<Balancer> {
   void track_full_disks(const port::Answer& status);
   std::vector<PlannedPeer> planned_peers(const port::ClusterView& cluster, const node::CatalogView& catalog);
   std::map<ShardId, PlannedShard> planned_shards(const std::vector<port::ShardView>& shards);
+  void log_outage(const port::ShardView& shard, History& history);
+  Weights judge_weights(const std::vector<PlannedPeer>& peers);
   void forget();
   void end_round();
 
@@ -71,6 +80,9 @@ class Balancer : public std::enable_shared_from_this<Balancer> {
   /// The peers on which a replica did not fit, and when they may be tried again.
   std::map<PeerId, SteadyTime> avoided_until_;
   std::map<ShardId, History> history_;
+  /// The peers that are reachable and not drained, and since when it has been these.
+  std::vector<PeerId> in_service_;
+  SteadyTime in_service_since_;
 };
 
 }  // namespace peerq::spread

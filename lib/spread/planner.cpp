@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <optional>
+#include <string_view>
+#include <tuple>
 #include <utility>
 
 #include "peerq/engine/catalog/shard_changes.hpp"
@@ -26,13 +28,26 @@ bool is_worth_moving(std::uint64_t weight, std::uint64_t from, std::uint64_t to)
   return from > to && 2 * (from - to) > 3 * weight;
 }
 
+/// The zones of some of a shard's replicas.
+struct Zones {
+  /// How many of them would be lost together with a replica on this peer.
+  std::size_t shared_with(const PlannedPeer& peer) const {
+    const auto is_same = [&peer](std::string_view zone) { return engine::is_same_zone(zone, peer.zone); };
+    return static_cast<std::size_t>(std::ranges::count_if(names, is_same));
+  }
+
+  std::vector<std::string_view> names;
+};
+
 class Planner {
  public:
   Planner(const engine::ShardMap& map, std::span<const PlannedPeer> peers,
-          const std::map<ShardId, PlannedShard>& reports, std::span<const engine::ChangeShards> earlier)
+          const std::map<ShardId, PlannedShard>& reports, Weights weights,
+          std::span<const engine::ChangeShards> earlier)
       : map_(map),
         peers_(peers),
         reports_(reports),
+        weights_(weights),
         earlier_(earlier),
         factor_(engine::replica_target(map.options, peers.size())) {
     std::uint64_t total = 0;
@@ -44,6 +59,7 @@ class Planner {
       loads_[shard.leader].led += weight;
       for (const ReplicaPlace& replica : shard.replicas) {
         loads_[replica.peer].stored += replica.stays() ? weight : 0;
+        loads_[replica.peer].replicas += replica.stays() ? 1U : 0U;
         loads_[replica.peer].joining += replica.stage == ReplicaStage::joining ? 1 : 0;
       }
     }
@@ -51,7 +67,8 @@ class Planner {
 
   Step next() {
     if (peers_.empty()) return {};
-    for (const auto rule : {&Planner::conclude, &Planner::repair, &Planner::resize, &Planner::evacuate}) {
+    for (const auto rule :
+         {&Planner::conclude, &Planner::repair, &Planner::resize, &Planner::spread_over_zones}) {
       if (Step found = first_of(rule)) return found;
     }
     if (Step found = balance()) return found;
@@ -63,6 +80,7 @@ class Planner {
   struct Load {
     std::uint64_t stored = 0;
     std::uint64_t led = 0;
+    std::size_t replicas = 0;
     std::size_t joining = 0;
   };
 
@@ -113,12 +131,23 @@ class Planner {
     return static_cast<std::size_t>(std::ranges::count_if(shard.replicas, &ReplicaPlace::stays));
   }
 
-  /// The least loaded peer that can take a replica in place of `source`; a drained one only if there is no
-  /// other.
+  /// The zones of the replicas that will remain, apart from `except`.
+  Zones zones_of(const ShardPlace& shard, const ReplicaPlace* except) const {
+    Zones zones;
+    for (const ReplicaPlace& replica : shard.replicas) {
+      if (&replica != except && replica.stays() && !must_go(replica))
+        zones.names.push_back(peer(replica.peer)->zone);
+    }
+    return zones;
+  }
+
+  /// The peer that should take a replica in place of `source`: the least loaded one in the zones that have
+  /// the fewest of the other replicas. A drained one is chosen only if there is no other.
   const PlannedPeer* target_for(const ShardPlace& shard, const ReplicaPlace* source) {
     const PlannedPeer* best = nullptr;
-    const auto rank = [this](const PlannedPeer& one) {
-      return std::pair(one.is_drained, loads_[one.id].stored);
+    const Zones others = zones_of(shard, source);
+    const auto rank = [&](const PlannedPeer& one) {
+      return std::tuple(one.is_drained, others.shared_with(one), loads_[one.id].stored);
     };
     for (const PlannedPeer& one : peers_) {
       const ReplicaPlace* const occupant = shard.on(one.id);
@@ -169,18 +198,39 @@ class Planner {
   Step resize(const ShardPlace& shard) {
     if (!is_steady(shard) || shard.replicas.size() == factor_) return {};
     if (shard.replicas.size() < factor_) return move(shard, nullptr, target_for(shard, nullptr));
-    const auto burden = [this](const ReplicaPlace& one) {
-      return std::pair(peer(one.peer)->is_drained, loads_[one.peer].stored);
+    const auto burden = [&](const ReplicaPlace& one) {
+      const PlannedPeer& own = *peer(one.peer);
+      return std::tuple(zones_of(shard, &one).shared_with(own), own.is_drained, loads_[one.peer].stored);
     };
     return step(ShardVerb::move, shard, std::ranges::max_element(shard.replicas, {}, burden)->id);
   }
 
-  Step evacuate(const ShardPlace& shard) {
-    if (!is_steady(shard)) return {};
-    const auto source =
-        std::ranges::find_if(shard.replicas, [this](const auto& one) { return peer(one.peer)->is_drained; });
-    const PlannedPeer* const target = source != shard.replicas.end() ? target_for(shard, &*source) : nullptr;
-    return target != nullptr && !target->is_drained ? move(shard, &*source, target) : Step();
+  /// Moves a replica to a zone that has fewer of the other replicas than its own. That lowers the sum of the
+  /// squared numbers of replicas per zone, which `balance` never raises, so the two rules cannot alternate.
+  Step spread_over_zones(const ShardPlace& shard) {
+    if (!is_steady(shard) || shard.replicas.size() != factor_) return {};
+    const auto burden = [&](const ReplicaPlace& one) {
+      return std::tuple(zones_of(shard, &one).shared_with(*peer(one.peer)), loads_[one.peer].stored,
+                        one.peer != shard.leader);
+    };
+    const ReplicaPlace& source = *std::ranges::max_element(shard.replicas, {}, burden);
+    const PlannedPeer* const target = target_for(shard, &source);
+    if (target == nullptr || target->is_drained) return {};
+    const Zones others = zones_of(shard, &source);
+    return others.shared_with(*target) < others.shared_with(*peer(source.peer)) ? move(shard, &source, target)
+                                                                                : Step();
+  }
+
+  /// The peer to which `source` should move for balance, or null.
+  const PlannedPeer* lighter_peer(const ShardPlace& shard, const ReplicaPlace& source) {
+    const PlannedPeer* const target = target_for(shard, &source);
+    if (target == nullptr || target->is_drained) return nullptr;
+    const Load& from = loads_[source.peer];
+    const Load& to = loads_[target->id];
+    if (!is_worth_moving(reports_.at(shard.id).weight, from.stored, to.stored)) return nullptr;
+    if (weights_ == Weights::uncertain && from.replicas < to.replicas + 2) return nullptr;
+    const Zones others = zones_of(shard, &source);
+    return others.shared_with(*target) <= others.shared_with(*peer(source.peer)) ? target : nullptr;
   }
 
   /// The move with the largest difference between its two peers. Of equal ones it prefers that of a follower,
@@ -189,14 +239,13 @@ class Planner {
     Step best;
     std::pair<std::uint64_t, bool> best_rank;
     for (const ShardPlace& shard : map_.shards) {
-      const PlannedPeer* const target =
-          may_change(shard) && is_steady(shard) ? target_for(shard, nullptr) : nullptr;
-      if (target == nullptr || target->is_drained || shard.replicas.size() != factor_) continue;
+      if (!may_change(shard) || !is_steady(shard) || shard.replicas.size() != factor_) continue;
       for (const ReplicaPlace& source : shard.replicas) {
-        const std::uint64_t from = loads_[source.peer].stored;
-        const std::uint64_t to = loads_[target->id].stored;
-        const std::pair rank(from - to, source.peer != shard.leader);
-        if (!is_worth_moving(reports_.at(shard.id).weight, from, to) || rank <= best_rank) continue;
+        const PlannedPeer* const target = lighter_peer(shard, source);
+        if (target == nullptr) continue;
+        const std::pair rank(loads_[source.peer].stored - loads_[target->id].stored,
+                             source.peer != shard.leader);
+        if (rank <= best_rank) continue;
         best_rank = rank;
         best = move(shard, &source, target);
       }
@@ -226,6 +275,7 @@ class Planner {
   const engine::ShardMap& map_;
   const std::span<const PlannedPeer> peers_;
   const std::map<ShardId, PlannedShard>& reports_;
+  const Weights weights_;
   /// The steps of this round so far, which `map_` includes.
   const std::span<const engine::ChangeShards> earlier_;
   const std::size_t factor_;
@@ -235,9 +285,9 @@ class Planner {
 }  // namespace
 
 std::vector<engine::ChangeShards> plan(engine::ShardMap map, std::span<const PlannedPeer> peers,
-                                       const std::map<ShardId, PlannedShard>& reports) {
+                                       const std::map<ShardId, PlannedShard>& reports, Weights weights) {
   std::vector<engine::ChangeShards> steps;
-  while (const Step next = Planner(map, peers, reports, steps).next()) {
+  while (const Step next = Planner(map, peers, reports, weights, steps).next()) {
     if (engine::apply_change(*next, map) != errc::ok) break;
     steps.push_back(*next);
   }

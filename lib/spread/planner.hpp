@@ -6,6 +6,7 @@
 #include <map>
 #include <set>
 #include <span>
+#include <string>
 #include <vector>
 
 #include "peerq/engine/commands/command.hpp"
@@ -25,11 +26,14 @@ enum class Presence : std::uint8_t {
 struct PlannedPeer {
   PeerId id;
   Presence presence = Presence::reachable;
+  /// It gives up its leaderships and keeps its replicas. It gets a new one only if no other peer can.
   bool is_drained = false;
   /// It has a problem, such as a full disk, or is not a full member yet. It gets nothing new.
   bool is_unfit = false;
   /// A replica has recently not fit on its disk. It gets no new one, and moves to it are given up.
   bool lacks_space = false;
+  /// Empty if it shares its zone with no other peer.
+  std::string zone = {};
 };
 
 /// What the leader of a shard has reported. A shard without a report has no leader, and is left alone.
@@ -46,6 +50,14 @@ struct PlannedShard {
   std::set<ReplicaId> learners = {};
 };
 
+/// How far the weights of the shards can be relied on.
+enum class Weights : std::uint8_t {
+  settled,
+  /// A restart or a change of leaders may have distorted them. A replica is moved for balance only if the
+  /// numbers of replicas call for that too.
+  uncertain
+};
+
 /// A peer receives at most this many replicas at once.
 inline constexpr std::size_t moves_per_peer_max = 2;
 
@@ -53,6 +65,7 @@ inline constexpr std::size_t moves_per_peer_max = 2;
 /// catalog refused the first of two because the shard has changed, the second would name its new version by
 /// accident.
 std::vector<engine::ChangeShards> plan(engine::ShardMap map, std::span<const PlannedPeer> peers,
-                                       const std::map<ShardId, PlannedShard>& reports);
+                                       const std::map<ShardId, PlannedShard>& reports,
+                                       Weights weights = Weights::settled);
 
 }  // namespace peerq::spread

@@ -64,7 +64,7 @@ void ReplicaKeeper::poll() {
   const auto catalog = node_.root()->board()->get(catalog_shard);
   const engine::ShardMap& map = *catalog->catalog->shards;
   if (is_stopped_) return;
-  for (const engine::ShardPlace& place : map.shards) poll_shard(place);
+  for (const engine::ShardPlace& place : map.shards) poll_shard(place, catalog->role.covers_state);
   if (catalog->role.is_stopped()) return;  // a corrupt catalog does not prove that anything has left the map
   for (const node::RunningReplica& replica : node_.replicas()) {
     const engine::ShardPlace* const place = map.find(replica.name.shard);
@@ -75,7 +75,9 @@ void ReplicaKeeper::poll() {
   remove_stores(map);
 }
 
-void ReplicaKeeper::poll_shard(const engine::ShardPlace& place) {
+/// After a crash the map starts from the last checkpoint, and lists replicas that this peer has deleted
+/// since. So one that is missing counts as lost only if `is_map_restored`.
+void ReplicaKeeper::poll_shard(const engine::ShardPlace& place, bool is_map_restored) {
   const engine::ReplicaPlace* const own = place.on(node_.self());
   if (own == nullptr || busy_.contains(place.id)) return;
   const port::ReplicaName name{place.id, own->id};
@@ -85,7 +87,11 @@ void ReplicaKeeper::poll_shard(const engine::ShardPlace& place) {
   }
   const auto failure = failures_.find(name);
   if (failure == failures_.end()) return start(place, name);
-  if (failure->second.error != errc::corrupt) {
+  const Error& error = failure->second.error;
+  if (error == errc::corrupt && !is_map_restored) return;
+  if (error != errc::cancelled && !std::exchange(failure->second.is_logged, true))
+    observer_.log(LogLevel::error, "cannot open " + text_of(name) + ": " + error.text());
+  if (error != errc::corrupt) {
     poll_after(keeper_retry_pause);
     if (router_->now() >= failure->second.retry_at) start(place, name);
   } else if (!own->is_lost && node_.is_clustered()) {
@@ -186,9 +192,8 @@ void ReplicaKeeper::started(port::ReplicaName name, const Error& error) {
     return job_ended(name.shard);
   }
   Failure& failure = failures_[name];
-  if (failure.error.code != error.code && error != errc::cancelled)
-    observer_.log(LogLevel::error, "cannot open " + text_of(name) + ": " + error.text());
-  failure = {error, router_->now() + keeper_retry_pause};
+  failure = {error, router_->now() + keeper_retry_pause,
+             failure.is_logged && failure.error.code == error.code};
   job_ended(name.shard);
 }
 

@@ -43,9 +43,10 @@ class ReplicaKeeper : public std::enable_shared_from_this<ReplicaKeeper> {
   struct Failure {
     Error error;
     SteadyTime retry_at;
+    bool is_logged = false;
   };
 
-  void poll_shard(const engine::ShardPlace& place);
+  void poll_shard(const engine::ShardPlace& place, bool is_map_restored);
   void poll_running(const engine::ShardPlace& place, const engine::ReplicaPlace& own,
                     node::StoreHost& replica);
   bool admit_replacement(port::ReplicaName name);

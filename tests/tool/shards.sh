@@ -100,10 +100,10 @@ moves() {
   join d
   soon 0 'shard [4-7] is moving from peer [0-9]* to peer [0-9]' at a cluster status
   soon 0 '/d  *learner .* ok  *[1-4]  *[0-4]$' at a cluster status
-  expect 0 'drain' at a cluster drain "shm://$work/b"
-  soon 0 '"move":"moving from peer [0-9]* to peer [0-9][^]]*"state":"joining"' at a --json cluster status
   expect 0 'drain' at a cluster drain "shm://$work/b" --wait 60s
   expect 0 '/b","role":"voter","state":"drained",.*"leaders":0,' at a --json cluster status
+  expect 0 'remove' at a cluster remove "shm://$work/b"
+  soon 0 '"move":"moving from peer [0-9]* to peer [0-9][^]]*"state":"joining"' at a --json cluster status
   for name in a b c d; do stop_peer KILL $name; done
 }
 

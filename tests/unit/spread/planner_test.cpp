@@ -6,6 +6,7 @@
 #include <catch2/catch_test_macros.hpp>
 #include <random>
 #include <set>
+#include <string>
 #include <vector>
 
 #include "peerq/engine/catalog/shard_changes.hpp"
@@ -187,20 +188,128 @@ TEST_CASE("planner: balancing moves followers before leaders") {
   for (const ShardPlace& shard : cluster.map.shards) CHECK(shard.on(shard.leader)->stays());
 }
 
-TEST_CASE("planner: a silent peer keeps its replicas until it is gone, and a drained one gives them up") {
+TEST_CASE("planner: a silent peer keeps its replicas until it is gone") {
   PlannedCluster cluster(5, 10);
   cluster.settle();
-  const auto before = cluster.map;
   cluster.peers[0].presence = Presence::absent;
   cluster.settle();
   CHECK(cluster.stored(PeerId(1)) == 6);
   cluster.peers[0].presence = Presence::gone;
-  cluster.peers[1].is_drained = true;
   cluster.settle();
-  CHECK(before.names(PeerId(2)));
   CHECK(cluster.stored(PeerId(1)) == 0);
-  CHECK(cluster.stored(PeerId(2)) == 0);
   cluster.check_whole();
+}
+
+TEST_CASE("planner: a rolling restart with drains moves leaders and no replica") {
+  PlannedCluster cluster(5, 10);
+  cluster.settle();
+  cluster.moves = 0;
+  for (spread::PlannedPeer& peer : cluster.peers) {
+    peer.is_drained = true;
+    cluster.settle();
+    CHECK(std::ranges::count(cluster.map.shards, peer.id, &ShardPlace::leader) == 0);
+    peer.presence = Presence::absent;
+    cluster.settle();
+    peer = {.id = peer.id};
+    cluster.settle();
+    CHECK(std::ranges::count(cluster.map.shards, peer.id, &ShardPlace::leader) > 0);
+  }
+  CHECK(cluster.moves == 0);
+}
+
+TEST_CASE("planner: uncertain weights move replicas only to a peer that has too few") {
+  PlannedCluster cluster(5, 10);
+  cluster.settle();
+  for (const ShardPlace& shard : cluster.map.shards) {
+    if (shard.on(PeerId(1)) != nullptr) cluster.reports[shard.id].weight = 3'000;
+  }
+  const auto moves = [&](spread::Weights weights) {
+    const auto steps = spread::plan(cluster.map, cluster.peers, cluster.reports, weights);
+    return std::ranges::count(steps, ShardVerb::move, &engine::ChangeShards::verb);
+  };
+  CHECK(moves(spread::Weights::settled) > 0);
+  CHECK(moves(spread::Weights::uncertain) == 0);
+  cluster.add_peer();
+  CHECK(moves(spread::Weights::uncertain) == 2);
+}
+
+/// The most replicas of the shard that one zone has.
+std::size_t most_in_one_zone(const PlannedCluster& cluster, const ShardPlace& shard) {
+  std::map<std::string, std::size_t> counts;
+  std::size_t most = 1;
+  for (const spread::PlannedPeer& peer : cluster.peers) {
+    if (!peer.zone.empty() && shard.on(peer.id) != nullptr) most = std::max(most, ++counts[peer.zone]);
+  }
+  return most;
+}
+
+/// The least that `most_in_one_zone` can be with these peers.
+std::size_t least_in_one_zone(const PlannedCluster& cluster) {
+  for (std::size_t limit = 1;; ++limit) {
+    std::map<std::string, std::size_t> counts;
+    std::size_t places = 0;
+    for (const spread::PlannedPeer& peer : cluster.peers) {
+      if (peer.zone.empty() || ++counts[peer.zone] <= limit) ++places;
+    }
+    if (places >= engine::replica_target(cluster.map.options, cluster.peers.size())) return limit;
+  }
+}
+
+TEST_CASE("planner: after any changes of peers, zones and weights it ends with the best spread over zones") {
+  const std::vector<std::string> zones{"", "a", "a", "a", "b", "b", "c"};
+  for (std::uint64_t seed = 1; seed <= 100; ++seed) {
+    INFO("seed " << seed);
+    std::mt19937_64 random(seed);
+    PlannedCluster cluster(3 + random() % 7, 1 + random() % 12);
+    for (int change = 0; change < 4; ++change) {
+      change_at_random(cluster, random);
+      for (spread::PlannedPeer& peer : cluster.peers) {
+        if (random() % 2 == 0) peer.zone = zones[random() % zones.size()];
+      }
+      for (auto& [id, report] : cluster.reports) report.weight = 1'000 + random() % 9'000;
+      random() % 2 == 0 ? cluster.settle() : void(cluster.plan_all());
+    }
+    cluster.settle();
+    cluster.check_whole();
+    for (const ShardPlace& shard : cluster.map.shards)
+      CHECK(most_in_one_zone(cluster, shard) == least_in_one_zone(cluster));
+  }
+}
+
+TEST_CASE("planner: the replicas of a zone that is gone are rebuilt in the others, and return with it") {
+  PlannedCluster cluster(6, 12);
+  for (std::size_t i = 0; i < 6; ++i) cluster.peers[i].zone = std::to_string(i / 2);
+  cluster.settle();
+  for (const spread::PlannedPeer& peer : cluster.peers) CHECK(cluster.stored(peer.id) == 6);
+  cluster.peers[0].presence = cluster.peers[1].presence = Presence::gone;
+  cluster.settle();
+  cluster.check_whole();
+  CHECK(cluster.stored(PeerId(1)) + cluster.stored(PeerId(2)) == 0);
+  cluster.peers[0].presence = cluster.peers[1].presence = Presence::reachable;
+  cluster.settle();
+  for (const ShardPlace& shard : cluster.map.shards) CHECK(most_in_one_zone(cluster, shard) == 1);
+}
+
+TEST_CASE("new shards are placed in different zones, as far as those have reachable peers") {
+  PlannedCluster cluster(6, 0);
+  std::vector<engine::ShardHolder> holders;
+  std::vector<engine::MemberInfo> members;
+  for (spread::PlannedPeer& peer : cluster.peers) {
+    peer.zone = std::to_string(holders.size() / 2);
+    holders.push_back({peer.id});
+    members.push_back({"", {.peer = peer.id, .replaces = {}, .zone = peer.zone}});
+  }
+  SECTION("all are reachable") {
+    REQUIRE(engine::choose_shards(cluster.map, holders, 12, members).size() == 12);
+    for (const ShardPlace& shard : cluster.map.shards) CHECK(most_in_one_zone(cluster, shard) == 1);
+    for (const spread::PlannedPeer& peer : cluster.peers) CHECK(cluster.stored(peer.id) == 6);
+  }
+  SECTION("one zone is down") {
+    holders[0].is_reachable = holders[1].is_reachable = false;
+    REQUIRE(engine::choose_shards(cluster.map, holders, 12, members).size() == 12);
+    cluster.check_whole();
+    CHECK(cluster.stored(PeerId(1)) + cluster.stored(PeerId(2)) == 0);
+  }
 }
 
 TEST_CASE("planner: a move to a peer that has fallen silent is turned back") {
