@@ -38,8 +38,18 @@ std::vector<engine::ShardHolder> holders_of(ShardRunner& catalog, const ClusterM
   return holders;
 }
 
-bool is_about_access_keys(const Request& request) {
-  return engine::concerns_access_keys(request.get<CommandRequest>().body);
+struct VersionedFeature {
+  std::uint16_t version;
+  const char* name;
+};
+
+/// The newest feature that the command uses. It must use one.
+VersionedFeature feature_of(const Request& request) {
+  const engine::CommandBody& body = request.get<CommandRequest>().body;
+  if (engine::is_shard_recovery(body)) return {engine::entry_version_shard_recovery, "shard recoveries"};
+  if (engine::concerns_zones(body)) return {engine::entry_version_zones, "automatic joins"};
+  if (engine::concerns_access_keys(body)) return {engine::entry_version_access_keys, "access keys"};
+  return {engine::entry_version_shards, "spread queues"};
 }
 
 bool is_recovery(const Request& request) {
@@ -64,7 +74,9 @@ bool FeatureAdmission::admit(const std::shared_ptr<CommandRequest>& request) {
       create->holders = request->keep(holders_of(catalog_, members_));
   }
   const bool is_about_shards = engine::concerns_shards(request->body);
-  if (!is_about_shards && !is_about_access_keys(*request)) return true;
+  if (!is_about_shards && !engine::concerns_access_keys(request->body) &&
+      !engine::concerns_zones(request->body))
+    return true;
   if (is_about_shards && !context_.has_replica_stores) {
     context_.results.finish(request,
                             Error(errc::not_supported, "this node's storage does not support spread queues"));
@@ -88,16 +100,22 @@ bool FeatureAdmission::admit(const std::shared_ptr<CommandRequest>& request) {
   return false;
 }
 
-std::optional<FeatureAdmission::Obstacle> FeatureAdmission::check_versions(const Request& request) {
-  const std::uint16_t needed = is_recovery(request)            ? engine::entry_version_shard_recovery
-                               : is_about_access_keys(request) ? engine::entry_version_access_keys
-                                                               : engine::entry_version_shards;
-  Replica& catalog = catalog_.replica;
-  std::uint16_t& version = catalog.raft.entry_version;
-  // A new leader has no status reports yet. If the catalog already uses a feature, every peer supports it.
-  if (catalog_.view.catalog().shards->is_used()) version = std::max(version, engine::entry_version_shards);
-  if (catalog_.access.current().has_access_keys())
+/// A new leader has no status reports yet. If the catalog already uses a feature, every peer supports it.
+std::uint16_t known_entry_version(ShardRunner& catalog) {
+  std::uint16_t& version = catalog.replica.raft.entry_version;
+  const CatalogView& view = catalog.view.catalog();
+  if (view.shards->is_used()) version = std::max(version, engine::entry_version_shards);
+  if (catalog.access.current().has_access_keys())
     version = std::max(version, engine::entry_version_access_keys);
+  if (std::ranges::any_of(view.members, [](const auto& member) { return member.row.is_extended(); }))
+    version = std::max(version, engine::entry_version_zones);
+  return version;
+}
+
+std::optional<FeatureAdmission::Obstacle> FeatureAdmission::check_versions(const Request& request) {
+  const std::uint16_t needed = feature_of(request).version;
+  Replica& catalog = catalog_.replica;
+  const std::uint16_t version = known_entry_version(catalog_);
   if (catalog.group == nullptr || version >= needed) return std::nullopt;
   if (context_.entry_versions.newest < needed) return Obstacle{context_.self, true};
   std::optional<Obstacle> silent;
@@ -111,16 +129,14 @@ std::optional<FeatureAdmission::Obstacle> FeatureAdmission::check_versions(const
       return Obstacle{server.id, true};
     }
   }
-  if (!silent) version = needed;
+  if (!silent) catalog.raft.entry_version = needed;
   return silent;
 }
 
 void FeatureAdmission::refuse(const RequestPointer& request, const Obstacle& obstacle) {
   const char* const reason = obstacle.is_older ? " has reported an older one; upgrade it"
                                                : " has not reported its version; start or remove it";
-  const std::string feature = is_recovery(*request)            ? "shard recoveries"
-                              : is_about_access_keys(*request) ? "access keys"
-                                                               : "spread queues";
+  const std::string feature = feature_of(*request).name;
   context_.results.finish(
       request, Error(errc::not_supported, feature + " need a version that supports them on every peer, but " +
                                               context_.name_of_member(obstacle.peer) + reason));

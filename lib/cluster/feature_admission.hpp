@@ -1,7 +1,8 @@
 #pragma once
-// What the catalog's leader checks and decides before a command about spread shards or access keys goes into
-// its log. Older versions cannot read these commands.
+// What the catalog's leader checks and decides before a command about spread shards, access keys or reserve
+// voters goes into its log. Older versions cannot read these commands.
 
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <vector>
@@ -10,6 +11,9 @@
 #include "shard/shard_runner.hpp"
 
 namespace peerq::node {
+
+/// The newest entry version that all peers are known to read. From now on the catalog's log may use it.
+std::uint16_t known_entry_version(ShardRunner& catalog);
 
 /// **Thread** the catalog's strand.
 class FeatureAdmission {

@@ -52,6 +52,24 @@ bool is_replaced_in_place(const port::Server& server, const std::vector<engine::
   });
 }
 
+bool is_drained_in(const std::vector<engine::MemberInfo>& members, PeerId peer) {
+  return std::ranges::any_of(members,
+                             [peer](const auto& one) { return one.row.peer == peer && one.row.drained; });
+}
+
+bool names_voter(const std::vector<port::Server>& servers, PeerId peer) {
+  const port::Server* const found = find_server(servers, peer);
+  return found != nullptr && is_voter(*found);
+}
+
+/// For a removal that would leave no voter.
+Error last_voter_error(const std::vector<engine::MemberInfo>& after) {
+  const auto can_succeed = [](const auto& one) { return one.row.is_reserve && one.row.peer != PeerId(0); };
+  if (std::ranges::none_of(after, can_succeed))
+    return {errc::invalid_argument, "the last voter of a cluster cannot be removed"};
+  return {errc::no_quorum, "the last voter cannot be removed until a learner has been promoted; try again"};
+}
+
 Result<port::MemberStep> reconcile_shard_members(ShardRunner& shard,
                                                  const std::vector<port::Server>& desired) {
   Replica& replica = shard.replica;
@@ -69,11 +87,34 @@ constexpr auto leaver_patience = std::chrono::minutes(10);
 void MembershipReconciler::admit(const std::shared_ptr<CommandRequest>& request) {
   auto& change = std::get<engine::ChangeMembers>(request->body);
   if (change.verb == MemberVerb::lead) return leadership_.request_transfer(request, change.peer);
+  if (change.verb == MemberVerb::set_zone || change.verb == MemberVerb::pass_vote)
+    return context_.results.finish(request,
+                                   Error(errc::invalid_argument, "only the leader makes this change"));
+  push(request);
+}
+
+void MembershipReconciler::push(const std::shared_ptr<CommandRequest>& request) {
+  auto& change = std::get<engine::ChangeMembers>(request->body);
   const Servers& actual = request->keep(catalog_.replica.group->members());
   std::vector<engine::PresentMember> present;
   for (const port::Server& server : actual) present.push_back({server.id, server.address, is_voter(server)});
   change.present = request->keep(std::move(present));
   if (!context_.results.refuse(request, check(change, actual))) catalog_.intake.push(request, 8 * 1024);
+}
+
+/// The changes that were admitted and are not applied yet, oldest first. A leader starts to serve with
+/// nothing in flight, so every unapplied entry has its requests.
+std::vector<const engine::ChangeMembers*> MembershipReconciler::changes_in_flight() const {
+  std::vector<const engine::ChangeMembers*> changes;
+  const auto add_all = [&changes](const auto& requests) {
+    for (const RequestPointer& request : requests) {
+      if (request == nullptr || request->is_skipped) continue;
+      if (const auto* change = command_if<engine::ChangeMembers>(*request)) changes.push_back(change);
+    }
+  };
+  for (const InFlightEntry& entry : catalog_.replica.log.entries()) add_all(entry.requests);
+  add_all(catalog_.intake.pending);
+  return changes;
 }
 
 /// Checks only what the catalog cannot. The rest goes through its log, because a deposed leader's copy may be
@@ -92,23 +133,26 @@ Error MembershipReconciler::check(const engine::ChangeMembers& change, const Ser
   }
   if (!can_cost_majority(change, peer)) return {};
   auto after = members_.desired();
+  // Two changes that are each safe may not be safe together. One that fails changes nothing.
+  for (const engine::ChangeMembers* earlier : changes_in_flight())
+    (void)engine::apply_change(*earlier, after);
   if (engine::apply_change(change, after) != errc::ok) return {};
   const bool stops = change.verb == MemberVerb::drain || change.verb == MemberVerb::replace;
   if (!stops || is_voter(*peer)) {
-    if (Error error = check_majority(change, actual, desired_servers(after)); error != errc::ok) return error;
+    if (Error error = check_majority(change, actual, after); error != errc::ok) return error;
   }
-  return stops ? check_shard_majorities(change, actual) : Error();
+  return stops ? check_shard_majorities(change, actual, after) : Error();
 }
 
 /// Each spread shard in which the peer votes must have a reachable majority once the peer has stopped. A peer
 /// that is already down takes no vote away.
-Error MembershipReconciler::check_shard_majorities(const engine::ChangeMembers& change,
-                                                   const Servers& actual) const {
+Error MembershipReconciler::check_shard_majorities(const engine::ChangeMembers& change, const Servers& actual,
+                                                   const Members& after) const {
   if (!members_.is_heard(change.peer)) return {};
   const auto remains = [&](PeerId peer) {
-    if (peer == change.peer || (change.verb == MemberVerb::drain && members_.is_drained(peer))) return false;
+    if (peer == change.peer || (change.verb == MemberVerb::drain && is_drained_in(after, peer))) return false;
     const port::Server* const server = find_server(actual, peer);
-    return server != nullptr && members_.is_heard(peer) && !is_replaced_in_place(*server, members_.desired());
+    return server != nullptr && members_.is_heard(peer) && !is_replaced_in_place(*server, after);
   };
   const auto map = catalog_.view.catalog().shards;
   for (const engine::ShardPlace& shard : map->shards) {
@@ -133,7 +177,8 @@ Error MembershipReconciler::check_shard_majorities(const engine::ChangeMembers& 
 /// The voters after the change must have a reachable majority. A peer that has lost a shard does not vote on
 /// it until it is rebuilt, which takes a majority of the others.
 Error MembershipReconciler::check_majority(const engine::ChangeMembers& change, const Servers& actual,
-                                           const Servers& desired) const {
+                                           const Members& after) const {
+  const Servers desired = desired_servers(after);
   const bool drains = change.verb == MemberVerb::drain;
   std::size_t voters = 0;
   std::size_t able = 0;
@@ -144,20 +189,20 @@ Error MembershipReconciler::check_majority(const engine::ChangeMembers& change, 
     const bool is_promoted = is_subject && change.verb == MemberVerb::promote;
     const bool stops = is_subject && change.verb == MemberVerb::replace;
     if (!is_voter(server) && !is_promoted) continue;
-    if (find_server(desired, server.id) == nullptr) {
-      situation = "without " + name;
+    if (!names_voter(desired, server.id)) {
+      if (is_subject || situation.empty()) situation = "without " + name;
       continue;
     }
     if (is_promoted) situation = "with " + name;
     if (stops) situation = "while " + name + " is replaced at its own address";
     if (drains && is_subject) situation = "while " + name + " and the other drained peers are stopped";
     ++voters;
-    if (stops || is_replaced_in_place(server, members_.desired())) continue;
-    if (drains && (is_subject || members_.is_drained(server.id))) continue;
+    if (stops || is_replaced_in_place(server, after)) continue;
+    if (drains && is_drained_in(after, server.id)) continue;
     if (members_.is_heard(server.id) && !members_.has_lost_shard(server.id)) ++able;
   }
   if (situation.empty() || able > voters / 2) return {};
-  if (voters == 0) return {errc::invalid_argument, "the last voter of a cluster cannot be removed"};
+  if (voters == 0) return last_voter_error(after);
   return {errc::no_quorum,
           situation + " there would be " + std::to_string(voters) + " voters, of which " +
               std::to_string(able) +
@@ -167,14 +212,26 @@ Error MembershipReconciler::check_majority(const engine::ChangeMembers& change, 
 
 void MembershipReconciler::poll() {
   if (leadership_.retry_transfer()) return;
-  if (!members_.desired().empty() && reconciled_version_ != catalog_.view.catalog().members_version) {
-    const bool leaves = find_server(desired_servers(members_.desired()), context_.self) == nullptr;
+  // A voter leaves only after its successor is chosen, so the logs wait for the changes in flight.
+  const bool is_decided = changes_in_flight().empty() && !propose_own_change();
+  if (is_decided && !members_.desired().empty() &&
+      reconciled_version_ != catalog_.view.catalog().members_version) {
+    const bool leaves = !names_voter(desired_servers(members_.desired()), context_.self);
     const PeerId successor =
         leaves ? leadership_.find_target(LeaderPlacement::Candidates::desired) : PeerId();
     if (successor != PeerId(0)) return leadership_.transfer_to(successor);
     reconcile();
   }
   leadership_.leave_if_unfit();
+}
+
+/// Returns whether the planner has a change, which is now in flight. If it is lost, it is planned again.
+bool MembershipReconciler::propose_own_change() {
+  const auto request = planner_.next_change();
+  if (request == nullptr) return false;
+  request->is_forwarded = true;  // so that no other leader gets it
+  push(request);
+  return request->stage == Stage::pending;
 }
 
 void MembershipReconciler::reconcile() {

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "cluster/leader_placement.hpp"
+#include "cluster/voter_planner.hpp"
 
 namespace peerq::node {
 
@@ -28,10 +29,16 @@ class MembershipReconciler {
  private:
   using Servers = std::vector<port::Server>;
 
+  using Members = std::vector<engine::MemberInfo>;
+
+  std::vector<const engine::ChangeMembers*> changes_in_flight() const;
+  void push(const std::shared_ptr<CommandRequest>& request);
   Error check(const engine::ChangeMembers& change, const Servers& actual) const;
   Error check_majority(const engine::ChangeMembers& change, const Servers& actual,
-                       const Servers& desired) const;
-  Error check_shard_majorities(const engine::ChangeMembers& change, const Servers& actual) const;
+                       const Members& after) const;
+  Error check_shard_majorities(const engine::ChangeMembers& change, const Servers& actual,
+                               const Members& after) const;
+  bool propose_own_change();
   void reconcile();
   bool awaits_return(PeerId peer);
   bool note_step(ShardId shard, const Result<port::MemberStep>& step, const Servers& desired);
@@ -42,6 +49,7 @@ class MembershipReconciler {
   ShardRunner& catalog_;
   const ClusterMembers& members_;
   LeaderPlacement& leadership_;
+  VoterPlanner planner_{catalog_, members_};
   /// The `CatalogView::members_version` at which the logs of all shards named exactly the desired members.
   std::uint64_t reconciled_version_ = 0;
   /// Since when a step has waited for followers.

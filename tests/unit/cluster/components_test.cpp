@@ -79,6 +79,11 @@ struct HealthyLeader : test::BareShards {
   }
   /// The error with which the change is refused; ok if it is about to be proposed.
   Error admit(MemberVerb verb, std::uint64_t peer, std::string_view address = {}) {
+    catalog.runner.intake.pending.clear();
+    return admit_another(verb, peer, address);
+  }
+  /// The same while the earlier changes are still in flight.
+  Error admit_another(MemberVerb verb, std::uint64_t peer, std::string_view address = {}) {
     settle();
     const auto request = make_command(engine::ChangeMembers{verb, PeerId(peer), address});
     reconciler.admit(request);
@@ -215,10 +220,11 @@ TEST_CASE("a shard is leaderless after five election timeouts without a leader")
 
 TEST_CASE("the next leader is up to date, then desired, then has space, then has the most entries") {
   HealthyLeader test;
+  test.shared.storage.note_full();
   const auto targets = [&test] {
     test.settle();
     PeerNumbers found;
-    for (const auto candidates : {Candidates::with_space, Candidates::desired, Candidates::any})
+    for (const auto candidates : {Candidates::better_off, Candidates::desired, Candidates::any})
       found.push_back(test.leadership.find_target(candidates).value);
     return found;
   };
@@ -384,6 +390,27 @@ TEST_CASE("a membership change is refused if the able voters afterwards are no m
         no_majority("while peer 3 is replaced at its own address", 3, 1));
   CHECK(test.admit(MemberVerb::replace, 3, "sim://4") == errc::ok);
   CHECK(test.admit(MemberVerb::remove, 2) == errc::ok);
+}
+
+TEST_CASE("a membership change is checked together with those that are still in flight") {
+  HealthyLeader test;
+  SECTION("two drains") {
+    CHECK(test.admit(MemberVerb::drain, 2) == errc::ok);
+    CHECK(test.admit_another(MemberVerb::drain, 3) ==
+          no_majority("while peer 3 and the other drained peers are stopped", 3, 1));
+  }
+  SECTION("the removal of every voter") {
+    CHECK(test.admit(MemberVerb::remove, 2) == errc::ok);
+    CHECK(test.admit_another(MemberVerb::remove, 3) == errc::ok);
+    CHECK(test.admit_another(MemberVerb::remove, 1) ==
+          Error(errc::invalid_argument, "the last voter of a cluster cannot be removed"));
+  }
+}
+
+TEST_CASE("a caller cannot set a zone or pass a vote") {
+  HealthyLeader test;
+  CHECK(test.admit(MemberVerb::set_zone, 2) == errc::invalid_argument);
+  CHECK(test.admit(MemberVerb::pass_vote, 2, "sim://3") == errc::invalid_argument);
 }
 
 TEST_CASE("a drained peer counts as stopped only when another one is drained") {

@@ -96,6 +96,42 @@ TEST_CASE("members: changes by id apply only to existing members") {
   CHECK(catalog.rows().size() == 2);
 }
 
+TEST_CASE("members: a zone has up to 63 printable characters, and can be taken away") {
+  MemberCatalog catalog;
+  const auto set = [&](std::string_view zone) {
+    return catalog.change(
+        {.verb = MemberVerb::set_zone, .peer = PeerId(1), .present = catalog.present, .zone = zone});
+  };
+  const std::string longest(limits::peer_zone_size_max, 'z');
+  CHECK(set(longest) == errc::ok);
+  CHECK(set(longest + 'z') == errc::invalid_argument);
+  CHECK(set("rack 1") == errc::invalid_argument);
+  CHECK(catalog.rows().at("tls://a:1").zone == longest);
+  CHECK(set("") == errc::ok);
+  CHECK(catalog.rows().at("tls://a:1") == MemberRow{.peer = PeerId(1), .replaces = {}});
+}
+
+TEST_CASE("members: a vote passes once, to a learner that has joined, and the voter becomes the reserve") {
+  MemberCatalog catalog;
+  const ChangeMembers add{.address = "tls://c:1",
+                          .votes = false,
+                          .present = catalog.present,
+                          .holds_shards = true,
+                          .is_reserve = true};
+  CHECK(catalog.change(add) == errc::ok);
+  CHECK(catalog.by_address(MemberVerb::pass_vote, "tls://c:1", 1) == errc::invalid_argument);
+  CHECK(catalog.by_address(MemberVerb::claim, "tls://c:1", 7) == errc::ok);
+  CHECK(catalog.by_address(MemberVerb::pass_vote, "tls://c:1", 1) == errc::ok);
+  CHECK(catalog.by_address(MemberVerb::pass_vote, "tls://c:1", 2) == errc::invalid_argument);
+  CHECK(catalog.change(add) == errc::ok);
+  CHECK(catalog.rows().at("tls://c:1").votes);
+  CHECK(
+      catalog.rows().at("tls://a:1") ==
+      MemberRow{.peer = PeerId(1), .votes = false, .replaces = {}, .holds_shards = true, .is_reserve = true});
+  CHECK(catalog.by_address(MemberVerb::replace, "tls://a:1", 1) == errc::ok);
+  CHECK(catalog.rows().at("tls://a:1").is_reserve);
+}
+
 TEST_CASE("members: there are 64 at most, those on their way too, with addresses of up to 255 bytes") {
   MemberCatalog catalog;
   std::string address = "tls://";

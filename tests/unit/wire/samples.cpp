@@ -541,7 +541,8 @@ struct SameBody {
       return one.peer == other.peer && one.address == other.address && one.votes == other.votes;
     };
     return a.verb == b.verb && a.peer == b.peer && a.address == b.address && a.votes == b.votes &&
-           a.holds_shards == b.holds_shards && std::ranges::equal(a.present, b.present, is_same);
+           a.holds_shards == b.holds_shards && a.is_reserve == b.is_reserve && a.zone == b.zone &&
+           std::ranges::equal(a.present, b.present, is_same);
   }
   bool operator()(const engine::ChangeShards& a, const engine::ChangeShards& b) const { return a == b; }
   bool operator()(const engine::AddAccessKey& a, const engine::AddAccessKey& b) const { return a == b; }

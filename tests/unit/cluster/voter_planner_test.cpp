@@ -1,0 +1,106 @@
+// The choice of the cluster's voters, as a pure function.
+
+#include "cluster/voter_planner.hpp"
+
+#include <algorithm>
+#include <catch2/catch_test_macros.hpp>
+#include <map>
+#include <random>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace peerq::node {
+namespace {
+
+/// One letter for each peer, from id 1 on. Roles: v voter, r reserve, h learner with shards, l other learner.
+/// The zone `-` is none.
+struct PlannedVoters {
+  explicit PlannedVoters(std::string_view roles, std::string_view zones = {}) {
+    for (std::size_t i = 0; i < roles.size(); ++i) {
+      const engine::MemberRow row{.peer = PeerId(i + 1),
+                                  .votes = roles[i] == 'v',
+                                  .replaces = {},
+                                  .holds_shards = roles[i] == 'r' || roles[i] == 'h',
+                                  .is_reserve = roles[i] == 'r',
+                                  .zone = zones.empty() || zones[i] == '-' ? "" : std::string(1, zones[i])};
+      members.push_back({row.peer, row});
+    }
+  }
+
+  /// Applies the changes until there is none. Returns `v` for each voter and `.` for each learner.
+  std::string settle(std::size_t replicas = 3) {
+    std::size_t changes = 0;
+    while (const auto change = plan_voters(members, replicas, PeerId(1))) {
+      REQUIRE(++changes <= 2 * members.size());
+      VoterCandidate& learner = members.at(change->learner.value - 1);
+      REQUIRE((!learner.row.votes && learner.row.holds_shards && learner.fitness == Fitness::fit));
+      learner.row.votes = true;
+      if (change->voter == PeerId()) continue;
+      REQUIRE(change->voter != PeerId(1));
+      engine::MemberRow& voter = members.at(change->voter.value - 1).row;
+      REQUIRE(voter.votes);
+      voter.votes = false;
+      voter.holds_shards = true;
+      voter.is_reserve = voter.is_reserve || learner.row.is_reserve;
+    }
+    std::string roles;
+    for (const VoterCandidate& member : members) roles += member.row.votes ? 'v' : '.';
+    return roles;
+  }
+
+  std::vector<VoterCandidate> members;
+};
+
+TEST_CASE("voters: only reserves are promoted, up to the number of replicas and from four to five") {
+  CHECK(PlannedVoters("vrrrr").settle() == "vvv..");
+  CHECK(PlannedVoters("vrrrrr").settle(5) == "vvvvv.");
+  CHECK(PlannedVoters("vvvvrr").settle() == "vvvvv.");
+  CHECK(PlannedVoters("vhl").settle() == "v..");
+  CHECK(PlannedVoters("vrrrr", "aabbc").settle() == "v.v.v");
+}
+
+TEST_CASE("voters: a fit reserve takes the vote of a voter that is gone, in any zone") {
+  PlannedVoters cluster("vvvrr", "abcaa");
+  cluster.members[3].fitness = cluster.members[2].fitness = Fitness::unfit;
+  CHECK(cluster.settle() == "vvv..");
+  cluster.members[2].fitness = Fitness::gone;
+  CHECK(cluster.settle() == "vv..v");
+  cluster.members[2].fitness = Fitness::fit;
+  CHECK(cluster.settle() == "vvv..");
+}
+
+TEST_CASE("voters: votes pass to other zones only while all voters are fit, and never to a plain learner") {
+  CHECK(PlannedVoters("vvvll", "aaabc").settle() == "vvv..");
+  PlannedVoters cluster("vvvhh", "aaabc");
+  cluster.members[2].fitness = Fitness::unfit;
+  CHECK(cluster.settle() == "vvv..");
+  cluster.members[2].fitness = Fitness::fit;
+  CHECK(cluster.settle() == "v..vv");
+}
+
+TEST_CASE("voters: for any roles and zones the changes end, and no learner's zone has two voters too few") {
+  for (std::uint64_t seed = 1; seed <= 500; ++seed) {
+    INFO("seed " << seed);
+    std::mt19937_64 random(seed);
+    std::string roles = "v";
+    std::string zones = "a";
+    for (auto left = random() % 10; left > 0; --left) {
+      roles += std::string_view("vrh")[random() % 3];
+      zones += std::string_view("aabbc-")[random() % 6];
+    }
+    PlannedVoters cluster(roles, zones);
+    CHECK(std::ranges::count(cluster.settle(), 'v') >= std::ranges::count(roles, 'v'));
+    std::map<std::string, int> voters;
+    int most = 0;
+    for (const VoterCandidate& member : cluster.members) {
+      if (member.row.votes && !member.row.zone.empty()) most = std::max(most, ++voters[member.row.zone]);
+    }
+    for (const VoterCandidate& member : cluster.members) {
+      if (!member.row.votes) CHECK(voters[member.row.zone] + 1 >= most);
+    }
+  }
+}
+
+}  // namespace
+}  // namespace peerq::node
