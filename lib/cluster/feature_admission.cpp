@@ -35,6 +35,16 @@ std::vector<engine::ShardHolder> holders_of(ShardRunner& catalog, const ClusterM
     }
   }
   if (holders.empty()) holders.push_back({self, true});
+  if (known_entry_version(catalog) < engine::entry_version_live_shards) return holders;
+  // Otherwise a shard would count as live because its lost peers have been removed or replaced.
+  for (const engine::ShardPlace& shard : catalog.view.catalog().shards->shards) {
+    for (const engine::ReplicaPlace& replica : shard.replicas) {
+      if (holders.size() < limits::peers_max && !holds_shards(members.desired(), replica.peer) &&
+          !members.is_heard(replica.peer) &&
+          std::ranges::count(holders, replica.peer, &engine::ShardHolder::peer) == 0)
+        holders.push_back({replica.peer, false});
+    }
+  }
   return holders;
 }
 

@@ -129,7 +129,21 @@ TEST_CASE("a new queue avoids a shard that has no majority") {
   }
   SECTION("because a second replica is lost") { replicas[1].is_lost = true; }
   CHECK(engine::choose_shards(map, holders, 1).at(0) == shards[1]);
-  CHECK(engine::choose_shards(map, holders, 2).size() == 2);
+  CHECK(engine::choose_shards(map, holders, 2) == std::vector{shards[1]});
+  CHECK(engine::choose_shards(map, holders, 2, {}, engine::entry_version_live_shards - 1).size() == 2);
+}
+
+TEST_CASE("a new queue avoids the shards of lost peers that were removed, and places none on them") {
+  PlannedCluster cluster(6, 1);
+  std::vector<engine::ShardHolder> holders;
+  std::vector<engine::MemberInfo> members;
+  for (const spread::PlannedPeer& peer : cluster.peers) {
+    holders.push_back({peer.id, peer.id > PeerId(4)});
+    if (peer.id > PeerId(4)) members.push_back({"", {.peer = peer.id, .replaces = {}}});
+  }
+  const auto chosen = engine::choose_shards(cluster.map, holders, 64, members);
+  CHECK(chosen.size() == 5);
+  for (const ShardId id : chosen) CHECK(cluster.map.find(id)->replicas.size() == 2);
 }
 
 TEST_CASE("planner: after any changes every shard is whole and the peers store equal shares") {

@@ -26,7 +26,8 @@ Error CatalogEngine<T>::place(const CreateQueue& command, ShardMap& map, QueueCo
       return {errc::invalid_argument,
               "a spread FIFO queue with several partitions needs deduplication_scope group"};
     }
-    config.shards = choose_shards(map, command.holders, can_split ? options.partitions : 1, members());
+    config.shards =
+        choose_shards(map, command.holders, can_split ? options.partitions : 1, members(), header_.version);
     return {};
   }
   const auto refuse = [&options](errc code, const std::string& why) {

@@ -185,24 +185,36 @@ inline bool lacks_majority(const ShardPlace& shard, std::span<const ShardHolder>
 }  // namespace detail
 
 /// Chooses distinct shards for the parts of a new queue: new ones while there are fewer than `shard_target`,
-/// and otherwise those with the fewest queues. Shards without a majority come last. Returns at most `parts`.
-/// `holders` must not be empty. `members` gives their zones.
+/// and otherwise those with the fewest queues. Shards without a majority are chosen only if there is no
+/// other, or in entries of older versions if there are too few. Returns at most `parts`. `holders` must not
+/// be empty. `members` gives their zones.
 inline std::vector<ShardId> choose_shards(ShardMap& map, std::span<const ShardHolder> holders,
-                                          std::size_t parts, std::span<const MemberInfo> members = {}) {
-  const std::size_t target = shard_target(map.options, holders.size());
+                                          std::size_t parts, std::span<const MemberInfo> members = {},
+                                          std::uint16_t version = entry_version) {
+  const bool avoids_dead = version >= entry_version_live_shards;
+  const auto has_left = [members](const ShardHolder& holder) {
+    return !members.empty() &&
+           std::ranges::none_of(members, [&](const auto& one) { return one.row.peer == holder.peer; });
+  };
+  std::vector<ShardHolder> staying(holders.begin(), holders.end());
+  if (avoids_dead && !std::ranges::all_of(staying, has_left)) std::erase_if(staying, has_left);
+  const std::size_t target = shard_target(map.options, staying.size());
   parts = std::min(parts, target);
   const auto is_free = [holders](const ShardPlace& shard) {
     return shard.queues == 0 && !detail::lacks_majority(shard, holders);
   };
   const auto empty = static_cast<std::size_t>(std::ranges::count_if(map.shards, is_free));
   for (std::size_t free = empty; free < parts && map.shards.size() < target; ++free)
-    detail::add_shard(map, holders, members);
+    detail::add_shard(map, staying, members);
   std::vector<const ShardPlace*> open;
   for (const ShardPlace& shard : std::span(map.shards).first(std::min(target, map.shards.size())))
     open.push_back(&shard);
   std::ranges::stable_sort(open, {}, [holders](const ShardPlace* shard) {
     return std::pair(detail::lacks_majority(*shard, holders), shard->queues);
   });
+  const auto live = static_cast<std::size_t>(std::ranges::count_if(
+      open, [holders](const ShardPlace* shard) { return !detail::lacks_majority(*shard, holders); }));
+  if (avoids_dead && live != 0) parts = std::min(parts, live);
   std::vector<ShardId> chosen;
   for (const ShardPlace* shard : std::span(open).first(parts)) chosen.push_back(shard->id);
   if (PEERQ_PLANTED(parts_share_shard)) chosen.back() = chosen.front();

@@ -37,6 +37,8 @@ inline constexpr std::uint16_t entry_version_access_keys = 6;
 inline constexpr std::uint16_t entry_version_shard_recovery = 7;
 /// From this version on, members have zones, and the cluster can choose its voters.
 inline constexpr std::uint16_t entry_version_zones = 7;
+/// From this version on, a new queue gets fewer parts instead of one on a shard without a majority.
+inline constexpr std::uint16_t entry_version_live_shards = 7;
 
 /// The entry versions that the peers of a cluster can read. The leader writes no version that a peer cannot
 /// read.
@@ -342,7 +344,8 @@ struct Tick {};
 
 // Commands of the catalog shard.
 
-/// A peer that can store replicas of spread shards.
+/// A peer that can store replicas of spread shards. From `entry_version_live_shards` on, it may also be an
+/// unreachable peer that still has replicas but is no desired member.
 struct ShardHolder {
   PeerId peer;
   bool is_reachable = true;
@@ -535,6 +538,8 @@ inline std::uint16_t version_needed(std::span<const Command> commands) noexcept 
   for (const Command& command : commands) {
     if (is_shard_recovery(command.body)) return entry_version_shard_recovery;
     if (concerns_zones(command.body)) return entry_version_zones;
+    const auto* create = std::get_if<CreateQueue>(&command.body);
+    if (create != nullptr && !create->holders.empty()) return entry_version_live_shards;
     if (concerns_access_keys(command.body)) version = entry_version_access_keys;
     if (concerns_shards(command.body) && version < entry_version_shards) version = entry_version_shards;
     const auto* moved = std::get_if<Moved>(&command.body);
