@@ -19,8 +19,6 @@ namespace {
 
 constexpr auto round_pause = std::chrono::seconds(1);
 constexpr auto round_timeout = std::chrono::seconds(10);
-/// How long a shard has no leader before that is logged.
-constexpr auto outage_logged_after = std::chrono::seconds(10);
 /// The rounds over which a shard's load is averaged.
 constexpr double load_rounds = 60;
 /// A shard's weight is one unit for itself, and one each for an average share of the load and of the bytes.
@@ -230,8 +228,7 @@ std::map<ShardId, PlannedShard> Balancer::planned_shards(const std::vector<port:
   double mean_load = 0;
   double mean_bytes = 0;
   for (const port::ShardView& shard : shards) {
-    History& history = history_.try_emplace(shard.id, History{0, now, now, now}).first->second;
-    log_outage(shard, history);
+    History& history = history_.try_emplace(shard.id, History{0, now, now}).first->second;
     if (shard.leader != PeerId()) {
       history.rounds = std::min(history.rounds + 1, load_rounds);
       history.load += (static_cast<double>(shard.operations_per_second) - history.load) / history.rounds;
@@ -258,22 +255,6 @@ std::map<ShardId, PlannedShard> Balancer::planned_shards(const std::vector<port:
     }
   }
   return reports;
-}
-
-/// If all its replicas are down, no other peer can log that a shard has stopped.
-void Balancer::log_outage(const port::ShardView& shard, History& history) {
-  Observer& observer = *root_.environment().observer;
-  const SteadyTime now = router_->now();
-  if (shard.leader != PeerId()) {
-    history.answered_at = now;
-    if (std::exchange(history.is_outage_logged, false))
-      observer.log(LogLevel::info, fmt::format("shard {} has a leader again", shard.id.value));
-  } else if (now - history.answered_at >= outage_logged_after &&
-             !std::exchange(history.is_outage_logged, true)) {
-    observer.log(LogLevel::warning,
-                 fmt::format("shard {} has had no leader for {} s; the parts of queues on it are unavailable",
-                             shard.id.value, outage_logged_after.count()));
-  }
 }
 
 /// A shard's new leader measures its load afresh, and so does a new leader of the catalog for all shards.

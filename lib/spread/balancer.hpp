@@ -44,9 +44,6 @@ class Balancer : public std::enable_shared_from_this<Balancer> {
     SteadyTime used_at;
     /// When it last had a leader, or was last considered for a recovery.
     SteadyTime led_at;
-    /// When it last had a leader.
-    SteadyTime answered_at;
-    bool is_outage_logged = false;
     /// A refusal of its recovery has been logged since it last had a leader.
     bool is_refusal_logged = false;
     /// Over how many rounds `load` is averaged so far.
@@ -62,7 +59,6 @@ class Balancer : public std::enable_shared_from_this<Balancer> {
   void track_full_disks(const port::Answer& status);
   std::vector<PlannedPeer> planned_peers(const port::ClusterView& cluster, const node::CatalogView& catalog);
   std::map<ShardId, PlannedShard> planned_shards(const std::vector<port::ShardView>& shards);
-  void log_outage(const port::ShardView& shard, History& history);
   Weights judge_weights(const std::vector<PlannedPeer>& peers);
   void forget();
   void end_round();
