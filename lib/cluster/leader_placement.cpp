@@ -5,6 +5,8 @@
 #include <tuple>
 #include <utility>
 
+#include "cluster/link_monitor.hpp"
+
 namespace peerq::node {
 namespace {
 
@@ -14,6 +16,8 @@ constexpr auto transfer_pause = std::chrono::seconds(1);
 constexpr int disk_advantage_min = 4;
 /// With this much room, a disk takes a message of any size.
 constexpr int ample_room_mib = 16;
+/// Peers learn within about a second of each other that a member has died or started.
+constexpr auto cut_link_patience = std::chrono::seconds(2);
 
 bool has_much_more_room(const port::DiskReport& one, const port::DiskReport& other) {
   return one.room_mib >= disk_advantage_min * std::max<int>(other.room_mib, 1);
@@ -38,7 +42,7 @@ bool LeaderPlacement::can_take_over(ShardId shard, PeerId peer) const {
 
 /// It compares this peer's best recent commits with the other's worst, so that a change of all disks at once
 /// causes no transfer, whoever notices it first.
-bool LeaderPlacement::is_better_off(const port::StatusReport& other) const {
+bool LeaderPlacement::is_better_off(PeerId peer, const port::StatusReport& other) const {
   const StorageMonitor& storage = catalog_.services.storage;
   if (other.is_full) return false;
   if (!storage.accepts_sends()) return true;
@@ -48,6 +52,11 @@ bool LeaderPlacement::is_better_off(const port::StatusReport& other) const {
   // An older version would give a spread shard back at once.
   if (!other.disk || is_short_of_room(*other.disk, own)) return false;
   if (own.is_low && has_much_more_room(*other.disk, own)) return true;
+  // A cut link is worse than a slow disk.
+  const auto* const unconnected = unconnected_in(other, peer);
+  if (unconnected != nullptr &&
+      std::ranges::any_of(*unconnected, [this](PeerId id) { return is_connected(id); }))
+    return false;
   const Milliseconds best_write = context_.disk_health->condition(context_.now).best_write;
   return best_write >= slow_write_min &&
          Milliseconds(disk_advantage_min * other.disk->write_ms) <= best_write;
@@ -61,6 +70,28 @@ bool LeaderPlacement::is_worse_off(const port::StatusReport& other) const {
   return is_short_of_room(*other.disk, own) || (other.disk->is_slow && !is_as_slow);
 }
 
+bool LeaderPlacement::is_connected(PeerId member) const {
+  return member == context_.self || context_.network->unsent_bytes(member).has_value();
+}
+
+/// Silence alone is not enough: a member that is connected but hangs would be silent to every leader.
+bool LeaderPlacement::misses(PeerId member) const {
+  return !members_.is_heard(member) && !is_connected(member);
+}
+
+/// Each such transfer adds to the members that the leader reaches, so there is no way back.
+bool LeaderPlacement::is_better_connected(PeerId peer, const port::StatusReport& other) const {
+  const auto* const unconnected = unconnected_in(other, peer);
+  if (unconnected == nullptr || other.is_full ||
+      is_short_of_room(*other.disk, catalog_.services.storage.report(context_.now)))
+    return false;
+  const auto is_gained = [&](const port::Server& member) {
+    return misses(member.id) && std::ranges::count(*unconnected, member.id) == 0;
+  };
+  return std::ranges::none_of(*unconnected, [this](PeerId id) { return is_connected(id); }) &&
+         std::ranges::any_of(view_.raft(data_shard).members, is_gained);
+}
+
 PeerId LeaderPlacement::find_target(Candidates candidates) const {
   const ShardId shard = view_.role(data_shard).is_raft_leader ? data_shard : catalog_shard;
   const RaftStatus& raft = view_.raft(shard);
@@ -70,7 +101,8 @@ PeerId LeaderPlacement::find_target(Candidates candidates) const {
     const bool is_desired = !members_.is_drained(server.id) && members_.votes_on_all(server.id) &&
                             members_.stage_of(server) != port::PeerStage::leaving;
     const port::StatusReport& report = raft.peers.report_of(server.id)->status;
-    if ((candidates == Candidates::better_off && !is_better_off(report)) ||
+    if ((candidates == Candidates::better_off && !is_better_off(server.id, report)) ||
+        (candidates == Candidates::better_connected && !is_better_connected(server.id, report)) ||
         (candidates != Candidates::any && !is_desired))
       continue;
     best = std::max(best, {can_take_over(shard, server.id), is_desired, !report.is_full,
@@ -117,6 +149,7 @@ void LeaderPlacement::align() {
 /// The leader's disk limits the whole shard. It chooses only a peer that is better off, or two with the same
 /// trouble would alternate.
 void LeaderPlacement::leave_if_unfit() {
+  if (!context_.is_spread()) leave_if_cut_off();
   if (context_.now < leave_at_) return;
   const bool is_drained = members_.is_drained(context_.self);
   const DiskCondition disk = context_.disk_health->condition(context_.now);
@@ -125,6 +158,19 @@ void LeaderPlacement::leave_if_unfit() {
     return;
   leave_at_ = context_.now + transfer_pause;
   transfer_to(find_target(is_drained ? Candidates::desired : Candidates::better_off));
+}
+
+/// A member that the root's leader cannot reach has a stale catalog and cannot forward requests. Spread
+/// shards relay requests instead.
+void LeaderPlacement::leave_if_cut_off() {
+  const bool misses_any = std::ranges::any_of(
+      view_.raft(data_shard).members, [this](const port::Server& member) { return misses(member.id); });
+  const PeerId target = misses_any ? find_target(Candidates::better_connected) : PeerId();
+  cut_off_since_ = target != PeerId() ? std::min(cut_off_since_, context_.now) : SteadyTime::never();
+  if (target == PeerId() || context_.now - cut_off_since_ < cut_link_patience) return;
+  cut_off_since_ = SteadyTime::never();
+  leave_at_ = context_.now + transfer_pause;
+  transfer_to(target);
 }
 
 Error LeaderPlacement::check_target(PeerId target) const {

@@ -15,10 +15,11 @@ namespace peerq::node {
 /// **Thread** the strand of the runner, which in a root is the catalog's.
 class LeaderPlacement {
  public:
-  /// The peers that may be chosen as the next leader. Each value includes those before it.
+  /// The peers that may be chosen as the next leader.
   enum class Candidates : std::uint8_t {
-    better_off,  ///< Desired voters that do not have the trouble that this peer has with its disk.
-    desired,     ///< Voters that are not drained, joining or leaving.
+    better_off,        ///< Desired voters that do not have the trouble that this peer has with its disk.
+    better_connected,  ///< Desired voters with space that reach all members that this peer does, and more.
+    desired,           ///< Voters that are not drained, joining or leaving.
     any
   };
 
@@ -37,6 +38,7 @@ class LeaderPlacement {
   /// Brings the shards together if two peers lead them.
   void align();
   /// A leader that is drained steps down, and so does one whose disk is full, stalled, low or slow.
+  /// The leader of a root also does if its link to a running member is cut.
   void leave_if_unfit();
   /// Whether the disk of the report's sender is so much worse than this peer's that it should not take over.
   bool is_worse_off(const port::StatusReport& other) const;
@@ -57,7 +59,11 @@ class LeaderPlacement {
 
   bool may_lead(ShardId shard, PeerId peer) const;
   bool can_take_over(ShardId shard, PeerId peer) const;
-  bool is_better_off(const port::StatusReport& other) const;
+  bool is_better_off(PeerId peer, const port::StatusReport& other) const;
+  bool is_better_connected(PeerId peer, const port::StatusReport& other) const;
+  bool is_connected(PeerId member) const;
+  bool misses(PeerId member) const;
+  void leave_if_cut_off();
   Error check_target(PeerId target) const;
 
   Context& context_;
@@ -68,6 +74,8 @@ class LeaderPlacement {
   /// The earliest times of the next attempts of `align` and `leave_if_unfit`.
   SteadyTime align_at_;
   SteadyTime leave_at_;
+  /// Since when another peer has been better connected.
+  SteadyTime cut_off_since_ = SteadyTime::never();
 };
 
 /// How long a peer may be unreachable before a change that waits for it is reported or refused.

@@ -16,6 +16,14 @@ constexpr auto outage_patience = std::chrono::seconds(3);
 
 }  // namespace
 
+/// A version that does not report its disk does not report its connections either.
+const std::vector<PeerId>* unconnected_in(const port::StatusReport& report, PeerId sender) {
+  static const std::vector<PeerId> none;
+  if (!report.disk || !report.view) return nullptr;
+  const port::PeerView* const row = row_of(*report.view, sender);
+  return row != nullptr ? &row->cut_off_from : &none;
+}
+
 void LinkMonitor::measure() {
   PEERQ_ASSERT(!context_.is_spread() && data_.id == data_shard);
   unconnected_.clear();
@@ -32,17 +40,14 @@ void LinkMonitor::report(port::ClusterView& view) const {
   row.cut_off_from = unconnected_;
 }
 
-/// Null if that is unknown. A version that does not report its disk does not report its connections either.
+/// Null if that is unknown.
 const std::vector<PeerId>* LinkMonitor::unconnected_of(const port::PeerView& peer) const {
-  static const std::vector<PeerId> none;
   if (peer.stage != port::PeerStage::member || peer.reachability != port::Reachability::reachable)
     return nullptr;
   if (peer.server.id == context_.self) return &unconnected_;
   const PeerReport* const report = data_.raft.peers.report_of(peer.server.id);
-  if (report == nullptr || !context_.is_recent(report->at) || !report->status.disk || !report->status.view)
-    return nullptr;
-  const port::PeerView* const row = row_of(*report->status.view, peer.server.id);
-  return row != nullptr ? &row->cut_off_from : &none;
+  if (report == nullptr || !context_.is_recent(report->at)) return nullptr;
+  return unconnected_in(report->status, peer.server.id);
 }
 
 /// Whether it is a member that some peer is connected to. A peer with a problem may not know all members.

@@ -10,6 +10,10 @@
 
 namespace peerq::node {
 
+/// The members that `sender` has no connection to, by its report about the data shard; null if it does not
+/// tell.
+const std::vector<PeerId>* unconnected_in(const port::StatusReport& report, PeerId sender);
+
 /// Only for the data shard of a root. **Thread** its strand.
 class LinkMonitor {
  public:

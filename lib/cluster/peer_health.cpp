@@ -71,9 +71,10 @@ void PeerHealth::poll() {
   const DiskCondition disk = context.disk_health->condition(context.now);
   if (disk.is_low && !storage.is_retrying()) storage.refresh();
   if (disk.is_low) context.disk_health->note_room(context.now, storage.send_room());
+  if (context.is_spread()) return;
   log_disk(context.self, disk.is_slow, disk.is_low);
   log_leader();
-  if (!context.is_spread()) links.measure();
+  links.measure();
 }
 
 PeerProblem PeerHealth::own_problem() const {
@@ -127,15 +128,14 @@ void PeerHealth::log_leader() {
   } else if (data_.group->leading() || members_.recent_report(data_shard, data_.group->leader()) != nullptr) {
     leaderless_since_ = SteadyTime::never();
     if (std::exchange(is_leaderless_logged_, false))
-      context.observer->log(LogLevel::info, data_.name + " shard: has a leader again");
+      context.observer->log(LogLevel::info, "the cluster has a leader again");
   } else {
     leaderless_since_ = std::min(leaderless_since_, context.now);
     if (context.now - leaderless_since_ < leaderless_log_delay || std::exchange(is_leaderless_logged_, true))
       return;
-    context.observer->log(LogLevel::warning,
-                          data_.name +
-                              " shard: this peer has heard from no leader for 10 s; check that a "
-                              "majority of the shard's peers runs and is reachable");
+    context.observer->log(
+        LogLevel::warning,
+        "this peer has heard from no leader for 10 s; check that a majority of the voters is reachable");
   }
 }
 

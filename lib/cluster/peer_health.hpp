@@ -70,7 +70,7 @@ class PeerHealth {
   Term term_;
   SteadyTime measure_disk_at_;
   SteadyTime check_at_;
-  /// Since when the shard has had no leader, and whether that has been logged.
+  /// Since when the root has had no leader, and whether that has been logged.
   SteadyTime leaderless_since_ = SteadyTime::never();
   bool is_leaderless_logged_ = false;
   /// The leader's last view, which may be this peer's own, and when it was made or received.

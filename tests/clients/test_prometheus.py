@@ -46,10 +46,8 @@ class SingleNode(harness.ServerTest):
         done = harness.run([program("promtool"), "check", "metrics"], input=text)
         self.assertEqual(done.stdout + done.stderr, "")
 
-    def test_promtool_accepts_the_rules_and_their_series_exist(self):
+    def test_promtool_accepts_the_rules(self):
         harness.run([program("promtool"), "check", "rules", RULES])
-        served = set(re.findall(r"^peerq_\w+", self.scrape(), re.MULTILINE))
-        self.assertEqual(set(re.findall(r"peerq_\w+", RULES.read_text())) - served, set())
 
     def test_the_manual_lists_every_series(self):
         manual = (harness.SOURCE / "docs/monitoring.md").read_text()
@@ -104,6 +102,8 @@ class Cluster(harness.ServerTest):
         self.sqs.send_message(QueueUrl=url, MessageBody="one")
         sent = 'peerq_queue_sent_total{queue="orders",partition="0"} 1\n'
         harness.wait_until(lambda: get("/readyz").status == 200 and sent in get("/metrics").text, "readiness")
+        served = set(re.findall(r"^peerq_\w+", get("/metrics").text, re.MULTILINE))
+        self.assertEqual(set(re.findall(r"peerq_\w+", RULES.read_text())) - served, set())
         for peer in self.server.peers[1:]:
             peer.kill()
         harness.wait_until(lambda: "no quorum" in get("/readyz").text, "the loss of the quorum")
