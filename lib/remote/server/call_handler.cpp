@@ -7,6 +7,7 @@
 #include "call/meters.hpp"
 #include "call/own_payloads.hpp"
 #include "call/reorder_buffer.hpp"
+#include "remote/encodings.hpp"
 #include "remote/forwarding.hpp"
 #include "remote/releases.hpp"
 
@@ -46,6 +47,7 @@ void CallHandler::on_call(const port::Call& call, const SharedBytes& frame, Prin
   if (!made) return send_error(call.number, std::move(made).error());
   const auto& request = *made;
   request->call_number = call.number;
+  decode_routing(call, features_, *request);
   if (!is_forwarded) {
     if (meter_ == nullptr) meter_ = node::meter_of(channel_->service().environment().meters.get(), principal);
     node::start_metering(*request, meter_, now);

@@ -64,6 +64,8 @@ class CallHandler final : public node::WaitObserver, public std::enable_shared_f
  public:
   explicit CallHandler(std::shared_ptr<ServerChannel> channel) : channel_(std::move(channel)) {}
 
+  /// The features of the connection; call it before the first call.
+  void set_features(std::uint64_t features) noexcept { features_ = features; }
   /// Keeps a call of `principal` for `submit_received`. The call's views point into `frame`. `forwarder`:
   /// the peer that sent it; 0 = a client did.
   void on_call(const port::Call& call, const SharedBytes& frame, PrincipalId principal, PeerId forwarder);
@@ -95,6 +97,7 @@ class CallHandler final : public node::WaitObserver, public std::enable_shared_f
   CallContext context(PrincipalId principal, bool is_forwarded) const;
 
   const std::shared_ptr<ServerChannel> channel_;
+  std::uint64_t features_ = 0;
   /// Shared by the forwarded sends until the peer restarts, which keeps them in order. Created with the
   /// first.
   std::shared_ptr<node::ForwardingConnection> forwarded_sends_;

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "tools/peerq/commands/missing_shards.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 
 namespace peerq::tool {
@@ -39,14 +40,17 @@ void list_message_groups(const Common& common, const Queue& queue, const GroupAr
   if (!wanted.state.empty())
     options.state = wanted.state == "parked" ? GroupState::parked : GroupState::paused;
   std::vector<Json> rows;
+  MissingShards missing;
   for (;;) {
-    const GroupPage page = need(queue.list_groups(options));
+    const GroupPage page = need(queue.allow_partial().list_groups(options));
+    missing.add(page.missing_shards);
     for (const GroupSummary& group : page.groups) rows.push_back(group_as_row(common, group));
     if (common.json) print(common, std::exchange(rows, {}));
     if (!page.next) break;
     options.after = *page.next;
   }
   print(common, rows);
+  missing.check();
   if (rows.empty()) hint_on_terminal(common, "There are no such groups.");
 }
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <iostream>
 
+#include "tools/peerq/commands/missing_shards.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 
 namespace peerq::tool {
@@ -49,12 +50,13 @@ Json summary_as_json(const MessageSummary& message, bool stale) {
 }
 
 /// Reads up to `count` messages in pages. Returns the log entry as of which the last page was read.
-std::uint64_t read_message_pages(std::uint64_t count,
+std::uint64_t read_message_pages(std::uint64_t count, MissingShards& missing,
                                  const std::function<Result<ListPage>(std::uint64_t, std::size_t)>& read,
                                  const std::function<void(const std::vector<MessageSummary>&)>& visit) {
   if (count == 0) refuse_usage("--count must be at least 1");
   for (std::uint64_t after = 0;;) {
     const ListPage page = need(read(after, std::min<std::uint64_t>(count, limits::page_default)));
+    missing.add(page.missing_shards);
     visit(page.messages);
     count -= page.messages.size();
     if (count == 0 || !page.next || !std::cout) return page.applied;
@@ -65,9 +67,10 @@ std::uint64_t read_message_pages(std::uint64_t count,
 void peek_messages(const Common& common, const Queue& queue, const BrowseArguments& wanted) {
   std::vector<Json> rows;
   const auto read = [&](std::uint64_t after, std::size_t count) {
-    return queue.peek({.after = after, .max_messages = count, .stale_ok = wanted.stale});
+    return queue.allow_partial().peek({.after = after, .max_messages = count, .stale_ok = wanted.stale});
   };
-  const auto applied = read_message_pages(wanted.peek_count, read, [&](const auto& messages) {
+  MissingShards missing;
+  const auto applied = read_message_pages(wanted.peek_count, missing, read, [&](const auto& messages) {
     for (const MessageSummary& message : messages) {
       rows.push_back(common.json ? summary_as_json(message, wanted.stale)
                                  : Json{{"id", to_string(message.id)},
@@ -79,6 +82,7 @@ void peek_messages(const Common& common, const Queue& queue, const BrowseArgumen
     }
   });
   print(common, rows);
+  missing.check();
   if (rows.empty())
     hint_on_terminal(common, "No message is ready. `peerq list` shows those in other states.");
   if (wanted.stale) say(common, fmt::format("as of entry {}", applied));
@@ -143,16 +147,19 @@ void list_messages(const Common& common, const Queue& queue, const BrowseArgumen
     if (wanted.state == state_word(one)) status = one;
   }
   const auto read = [&](std::uint64_t after, std::size_t count) {
-    return queue.list({.status = status, .after = after, .max_messages = count, .stale_ok = wanted.stale});
+    return queue.allow_partial().list(
+        {.status = status, .after = after, .max_messages = count, .stale_ok = wanted.stale});
   };
   MessageTable table;
   std::uint64_t listed = 0;
+  MissingShards missing;
   const auto applied =
-      read_message_pages(wanted.list_count.value_or(UINT64_MAX), read, [&](const auto& messages) {
+      read_message_pages(wanted.list_count.value_or(UINT64_MAX), missing, read, [&](const auto& messages) {
         listed += messages.size();
         if (!common.json) return table.print_page(messages);
         for (const MessageSummary& message : messages) print(common, summary_as_json(message, wanted.stale));
       });
+  missing.check();
   if (listed == 0) hint_on_terminal(common, status ? "No message is in this state." : "The queue is empty.");
   if (wanted.stale) say(common, fmt::format("as of entry {}", applied));
 }

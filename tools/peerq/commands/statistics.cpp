@@ -1,9 +1,11 @@
 // peerq stats: the counters of queues.
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <unistd.h>
 
 #include <iostream>
+#include <optional>
 #include <thread>
 
 #include "tools/peerq/tool.hpp"
@@ -59,12 +61,16 @@ Json other_counters(const QueueStatistics& now) {
 }
 
 /// A queue that was just deleted, or that this user may not inspect, is left out. One whose shard or home
-/// peer is down must not hide the others.
-void skip_queue(const Common& common, const std::string& name, const Error& error) {
+/// peer is down is shown without counters.
+std::optional<Json> row_without_counters(const Common& common, const std::string& name, const Error& error) {
   if (error == errc::unreachable || error == errc::timeout) throw Failure{error};
   if (error == errc::queue_not_found || error == errc::queue_deleted || error == errc::permission_denied)
-    return;
+    return std::nullopt;
   warn(common, fmt::format("no counters for queue {}: {}", name, error.text()));
+  Json row = main_counters(name, {});
+  for (Json& value : row) value = common.json ? Json() : Json("?");
+  row["queue"] = name;
+  return row;
 }
 
 std::vector<Json> counters_of_queues(const Common& common, Reached& service, const StatsArguments& wanted) {
@@ -74,13 +80,18 @@ std::vector<Json> counters_of_queues(const Common& common, Reached& service, con
     if (page.empty()) return rows;
     for (const auto& queue : page) {
       const auto opened = service.open_queue(queue.name);
-      const auto now = opened ? opened->statistics() : Result<QueueStatistics>(opened.error());
+      const auto now =
+          opened ? opened->allow_partial().statistics() : Result<QueueStatistics>(opened.error());
       if (!now) {
-        skip_queue(common, queue.name, now.error());
+        if (auto row = row_without_counters(common, queue.name, now.error())) rows.push_back(std::move(*row));
         continue;
       }
       rows.push_back(main_counters(queue.name, *now));
       if (common.json || wanted.all) rows.back().update(other_counters(*now));
+      if (now->missing_shards.empty()) continue;
+      warn(common, fmt::format("the counters of queue {} lack its parts on unavailable shards: {}",
+                               queue.name, fmt::join(now->missing_shards, ", ")));
+      if (common.json) rows.back()["missing_shards"] = now->missing_shards;
     }
     after = page.back().name;
   }
