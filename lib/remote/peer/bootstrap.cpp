@@ -162,6 +162,7 @@ class ClusterDiscovery {
     missing_.clear();
     auto members = listed_;
     own(members).id = self_;
+    const SteadyTime asked_at = config_.clock->steady();
     const auto results = query_all();
     if (auto existing = find_cluster(results)) return existing;
     bool is_refused = false;
@@ -185,7 +186,7 @@ class ClusterDiscovery {
       return Error(errc::invalid_argument,
                    "two initial members have the same peer id because one data directory is a "
                    "copy of the other; start one of them with an empty directory");
-    missing_ = obstacle_to_creation();
+    missing_ = obstacle_to_creation(asked_at);
     if (missing_.empty()) return create_cluster(std::move(members));
     return std::nullopt;
   }
@@ -242,7 +243,7 @@ class ClusterDiscovery {
   }
 
   /// All initial members have answered that they have no cluster. Returns "" if this peer is to create one.
-  std::string obstacle_to_creation() {
+  std::string obstacle_to_creation(SteadyTime asked_at) {
     if (&own(listed_) != &listed_.front())
       return listed_.front().address + " (has not formed the cluster yet)";
     if (!config_.self->rules().auto_join) return {};
@@ -251,7 +252,7 @@ class ClusterDiscovery {
       return "nobody, but members of an existing cluster connect to this address; to keep its data, list its "
              "running members in peers or run `peerq cluster recover` on one; otherwise stop them";
     }
-    const bool is_early = config_.clock->steady() < began_ + former_peer_pause;
+    const bool is_early = asked_at < began_ + former_peer_pause;
     return is_early ? "nobody, but this peer is still listening for members of an existing cluster" : "";
   }
 
