@@ -92,17 +92,22 @@ struct PlacedCluster : testkit::SimCluster {
 
 TEST_CASE("the loss of any of three zones pauses sends for under 3 s, also on idle shards", "[heavy]") {
   const std::string zones = "aabbcc";
-  const char lost = GENERATE('a', 'b', 'c');
   // A frozen machine closes no connection, as after a power cut.
-  const bool freezes = GENERATE(false, true);
-  CAPTURE(lost, freezes);
+  const auto [lost, freezes, uses_client] = GENERATE(table<char, bool, bool>(
+      {{'a', true, true}, {'a', false, false}, {'b', true, false}, {'c', false, true}}));
+  CAPTURE(lost, freezes, uses_client);
   PlacedCluster cluster(zones, static_cast<std::uint64_t>(lost));
   cluster.start_all();
   cluster.create_jobs(3);
   CHECK(zone_risks(cluster.status()).empty());
-  Node& survivor = cluster.node(lost == 'c' ? 1 : 5);
-  const Queue jobs = survivor.open_queue("jobs").value();
-  const Queue shared = survivor.create_queue("shared").value();
+  REQUIRE(cluster.admin().add_user("ann", {.administrator = true}));
+  REQUIRE(cluster.admin().create_queue("shared"));
+  // The client's first addresses are in the zone that is lost.
+  const std::size_t first = zones.find(lost);
+  Client client = cluster.connect("ann", {first, first + 1, (first + 2) % 6, (first + 4) % 6}).value();
+  Node& survivor = cluster.node((first + 5) % 6);
+  const Queue jobs = (uses_client ? client.open_queue("jobs") : survivor.open_queue("jobs")).value();
+  const Queue shared = (uses_client ? client.open_queue("shared") : survivor.open_queue("shared")).value();
   send_all(jobs, one_per_group(30));
   cluster.scheduler().run_for(5s);
   REQUIRE(std::ranges::all_of(cluster.status().shards, &ShardSummary::is_idle));

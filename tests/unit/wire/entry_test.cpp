@@ -173,6 +173,13 @@ TEST_CASE("a zone and a reserve are decoded as they were encoded, and need their
   }
 }
 
+TEST_CASE("a spread queue is created under the version that avoids shards without a majority") {
+  const engine::ShardHolder holder{PeerId(1)};
+  const engine::Command create{{},
+                               engine::CreateQueue{.name = "jobs", .options = {}, .holders = {&holder, 1}}};
+  CHECK(engine::version_needed({&create, 1}) == engine::entry_version_live_shards);
+}
+
 TEST_CASE("an unknown kind of command and an unknown verb are corrupt") {
   const engine::Command tick;
   const engine::Command settle{{}, engine::Settle{QueueId(1), static_cast<engine::Verb>(5), {}}};
