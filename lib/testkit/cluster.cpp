@@ -84,7 +84,8 @@ Result<Node> open_full_stack(detail::NodeDependencies parts, std::size_t peer,
   auto opening = detail::PeerOpening::begin({.address = address,
                                              .peers = {address},
                                              .transports = {std::move(transport)},
-                                             .make_transports = nullptr});
+                                             .make_transports = nullptr,
+                                             .zone = parts.zone});
   if (!opening) return std::move(opening).error();
   if (!entrance.members.empty()) opening->set_join_reply(std::move(entrance));
   if (auto joined = opening->join(parts); !joined) return joined.error();
