@@ -79,9 +79,9 @@ class PEERQ_API Node : public QueueService {
 
   /// Removes this peer from its cluster for good. Returns once its replicas have moved and it is no longer a
   /// member; close the node then. Several peers may leave at once, and repeating the call changes nothing.
-  /// Its `interval` and `memory` queues are not moved. The directory can never rejoin the cluster.
-  /// **Errors** timeout: the detail says whether the removal is recorded, and so continues; not_supported:
-  /// this is a single node; invalid_argument: no voter would remain; closed.
+  /// **Errors** timeout: the detail says whether the removal is recorded, and so continues; in_use: it is the
+  /// home of an `interval` or `memory` queue; not_supported: this is a single node; invalid_argument: no
+  /// voter would remain; closed.
   /// **Thread** blocks; do not call it from a handler.
   Result<void> leave_cluster(Milliseconds timeout = std::chrono::hours(1));
 

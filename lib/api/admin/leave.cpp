@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <atomic>
 #include <chrono>
+#include <string>
 
 #include "api/calls.hpp"
 #include "api/deadline.hpp"
@@ -25,6 +26,33 @@ bool may_retry_leave(const Error& error, const ClusterStatus& status) {
          error == errc::unreachable || error == errc::peer_rejected;
 }
 
+/// An `interval` or `memory` queue would be lost with its home.
+Error check_no_home_queue(detail::NodeState& state, PeerId self, Milliseconds timeout) {
+  for (std::string after;;) {
+    const auto page = detail::query(
+        state, {.question = port::Question::list_queues, .after = after, .max = limits::page_max}, timeout);
+    if (!page) return page.error();
+    if (page->configs.empty()) return {};
+    for (const engine::QueueConfig& queue : page->configs) {
+      if (queue.options.durability == Durability::sync || queue.options.home != self.value) continue;
+      return {errc::in_use,
+              "queue \"" + queue.name + "\" is stored only on this peer; empty and delete it first"};
+    }
+    after = page->configs.back().name;
+  }
+}
+
+Error request_removal(detail::NodeState& state, const ClusterStatus& status, Milliseconds timeout) {
+  const PeerId self = state.identity()->peer;
+  if (!status.peers.empty()) {
+    if (Error error = check_no_home_queue(state, self, timeout); error != errc::ok) return error;
+  }
+  const auto reply = detail::execute(
+      state, node::make_command(engine::ChangeMembers{.verb = engine::MemberVerb::remove, .peer = self}),
+      timeout);
+  return reply ? Error() : reply.error();
+}
+
 }  // namespace
 
 /// The leader drops a reachable peer from its log only when no shard has a replica there. The peer itself may
@@ -34,7 +62,6 @@ Result<void> Node::leave_cluster(Milliseconds timeout) {
   if (!status) return std::move(status).error();
   node::Service& core = state_->core();
   const SteadyTime deadline = detail::deadline_after(core.clock().steady(), timeout);
-  const engine::ChangeMembers removal{.verb = engine::MemberVerb::remove, .peer = state_->identity()->peer};
   Error obstacle = errc::no_quorum;
   while (!core.is_outsider() || !core.was_member()) {
     const auto self = std::ranges::find(status->peers, true, &PeerStatus::is_this);
@@ -46,10 +73,8 @@ Result<void> Node::leave_cluster(Milliseconds timeout) {
                                       : "the removal may not be recorded: " + obstacle.text());
     }
     if (obstacle != errc::ok) {
-      const auto reply =
-          detail::execute(*state_, node::make_command(removal), std::min(left, state_->call_timeout()));
-      obstacle = reply ? Error() : reply.error();
-      if (!reply && !may_retry_leave(obstacle, *status)) return obstacle;
+      obstacle = request_removal(*state_, *status, std::min(left, state_->call_timeout()));
+      if (obstacle != errc::ok && !may_retry_leave(obstacle, *status)) return obstacle;
     }
     std::atomic<std::uint32_t> nothing{0};
     core.executor().wait(nothing, 0, std::min(deadline, core.clock().steady() + leave_poll_interval));

@@ -275,8 +275,23 @@ void remove_member(QueueService& service, PeerRequest& wanted, const Common& com
   need(service.remove_peer(peer.id));
 }
 
+/// An `interval` or `memory` queue would be lost with its home.
+Result<void> check_no_home_queue(QueueService& service, std::uint64_t peer) {
+  for (std::string after;;) {
+    const auto page = service.list_queues({.after = after});
+    if (!page) return page.error();
+    if (page->empty()) return {};
+    for (const QueueDescription& queue : *page) {
+      if (queue.options.durability == Durability::sync || queue.options.home != peer) continue;
+      return Error(errc::in_use,
+                   "queue \"" + queue.name + "\" is stored only on this peer; empty and delete it first");
+    }
+    after = page->back().name;
+  }
+}
+
 /// Records the removal of the peer that answers, which is unknown until then. A request can fail during an
-/// election, or while another peer leaves, and is then repeated. Does nothing if the peer has left.
+/// election, or while another peer leaves, and is then repeated.
 void request_leave(const Common& common, PeerRequest& wanted) {
   const auto until = std::chrono::steady_clock::now() + Milliseconds(wanted.wait_ms);
   Reached service = reach(common);
@@ -292,7 +307,8 @@ void request_leave(const Common& common, PeerRequest& wanted) {
     }
     const auto listed = find_peer(status, std::to_string(wanted.leaver->id));
     if (!listed || listed->stage == PeerStage::leaving) return;
-    const auto removed = service.remove_peer(listed->id);
+    auto removed = check_no_home_queue(service, listed->id);
+    if (removed) removed = service.remove_peer(listed->id);
     if (removed) return;
     const errc code = removed.error().code;
     const bool may_pass = code == errc::no_quorum || code == errc::timeout || code == errc::outcome_unknown;
