@@ -253,4 +253,33 @@ TEST_CASE("peers: messages on a superseded connection are ignored") {
   CHECK(counter->count == 3);
 }
 
+TEST_CASE(
+    "peers: with auto_join a certificate needs no id and may have a wildcard, but the key is required") {
+  const std::shared_ptr<const port::LoginKey> key = security::generate_login_key();
+  const auto auto_joining = [](const std::shared_ptr<PeerAuthenticator>& from) {
+    PeerRules rules = from->rules();
+    rules.auto_join = true;
+    auto known = std::make_shared<KnownPeers>();
+    known->set_committed(from->known().all());
+    return PeerAuthenticator(std::move(rules), std::move(known));
+  };
+  const PeerAuthenticator one = auto_joining(peer(1, key));
+  const auto shared = certified("peers", {"*.test"}, {});
+  CHECK(Met(auto_joining(peer(2, key)), one, shared).are_peers());
+  CHECK(Met(auto_joining(peer(2, security::generate_login_key())), one, shared).dialled ==
+        errc::peer_rejected);
+  CHECK(Met(auto_joining(peer(2, key)), *peer(1, key), shared).dialled == errc::peer_rejected);
+  CHECK(Met(auto_joining(peer(2, key)), one, certified("", {}, {})).dialled == errc::peer_rejected);
+
+  const auto covers = [](const std::string& name, const char* address) {
+    return check_certified_host(certified("", {name}, {}), address, PeerCertificates::shared) == errc::ok;
+  };
+  CHECK(covers("*.a.test", "tls://B.A.test:1"));
+  for (const char* address :
+       {"tls://a.test:1", "tls://.a.test:1", "tls://c.b.a.test:1", "tls://b.a.test.x:1"})
+    CHECK_FALSE(covers("*.a.test", address));
+  CHECK_FALSE(covers("b*.a.test", "tls://b1.a.test:1"));
+  CHECK_FALSE(covers("*.0.0.1", "tls://10.0.0.1:1"));
+}
+
 }  // namespace peerq::remote

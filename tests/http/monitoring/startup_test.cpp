@@ -1,0 +1,32 @@
+// An HTTP server that listens before its node is open.
+
+#include <catch2/catch_test_macros.hpp>
+
+#include "http/support/served_node.hpp"
+
+namespace peerq::test {
+
+TEST_CASE("http monitoring: probes are answered before there is a node, and everything else afterwards") {
+  const ScratchDirectory directory;
+  Node node = Node::open({.data_dir = directory / "data"}).value();
+  HttpServer server = HttpServer::listen({"http://127.0.0.1:0"}, {.insecure = true}).value();
+  HttpClient client(http_port(server.addresses().front()));
+  CHECK(client.request({.target = "/healthz"}).status == 200);
+  CHECK(client.request({.target = "/readyz"}).status == 503);
+  server.set_readiness({.alive = true, .reason = "waiting for a friend"});
+  CHECK(client.request({.target = "/readyz"}).body == "waiting for a friend\n");
+  server.set_readiness({.alive = true, .ready = true});
+  CHECK(client.request({.target = "/readyz"}).status == 200);
+  for (const char* target : {"/metrics", "/ui/", "/?Action=ListQueues"})
+    CHECK(client.request({.target = target}).status == 503);
+
+  REQUIRE(server.serve(node));
+  CHECK(client.request({.target = "/?Action=ListQueues"}).status == 200);
+  CHECK(server.serve(node).error() == errc::invalid_argument);
+  server.set_readiness({});
+  CHECK(client.request({.target = "/readyz"}).status == 200);
+  server.close();
+  CHECK(server.serve(node).error() == errc::closed);
+}
+
+}  // namespace peerq::test

@@ -1,0 +1,273 @@
+// Instances with one configuration form a cluster, join it, replace their former selves and leave it.
+
+#include <algorithm>
+#include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
+#include <catch2/matchers/catch_matchers_string.hpp>
+#include <chrono>
+#include <cstdlib>
+#include <set>
+#include <string>
+
+#include "sim/deployment/instances.hpp"
+
+namespace peerq::test {
+namespace {
+
+using namespace std::chrono_literals;
+using Catch::Matchers::ContainsSubstring;
+
+using PeerIds = std::set<std::uint64_t>;
+
+PeerIds directory_ids(const SimInstances& instances, std::size_t count) {
+  PeerIds ids;
+  for (std::size_t i = 0; i < count; ++i)
+    ids.insert(instances.identity(i) ? instances.identity(i)->peer.value : 0);
+  return ids;
+}
+
+PeerIds member_ids(const ClusterStatus& status) {
+  PeerIds ids;
+  for (const PeerStatus& peer : status.peers) ids.insert(peer.id);
+  return ids;
+}
+
+/// The first `count` instances are ready, and are exactly the members.
+bool instances_are_settled(const SimInstances& instances, std::size_t count) {
+  for (std::size_t i = 0; i < count; ++i) {
+    if (instances.node(i) == nullptr || !instances.is_ready(i)) return false;
+  }
+  const auto status = instances.node(0)->cluster_status();
+  return status && status->is_settled() && member_ids(*status) == directory_ids(instances, count);
+}
+
+void start_and_settle(SimInstances& instances, std::size_t count) {
+  for (std::size_t i = 0; i < count; ++i) instances.start(i);
+  if (!instances.run_until([&] { return instances_are_settled(instances, count); }))
+    FAIL(instances.describe());
+}
+
+constexpr std::size_t stored_message_count = 12;
+
+void store_spread_messages(SimInstances& instances) {
+  Node& node = *instances.node(0);
+  REQUIRE(node.configure_shards({.replicas_per_peer = 2}));
+  const Queue queue =
+      node.create_queue("events", {.partitions = 4, .placement = QueuePlacement::spread}).value();
+  for (std::size_t i = 0; i < stored_message_count; ++i) REQUIRE(queue.send(std::to_string(i)));
+}
+
+void check_spread_messages(SimInstances& instances) {
+  CHECK(instances.node(0)->open_queue("events").value().statistics().value().ready == stored_message_count);
+}
+
+void require_one_cluster(const SimInstances& instances) {
+  std::optional<ClusterId> cluster;
+  for (std::size_t i = 0; i < instances.size(); ++i) {
+    const auto& identity = instances.identity(i);
+    if (!identity) continue;
+    if (cluster.value_or(identity->cluster) != identity->cluster)
+      FAIL("two clusters; " << instances.describe());
+    cluster = identity->cluster;
+  }
+}
+
+/// Starts, kills, partitions or heals at random, or wipes an instance that `may_wipe` accepts.
+void take_random_step(SimInstances& instances, const std::function<bool(std::size_t)>& may_wipe) {
+  testkit::SimScheduler& random = instances.scheduler();
+  const std::size_t instance = random.below(instances.size());
+  switch (random.below(10)) {
+    case 0: instances.kill(instance); break;
+    case 1: instances.isolate(instance); break;
+    case 2:
+      instances.network().cut(instance,
+                              (instance + 1 + random.below(instances.size() - 1)) % instances.size());
+      break;
+    case 3: instances.network().heal(); break;
+    case 4:
+    case 5:
+      if (may_wipe(instance)) instances.wipe(instance);
+      instances.start(instance);
+      break;
+    case 6:
+      instances.network().heal();
+      for (std::size_t i = 0; i < instances.size(); ++i) instances.start(i);
+      break;
+    default: instances.start(instance);
+  }
+  // Some pauses are as short as a handshake.
+  instances.run_for(Milliseconds(random.once_in(2) ? random.below(20) : random.below(2'500)));
+  require_one_cluster(instances);
+}
+
+/// PEERQ_TEST_ORDERS sets another number.
+std::uint64_t order_count() {
+  const char* const chosen = std::getenv("PEERQ_TEST_ORDERS");  // NOLINT(concurrency-mt-unsafe)
+  return chosen == nullptr ? 8 : std::stoull(chosen);
+}
+
+}  // namespace
+
+TEST_CASE("auto join: each initial member is ready before the next starts, and then only with a cluster") {
+  SimInstances instances(1, 3);
+  for (std::size_t i = 0; i < 2; ++i) {
+    instances.start(i);
+    CHECK_FALSE(instances.is_ready(i));
+    REQUIRE(instances.run_until([&] { return instances.is_ready(i); }, 1s));
+  }
+  instances.run_for(5s);
+  CHECK_FALSE(instances.identity(0));
+  instances.start(2);
+  REQUIRE(instances.run_until([&] { return instances.is_ready(2); }));
+  CHECK(instances.node(2) != nullptr);
+  start_and_settle(instances, 3);
+}
+
+TEST_CASE("auto join: new instances join as learners, and a wiped one replaces itself in the same role") {
+  SimInstances instances(2, 5);
+  start_and_settle(instances, 3);
+  store_spread_messages(instances);
+  start_and_settle(instances, 5);
+  const auto wiped = GENERATE(std::size_t{0}, std::size_t{4});
+  const PeerId former = instances.identity(wiped)->peer;
+  instances.wipe(wiped);
+  instances.start(wiped);
+  REQUIRE(instances.run_until([&] { return instances.is_ready(wiped); }));
+  CHECK(instances.node(wiped) != nullptr);
+  start_and_settle(instances, 5);
+  CHECK(instances.identity(wiped)->peer != former);
+  const ClusterStatus status = instances.node(0)->cluster_status().value();
+  for (const PeerStatus& peer : status.peers) CHECK(peer.votes == (peer.address < "sim://3"));
+  check_spread_messages(instances);
+}
+
+TEST_CASE("auto join: two peers leave at once, and each call returns when its replicas have moved") {
+  SimInstances instances(3, 5);
+  start_and_settle(instances, 5);
+  store_spread_messages(instances);
+  REQUIRE(instances.replica_count(3) + instances.replica_count(4) > 0);
+  REQUIRE(instances.node(4)->create_queue("cache", {.durability = Durability::memory}));
+  CHECK(instances.node(4)->leave_cluster(60s).error() == errc::in_use);
+  REQUIRE(instances.node(4)->delete_queue("cache"));
+  const auto early = instances.node(4)->leave_cluster(20ms);
+  REQUIRE(early.error() == errc::timeout);
+  for (const std::size_t leaving : {std::size_t{3}, std::size_t{4}}) {
+    REQUIRE(instances.node(leaving)->leave_cluster(60s));
+    const ClusterStatus status = instances.node(0)->cluster_status().value();
+    for (const ShardSummary& shard : status.shards)
+      CHECK(std::ranges::count(shard.replicas, instances.identity(leaving)->peer.value,
+                               &ReplicaSummary::peer) == 0);
+    CHECK_FALSE(instances.is_ready(leaving));
+    CHECK(instances.node(leaving)->leave_cluster(1ms));
+    instances.kill(leaving);
+  }
+  start_and_settle(instances, 3);
+  check_spread_messages(instances);
+
+  // The directory has left for good, but its address can be used again.
+  instances.start(3);
+  instances.run_for(5s);
+  CHECK(instances_are_settled(instances, 3));
+  instances.wipe(3);
+  start_and_settle(instances, 4);
+}
+
+TEST_CASE("auto join: voters leave until only one is left, which may not") {
+  SimInstances instances(4, 3);
+  start_and_settle(instances, 3);
+  REQUIRE(instances.node(1)->leave_cluster(60s));
+  REQUIRE(instances.node(2)->leave_cluster(60s));
+  start_and_settle(instances, 1);
+  CHECK(instances.node(0)->leave_cluster(60s).error() == errc::invalid_argument);
+}
+
+TEST_CASE("auto join: an instance with another key or another's address changes no member") {
+  SimInstances instances(5, 5);
+  start_and_settle(instances, 4);
+  const PeerIds members = directory_ids(instances, 4);
+  std::string reason;
+  SECTION("another key") {
+    instances.options(4).key_file = instances.make_key("other.key");
+    reason = "the keys differ";
+  }
+  SECTION("the address of a member, even one that is down") {
+    instances.options(4).listen = std::exchange(instances.options(4).address, "sim://3");
+    instances.kill(3);
+    reason = "address does not lead to it";
+  }
+  SECTION("the members have not opted in") {
+    for (std::size_t i = 0; i < SimInstances::listed; ++i) {
+      instances.kill(i);
+      instances.options(i).auto_join = false;
+      instances.start(i);
+    }
+    reason = "no auto_join";
+  }
+  instances.start(4);
+  instances.run_for(13s);
+  CHECK(instances.node(4) == nullptr);
+  CHECK_FALSE(instances.is_ready(4));
+  CHECK_THAT(instances.failure(4).detail, ContainsSubstring(reason));
+  CHECK(member_ids(instances.node(0)->cluster_status().value()) == members);
+}
+
+TEST_CASE("auto join: initial members that have all lost their directories do not abandon the others") {
+  SimInstances instances(6, 4);
+  start_and_settle(instances, 4);
+  for (std::size_t i = 0; i < SimInstances::listed; ++i) instances.wipe(i);
+  for (std::size_t i = 0; i < SimInstances::listed; ++i) {
+    instances.start(i);
+    instances.run_for(1s);
+  }
+  instances.run_for(90s);
+  CHECK_FALSE(instances.identity(0));
+  CHECK_FALSE(instances.is_ready(0));
+  CHECK_THAT(instances.failure(0).detail, ContainsSubstring("members of an existing cluster connect"));
+}
+
+TEST_CASE("auto join: no order of starts, wipes and partitions forms a second cluster or removes a member") {
+  std::uint64_t with_quorum = 0;
+  for (std::uint64_t seed = 1; seed <= order_count(); ++seed) {
+    SimInstances instances(seed, 5);
+    // The one condition: while any directory has the cluster, a listed one does.
+    const auto may_wipe = [&](std::size_t wiped) {
+      bool is_known = false;
+      for (std::size_t i = 0; i < instances.size(); ++i) {
+        if (i == wiped || !instances.identity(i)) continue;
+        if (i < SimInstances::listed) return true;
+        is_known = true;
+      }
+      return !is_known;
+    };
+    for (int step = 0; step < 40; ++step) take_random_step(instances, may_wipe);
+    instances.network().heal();
+    for (std::size_t i = 0; i < instances.size(); ++i) instances.start(i);
+    // A removed directory never returns, so this also finds a wrong removal at any earlier step.
+    const bool is_settled = instances.run_until([&] { return instances_are_settled(instances, 5); }, 30s);
+    require_one_cluster(instances);
+    with_quorum += is_settled ? 1 : 0;
+    for (std::size_t i = 0; !is_settled && i < instances.size(); ++i) {
+      if (instances.node(i) != nullptr && instances.node(i)->list_queues()) FAIL(instances.describe());
+    }
+  }
+  CHECK(with_quorum >= order_count() / 4);
+}
+
+TEST_CASE("auto join: with one lost directory at a time, every order ends with all members and messages") {
+  for (std::uint64_t seed = 1; seed <= order_count() / 2; ++seed) {
+    SimInstances instances(seed, 5);
+    start_and_settle(instances, 3);
+    store_spread_messages(instances);
+    for (int round = 0; round < 2; ++round) {
+      const std::size_t victim = instances.scheduler().below(instances.size());
+      for (int step = 0; step < 12; ++step)
+        take_random_step(instances, [victim](std::size_t wiped) { return wiped == victim; });
+      instances.network().heal();
+      start_and_settle(instances, 5);
+    }
+    INFO("seed " << seed);
+    check_spread_messages(instances);
+  }
+}
+
+}  // namespace peerq::test

@@ -1,0 +1,53 @@
+#!/bin/sh
+# Tests peerq serve --auto-join and peerq cluster leave. Usage: auto_join.sh PEERQ STEP
+# steps: lifecycle refusals
+. "$(dirname "$0")/common.sh"
+
+listed="shm://$work/a,shm://$work/b,shm://$work/c"
+"$tool" user key cluster.key >/dev/null
+
+start_instance() {
+  "$tool" serve "$1.data" --listen "shm://$work/$1" --peer "$listed" --auto-join \
+    --cluster-key-file cluster.key >/dev/null 2>>"$1.log" &
+  eval "pid_$1=$!"
+  other="$other $!"
+}
+
+# peer_at NAME: prints the member's line of the status.
+peer_at() {
+  at a --json cluster status | grep -F "\"shm://$work/$1\""
+}
+
+lifecycle() {
+  for name in a b c d; do start_instance $name; done
+  soon 0 events at a queue create events --placement spread --partitions 2
+  expect 0 '' at a send events first
+  soon 0 '"state":"member"' peer_at d
+  former=$("$tool" cluster id b.data)
+  stop_peer KILL b
+  rm -r b.data
+  start_instance b
+  soon 0 true at b --json health
+  [ "$("$tool" cluster id b.data)" != "$former" ] || fail "the wiped peer has its old id"
+  expect 0 "\"peer\":$("$tool" cluster id b.data)," peer_at b
+  expect 0 cache at d queue create cache --durability memory
+  expect 1 'queue "cache" is stored only on this peer' at d cluster leave
+  expect 0 '' at d queue delete cache
+  expect 0 "shm://$work/d has left the cluster" at d cluster leave
+  soon 0 '^3$' sh -c "'$tool' --server 'shm://$work/a' --json cluster status | wc -l"
+  expect 0 'has left the cluster' at d cluster leave
+  expect 0 first at a receive events --wait 30s
+}
+
+refusals() {
+  expect 2 '--auto-join applies only to a peer' "$tool" serve data --listen "shm://$work/a" --auto-join
+  expect 4 '--auto-join needs a --cluster-key-file' \
+    "$tool" serve data --listen "shm://$work/a" --peer "$listed" --auto-join
+  expect 2 '--auto-join needs at least 3 addresses' "$tool" serve data --listen "shm://$work/a" \
+    --peer "shm://$work/a,shm://$work/b" --auto-join --cluster-key-file cluster.key
+  expect 2 'exactly one --server' "$tool" --server "$listed" cluster leave
+  serve "shm://$work/alone"
+  expect 1 'not part of a cluster' "$tool" cluster leave
+}
+
+"$step"
