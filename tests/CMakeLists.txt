@@ -52,6 +52,7 @@ if(CMAKE_BUILD_TYPE STREQUAL "Release" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU" 
     add_subdirectory(docs)
     if(PEERQ_WITH_HTTP)
       add_subdirectory(clients)
+      add_subdirectory(deployment)
     endif()
   endif()
 endif()

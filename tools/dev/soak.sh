@@ -102,7 +102,7 @@ soak_planted() {
 # of the others.
 soak_matrix() {
   began=$(date +%s)
-  need examples clang package file_systems gcc11 arm64 image image_test
+  need examples clang package file_systems gcc11 arm64 image image_test network
   command -v micromamba >/dev/null || { echo "run: the matrix needs micromamba on the path" >&2; exit 1; }
   tests=0 && failed=0
   for matrix_preset in release tsan asan_full; do

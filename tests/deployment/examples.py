@@ -1,0 +1,338 @@
+#!/usr/bin/env python3
+"""Plays an example of docs/deployment.md with real processes. Usage: examples.py PEERQ kubernetes|systemd
+
+Each instance has its own network namespace, and its own /etc, /run and /var/lib, so the command lines run
+unchanged. Host names resolve only through that /etc/hosts, and no route leads out of the test's network.
+"""
+
+import http.client
+import json
+import os
+import re
+import shlex
+import shutil
+import socket
+import ssl
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import Any
+
+PAGE = (Path(__file__).resolve().parents[2] / "docs/deployment.md").read_text(encoding="utf-8")
+INSTANCES = 5
+DOMAINS = ("peerq.default.svc", "queue.example")
+PATIENCE_SECONDS = 120
+MOUNT_AND_RUN = 'mount -n --bind "$1" /etc && mount -n --bind "$2/lib" /var/lib && ' \
+                'mount -n --bind "$2/run" /run && shift 2 && exec "$@"'
+
+
+def require(condition: object, message: str) -> None:
+    if not condition:
+        raise AssertionError(message)
+
+
+def from_page(pattern: str) -> tuple[str, ...]:
+    found = re.search(pattern, PAGE, re.M)
+    if not found:
+        raise AssertionError(f"docs/deployment.md has no match for {pattern}")
+    return found.groups()
+
+
+def wait_until(condition: Callable[[], object], what: str) -> None:
+    deadline = time.monotonic() + PATIENCE_SECONDS
+    while not condition():
+        require(time.monotonic() < deadline, f"timed out waiting until {what}")
+        time.sleep(0.1)
+
+
+def run(*command: str) -> None:
+    subprocess.run(command, check=True)
+
+
+class Site:
+    """The network, the keys and the instances."""
+
+    def __init__(self, tool: str, work: Path, arguments: Callable[[int], list[str]]) -> None:
+        self.tool = tool
+        self.work = work
+        self.arguments = arguments
+        self.running: dict[int, subprocess.Popen[str]] = {}
+        self.children: list[subprocess.Popen[str]] = []
+        self._make_etc()
+        run("ip", "link", "add", "name", "switch", "up", "type", "bridge")
+        run("ip", "address", "add", "10.0.0.254/24", "dev", "switch")
+        for number in range(INSTANCES):
+            self._make_network(number)
+        for name in (*range(INSTANCES), "client"):
+            self.empty_disk(name)
+
+    def _make_etc(self) -> None:
+        keys = self.work / "etc/peerq"
+        keys.mkdir(parents=True)
+        hosts = (f"10.0.0.{n + 1} peerq-{n}.{domain}\n" for n in range(INSTANCES) for domain in DOMAINS)
+        (self.work / "etc/hosts").write_text("".join(hosts))
+        (self.work / "etc/nsswitch.conf").write_text("hosts: files\n")
+        if os.path.exists("/etc/ld.so.cache"):
+            shutil.copy("/etc/ld.so.cache", self.work / "etc")
+        (commands,) = from_page(r"^```sh\n(peerq user key[^`]*)")
+        script = f'peerq() {{ {shlex.quote(self.tool)} "$@"; }}\n{commands}'
+        subprocess.run(["sh", "-ec", script], cwd=keys, check=True, capture_output=True)
+        (mode,) = from_page(r"defaultMode: (\d+)")
+        for file in keys.iterdir():
+            file.chmod(int(mode, 8))
+
+    def _make_network(self, number: int) -> None:
+        namespace = self.work / f"net-{number}"
+        namespace.touch()
+        run("unshare", f"--net={namespace}", "true")
+        run("ip", "link", "add", "name", f"port{number}", "up", "master", "switch", "type", "veth",
+            "peer", "name", "eth0", "netns", str(namespace))
+        setup = f"address add 10.0.0.{number + 1}/24 dev eth0\nlink set eth0 up\nlink set lo up\n"
+        subprocess.run(["nsenter", f"--net={namespace}", "ip", "-batch", "-"], input=setup, text=True,
+                       check=True)
+
+    def empty_disk(self, name: int | str) -> None:
+        shutil.rmtree(self.work / f"disk-{name}", ignore_errors=True)
+        for folder in ("lib", "run"):
+            (self.work / f"disk-{name}" / folder / "peerq").mkdir(parents=True)
+
+    def spawn(self, name: int | str, arguments: Sequence[str], **options: Any) -> "subprocess.Popen[str]":
+        """Runs the tool in an instance, or on the clients' machine."""
+        network = [] if name == "client" else ["nsenter", f"--net={self.work}/net-{name}"]
+        mounts = ["unshare", "--mount", "sh", "-c", MOUNT_AND_RUN, "sh", f"{self.work}/etc",
+                  f"{self.work}/disk-{name}"]
+        options.setdefault("stdin", subprocess.DEVNULL)
+        with open(self.work / f"{name}.log", "a", encoding="utf-8") as log:
+            child = subprocess.Popen([*network, *mounts, self.tool, *arguments], stderr=log, text=True,
+                                     **options)
+        self.children.append(child)
+        return child
+
+    def execute(self, number: int, *arguments: str) -> str:
+        child = self.spawn(number, ["--server", "shm:///var/lib/peerq/socket", *arguments],
+                           stdout=subprocess.PIPE)
+        output = child.communicate(timeout=PATIENCE_SECONDS)[0]
+        require(child.returncode == 0, f"peerq {' '.join(arguments)} ended with status {child.returncode}")
+        return output
+
+    def start(self, number: int, **options: Any) -> None:
+        self.running[number] = self.spawn(number, self.arguments(number), stdout=subprocess.DEVNULL,
+                                          **options)
+
+    def stop(self, number: int) -> None:
+        child = self.running.pop(number)
+        child.terminate()
+        require(child.wait(30) == 0, f"instance {number} stopped with status {child.returncode}")
+
+    def probe(self, number: int, kind: str) -> int:
+        """Returns the HTTP status, or 0 without an answer. Like the kubelet, it checks no certificate."""
+        require(self.running[number].poll() is None, f"instance {number} has exited")
+        port, path = from_page(rf"{kind}Probe:\n +httpGet: {{scheme: HTTPS, port: (\d+), path: (\S+)}}")
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.check_hostname = False
+        context.verify_mode = ssl.CERT_NONE
+        connection = http.client.HTTPSConnection(f"10.0.0.{number + 1}", int(port), timeout=10,
+                                                 context=context)
+        try:
+            connection.request("GET", path)
+            return connection.getresponse().status
+        except OSError:
+            return 0
+        finally:
+            connection.close()
+
+    def await_ready(self, number: int) -> None:
+        def is_ready() -> bool:
+            require(self.probe(number, "liveness") == 200, f"instance {number} failed its liveness probe")
+            return self.probe(number, "readiness") == 200
+
+        wait_until(lambda: self.probe(number, "liveness"), f"instance {number} answers")
+        wait_until(is_ready, f"instance {number} is ready")
+
+    def members(self) -> list[dict[str, Any]]:
+        return [json.loads(line) for line in self.execute(0, "--json", "cluster", "status").splitlines()]
+
+    def close(self) -> None:
+        for child in self.children:
+            child.kill()
+            child.wait()
+        for namespace in self.work.glob("net-*"):
+            subprocess.run(["umount", "-n", namespace], check=False)
+
+
+class Load:
+    """A sender and a receiver of one queue, each a single client that lasts for the whole test."""
+
+    def __init__(self, site: Site, login: Sequence[str], queue: str) -> None:
+        self.queue = queue
+        self.output = site.work / f"{queue}.received"
+        self.acknowledged = 0
+        self.longest_wait = 0.0
+        self.is_stopping = False
+        with open(self.output, "w", encoding="utf-8") as output:
+            self.receiver = site.spawn("client", [*login, "receive", queue, "--follow"], stdout=output)
+        self.sender = site.spawn("client", [*login, "--json", "send", queue], stdin=subprocess.PIPE,
+                                 stdout=subprocess.PIPE)
+        self.thread = threading.Thread(target=self._send, daemon=True)
+        self.thread.start()
+
+    def _send(self) -> None:
+        assert self.sender.stdin and self.sender.stdout
+        while not self.is_stopping:
+            began = time.monotonic()
+            print(self.acknowledged, file=self.sender.stdin, flush=True)
+            if '"id"' not in self.sender.stdout.readline():
+                return
+            self.longest_wait = max(self.longest_wait, time.monotonic() - began)
+            self.acknowledged += 1
+            time.sleep(0.02)
+        self.sender.stdin.close()
+
+    def await_progress(self) -> None:
+        goal = self.acknowledged + 10
+        wait_until(lambda: self.acknowledged >= goal or not self.thread.is_alive(), "more messages are sent")
+        require(self.thread.is_alive(), f"a send to {self.queue} has failed")
+        require(self.receiver.poll() is None, f"a receive from {self.queue} has failed")
+
+    def finish(self) -> None:
+        self.is_stopping = True
+        require(self.sender.wait(PATIENCE_SECONDS) == 0, f"a send to {self.queue} has failed")
+        sent = {str(number) for number in range(self.acknowledged)}
+        wait_until(lambda: set(self.output.read_text().split()) == sent, f"all of {self.queue} has arrived")
+        repeats = len(self.output.read_text().split()) - len(sent)
+        print(f"{self.queue}: {len(sent)} messages, none lost, {repeats} received twice, "
+              f"longest send {self.longest_wait:.2f} s")
+
+
+def kubernetes_arguments(number: int) -> list[str]:
+    (items,) = from_page(r"^ +args:\n((?: +- .*\n)+)")
+    return [item.replace("$(POD)", f"peerq-{number}") for item in re.findall(r"- (.*)", items)]
+
+
+def systemd_arguments(number: int) -> list[str]:
+    (line,) = from_page(r"^ExecStart=/usr/bin/peerq ((?:.*\\\n)*.*)")
+    return line.replace("\\\n", "").replace("%H", f"peerq-{number}.queue.example").split()
+
+
+def start_load(site: Site) -> list[Load]:
+    key = subprocess.check_output([site.tool, "user", "key", site.work / "etc/shop.key"], text=True).strip()
+    site.execute(0, "user", "add", "shop", "--key", key)
+    site.execute(0, "user", "grant", "shop", "*", "send", "receive")
+    site.execute(0, "queue", "create", "orders")
+    site.execute(0, "queue", "create", "events", "--placement", "spread", "--partitions", "64")
+    servers = ",".join(re.findall(r"- --peer=(.*)", PAGE))
+    login = ["--server", servers, "--ca-file", "/etc/peerq/ca.crt", "--user", "shop", "--key-file",
+             "/etc/shop.key"]
+    return [Load(site, login, queue) for queue in ("orders", "events")]
+
+
+def play_kubernetes(site: Site) -> None:
+    for number in range(3):
+        site.start(number)
+        site.await_ready(number)
+    for number in range(3):
+        site.await_ready(number)
+    loads = start_load(site)
+
+    def check_step(name: str, count: int) -> dict[str, int]:
+        """Returns the id at each address, once there are `count` members that all hold replicas."""
+        def is_settled() -> bool:
+            members = site.members()
+            moving = [replica for shard in members[0]["shards"] for replica in shard["replicas"]
+                      if replica["state"] != "member"]
+            return len(members) == count and not moving and all(member["replicas"] for member in members)
+
+        wait_until(is_settled, f"the cluster has settled after the step: {name}")
+        for load in loads:
+            load.await_progress()
+        print(f"{name}: longest send so far {max(load.longest_wait for load in loads):.2f} s", flush=True)
+        return {member["address"]: member["peer"] for member in site.members()}
+
+    check_step("start 3", 3)
+    for number in (3, 4):
+        site.start(number)
+    for number in (3, 4):
+        site.await_ready(number)
+    grown = check_step("grow to 5", 5)
+
+    wiped = site.running.pop(1)
+    wiped.kill()
+    wiped.wait()
+    site.empty_disk(1)
+    site.start(1)
+    site.await_ready(1)
+    replaced = check_step("wipe one", 5)
+    changed = [address for address, peer in replaced.items() if grown[address] != peer]
+    require(changed == ["tls://peerq-1.peerq.default.svc:7400"], f"these have new ids: {changed}")
+
+    for number in reversed(range(INSTANCES)):
+        site.stop(number)
+        site.start(number)
+        site.await_ready(number)
+    require(check_step("restart all", 5) == replaced, "a restart has changed the members")
+
+    leaves = {int(number): site.spawn(int(number), command.split(), stdout=subprocess.DEVNULL)
+              for number, command in re.findall(r"^kubectl exec peerq-(\d) -- peerq (.* leave)", PAGE, re.M)}
+    require(sorted(leaves) == [3, 4], "the page should let the instances 3 and 4 leave")
+    for number, leave in leaves.items():
+        require(leave.wait(PATIENCE_SECONDS) == 0, f"instance {number} could not leave")
+        address = f"tls://peerq-{number}.peerq.default.svc:7400"
+        holders = {replica["peer"] for shard in site.members()[0]["shards"] for replica in shard["replicas"]}
+        require(replaced[address] not in holders, f"instance {number} has left before its replicas")
+        site.stop(number)
+        site.empty_disk(number)
+    check_step("shrink to 3", 3)
+    for load in loads:
+        load.finish()
+
+
+def play_systemd(site: Site) -> None:
+    for number in range(3):
+        with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as supervisor:
+            supervisor.bind(f"{site.work}/disk-{number}/run/notify")
+            supervisor.settimeout(PATIENCE_SECONDS)
+            site.start(number, env={**os.environ, "NOTIFY_SOCKET": "/run/notify"})
+            while supervisor.recv(100) != b"READY=1":
+                pass
+    for number in range(3):
+        site.await_ready(number)
+    status = site.spawn(0, ["--server", "shm:///run/peerq/socket", "--json", "cluster", "status"],
+                        stdout=subprocess.PIPE)
+    require(len(status.communicate()[0].splitlines()) == 3 and status.returncode == 0, "there is no cluster")
+
+
+def enter_sandbox() -> None:
+    """Restarts this script in new network and mount namespaces, by way of a user namespace if necessary."""
+    command = ["unshare", "--net", "--mount"]
+    if os.geteuid() != 0 or subprocess.run([*command, "true"], capture_output=True).returncode != 0:
+        command += ["--user", "--map-root-user"]
+    os.environ["PATH"] += ":/usr/sbin:/sbin"
+    for name in ("PEERQ_SERVER", "PEERQ_USER", "NOTIFY_SOCKET", "JOURNAL_STREAM"):
+        os.environ.pop(name, None)
+    os.execvp("unshare", [*command, sys.executable, "-B", *sys.argv, "--inside"])
+
+
+def main() -> None:
+    if sys.argv[-1] != "--inside":
+        enter_sandbox()
+    examples = {"kubernetes": (kubernetes_arguments, play_kubernetes),
+                "systemd": (systemd_arguments, play_systemd)}
+    arguments, play = examples[sys.argv[2]]
+    with tempfile.TemporaryDirectory() as work:
+        site = Site(os.path.abspath(sys.argv[1]), Path(work), arguments)
+        try:
+            play(site)
+        except BaseException:
+            for log in sorted(site.work.glob("*.log")):
+                print(f"--- {log.name}", *log.read_text().splitlines()[-40:], sep="\n")
+            raise
+        finally:
+            site.close()
+
+
+if __name__ == "__main__":
+    main()
