@@ -1,7 +1,7 @@
 #!/bin/sh
 # Tests the commands for spread queues and their shards. Usage: shards.sh PEERQ STEP
 # steps: placement settings single_node inspection moves leaderless shard_backup shard_export fifo_export
-# steps: part_limits append_to_parts scale_out
+# steps: part_limits append_to_parts scale_out zones
 . "$(dirname "$0")/common.sh"
 
 placement() {
@@ -104,6 +104,31 @@ moves() {
   expect 0 '/b","role":"voter","state":"drained",.*"leaders":0,' at a --json cluster status
   expect 0 'remove' at a cluster remove "shm://$work/b"
   soon 0 '"move":"moving from peer [0-9]* to peer [0-9][^]]*"state":"joining"' at a --json cluster status
+  for name in a b c d; do stop_peer KILL $name; done
+}
+
+# start_in_zone NAME ZONE: a, b and c are the initial members.
+start_in_zone() {
+  "$tool" serve "$1.data" --listen "shm://$work/$1" --peer "shm://$work/a,shm://$work/b,shm://$work/c" \
+    --zone "$2" >/dev/null 2>>"$1.log" &
+  eval "pid_$1=$!"
+  other="$other $!"
+}
+
+zones() {
+  expect 2 'is not a valid zone' "$tool" serve bad --listen "shm://$work/bad" \
+    --peer "shm://$work/bad" --zone 'a b'
+  start_in_zone a east
+  start_in_zone b east
+  start_in_zone c west
+  soon 0 'created jobs' at a queue create jobs --placement spread
+  soon 0 "losing zone east would leave the cluster's voters and shard 4 without a majority" \
+    at c cluster status
+  soon 0 '"zone":"west","zone_warning":null' at a --json cluster status
+  expect 0 'add' at a cluster add "shm://$work/d" --learner --holds-shards
+  start_in_zone d north
+  soon 0 '/d  *voter .* ok  *1  *[01]  *north$' at c cluster status
+  soon 0 '"zone":"east","zone_warning":null' at c --json cluster status
   for name in a b c d; do stop_peer KILL $name; done
 }
 
