@@ -112,11 +112,11 @@ class Site:
         self.children.append(child)
         return child
 
-    def execute(self, number: int, *arguments: str) -> str:
+    def execute(self, number: int, *arguments: str, statuses: Sequence[int] = (0,)) -> str:
         child = self.spawn(number, ["--server", "shm:///var/lib/peerq/socket", *arguments],
                            stdout=subprocess.PIPE)
         output = child.communicate(timeout=PATIENCE_SECONDS)[0]
-        require(child.returncode == 0, f"peerq {' '.join(arguments)} ended with status {child.returncode}")
+        require(child.returncode in statuses, f"peerq {' '.join(arguments)} ended with {child.returncode}")
         return output
 
     def start(self, number: int, **options: Any) -> None:
@@ -154,7 +154,9 @@ class Site:
         wait_until(is_ready, f"instance {number} is ready")
 
     def members(self) -> list[dict[str, Any]]:
-        return [json.loads(line) for line in self.execute(0, "--json", "cluster", "status").splitlines()]
+        """The exit status is 3 while a shard is between two leaders."""
+        output = self.execute(0, "--json", "cluster", "status", statuses=(0, 3))
+        return [json.loads(line) for line in output.splitlines()]
 
     def close(self) -> None:
         for child in self.children:
@@ -244,7 +246,8 @@ def play_kubernetes(site: Site) -> None:
             members = site.members()
             moving = [replica for shard in members[0]["shards"] for replica in shard["replicas"]
                       if replica["state"] != "member"]
-            return len(members) == count and not moving and all(member["replicas"] for member in members)
+            return (len(members) == count and not moving and all(member["replicas"] for member in members)
+                    and all(shard["leader"] for shard in members[0]["shards"]))
 
         wait_until(is_settled, f"the cluster has settled after the step: {name}")
         for load in loads:

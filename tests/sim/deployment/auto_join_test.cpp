@@ -100,6 +100,36 @@ void take_random_step(SimInstances& instances, const std::function<bool(std::siz
   require_one_cluster(instances);
 }
 
+/// Sends to a queue every 100 ms, and measures how long the sends take.
+class SteadySender {
+ public:
+  SteadySender(testkit::SimScheduler& scheduler, Queue queue)
+      : scheduler_(scheduler), queue_(std::move(queue)) {
+    send();
+  }
+
+  void stop() noexcept { is_stopped_ = true; }
+
+  std::size_t started = 0;
+  std::size_t acknowledged = 0;
+  std::chrono::nanoseconds longest{0};
+
+ private:
+  void send() {
+    if (is_stopped_) return;
+    ++started;
+    queue_.send_async("load", {}, [this, began = scheduler_.now()](const Result<Sent>& sent) {
+      acknowledged += sent ? 1U : 0U;
+      longest = std::max(longest, scheduler_.now() - began);
+    });
+    scheduler_.after(100ms, [this] { send(); });
+  }
+
+  testkit::SimScheduler& scheduler_;
+  const Queue queue_;
+  bool is_stopped_ = false;
+};
+
 /// PEERQ_TEST_ORDERS sets another number.
 std::uint64_t order_count() {
   const char* const chosen = std::getenv("PEERQ_TEST_ORDERS");  // NOLINT(concurrency-mt-unsafe)
@@ -170,6 +200,31 @@ TEST_CASE("auto join: two peers leave at once, and each call returns when its re
   CHECK(instances_are_settled(instances, 3));
   instances.wipe(3);
   start_and_settle(instances, 4);
+}
+
+TEST_CASE("auto join: growing, losing the leader's directory and shrinking delay no send by 3 s") {
+  SimInstances instances(7, 5);
+  start_and_settle(instances, 3);
+  store_spread_messages(instances);
+  Node& node = *instances.node(0);
+  SteadySender shared(instances.scheduler(), node.create_queue("orders").value());
+  SteadySender spread(instances.scheduler(), node.open_queue("events").value());
+  start_and_settle(instances, 5);
+  CHECK(node.transfer_leadership(instances.identity(1)->peer.value));
+  instances.wipe(1);
+  start_and_settle(instances, 5);
+  for (const std::size_t leaving : {std::size_t{3}, std::size_t{4}}) {
+    CHECK(instances.node(leaving)->leave_cluster(60s));
+    instances.kill(leaving);
+  }
+  shared.stop();
+  spread.stop();
+  instances.run_for(3s);
+  for (const SteadySender* sender : {&shared, &spread}) {
+    CHECK(sender->acknowledged == sender->started);
+    CHECK(sender->longest < 3s);
+  }
+  CHECK(node.open_queue("orders").value().statistics().value().ready == shared.started);
 }
 
 TEST_CASE("auto join: voters leave until only one is left, which may not") {
