@@ -16,6 +16,8 @@ constexpr auto transfer_pause = std::chrono::seconds(1);
 constexpr int disk_advantage_min = 4;
 /// With this much room, a disk takes a message of any size.
 constexpr int ample_room_mib = 16;
+/// Followers measure their room when a heartbeat tells them that the leader's disk is low.
+constexpr auto room_report_wait = std::chrono::milliseconds(200);
 /// Peers learn within about a second of each other that a member has died or started.
 constexpr auto cut_link_patience = std::chrono::seconds(2);
 
@@ -40,26 +42,37 @@ bool LeaderPlacement::can_take_over(ShardId shard, PeerId peer) const {
   return may_lead(shard, peer) && view_.raft(shard).match_of(peer) >= view_.raft(shard).compared_at;
 }
 
-/// It compares this peer's best recent commits with the other's worst, so that a change of all disks at once
+/// It compares this peer's best recent commits with the others' worst, so that a change of all disks at once
 /// causes no transfer, whoever notices it first.
 bool LeaderPlacement::is_better_off(PeerId peer, const port::StatusReport& other) const {
   const StorageMonitor& storage = catalog_.services.storage;
-  if (other.is_full) return false;
+  // In an idle shard, the report of a peer that has died is recent for a long time.
+  if (other.is_full || !is_connected(peer)) return false;
   if (!storage.accepts_sends()) return true;
   const port::DiskReport own = storage.report(context_.now);
-  if (storage.is_stalled(context_.now))
-    return !other.disk || disk_advantage_min * other.disk->write_ms <= own.write_ms;
+  if (storage.is_stalled(context_.now)) return is_faster(peer, other, Milliseconds(own.write_ms));
   // An older version would give a spread shard back at once.
   if (!other.disk || is_short_of_room(*other.disk, own)) return false;
   if (own.is_low && has_much_more_room(*other.disk, own)) return true;
-  // A cut link is worse than a slow disk.
-  const auto* const unconnected = unconnected_in(other, peer);
-  if (unconnected != nullptr &&
-      std::ranges::any_of(*unconnected, [this](PeerId id) { return is_connected(id); }))
-    return false;
   const Milliseconds best_write = context_.disk_health->condition(context_.now).best_write;
-  return best_write >= slow_write_min &&
-         Milliseconds(disk_advantage_min * other.disk->write_ms) <= best_write;
+  return best_write >= slow_write_min && is_faster(peer, other, best_write);
+}
+
+/// Whether the peer would commit much faster. If it needed this peer for a majority it would not, and its
+/// election would wait for this peer's disk to store the vote.
+bool LeaderPlacement::is_faster(PeerId peer, const port::StatusReport& other, Milliseconds own_write) const {
+  const auto is_fast = [own_write](const port::StatusReport& report) {
+    return !report.is_full &&
+           (!report.disk || disk_advantage_min * Milliseconds(report.disk->write_ms) <= own_write);
+  };
+  const auto is_fast_voter = [&](const port::Server& server) {
+    const PeerReport* const report = members_.recent_report(data_shard, server.id);
+    return is_voter(server) && is_connected(server.id) && report != nullptr && report->status.may_lead &&
+           is_fast(report->status);
+  };
+  const auto& servers = view_.raft(data_shard).members;
+  return is_fast(other) && !has_fewer_links(peer, other) &&
+         2 * std::ranges::count_if(servers, is_fast_voter) > std::ranges::count_if(servers, is_voter);
 }
 
 /// Its limits are tighter than those of `is_better_off`, so leadership does not move back and forth.
@@ -79,6 +92,12 @@ bool LeaderPlacement::misses(PeerId member) const {
   return !members_.is_heard(member) && !is_connected(member);
 }
 
+bool LeaderPlacement::has_fewer_links(PeerId peer, const port::StatusReport& other) const {
+  const auto* const unconnected = unconnected_in(other, peer);
+  return unconnected != nullptr &&
+         std::ranges::any_of(*unconnected, [this](PeerId id) { return is_connected(id); });
+}
+
 /// Each such transfer adds to the members that the leader reaches, so there is no way back.
 bool LeaderPlacement::is_better_connected(PeerId peer, const port::StatusReport& other) const {
   const auto* const unconnected = unconnected_in(other, peer);
@@ -88,8 +107,7 @@ bool LeaderPlacement::is_better_connected(PeerId peer, const port::StatusReport&
   const auto is_gained = [&](const port::Server& member) {
     return misses(member.id) && std::ranges::count(*unconnected, member.id) == 0;
   };
-  return std::ranges::none_of(*unconnected, [this](PeerId id) { return is_connected(id); }) &&
-         std::ranges::any_of(view_.raft(data_shard).members, is_gained);
+  return !has_fewer_links(peer, other) && std::ranges::any_of(view_.raft(data_shard).members, is_gained);
 }
 
 PeerId LeaderPlacement::find_target(Candidates candidates) const {
@@ -153,6 +171,10 @@ void LeaderPlacement::leave_if_unfit() {
   if (context_.now < leave_at_) return;
   const bool is_drained = members_.is_drained(context_.self);
   const DiskCondition disk = context_.disk_health->condition(context_.now);
+  if (std::exchange(was_low_, disk.is_low) != disk.is_low && disk.is_low) {
+    leave_at_ = context_.now + room_report_wait;
+    return;
+  }
   if (!is_drained && !disk.is_slow && !disk.is_low &&
       !catalog_.services.storage.is_full_or_stalled(context_.now))
     return;

@@ -61,6 +61,8 @@ class LeaderPlacement {
   bool can_take_over(ShardId shard, PeerId peer) const;
   bool is_better_off(PeerId peer, const port::StatusReport& other) const;
   bool is_better_connected(PeerId peer, const port::StatusReport& other) const;
+  bool is_faster(PeerId peer, const port::StatusReport& other, Milliseconds own_write) const;
+  bool has_fewer_links(PeerId peer, const port::StatusReport& other) const;
   bool is_connected(PeerId member) const;
   bool misses(PeerId member) const;
   void leave_if_cut_off();
@@ -74,6 +76,8 @@ class LeaderPlacement {
   /// The earliest times of the next attempts of `align` and `leave_if_unfit`.
   SteadyTime align_at_;
   SteadyTime leave_at_;
+  /// This peer's disk was low at the last attempt of `leave_if_unfit`.
+  bool was_low_ = false;
   /// Since when another peer has been better connected.
   SteadyTime cut_off_since_ = SteadyTime::never();
 };

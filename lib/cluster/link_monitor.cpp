@@ -25,7 +25,7 @@ const std::vector<PeerId>* unconnected_in(const port::StatusReport& report, Peer
 }
 
 void LinkMonitor::measure() {
-  PEERQ_ASSERT(!context_.is_spread() && data_.id == data_shard);
+  PEERQ_ASSERT(data_.id == data_shard);
   unconnected_.clear();
   for (const port::Server& member : data_.group->members()) {
     if (member.id != context_.self && !context_.network->unsent_bytes(member.id))
@@ -38,6 +38,13 @@ void LinkMonitor::report(port::ClusterView& view) const {
   port::PeerView& row = view.peers.emplace_back();
   row.server.id = context_.self;
   row.cut_off_from = unconnected_;
+}
+
+bool LinkMonitor::reaches_more(PeerId sender, const port::StatusReport& report) const {
+  const auto* const theirs = unconnected_in(report, sender);
+  return theirs != nullptr && std::ranges::any_of(unconnected_, [&](PeerId member) {
+           return member != sender && std::ranges::count(*theirs, member) == 0;
+         });
 }
 
 /// Null if that is unknown.

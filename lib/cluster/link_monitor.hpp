@@ -1,6 +1,6 @@
 #pragma once
 // Finds the links that are cut: two peers both run, but one has no connection to the other. Followers send
-// each other nothing, so each tells the leader of the root which members it is not connected to.
+// each other nothing, so each tells its leader which members it is not connected to.
 
 #include <map>
 #include <utility>
@@ -14,7 +14,7 @@ namespace peerq::node {
 /// tell.
 const std::vector<PeerId>* unconnected_in(const port::StatusReport& report, PeerId sender);
 
-/// Only for the data shard of a root. **Thread** its strand.
+/// For a data shard. Only the leader of a root tracks the cut links. **Thread** the shard's strand.
 class LinkMonitor {
  public:
   LinkMonitor(const Context& context, const Replica& data) noexcept : context_(context), data_(data) {}
@@ -23,6 +23,8 @@ class LinkMonitor {
   void measure();
   /// On a follower: adds a row for this peer to the view of its report, if it lacks a connection.
   void report(port::ClusterView& view) const;
+  /// Whether the sender of a report is connected to a member that this peer is not.
+  bool reaches_more(PeerId sender, const port::StatusReport& report) const;
 
   /// On the leader: updates the cut links from the reports, and logs the changes. The rows of `view` must
   /// have their stage, reachability and problem.

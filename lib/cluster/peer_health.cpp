@@ -71,10 +71,10 @@ void PeerHealth::poll() {
   const DiskCondition disk = context.disk_health->condition(context.now);
   if (disk.is_low && !storage.is_retrying()) storage.refresh();
   if (disk.is_low) context.disk_health->note_room(context.now, storage.send_room());
+  links.measure();
   if (context.is_spread()) return;
   log_disk(context.self, disk.is_slow, disk.is_low);
   log_leader();
-  links.measure();
 }
 
 PeerProblem PeerHealth::own_problem() const {

@@ -92,6 +92,9 @@ void RaftHost::dispatch(PeerId from, port::PeerEnvelope& message, SteadyTime now
   if (report != nullptr) {
     contact_.on_report(from);
     if (from == replica_.group->leader() && context_.is_spread()) idle.set_idle(report->is_idle);
+    // A member that misses the heartbeats would wake this follower, which would then time out on an idle
+    // leader.
+    if (replica_.group->leading() && health.links.reaches_more(from, *report)) idle.wake();
     return status.on_report(from, *report);
   }
   if (auto* chunk = std::get_if<port::SnapshotChunk>(&message.what)) return receiver.on_chunk(from, *chunk);

@@ -156,6 +156,10 @@ void StatusExchange::on_report(PeerId from, const port::StatusReport& report) {
   }
   if (report.is_agreed && check.digest && *check.digest != report.digest)
     return shard_.stop(state_differs(check));
+  // The leader is about to compare the room, which an idle store has not measured for long.
+  StorageMonitor& storage = shard_.services.storage;
+  if (report.disk && report.disk->is_low && context_.life.is_running() && !storage.is_retrying())
+    storage.refresh();
   port::StatusReport own = own_report();
   if (own.view) health_.links.report(*own.view);
   context_.send(from, {replica_.id, std::move(own)});

@@ -281,14 +281,17 @@ TEST_CASE("a peer that is down or restarts has no cut links", "[heavy]") {
   CHECK(test.cluster.serves(test.sick));
 }
 
-TEST_CASE("a slow peer leads the root while only it reaches both others", "[heavy]") {
+TEST_CASE("a slow leader stays while the others are no majority without it", "[heavy]") {
   DegradedCluster test;
-  test.cut_link(test.healthy, 2);
+  SECTION("their link is cut") { test.cut_link(test.healthy, 2); }
+  SECTION("one is down") { REQUIRE(test.cluster.close(2)); }
   test.cluster.scheduler().run_for(4s);
   test.set_sync(test.sick, 500ms);
-  const auto seconds = test.load("shared", 15s);
-  CHECK(total(seconds, &DegradedCluster::Second::leader_changes) == 1);
-  CHECK(test.cluster.serves(test.sick));
+  test.cluster.scheduler().after(10s, [&test] { test.set_sync(test.sick, 0ms); });
+  const auto seconds = test.load("shared", 10s);
+  CHECK(total(seconds, &DegradedCluster::Second::leader_changes) == 0);
+  CHECK(total(seconds, &DegradedCluster::Second::sent) >= 15);
+  CHECK(test.row(test.sick).is_disk_slow);
 }
 
 TEST_CASE("a peer without a leader logs that once", "[heavy]") {
