@@ -29,7 +29,7 @@ namespace peerq::test {
   X(replica_moved) X(replica_replaced) X(replica_rebuilt) X(shard_leader_with_stale_root) \
   X(shard_holder_added) X(shard_holder_removed) X(shard_holder_replaced) X(shard_holder_drained) \
   X(spread_refused_before_upgrade) X(batch_failed_in_part) X(dead_letter_crossed_shards) \
-  X(retry_after_session_refused) X(send_to_deleted_queue_refused)
+  X(retry_after_session_refused) X(send_to_deleted_queue_refused) X(healthy_shard_served_during_fault)
 // clang-format on
 
 enum class Sometimes : std::uint8_t {

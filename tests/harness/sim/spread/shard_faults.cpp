@@ -2,10 +2,9 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <array>
 #include <chrono>
-
-#include "harness/sim/one_peer.hpp"
 
 namespace peerq::test {
 
@@ -49,7 +48,7 @@ void ShardFaults::disturb() {
     const Kind kind = kinds_[scheduler.below(kinds_.size())];
     return strike(kind, draw_peer());
   }
-  if (!scheduler.once_in(3)) world_.cluster().heal();
+  if (!scheduler.once_in(3)) heal_links();
   for (const std::size_t peer : holders_.peers()) {
     if (scheduler.once_in(3)) continue;
     repair_disks(peer);
@@ -66,7 +65,11 @@ void ShardFaults::strike(Kind kind, std::size_t peer) {
       return;
     case Kind::close: return close(peer);
     case Kind::pause: return pause(peer);
-    case Kind::cut_off: return cut_off(world_.cluster(), peer);
+    case Kind::cut_off:
+      for (std::size_t other = 0; other < world_.cluster().size(); ++other) {
+        if (other != peer) cut(peer, other);
+      }
+      return;
     case Kind::partition: return partition();
     case Kind::bad_links:
       return world_.cluster().set_links({.delay = {100us, 20ms}, .breaks = 2'000, .damages = 20});
@@ -75,6 +78,7 @@ void ShardFaults::strike(Kind kind, std::size_t peer) {
       return;
     case Kind::full_disks:
       for (testkit::SimDisk* disk : disks_of(peer)) disk->set_full(true);
+      full_peers_.insert(peer);
       return;
     case Kind::stale_root: return void(stale_until_[peer] = draw_end());
     case Kind::silent_shard: return silence_shard();
@@ -111,6 +115,36 @@ void ShardFaults::pause(std::size_t peer) {
   world_.scheduler().at(draw_end(), [this, peer] { world_.cluster().set_paused(peer, false); });
 }
 
+void ShardFaults::cut(std::size_t one, std::size_t other) {
+  world_.cluster().cut(one, other);
+  world_.cluster().cut(other, one);
+  cuts_.insert({{one, other}, {other, one}});
+}
+
+void ShardFaults::heal_links() {
+  world_.cluster().heal();
+  cuts_.clear();
+}
+
+std::vector<std::size_t> ShardFaults::spared_peers() const {
+  std::vector<std::size_t> running = holders_.peers();
+  std::erase_if(running, [this](std::size_t peer) { return !world_.cluster().runs(peer); });
+  std::vector<std::size_t> connected = running;
+  const auto cuts_of = [&](std::size_t peer) {
+    return std::ranges::count_if(connected, [&](std::size_t other) { return cuts_.contains({peer, other}); });
+  };
+  while (std::ranges::any_of(connected, cuts_of))
+    connected.erase(std::ranges::max_element(connected, {}, cuts_of));
+  const auto reaches_some = [&](std::size_t peer) {
+    return cuts_of(peer) != 0 && cuts_of(peer) != std::ssize(connected);
+  };
+  if (std::ranges::any_of(running, reaches_some)) return {};
+  std::erase_if(connected, [this](std::size_t peer) {
+    return full_peers_.contains(peer) || world_.cluster().is_paused(peer);
+  });
+  return connected;
+}
+
 /// Some peers may reach both sides.
 void ShardFaults::partition() {
   std::array<std::vector<std::size_t>, 2> sides;
@@ -118,10 +152,7 @@ void ShardFaults::partition() {
     if (!world_.scheduler().once_in(5)) sides.at(world_.scheduler().below(2)).push_back(peer);
   }
   for (const std::size_t one : sides[0]) {
-    for (const std::size_t other : sides[1]) {
-      world_.cluster().cut(one, other);
-      world_.cluster().cut(other, one);
-    }
+    for (const std::size_t other : sides[1]) cut(one, other);
   }
 }
 
@@ -172,6 +203,7 @@ std::vector<testkit::SimDisk*> ShardFaults::disks_of(std::size_t peer) const {
 }
 
 void ShardFaults::repair_disks(std::size_t peer) {
+  full_peers_.erase(peer);
   for (testkit::SimDisk* disk : disks_of(peer)) {
     disk->set_full(false);
     disk->set_log_sync(testkit::SimDiskOptions().log_sync);
@@ -179,7 +211,7 @@ void ShardFaults::repair_disks(std::size_t peer) {
 }
 
 void ShardFaults::heal() {
-  world_.cluster().heal();
+  heal_links();
   world_.cluster().set_links({});
   stale_until_.clear();
   silent_until_.clear();

@@ -4,6 +4,8 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <set>
+#include <utility>
 #include <vector>
 
 #include "harness/sim/spread/shard_holders.hpp"
@@ -21,6 +23,9 @@ class ShardFaults {
   /// Ends all faults, and starts the peers that are down.
   void heal();
 
+  /// The peers that run, have disk space and reach each other. Empty if another peer reaches only some of
+  /// them, because it could then lead a majority without serving the rest.
+  std::vector<std::size_t> spared_peers() const;
   std::uint64_t crashes() const noexcept { return crashes_; }
 
  private:
@@ -50,6 +55,8 @@ class ShardFaults {
   void crash(std::size_t peer, bool loses_power);
   void close(std::size_t peer);
   void pause(std::size_t peer);
+  void cut(std::size_t one, std::size_t other);
+  void heal_links();
   void partition();
   void silence_shard();
   void damage_replica(std::size_t peer);
@@ -67,6 +74,9 @@ class ShardFaults {
   /// Until when the root of a peer, and a whole shard, lose their messages.
   std::map<std::size_t, SteadyTime> stale_until_;
   std::map<ShardId, SteadyTime> silent_until_;
+  /// The cut links, in both directions.
+  std::set<std::pair<std::size_t, std::size_t>> cuts_;
+  std::set<std::size_t> full_peers_;
   std::uint64_t crashes_ = 0;
 };
 

@@ -20,6 +20,7 @@ class ShardHolders {
 
   /// The machines whose processes should run, including peers that are joining or leaving.
   const std::vector<std::size_t>& peers() const noexcept { return peers_; }
+  bool votes(std::size_t peer) const { return !learners_.contains(peer); }
   /// How many replicas each shard should have.
   std::size_t factor() const;
   /// Starts the peer's process unless it is running.

@@ -50,7 +50,8 @@ SpreadLife::SpreadLife(std::uint64_t seed, std::size_t peers)
       watch_(world_),
       holders_(world_, watch_, peers),
       faults_(world_, watch_, holders_),
-      late_caller_(world_, 31) {
+      late_caller_(world_, 31),
+      progress_(world_, watch_, holders_, 32) {
   watch_.begin();
   try {
     const bool upgrades = cluster_.scheduler().once_in(3);
@@ -156,6 +157,8 @@ void SpreadLife::start_clients() {
 void SpreadLife::run(std::uint64_t steps) {
   testkit::SimScheduler& scheduler = cluster_.scheduler();
   const std::uint64_t pause_ms = 200 + scheduler.below(2'500);
+  // The check waits for elections, so the other runs leave it out and let the next fault interrupt them.
+  const bool checks_progress = options_.seed % 3 != 2;
   for (; steps > 0 && violations().empty(); --steps) {
     scheduler.run_for(Milliseconds(scheduler.below(pause_ms)));
     late_caller_.act(holders_.peers());
@@ -163,6 +166,7 @@ void SpreadLife::run(std::uint64_t steps) {
       for (ClusterPipeliner& one : pipeliners_) one.send_for(Milliseconds(500 + scheduler.below(2'000)));
     }
     faults_.disturb();
+    if (checks_progress && violations().empty()) progress_.run(faults_.spared_peers());
   }
 }
 

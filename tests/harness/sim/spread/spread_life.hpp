@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "harness/sim/cluster_life.hpp"
+#include "harness/sim/spread/progress_check.hpp"
 #include "harness/sim/spread/shard_faults.hpp"
 #include "harness/sim/spread/spread_clients.hpp"
 
@@ -51,6 +52,7 @@ class SpreadLife {
   ShardHolders holders_;
   ShardFaults faults_;
   LateCaller late_caller_;
+  ProgressCheck progress_;
   /// One for each of `remote_users`.
   std::deque<Client> connections_;
   std::deque<ClusterPipeliner> pipeliners_;

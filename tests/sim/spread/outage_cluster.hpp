@@ -1,0 +1,109 @@
+#pragma once
+// A simulated cluster with a queue on all its spread shards, some of which can lose their majority.
+
+#include <algorithm>
+#include <catch2/catch_test_macros.hpp>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "api/node_state.hpp"
+#include "harness/sim/one_peer.hpp"
+#include "integration/spread/spread.hpp"
+#include "peerq/testkit/cluster.hpp"
+
+namespace peerq::test {
+
+/// Every peer votes and has three replicas. Part `i` of the queue "wide" is on the `i`th shard, and peer 0
+/// leads the root. "admin" is an administrator.
+struct OutageCluster {
+  explicit OutageCluster(std::size_t peers = 5)
+      : cluster({.peers = peers, .full_stack = true, .spread = true}), parts(peers) {
+    for (std::size_t peer = 0; peer < peers; ++peer) REQUIRE(cluster.start(peer));
+    run_for(std::chrono::seconds(2));
+    REQUIRE(admin().transfer_leadership(1));
+    REQUIRE(admin().configure_shards({.replicas_per_peer = 3}));
+    REQUIRE(admin().add_user("admin", {.administrator = true}));
+    const Queue wide = admin().create_queue("wide", wide_options()).value();
+    for (const Message& message : one_per_group(40)) {
+      const MessageId id = wide.send(message.body, message.options).value().id;
+      groups.emplace(engine::part_of(id.incarnation), message.options.group_id);
+    }
+    REQUIRE(groups.size() == parts);
+    REQUIRE(wide.purge());
+    run_for(std::chrono::seconds(2));
+    REQUIRE(cluster.leader() == 0);
+  }
+
+  QueueOptions wide_options() const { return spread_over(static_cast<std::uint32_t>(parts)); }
+  Node& admin() { return cluster.node(0); }
+  Queue wide() { return admin().open_queue("wide").value(); }
+  Client connect(std::size_t peer) { return cluster.connect("admin", {peer}).value(); }
+  void run_for(std::chrono::nanoseconds time) { cluster.scheduler().run_for(time); }
+  SteadyTime now() { return cluster.scheduler().now(); }
+
+  /// Chooses two followers of the root that are the majority of a shard. With `has_leader`, one of them leads
+  /// it; otherwise its leader survives.
+  void choose_victims(bool has_leader = true) {
+    const std::vector<ShardSummary> shards = admin().cluster_status().value().shards;
+    for (const ShardSummary& shard : shards) {
+      victims.clear();
+      if (has_leader) victims.push_back(shard.leader - 1);
+      for (const ReplicaSummary& replica : shard.replicas) {
+        if (replica.peer != shard.leader && replica.peer != 1 && victims.size() < 2)
+          victims.push_back(replica.peer - 1);
+      }
+      if (victims.size() == 2 && !is_victim(0)) break;
+    }
+    REQUIRE((victims.size() == 2 && !is_victim(0)));
+    for (std::size_t part = 0; part < parts; ++part) {
+      const auto is_lost = [this](const ReplicaSummary& replica) { return is_victim(replica.peer - 1); };
+      const bool dies = std::ranges::count_if(shards.at(part).replicas, is_lost) == 2;
+      (dies ? dead_group : healthy_group) = groups.at(part);
+      if (dies) dead_shards.push_back(shards[part].id);
+    }
+    REQUIRE(dead_shards.size() < parts);
+  }
+  bool is_victim(std::size_t peer) const { return std::ranges::count(victims, peer) != 0; }
+  std::vector<std::size_t> survivors() const {
+    std::vector<std::size_t> peers;
+    for (std::size_t peer = 0; peer < cluster.size(); ++peer) {
+      if (!is_victim(peer)) peers.push_back(peer);
+    }
+    return peers;
+  }
+  void kill_victims() {
+    for (const std::size_t peer : victims) cluster.kill(peer);
+  }
+  /// Unlike a kill, this ends no connection.
+  void unplug_victims() {
+    for (const std::size_t peer : victims) cut_off(cluster, peer);
+  }
+  void revive_victims() {
+    cluster.heal();
+    for (const std::size_t peer : victims) {
+      if (!cluster.runs(peer)) REQUIRE(cluster.start(peer));
+    }
+  }
+  bool names_dead_shard(const Error& error) const {
+    return std::ranges::any_of(dead_shards, [&error](std::uint32_t shard) {
+      return error.detail.find("shard " + std::to_string(shard) + " has no reachable majority") !=
+             std::string::npos;
+    });
+  }
+
+  testkit::SimCluster cluster;
+  const std::size_t parts;
+  /// A group id for each part of "wide".
+  std::map<std::size_t, std::string> groups;
+  std::vector<std::size_t> victims;
+  std::vector<std::uint32_t> dead_shards;
+  /// Of "wide": a group on a shard that survives the victims, and one on a shard that does not.
+  std::string healthy_group = "0";
+  std::string dead_group = "1";
+};
+
+}  // namespace peerq::test
