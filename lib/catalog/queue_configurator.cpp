@@ -32,13 +32,13 @@ void QueueConfigurator::changed(const RequestPointer& request) {
   const engine::QueueConfig& queue = *request->reply.config;
   std::vector<engine::Configure> targets = std::move(request->reply.to_configure);
   const auto is_it = [&queue](const engine::Configure& target) { return target.config.id == queue.id; };
-  // The queue may exist already while its first creator is still at this point. A second creator only needs
-  // a handle, but a repeated update must reach all parts.
-  const bool is_done =
-      is_usable(queue) && (holds<engine::CreateQueue>(*request) || !parts_.is_pending(queue.id));
-  if (!holds<engine::DeleteQueue>(*request) && std::none_of(targets.begin(), targets.end(), is_it) &&
-      !is_done)
-    targets.push_back({queue, false});
+  const bool is_pending = parts_.is_pending(queue.id);
+  if (holds<engine::CreateQueue>(*request) && is_pending && is_usable(queue)) {
+    std::erase_if(targets, is_it);  // the queue existed, and its caller only needs a handle
+  } else if (!holds<engine::DeleteQueue>(*request) && std::ranges::none_of(targets, is_it) &&
+             (is_pending || !is_usable(queue))) {
+    targets.push_back({queue, false});  // an equal change may still be at this point
+  }
   if (targets.empty()) return context_.results.finish(request);
   changes_[++last_change_] = {request, targets.size()};
   for (const auto& target : targets) configure(target, last_change_);

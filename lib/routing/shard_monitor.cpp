@@ -32,11 +32,11 @@ ShardState state_after(std::chrono::nanoseconds age, bool lacks_majority) {
 bool has_working_leader(const node::QueryRequest& probe) {
   if (probe.error != errc::ok) return false;
   const auto& replicas = probe.answer.shards->shards.front().replicas;
-  const auto is_missing = [](const port::ReplicaView& replica) {
-    return replica.votes && replica.reachability == port::Reachability::unreachable;
+  const auto answers = [](const port::ReplicaView& replica) {
+    return replica.votes && replica.reachability == port::Reachability::reachable;
   };
-  const auto missing = std::ranges::count_if(replicas, is_missing);
-  return missing == 0 || 2 * missing < std::ranges::count_if(replicas, &port::ReplicaView::votes);
+  return 2 * std::ranges::count_if(replicas, answers) >
+         std::ranges::count_if(replicas, &port::ReplicaView::votes);
 }
 
 }  // namespace
@@ -137,11 +137,18 @@ void ShardMonitor::check(const engine::ShardPlace& place, bool is_root_reachable
   if (probes) probe(place.id);
 }
 
+/// The question for the status leaves an idle shard idle, which then takes many seconds to replace a lost
+/// leader. Any other question wakes it, and the calls that would do so are avoiding it.
 void ShardMonitor::probe(ShardId shard) {
-  const auto query = node::make_query({.question = port::Question::shard});
-  query->shard = shard;
-  query->deadline = router_.now() + shard_probe_timeout;
-  query->inline_done = query->is_background = true;
+  const auto make_question = [this, shard](port::Question question) {
+    auto query = node::make_query({.question = question});
+    query->shard = shard;
+    query->deadline = router_.now() + shard_probe_timeout;
+    query->inline_done = query->is_background = true;
+    return query;
+  };
+  router_.send(make_question(port::Question::available));
+  const auto query = make_question(port::Question::shard);
   query->on_done = [self = shared_from_this(), shard](node::Request& ended) {
     self->probed(shard, has_working_leader(ended.get<node::QueryRequest>()));
   };

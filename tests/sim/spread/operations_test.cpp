@@ -1,5 +1,6 @@
 // Every kind of call against a dead shard, a cut link and a degraded peer. The callers are embedded in a
-// peer, or are clients that have connected before the fault or during it.
+// peer, or are clients that have connected before the fault or during it. Simulated disks have no backups;
+// integration/spread/dead_shard.cpp tests those.
 
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
@@ -10,7 +11,6 @@
 #include <utility>
 #include <vector>
 
-#include "api/admin/leader_stores.hpp"
 #include "sim/spread/outage_cluster.hpp"
 
 namespace peerq::test {
@@ -224,10 +224,8 @@ TEST_CASE("while shards are dead, every call works or fails at once and names on
 
   Client client = test.connect(peer);
   const SteadyTime began = test.now();
-  const Error backup = detail::pin_at_leaders(*detail::Access::state(client)).error();
   const Error deletion = client.delete_queue("doomed").error();
-  CAPTURE(backup.text(), deletion.text());
-  CHECK((backup == errc::no_quorum && test.names_dead_shard(backup)));
+  CAPTURE(deletion.text());
   CHECK((deletion == errc::outcome_unknown && test.names_dead_shard(deletion)));
   CHECK(client.open_queue("doomed").error() == errc::queue_not_found);
   CHECK(test.now() - began < 2s);
