@@ -69,15 +69,13 @@ constexpr bool may_follow(Stage from, Stage to) noexcept {
   }
 }
 
-/// `Routing::shard` of a request for spread queues until the router has chosen one shard for it. A request
-/// that is split keeps this value.
+/// `Routing::shard` of a request for spread queues until the router chooses a shard. A split one keeps it.
 inline constexpr ShardId undecided_shard{~std::uint32_t{0}};
 
 /// The approximate size of a small command in a log entry.
 inline constexpr std::size_t command_bytes = 96;
 
-/// Learns that a send waits for capacity, so that a server can go on with the connection's next calls, which
-/// may free that capacity.
+/// Learns that a send waits for capacity, so that a server can read the next calls, which may free some.
 class WaitObserver {
  public:
   virtual ~WaitObserver() = default;
@@ -225,6 +223,8 @@ struct CallResult {
   Error error;
   /// `error` is `corrupt` because of one message, and the shard may still serve the others (S55).
   bool is_message_corrupt = false;
+  /// `error` is that of a spread shard that is down (S85), so a prompt retry is futile.
+  bool is_shard_down = false;
   engine::Reply reply;
   /// If only some parts of a split batch have failed: for each item, the detail of its error code.
   std::vector<std::string> item_details;
@@ -322,14 +322,14 @@ struct SendRequest final : Request, Outgoing {
   }
 
   bool atomic = false;
-  /// Its client resends it if it is refused with other `avoided_parts` (`remote::PartAvoidance`).
+  /// Its client resends it if it is refused with `parts_to_avoid` (`remote::PartAvoidance`).
   bool is_steerable = false;
+  std::uint64_t parts_to_avoid = 0;
   BatchParts<engine::SendItem> parts;
 
   // For `BlockedSenders`.
 
-  /// The capacity that it needs, and the bytes of its first message that needs any. Duplicates need none
-  /// (S17).
+  /// The capacity that it needs, and the bytes of its first message that needs any; duplicates need none.
   engine::Depth needs;
   std::uint64_t first_bytes = 0;
   /// The capacity that is reserved for it while it is pending or proposed.

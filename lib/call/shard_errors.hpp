@@ -2,13 +2,10 @@
 // The errors of calls that need a spread shard which does not answer (S85).
 
 #include <string>
-#include <string_view>
 
 #include "call/request.hpp"
 
 namespace peerq::node {
-
-inline constexpr std::string_view shard_down_text = " has no reachable majority";
 
 /// For a shard that is not known to be down, and may be back at any moment.
 inline Error shard_unavailable(ShardId shard) {
@@ -18,17 +15,8 @@ inline Error shard_unavailable(ShardId shard) {
 
 inline Error shard_down(ShardId shard) {
   const std::string number = std::to_string(shard.value);
-  return {errc::no_quorum, "shard " + number + std::string(shard_down_text) +
-                               "; restart its peers or, if they are lost for good, run peerq cluster "
-                               "recover-shard " +
-                               number};
-}
-
-/// Whether `shard_down` is the cause of the error, so that a prompt retry is futile. The protocol has no code
-/// for this, and errors of other codes quote it.
-inline bool is_caused_by_down_shard(const Error& error) noexcept {
-  return (error == errc::no_quorum || error == errc::outcome_unknown) &&
-         error.detail.find(shard_down_text) != std::string::npos;
+  const std::string remedy = "restart its peers or, if they are lost for good, run peerq cluster recover-shard ";
+  return {errc::no_quorum, "shard " + number + " has no reachable majority; " + remedy + number};
 }
 
 /// Whether the request ends as soon as its shard is down. The node's own requests wait instead, because they
@@ -39,7 +27,7 @@ inline bool fails_if_shard_is_down(const Request& request) noexcept {
 
 /// For a request that is given up after an attempt that may have taken effect.
 inline Error unanswered_change(const Error& cause) {
-  const std::string why = cause.detail.starts_with("shard ") ? " (" + cause.detail + ")" : "";
+  const std::string why = cause.detail.empty() ? "" : " (" + cause.detail + ")";
   return {errc::outcome_unknown, std::string(name_of(cause.code)) + " before the server answered" + why +
                                      "; the operation may have taken effect"};
 }

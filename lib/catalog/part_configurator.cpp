@@ -8,7 +8,6 @@
 #include <utility>
 
 #include "call/retries.hpp"
-#include "call/shard_errors.hpp"
 
 namespace peerq::node {
 namespace {
@@ -62,6 +61,11 @@ bool PartConfigurator::is_being_created(QueueId queue) const {
   return found != jobs_.end() && found->second.is_creation;
 }
 
+bool PartConfigurator::has_down_shard(QueueId queue) const {
+  const auto found = jobs_.find(queue);
+  return found != jobs_.end() && found->second.is_shard_down;
+}
+
 void PartConfigurator::await_creation(QueueId queue, OnConfigured done) {
   PEERQ_ASSERT(is_being_created(queue));
   jobs_.at(queue).lookups.push_back(std::move(done));
@@ -92,6 +96,7 @@ void PartConfigurator::attempt(Job& job) {
   const engine::QueueConfig& queue = job.command.config;
   PEERQ_ASSERT(job.open_calls == 0);
   job.error = {};
+  job.is_shard_down = false;
   const std::vector<std::size_t> missing = unconfirmed_parts(job);
   PEERQ_ASSERT(!missing.empty());
   job.open_calls = missing.size();
@@ -103,8 +108,10 @@ void PartConfigurator::attempt(Job& job) {
       Job& own = jobs_.at(id);
       PEERQ_ASSERT(own.open_calls > 0);
       if (ended.error == errc::ok) own.confirmed[part] = version;
-      if (ended.error != errc::ok && (own.error == errc::ok || own.error == errc::storage_full))
+      if (ended.error != errc::ok && (own.error == errc::ok || own.error == errc::storage_full)) {
         own.error = ended.error;
+        own.is_shard_down = ended.is_shard_down;
+      }
       if (--own.open_calls == 0) attempt_ended(id, version);
     });
   }
@@ -119,7 +126,7 @@ void PartConfigurator::attempt_ended(QueueId queue, std::uint64_t version) {
       job.is_creation = false;  // the other parts must not wait for a silent one
       for (const OnConfigured& done : std::exchange(job.lookups, {})) done({});
     }
-    if (!is_unanswered(job.error) || is_caused_by_down_shard(job.error))
+    if (!is_unanswered(job.error) || job.is_shard_down)
       answer(job, is_deleted ? Error() : job.error);
     job.pause = std::clamp(job.waiting.empty() ? 2 * job.pause : Milliseconds(0), part_retry_pause_min,
                            part_retry_pause_max);

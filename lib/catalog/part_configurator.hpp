@@ -28,6 +28,8 @@ class PartConfigurator {
   /// Whether the queue is new, and its parts are expected to have it soon. Until then, a handle would only
   /// get errors.
   bool is_being_created(QueueId queue) const;
+  /// Whether the last attempt has failed because a shard of the queue is down.
+  bool has_down_shard(QueueId queue) const;
   /// The shards that have yet to confirm the queue's configuration, as the detail of an error.
   std::string describe_pending(QueueId queue) const;
   /// Calls `done` when `is_being_created`, which must hold, ends or a part refuses the queue.
@@ -47,6 +49,7 @@ class PartConfigurator {
     /// The calls of the current attempt that have not ended, and the first error among the others.
     std::size_t open_calls = 0;
     Error error = {};
+    bool is_shard_down = false;
     /// The version that each part has confirmed since `configure`. A retry costs those parts no log entry.
     std::map<std::size_t, std::uint64_t> confirmed = {};
     /// The pause before the last retry.

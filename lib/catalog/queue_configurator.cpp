@@ -46,12 +46,14 @@ void QueueConfigurator::changed(const RequestPointer& request) {
 
 void QueueConfigurator::finish_when_usable(const RequestPointer& lookup, const engine::QueueConfig& queue) {
   changes_[++last_change_] = {lookup, 1};
-  if (parts_.is_being_created(queue.id)) return parts_.await_creation(queue.id, callback_for(last_change_));
+  if (parts_.is_being_created(queue.id)) return parts_.await_creation(queue.id, callback_for(last_change_, queue.id));
   configure({queue, false}, last_change_);
 }
 
-OnConfigured QueueConfigurator::callback_for(std::uint64_t change) {
-  return [this, change](const Error& error) { error == errc::ok ? confirm(change) : fail(change, error); };
+OnConfigured QueueConfigurator::callback_for(std::uint64_t change, QueueId queue) {
+  return [this, change, queue](const Error& error) {
+    error == errc::ok ? confirm(change) : fail(change, error, parts_.has_down_shard(queue));
+  };
 }
 
 /// A remote home learns of the change from its own catalog, even if it is down now.
@@ -60,7 +62,7 @@ void QueueConfigurator::configure(const engine::Configure& command, std::uint64_
     note_configured(catalog_, command.config.id, command.config.version);
     return confirm(change);
   }
-  OnConfigured done = change != 0 ? callback_for(change) : OnConfigured();
+  OnConfigured done = change != 0 ? callback_for(change, command.config.id) : OnConfigured();
   if (!command.config.shards.empty()) {
     if (catalog_.replica.serves || done) parts_.configure(command, std::move(done));
     return;
@@ -76,9 +78,10 @@ void QueueConfigurator::confirm(std::uint64_t change) {
 }
 
 /// The catalog's entry stands, and the next open or leader continues.
-void QueueConfigurator::fail(std::uint64_t change, const Error& error) {
+void QueueConfigurator::fail(std::uint64_t change, const Error& error, bool is_shard_down) {
   const auto found = changes_.extract(change);
   if (found.empty()) return;
+  found.mapped().request->is_shard_down = is_shard_down;
   if (const RequestPointer& request = found.mapped().request; request->kind == Kind::query)
     return context_.results.finish(request, error.happened() == Happened::unknown ? errc::no_quorum : error);
   const Error unknown(errc::outcome_unknown,

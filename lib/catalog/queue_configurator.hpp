@@ -58,9 +58,9 @@ class QueueConfigurator {
 
   /// `change` is a key of `changes_`, or 0 if nobody waits.
   void configure(const engine::Configure& command, std::uint64_t change);
-  OnConfigured callback_for(std::uint64_t change);
+  OnConfigured callback_for(std::uint64_t change, QueueId queue);
   void confirm(std::uint64_t change);
-  void fail(std::uint64_t change, const Error& error);
+  void fail(std::uint64_t change, const Error& error, bool is_shard_down = false);
 
   Context& context_;
   ShardRunner& catalog_;

@@ -234,8 +234,10 @@ void Router::send(RequestPointer request, Caller caller) {
   if (!engine::is_spread(shard)) return root_->submit(std::move(request), caller);
   // The local replica may answer these two without a leader.
   const bool needs_leader = !request->stale_ok && !request->is_forwarded;
-  if (needs_leader && monitor_->is_down(shard) && node::fails_if_shard_is_down(*request))
+  if (needs_leader && monitor_->is_down(shard) && node::fails_if_shard_is_down(*request)) {
+    request->is_shard_down = true;
     return end(request, node::shard_down(shard));
+  }
   if (const auto route = route_to(shard)) return route->submit(std::move(request), caller);
   std::unique_lock lock(mutex_);
   const errc code = forwarding_ ? errc::no_quorum : errc::closed;

@@ -24,6 +24,7 @@ void give_up_proposed(node::ShardRunner& shard, const Error& error) {
   if (shard.replica.serves) return;
   shard.replica.log.visit_open([&](const RequestPointer& request) {
     if (request->deadline == SteadyTime::never() || !node::fails_if_shard_is_down(*request)) return;
+    request->is_shard_down = true;
     if (!request->cancelled) request->keeps_leases = node::is_repeatable(*request);
     shard.services.context.results.finish(
         request, node::may_change(*request) ? node::unanswered_change(error) : error);

@@ -10,7 +10,6 @@
 
 #include "api/deadline.hpp"
 #include "call/retries.hpp"
-#include "call/shard_errors.hpp"
 #include "cluster/shard_recovery.hpp"
 
 namespace peerq::detail {
@@ -120,7 +119,7 @@ class LeaderStore final : public port::PinnedStore {
       const auto request = request_for(ask);
       service_.call(request, service_.call_timeout());
       if (request->error == errc::ok) return std::move(*request->answer.backup);
-      if (node::is_caused_by_down_shard(request->error)) return request->error;
+      if (request->is_shard_down) return request->error;
       if (!node::is_unanswered(request->error)) return named(request->error);
       if (auto listed = root_ != nullptr ? root_->check_listed(shard_) : Result<void>(); !listed)
         return std::move(listed).error();

@@ -248,7 +248,7 @@ std::vector<std::shared_ptr<node::SettleRequest>> CallDispatcher::on_answer(Pend
     if (!is_repeatable_by_caller(*call.request) && !call.is_deleting_receive() &&
         answer.proofs.size() == grants.size())
       releases = releases_of(grants, answer.proofs, node::shard_for_caller(*call.request), clock_.steady());
-  } else if (is_steered || should_resend(call, answer.error)) {
+  } else if (is_steered || should_resend(call, answer)) {
     enqueue(call);
     return releases;
   } else {
@@ -259,8 +259,9 @@ std::vector<std::shared_ptr<node::SettleRequest>> CallDispatcher::on_answer(Pend
   return releases;
 }
 
-/// Either prepares the call for another attempt, or turns `error` into what the caller is to see.
-bool CallDispatcher::should_resend(PendingCall& call, Error& error) {
+/// Either prepares the call for another attempt, or turns the answer's error into what the caller is to see.
+bool CallDispatcher::should_resend(PendingCall& call, port::Answer& answer) {
+  Error& error = answer.error;
   if (error.code == errc::ok) return false;
   const bool is_cancelled = call.cancel_code != errc::ok;
   if (call.is_recalled && !is_cancelled && error.code == errc::cancelled) {
@@ -269,7 +270,7 @@ bool CallDispatcher::should_resend(PendingCall& call, Error& error) {
   }
   // These two come from the root's leader, which would answer a retry in the same way.
   const bool is_final = is_refused_for_majority(*call.request, error) ||
-                        (node::is_for_node(*call.request) && node::is_caused_by_down_shard(error));
+                        (node::is_for_node(*call.request) && reports_shard_down(*call.request, error, answer.reply));
   if (config_.forwards && !is_final) {
     const bool retries = backoff_.should_retry(call, error.code, clock_.steady());
     timer_.fire_by(backoff_.next_deadline());
@@ -326,8 +327,16 @@ void CallDispatcher::give_up(const Error& error, node::Done& done) {
   calls_.for_each([&](PendingCall& call) {
     if (call.is_abandoned || !node::fails_if_shard_is_down(*call.request)) return;
     const bool keeps_order = node::sends_messages(*call.request) && !call.request->is_unordered;
-    if (!keeps_order || !(call.sent || call.sent_before)) calls_.fail_unanswered(call, error, done);
+    if (keeps_order && (call.sent || call.sent_before)) return;
+    call.request->is_shard_down = true;
+    fail_forwarded(call, error, done);
   });
+}
+
+/// As `CallTable::fail_unanswered`, but keeps the detail, which names the shard or the home.
+void CallDispatcher::fail_forwarded(PendingCall& call, const Error& error, node::Done& done) {
+  const bool may_be_applied = (call.sent || call.sent_before) && node::may_change(*call.request);
+  calls_.fail(call, may_be_applied ? node::unanswered_change(error) : error, done);
 }
 
 node::Done CallDispatcher::withdraw() {
@@ -370,7 +379,7 @@ void CallDispatcher::expire(SteadyTime now, const Error& error, node::Done& done
     if (const SteadyTime at = expires_at(call); at > now) {
       next_expiry_ = std::min(next_expiry_, at);
     } else if (config_.forwards) {
-      calls_.fail_unanswered(call, forwarding_timeout(call, config_), done);
+      fail_forwarded(call, forwarding_timeout(call, config_), done);
     } else {
       calls_.fail_unanswered(call, error, done);
     }

@@ -116,7 +116,8 @@ class CallDispatcher {
   void take_front(std::deque<std::uint64_t>& queue, const ClientLink& link, CallBatch& batch,
                   node::Done& done);
   Error check_features(const PendingCall& call, const ClientLink& link) const;
-  bool should_resend(PendingCall& call, Error& error);
+  bool should_resend(PendingCall& call, port::Answer& answer);
+  void fail_forwarded(PendingCall& call, const Error& error, node::Done& done);
   SteadyTime expires_at(const PendingCall& call) const;
 
   const ClientConfig& config_;

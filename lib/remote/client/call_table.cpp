@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "call/retries.hpp"
-#include "call/shard_errors.hpp"
 
 namespace peerq::remote {
 
@@ -90,8 +89,11 @@ void CallTable::fail(PendingCall& call, Error error, node::Done& done) {
 }
 
 void CallTable::fail_unanswered(PendingCall& call, Error error, node::Done& done) {
-  if ((call.sent || call.sent_before) && node::may_change(*call.request))
-    error = node::unanswered_change(error);
+  if ((call.sent || call.sent_before) && node::may_change(*call.request)) {
+    error = {errc::outcome_unknown,
+             std::string(name_of(error.code))
+                 .append(" before the server answered; the operation may have taken effect")};
+  }
   fail(call, std::move(error), done);
 }
 

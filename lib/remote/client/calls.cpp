@@ -122,8 +122,7 @@ port::Call call_of(const Request& request, std::uint64_t number, SteadyTime now,
   }
   call.body = engine::Command{node::origin_of(request), request.command()};
   call.proofs = proofs;
-  call.expected_version =
-      request.kind == node::Kind::send ? request.avoided_parts : request.condition.expected_version;
+  call.expected_version = encode_expected_version(request);
   call.in_order = request.in_order;
   call.repeated = request.condition.repeated;
   call.first_sent_at = time.to_server(request.condition.first_sent_at);

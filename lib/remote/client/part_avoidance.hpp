@@ -12,6 +12,7 @@
 #include <map>
 
 #include "remote/client/call_table.hpp"
+#include "remote/encodings.hpp"
 
 namespace peerq::remote {
 
@@ -34,9 +35,8 @@ class PartAvoidance {
   /// with higher numbers, and is not refused again.
   bool take_refusal(PendingCall& call, const port::Answer& answer, SteadyTime now) {
     node::Request& send = *call.request;
-    const std::uint64_t parts = answer.reply.count;
-    if (answer.error != errc::no_quorum || parts == 0 || !send.in_order || call.cancel_code != errc::ok)
-      return false;
+    const std::uint64_t parts = parts_to_avoid_in(send, answer);
+    if (parts == 0 || !send.in_order || call.cancel_code != errc::ok) return false;
     recent_[send.queue] = {parts, now + memory};
     if (!call.sent_before) send.avoided_parts = parts;
     send.in_order = call.sent = false;

@@ -237,7 +237,7 @@ void route_send(Router& router, RequestPointer request, const engine::QueueConfi
                                    : KeylessParts(queue, divisible, *part_for_item(queue, *keyed));
   send.avoided_parts = 0;  // the shards do not need them
   if (const std::uint64_t avoided = send.is_unordered ? parts_to_avoid(router, send, queue, keyless) : 0) {
-    send.reply.count = avoided;
+    send.parts_to_avoid = avoided;
     const auto part = static_cast<std::size_t>(std::countr_zero(avoided & keyless.all()));
     return router.end(request, router.monitor().error_for(queue.shards[part]));
   }

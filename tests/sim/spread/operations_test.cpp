@@ -257,7 +257,8 @@ TEST_CASE("a cut link to the root's leader fails no call at a third peer (S49, S
 }
 
 TEST_CASE("while one peer's disk is slow or full, no call fails (S85)", "[heavy]") {
-  OutageCluster test(3);
+  // A simulated sync holds up those in progress, so a healthy disk must take no time.
+  OutageCluster test(3, {.log_sync = {0ms, 0ms}});
   const bool is_full = GENERATE(false, true);
   const std::size_t degraded = GENERATE(0U, 1U);
   CAPTURE(is_full, degraded);

@@ -20,8 +20,8 @@ namespace peerq::test {
 /// Every peer votes and has three replicas. Part `i` of the queue "wide" is on the `i`th shard, and peer 0
 /// leads the root. "admin" is an administrator.
 struct OutageCluster {
-  explicit OutageCluster(std::size_t peers = 5)
-      : cluster({.peers = peers, .full_stack = true, .spread = true}), parts(peers) {
+  explicit OutageCluster(std::size_t peers = 5, const testkit::SimDiskOptions& disk = {})
+      : cluster({.peers = peers, .disk = disk, .full_stack = true, .spread = true}), parts(peers) {
     for (std::size_t peer = 0; peer < peers; ++peer) REQUIRE(cluster.start(peer));
     run_for(std::chrono::seconds(2));
     REQUIRE(admin().transfer_leadership(1));
