@@ -15,7 +15,8 @@ inline Error shard_unavailable(ShardId shard) {
 
 inline Error shard_down(ShardId shard) {
   const std::string number = std::to_string(shard.value);
-  const std::string remedy = "restart its peers or, if they are lost for good, run peerq cluster recover-shard ";
+  const std::string remedy =
+      "restart its peers or, if they are lost for good, run peerq cluster recover-shard ";
   return {errc::no_quorum, "shard " + number + " has no reachable majority; " + remedy + number};
 }
 

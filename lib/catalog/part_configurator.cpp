@@ -126,8 +126,7 @@ void PartConfigurator::attempt_ended(QueueId queue, std::uint64_t version) {
       job.is_creation = false;  // the other parts must not wait for a silent one
       for (const OnConfigured& done : std::exchange(job.lookups, {})) done({});
     }
-    if (!is_unanswered(job.error) || job.is_shard_down)
-      answer(job, is_deleted ? Error() : job.error);
+    if (!is_unanswered(job.error) || job.is_shard_down) answer(job, is_deleted ? Error() : job.error);
     job.pause = std::clamp(job.waiting.empty() ? 2 * job.pause : Milliseconds(0), part_retry_pause_min,
                            part_retry_pause_max);
     retry_at_ = std::min(retry_at_, context_.now + job.pause);

@@ -46,7 +46,8 @@ void QueueConfigurator::changed(const RequestPointer& request) {
 
 void QueueConfigurator::finish_when_usable(const RequestPointer& lookup, const engine::QueueConfig& queue) {
   changes_[++last_change_] = {lookup, 1};
-  if (parts_.is_being_created(queue.id)) return parts_.await_creation(queue.id, callback_for(last_change_, queue.id));
+  if (parts_.is_being_created(queue.id))
+    return parts_.await_creation(queue.id, callback_for(last_change_, queue.id));
   configure({queue, false}, last_change_);
 }
 

@@ -269,8 +269,9 @@ bool CallDispatcher::should_resend(PendingCall& call, port::Answer& answer) {
     return true;
   }
   // These two come from the root's leader, which would answer a retry in the same way.
-  const bool is_final = is_refused_for_majority(*call.request, error) ||
-                        (node::is_for_node(*call.request) && reports_shard_down(*call.request, error, answer.reply));
+  const bool is_final =
+      is_refused_for_majority(*call.request, error) ||
+      (node::is_for_node(*call.request) && reports_shard_down(*call.request, error, answer.reply));
   if (config_.forwards && !is_final) {
     const bool retries = backoff_.should_retry(call, error.code, clock_.steady());
     timer_.fire_by(backoff_.next_deadline());
