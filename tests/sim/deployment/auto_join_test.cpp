@@ -76,7 +76,7 @@ void require_one_cluster(const SimInstances& instances) {
 void take_random_step(SimInstances& instances, const std::function<bool(std::size_t)>& may_wipe) {
   testkit::SimScheduler& random = instances.scheduler();
   const std::size_t instance = random.below(instances.size());
-  switch (random.below(10)) {
+  switch (random.below(11)) {
     case 0: instances.kill(instance); break;
     case 1: instances.isolate(instance); break;
     case 2:
@@ -92,6 +92,12 @@ void take_random_step(SimInstances& instances, const std::function<bool(std::siz
     case 6:
       instances.network().heal();
       for (std::size_t i = 0; i < instances.size(); ++i) instances.start(i);
+      break;
+    case 7:  // The peer that creates clusters is alone and empty for long enough to do so.
+      instances.isolate(0);
+      if (may_wipe(0)) instances.wipe(0);
+      instances.start(0);
+      instances.run_for(6s);
       break;
     default: instances.start(instance);
   }
