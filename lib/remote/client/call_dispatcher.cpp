@@ -99,6 +99,16 @@ Error check_access_key_call(const Request& request, const ClientLink& link, cons
                                      "; use tls://, or set insecure"};
 }
 
+/// Whether the root's leader has said why it cannot complete a change. A retry would only hide the reason.
+bool is_leaders_verdict(const Request& request, const port::Answer& answer, SteadyTime now) {
+  // A server's deadline is at most this much earlier than the caller's.
+  constexpr auto deadline_margin = std::chrono::milliseconds(100);
+  if (!node::is_for_node(request)) return false;
+  return is_refused_for_majority(request, answer.error) ||
+         reports_shard_down(request, answer.error, answer.reply) ||
+         (answer.error == errc::outcome_unknown && request.deadline <= now + deadline_margin);
+}
+
 /// The error of a forwarded call whose deadline has passed.
 Error forwarding_timeout(const PendingCall& call, const ClientConfig& config) {
   if (!call.sent) return {errc::no_quorum, config.no_quorum_detail};
@@ -268,10 +278,7 @@ bool CallDispatcher::should_resend(PendingCall& call, port::Answer& answer) {
     call.is_recalled = call.sent = false;
     return true;
   }
-  // These two come from the root's leader, which would answer a retry in the same way.
-  const bool is_final =
-      is_refused_for_majority(*call.request, error) ||
-      (node::is_for_node(*call.request) && reports_shard_down(*call.request, error, answer.reply));
+  const bool is_final = is_leaders_verdict(*call.request, answer, clock_.steady());
   if (config_.forwards && !is_final) {
     const bool retries = backoff_.should_retry(call, error.code, clock_.steady());
     timer_.fire_by(backoff_.next_deadline());

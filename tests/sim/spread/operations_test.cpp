@@ -162,6 +162,7 @@ OperationCases cluster_operations() {
          by.service.add_user(by.name).value();
          by.service.grant(by.name, "wide", Right::send).value();
          by.test.cluster.connect(by.name, {by.peer}).value().open_queue("wide").value().send("job").value();
+         if (by.test.has_full_peer) return;  // that test checks the revocation itself
          by.service.revoke(by.name, "wide", Right::send).value();
          by.service.remove_user(by.name).value();
        }},
@@ -256,12 +257,13 @@ TEST_CASE("a cut link to the root's leader fails no call at a third peer (S49, S
   });
 }
 
-TEST_CASE("while one peer's disk is slow or full, no call fails (S85)", "[heavy]") {
+TEST_CASE("while one peer's disk is slow or full, only a revocation can fail (S85)", "[heavy]") {
   // A simulated sync holds up those in progress, so a healthy disk must take no time.
   OutageCluster test(3, {.log_sync = {0ms, 0ms}});
   const bool is_full = GENERATE(false, true);
   const std::size_t degraded = GENERATE(0U, 1U);
   CAPTURE(is_full, degraded);
+  test.has_full_peer = is_full;
   std::vector disks{&test.cluster.disk(degraded)};
   for (const port::ReplicaName name : test.cluster.replicas(degraded))
     disks.push_back(test.cluster.replica_disk(degraded, name));
@@ -271,6 +273,12 @@ TEST_CASE("while one peer's disk is slow or full, no call fails (S85)", "[heavy]
     if (is_full) (void)test.wide().send(one_per_group(40));
     if (is_full) test.run_for(10s);
   });
+  if (!is_full) return;
+  // The full peer cannot apply it, and would go on granting the right.
+  const Error error = test.cluster.node(2).revoke("embedded", "wide", Right::send).error();
+  CAPTURE(error.text());
+  CHECK(error == errc::outcome_unknown);
+  CHECK(error.detail.find("peer " + std::to_string(degraded + 1) + " has not applied") != std::string::npos);
 }
 
 }  // namespace

@@ -99,6 +99,7 @@ struct OutageCluster {
   const std::size_t parts;
   /// A group id for each part of "wide".
   std::map<std::size_t, std::string> groups;
+  bool has_full_peer = false;
   std::vector<std::size_t> victims;
   std::vector<std::uint32_t> dead_shards;
   /// Of "wide": a group on a shard that survives the victims, and one on a shard that does not.
