@@ -529,7 +529,8 @@ inline bool is_shard_recovery(const CommandBody& body) noexcept {
 /// Whether a version without zones and reserve voters would misread the command.
 inline bool concerns_zones(const CommandBody& body) noexcept {
   const auto* change = std::get_if<ChangeMembers>(&body);
-  return change != nullptr && (change->is_reserve || change->verb > MemberVerb::begin);
+  return change != nullptr &&
+         (change->is_reserve || !change->zone.empty() || change->verb > MemberVerb::begin);
 }
 
 /// The lowest entry version under which these commands follow the current rules.

@@ -4,8 +4,6 @@
 
 #include <string>
 
-#include <string>
-
 #include "peerq/base/ids.hpp"
 #include "peerq/engine/rows/rows.hpp"
 
