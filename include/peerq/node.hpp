@@ -81,7 +81,7 @@ class PEERQ_API Node : public QueueService {
   /// member; close the node then. Several peers may leave at once, and repeating the call changes nothing.
   /// **Errors** timeout: the detail says whether the removal is recorded, and so continues; in_use: it is the
   /// home of an `interval` or `memory` queue; not_supported: this is a single node; invalid_argument: no
-  /// voter would remain; closed.
+  /// voter would remain; peer_rejected: the others reject this peer, but it knows of no removal; closed.
   /// **Thread** blocks; do not call it from a handler.
   Result<void> leave_cluster(Milliseconds timeout = std::chrono::hours(1));
 

@@ -56,16 +56,24 @@ Error request_removal(detail::NodeState& state, const ClusterStatus& status, Mil
 }  // namespace
 
 /// The leader drops a reachable peer from its log only when no shard has a replica there. The peer itself may
-/// never receive that entry, and learns of it by being refused.
+/// never receive that entry, and learns of it by being refused. A refusal alone proves nothing, because a
+/// wrong key causes one too.
 Result<void> Node::leave_cluster(Milliseconds timeout) {
   auto status = cluster_status();
   if (!status) return std::move(status).error();
   node::Service& core = state_->core();
   const SteadyTime deadline = detail::deadline_after(core.clock().steady(), timeout);
   Error obstacle = errc::no_quorum;
-  while (!core.is_outsider() || !core.was_member()) {
+  for (;;) {
     const auto self = std::ranges::find(status->peers, true, &PeerStatus::is_this);
-    if (self != status->peers.end() && self->stage == PeerStage::leaving) obstacle = {};
+    const bool is_listed = self != status->peers.end();
+    if (is_listed && self->stage == PeerStage::leaving) obstacle = {};
+    if (core.is_outsider() && core.was_member()) {
+      if (obstacle == errc::ok || !is_listed) return {};
+      return Error(errc::peer_rejected,
+                   "the other peers reject this one, but its removal is not confirmed; keep its directory "
+                   "until the cluster status of another peer no longer lists it");
+    }
     const auto left = std::chrono::duration_cast<Milliseconds>(deadline - core.clock().steady());
     if (left <= Milliseconds(0)) {
       return Error(errc::timeout, obstacle == errc::ok
@@ -85,7 +93,6 @@ Result<void> Node::leave_cluster(Milliseconds timeout) {
       return std::move(current).error();
     }
   }
-  return {};
 }
 
 }  // namespace peerq

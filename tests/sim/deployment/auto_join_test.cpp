@@ -242,6 +242,20 @@ TEST_CASE("auto join: voters leave until only one is left, which may not") {
   CHECK(instances.node(0)->leave_cluster(60s).error() == errc::invalid_argument);
 }
 
+TEST_CASE("auto join: a peer that is rejected for its key has not left") {
+  SimInstances instances(6, 3);
+  start_and_settle(instances, 3);
+  instances.kill(2);
+  instances.options(2).key_file = instances.make_key("other");
+  instances.start(2);
+  instances.run_for(10s);
+  REQUIRE(instances.node(2) != nullptr);
+  const auto left = instances.node(2)->leave_cluster(20s);
+  REQUIRE_FALSE(left);
+  CHECK(left.error() == errc::peer_rejected);
+  CHECK(instances.node(0)->cluster_status().value().peers.size() == 3);
+}
+
 TEST_CASE("auto join: an instance with another key or another's address changes no member") {
   SimInstances instances(5, 5);
   start_and_settle(instances, 4);

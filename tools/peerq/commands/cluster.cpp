@@ -320,18 +320,14 @@ void request_leave(const Common& common, PeerRequest& wanted) {
 void leave(const Common& common, PeerRequest wanted) {
   if (common.servers.size() != 1 || !common.directory.empty())
     refuse_usage("cluster leave needs exactly one --server: the peer that is to leave");
+  request_leave(common, wanted);
   try {
-    request_leave(common, wanted);
     wait_until_done(common, wanted);
   } catch (const Failure& failure) {
-    if (failure.error != errc::peer_rejected ||
-        failure.error.detail.find("no longer a member") == std::string::npos)
-      throw;
+    if (!has_left(failure.error, wanted)) throw;
   }
-  Json result{{"leave", wanted.leaver ? wanted.leaver->address : common.servers.front()}};
-  if (wanted.leaver) result["peer_id"] = wanted.leaver->id;
-  say(common, result["leave"].get<std::string>() + " has left the cluster; stop it and delete its directory",
-      result);
+  const Json result{{"leave", wanted.leaver->address}, {"peer_id", wanted.leaver->id}};
+  say(common, wanted.leaver->address + " has left the cluster; stop it and delete its directory", result);
 }
 
 void add_leave(CLI::App& cluster, const Common& common) {
