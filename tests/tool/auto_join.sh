@@ -35,7 +35,7 @@ lifecycle() {
   expect 0 '' at d queue delete cache
   expect 0 "shm://$work/d has left the cluster" at d cluster leave
   soon 0 '^3$' sh -c "'$tool' --server 'shm://$work/a' --json cluster status | wc -l"
-  expect 3 'no longer a member' at d cluster leave
+  expect 4 'no longer a member' at d cluster leave
   expect 0 first at a receive events --wait 30s
 }
 
