@@ -24,6 +24,13 @@ constexpr std::size_t max_call_threads = 64;
 constexpr std::size_t max_password_threads = 2;
 constexpr std::size_t max_response_threads = 4;
 
+HttpOptions normalized(HttpOptions options) {
+  while (options.public_url.ends_with('/')) options.public_url.pop_back();
+  return options;
+}
+
+}  // namespace
+
 /// Writes to the node's log. Keeps the first lines until there is a node.
 class NodeLog final : public Observer {
  public:
@@ -79,13 +86,6 @@ class StartupHandler final : public Handler {
   std::mutex mutex_;
   Readiness readiness_{.alive = true, .reason = "the node is starting"};
 };
-
-HttpOptions normalized(HttpOptions options) {
-  while (options.public_url.ends_with('/')) options.public_url.pop_back();
-  return options;
-}
-
-}  // namespace
 
 class Module {
  public:

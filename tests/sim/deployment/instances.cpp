@@ -15,8 +15,6 @@
 
 namespace peerq::test {
 
-namespace {
-
 /// A simulated executor with a coroutine, whose waits return control to the test.
 class OpeningExecutor final : public port::Executor {
  public:
@@ -97,8 +95,6 @@ class InstanceLog final : public Observer {
  private:
   const testkit::SimScheduler& scheduler_;
 };
-
-}  // namespace
 
 struct SimInstances::Process {
   /// Must outlive the store.
