@@ -49,7 +49,9 @@ engine::Configure part_configuration(const engine::Configure& queue, std::size_t
 }
 
 void PartConfigurator::configure(const engine::Configure& command, OnConfigured done) {
-  Job& job = jobs_.try_emplace(command.config.id, Job{command, command.config.version == 1}).first->second;
+  // A configuration that no caller has asked for follows a recovery or a crash, so a part may lack the queue.
+  const bool is_creation = command.config.version == 1 || !done;
+  Job& job = jobs_.try_emplace(command.config.id, Job{command, is_creation}).first->second;
   if (command.config.version > job.command.config.version) job.command = command;
   job.confirmed.clear();
   if (done) job.waiting.push_back(std::move(done));
