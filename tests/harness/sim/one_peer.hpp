@@ -26,4 +26,11 @@ inline void cut_off(testkit::SimCluster& cluster, std::size_t peer) {
   }
 }
 
+/// For `SimCluster::drop_messages`.
+inline testkit::SimCluster::Filter catalog_messages_to(std::size_t peer) {
+  return [peer](std::size_t, std::size_t to, const port::PeerEnvelope& message) {
+    return to == peer && message.shard == catalog_shard;
+  };
+}
+
 }  // namespace peerq::test

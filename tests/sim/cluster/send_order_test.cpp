@@ -157,7 +157,7 @@ TEST_CASE("a former leader forwards no send until it knows the outcome of those 
 }
 
 TEST_CASE("a partitioned leader forwards a user's sends in order (S61)") {
-  // The seed decides whether the catalog or the data shard steps down first, and how long before the other.
+  // With an even seed the catalog steps down before the data shard.
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
     INFO("seed " << seed);
     Scene scene(seed);
@@ -166,8 +166,10 @@ TEST_CASE("a partitioned leader forwards a user's sends in order (S61)") {
     REQUIRE(scene.cluster.node(scene.first).add_user("ann", {.administrator = true}));
     const PrincipalId ann = core->local_node().root()->store().catalog().user("ann")->row.principal;
     const Queue queue = *scene.world.queue(scene.first, "orders", 30s);
-    scheduler.run_for(seed * 17ms);
+    if (seed % 2 == 0) scene.cluster.drop_messages(test::catalog_messages_to(scene.first));
+    scheduler.run_for(seed * 13ms);
     test::cut_off(scene.cluster, scene.first);
+    scene.cluster.drop_messages({});
     constexpr std::size_t sends = 150;
     for (std::size_t i = 0; i < sends; ++i) {
       const auto send = test::made_send(queue, body_of(scene.first, i));
