@@ -1,4 +1,4 @@
-// A peer with a slow or nearly full disk or a cut link, in virtual time: who leads, how the work goes on, and
+// A peer with a slow or nearly full disk or a cut link, in virtual time: the choice of leader, progress, and
 // what the status, the log and the metrics say.
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>
