@@ -6,6 +6,7 @@
 #include "peerq/client.hpp"
 #include "peerq/server.hpp"
 #include "peerq/transports/inproc.hpp"
+#include "transports/shm/outbox.hpp"
 
 namespace peerq::test {
 namespace {
@@ -45,6 +46,19 @@ TEST_CASE("allocations: the calls of a client over tcp end") {
 
 TEST_CASE("allocations: the calls of a client over shm end") {
   CHECK(sweep_allocations([](auto& trial) { use_client(trial, "shm://"); }, 1, 30) == "");
+}
+
+TEST_CASE("allocations: ending a shm connection needs no memory") {
+  shm::Outbox outbox({}, [] {});
+  const SharedBytes frame = SharedBytes::copy(as_bytes(std::string_view("unsent")));
+  REQUIRE(outbox.send(std::span(&frame, 1)).has_value());
+  const bool has_ended = AllocationTrial::attempt([&outbox] {
+    const FailingAllocations failing(0, FailingAllocations::all);
+    outbox.end();
+    outbox.close();
+  });
+  CHECK(has_ended);
+  CHECK(outbox.unsent_bytes() == 0);
 }
 
 TEST_CASE("allocations: the calls of a client over inproc end") {

@@ -165,16 +165,15 @@ void Outbox::fail(Error why) {
   news_ |= failed;
 }
 
+/// After the end it allocates nothing: destructors call it, and a connection must never stay half ended.
 void Outbox::settle(Lock& lock) {
-  std::optional<std::array<std::deque<Frame>, 2>> dropped;
   std::shared_ptr<const Wire> unused;
+  bool drops_frames = false;
   if (is_ended_) {
     news_ = nothing;
     unsent_ = 0;
-    if (!pen_is_taken_) {
-      dropped.emplace();
-      dropped->front().swap(going_);
-      dropped->back().swap(waiting_);
+    drops_frames = !std::exchange(pen_is_taken_, true);  // for good, so that nobody else touches the frames
+    if (drops_frames) {
       ring_.reset();
       unused.swap(wire_);
     }
@@ -187,6 +186,10 @@ void Outbox::settle(Lock& lock) {
   }
   const unsigned news = std::exchange(news_, nothing);
   lock.unlock();
+  if (drops_frames) {
+    going_.clear();
+    waiting_.clear();
+  }
   if (news != nothing && told_.fetch_or(news) == nothing) call_();
 }
 
