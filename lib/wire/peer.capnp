@@ -15,6 +15,15 @@ struct PeerLogin {
   peer @3 :UInt64;
 }
 
+# The PeerLogin of a peer that joins without an administrator.
+struct JoiningLogin {
+  method @0 :UInt16;
+  user @1 :Text;
+  proof @2 :Data;
+  peer @3 :UInt64;
+  address @4 :Text;
+}
+
 struct PeerWelcome {
   principal @0 :UInt64;
   nowNs @1 :Int64;

@@ -108,6 +108,24 @@ struct GuardedCall {
   firstTry @11 :Bool;
 }
 
+# A GuardedCall for a send that avoids parts of its queue. Only a server with that feature gets one.
+struct SteeredCall {
+  number @0 :UInt64;
+  timeoutMs @1 :Int64;
+  waitMs @2 :Int64;
+  shard @3 :UInt32;
+  seals @4 :List(UInt64);
+  epochs @5 :List(UInt32);
+  expectedVersion @6 :UInt64;
+  repeated @7 :Bool;
+  deadlineNs @8 :Int64;
+  firstSentNs @9 :Int64;
+  inOrder @10 :Bool;
+  firstTry @11 :Bool;
+  # One bit for each part.
+  avoidedParts @12 :UInt64;
+}
+
 struct Ask {
   call @0 :Call;
   # Of Question in port/protocol.hpp.
@@ -122,6 +140,8 @@ struct Ask {
   groupState @8 :UInt8;
   # Whoever is asked answers by its own state, also when another peer serves.
   staleOk @9 :Bool;
+  # Unavailable parts of a spread queue may be left out.
+  allowsPartial @10 :Bool;
 }
 
 struct PageRequest {
@@ -462,6 +482,8 @@ struct BackupAsk {
   shard @12 :UInt32;
   ticket @13 :UInt64;
   offset @14 :UInt64;
+  # It has the same bit as in an Ask.
+  allowsPartial @15 :Bool;
 }
 
 # A ShardsAnswer with the result of such a step.
@@ -479,6 +501,29 @@ struct BackupAnswer {
   cluster @10 :Cluster;
   shards @11 :Shards;
   backup @12 :Backup;
+}
+
+# An answer to a call that has met unavailable spread shards. It starts with the fields of a BackupAnswer.
+struct OutageAnswer {
+  number @0 :UInt64;
+  stampedAtNs @1 :Int64;
+  stampedLeaseUs @2 :Int64;
+  count @3 :UInt64;
+  error @4 :UInt16;
+  skipped @5 :Bool;
+  detail @6 :Text;
+  items @7 :Answer.Items;
+  grants @8 :List(Answer.Grant);
+  shown @9 :Shown;
+  cluster @10 :Cluster;
+  shards @11 :Shards;
+  backup @12 :Backup;
+  # The call has failed because a shard has no majority.
+  shardDown @13 :Bool;
+  # The send was refused, and is to be resent with these `avoidedParts`.
+  partsToAvoid @14 :UInt64;
+  # The shards that a partial answer lacks.
+  missingShards @15 :List(UInt32);
 }
 
 struct Backup {

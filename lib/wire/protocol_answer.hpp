@@ -15,6 +15,10 @@ std::size_t guess_words(const port::Answer& answer) noexcept;
 
 /// Whether the answer has a field that goes into `Shown`.
 bool shows(const port::Answer& answer) noexcept;
+/// Whether it needs the fields of an `OutageAnswer`.
+inline bool reports_outage(const port::Answer& answer) noexcept {
+  return answer.is_shard_down || answer.parts_to_avoid != 0 || !answer.missing_shards.empty();
+}
 
 /// Everything but payloads.
 void write_answer(schema::Answer::Builder to, const port::Answer& answer);

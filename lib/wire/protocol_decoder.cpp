@@ -71,11 +71,12 @@ void read_greeting(schema::Greeting::Reader from, port::Greeting& greeting) {
   read_exactly(from.getCluster(), greeting.cluster.bytes);
 }
 
-void read_login(schema::PeerLogin::Reader from, port::Login& login) {
+void read_login(schema::JoiningLogin::Reader from, port::Login& login) {
   login.method = enumerator(from.getMethod(), port::LoginMethod::peer, "an unknown login method");
   login.user = from_text(from.getUser());
   login.proof = as_text(from_data(from.getProof()));
   login.peer = PeerId(from.getPeer());
+  login.joining_address = from_text(from.getAddress());
 }
 
 void read_members(capnp::List<schema::PeerWelcome::Peer>::Reader from, std::size_t words,
@@ -128,6 +129,7 @@ port::Ask read_ask(schema::Ask::Reader from) {
     ask.group_state = enumerator(from.getGroupState() - 1U, GroupState::paused, "an unknown group state");
   }
   ask.stale_ok = from.getStaleOk();
+  ask.allows_partial = from.getAllowsPartial();
   if (from.hasPage()) read_request(from.getPage(), ask.page);
   return ask;
 }
@@ -230,13 +232,26 @@ port::Pong pong_of(schema::NoLeaderPong::Reader from) {
   return pong;
 }
 
-void read_conditions(schema::GuardedCall::Reader from, port::Call& call) {
+void read_conditions(schema::SteeredCall::Reader from, port::Call& call) {
   call.expected_version = from.getExpectedVersion();
   call.repeated = from.getRepeated();
   call.in_order = from.getInOrder();
   call.is_first_try = from.getFirstTry();
   call.deadline = {from.getDeadlineNs()};
   call.first_sent_at = {from.getFirstSentNs()};
+  call.avoided_parts = from.getAvoidedParts();
+}
+
+/// The fields that the longer forms of an answer add.
+void read_answer_extensions(schema::OutageAnswer::Reader from, std::size_t words, port::Answer& answer) {
+  if (from.hasBackup()) answer.backup = read_backup(from.getBackup());
+  if (from.hasCluster()) read_cluster(from.getCluster(), words, answer.cluster.emplace());
+  if (from.hasCluster() && from.hasShards()) answer.shards = read_shards(from.getShards());
+  answer.is_shard_down = from.getShardDown();
+  answer.parts_to_avoid = from.getPartsToAvoid();
+  const auto missing = from.getMissingShards();
+  require(missing.size() <= limits::partitions_max, "too many missing shards");
+  for (const std::uint32_t shard : missing) answer.missing_shards.push_back(shard);
 }
 
 bool MessageDecoder::read_plain(const Frame& frame) {
@@ -257,7 +272,7 @@ void MessageDecoder::read(const Frame& frame) {
     case FrameKind::greeting:
       return read_greeting(head_alone<schema::Greeting>(head, frame), message_.emplace<port::Greeting>());
     case FrameKind::login:
-      return read_login(head_alone<schema::PeerLogin>(head, frame), message_.emplace<port::Login>());
+      return read_login(head_alone<schema::JoiningLogin>(head, frame), message_.emplace<port::Login>());
     case FrameKind::welcome:
       return read_welcome(head_alone<schema::PeerWelcome>(head, frame), words,
                           message_.emplace<port::Welcome>());
@@ -271,7 +286,7 @@ void MessageDecoder::read(const Frame& frame) {
     case FrameKind::pong: message_ = pong_of(head_alone<schema::NoLeaderPong>(head, frame)); return;
     case FrameKind::call: {
       auto& call = message_.emplace<port::Call>();
-      const auto from = head.root<schema::GuardedCall>();
+      const auto from = head.root<schema::SteeredCall>();
       read_call(from, call);
       read_conditions(from, call);
       return read_command(frame, call);
@@ -294,11 +309,7 @@ void MessageDecoder::read(const Frame& frame) {
       const auto from = head.root<schema::Answer>();
       auto& answer = message_.emplace<port::Answer>();
       read_answer(from, words, frame.rest, answer);
-      const auto more = capnp::toAny(from).as<schema::BackupAnswer>();
-      if (more.hasBackup()) answer.backup = read_backup(more.getBackup());
-      if (more.hasCluster()) read_cluster(more.getCluster(), words, answer.cluster.emplace());
-      if (more.hasCluster() && more.hasShards()) answer.shards = read_shards(more.getShards());
-      return;
+      return read_answer_extensions(capnp::toAny(from).as<schema::OutageAnswer>(), words, answer);
     }
     case FrameKind::words:
       return read_peer_envelopes(head.root<schema::ReplicaWords>(), words, frame.rest,

@@ -1,6 +1,7 @@
 // Frames are written head first, into one buffer with all payloads that are small; large ones are parts of
 // their own, so that nobody copies a body on its way.
 
+#include <capnp/any.h>
 #include <peer.capnp.h>
 #include <protocol.capnp.h>
 
@@ -80,8 +81,19 @@ void write_call(auto to, const port::Call& call) {
   set_each(to.initEpochs(list_size(call.proofs)), call.proofs, [](auto& proof) { return proof.epoch; });
 }
 
+void write_guarded_call(auto to, const port::Call& call) {
+  write_call(to, call);
+  to.setExpectedVersion(call.expected_version);
+  to.setRepeated(call.repeated);
+  to.setInOrder(call.in_order);
+  to.setFirstTry(call.is_first_try);
+  to.setDeadlineNs(call.deadline.ns);
+  to.setFirstSentNs(call.first_sent_at.ns);
+}
+
 std::size_t call_words(const port::Call& call) noexcept {
-  const std::size_t root = is_guarded(call) ? root_words<schema::GuardedCall> : root_words<schema::Call>;
+  std::size_t root = is_guarded(call) ? root_words<schema::GuardedCall> : root_words<schema::Call>;
+  if (call.avoided_parts != 0) root = root_words<schema::SteeredCall>;
   return root + call.proofs.size() + words_of(call.proofs.size() * sizeof(std::uint32_t));
 }
 
@@ -105,6 +117,7 @@ void write_ask(auto to, const port::Ask& ask) {
   if (ask.group_state)
     to.setGroupState(static_cast<std::uint8_t>(static_cast<unsigned>(*ask.group_state) + 1));
   to.setStaleOk(ask.stale_ok);
+  to.setAllowsPartial(ask.allows_partial);
   if (ask.question == port::Question::page) write_request(to.initPage(), ask.page);
 }
 
@@ -118,15 +131,12 @@ std::vector<SharedBytes> encode_command(const port::Call& call, const engine::Co
   FrameBuffer frame(1 + head_words + entry.structure, plan);
   put_prefix(frame.take(1), FrameKind::call, head_words);
   HeadBuilder head(frame.take(head_words));
-  if (is_guarded(call)) {
-    auto guarded = head.initRoot<schema::GuardedCall>();
-    write_call(guarded, call);
-    guarded.setExpectedVersion(call.expected_version);
-    guarded.setRepeated(call.repeated);
-    guarded.setInOrder(call.in_order);
-    guarded.setFirstTry(call.is_first_try);
-    guarded.setDeadlineNs(call.deadline.ns);
-    guarded.setFirstSentNs(call.first_sent_at.ns);
+  if (call.avoided_parts != 0) {
+    auto steered = head.initRoot<schema::SteeredCall>();
+    write_guarded_call(steered, call);
+    steered.setAvoidedParts(call.avoided_parts);
+  } else if (is_guarded(call)) {
+    write_guarded_call(head.initRoot<schema::GuardedCall>(), call);
   } else {
     write_call(head.initRoot<schema::Call>(), call);
   }
@@ -135,6 +145,14 @@ std::vector<SharedBytes> encode_command(const port::Call& call, const engine::Co
                   frame.take(entry.structure));
   for_each_payload(commands, [&](const auto& item) { frame.add(item.payload, item.own); });
   return frame.finish();
+}
+
+void write_outage_answer(schema::OutageAnswer::Builder to, const port::Answer& answer) {
+  write_answer(capnp::toAny(to).as<schema::Answer>(), answer);
+  to.setShardDown(answer.is_shard_down);
+  to.setPartsToAvoid(answer.parts_to_avoid);
+  const auto& missing = answer.missing_shards;
+  if (!missing.empty()) to.setMissingShards(kj::arrayPtr(missing.data(), missing.size()));
 }
 
 void write_login(auto to, const port::Login& login) {
@@ -207,13 +225,16 @@ struct Encoder {
     });
   }
   std::vector<SharedBytes> operator()(const port::Login& login) const {
-    const std::size_t blobs = login.user.size() + login.proof.size();
+    const std::size_t blobs = login.user.size() + login.proof.size() + login.joining_address.size();
     if (login.peer == PeerId())
       return head_only<schema::Login>(FrameKind::login, blobs, [&](auto to) { write_login(to, login); });
-    return head_only<schema::PeerLogin>(FrameKind::login, blobs, [&](auto to) {
+    const auto write = [&](auto to) {
       write_login(to, login);
       to.setPeer(login.peer.value);
-    });
+      if constexpr (requires { to.hasAddress(); }) to.setAddress(to_text(login.joining_address));
+    };
+    return login.joining_address.empty() ? head_only<schema::PeerLogin>(FrameKind::login, blobs, write)
+                                         : head_only<schema::JoiningLogin>(FrameKind::login, blobs, write);
   }
   std::vector<SharedBytes> operator()(const port::Welcome& welcome) const {
     if (!welcome.proof.empty() || !welcome.peers.empty()) return encode_peer_welcome(welcome);
@@ -285,6 +306,8 @@ struct Encoder {
       return answer.shards ? head_only<schema::ShardsAnswer>(FrameKind::answer, blobs, write)
                            : head_only<schema::ClusterAnswer>(FrameKind::answer, blobs, write);
     }
+    if (reports_outage(answer))
+      return with_payloads<schema::OutageAnswer>(FrameKind::answer, answer, write_outage_answer);
     return with_payloads<schema::Answer>(FrameKind::answer, answer, write_answer);
   }
   std::vector<SharedBytes> operator()(const port::PeerEnvelopes& said) const {

@@ -66,6 +66,8 @@ struct Login {
   std::string proof;
   /// Set only with `LoginMethod::peer`.
   PeerId peer = {};
+  /// Set only by a peer that joins without an administrator: its own address.
+  std::string joining_address = {};
 };
 
 struct Welcome {

@@ -82,6 +82,7 @@ struct Ask {
   std::optional<GroupState> group_state{};  ///< groups: only those in this state
   bool stale_ok = false;                    ///< the queried peer answers, however stale its state is
   BackupAsk backup{};
+  bool allows_partial = false;  ///< facts, page, groups: unavailable parts may be left out
 };
 
 /// A request. **Ownership** the views point into the frame, or into memory of the encoder's caller.
@@ -100,6 +101,7 @@ struct Call {
   SteadyTime first_sent_at = {};              ///< catalog change: time of the first attempt; 0 = unknown
   bool in_order = false;                      ///< send: never stored after a later send of its session
   bool is_first_try = false;                  ///< receive: its attempt id has not been used before
+  std::uint64_t avoided_parts = 0;  ///< send: a bit for each part that is not to get messages without a key
 };
 
 /// Cancels a call. The call is still answered, promptly.
@@ -138,6 +140,9 @@ struct Answer {
   std::optional<BackupAnswer> backup;  ///< if set, only this and `number` are transmitted
   /// When each of `configs` was created. Only queries of the catalog set it, and older servers never do.
   std::vector<WallTime> created = {};
+  bool is_shard_down = false;        ///< the call has failed because a spread shard has no majority
+  std::uint64_t parts_to_avoid = 0;  ///< for a refused send: the `avoided_parts` to resend it with
+  std::vector<std::uint32_t> missing_shards = {};  ///< the shards that a partial answer lacks
 };
 
 /// A batch of messages from one peer to another.

@@ -9,6 +9,7 @@
 #include "call/shard_errors.hpp"
 #include "remote/client/calls.hpp"
 #include "remote/encodings.hpp"
+#include "remote/forwarding.hpp"
 #include "remote/releases.hpp"
 
 namespace peerq::remote {
@@ -104,8 +105,7 @@ bool is_leaders_verdict(const Request& request, const port::Answer& answer, Stea
   // A server's deadline is at most this much earlier than the caller's.
   constexpr auto deadline_margin = std::chrono::milliseconds(100);
   if (!node::is_for_node(request)) return false;
-  return is_refused_for_majority(request, answer.error) ||
-         reports_shard_down(request, answer.error, answer.reply) ||
+  return is_refused_for_majority(request, answer.error) || answer.is_shard_down ||
          (answer.error == errc::outcome_unknown && request.deadline <= now + deadline_margin);
 }
 

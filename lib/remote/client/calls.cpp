@@ -36,7 +36,7 @@ port::Ask ask_of(const node::QueryRequest& request) {
   port::Ask ask = request.ask;
   ask.queue = node::is_for_node(request) ? QueueId() : request.queue;
   ask.stale_ok = request.stale_ok;
-  if (request.allows_partial) ask.id = partial_answer_id;
+  ask.allows_partial = request.allows_partial;
   if (ask.question == Question::available) encode_question(request.availability, ask);
   return ask;
 }
@@ -81,6 +81,7 @@ bool take_outcome(Request& request, port::Answer& answer) {
   if (request.reply.items.size() != node::items_of(request)) return false;
   if (auto* receive = request.as<node::ReceiveRequest>()) return take_grants(*receive, answer);
   if (auto* query = request.as<node::QueryRequest>()) {
+    query->missing_shards = std::exchange(answer.missing_shards, {});
     query->answer = std::move(answer);
     return is_complete(query->answer, query->ask.question);
   }
@@ -122,7 +123,8 @@ port::Call call_of(const Request& request, std::uint64_t number, SteadyTime now,
   }
   call.body = engine::Command{node::origin_of(request), request.command()};
   call.proofs = proofs;
-  call.expected_version = encode_expected_version(request);
+  call.expected_version = request.condition.expected_version;
+  call.avoided_parts = request.avoided_parts;
   call.in_order = request.in_order;
   call.repeated = request.condition.repeated;
   call.first_sent_at = time.to_server(request.condition.first_sent_at);
@@ -135,6 +137,7 @@ void take_answer(Request& request, port::Answer&& answer, const ServerTime& time
   request.reply = std::move(answer.reply);
   request.stamped_at = time.to_local(answer.stamped_at);
   request.stamped_lease = answer.stamped_lease;
+  request.is_shard_down = answer.is_shard_down;
   decode_result(request);
   if (auto* transact = request.as<node::TransactRequest>()) name_deleted(*transact);
   if (request.error.code != errc::ok || take_outcome(request, answer)) return;

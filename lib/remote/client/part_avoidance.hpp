@@ -12,7 +12,6 @@
 #include <map>
 
 #include "remote/client/call_table.hpp"
-#include "remote/encodings.hpp"
 
 namespace peerq::remote {
 
@@ -35,7 +34,7 @@ class PartAvoidance {
   /// with higher numbers, and is not refused again.
   bool take_refusal(PendingCall& call, const port::Answer& answer, SteadyTime now) {
     node::Request& send = *call.request;
-    const std::uint64_t parts = parts_to_avoid_in(send, answer);
+    const std::uint64_t parts = answer.parts_to_avoid;
     if (parts == 0 || !send.in_order || call.cancel_code != errc::ok) return false;
     recent_[send.queue] = {parts, now + memory};
     if (!call.sent_before) send.avoided_parts = parts;

@@ -39,8 +39,11 @@ Result<port::Login> PeerAuthenticator::login(const Handshake& handshake, const p
   if (expected == PeerId() ? !known_->has(greeting.peer) : greeting.peer != expected)
     return rejected("the server at this address is " + peer_name(greeting.peer) + ", not the expected peer");
   if (Error error = check_transport(other, greeting.peer); error.code != errc::ok) return error;
-  port::Login login{
-      .method = port::LoginMethod::peer, .user = rules_.joining_address, .proof = {}, .peer = rules_.self};
+  port::Login login{.method = port::LoginMethod::peer,
+                    .user = {},
+                    .proof = {},
+                    .peer = rules_.self,
+                    .joining_address = rules_.joining_address};
   if (needs_key(other)) login.proof = sign(facts(handshake, other, rules_.self), port::PeerSide::dialling);
   return login;
 }

@@ -7,7 +7,6 @@
 #include "call/meters.hpp"
 #include "call/own_payloads.hpp"
 #include "call/reorder_buffer.hpp"
-#include "remote/encodings.hpp"
 #include "remote/forwarding.hpp"
 #include "remote/releases.hpp"
 
@@ -47,7 +46,11 @@ void CallHandler::on_call(const port::Call& call, const SharedBytes& frame, Prin
   if (!made) return send_error(call.number, std::move(made).error());
   const auto& request = *made;
   request->call_number = call.number;
-  decode_routing(call, features_, *request);
+  if (auto* send = request->as<node::SendRequest>();
+      send != nullptr && (features_ & feature_avoided_parts) != 0) {
+    send->avoided_parts = call.avoided_parts;
+    send->is_steerable = send->in_order;
+  }
   if (!is_forwarded) {
     if (meter_ == nullptr) meter_ = node::meter_of(channel_->service().environment().meters.get(), principal);
     node::start_metering(*request, meter_, now);

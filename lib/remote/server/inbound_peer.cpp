@@ -59,7 +59,8 @@ void InboundPeer::on_login(const Handshake& handshake, const port::Login& login)
   const PeerAuthenticator* const authenticator = is_provisional() ? provisional_ : members;
   if (authenticator == nullptr)
     return channel_->refuse({errc::peer_rejected, "this server does not accept connections from peers"});
-  join_request_.is_automatic = is_joining() && authenticator->rules().auto_join && !login.user.empty();
+  join_request_.is_automatic =
+      is_joining() && authenticator->rules().auto_join && !login.joining_address.empty();
   if (!join_request_.is_automatic && !authenticator->known().has(login.peer)) {
     if (is_joining()) {
       return channel_->refuse(
@@ -88,7 +89,7 @@ void InboundPeer::on_login(const Handshake& handshake, const port::Login& login)
 /// For a peer that joins by itself. Its login signs the greeting, so it was running after `members_at_hello_`
 /// was read.
 Result<PeerId> InboundPeer::identify_joining(const Handshake& handshake, const port::Login& login) {
-  const std::string& address = login.user;
+  const std::string& address = login.joining_address;
   if (engine::validate_peer_address(address) != errc::ok || provisional_id(address) != login.peer)
     return Error(errc::peer_rejected, "a joining peer has stated an invalid address");
   const auto predecessor = std::ranges::find(members_at_hello_, address, &port::Server::address);

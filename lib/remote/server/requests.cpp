@@ -350,7 +350,11 @@ RequestPointer query_of(port::Ask ask) {
   const bool has_name = ask.question == Question::find_queue || ask.question == Question::list_queues;
   if (!has_name) ask.name = {};
   if (ask.question == Question::outcome) ask.after = {};
-  return node::make_query(ask);
+  auto query = node::make_query(ask);
+  query->allows_partial =
+      ask.allows_partial &&
+      (ask.question == Question::facts || ask.question == Question::page || ask.question == Question::groups);
+  return query;
 }
 
 void put_grants(const node::ReceiveRequest& request, const CallContext& context, port::Answer& answer) {
@@ -434,6 +438,10 @@ port::Answer answer_of(Request& request, std::uint64_t number, const CallContext
   if (request.kind != Kind::receive || answer.error.code == errc::ok) answer.reply = std::move(request.reply);
   answer.stamped_at = request.stamped_at;
   answer.stamped_lease = request.stamped_lease;
+  answer.is_shard_down = request.is_shard_down && (request.kind == Kind::command || query != nullptr);
+  if (const auto* send = request.as<node::SendRequest>(); send != nullptr && answer.error == errc::no_quorum)
+    answer.parts_to_avoid = send->parts_to_avoid;
+  if (query != nullptr && answer.error == errc::ok) answer.missing_shards = query->missing_shards;
   encode_result(request, answer);
   if (answer.error.code != errc::ok) return answer;
   if (const auto* receive = request.as<node::ReceiveRequest>()) {

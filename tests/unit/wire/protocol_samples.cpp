@@ -71,7 +71,7 @@ PEERQ_FIELDS(port::ClusterView, a, b, c, d, e)
 
 /// Without what only peers say: golden frames are older.
 auto fields_of(auto& login, port::Login*) {
-  auto& [method, user, proof, peer] = login;
+  auto& [method, user, proof, peer, joining_address] = login;
   return std::tie(method, user, proof);
 }
 auto fields_of(auto& welcome, port::Welcome*) {
@@ -83,16 +83,17 @@ auto fields_of(auto& pong, port::Pong*) {
   return std::tie(number, now);
 }
 
-/// Without the step of a backup, which only one question has.
+/// Without the step of a backup, which only one question has, and the fields of extended_heads_test.cpp.
 auto fields_of(auto& ask, port::Ask*) {
-  auto& [a, b, c, d, e, f, g, h, i, backup] = ask;
+  auto& [a, b, c, d, e, f, g, h, i, backup, allows_partial] = ask;
   return std::tie(a, b, c, d, e, f, g, h, i);
 }
 
 /// The status of the cluster and the result of a backup step are sent alone. Times of creation are tested
-/// through the API.
+/// through the API, and outages in extended_heads_test.cpp.
 auto fields_of(auto& answer, port::Answer*) {
-  auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, cluster, shards, backup, created] = answer;
+  auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, cluster, shards, backup, created, is_shard_down,
+         parts_to_avoid, missing_shards] = answer;
   return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q);
 }
 
@@ -318,8 +319,8 @@ bool same_value(const T& a, const T& b) {
 
 bool same_call(const port::Call& a, const port::Call& b) {
   const auto& [number, shard, timeout_ms, wait_ms, proofs, body, principal, expected_version, repeated,
-               deadline, first_sent_at, in_order, is_first_try] = a;
-  if (is_first_try != b.is_first_try) return false;
+               deadline, first_sent_at, in_order, is_first_try, avoided_parts] = a;
+  if (is_first_try != b.is_first_try || avoided_parts != b.avoided_parts) return false;
   if (deadline != b.deadline || first_sent_at != b.first_sent_at || in_order != b.in_order) return false;
   if (principal != b.principal || expected_version != b.expected_version || repeated != b.repeated)
     return false;
