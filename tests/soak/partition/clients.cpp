@@ -1,5 +1,6 @@
 #include "clients.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include "harness/history/recorder.hpp"
@@ -7,23 +8,37 @@
 
 namespace peerq::partition {
 
-Clients::Clients(Processes& processes, const Cluster& cluster, std::string directory)
-    : processes_(processes),
+Clients::Clients(const Network& network, Processes& processes, Cluster& cluster, std::string directory,
+                 Load load)
+    : network_(network),
+      processes_(processes),
       cluster_(cluster),
       directory_(std::move(directory)),
-      first_host_(cluster.spare() + 1) {
-  for (const Host host : all()) plans_[host] = plan_for(host == at_follower() ? follower : leader);
-  plans_.at(first_host_ + 1).impatient = true;
+      load_(load),
+      first_host_(cluster.shape().host_count()) {}
+
+std::vector<Stream> Clients::streams() const {
+  std::vector<Stream> streams;
+  for (const auto& [host, plan] : plans_) {
+    for (Stream& stream : plan.streams()) streams.push_back(std::move(stream));
+  }
+  return streams;
 }
 
-void Clients::start() {
-  for (const auto& [host, plan] : plans_) processes_.start(host, plan.name(), plan.command());
+void Clients::prepare() { queue_shards_ = prepare_workload(cluster_.owner_of(leader), directory_, load_); }
+
+void Clients::start(const FirstServers& servers) {
+  for (const Host host : all()) {
+    ClientPlan& plan = plans_[host] = plan_for(servers.at(host - first_host_));
+    plan.impatient = !load_.blocks && host == first_host_ + 1;
+    processes_.start(host, plan.name(), plan.command());
+  }
   wait_until("every client has an acknowledged send", [&] { return have_sent_since(0); });
   regain_majority();
 }
 
 void Clients::stop() {
-  lose_majority(all());
+  lose_majority();
   processes_.stop(all());
 }
 
@@ -31,48 +46,65 @@ void Clients::send_bulk(Host server, std::size_t count, std::size_t bytes) {
   ClientPlan plan = plan_for(server);
   plan.bulk_count = count;
   plan.bulk_bytes = bytes;
-  processes_.start(bulk_host(), plan.name(), plan.command());
-  processes_.await_exit(bulk_host());
+  run_to_end(plan);
+}
+
+void Clients::send_once(Host server) {
+  ClientPlan plan = plan_for(server);
+  plan.sends_once = true;
+  run_to_end(plan);
+}
+
+void Clients::run_to_end(const ClientPlan& plan) {
+  const Host host = first_host_ + host_count - 1;
+  processes_.start(host, plan.name(), plan.command());
+  processes_.await_exit(host);
 }
 
 bool Clients::have_sent_since(std::int64_t time_us) const {
-  for (const auto& [host, plan] : plans_) {
-    for (std::size_t queue = 0; queue < steady_queues.size(); ++queue) {
-      if (last_acknowledged_us(directory_, plan, queue) <= time_us) return false;
+  return std::ranges::all_of(
+      streams(), [&](const Stream& stream) { return last_acknowledged_us(directory_, stream) > time_us; });
+}
+
+void Clients::lose_majority() {
+  for (const Stream& stream : streams()) end_period(stream.producer);
+}
+
+void Clients::excuse_unreachable(const ShardLayout& layout, Duration time) {
+  holds_within(time, [&] {
+    for (const auto& [host, plan] : plans_) {
+      const Reachability reachability(network_, layout, cluster_.running(), host);
+      for (const Stream& stream : plan.streams()) {
+        if (can_send(stream, reachability)) continue;
+        end_period(stream.producer);
+        excused_.insert(stream.producer);
+      }
     }
-  }
-  return true;
+    return false;
+  });
 }
 
-void Clients::lose_majority(const Hosts& clients) {
-  for (const Host host : clients) {
-    for (std::size_t queue = 0; queue < steady_queues.size(); ++queue) end_period(host, queue);
-  }
+bool Clients::can_send(const Stream& stream, const Reachability& reachability) const {
+  if (stream.queue->placement == QueuePlacement::shared) return reachability.reaches_root();
+  const std::vector<std::uint32_t>& shards = queue_shards_.at(stream.queue->name);
+  if (!stream.group.empty()) return reachability.reaches_spread(shards[stream.part_among(shards.size())]);
+  return std::ranges::any_of(shards, [&](std::uint32_t shard) { return reachability.reaches_spread(shard); });
 }
 
-void Clients::lose_spread_shards() {
-  for (const Host host : all()) {
-    for (std::size_t queue = 0; queue < steady_queues.size(); ++queue) {
-      if (steady_queues.at(queue).placement == QueuePlacement::spread) end_period(host, queue);
-    }
-  }
-}
-
-void Clients::end_period(Host client, std::size_t queue) {
-  if (const auto since = reachable_since_us_.extract(plans_.at(client).producer_for(queue)))
-    periods_.push_back({since.key(), since.mapped(), history::monotonic_us()});
+void Clients::end_period(std::uint32_t producer) {
+  if (const auto since = reachable_since_us_.extract(producer))
+    periods_.push_back({producer, since.mapped(), history::monotonic_us()});
 }
 
 void Clients::regain_majority() {
-  for (const auto& [host, plan] : plans_) {
-    for (std::size_t queue = 0; queue < steady_queues.size(); ++queue)
-      reachable_since_us_.try_emplace(plan.producer_for(queue), history::monotonic_us());
-  }
+  for (const Stream& stream : streams())
+    reachable_since_us_.try_emplace(stream.producer, history::monotonic_us());
 }
 
 ClientPlan Clients::plan_for(Host first_server) {
-  ClientPlan plan{.producer = ++producer_count_};
-  const std::size_t server_count = cluster_.spare();
+  ClientPlan plan{.number = ++client_count_, .load = load_};
+  for (const auto& [queue, shards] : queue_shards_) plan.parts = std::max(plan.parts, shards.size());
+  const std::size_t server_count = cluster_.shape().servers;
   for (std::size_t i = 0; i < server_count; ++i)
     plan.addresses.push_back(cluster_.address_of((first_server + i) % server_count));
   return plan;

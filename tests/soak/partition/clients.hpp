@@ -1,49 +1,64 @@
 #pragma once
-// The client processes of one trial, and the periods in which each can reach a majority.
+// The client processes of one trial, and the periods in which each of their streams can reach a majority.
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "cluster.hpp"
 #include "harness/history/pipeline_checker.hpp"
 #include "processes.hpp"
+#include "reachability.hpp"
 #include "workload.hpp"
 
 namespace peerq::partition {
 
-/// Every trial begins with these roles.
+/// Every trial begins with these roles, unless its servers join by themselves.
 inline constexpr Host leader = 0;
 inline constexpr Host follower = 1;
 
-/// Three clients with a steady load, and a host for bulk sends. All know the address of every initial member.
-/// Clients 1 and 2 begin at the leader and client 3 at the follower; client 2 has short timeouts.
+/// Three clients with a steady load, and a host for short-lived ones. All know the address of every server
+/// that the cluster starts with. Under the pipelined load, the second client has short timeouts.
 class Clients {
  public:
   static constexpr std::size_t host_count = 4;
+  /// The server at which each steady client begins.
+  using FirstServers = std::array<Host, 3>;
 
   /// Uses the hosts after the cluster's.
-  Clients(Processes& processes, const Cluster& cluster, std::string directory);
+  Clients(const Network& network, Processes& processes, Cluster& cluster, std::string directory, Load load);
 
   Hosts all() const { return {first_host_, first_host_ + 1, first_host_ + 2}; }
+  /// Where the clients of the pipelined load begin.
   Hosts at_leader() const { return {first_host_, first_host_ + 1}; }
   Host at_follower() const noexcept { return first_host_ + 2; }
-  Host bulk_host() const noexcept { return first_host_ + 3; }
+  const Load& load() const noexcept { return load_; }
+  /// Those of the steady clients.
+  std::vector<Stream> streams() const;
 
-  /// Returns when each client has an acknowledged send.
-  void start();
+  /// Creates the user and the queues.
+  void prepare();
+  /// Starts new steady clients, and returns when each stream has an acknowledged send.
+  void start(const FirstServers& servers);
   void stop();
   /// Sends messages one at a time from a new client that begins at `server`. Returns after the last one.
   void send_bulk(Host server, std::size_t count, std::size_t bytes);
-  /// Whether each client has had an acknowledgement from each queue for a send that it made after this time.
+  /// The same with one message for each stream of the blocking load.
+  void send_once(Host server);
+  /// Whether each stream has had an acknowledgement for a send that was made after this time.
   bool have_sent_since(std::int64_t time_us) const;
 
-  /// From now on these clients cannot reach a majority, so the limit on gaps does not apply to them.
-  void lose_majority(const Hosts& clients);
-  /// The same for all clients, but only for the spread queues.
-  void lose_spread_shards();
+  /// From now on no client can reach a majority, so the limit on gaps does not apply.
+  void lose_majority();
+  /// Waits for this long, and meanwhile excuses each stream from the limit on gaps as soon as its client can
+  /// reach none of its shards.
+  void excuse_unreachable(const ShardLayout& layout, Duration time);
+  /// The producers of the streams that `excuse_unreachable` has excused.
+  const std::set<std::uint32_t>& excused() const noexcept { return excused_; }
   /// From now on all clients can reach all majorities.
   void regain_majority();
   /// Complete after `stop`.
@@ -51,17 +66,23 @@ class Clients {
 
  private:
   ClientPlan plan_for(Host first_server);
-  void end_period(Host client, std::size_t queue);
+  void run_to_end(const ClientPlan& plan);
+  bool can_send(const Stream& stream, const Reachability& reachability) const;
+  void end_period(std::uint32_t producer);
 
+  const Network& network_;
   Processes& processes_;
-  const Cluster& cluster_;
+  Cluster& cluster_;
   const std::string directory_;
+  const Load load_;
   const Host first_host_;
-  std::uint32_t producer_count_ = 0;
+  QueueShards queue_shards_;
+  std::uint32_t client_count_ = 0;
   std::map<Host, ClientPlan> plans_;
   /// By producer.
   std::map<std::uint32_t, std::int64_t> reachable_since_us_;
   std::vector<history::ReachablePeriod> periods_;
+  std::set<std::uint32_t> excused_;
 };
 
 }  // namespace peerq::partition

@@ -3,11 +3,14 @@
 #include <fmt/format.h>
 #include <signal.h>
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <iterator>
 
+#include "availability.hpp"
 #include "harness/history/recorder.hpp"
 
 namespace peerq::partition {
@@ -18,8 +21,6 @@ using namespace std::chrono_literals;
 
 constexpr std::size_t kibibyte = 1024;
 constexpr std::size_t mebibyte = 1024 * kibibyte;
-/// Longer than the limit on gaps, so that a client that merely waits for the repair violates that limit.
-constexpr Duration fault_time = gap_limit + 500ms;
 
 Hosts without(Hosts hosts, const Hosts& removed) {
   for (const Host host : removed) hosts.erase(host);
@@ -35,9 +36,11 @@ Hosts leader_minority(const Trial& trial) {
   return trial.cluster.members().size() == 5 ? Hosts{leader, 4} : Hosts{leader};
 }
 
-/// Cuts the hosts off from all others, clients included.
-void isolate(Trial& trial, const Hosts& hosts) {
-  trial.network.cut(hosts, without(trial.network.all(), hosts));
+/// For a cut that can leave some shards without a majority. All other work must continue.
+void split_network(Trial& trial, const std::function<void()>& cut) {
+  const ShardLayout layout = trial.cluster.layout();
+  cut();
+  trial.clients.excuse_unreachable(layout, fault_time);
 }
 
 void cut_from_servers(Trial& trial, Host server) {
@@ -48,15 +51,11 @@ void cut_from_servers(Trial& trial, Host server) {
 void leader_cut_with_clients(Trial& trial) {
   Hosts side = leader_minority(trial);
   side.merge(trial.clients.at_leader());
-  trial.clients.lose_majority(trial.clients.at_leader());
-  // Two servers can be the majority of a spread shard.
-  if (leader_minority(trial).size() > 1) trial.clients.lose_spread_shards();
-  isolate(trial, side);
-  pause_for(fault_time);
+  split_network(trial, [&] { trial.network.isolate(side); });
 }
 
 void unplug(Trial& trial, Host server) {
-  isolate(trial, {server});
+  trial.network.isolate({server});
   pause_for(fault_time);
 }
 
@@ -85,24 +84,19 @@ void leader_outbound_loss(Trial& trial) {
 /// Two halves that only the third server connects. The leader keeps a majority through it.
 void bridge(Trial& trial) {
   const Hosts half = leader_minority(trial);
-  // Of five servers, a shard may have no replica on the bridge, and is then out of reach for one half.
-  if (half.size() > 1) trial.clients.lose_spread_shards();
-  trial.network.cut(half, without(other_servers(trial, half), {2}));
-  pause_for(fault_time);
+  split_network(trial, [&] { trial.network.cut(half, without(other_servers(trial, half), {2})); });
 }
 
 /// Only the links of the last server remain. Of five servers, it alone can lead.
 void star(Trial& trial) {
   const Hosts rim = other_servers(trial, {*trial.cluster.members().rbegin()});
-  if (rim.size() > 2) trial.clients.lose_spread_shards();  // as in `bridge`
-  trial.network.drop(rim, rim);
-  pause_for(fault_time);
+  split_network(trial, [&] { trial.network.drop(rim, rim); });
 }
 
 /// The leader's cable goes out and in, for times on both sides of the election timeout.
 void flapping(Trial& trial) {
   for (int flap = 0; flap < 6; ++flap) {
-    isolate(trial, {leader});
+    trial.network.isolate({leader});
     pause_for(Duration(100 + trial.random.below(600)));
     trial.network.heal();
     pause_for(Duration(50 + trial.random.below(300)));
@@ -158,8 +152,9 @@ void catch_up(Trial& trial) {
                [&] { return trial.cluster.applied_by(follower) >= target || received() > 2 * backlog; });
   }
   const std::uint64_t bytes = received();
-  trial.result.note = fmt::format("received_mib {:.1f} catch_up_ms {}", static_cast<double>(bytes) / mebibyte,
-                                  (history::monotonic_us() - started_us) / 1000);
+  trial.result.add_note(fmt::format("received_mib {:.1f} catch_up_ms {}",
+                                    static_cast<double>(bytes) / mebibyte,
+                                    (history::monotonic_us() - started_us) / 1000));
   if (bytes > 2 * backlog)
     trial.result.violations.emplace_back("catch-up: a follower 40 MiB behind received more than 80 MiB");
 }
@@ -190,7 +185,7 @@ void large_messages_uplink(Trial& trial) {
   constexpr unsigned megabits = 100;
   const std::size_t copies = trial.cluster.members().size() - 1;
   trial.extra_gap = Duration(copies * 16 * mebibyte * 8 / (megabits * 1000));
-  trial.result.note = fmt::format("gap_limit_ms {}", (gap_limit + trial.extra_gap).count());
+  trial.result.add_note(fmt::format("gap_limit_ms {}", (gap_limit + trial.extra_gap).count()));
   limit_both_ways(trial, trial.cluster.members(), megabits);
   send_large_messages(trial, 1);
 }
@@ -201,7 +196,7 @@ void large_messages_gigabit(Trial& trial) {
 }
 
 void kill_all(Trial& trial) {
-  trial.clients.lose_majority(trial.clients.all());
+  trial.clients.lose_majority();
   for (const Host server : trial.cluster.members()) trial.processes.signal(server, SIGKILL);
   for (const Host server : trial.cluster.members()) trial.cluster.kill(server);
   pause_for(Duration(trial.random.below(2000)));
@@ -253,7 +248,7 @@ using ServerFault = void (*)(Trial&, Host);
 void disturb_move(Trial& trial, const Hosts& servers, ServerFault fault) {
   const Host server =
       *std::next(servers.begin(), static_cast<std::ptrdiff_t>(trial.random.below(servers.size())));
-  trial.result.note = fmt::format("server {}", server + 1);
+  trial.result.add_note(fmt::format("server {}", server + 1));
   trial.cluster.await_move();
   pause_for(Duration(trial.random.below(300)));
   fault(trial, server);
@@ -273,10 +268,8 @@ void remove_server(Trial& trial, ServerFault fault, bool may_hit_leaving) {
   disturb_move(trial, may_hit_leaving ? before : trial.cluster.members(), fault);
 }
 
-}  // namespace
-
-const std::vector<Fault>& all_faults() {
-  static const std::vector<Fault> faults{
+std::vector<Fault> list_faults() {
+  std::vector<Fault> faults{
       {"leader_cut", [](Trial& trial) { cut_from_servers(trial, leader); }},
       {"follower_cut", [](Trial& trial) { cut_from_servers(trial, follower); }},
       {"leader_cut_with_clients", leader_cut_with_clients},
@@ -297,7 +290,7 @@ const std::vector<Fault>& all_faults() {
       {"large_messages_gigabit", large_messages_gigabit},
       {"kill_all", kill_all},
       {"rolling_restart", rolling_restart},
-      {"full_disk", full_disk, true},
+      {"full_disk", full_disk, follower},
       {"membership_change", membership_change},
       {"add_and_kill", [](Trial& trial) { add_server(trial, kill_and_restart); }},
       {"add_and_unplug", [](Trial& trial) { add_server(trial, unplug); }},
@@ -305,6 +298,14 @@ const std::vector<Fault>& all_faults() {
       {"remove_and_kill", [](Trial& trial) { remove_server(trial, kill_and_restart, false); }},
       {"remove_and_unplug", [](Trial& trial) { remove_server(trial, unplug, true); }},
   };
+  std::ranges::move(availability_faults(), std::back_inserter(faults));
+  return faults;
+}
+
+}  // namespace
+
+const std::vector<Fault>& all_faults() {
+  static const std::vector<Fault> faults = list_faults();
   return faults;
 }
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <filesystem>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -26,7 +27,8 @@ struct Options {
   std::uint64_t runs = 2;
   std::vector<std::string> faults;
   std::size_t peers = 0;
-  bool tmpfs = false;
+  std::optional<bool> tmpfs;
+  std::optional<unsigned> pause_ms;
 };
 
 void add_options(CLI::App& app, Options& options) {
@@ -40,7 +42,11 @@ void add_options(CLI::App& app, Options& options) {
       ->check(CLI::IsMember(std::vector(options.faults)));
   app.add_option("--peers", options.peers, "servers in a cluster; default: both sizes")
       ->check(CLI::IsMember({3, 5}));
-  app.add_option("--tmpfs", options.tmpfs, "1 keeps the data in memory, where a busy disk cannot delay it");
+  app.add_option(
+      "--tmpfs", options.tmpfs,
+      "1 keeps the data in memory, where a busy disk cannot delay it; default: for the blocking load");
+  app.add_option("--pause-ms", options.pause_ms,
+                 "between two sends of the blocking load; 0 saturates the machine");
 }
 
 /// The first two repetitions of a fault cover both sizes and both transports, and four cover all pairs.
@@ -52,11 +58,7 @@ ClusterShape shape_for(std::uint64_t offset, std::uint64_t repetition) {
 /// Runs trials, and prints and sums up their results.
 class Soak {
  public:
-  Soak(const crash::SoakProgram& program, const Options& options)
-      : program_(program),
-        options_(options),
-        scratch_("partition", options.tmpfs ? crash::ScratchDirectory::Where::memory
-                                            : crash::ScratchDirectory::Where::disk) {}
+  Soak(const crash::SoakProgram& program, const Options& options) : program_(program), options_(options) {}
 
   void run_cycle(std::uint64_t cycle) {
     for (std::size_t index = 0; index < all_faults().size(); ++index) {
@@ -73,12 +75,16 @@ class Soak {
 
  private:
   void run_one(std::size_t index, std::uint64_t repetition) {
-    const Fault& fault = all_faults()[index];
+    Fault fault = all_faults()[index];
+    if (fault.load.blocks && options_.pause_ms) fault.load.pause = Duration(*options_.pause_ms);
     ClusterShape shape = shape_for(program_.seed() + index, repetition);
     if (options_.peers != 0) shape.servers = options_.peers;
+    if (fault.shape) shape = *fault.shape;
     const std::string title = fmt::format("{:<23} {} {}", fault.name, shape.servers, shape.scheme);
+    // All servers share this machine's disk, so rates on it would measure only that.
+    crash::ScratchDirectory& scratch = options_.tmpfs.value_or(fault.load.blocks) ? in_memory_ : on_disk_;
     const std::string directory =
-        fmt::format("{}/{}", std::filesystem::absolute(scratch_.path()).string(), ++trials_);
+        fmt::format("{}/{}", std::filesystem::absolute(scratch.path()).string(), ++trials_);
     program_.progress(title);
     TrialResult result;
     try {
@@ -89,11 +95,11 @@ class Soak {
       throw;
     } catch (const std::exception&) {
       // The message names a log in the directory.
-      if (!was_signalled()) scratch_.keep();
+      if (!was_signalled()) scratch.keep();
       throw;
     }
     report(title, result);
-    if (!result.violations.empty() && scratch_.keep()) {
+    if (!result.violations.empty() && scratch.keep()) {
       program_.say(fmt::format("  logs, histories and data are kept in {}", directory));
       program_.say(fmt::format("  repeat: ./run soak --only partition --faults {} --seed {} --runs {}{}",
                                fault.name, program_.seed(), repetition + 1,
@@ -105,10 +111,9 @@ class Soak {
 
   void report(const std::string& title, const TrialResult& result) {
     constexpr std::size_t shown_max = 8;
-    program_.say(
-        fmt::format("{}  longest_gap_ms {:>5} acknowledged {:>5} unacknowledged {:>4} elections {}{}{}",
-                    title, result.longest_gap_ms, result.acknowledged, result.unacknowledged,
-                    result.elections, result.note.empty() ? "" : " ", result.note));
+    program_.say(fmt::format(
+        "{}  longest_gap_ms {:>5} acknowledged {:>5} unacknowledged {:>4} elections {}{}", title,
+        result.longest_gap_ms, result.acknowledged, result.unacknowledged, result.elections, result.notes));
     const std::size_t count = result.violations.size();
     for (std::size_t i = 0; i < std::min(count, shown_max); ++i)
       program_.say("  violation: " + result.violations[i]);
@@ -120,7 +125,8 @@ class Soak {
 
   const crash::SoakProgram& program_;
   const Options& options_;
-  crash::ScratchDirectory scratch_;
+  crash::ScratchDirectory in_memory_{"partition", crash::ScratchDirectory::Where::memory};
+  crash::ScratchDirectory on_disk_{"partition", crash::ScratchDirectory::Where::disk};
   std::uint64_t trials_ = 0;
   std::uint64_t acknowledged_ = 0;
   std::uint64_t violations_ = 0;

@@ -1,5 +1,6 @@
 #include "network.hpp"
 
+#include <arpa/inet.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <unistd.h>
@@ -71,13 +72,30 @@ Hosts Network::all() const {
 
 void Network::drop(const Hosts& from, const Hosts& to, unsigned percent) {
   run(switch_, "nft", drop_rule(from, to, percent));
+  if (percent == 100) note_broken(from, to);
 }
 
 void Network::cut(const Hosts& one_side, const Hosts& other_side) {
   run(switch_, "nft", drop_rule(one_side, other_side, 100) + drop_rule(other_side, one_side, 100));
+  note_broken(one_side, other_side);
 }
 
-void Network::heal() { run(switch_, "nft", "flush chain bridge faults forward\n"); }
+void Network::isolate(const Hosts& hosts) {
+  Hosts others = all();
+  for (const Host host : hosts) others.erase(host);
+  cut(hosts, others);
+}
+
+void Network::note_broken(const Hosts& one_side, const Hosts& other_side) {
+  for (const Host one : one_side) {
+    for (const Host other : other_side) broken_.insert(std::minmax(one, other));
+  }
+}
+
+void Network::heal() {
+  run(switch_, "nft", "flush chain bridge faults forward\n");
+  broken_.clear();
+}
 
 void Network::without_route(Host from, Host to, const std::function<void()>& work) {
   run(hosts_.at(from), "ip", fmt::format("route add unreachable {}\n", ip_of(to)));
@@ -101,6 +119,27 @@ void Network::limit(const Interface& interface, unsigned megabits) {
 void Network::remove_limits() {
   for (const Interface& interface : std::exchange(limited_, {}))
     run(*interface.place, "tc", fmt::format("qdisc delete dev {} root\n", interface.name));
+}
+
+bool Network::are_linked(Host one, Host other) const {
+  return one == other || !broken_.contains(std::minmax(one, other));
+}
+
+Hosts Network::connections_of(Host host) const {
+  std::ifstream table;
+  on(host, [&] { table.open("/proc/thread-self/net/tcp"); });
+  if (!table) throw std::runtime_error("cannot read the connections of " + ip_of(host));
+  Hosts connected;
+  for (std::string line; std::getline(table, line);) {
+    std::string slot, local, remote, state;
+    std::istringstream(line) >> slot >> local >> remote >> state;
+    if (state != "01") continue;  // established
+    for (const Host other : all()) {
+      if (remote.starts_with(fmt::format("{:08X}:", ::inet_addr(ip_of(other).c_str()))))
+        connected.insert(other);
+    }
+  }
+  return connected;
 }
 
 std::uint64_t Network::received_bytes(Host host) const {

@@ -7,6 +7,7 @@
 #include <functional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "support/sandbox.hpp"
@@ -32,6 +33,8 @@ class Network {
   void drop(const Hosts& from, const Hosts& to, unsigned percent = 100);
   /// Drops all packets in both directions.
   void cut(const Hosts& one_side, const Hosts& other_side);
+  /// Cuts the hosts off from all others.
+  void isolate(const Hosts& hosts);
   /// Ends all drops and cuts. Rate limits stay.
   void heal();
   /// Runs `work` while connection attempts from one host to another fail at once.
@@ -41,6 +44,10 @@ class Network {
   void limit_uplink(Host host, unsigned megabits);
   void remove_limits();
 
+  /// Whether any packets pass in both directions.
+  bool are_linked(Host one, Host other) const;
+  /// The hosts to which this one has an established TCP connection, even across a cut.
+  Hosts connections_of(Host host) const;
   /// The counter of the host's interface, which includes packet headers.
   std::uint64_t received_bytes(Host host) const;
 
@@ -50,6 +57,7 @@ class Network {
     std::string name;
   };
 
+  void note_broken(const Hosts& one_side, const Hosts& other_side);
   void limit(const Interface& interface, unsigned megabits);
   /// Runs ip, nft or tc on a script.
   void run(const sandbox::NetworkNamespace& place, const std::string& tool, const std::string& script) const;
@@ -58,6 +66,8 @@ class Network {
   sandbox::NetworkNamespace switch_;
   std::deque<sandbox::NetworkNamespace> hosts_;
   std::vector<Interface> limited_;
+  /// The links that lose all packets in at least one direction, with the lower host first.
+  std::set<std::pair<Host, Host>> broken_;
 };
 
 }  // namespace peerq::partition

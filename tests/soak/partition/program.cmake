@@ -2,3 +2,4 @@
 if(PEERQ_BUILD_TOOLS)
   add_dependencies(${program} peerq_peerq)
 endif()
+add_dependencies(${program} preload_slow)

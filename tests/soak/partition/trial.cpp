@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <exception>
 #include <filesystem>
+#include <utility>
 
 #include "harness/history/pipeline_checker.hpp"
 #include "harness/history/recorder.hpp"
@@ -34,18 +35,20 @@ void recover(Trial& trial) {
 
 void perform(const Fault& fault, Trial& trial, const std::string& directory) {
   trial.cluster.form();
-  trial.cluster.make_leader(leader);
+  trial.clients.prepare();
+  trial.cluster.await_settled();
+  if (!trial.cluster.shape().auto_join) trial.cluster.make_leader(leader);
   const std::uint64_t first_term = trial.cluster.latest_term();
   // Otherwise the follower's client might move to the leader before the fault begins.
   trial.network.without_route(trial.clients.at_follower(), leader, [&] {
-    trial.clients.start();
+    trial.clients.start({leader, fault.load.blocks ? follower + 1 : leader, follower});
     pause_for(Duration(200 + trial.random.below(300)));
   });
   fault.inject(trial);
   recover(trial);
   trial.result.elections = trial.cluster.latest_term() - first_term;
   trial.clients.stop();
-  drain_queues(trial.cluster.owner_of(follower), directory);
+  drain_queues(trial.cluster.owner_of(follower), directory, fault.load);
   trial.cluster.check_agreement();
 }
 
@@ -55,10 +58,12 @@ void check_history(Trial& trial, const std::string& directory) {
     if (entry.path().extension() == ".history") files.push_back(entry.path());
   }
   std::vector<std::string> fifo_queues;
-  for (const SteadyQueue& queue : steady_queues) {
+  for (const SteadyQueue& queue : trial.clients.load().queues()) {
     if (queue.type == QueueType::fifo) fifo_queues.emplace_back(queue.name);
   }
-  const history::PipelineChecker checker(history::read_files(files), fifo_queues);
+  history::History recorded = history::read_files(files);
+  for (const auto& check : trial.checks) check(recorded);
+  const history::PipelineChecker checker(std::move(recorded), fifo_queues);
   const auto& periods = trial.clients.reachable_periods();
   const std::chrono::microseconds limit = gap_limit + trial.extra_gap;
   TrialResult& result = trial.result;
@@ -68,6 +73,8 @@ void check_history(Trial& trial, const std::string& directory) {
   }
   for (const history::ReachablePeriod& period : periods)
     result.longest_gap_ms = std::max(result.longest_gap_ms, checker.longest_gap_us(period) / 1000);
+  if (const std::size_t excused = trial.clients.excused().size(); excused != 0)
+    result.add_note(fmt::format("excused_streams {}/{}", excused, trial.clients.streams().size()));
   result.acknowledged = checker.count_sends(history::Outcome::ok);
   result.unacknowledged =
       checker.count_sends(history::Outcome::fail) + checker.count_sends(history::Outcome::info);
@@ -79,18 +86,19 @@ TrialResult run_trial(const Fault& fault, const ClusterShape& shape, const std::
                       crash::Random random) {
   std::filesystem::create_directory(directory);
   std::optional<sandbox::SmallDisk> small_disk;
-  if (fault.needs_small_disk) small_disk.emplace(Cluster::disk_of(directory, follower), small_disk_mebibytes);
-  Network network(directory, shape.servers + 1 + Clients::host_count);
+  if (fault.small_disk)
+    small_disk.emplace(Cluster::disk_of(directory, *fault.small_disk), small_disk_mebibytes);
+  Network network(directory, shape.host_count() + Clients::host_count);
   Processes processes(network, directory);
-  Cluster cluster(processes, directory, shape);
-  Clients clients(processes, cluster, directory);
+  Cluster cluster(network, processes, directory, shape);
+  Clients clients(network, processes, cluster, directory, fault.load);
   TrialResult result;
   Trial trial{network, processes, cluster, clients, small_disk, random, result};
   try {
     perform(fault, trial, directory);
   } catch (const std::exception& error) {
     result.violations.push_back(fmt::format("aborted: {}", error.what()));
-    clients.lose_majority(clients.all());
+    clients.lose_majority();
   }
   // A signal from the terminal has also ended the children, which is no violation.
   if (was_signalled()) throw Interrupted();

@@ -2,13 +2,15 @@
 // What the clients do. Each is a process of this program that logs in as an ordinary user and records its
 // calls in `<name>.history`.
 
-#include <array>
 #include <cstddef>
 #include <cstdint>
+#include <map>
+#include <span>
 #include <string>
 #include <vector>
 
 #include "peerq/queue_service.hpp"
+#include "waiting.hpp"
 
 namespace peerq::partition {
 
@@ -22,45 +24,62 @@ struct SteadyQueue {
   const char* dead_letter_queue = "";
 };
 
-/// A spread queue with one part.
-inline constexpr const char* dead_queue = "dead";
-inline constexpr std::array<SteadyQueue, 4> steady_queues{{
-    {"fifo", QueueType::fifo, QueuePlacement::shared, 1},
-    {"fifo_one_part", QueueType::fifo, QueuePlacement::spread, 1},
-    {"fifo_parts", QueueType::fifo, QueuePlacement::spread, 4},
-    {"standard_parts", QueueType::standard, QueuePlacement::spread, 3, dead_queue},
-}};
-/// Has the large messages. It is consumed only by `drain_queues`.
-inline constexpr const char* bulk_queue = "bulk";
+struct Load {
+  /// A *pipelined* load sends at a fixed rate, whatever the answers. In a *blocking* load each sender waits
+  /// for its answer, so that its rate shows any delay, and each client has a group in every part.
+  bool blocks = false;
+  /// The time between two sends of a stream.
+  Duration pause{10};
+
+  std::span<const SteadyQueue> queues() const;
+};
+
+/// The sends of one client to one queue, and in a FIFO queue to one group. Gaps and rates are measured for
+/// each.
+struct Stream {
+  /// In the bodies; unique in a trial.
+  std::uint32_t producer = 0;
+  const SteadyQueue* queue = nullptr;
+  /// Empty in a standard queue.
+  std::string group = {};
+
+  /// The part that stores the group, if the queue has this many.
+  std::size_t part_among(std::size_t parts) const;
+};
 
 struct ClientPlan {
   /// From 1, and unique in a trial.
-  std::uint32_t producer = 0;
+  std::uint32_t number = 0;
+  Load load = {};
   std::vector<std::string> addresses = {};
+  /// The number of parts of the blocking load's spread queues.
+  std::size_t parts = 0;
   /// Sends time out after 2 s, and every fifth after 250 ms.
   bool impatient = false;
-  /// If not 0, the client sends this many messages to the bulk queue, one at a time, and exits. Otherwise it
-  /// pipelines sends to its group of each steady queue, and consumes from all groups, until SIGTERM.
+  /// The client sends one message for each stream, and exits.
+  bool sends_once = false;
+  /// If not 0, the client sends this many messages to the bulk queue, one at a time, and exits. Without
+  /// either option it sends its streams, and consumes from all groups, until SIGTERM.
   std::size_t bulk_count = 0;
   std::size_t bulk_bytes = 0;
 
-  std::string name() const { return "client" + std::to_string(producer); }
-  /// The producer in the bodies for this steady queue. Each has its own, so that gaps are measured by queue.
-  std::uint32_t producer_for(std::size_t queue) const {
-    return producer + 100 * static_cast<std::uint32_t>(queue);
-  }
+  std::string name() const { return "client" + std::to_string(number); }
+  std::vector<Stream> streams() const;
   /// The command line that leads to `run_client`.
   std::vector<std::string> command() const;
 };
+
+/// For each spread queue, the shard of each part.
+using QueueShards = std::map<std::string, std::vector<std::uint32_t>>;
 
 /// The main function of a client process, which runs in the trial's directory.
 int run_client(int count, char** arguments);
 
 /// Creates the user, its key file and the queues.
-void prepare_workload(QueueService& owner, const std::string& directory);
-/// When the client made its latest acknowledged send to this steady queue; 0 if there is none.
-std::int64_t last_acknowledged_us(const std::string& directory, const ClientPlan& client, std::size_t queue);
+QueueShards prepare_workload(QueueService& owner, const std::string& directory, const Load& load);
+/// When the stream's latest acknowledged send was made; 0 if there is none.
+std::int64_t last_acknowledged_us(const std::string& directory, const Stream& stream);
 /// Receives and deletes all that is left, and records that in `drain.history`.
-void drain_queues(QueueService& owner, const std::string& directory);
+void drain_queues(QueueService& owner, const std::string& directory, const Load& load);
 
 }  // namespace peerq::partition
