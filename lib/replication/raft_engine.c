@@ -269,6 +269,11 @@ int raft_engine_receive(RaftEngine* engine, uint64_t now, const RaftEngineMessag
 }
 
 int raft_engine_timeout(RaftEngine* engine, uint64_t now, RaftEngineUpdate* update) {
+  /* After a failed election the engine would raise the term again and again, without a pre-vote (R37). */
+  if (engine->raft.state == RAFT_CANDIDATE && now >= raft_timeout(&engine->raft)) {
+    engine->raft.candidate_state.in_pre_vote = true;
+    engine->raft.candidate_state.disrupt_leader = false;
+  }
   struct raft_event event = event_of(RAFT_TIMEOUT);
   return step(engine, now, &event, update);
 }
