@@ -180,6 +180,8 @@ Error MembershipReconciler::check_majority(const engine::ChangeMembers& change, 
                                            const Members& after) const {
   const Servers desired = desired_servers(after);
   const bool drains = change.verb == MemberVerb::drain;
+  // An absent voter holds up every promotion until it is replaced, so the learners that wait for one count.
+  const bool replaces_absent = change.verb == MemberVerb::replace && !members_.is_heard(change.peer);
   std::size_t voters = 0;
   std::size_t able = 0;
   std::string situation;
@@ -188,7 +190,8 @@ Error MembershipReconciler::check_majority(const engine::ChangeMembers& change, 
     const bool is_subject = server.id == change.peer;
     const bool is_promoted = is_subject && change.verb == MemberVerb::promote;
     const bool stops = is_subject && change.verb == MemberVerb::replace;
-    if (!is_voter(server) && !is_promoted) continue;
+    const bool is_incoming = replaces_absent && members_.is_heard(server.id);
+    if (!is_voter(server) && !is_promoted && !(is_incoming && names_voter(desired, server.id))) continue;
     if (!names_voter(desired, server.id)) {
       if (is_subject || situation.empty()) situation = "without " + name;
       continue;
