@@ -19,6 +19,8 @@
 
 namespace peerq {
 
+class QueueService;
+
 /// Options for opening a node as a peer of a cluster. Any peer accepts requests and forwards them to the
 /// leader. Replicated data is stored on a majority, so a cluster of three survives the failure of any one
 /// peer.
@@ -131,6 +133,11 @@ struct RecoverySummary {
 /// **Durable** on return. **Thread** blocks on disk I/O.
 PEERQ_API Result<RecoverySummary> recover_from_lost_majority(const std::string& directory,
                                                              const RecoveryOptions& options = {});
+
+/// Checks that the peer is the home of no `interval` or `memory` queue, which would be lost with it.
+/// `Node::leave_cluster` checks this itself, but `QueueService::remove_peer` does not.
+/// **Errors** in_use: the detail names such a queue; otherwise as `QueueService::list_queues`.
+PEERQ_API Result<void> check_no_home_queue(QueueService& service, std::uint64_t peer);
 
 }  // namespace peerq
 

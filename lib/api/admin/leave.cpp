@@ -1,4 +1,4 @@
-// Node::leave_cluster.
+// Node::leave_cluster, and the check that precedes it.
 
 #include <algorithm>
 #include <atomic>
@@ -26,15 +26,14 @@ bool may_retry_leave(const Error& error, const ClusterStatus& status) {
          error == errc::unreachable || error == errc::peer_rejected;
 }
 
-/// An `interval` or `memory` queue would be lost with its home.
-Error check_no_home_queue(detail::NodeState& state, PeerId self, Milliseconds timeout) {
+Error check_home_queues(detail::NodeState& state, PeerId peer, Milliseconds timeout) {
   for (std::string after;;) {
     const auto page = detail::query(
         state, {.question = port::Question::list_queues, .after = after, .max = limits::page_max}, timeout);
     if (!page) return page.error();
     if (page->configs.empty()) return {};
     for (const engine::QueueConfig& queue : page->configs) {
-      if (queue.options.durability == Durability::sync || queue.options.home != self.value) continue;
+      if (queue.options.durability == Durability::sync || queue.options.home != peer.value) continue;
       return {errc::in_use,
               "queue \"" + queue.name + "\" is stored only on this peer; empty and delete it first"};
     }
@@ -45,7 +44,7 @@ Error check_no_home_queue(detail::NodeState& state, PeerId self, Milliseconds ti
 Error request_removal(detail::NodeState& state, const ClusterStatus& status, Milliseconds timeout) {
   const PeerId self = state.identity()->peer;
   if (!status.peers.empty()) {
-    if (Error error = check_no_home_queue(state, self, timeout); error != errc::ok) return error;
+    if (Error error = check_home_queues(state, self, timeout); error != errc::ok) return error;
   }
   const auto reply = detail::execute(
       state, node::make_command(engine::ChangeMembers{.verb = engine::MemberVerb::remove, .peer = self}),
@@ -54,6 +53,13 @@ Error request_removal(detail::NodeState& state, const ClusterStatus& status, Mil
 }
 
 }  // namespace
+
+Result<void> check_no_home_queue(QueueService& service, std::uint64_t peer) {
+  detail::NodeState& state = *detail::Access::state(service);
+  if (Error error = check_home_queues(state, PeerId(peer), state.call_timeout()); error != errc::ok)
+    return error;
+  return {};
+}
 
 /// The leader drops a reachable peer from its log only when no shard has a replica there. The peer itself may
 /// never receive that entry, and learns of it by being refused. A refusal alone proves nothing, because a

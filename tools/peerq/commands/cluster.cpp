@@ -275,26 +275,12 @@ void remove_member(QueueService& service, PeerRequest& wanted, const Common& com
   need(service.remove_peer(peer.id));
 }
 
-/// An `interval` or `memory` queue would be lost with its home.
-Result<void> check_no_home_queue(QueueService& service, std::uint64_t peer) {
-  for (std::string after;;) {
-    const auto page = service.list_queues({.after = after});
-    if (!page) return page.error();
-    if (page->empty()) return {};
-    for (const QueueDescription& queue : *page) {
-      if (queue.options.durability == Durability::sync || queue.options.home != peer) continue;
-      return Error(errc::in_use,
-                   "queue \"" + queue.name + "\" is stored only on this peer; empty and delete it first");
-    }
-    after = page->back().name;
-  }
-}
-
 /// Records the removal of the peer that answers, which is unknown until then. A request can fail during an
 /// election, or while another peer leaves, and is then repeated.
 void request_leave(const Common& common, PeerRequest& wanted) {
   const auto until = std::chrono::steady_clock::now() + Milliseconds(wanted.wait_ms);
   Reached service = reach(common);
+  bool may_be_recorded = false;
   for (;; std::this_thread::sleep_for(std::chrono::milliseconds(200))) {
     const ClusterStatus status = need(service.cluster_status());
     if (status.peers.empty()) throw Failure{{errc::not_supported, "this server is not part of a cluster"}};
@@ -311,7 +297,11 @@ void request_leave(const Common& common, PeerRequest& wanted) {
     if (removed) removed = service.remove_peer(listed->id);
     if (removed) return;
     const errc code = removed.error().code;
-    const bool may_pass = code == errc::no_quorum || code == errc::timeout || code == errc::outcome_unknown;
+    // A repeated removal is refused as invalid, and this peer's status may show the first one later.
+    const bool is_repeat = code == errc::invalid_argument && may_be_recorded;
+    const bool is_unknown = code == errc::timeout || code == errc::outcome_unknown;
+    may_be_recorded = may_be_recorded || is_unknown;
+    const bool may_pass = code == errc::no_quorum || is_unknown || is_repeat;
     if (!may_pass || std::chrono::steady_clock::now() >= until) throw Failure{removed.error()};
     show_progress(removed.error().text());
   }
@@ -321,11 +311,7 @@ void leave(const Common& common, PeerRequest wanted) {
   if (common.servers.size() != 1 || !common.directory.empty())
     refuse_usage("cluster leave needs exactly one --server: the peer that is to leave");
   request_leave(common, wanted);
-  try {
-    wait_until_done(common, wanted);
-  } catch (const Failure& failure) {
-    if (!has_left(failure.error, wanted)) throw;
-  }
+  wait_until_done(common, wanted);
   const Json result{{"leave", wanted.leaver->address}, {"peer_id", wanted.leaver->id}};
   say(common, wanted.leaver->address + " has left the cluster; stop it and delete its directory", result);
 }
