@@ -20,11 +20,17 @@ using Catch::Matchers::ContainsSubstring;
 
 namespace {
 
-/// Opens the directory as the only member of a cluster, at the address of `peer`.
+/// Opens the directory as the only member of a cluster, at the address of `peer`. A restored directory has
+/// the id of the leader that it was copied from, which its certificate must name.
 Result<void> open_alone(Clustered& cluster, std::size_t peer, const std::string& directory) {
   NodeOptions options = cluster.options(peer);
   options.data_dir = directory;
   options.cluster->peers = {cluster.address(peer)};
+  if (cluster.address(peer).starts_with("tls://")) {
+    const CertificateFiles files = cluster.authority().issue("alone", of_peer(peer_id_of(directory).value()));
+    options.cluster->tls.certificate_file = files.certificate;
+    options.cluster->tls.key_file = files.key;
+  }
   return cluster.open(peer, options);
 }
 
