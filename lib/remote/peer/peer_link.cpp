@@ -213,8 +213,10 @@ void PeerLink::on_welcome(std::uint64_t id, port::Welcome& welcome, SteadyTime) 
     was_down = std::exchange(logged_error_, errc::ok) != errc::ok;
     KnownPeers& known = config_.authenticator->known();
     known.set_login_result(to_.id, KnownPeers::LoginResult::accepted);
-    // The list may contain peers that this one does not know yet.
-    known.set_reported(to_.id, std::move(welcome.peers), welcome.peers_as_of);
+    // The list may contain peers that this one does not know yet. But a peer that has just joined has none,
+    // or one from before its time, which must not replace what it reported when it admitted this one.
+    if (std::ranges::count(welcome.peers, to_.id, &port::Server::id) != 0)
+      known.set_reported(to_.id, std::move(welcome.peers), welcome.peers_as_of);
     alarm_(welcomed_at_);
   }
   if (was_down) log(LogLevel::info, "connected");

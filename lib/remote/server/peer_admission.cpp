@@ -53,9 +53,9 @@ class PeerAdmission final : public std::enable_shared_from_this<PeerAdmission> {
     if (error != errc::ok)
       return channel_->refuse(error, request_.is_automatic ? RefusalKind::transient : RefusalKind::fault);
     const ServerConfig& server = channel_->config();
-    channel_->send(port::BootstrapStatus{.peer = server.peer,
-                                         .identity = server.joining->identity,
-                                         .members = server.peers->known().committed().servers});
+    // This member may itself have just joined, and know the others only from their reports.
+    channel_->send(port::BootstrapStatus{
+        .peer = server.peer, .identity = server.joining->identity, .members = server.peers->known().all()});
   }
 
   void submit(engine::ChangeMembers change, Step next) {
