@@ -137,6 +137,9 @@ constexpr std::string_view rejected_at_join =
 constexpr std::string_view rejected_at_auto_join =
     "rejected this peer: the keys differ, it has no auto_join or no quorum, or another peer runs at this "
     "address; its log has the reason";
+constexpr std::string_view former_members_connect =
+    "members of an existing cluster connect to this address; to keep its data, list its running members in "
+    "peers or run `peerq cluster recover` on one; otherwise stop them";
 
 std::string describe_failure(const port::Server& member, const Error& error, std::string_view rejection) {
   const bool is_rejection = error.code == errc::peer_rejected && error.detail.empty();
@@ -181,6 +184,12 @@ class ClusterDiscovery {
     }
     const bool may_be_first_start = !is_refused && !config_.self->was_contacted();
     awaited_ = may_be_first_start && !missing_.empty() ? Awaited::initial_members : Awaited::formation;
+    // All initial members may have lost their directories, in which case the other members keep dialling.
+    if (is_creator() && config_.self->rules().auto_join && config_.self->was_contacted()) {
+      missing_.append(missing_.empty() ? "nobody, but " : "; ").append(former_members_connect);
+    }
+    unanimous_since_ =
+        missing_.empty() ? std::min(unanimous_since_, config_.clock->steady()) : SteadyTime::never();
     if (!missing_.empty()) return std::nullopt;
     if (!are_distinct(members))
       return Error(errc::invalid_argument,
@@ -214,6 +223,7 @@ class ClusterDiscovery {
   Awaited awaited() const noexcept { return awaited_; }
 
  private:
+  bool is_creator() const { return listed_.front().id == provisional_id_; }
   void note_missing(const std::string& text) { missing_.append(missing_.empty() ? "" : "; ").append(text); }
 
   port::Server& own(std::vector<port::Server>& peers) const {
@@ -243,17 +253,11 @@ class ClusterDiscovery {
   }
 
   /// All initial members have answered that they have no cluster. Returns "" if this peer is to create one.
-  std::string obstacle_to_creation(SteadyTime asked_at) {
-    if (&own(listed_) != &listed_.front())
-      return listed_.front().address + " (has not formed the cluster yet)";
-    if (!config_.self->rules().auto_join) return {};
-    // They may all have lost their directories, in which case the other members keep dialling.
-    if (config_.self->was_contacted()) {
-      return "nobody, but members of an existing cluster connect to this address; to keep its data, list its "
-             "running members in peers or run `peerq cluster recover` on one; otherwise stop them";
-    }
-    const bool is_early = asked_at < began_ + former_peer_pause;
-    return is_early ? "nobody, but this peer is still listening for members of an existing cluster" : "";
+  std::string obstacle_to_creation(SteadyTime asked_at) const {
+    if (!is_creator()) return listed_.front().address + " (has not formed the cluster yet)";
+    // By then, each of them has noticed any member of an existing cluster that can reach it.
+    const bool is_early = config_.self->rules().auto_join && asked_at < unanimous_since_ + former_peer_pause;
+    return is_early ? "nobody, but the peers are still listening for members of an existing cluster" : "";
   }
 
   port::BootstrapStatus create_cluster(std::vector<port::Server> members) const {
@@ -265,7 +269,8 @@ class ClusterDiscovery {
   /// This peer's provisional id, and the configured peers under theirs.
   const PeerId provisional_id_;
   std::vector<port::Server> listed_;
-  const SteadyTime began_ = config_.clock->steady();
+  /// Since when all initial members have answered in every round that they have no cluster.
+  SteadyTime unanimous_since_ = SteadyTime::never();
   std::string missing_;
   Awaited awaited_ = Awaited::admission;
 };

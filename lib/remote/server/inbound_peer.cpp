@@ -131,6 +131,17 @@ void InboundPeer::on_partial_frame() {
   if (!channel_->context().inbox.deliver(id_, login_, {})) channel_->connection().cancel();
 }
 
+/// The answer that there is no cluster helps to create one, so it is not given while there is a sign of one.
+void InboundPeer::answer_initial_member() {
+  const BootstrapPeer& self = *config().bootstrap;
+  // With `auto_join`, a peer is alone only while it confirms its own address.
+  if (!self.rules().auto_join || self.is_alone() || !self.was_contacted())
+    return channel_->send(self.status());
+  channel_->refuse(
+      {errc::peer_rejected, "members of an existing cluster connect to this peer, so it forms no other"},
+      RefusalKind::transient);
+}
+
 void InboundPeer::on_cluster_query(const port::BootstrapStatus& query) {
   if (!is_provisional()) {
     return channel_->refuse(
@@ -141,7 +152,7 @@ void InboundPeer::on_cluster_query(const port::BootstrapStatus& query) {
           check_certified_id(channel_->connection().peer(), query.peer, provisional_->rules().certificates());
       error.code != errc::ok)
     return channel_->refuse(std::move(error));
-  if (!is_joining()) return channel_->send(config().bootstrap->status());
+  if (!is_joining()) return answer_initial_member();
   if (!join_request_.is_automatic) {
     const auto expected = provisional_->known().find(id_);
     if (!expected)

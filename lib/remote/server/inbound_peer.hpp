@@ -43,6 +43,7 @@ class InboundPeer {
 
  private:
   void reject_other_cluster(ClusterId wanted);
+  void answer_initial_member();
   bool is_joining() const noexcept {
     return is_provisional() && provisional_->rules().cluster == joining_cluster();
   }
