@@ -9,7 +9,7 @@
 #include <set>
 #include <string>
 
-#include "sim/deployment/instances.hpp"
+#include "harness/sim/deployment/instances.hpp"
 
 namespace peerq::test {
 namespace {
@@ -177,6 +177,31 @@ TEST_CASE("auto join: new instances join as learners, and a wiped one replaces i
   check_spread_messages(instances);
 }
 
+TEST_CASE("auto join: an instance can be admitted by a member that has no log yet") {
+  SimInstances instances(2, 4);
+  start_and_settle(instances, 3);
+  REQUIRE(instances.node(1)->transfer_leadership(instances.identity(1)->peer.value));
+  instances.wipe(0);
+  instances.start(0);
+  REQUIRE(instances.run_until([&] { return instances.node(0) != nullptr; }));
+  // The first listed peer that answers is believed.
+  instances.run_for(Milliseconds(GENERATE(0, 300)));
+  start_and_settle(instances, 4);
+}
+
+TEST_CASE("auto join: a wiped voter replaces itself although its absence holds up the passing of a vote") {
+  SimInstances instances(2, 4);
+  for (std::size_t i = 0; i < instances.size(); ++i) instances.options(i).zone = std::string(1, "aabc"[i]);
+  start_and_settle(instances, 3);
+  REQUIRE(instances.node(0)->transfer_leadership(instances.identity(0)->peer.value));
+  instances.run_for(2s);
+  // The leader chooses the new instance as a voter before it misses the other one.
+  instances.wipe(2);
+  instances.start(3);
+  instances.run_for(3s);
+  start_and_settle(instances, 4);
+}
+
 TEST_CASE("auto join: two peers leave at once, and each call returns when its replicas have moved") {
   SimInstances instances(3, 5);
   start_and_settle(instances, 5);
@@ -289,12 +314,17 @@ TEST_CASE("auto join: an instance with another key or another's address changes 
 TEST_CASE("auto join: initial members that have all lost their directories do not abandon the others") {
   SimInstances instances(6, 4);
   start_and_settle(instances, 4);
-  for (std::size_t i = 0; i < SimInstances::listed; ++i) instances.wipe(i);
+  // The remaining member reaches only one of them.
+  const auto reached = GENERATE(std::size_t{0}, std::size_t{2});
+  for (std::size_t i = 0; i < SimInstances::listed; ++i) {
+    instances.wipe(i);
+    if (i != reached) instances.network().cut(3, i);
+  }
   for (std::size_t i = 0; i < SimInstances::listed; ++i) {
     instances.start(i);
     instances.run_for(1s);
   }
-  instances.run_for(90s);
+  instances.run_for(reached == 0 ? 90s : 25s);
   CHECK_FALSE(instances.identity(0));
   CHECK_FALSE(instances.is_ready(0));
   CHECK_THAT(instances.failure(0).detail, ContainsSubstring("members of an existing cluster connect"));

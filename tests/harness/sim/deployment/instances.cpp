@@ -1,4 +1,4 @@
-#include "sim/deployment/instances.hpp"
+#include "harness/sim/deployment/instances.hpp"
 
 #include <fmt/format.h>
 
@@ -123,8 +123,8 @@ struct SimInstances::Machine {
   std::unique_ptr<Process> process;
 };
 
-SimInstances::SimInstances(std::uint64_t seed, std::size_t count)
-    : simulation_{.seed = seed}, scheduler_(seed) {
+SimInstances::SimInstances(std::uint64_t seed, std::size_t count, Milliseconds call_timeout)
+    : call_timeout_(call_timeout), simulation_{.seed = seed}, scheduler_(seed) {
   ClusterOptions shared{.key_file = make_key("cluster.key"),
                         .forming_timeout = std::chrono::seconds(10),
                         .make_transports = nullptr,
@@ -189,6 +189,7 @@ void SimInstances::launch(Machine& machine) {
   process.parts.executor = process.executor;
   process.parts.observer = machine.log;
   process.parts.entropy = machine.entropy;
+  process.parts.call_timeout = call_timeout_;
   ClusterOptions options = machine.options;
   options.transports = {process.transport};
   options.on_waiting = [&process](const Readiness& now) { process.is_ready_while_waiting = now.ready; };

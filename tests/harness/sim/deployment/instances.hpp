@@ -22,7 +22,7 @@ class SimInstances {
  public:
   static constexpr std::size_t listed = 3;
 
-  SimInstances(std::uint64_t seed, std::size_t count);
+  SimInstances(std::uint64_t seed, std::size_t count, Milliseconds call_timeout = limits::timeout_default);
   ~SimInstances();
   SimInstances(const SimInstances&) = delete;
   SimInstances& operator=(const SimInstances&) = delete;
@@ -69,6 +69,7 @@ class SimInstances {
   void end(Machine& machine);
   void run_openings();
 
+  const Milliseconds call_timeout_;
   TemporaryDirectory directory_;
   testkit::SimClusterOptions simulation_;
   testkit::SimScheduler scheduler_;
