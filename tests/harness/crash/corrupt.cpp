@@ -263,7 +263,7 @@ class DamageCampaign {
   void put(const DamagedFiles& files) {
     Image image;
     image.directories = directories_;
-    for (const auto& [path, bytes] : files) image.files[path] = {&bytes, {}, bytes.size()};
+    for (const auto& [path, bytes] : files) image.files[path] = {bytes, {}, bytes.size()};
     directory_.put(image);
   }
 

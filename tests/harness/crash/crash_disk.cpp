@@ -17,6 +17,13 @@ void put(std::string& bytes, std::uint64_t offset, std::string_view data) {
   std::memcpy(bytes.data() + offset, data.data(), data.size());
 }
 
+/// As ftruncate: the bytes beyond `size` do not come back when the file grows again.
+void resize_image_file(Image::File& file, std::uint64_t size) {
+  file.base = file.base.substr(0, size);
+  for (auto& patch : file.patches) patch.data = patch.data.substr(0, size - std::min(size, patch.offset));
+  file.size = size;
+}
+
 /// Calls `keep(offset, data)` for the sectors of a write.
 template <class Keep>
 void for_sectors(std::uint64_t offset, std::string_view data, Keep&& keep) {
@@ -31,7 +38,7 @@ void for_sectors(std::uint64_t offset, std::string_view data, Keep&& keep) {
 }  // namespace
 
 void Image::contents(const File& file, std::string& out) {
-  out.assign(*file.base, 0, std::min<std::size_t>(file.base->size(), file.size));
+  out.assign(file.base.substr(0, file.size));
   out.resize(file.size);
   for (const auto& patch : file.patches) {
     if (patch.offset >= file.size) continue;
@@ -147,7 +154,7 @@ void CrashDisk::apply(const NameChange& change, Entries& entries) {
 
 Image::File CrashDisk::remains(const File& file, Fate fate, Random& random) const {
   Image::File out;
-  out.base = &file.durable;
+  out.base = file.durable;
   out.size = file.durable.size();
   // `prefix`: everything before one change, which may be torn itself.
   const std::size_t torn_at = fate == Fate::prefix ? random.below(file.pending.size() + 1) : 0;
@@ -155,10 +162,14 @@ Image::File CrashDisk::remains(const File& file, Fate fate, Random& random) cons
     const Change& change = file.pending[i];
     bool keep = fate == Fate::kept || (fate == Fate::prefix && i < torn_at);
     bool tear = fate == Fate::prefix && i == torn_at;
-    if (fate == Fate::any || fate == Fate::torn) keep = random.chance(1, 2);
+    const bool is_unordered = fate == Fate::any || fate == Fate::torn;
+    if (is_unordered) keep = random.chance(1, 2);
     if (fate == Fate::torn) tear = random.chance(1, 2);
     if (change.resize) {
-      if (keep) out.size = change.offset;
+      if (!keep) continue;
+      // The size may have become durable without the release of the blocks beyond it.
+      if (!is_unordered || random.chance(1, 2)) resize_image_file(out, change.offset);
+      out.size = change.offset;
       continue;
     }
     const std::uint64_t end = change.offset + change.data.size();
@@ -212,10 +223,10 @@ Image CrashDisk::intact() const {
   for (const auto& [path, entry] : entries) {
     if (entry.directory) continue;
     const File& file = files_.at(entry.file);
-    Image::File whole{&file.durable, {}, file.durable.size()};
+    Image::File whole{file.durable, {}, file.durable.size()};
     for (const Change& change : file.pending) {
       if (change.resize) {
-        whole.size = change.offset;
+        resize_image_file(whole, change.offset);
       } else {
         whole.patches.push_back({change.offset, change.data});
         whole.size = std::max<std::uint64_t>(whole.size, change.offset + change.data.size());

@@ -22,13 +22,14 @@ inline constexpr std::size_t sector_size = 512;
 /// The files and directories of an image by path. A file's bytes stay valid until the disk advances.
 struct Image {
   struct File {
-    const std::string* base = nullptr;
+    std::string_view base;
     struct Patch {
       std::uint64_t offset = 0;
       std::string_view data;
     };
     /// Applied over `base` in this order.
     std::vector<Patch> patches;
+    /// Bytes that neither `base` nor a patch covers are zero.
     std::uint64_t size = 0;
   };
   std::set<std::string, std::less<>> directories;

@@ -158,7 +158,7 @@ class Campaign {
       // Written through its map: any bytes may have reached the disk.
       garbage_.resize(random.below(12'000));
       for (char& byte : garbage_) byte = static_cast<char>(random.next());
-      file = {.base = &garbage_, .patches = {}, .size = garbage_.size()};
+      file = {.base = garbage_, .patches = {}, .size = garbage_.size()};
     }
     return made;
   }
