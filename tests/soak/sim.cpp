@@ -1,7 +1,8 @@
 // Simulated lives of whole clusters, each with faults of other kinds: crashes, power cuts, cut links, disks
 // that are slow, full or lost, pauses, calendars that jump, peers that come and go. Each life is from one
 // seed and in a process of its own, so that one that dies is told too. A run of many must have met every
-// situation that harness/sim/sometimes.hpp names. Further lives have their queues on spread shards.
+// situation that harness/sim/sometimes.hpp names. Further lives have their queues on spread shards. Every
+// run begins with a scripted drill for a situation that random faults hardly reach.
 
 #include <fmt/format.h>
 #include <unistd.h>
@@ -18,6 +19,7 @@
 #include "harness/crash/process.hpp"
 #include "harness/crash/soak_program.hpp"
 #include "harness/sim/cluster_life.hpp"
+#include "harness/sim/send_order_drill.hpp"
 #include "harness/sim/spread/spread_life.hpp"
 
 namespace {
@@ -37,6 +39,11 @@ struct Wanted {
 
 /// Some are longer than others, and no core is to wait.
 std::size_t lives_at_once() { return 2 * std::max(1U, std::thread::hardware_concurrency()); }
+
+std::size_t peers_for(std::uint64_t seed, const Wanted& wanted) {
+  if (wanted.peers != 0) return wanted.peers;
+  return seed % 4 == 3 ? 5 : 3;
+}
 
 /// How to see a life again.
 std::string again(std::uint64_t seed, const Wanted& wanted) {
@@ -126,7 +133,7 @@ test::ClusterFacts live_all(std::uint64_t seeds, const Wanted& wanted, const cra
     for (; begun < seeds && under_way.size() < lives_at_once(); ++begun) {
       Wanted life = wanted;
       const std::uint64_t seed = program.seed() + begun;
-      if (life.peers == 0) life.peers = seed % 4 == 3 ? 5 : 3;
+      life.peers = peers_for(seed, wanted);
       under_way.push_back(begin_apart(seed, life));
     }
     const LifeApart life = under_way.front();
@@ -140,6 +147,22 @@ test::ClusterFacts live_all(std::uint64_t seeds, const Wanted& wanted, const cra
     program.progress(fmt::format("{} lives, {} messages", ended + 1, sum.acknowledged));
   }
   return sum;
+}
+
+/// Runs the drill with the program's seed, in a process of its own.
+bool passes_drill(const Wanted& wanted, const crash::SoakProgram& program) {
+  const std::uint64_t seed = program.seed();
+  const std::size_t peers = peers_for(seed, wanted);
+  const crash::Ended ended = crash::wait_for(crash::start_fork([&] {
+    const auto violations = test::SendOrderDrill(seed, peers).run();
+    for (const auto& violation : violations) program.say("sim: send order drill: " + violation);
+    return violations.empty() ? 0 : 1;
+  }));
+  if (ended.clean()) return true;
+  program.say(fmt::format(
+      "sim: the send order drill failed with {} (again with: ./run soak --only sim --seeds 0 --seed {} --peers {})",
+      ended.text(), seed, peers));
+  return false;
 }
 
 int run(int count, char** arguments) {
@@ -157,6 +180,7 @@ int run(int count, char** arguments) {
       .add_option("--peers", wanted.peers, "3 or 5; left out: both in turn")
       ->check(CLI::IsMember({3, 5}));
   if (const int status = program.parse(count, arguments); status != crash::go_on) return status;
+  const std::uint64_t failed_drills = passes_drill(wanted, program) ? 0 : 1;
   const auto began = std::chrono::steady_clock::now();
   test::ClusterFacts sum = live_all(seeds, wanted, program);
   bool is_complete = is_enough(seeds, sum, false, program);
@@ -172,7 +196,8 @@ int run(int count, char** arguments) {
       seeds, spread_seeds, sum.acknowledged, sum.deliveries, sum.crashes, sum.leaders, sum.checkpoints,
       sum.states, sum.met[static_cast<std::size_t>(test::Sometimes::replica_moved)],
       static_cast<double>(sum.node_seconds) / 3600 / took.count());
-  return program.finish(words, sum.violations, sum.acknowledged > 0 && is_complete);
+  const bool has_worked = sum.acknowledged > 0 || seeds + spread_seeds == 0;
+  return program.finish(words, sum.violations + failed_drills, has_worked && is_complete);
 }
 
 }  // namespace
