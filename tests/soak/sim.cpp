@@ -159,9 +159,10 @@ bool passes_drill(const Wanted& wanted, const crash::SoakProgram& program) {
     return violations.empty() ? 0 : 1;
   }));
   if (ended.clean()) return true;
-  program.say(fmt::format(
-      "sim: the send order drill failed with {} (again with: ./run soak --only sim --seeds 0 --seed {} --peers {})",
-      ended.text(), seed, peers));
+  program.say(
+      fmt::format("sim: the send order drill failed with {} "
+                  "(again with: ./run soak --only sim --seeds 0 --seed {} --peers {})",
+                  ended.text(), seed, peers));
   return false;
 }
 
