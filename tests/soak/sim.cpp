@@ -1,8 +1,9 @@
 // Simulated lives of whole clusters, each with faults of other kinds: crashes, power cuts, cut links, disks
 // that are slow, full or lost, pauses, calendars that jump, peers that come and go. Each life is from one
 // seed and in a process of its own, so that one that dies is told too. A run of many must have met every
-// situation that harness/sim/sometimes.hpp names. Further lives have their queues on spread shards. Every
-// run begins with a scripted drill for a situation that random faults hardly reach.
+// situation that harness/sim/sometimes.hpp names. Further lives have their queues on spread shards, and
+// others have instances that join and leave by themselves. Every run begins with a scripted drill for a
+// situation that random faults hardly reach.
 
 #include <fmt/format.h>
 #include <unistd.h>
@@ -15,26 +16,29 @@
 #include <string>
 #include <system_error>
 #include <thread>
+#include <utility>
 
 #include "harness/crash/process.hpp"
 #include "harness/crash/soak_program.hpp"
 #include "harness/sim/cluster_life.hpp"
+#include "harness/sim/deployment/deployment_life.hpp"
 #include "harness/sim/send_order_drill.hpp"
 #include "harness/sim/spread/spread_life.hpp"
 
 namespace {
 
 using namespace peerq;
+using test::RunKind;
 
 /// So many lives meet everything that can be met.
 constexpr std::uint64_t complete_seeds = 100;
-/// By default there is one life with spread queues for this many without.
-constexpr std::uint64_t seeds_per_spread_seed = 5;
+/// By default there is one life of each other kind for this many with shared queues.
+constexpr std::uint64_t seeds_per_other_seed = 5;
 
 struct Wanted {
   std::size_t peers = 0;
   std::uint64_t steps = 0;
-  bool is_spread = false;
+  RunKind kind = RunKind::shared;
 };
 
 /// Some are longer than others, and no core is to wait.
@@ -47,9 +51,12 @@ std::size_t peers_for(std::uint64_t seed, const Wanted& wanted) {
 
 /// How to see a life again.
 std::string again(std::uint64_t seed, const Wanted& wanted) {
-  return fmt::format("again with: ./run soak --only sim {} --seed {} --peers {} --steps {}",
-                     wanted.is_spread ? "--seeds 0 --spread-seeds 1" : "--seeds 1", seed, wanted.peers,
-                     wanted.steps);
+  const auto count = [&wanted](RunKind kind) { return wanted.kind == kind ? 1 : 0; };
+  return fmt::format(
+      "again with: ./run soak --only sim --seeds {} --spread-seeds {} --deployment-seeds {} --seed {} "
+      "--peers {} --steps {}",
+      count(RunKind::shared), count(RunKind::spread), count(RunKind::deployment), seed, wanted.peers,
+      wanted.steps);
 }
 
 template <class Life>
@@ -65,6 +72,12 @@ test::ClusterFacts live(std::uint64_t seed, const Wanted& wanted) {
   return facts;
 }
 
+test::ClusterFacts live_as_wanted(std::uint64_t seed, const Wanted& wanted) {
+  if (wanted.kind == RunKind::deployment) return live<test::DeploymentLife>(seed, wanted);
+  if (wanted.kind == RunKind::spread) return live<test::SpreadLife>(seed, wanted);
+  return live<test::ClusterLife>(seed, wanted);
+}
+
 /// A life in a process of its own.
 struct LifeApart {
   std::uint64_t seed = 0;
@@ -78,8 +91,7 @@ LifeApart begin_apart(std::uint64_t seed, const Wanted& wanted) {
   int ends[2];
   if (pipe(ends) != 0) throw std::system_error(errno, std::generic_category(), "pipe");
   const pid_t process = crash::start_fork([&] {
-    const auto facts =
-        wanted.is_spread ? live<test::SpreadLife>(seed, wanted) : live<test::ClusterLife>(seed, wanted);
+    const auto facts = live_as_wanted(seed, wanted);
     return write(ends[1], &facts, sizeof(facts)) == sizeof(facts) ? 0 : 1;
   });
   close(ends[1]);
@@ -95,11 +107,11 @@ std::optional<test::ClusterFacts> end_apart(const LifeApart& life) {
 }
 
 /// Tells what no life has met; whether there was nothing of that kind.
-bool has_met_all(const test::Met& met, bool is_spread, const crash::SoakProgram& program) {
+bool has_met_all(const test::Met& met, RunKind kind, const crash::SoakProgram& program) {
   bool has_all = true;
   for (std::size_t i = 0; i < met.size(); ++i) {
     const auto situation = static_cast<test::Sometimes>(i);
-    if (met[i] != 0 || (situation >= test::first_spread_situation) != is_spread) continue;
+    if (met[i] != 0 || test::run_kind_of(situation) != kind) continue;
     program.say(fmt::format("sim: no life has met {}", test::name_of(situation)));
     has_all = false;
   }
@@ -119,10 +131,10 @@ bool has_decided_enough(const test::Tallies& tallies, const crash::SoakProgram& 
 }
 
 /// A short run need not meet everything.
-bool is_enough(std::uint64_t seeds, const test::ClusterFacts& sum, bool is_spread,
+bool is_enough(std::uint64_t seeds, const test::ClusterFacts& sum, RunKind kind,
                const crash::SoakProgram& program) {
   return seeds < complete_seeds ||
-         (has_met_all(sum.met, is_spread, program) && has_decided_enough(sum.tallies, program));
+         (has_met_all(sum.met, kind, program) && has_decided_enough(sum.tallies, program));
 }
 
 /// Runs this many lives, beginning with the program's seed, and returns their sum.
@@ -174,6 +186,10 @@ int run(int count, char** arguments) {
   std::optional<std::uint64_t> chosen_spread_seeds;
   program.options().add_option("--spread-seeds", chosen_spread_seeds,
                                "how many lives with spread queues; left out: a fifth of --seeds");
+  std::optional<std::uint64_t> chosen_deployment_seeds;
+  program.options().add_option(
+      "--deployment-seeds", chosen_deployment_seeds,
+      "how many lives with auto_join and zones; left out: a fifth of --seeds, or none with --spread-seeds");
   program.options()
       .add_option("--steps", wanted.steps, "how many faults and repairs each run has")
       ->check(CLI::PositiveNumber);
@@ -183,21 +199,28 @@ int run(int count, char** arguments) {
   if (const int status = program.parse(count, arguments); status != crash::go_on) return status;
   const std::uint64_t failed_drills = passes_drill(wanted, program) ? 0 : 1;
   const auto began = std::chrono::steady_clock::now();
-  test::ClusterFacts sum = live_all(seeds, wanted, program);
-  bool is_complete = is_enough(seeds, sum, false, program);
-  wanted.is_spread = true;
-  const std::uint64_t spread_seeds = chosen_spread_seeds.value_or(seeds / seeds_per_spread_seed);
-  const test::ClusterFacts spread = live_all(spread_seeds, wanted, program);
-  is_complete = is_enough(spread_seeds, spread, true, program) && is_complete;
-  sum.add(spread);
+  const std::uint64_t usual_seeds = seeds / seeds_per_other_seed;
+  const std::uint64_t spread_seeds = chosen_spread_seeds.value_or(usual_seeds);
+  const std::uint64_t deployment_seeds =
+      chosen_deployment_seeds.value_or(chosen_spread_seeds ? 0 : usual_seeds);
+  test::ClusterFacts sum;
+  bool is_complete = true;
+  for (const auto& [kind, lives] :
+       {std::pair(RunKind::shared, seeds), std::pair(RunKind::spread, spread_seeds),
+        std::pair(RunKind::deployment, deployment_seeds)}) {
+    wanted.kind = kind;
+    const test::ClusterFacts facts = live_all(lives, wanted, program);
+    is_complete = is_enough(lives, facts, kind, program) && is_complete;
+    sum.add(facts);
+  }
   const std::chrono::duration<double, std::ratio<60>> took = std::chrono::steady_clock::now() - began;
   const std::string words = fmt::format(
-      "seeds {} spread_seeds {} messages {} deliveries {} crashes {} leaders {} checkpoints {} states {} "
-      "moves {} node_hours_per_minute {:.1f}",
-      seeds, spread_seeds, sum.acknowledged, sum.deliveries, sum.crashes, sum.leaders, sum.checkpoints,
-      sum.states, sum.met[static_cast<std::size_t>(test::Sometimes::replica_moved)],
+      "seeds {} spread_seeds {} deployment_seeds {} messages {} deliveries {} crashes {} leaders {} "
+      "checkpoints {} states {} moves {} node_hours_per_minute {:.1f}",
+      seeds, spread_seeds, deployment_seeds, sum.acknowledged, sum.deliveries, sum.crashes, sum.leaders,
+      sum.checkpoints, sum.states, sum.met[static_cast<std::size_t>(test::Sometimes::replica_moved)],
       static_cast<double>(sum.node_seconds) / 3600 / took.count());
-  const bool has_worked = sum.acknowledged > 0 || seeds + spread_seeds == 0;
+  const bool has_worked = sum.acknowledged > 0 || seeds + spread_seeds + deployment_seeds == 0;
   return program.finish(words, sum.violations + failed_drills, has_worked && is_complete);
 }
 

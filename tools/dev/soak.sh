@@ -46,7 +46,7 @@ run_soak() {
         shift
         ;;
       --cycles | --images | --steps | --runs | --seeds | --spread-seeds | --seed | \
-        --gib | --minutes | --peers)
+        --deployment-seeds | --gib | --minutes | --peers)
         case ${2:-} in '' | *[!0-9.]*) wrong_usage "$1 needs a number" ;; esac
         options="$options $1 $2"
         shift
@@ -67,6 +67,7 @@ run_soak() {
   case "$only: $options " in
     sim:*) ;;
     *" --spread-seeds "*) wrong_usage "only sim takes --spread-seeds" ;;
+    *" --deployment-seeds "*) wrong_usage "only sim takes --deployment-seeds" ;;
   esac
   case "$only: $options " in
     partition:*) ;;

@@ -29,7 +29,9 @@ namespace peerq::test {
   X(replica_moved) X(replica_replaced) X(replica_rebuilt) X(shard_leader_with_stale_root) \
   X(shard_holder_added) X(shard_holder_removed) X(shard_holder_replaced) X(shard_holder_drained) \
   X(spread_refused_before_upgrade) X(batch_failed_in_part) X(dead_letter_crossed_shards) \
-  X(retry_after_session_refused) X(send_to_deleted_queue_refused) X(healthy_shard_served_during_fault)
+  X(retry_after_session_refused) X(send_to_deleted_queue_refused) X(healthy_shard_served_during_fault) \
+  X(instance_joined) X(instance_replaced_itself) X(zone_lost_directories) X(instance_left) \
+  X(two_left_at_once) X(leaver_lost_directory) X(voters_in_three_zones) X(all_listed_lost_directories)
 // clang-format on
 
 enum class Sometimes : std::uint8_t {
@@ -39,8 +41,14 @@ enum class Sometimes : std::uint8_t {
       count
 };
 
-/// This situation and the later ones occur only with spread queues.
-inline constexpr Sometimes first_spread_situation = Sometimes::replica_moved;
+/// The runs of `ClusterLife`, `SpreadLife` and `DeploymentLife`.
+enum class RunKind : std::uint8_t { shared, spread, deployment };
+
+/// The kind of run that must reach the situation.
+constexpr RunKind run_kind_of(Sometimes situation) noexcept {
+  if (situation >= Sometimes::instance_joined) return RunKind::deployment;
+  return situation >= Sometimes::replica_moved ? RunKind::spread : RunKind::shared;
+}
 
 /// How often each was reached; plain data, so that it can be passed between processes.
 using Met = std::array<std::uint64_t, static_cast<std::size_t>(Sometimes::count)>;
