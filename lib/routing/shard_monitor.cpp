@@ -87,6 +87,21 @@ bool ShardMonitor::lacks_majority(const engine::ShardPlace& place) const {
   return !engine::count_voters(place, is_up).has_majority();
 }
 
+/// The shard's peers to which this one has no connection, provided that it has one to another.
+std::vector<PeerId> ShardMonitor::peers_to_skip(const engine::ShardPlace& place) const {
+  std::vector<PeerId> unconnected;
+  bool has_choice = false;
+  for (const engine::ReplicaPlace& replica : place.replicas) {
+    if (replica.peer == router_.node().self()) continue;
+    if (is_connected_(replica.peer)) {
+      has_choice = true;
+    } else {
+      unconnected.push_back(replica.peer);
+    }
+  }
+  return has_choice ? unconnected : std::vector<PeerId>();
+}
+
 void ShardMonitor::check_all() {
   if (is_closed_) return;
   const auto map = router_.catalog()->shards;
@@ -105,6 +120,7 @@ void ShardMonitor::check(const engine::ShardPlace& place, bool is_root_reachable
   const auto route = router_.find_route(place.id);
   const bool is_minority = is_root_reachable && lacks_majority(place);
   const bool has_symptom = is_minority || (route != nullptr && route->finds_no_leader());
+  if (route != nullptr) route->skip_peers(has_symptom ? peers_to_skip(place) : std::vector<PeerId>());
   const SteadyTime now = router_.now();
 
   std::unique_lock lock(mutex_);

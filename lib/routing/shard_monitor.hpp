@@ -11,6 +11,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <vector>
 
 #include "routing/router.hpp"
 
@@ -64,6 +65,7 @@ class ShardMonitor {
 
   bool reaches_root() const;
   bool lacks_majority(const engine::ShardPlace& place) const;
+  std::vector<PeerId> peers_to_skip(const engine::ShardPlace& place) const;
   void check_all();
   void check(const engine::ShardPlace& place, bool is_root_reachable);
   void probe(ShardId shard);

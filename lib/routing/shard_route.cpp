@@ -140,6 +140,15 @@ void ShardRoute::stop_awaiting_leader() {
   steer();
 }
 
+void ShardRoute::skip_peers(std::vector<PeerId> peers) {
+  {
+    const std::lock_guard lock(mutex_);
+    if (skipped_peers_ == peers) return;
+    skipped_peers_ = std::move(peers);
+  }
+  steer();
+}
+
 /// Requires the lock. In a spread shard's Raft group, the ids are those of replicas.
 PeerId ShardRoute::leading_peer() const {
   if (is_root()) return leader_;
@@ -320,7 +329,9 @@ std::vector<std::string> ShardRoute::addresses() const {
   const bool awaits_leader =
       awaits_first_leader_ && own != nullptr && own->stage == engine::ReplicaStage::member && !own->is_lost;
   for (const engine::ReplicaPlace& replica : place_.replicas) {
-    const bool is_wanted = replica.peer != self_ && (!awaits_leader || replica.peer == place_.leader);
+    const bool is_skipped = std::ranges::count(skipped_peers_, replica.peer) != 0;
+    const bool is_wanted =
+        replica.peer != self_ && (awaits_leader ? replica.peer == place_.leader : !is_skipped);
     if (const auto server = is_wanted ? known_->find(replica.peer) : std::nullopt)
       out.insert(replica.peer == place_.leader ? out.begin() : out.end(), server->address);
   }

@@ -70,6 +70,8 @@ class ShardRoute final : public node::Forwarder {
   void update(const engine::ShardPlace& place);
   /// Lets the client try all replicas, although the local one has found no leader yet.
   void stop_awaiting_leader();
+  /// The client does not try these peers when it looks for the leader. Each silent one would cost it 750 ms.
+  void skip_peers(std::vector<PeerId> peers);
 
   /// As `node::Service::leader_of`. Without a local replica it is the preferred leader.
   std::optional<port::Server> leader() const;
@@ -146,6 +148,7 @@ class ShardRoute final : public node::Forwarder {
   bool awaits_first_leader_ = true;
   /// For each peer that this follower has refused or relayed for: until when it counts as coming back.
   std::map<PeerId, SteadyTime> expected_back_;
+  std::vector<PeerId> skipped_peers_;
 };
 
 }  // namespace peerq::routing

@@ -1,4 +1,5 @@
 // A peer that cannot reach a shard's leader, although the other peers can.
+#include <algorithm>
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 #include <chrono>
@@ -45,6 +46,35 @@ TEST_CASE("a follower relays for a peer that cannot reach the shard's leader (S6
     cluster.scheduler().run_for(500ms);
   }
   CHECK(cluster.node(root).cluster_status().value().shards.at(chosen).leader == leader + 1);
+}
+
+TEST_CASE("a peer that looks for a shard's leader does not wait for replicas that it has no connection to") {
+  using namespace std::chrono_literals;
+  testkit::SimCluster cluster({.peers = 5, .full_stack = true, .spread = true});
+  for (std::size_t peer = 0; peer < cluster.size(); ++peer) REQUIRE(cluster.start(peer));
+  cluster.scheduler().run_for(2s);
+  REQUIRE(cluster.node(0).create_queue("jobs", {.placement = QueuePlacement::spread}));
+  cluster.scheduler().run_for(2s);
+
+  const ShardSummary shard = cluster.node(0).cluster_status().value().shards.at(0);
+  std::vector<std::size_t> followers;
+  std::vector<std::size_t> without_replica;
+  for (std::size_t peer = 0; peer < cluster.size(); ++peer) {
+    const bool has_replica = std::ranges::count(shard.replicas, peer + 1, &ReplicaSummary::peer) != 0;
+    if (peer + 1 != shard.leader) (has_replica ? followers : without_replica).push_back(peer);
+  }
+  const std::size_t caller = without_replica.at(0);
+  REQUIRE(cluster.node(0).transfer_leadership(without_replica.at(1) + 1));
+  const Queue queue = cluster.node(caller).open_queue("jobs").value();
+  for (const std::size_t peer : {std::size_t{shard.leader - 1}, followers.at(GENERATE(0U, 1U))}) {
+    cluster.cut(caller, peer);
+    cluster.cut(peer, caller);
+  }
+  // Until the caller has dropped the two connections.
+  cluster.scheduler().run_for(2500ms);
+
+  // Less than the 750 ms for which a forwarding peer waits for a silent one.
+  CHECK(queue.send("job", {.timeout = 700ms}));
 }
 
 }  // namespace peerq::test
