@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "peerq/base/export.hpp"
+#include "peerq/base/spreading.hpp"
 #include "peerq/base/time.hpp"
 #include "peerq/port/shard_view.hpp"
 
@@ -131,6 +132,8 @@ struct ClusterStatus {
   /// The shards of spread queues, also on a single node. The fields above are about the other queues.
   std::vector<ShardSummary> shards = {};
   ShardOptions shard_options = {};
+  /// The queues that are being spread.
+  std::vector<SpreadStatus> spreading = {};
 
   /// Whether the shard has fewer replicas on members than the voters alone could store. It then survives
   /// fewer failures than it should, until the cluster has added some.

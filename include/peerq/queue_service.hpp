@@ -14,8 +14,10 @@
 #include "peerq/base/export.hpp"
 #include "peerq/base/queue_options.hpp"
 #include "peerq/base/result.hpp"
+#include "peerq/base/spreading.hpp"
 #include "peerq/cluster_status.hpp"
 #include "peerq/queue.hpp"
+#include "peerq/queue_catalog.hpp"
 #include "peerq/queue_declaration.hpp"
 #include "peerq/transaction.hpp"
 #include "peerq/users.hpp"
@@ -25,36 +27,6 @@ namespace peerq {
 namespace detail {
 class NodeState;
 }  // namespace detail
-
-struct DeleteOptions {
-  /// Deletes the queue even if it is a dead-letter queue; its source queues lose that setting (S11).
-  bool force = false;
-};
-
-struct OpenQueueOptions {
-  /// Looks the queue up on the local or connected peer, even if no leader is reachable. Use it for reads with
-  /// `PeekOptions::stale_ok`.
-  bool stale_ok = false;
-};
-
-/// A queue's entry in the catalog.
-struct QueueDescription {
-  std::string name = {};
-  QueueOptions options = {};
-  bool paused = false;
-  /// Equal for spread queues that are `beside` each other; 0 if the queue is not spread.
-  std::uint64_t family = 0;
-  /// When the queue was created. It is the epoch if the server or the leader is too old to report it.
-  std::chrono::system_clock::time_point created = {};
-};
-
-struct ListQueuesOptions {
-  std::string prefix = {};
-  /// Lists only names after this one; use it to get the next page.
-  std::string after = {};
-  /// 1 to 1,000.
-  std::size_t max_queues = limits::page_max;
-};
 
 /// A queue for `QueueService::receive_from`, and its share of the deliveries.
 struct WeightedQueue {
@@ -110,6 +82,12 @@ class PEERQ_API QueueService {
   /// **Errors** as `update_queue`; timeout: other callers kept changing the queue; not_supported: a server or
   /// peer is too old for this call. **Durable** on return.
   Result<void> edit_queue(std::string_view name, UniqueFunction<void(QueueOptions&)> edit);
+  /// Gives a `sync` queue shards of its own, or more of them, while it is in use (S86). It returns when the
+  /// new parts exist; `describe_queue` and `cluster_status` show the further progress. A repeat changes
+  /// nothing.
+  /// **Errors** queue_not_found, not_supported, storage_full, outcome_unknown; invalid_argument, in_use and
+  /// limit_exceeded, which say why the queue cannot be spread. **Durable** on return.
+  Result<void> spread_queue(std::string_view name, const SpreadOptions& options = {});
   /// Deletes the queue and its messages (S7, S75). **Errors** queue_not_found, in_use.
   Result<void> delete_queue(std::string_view name, const DeleteOptions& options = {});
 

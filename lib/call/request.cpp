@@ -52,7 +52,7 @@ class ViewCopier {
   }
   void operator()(engine::AddAccessKey& command) { copy_all(command.user, command.id, command.secret); }
   void operator()(engine::RemoveAccessKey& command) { copy_all(command.user, command.id); }
-  void operator()(engine::CreateQueue& command) {
+  void operator()(OneOf<engine::CreateQueue, engine::SpreadQueue> auto& command) {
     copy(command.name);
     command.holders = {};  // the leader sets it
   }
@@ -61,7 +61,8 @@ class ViewCopier {
     copy(command.name);
   }
   void operator()(OneOf<engine::Tick, engine::Purge, engine::StopRedrive, engine::Moved, engine::Configure,
-                        engine::Configured, engine::NewEpoch, engine::ChangeShards> auto&) {}
+                        engine::Configured, engine::NewEpoch, engine::ChangeShards, engine::AdvanceSpreading,
+                        engine::AwaitGroups> auto&) {}
   void operator()(OneOf<engine::Send, engine::Receive, engine::ReceiveSeveral, engine::Settle,
                         engine::Transact, engine::OpenSession, engine::CloseSession> auto&) {
     PEERQ_ASSERT(false);  // these have request classes of their own
@@ -91,11 +92,12 @@ class ViewCopier {
 Scope scope_of(const engine::CommandBody& body) {
   using namespace engine;
   const auto of = []<class Command>(const Command&) {
-    if (OneOf<Command, CreateQueue, UpdateQueue, PauseQueue, DeleteQueue>) return Scope::catalog;
+    if (OneOf<Command, CreateQueue, UpdateQueue, PauseQueue, DeleteQueue, SpreadQueue>) return Scope::catalog;
     if (OneOf<Command, PutUser, RemoveUser, GrantRights, RevokeRights, AddAccessKey, RemoveAccessKey>)
       return Scope::users;
     if (OneOf<Command, ChangeMembers, ChangeShards>) return Scope::members;
-    if (OneOf<Command, Tick, Arrive, Moved, SetWindow, ExtendSchedule, Configure, Configured, NewEpoch>)
+    if (OneOf<Command, Tick, Arrive, Moved, SetWindow, ExtendSchedule, Configure, Configured, NewEpoch,
+              AdvanceSpreading, AwaitGroups>)
       return Scope::internal;
     return Scope::queue;
   };

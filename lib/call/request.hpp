@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <list>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <variant>
@@ -53,6 +54,8 @@ struct SendRequest final : Request, Outgoing {
   /// Its client resends it if it is refused with `parts_to_avoid` (`remote::PartAvoidance`).
   bool is_steerable = false;
   std::uint64_t parts_to_avoid = 0;
+  /// The sealed part that has submitted it, to be divided among its successors (`Handover`).
+  std::optional<std::size_t> relayed_by;
   BatchParts<engine::SendItem> parts;
 
   // For `BlockedSenders`.
@@ -88,6 +91,15 @@ struct ReceiveRequest final : Request {
   void visit_queues(Visit visit) const {
     if (several.empty()) return visit(queue);
     for (const auto& one : several) visit(one.queue);
+  }
+  /// Asks for the same messages as `other`, but not of the same queues and without waiting.
+  void ask_like(const ReceiveRequest& other) {
+    max_messages = other.max_messages;
+    max_bytes = other.max_bytes;
+    visibility_ms = other.visibility_ms;
+    erase = other.erase;
+    bind_to_session = other.bind_to_session;
+    attempt_id = other.attempt_id;
   }
   std::uint32_t epoch_of(std::size_t grant) const { return epochs.empty() ? epoch : epochs[grant]; }
   std::uint64_t seal_of(std::size_t grant) const { return seals.empty() ? 0 : seals[grant]; }
@@ -265,7 +277,8 @@ struct Cancellation {
 inline std::shared_ptr<CommandRequest> make_command(engine::CommandBody command) {
   return std::make_shared<CommandRequest>(std::move(command));
 }
-/// For `Configure` and `Arrive` on their way to another shard's leader, like a call for a queue.
+/// For `Configure`, `AwaitGroups` and `Arrive` on their way to another shard's leader, like a call for a
+/// queue.
 inline std::shared_ptr<CommandRequest> make_routed_command(engine::CommandBody command) {
   auto request = std::make_shared<CommandRequest>(Scope::queue, std::move(command));
   request->shard = data_shard;

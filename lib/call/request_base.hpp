@@ -7,6 +7,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "peerq/engine/commands/spread_ids.hpp"
@@ -50,13 +51,15 @@ enum class Stage : std::uint8_t {
   forwarded,  ///< The `Forwarder` has it.
   held,       ///< Waits in a `ReorderBuffer`.
   unopened,   ///< Waits in the `SessionCopier` until its session is open on the shard.
+  relayed,    ///< A copy of it is on its way to the parts that have taken over from its own (`Handover`).
 };
 
 /// Whether a request can go from one stage to the other, apart from `Request::renew`.
 constexpr bool may_follow(Stage from, Stage to) noexcept {
   switch (from) {
     case Stage::finished: return false;
-    case Stage::fetching: return to == Stage::finished;
+    case Stage::fetching:
+    case Stage::relayed: return to == Stage::finished;
     case Stage::forwarded:
     case Stage::held:
     case Stage::unopened: return to == Stage::fresh || to == Stage::finished;
@@ -67,6 +70,16 @@ constexpr bool may_follow(Stage from, Stage to) noexcept {
 
 /// `Routing::shard` of a request for spread queues until the router chooses a shard. A split one keeps it.
 inline constexpr ShardId undecided_shard{~std::uint32_t{0}};
+
+/// A receipt has its part in the top bits of its epoch.
+inline constexpr unsigned epoch_part_shift = 26;
+constexpr std::uint32_t epoch_with_part(std::uint32_t epoch, std::size_t part) noexcept {
+  return epoch | static_cast<std::uint32_t>(part) << epoch_part_shift;
+}
+constexpr std::size_t part_in_epoch(std::uint32_t epoch) noexcept { return epoch >> epoch_part_shift; }
+constexpr std::uint32_t epoch_without_part(std::uint32_t epoch) noexcept {
+  return epoch & ((1U << epoch_part_shift) - 1);
+}
 
 /// The approximate size of a small command in a log entry.
 inline constexpr std::size_t command_bytes = 96;
@@ -183,6 +196,10 @@ struct Routing {
   ChangeCondition condition;
   /// Of a client's send without keys: one bit for each part of the queue that it does not use.
   std::uint64_t avoided_parts = 0;
+  /// The last handover of its part that was considered in routing it (`engine::PartRole::generation`).
+  std::uint8_t generation = 0;
+  /// A later handover lets its part relay this send, because its router holds back what could overtake it.
+  bool may_relay = false;
   /// Of a send that another peer forwarded.
   std::shared_ptr<ForwardingConnection> forwarded_on;
   /// The frame that its views point into.
@@ -209,7 +226,7 @@ struct ShardProgress {
   /// Its approximate size in an entry, and its position in `Pending`.
   std::size_t pending_bytes = 0;
   std::uint64_t pending_position = 0;
-  /// Its position among the blocked senders or the outcome waiters of its shard.
+  /// Its position among the blocked senders, the outcome waiters or the relays of its shard.
   std::uint64_t wait_position = 0;
 };
 
@@ -228,6 +245,13 @@ struct CallResult {
   SteadyTime stamped_at;
   LeaseTime stamped_lease;
 
+  /// Moves the successful result of a request that was made in place of this one.
+  void take_result(CallResult& other) noexcept {
+    reply = std::move(other.reply);
+    item_details = std::move(other.item_details);
+    stamped_at = other.stamped_at;
+    stamped_lease = other.stamped_lease;
+  }
   /// Empty if the item has none.
   std::string_view detail_of_item(std::size_t item) const noexcept {
     return item < item_details.size() ? std::string_view(item_details[item]) : std::string_view();
@@ -281,6 +305,24 @@ using RequestPointer = std::shared_ptr<Request>;
 template <class T>
 std::shared_ptr<T> pointer_as(const RequestPointer& request) noexcept {
   return {request, &request->get<T>()};
+}
+
+/// Returns a request for one part of `whole`, which it keeps alive.
+template <class Part, class... Arguments>
+std::shared_ptr<Part> make_part(const RequestPointer& whole, QueueId queue, ShardId shard,
+                                Arguments&&... arguments) {
+  struct Owner {
+    explicit Owner(RequestPointer own, Arguments&&... values)
+        : whole(std::move(own)), part(std::forward<Arguments>(values)...) {}
+    RequestPointer whole;
+    Part part;
+  };
+  const auto owner = std::make_shared<Owner>(whole, std::forward<Arguments>(arguments)...);
+  Request& part = owner->part;
+  static_cast<CallOptions&>(part) = *whole;
+  part.queue = queue;
+  part.shard = shard;
+  return {owner, &owner->part};
 }
 
 }  // namespace peerq::node

@@ -12,9 +12,10 @@ bool may_change(const Request& request) {
 }
 
 /// Ids of queues and peers are never reused, no caller demotes a voter, and leadership is not stored.
-/// Creating a queue is repeated unless it is known to have been applied: at worst an empty queue comes back.
+/// Spreading a queue twice changes nothing. Creating a queue is repeated unless it is known to have been
+/// applied: at worst an empty queue comes back.
 bool can_undo_later_change(const Request& request) {
-  if (request.kind != Kind::command || holds<engine::CreateQueue>(request)) return false;
+  if (request.kind != Kind::command || holds<engine::CreateQueue, engine::SpreadQueue>(request)) return false;
   if (holds<engine::DeleteQueue>(request)) return request.queue == QueueId();
   const auto* change = command_if<engine::ChangeMembers>(request);
   if (change == nullptr) return request.scope == Scope::catalog || request.scope == Scope::users;
@@ -61,6 +62,8 @@ Error result_of_both_attempts(const Request& request, Error error) {
       const bool is_session_change = request.origin.session.value != 0 && may_change(request);
       return sends_messages(request) || is_session_change ? unknown() : error;
     }
+    // The queue was spread, and the retry has met another part than the first attempt (S86).
+    case errc::cross_shard: return request.kind == Kind::transact ? unknown() : error;
     // What was to be removed is gone.
     case errc::queue_deleted:
     case errc::queue_not_found: return holds<engine::DeleteQueue>(request) ? Error() : error;

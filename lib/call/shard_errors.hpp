@@ -1,5 +1,5 @@
 #pragma once
-// The errors of calls that need a spread shard which does not answer (S85).
+// The errors of calls that need a spread shard which does not answer (S85), or a part that is sealed (S86).
 
 #include <string>
 
@@ -18,6 +18,13 @@ inline Error shard_down(ShardId shard) {
   const std::string remedy =
       "restart its peers or, if they are lost for good, run peerq cluster recover-shard ";
   return {errc::no_quorum, "shard " + number + " has no reachable majority; " + remedy + number};
+}
+
+/// For a transaction that sends to a queue while its sends pass through the old parts (S86).
+inline Error being_spread(const std::string& queue) {
+  return {
+      errc::cross_shard,
+      "queue \"" + queue + "\" is being spread, and no transaction can send to it before the stage draining"};
 }
 
 /// Whether the request ends as soon as its shard is down. The node's own requests wait instead, because they

@@ -4,6 +4,7 @@
 #include <string>
 #include <string_view>
 
+#include "peerq/engine/catalog/layout_changes.hpp"
 #include "peerq/engine/catalog/shard_changes.hpp"
 #include "peerq/engine/commands/validate.hpp"
 
@@ -15,13 +16,14 @@ constexpr std::size_t change_bytes = 1024;
 
 /// Each new shard of a spread queue needs a store with reserves of its own. A cluster can do without a peer
 /// that has no space for one.
-Error check_room_for_queue(ShardRunner& catalog, const engine::CreateQueue& create) {
+Error check_room_for_parts(ShardRunner& catalog, std::span<const engine::ShardHolder> holders,
+                           std::size_t parts) {
   const Context& context = catalog.services.context;
   if (Error error = catalog.replica.check_room(0); error != errc::ok) return error;
-  if (create.holders.empty() || context.is_clustered()) return {};
+  if (holders.empty() || context.is_clustered()) return {};
   engine::ShardMap map = *catalog.view.catalog().shards;
   const std::size_t before = map.shards.size();
-  (void)engine::choose_shards(map, create.holders, create.options.partitions);
+  (void)engine::choose_shards(map, holders, parts);
   const std::size_t added = map.shards.size() - before;
   if (added <= context.store->usage().replica_room) return {};
   return {errc::storage_full,
@@ -43,8 +45,14 @@ void CatalogHost::admit_queues(const RequestPointer& request) {
     return catalog_.finish_read(request, {});
   }
   if (results.refuse(request, placement_.check_home(*request))) return;
+  if (const auto* spread = command_if<engine::SpreadQueue>(*request)) {
+    const std::size_t parts = spread->options.shards != 0 ? spread->options.shards : limits::partitions_max;
+    if (results.refuse(request, check_room_for_parts(catalog_, spread->holders, parts))) return;
+  }
   const auto* create = command_if<engine::CreateQueue>(*request);
-  Error no_room = create != nullptr ? check_room_for_queue(catalog_, *create) : Error();
+  Error no_room = create != nullptr
+                      ? check_room_for_parts(catalog_, create->holders, create->options.partitions)
+                      : Error();
   if (no_room == errc::ok) return catalog_.intake.push(request, change_bytes);
   // An existing queue needs no space, so a program that drains a full disk gets its handle (S6).
   request->reply.config = find_equal(*create);
@@ -54,7 +62,7 @@ void CatalogHost::admit_queues(const RequestPointer& request) {
 std::optional<engine::QueueConfig> CatalogHost::find_equal(const engine::CreateQueue& command) const {
   auto found = context_.catalog().find(command.name);
   if (!found) return std::nullopt;
-  const QueueOptions wanted = engine::at_home(found->options, command.options, command.any_home);
+  const QueueOptions wanted = engine::as_placed(*found, command.options, command.any_home);
   if (!engine::first_difference(found->options, wanted).empty() || !configurator_.is_usable(*found))
     found.reset();
   return found;
@@ -73,6 +81,7 @@ void CatalogHost::find_queue(const RequestPointer& request) {
   if (!is_usable && !catalog_.view.serves_both())
     return catalog_.finish_read(request, engine::no_such_queue(query.ask.name));
   query.answer.created.push_back(context_.catalog().created(query.ask.name));
+  if (found->spreading.is_used()) query.answer.spreading = {engine::spread_status_of(*found)};
   const engine::QueueConfig& queue = query.answer.configs.emplace_back(std::move(*found));
   is_usable ? catalog_.finish_read(request, {}) : configurator_.finish_when_usable(request, queue);
 }
@@ -96,6 +105,7 @@ void CatalogHost::list_queues(QueryRequest& query) const {
       if (!shows_own && config.name.starts_with(own)) continue;
       if (!is_administrator && user->rights(config.name).empty()) continue;
       query.answer.created.push_back(context_.catalog().created(config.name));
+      if (config.spreading.is_used()) query.answer.spreading.push_back(engine::spread_status_of(config));
       listed.push_back(std::move(config));
     }
     if (is_administrator || !user->rights(after).empty()) continue;

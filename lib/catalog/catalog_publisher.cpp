@@ -4,14 +4,38 @@
 #include <utility>
 #include <vector>
 
+#include "peerq/engine/catalog/layout_changes.hpp"
 #include "shard/placement.hpp"
 
 namespace peerq::node {
 namespace {
 
+/// No call is routed to parts that are still being created.
 QueuePlace place_of(const engine::QueueConfig& queue) {
-  return {queue.name, shard_of(queue), home_of(queue),
-          queue.shards.empty() ? nullptr : std::make_shared<const engine::QueueConfig>(queue)};
+  QueuePlace place{queue.name, shard_of(queue), home_of(queue)};
+  if (queue.shards.empty()) return place;
+  const bool is_creating = queue.spreading.progress.stage == SpreadStage::creating;
+  engine::QueueConfig routed = is_creating ? engine::before_last_generation(queue) : queue;
+  if (engine::is_spread(routed.shards.back()))
+    place.spread = std::make_shared<const engine::QueueConfig>(std::move(routed));
+  return place;
+}
+
+void set_queue(CatalogView& view, const engine::QueueConfig& queue) {
+  view.queues.set(queue.id, place_of(queue));
+  const engine::Spreading& spreading = queue.spreading;
+  if (!spreading.is_used()) return;
+  ++view.parts_version;
+  if (spreading.part_block != QueueId()) view.part_blocks.set(spreading.part_block, queue.id);
+  view.has_part_blocks = view.has_part_blocks || spreading.part_block != QueueId();
+  view.spreading[queue.id] = engine::spread_status_of(queue);
+  if (spreading.progress.stage == SpreadStage::done) view.spreading.erase(queue.id);
+}
+
+void erase_queue(CatalogView& view, const engine::QueueConfig& queue) {
+  view.queues.erase(queue.id);
+  view.part_blocks.erase(queue.spreading.part_block);
+  view.spreading.erase(queue.id);
 }
 
 void set_permissions(CatalogView& view, port::Permissions permissions, port::Freshness freshness) {
@@ -37,22 +61,28 @@ void CatalogPublisher::load(port::Freshness freshness) {
   next.next_queue = catalog.next_queue();
   next.shards = std::make_shared<const engine::ShardMap>(catalog.shards());
   next.queues = {};
+  next.part_blocks = {};
+  next.spreading.clear();
   for (std::string after;;) {
     const auto page = catalog.list("", after, limits::page_max);
     if (page.empty()) return;
     after = page.back().name;
-    for (const auto& queue : page) next.queues.set(queue.id, place_of(queue));
+    for (const auto& queue : page) set_queue(next, queue);
   }
 }
 
-/// A queue's place never changes, and every new or deleted queue is passed to its shard.
+/// Every new or deleted queue is passed to its shard. The place of another changes only if it is spread
+/// later.
 void CatalogPublisher::note_applied(const engine::Effects& effects) {
   CatalogView* next = nullptr;
   const auto edited = [&]() -> CatalogView& { return *(next = next != nullptr ? next : &replace()); };
   for (const engine::Reply& reply : effects.replies) {
+    if (reply.config && reply.config->spreading.is_used() &&
+        view_.catalog().queues.contains(reply.config->id))
+      set_queue(edited(), *reply.config);
     for (const auto& [queue, removed] : reply.to_configure) {
       if (view_.catalog().queues.contains(queue.id) != removed) continue;
-      removed ? edited().queues.erase(queue.id) : edited().queues.set(queue.id, place_of(queue));
+      removed ? erase_queue(edited(), queue) : set_queue(edited(), queue);
     }
   }
   if (const QueueId id = context_.catalog().next_queue(); id > view_.catalog().next_queue)

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "call/retries.hpp"
+#include "peerq/engine/catalog/layout_changes.hpp"
 
 namespace peerq::node {
 namespace {
@@ -17,9 +18,56 @@ constexpr auto part_call_timeout = std::chrono::seconds(5);
 constexpr Milliseconds part_retry_pause_min{200};
 constexpr Milliseconds part_retry_pause_max{2'000};
 
-void divide_limits(QueueOptions& options, std::size_t parts) {
-  const auto divide = [parts]<class Number>(Number& limit) {
-    limit = static_cast<Number>((limit + parts - 1) / parts);
+engine::PartRole role_of(const engine::QueueConfig& queue, std::size_t part) {
+  const engine::Spreading& spreading = queue.spreading;
+  if (!spreading.is_used()) return {};
+  engine::PartRole role{.generation = spreading.last_handover(part, spreading.generation())};
+  if (role.generation != 0) {
+    for (const std::size_t owner : spreading.layouts.back().owners)
+      role.successors.push_back(owner == part ? QueueId() : engine::part_id(queue, owner));
+  }
+  const SpreadStage stage = spreading.progress.stage;
+  if (stage != SpreadStage::done && part >= spreading.layouts[spreading.generation() - 1].parts())
+    role.hold = stage <= SpreadStage::sealing ? engine::GroupHold::all : engine::GroupHold::listed;
+  return role;
+}
+
+/// An old part stays as it was until it is sealed. It keeps its former depth limits to the end, because it
+/// may have more messages than its new share, and would drop them or refuse all sends.
+engine::QueueConfig configuration_of(const engine::QueueConfig& queue, std::size_t part) {
+  const SpreadStage stage = queue.spreading.progress.stage;
+  const engine::QueueConfig former =
+      stage != SpreadStage::done ? engine::before_last_generation(queue) : queue;
+  const bool is_old = part < former.shards.size();
+  const engine::QueueConfig& placed = is_old && stage < SpreadStage::sealing ? former : queue;
+  engine::QueueConfig config{.id = engine::part_id(queue, part),
+                             .version = queue.version,
+                             .name = queue.name,
+                             .options = share_of_limits(placed, part),
+                             .dead_letter = queue.dead_letter,
+                             .paused = queue.paused,
+                             .role = role_of(placed, part)};
+  if (is_old) {
+    const QueueOptions before = share_of_limits(former, part);
+    config.options.max_messages = before.max_messages;
+    config.options.max_bytes = before.max_bytes;
+  }
+  if (part < queue.spreading.queue_scoped_parts)
+    config.options.deduplication_scope = DeduplicationScope::queue;
+  config.options.placement = QueuePlacement::unset;
+  return config;
+}
+
+}  // namespace
+
+QueueOptions share_of_limits(const engine::QueueConfig& queue, std::size_t part) {
+  QueueOptions options = queue.options;
+  const bool is_even = !queue.spreading.is_used();
+  const std::size_t own = is_even ? 1 : queue.spreading.layouts.back().partitions_of(part);
+  const std::size_t all = is_even ? queue.shards.size() : options.partitions;
+  if (own == 0) return options;
+  const auto divide = [own, all]<class Number>(Number& limit) {
+    limit = static_cast<Number>(limit / all * own + (limit % all * own + all - 1) / all);
   };
   if (options.max_messages) divide(*options.max_messages);
   if (options.max_bytes) {
@@ -29,22 +77,15 @@ void divide_limits(QueueOptions& options, std::size_t parts) {
   divide(options.max_in_flight);
   divide(options.rate.per_second_thousandths);
   divide(options.rate.burst);
+  return options;
 }
-
-}  // namespace
 
 engine::Configure part_configuration(const engine::Configure& queue, std::size_t part,
                                      const CatalogView& catalog) {
-  engine::Configure out = queue;
-  engine::QueueConfig& config = out.config;
-  divide_limits(config.options, config.shards.size());
-  config.id = engine::part_id(config.id, part);
-  config.options.placement = QueuePlacement::unset;
-  config.shards.clear();
-  config.family = {};
-  const QueuePlace* const target = catalog.queues.find(config.dead_letter);
+  engine::Configure out{configuration_of(queue.config, part), queue.removed};
+  const QueuePlace* const target = catalog.queues.find(out.config.dead_letter);
   if (target != nullptr && target->parts() > 1)
-    config.dead_letter = engine::part_id(config.dead_letter, part);
+    out.config.dead_letter = engine::part_id(out.config.dead_letter, part);
   return out;
 }
 

@@ -11,6 +11,10 @@
 
 namespace peerq::node {
 
+/// The queue's options with the part's share of the limits (S84). A part that takes no more messages keeps
+/// the whole limits.
+QueueOptions share_of_limits(const engine::QueueConfig& queue, std::size_t part);
+
 /// The configuration of one part, which has its share of the queue's limits (S80).
 engine::Configure part_configuration(const engine::Configure& queue, std::size_t part,
                                      const CatalogView& catalog);

@@ -33,6 +33,12 @@ class QueueConfigurator {
   void changed(const RequestPointer& request);
   /// Finishes a lookup of the queue once it `is_usable`.
   void finish_when_usable(const RequestPointer& lookup, const engine::QueueConfig& queue);
+  /// Whether a part of the spread queue may lack its configuration. Only the leader can tell.
+  bool is_pending(QueueId queue) const { return parts_.is_pending(queue); }
+  /// Passes on the configuration with which a spread queue begins a stage (S86). Lookups do not wait for it.
+  void continue_with(const engine::Configure& command) {
+    parts_.configure(command, [](const Error&) {});
+  }
   /// On every peer, after an entry of the catalog: configures the queues whose home is here.
   void configure_local(const engine::Effects& effects);
   /// Configures what the catalog has decided and a shard does not know. The memory shard starts empty.

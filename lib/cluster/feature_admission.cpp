@@ -57,6 +57,8 @@ struct VersionedFeature {
 VersionedFeature feature_of(const Request& request) {
   const engine::CommandBody& body = request.get<CommandRequest>().body;
   if (engine::is_shard_recovery(body)) return {engine::entry_version_shard_recovery, "shard recoveries"};
+  if (engine::concerns_spreading(body))
+    return {engine::entry_version_spreading, "changes of a queue's shards"};
   if (engine::concerns_zones(body)) return {engine::entry_version_zones, "automatic joins"};
   if (engine::concerns_access_keys(body)) return {engine::entry_version_access_keys, "access keys"};
   return {engine::entry_version_shards, "spread queues"};
@@ -83,6 +85,8 @@ bool FeatureAdmission::admit(const std::shared_ptr<CommandRequest>& request) {
     if (wants_own_shards(*create, catalog_.view.catalog().shards->options))
       create->holders = request->keep(holders_of(catalog_, members_));
   }
+  if (auto* spread = std::get_if<engine::SpreadQueue>(&request->body))
+    spread->holders = request->keep(holders_of(catalog_, members_));
   const bool is_about_shards = engine::concerns_shards(request->body);
   if (!is_about_shards && !engine::concerns_access_keys(request->body) &&
       !engine::concerns_zones(request->body))

@@ -39,6 +39,12 @@ void ForwardQueue::push(OutboundCall&& call) {
   }));
 }
 
+void ForwardQueue::push(OutboundCancellation&& outbound) {
+  published_.push(Task([this, cancellation = std::move(outbound.cancellation)] {
+    if (const auto front = front_.lock()) front->cancel(cancellation);
+  }));
+}
+
 void ForwardQueue::flush(port::Executor& lanes, port::Executor& executor,
                          const std::shared_ptr<void>& alive) {
   if (flushes_.fetch_add(1, std::memory_order_acq_rel) == 0) run(lanes, executor, alive, false);

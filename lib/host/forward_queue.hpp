@@ -18,8 +18,13 @@ struct OutboundCall {
   RequestPointer request;
 };
 
+struct OutboundCancellation {
+  Cancellation cancellation;
+};
+
 /// What one step has for the forwarder. A task runs once the forwarder has everything before it.
-using Forwards = std::vector<std::variant<RequestPointer, Cancellation, LeaderChange, OutboundCall, Task>>;
+using Forwards = std::vector<
+    std::variant<RequestPointer, Cancellation, LeaderChange, OutboundCall, OutboundCancellation, Task>>;
 
 /// **Thread** any.
 class ForwardQueue {
@@ -43,6 +48,7 @@ class ForwardQueue {
   void push(Cancellation&& cancellation);
   void push(LeaderChange&& change);
   void push(OutboundCall&& call);
+  void push(OutboundCancellation&& outbound);
   void push(Task&& task) { published_.push(std::move(task)); }
   void run(port::Executor& lanes, port::Executor& executor, const std::shared_ptr<void>& alive,
            bool is_stopped);

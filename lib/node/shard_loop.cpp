@@ -37,11 +37,12 @@ ShardComponents::ShardComponents(ShardId id, ShardParts&& parts, SharedParts& sh
       shrinker(id == data_shard ? std::make_unique<Shrinker>(runner.services) : nullptr),
       backups(id == data_shard ? std::make_unique<BackupSource>(runner) : nullptr),
       sequencer(runner, shared.forwards),
+      handover(runner, sequencer),
       sessions(runner),
       copier(copies_sessions(runner) ? std::make_unique<SessionCopier>(runner, sequencer) : nullptr),
-      admission(runner, sessions, sequencer),
-      dispatcher(runner, {sequencer, sessions, admission, shared.forwards, catalog.get(), raft.get(),
-                          spread.get(), backups.get(), copier.get()}) {}
+      admission(runner, sessions, sequencer, handover),
+      dispatcher(runner, {sequencer, sessions, handover, admission, shared.forwards, catalog.get(),
+                          raft.get(), spread.get(), backups.get(), copier.get()}) {}
 
 void ShardLoop::open() {
   load_state(context_.is_clustered() ? port::Freshness::unknown : port::Freshness::current);
@@ -195,6 +196,7 @@ void ShardLoop::poll_services() {
   if (CatalogServices* const catalog = parts.catalog.get()) {
     if (parts.raft != nullptr) catalog->cluster.poll();
     catalog->configurator.poll();
+    catalog->spreader.poll();
     catalog->barrier.poll();
   } else if (parts.spread != nullptr && parts.spread->manager != nullptr) {
     parts.spread->manager->poll();
@@ -309,8 +311,8 @@ void ShardLoop::arm_timer() {
   if (parts.catalog != nullptr && parts.raft != nullptr)
     at = std::min(at, parts.catalog->cluster.next_deadline());
   if (parts.catalog != nullptr && context_.life.is_running())
-    at =
-        std::min({at, parts.catalog->collector.next_deadline(), parts.catalog->configurator.next_deadline()});
+    at = std::min({at, parts.catalog->collector.next_deadline(), parts.catalog->configurator.next_deadline(),
+                   parts.catalog->spreader.next_deadline()});
   if (const SpreadServices* const spread = parts.spread.get();
       spread != nullptr && context_.life.is_running()) {
     at = std::min(at, spread->collector.next_deadline());
@@ -322,6 +324,7 @@ void ShardLoop::arm_timer() {
 void ShardLoop::shut_down() {
   runner_.end_all(errc::closed);
   parts.sequencer.end_all(errc::closed);
+  parts.handover.end_all();
   if (parts.copier != nullptr) parts.copier->reset();
   if (parts.catalog != nullptr) parts.catalog->cluster.leadership().end_transfers();
   parts.dispatcher.drain();

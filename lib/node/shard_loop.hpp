@@ -41,6 +41,7 @@ struct ShardComponents {
   const std::unique_ptr<Shrinker> shrinker;
   const std::unique_ptr<BackupSource> backups;
   SendSequencer sequencer;
+  Handover handover;
   SessionKeeper sessions;
   /// Null unless `copies_sessions` holds for the shard.
   const std::unique_ptr<SessionCopier> copier;

@@ -15,6 +15,10 @@ static_assert((feature_restart_forwarding & port::features_supported) == 0);
 inline constexpr std::uint64_t feature_avoided_parts = 32;
 static_assert((feature_avoided_parts & port::features_supported) == 0);
 
+/// Feature bit: the server knows `engine::SpreadQueue`.
+inline constexpr std::uint64_t feature_spreading = 64;
+static_assert((feature_spreading & port::features_supported) == 0);
+
 /// The number in a `CancelCall` with which a peer starts over on a connection whose calls are all answered.
 /// The server then treats the next calls as those of a new connection. No forwarded call has this number.
 inline constexpr std::uint64_t restart_forwarding = 0;

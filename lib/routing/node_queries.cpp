@@ -36,7 +36,9 @@ void add_report(port::ShardView& view, port::ShardView report) {
 }
 
 void ask_shards(Router& router, const RequestPointer& query) {
-  const auto map = router.catalog()->shards;
+  const auto catalog = router.catalog();
+  const auto& map = catalog->shards;
+  for (const auto& [queue, status] : catalog->spreading) answer_in(query).spreading.push_back(status);
   port::ShardsView& view = answer_in(query).shards.emplace();
   view.options = map->options;
   const SteadyTime now = router.now();

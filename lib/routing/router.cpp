@@ -8,6 +8,8 @@
 
 #include "call/shard_errors.hpp"
 #include "routing/node_queries.hpp"
+#include "routing/parts/assignment.hpp"
+#include "routing/parts/generation_gate.hpp"
 #include "routing/parts/part_receiver.hpp"
 #include "routing/shard_monitor.hpp"
 
@@ -40,7 +42,8 @@ Error check_redrive(const node::Request& request, const node::CatalogView& catal
   if (engine::part_of(redrive->target) != 0) return errc::queue_not_found;
   const SpreadQueue target = find_spread(catalog, redrive->target);
   const SpreadQueue source = find_spread(catalog, redrive->queue);
-  if (target == nullptr || target->shards.size() == 1 ||
+  // A part that was the only one passes the messages on to its successors.
+  if (target == nullptr || active_parts(*target, 0) == engine::part_bit(0) ||
       (source != nullptr && engine::is_beside(*source, *target)))
     return {};
   return {errc::cross_shard,
@@ -134,6 +137,7 @@ Router::Router(std::shared_ptr<node::LocalNode> node, Forwarding forwarding)
     : node_(std::move(node)),
       root_(std::make_shared<ShardRoute>(*node_, data_shard, forwarding)),
       gates_(std::make_unique<CatalogGates>(*this)),
+      generation_gate_(std::make_unique<GenerationGate>(*this)),
       receiver_(std::make_unique<PartReceiver>(*this)),
       monitor_(std::make_unique<ShardMonitor>(*this)),
       forwarding_(std::move(forwarding)) {
@@ -144,7 +148,20 @@ Router::~Router() = default;
 
 bool Router::is_for_root(const node::Request& request) const {
   if (request.scope == node::Scope::node || request.kind == node::Kind::backup) return !has_shards_;
-  return !node::involves_spread(request);
+  return !node::involves_spread(request) && !names_moved_queue(request);
+}
+
+/// Whether a caller names a queue that was created shared and spread later, which its id does not show (S86).
+/// A request that a peer has routed already does not count.
+bool Router::names_moved_queue(const node::Request& request) const {
+  const auto* send = request.as<node::SendRequest>();
+  if (send != nullptr && send->relayed_by) return true;
+  if (!has_part_blocks_ || request.scope != node::Scope::queue || request.is_forwarded ||
+      request.generation != 0 || request.shard != data_shard)
+    return false;
+  const auto newest = catalog();
+  return find_named(request, [&newest](QueueId queue) { return find_spread(*newest, queue) != nullptr; })
+      .has_value();
 }
 
 void Router::submit_all(std::span<RequestPointer> requests) {
@@ -174,7 +191,8 @@ void Router::route(RequestPointer request, Caller caller) {
   if (request->is_forwarded || engine::is_spread(request->shard.load()))
     return send(std::move(request), caller);
   // A redrive from a queue of the root only has its target checked.
-  if (request->kind != node::Kind::command || engine::is_spread(request->queue))
+  if (request->kind != node::Kind::command || engine::is_spread(request->queue) ||
+      find_spread(*catalog(), request->queue) != nullptr)
     request->shard = node::undecided_shard;
   if (!node_->is_clustered() || !request_update_ || !gates_->hold(request, true))
     return dispatch(std::move(request), caller);
@@ -191,18 +209,18 @@ void Router::dispatch(RequestPointer request, Caller caller) {
   if (request->kind == node::Kind::receive) return dispatch_receive(std::move(request), catalog, caller);
   if (Error error = check_redrive(*request, catalog); error != errc::ok)
     return end(request, std::move(error));
-  if (!engine::is_spread(request->queue)) return send(std::move(request));
+  if (request->shard != node::undecided_shard) return send(std::move(request));
   // Only the node addresses a part: to move a message there, or to release one that it could not deliver.
   const std::size_t part = engine::part_of(request->queue);
   const bool names_part =
       node::holds<engine::Arrive>(*request) || (request->kind == node::Kind::settle && part != 0);
   const SpreadQueue queue =
-      find_spread(catalog, names_part ? engine::queue_of(request->queue) : request->queue);
+      find_spread(catalog, names_part ? catalog.queue_of(request->queue) : request->queue);
   if (queue == nullptr || part >= queue->shards.size()) return end(request, errc::queue_deleted);
   if (names_part || queue->shards.size() == 1)
     return submit_to_part(*this, std::move(request), *queue, part, caller);
   switch (request->kind) {
-    case node::Kind::send: return route_send(*this, std::move(request), *queue, caller);
+    case node::Kind::send: return route_send(*this, std::move(request), queue, caller);
     case node::Kind::settle: return route_settle(*this, std::move(request), *queue, caller);
     case node::Kind::command: return route_command(*this, request, queue);
     default: return route_query(*this, request, queue);
@@ -282,7 +300,7 @@ void Router::cancel(const node::Cancellation& cancellation) {
 bool Router::try_cancel(const node::Cancellation& cancellation) {
   const RequestPointer& target = cancellation.target;
   const bool is_spread = node::involves_spread(*target);
-  if (is_spread && gates_->remove(*target)) {
+  if (is_spread && (gates_->remove(*target) || generation_gate_->remove(*target))) {
     end(target, errc::cancelled);
     return true;
   }
@@ -292,7 +310,8 @@ bool Router::try_cancel(const node::Cancellation& cancellation) {
   const ShardId shard = target->shard;
   if (shard == node::undecided_shard || (is_spread && !engine::is_spread(shard))) return false;
   cancel_sent(cancellation);
-  return true;
+  // Neither may a receive for a queue that has left the root, unless it has been waiting there since before.
+  return target->kind != node::Kind::receive || !names_moved_queue(*target);
 }
 
 bool Router::cancel_split(const node::Cancellation& cancellation) {
@@ -344,7 +363,10 @@ std::vector<std::shared_ptr<ShardRoute>> Router::spread_routes() const {
 }
 
 bool Router::note_catalog_changed() {
-  if (!has_shards_ && catalog()->shards->is_used()) has_shards_ = true;
+  if (has_part_blocks_) return true;
+  const auto newest = catalog();
+  if (newest->shards->is_used()) has_shards_ = true;
+  if (newest->has_part_blocks) has_part_blocks_ = true;
   return has_shards_;
 }
 
@@ -359,6 +381,7 @@ bool Router::follow_catalog() {
   }
   gates_->release([this](RequestPointer request) { dispatch(std::move(request), Caller::network); });
   if (former == nullptr || former->users_version != newest->users_version) receiver_->check_rights(*newest);
+  if (former == nullptr || former->parts_version != newest->parts_version) receiver_->follow_parts(*newest);
   return has_new_places;
 }
 

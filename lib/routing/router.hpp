@@ -19,9 +19,11 @@
 namespace peerq::routing {
 
 class CatalogGates;
+class GenerationGate;
 class PartReceiver;
 class ShardMonitor;
 
+using node::make_part;
 using Requests = std::vector<RequestPointer>;
 
 /// **Thread** any.
@@ -74,6 +76,7 @@ class Router : public std::enable_shared_from_this<Router> {
   /// Null unless the route has been used.
   std::shared_ptr<ShardRoute> find_route(ShardId shard) const;
   std::vector<std::shared_ptr<ShardRoute>> spread_routes() const;
+  GenerationGate& generation_gate() const noexcept { return *generation_gate_; }
   ShardMonitor& monitor() const noexcept { return *monitor_; }
 
   /// Whether the catalog has had a spread shard or a setting for them, as of the last `note_catalog_changed`.
@@ -93,6 +96,7 @@ class Router : public std::enable_shared_from_this<Router> {
   struct Split;
 
   bool is_for_root(const node::Request& request) const;
+  bool names_moved_queue(const node::Request& request) const;
   void route(RequestPointer request, Caller caller);
   void dispatch(RequestPointer request, Caller caller);
   void dispatch_receive(RequestPointer request, const node::CatalogView& catalog, Caller caller);
@@ -102,10 +106,13 @@ class Router : public std::enable_shared_from_this<Router> {
   const std::shared_ptr<node::LocalNode> node_;
   const std::shared_ptr<ShardRoute> root_;
   const std::unique_ptr<CatalogGates> gates_;
+  const std::unique_ptr<GenerationGate> generation_gate_;
   const std::unique_ptr<PartReceiver> receiver_;
   const std::unique_ptr<ShardMonitor> monitor_;
   std::function<void()> request_update_;
   std::atomic<bool> has_shards_{false};
+  /// See `CatalogView::has_part_blocks`.
+  std::atomic<bool> has_part_blocks_{false};
   std::atomic<bool> is_closed_{false};
   std::atomic<std::uint64_t> turns_{0};
   /// The catalog that `follow_catalog` has last seen.
@@ -120,23 +127,5 @@ class Router : public std::enable_shared_from_this<Router> {
   std::mutex splits_mutex_;
   std::unordered_map<const node::Request*, std::shared_ptr<Split>> splits_;
 };
-
-/// Returns a request for one part of `whole`, which it keeps alive.
-template <class Part, class... Arguments>
-std::shared_ptr<Part> make_part(const RequestPointer& whole, QueueId queue, ShardId shard,
-                                Arguments&&... arguments) {
-  struct Owner {
-    explicit Owner(RequestPointer own, Arguments&&... values)
-        : whole(std::move(own)), part(std::forward<Arguments>(values)...) {}
-    RequestPointer whole;
-    Part part;
-  };
-  const auto owner = std::make_shared<Owner>(whole, std::forward<Arguments>(arguments)...);
-  node::Request& part = owner->part;
-  static_cast<node::CallOptions&>(part) = *whole;
-  part.queue = queue;
-  part.shard = shard;
-  return {owner, &owner->part};
-}
 
 }  // namespace peerq::routing

@@ -48,7 +48,7 @@ Error AccessControl::check(port::QueueMachine& shard, const Request& request) co
   }
   const auto* redrive = command_if<engine::StartRedrive>(request);
   if (redrive == nullptr || error != errc::ok) return error;
-  const QueuePlace* const target = view_.catalog().queues.find(engine::queue_of(redrive->target));
+  const QueuePlace* const target = view_.catalog().find_part(redrive->target);
   return target != nullptr ? check_right(principal, Right::send, target->name) : Error();
 }
 

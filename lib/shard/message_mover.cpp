@@ -132,7 +132,7 @@ MessageMover::Batch& MessageMover::batch_for(MoveChain chain) {
   for (auto& [target, batch] : batches_) {
     if (!batch.idle() && batch.chain == chain) return batch;
   }
-  const QueuePlace* const place = shard_.view.catalog().queues.find(engine::queue_of(chain.target));
+  const QueuePlace* const place = shard_.view.catalog().find_part(chain.target);
   const std::size_t part = engine::part_of(chain.target);
   if (place == nullptr || part >= place->parts()) return batches_[catalog_shard];
   return batches_[place->spread != nullptr ? place->spread->shards[part] : place->shard];
@@ -149,7 +149,7 @@ void MessageMover::prepare(Batch& batch, MoveChain chain) {
   if (messages.empty()) return chains_.remove(chain);
   if (context_.life.are_moves_paused) return chains_.put_off(chain, context_.now + limits::redrive_pause);
   const Placement placement(context_, shard_.view);
-  const QueuePlace* const place = shard_.view.catalog().queues.find(engine::queue_of(chain.target));
+  const QueuePlace* const place = shard_.view.catalog().find_part(chain.target);
   // A catalog that is corrupt or behind does not prove that the target was deleted.
   const bool is_unknown = shard_.view.is_stopped(catalog_shard) || !placement.has_heard_of(chain.target);
   chains_.put_off(chain, is_unknown ? context_.now + limits::redrive_pause : context_.now);

@@ -100,7 +100,8 @@ struct QueuePlace {
   ShardId shard;
   /// 0 = all peers.
   PeerId home;
-  /// Of a spread queue: some version of its configuration. Only its fixed fields may be used.
+  /// Of a spread queue: some version of its configuration. Only what decides the routing is up to date. New
+  /// parts appear in it once they exist.
   std::shared_ptr<const engine::QueueConfig> spread = nullptr;
 
   std::size_t parts() const noexcept { return spread != nullptr ? spread->shards.size() : 1; }
@@ -108,12 +109,26 @@ struct QueuePlace {
 
 /// The queues, users and desired members, as of one entry of the catalog.
 struct CatalogView {
+  /// The queue that has this id, or a part with it.
+  QueueId queue_of(QueueId part) const noexcept {
+    const QueueId* const queue = engine::is_spread(part) ? part_blocks.find(engine::queue_of(part)) : nullptr;
+    return queue != nullptr ? *queue : engine::queue_of(part);
+  }
+  const QueuePlace* find_part(QueueId part) const noexcept { return queues.find(queue_of(part)); }
   /// Whether the queue, or that of which it is a part, has been created and deleted.
   bool has_deleted(QueueId queue) const noexcept {
-    return engine::is_assigned(queue, next_queue) && !queues.contains(engine::queue_of(queue));
+    return engine::is_assigned(queue, next_queue) && find_part(queue) == nullptr;
   }
 
   SharedMap<QueueId, QueuePlace> queues;
+  /// The queues that were created shared and spread later, by `engine::Spreading::part_block`.
+  SharedMap<QueueId, QueueId> part_blocks;
+  /// Set with the first of those, and never reset.
+  bool has_part_blocks = false;
+  /// The queues that are being spread (S86).
+  std::map<QueueId, SpreadStatus> spreading;
+  /// Rises whenever a queue may have got more parts.
+  std::uint64_t parts_version = 0;
   /// See `engine::is_assigned`.
   QueueId next_queue;
   std::shared_ptr<const port::Permissions> permissions = std::make_shared<port::Permissions>();

@@ -64,6 +64,11 @@ struct Command {
     addAccessKey @37 :AccessKey;
     # Without the secret.
     removeAccessKey @38 :AccessKey;
+    spreadQueue @39 :SpreadQueue;
+    advanceSpreading @40 :AdvanceSpreading;
+    # The layout of engine::GroupRange.
+    awaitGroups @41 :Data;
+    configurePart @42 :ConfigurePart;
   }
 }
 
@@ -83,6 +88,7 @@ struct Send {
   atomic @0 :Bool;
   payloads @1 :List(Data);
   countedBytes @2 :List(UInt32);
+  # A RelayedExtras if a message is known to be a duplicate.
   extras @3 :Extras;
 
   struct Extras {
@@ -92,6 +98,17 @@ struct Send {
     groupIds @3 :List(Data);
     deduplicationIds @4 :List(Data);
     outcomeUntilMs @5 :List(Int64);
+  }
+
+  struct RelayedExtras {
+    priorities @0 :List(UInt8);
+    dueMs @1 :List(Int64);
+    timeToLiveMs @2 :List(Int64);
+    groupIds @3 :List(Data);
+    deduplicationIds @4 :List(Data);
+    outcomeUntilMs @5 :List(Int64);
+    # Zeros: it is none.
+    duplicateOf @6 :List(Kick.Id);
   }
 }
 
@@ -157,6 +174,13 @@ struct Configure {
   deadLetter @3 :UInt64;
   name @4 :Text;
   options @5 :QueueOptions;
+}
+
+# configure, for a part that hands partitions over or takes some.
+struct ConfigurePart {
+  configure @0 :Configure;
+  # The layout of engine::PartRole.
+  role @1 :Data;
 }
 
 struct Configured {
@@ -368,6 +392,19 @@ struct PlacedQueue {
     peer @0 :UInt64;
     reachable @1 :Bool;
   }
+}
+
+struct SpreadQueue {
+  name @0 :Text;
+  shards @1 :UInt32;
+  deduplicateByGroup @2 :Bool;
+  holders @3 :List(PlacedQueue.Holder);
+}
+
+struct AdvanceSpreading {
+  generation @0 :UInt8;
+  # The layout of engine::SpreadProgress.
+  progress @1 :Data;
 }
 
 struct ChangeShards {

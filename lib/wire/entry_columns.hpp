@@ -2,9 +2,11 @@
 // What an entry's structure holds, for who measures it and for who writes it: both must say the same.
 
 #include <span>
+#include <string>
 
 #include "peerq/base/limits.hpp"
 #include "peerq/engine/commands/command.hpp"
+#include "peerq/engine/rows/layout.hpp"
 
 namespace peerq::wire {
 
@@ -18,10 +20,11 @@ struct SendColumns {
       groups |= !item.group_id.empty();
       deduplication |= !item.deduplication_id.empty();
       outcomes |= item.outcome_until.ms != 0;
+      duplicates |= item.duplicate_of.incarnation != QueueId();
     }
   }
   bool any() const noexcept {
-    return priorities || due || time_to_live || groups || deduplication || outcomes;
+    return priorities || due || time_to_live || groups || deduplication || outcomes || duplicates;
   }
 
   bool priorities = false;
@@ -30,6 +33,7 @@ struct SendColumns {
   bool groups = false;
   bool deduplication = false;
   bool outcomes = false;
+  bool duplicates = false;
 };
 
 /// The same of a settle.
@@ -56,6 +60,14 @@ inline engine::Settle erases_of(const engine::Transact::Part& part) noexcept {
 
 inline engine::Send sends_of(const engine::Transact::Part& part) noexcept {
   return {.queue = part.queue, .items = part.sends};
+}
+
+/// For a value that is rare and travels in the layout of the tables.
+template <class Row>
+std::string row_bytes(const Row& row) {
+  std::string bytes;
+  engine::encode_row(row, bytes);
+  return bytes;
 }
 
 /// Whether the command needs a `schema::PlacedQueue`.

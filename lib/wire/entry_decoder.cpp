@@ -1,5 +1,6 @@
 // Entries are read in place: payloads, reasons, names and ids are views into the entry's bytes.
 
+#include <capnp/any.h>
 #include <entry.capnp.h>
 
 #include <cstring>
@@ -31,6 +32,7 @@ class Decoder final : public port::EntryDecoder {
   Result<engine::EntryView> read(schema::Entry::Reader entry, SharedBytes bytes);
   void read_body(schema::Command::Reader command, CommandBody& out);
   void read_second_body(schema::Command::Reader command, CommandBody& out);
+  void read_spreading_body(schema::Command::Reader command, CommandBody& out);
   engine::Send read_send(QueueId queue, schema::Send::Reader send);
   engine::Settle read_settle(QueueId queue, schema::Settle::Reader settle);
   engine::ReceiveSeveral read_several(schema::ReceiveSeveral::Reader receive);
@@ -38,6 +40,7 @@ class Decoder final : public port::EntryDecoder {
   engine::PutUser read_user(schema::PutUser::Reader put);
   engine::ChangeMembers read_members(schema::ChangeMembers::Reader change);
   void read_placed(schema::PlacedQueue::Reader placed, engine::CreateQueue& out);
+  std::span<const engine::ShardHolder> read_holders(capnp::List<schema::PlacedQueue::Holder>::Reader from);
   engine::PutSchedule read_schedule(QueueId queue, schema::PutSchedule::Reader put);
   std::span<const std::int64_t> read_times(capnp::List<std::int64_t>::Reader from);
   std::span<const MessageId> read_ids(capnp::List<schema::Kick::Id>::Reader from);
@@ -287,6 +290,39 @@ void Decoder::read_second_body(schema::Command::Reader command, CommandBody& out
       const auto key = command.getRemoveAccessKey();
       return void(out = engine::RemoveAccessKey{from_text(key.getUser()), from_text(key.getId())});
     }
+    default: return read_spreading_body(command, out);
+  }
+}
+
+void Decoder::read_spreading_body(schema::Command::Reader command, CommandBody& out) {
+  const QueueId queue(command.getQueue());
+  const auto read_row = [](capnp::Data::Reader bytes, auto& row) {
+    require(engine::decode_row(from_data(bytes), row), "an invalid step of spreading a queue");
+  };
+  switch (command.which()) {
+    case schema::Command::SPREAD_QUEUE: {
+      const auto spread = command.getSpreadQueue();
+      return void(out = engine::SpreadQueue{from_text(spread.getName()),
+                                            queue,
+                                            {spread.getShards(), spread.getDeduplicateByGroup()},
+                                            read_holders(spread.getHolders())});
+    }
+    case schema::Command::ADVANCE_SPREADING: {
+      auto& advance = out.emplace<engine::AdvanceSpreading>();
+      advance.queue = queue;
+      advance.generation = command.getAdvanceSpreading().getGeneration();
+      return read_row(command.getAdvanceSpreading().getProgress(), advance.progress);
+    }
+    case schema::Command::AWAIT_GROUPS: {
+      auto& await = out.emplace<engine::AwaitGroups>();
+      await.queue = queue;
+      return read_row(command.getAwaitGroups(), await.range);
+    }
+    case schema::Command::CONFIGURE_PART: {
+      auto& configure = out.emplace<engine::Configure>();
+      read_configure(queue, command.getConfigurePart().getConfigure(), configure);
+      return read_row(command.getConfigurePart().getRole(), configure.config.role);
+    }
     default: throw Malformed{"an unknown kind of command"};
   }
 }
@@ -347,11 +383,15 @@ engine::ChangeMembers Decoder::read_members(schema::ChangeMembers::Reader change
 void Decoder::read_placed(schema::PlacedQueue::Reader placed, engine::CreateQueue& out) {
   read_named({}, placed.getQueue(), out);
   out.options.beside = from_text(placed.getBeside());
-  const auto from = placed.getHolders();
+  out.holders = read_holders(placed.getHolders());
+}
+
+std::span<const engine::ShardHolder> Decoder::read_holders(
+    capnp::List<schema::PlacedQueue::Holder>::Reader from) {
   require(from.size() <= limits::peers_max, "too many peers");
   const auto holders = holders_.take(from.size());
   for (unsigned i = 0; i < from.size(); ++i) holders[i] = {PeerId(from[i].getPeer()), from[i].getReachable()};
-  out.holders = holders;
+  return holders;
 }
 
 engine::PutSchedule Decoder::read_schedule(QueueId queue, schema::PutSchedule::Reader put) {
@@ -380,6 +420,8 @@ void read_extras(schema::Send::Extras::Reader extras, std::span<SendItem> items)
   read_column(extras.getDeduplicationIds(), items,
               [](auto& item, auto id) { item.deduplication_id = from_data(id); });
   read_column(extras.getOutcomeUntilMs(), items, [](auto& item, auto ms) { item.outcome_until = {ms}; });
+  read_column(capnp::toAny(extras).as<schema::Send::RelayedExtras>().getDuplicateOf(), items,
+              [](auto& item, auto id) { item.duplicate_of = message_id(id); });
 }
 
 engine::Send Decoder::read_send(QueueId queue, schema::Send::Reader send) {

@@ -76,6 +76,16 @@ void write_extras(schema::Send::Extras::Builder extras, std::span<const SendItem
     set_each(extras.initOutcomeUntilMs(count), items, [](auto& item) { return item.outcome_until.ms; });
 }
 
+/// The extras are the third pointer of a send.
+schema::Send::Extras::Builder init_extras(schema::Send::Builder send, std::span<const SendItem> items,
+                                          const SendColumns& columns) {
+  if (!columns.duplicates) return send.initExtras();
+  auto extras = capnp::toAny(send).getPointerSection()[2].initAs<schema::Send::RelayedExtras>();
+  auto ids = extras.initDuplicateOf(list_size(items));
+  for (unsigned i = 0; i < ids.size(); ++i) write_message_id(ids[i], items[i].duplicate_of);
+  return capnp::toAny(extras).as<schema::Send::Extras>();
+}
+
 /// Writes the structure of each kind of command, except for its `queue` field.
 class Writer {
  public:
@@ -254,7 +264,7 @@ class Writer {
   void operator()(const engine::Configure& configure) {
     const auto& config = configure.config;
     to_.setQueue(config.id.value);
-    auto out = to_.initConfigure();
+    auto out = config.role.is_used() ? write_role(config.role) : to_.initConfigure();
     out.setRemoved(configure.removed);
     out.setPaused(config.paused);
     out.setVersion(config.version);
@@ -276,6 +286,21 @@ class Writer {
   void operator()(const engine::DeleteQueue& remove) {
     with_name(to_.initDeleteQueue(), remove.name).setFlag(remove.force);
   }
+  void operator()(const engine::SpreadQueue& spread) {
+    auto out = to_.initSpreadQueue();
+    if (!spread.name.empty()) fill(out.initName(list_size(spread.name)), spread.name);
+    out.setShards(spread.options.shards);
+    out.setDeduplicateByGroup(spread.options.deduplicate_by_group);
+    write_holders(out, spread.holders);
+  }
+  void operator()(const engine::AdvanceSpreading& advance) {
+    auto out = to_.initAdvanceSpreading();
+    out.setGeneration(advance.generation);
+    out.setProgress(to_data(as_bytes(row_bytes(advance.progress))));
+  }
+  void operator()(const engine::AwaitGroups& await) {
+    to_.setAwaitGroups(to_data(as_bytes(row_bytes(await.range))));
+  }
   void operator()(const engine::Configured& configured) {
     to_.initConfigured().setVersion(configured.version);
   }
@@ -286,13 +311,21 @@ class Writer {
     auto out = to_.initCreatePlacedQueue();
     if (const auto& beside = create.options.beside; !beside.empty())
       fill(out.initBeside(list_size(beside)), beside);
-    if (create.holders.empty()) return out.initQueue();
-    auto list = out.initHolders(list_size(create.holders));
-    for (unsigned i = 0; i < list.size(); ++i) {
-      list[i].setPeer(create.holders[i].peer.value);
-      list[i].setReachable(create.holders[i].is_reachable);
-    }
+    write_holders(out, create.holders);
     return out.initQueue();
+  }
+  static void write_holders(auto out, std::span<const engine::ShardHolder> holders) {
+    if (holders.empty()) return;
+    auto list = out.initHolders(list_size(holders));
+    for (unsigned i = 0; i < list.size(); ++i) {
+      list[i].setPeer(holders[i].peer.value);
+      list[i].setReachable(holders[i].is_reachable);
+    }
+  }
+  schema::Configure::Builder write_role(const engine::PartRole& role) {
+    auto out = to_.initConfigurePart();
+    out.setRole(to_data(as_bytes(row_bytes(role))));
+    return out.initConfigure();
   }
   static void set_address(auto out, std::string_view address) {
     if (!address.empty()) fill(out.initAddress(list_size(address)), address);
@@ -314,7 +347,7 @@ class Writer {
     payloads_->write(out, send.items);
     set_each(out.initCountedBytes(count), send.items, &SendItem::counted_bytes);
     if (const SendColumns columns(send.items); columns.any())
-      write_extras(out.initExtras(), send.items, columns);
+      write_extras(init_extras(out, send.items, columns), send.items, columns);
   }
   static void write_ids(auto out, std::span<const MessageId> from) {
     if (from.empty()) return;

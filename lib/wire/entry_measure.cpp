@@ -20,7 +20,9 @@ std::size_t body_words(const engine::Send& send) {
   std::size_t words = schema_words<schema::Send> + count + words_of(count * sizeof(std::uint32_t));
   const SendColumns columns(send.items);
   if (!columns.any()) return words;
-  words += schema_words<schema::Send::Extras>;
+  words += columns.duplicates
+               ? schema_words<schema::Send::RelayedExtras> + list_words<schema::Kick::Id>(count)
+               : schema_words<schema::Send::Extras>;
   if (columns.priorities) words += words_of(count);
   if (columns.due) words += count;
   if (columns.time_to_live) words += count;
@@ -111,9 +113,23 @@ std::size_t body_words(const engine::SetWindow& window) {
 }
 
 std::size_t body_words(const engine::Configure& configure) {
-  return schema_words<schema::Configure> + text_words(configure.config.name) +
-         options_words(configure.config.options);
+  const engine::QueueConfig& config = configure.config;
+  const std::size_t role = config.role.is_used()
+                               ? schema_words<schema::ConfigurePart> + words_of(row_bytes(config.role).size())
+                               : 0;
+  return schema_words<schema::Configure> + text_words(config.name) + options_words(config.options) + role;
 }
+
+std::size_t body_words(const engine::SpreadQueue& spread) {
+  return schema_words<schema::SpreadQueue> + text_words(spread.name) +
+         list_words<schema::PlacedQueue::Holder>(spread.holders.size());
+}
+
+std::size_t body_words(const engine::AdvanceSpreading& advance) {
+  return schema_words<schema::AdvanceSpreading> + words_of(row_bytes(advance.progress).size());
+}
+
+std::size_t body_words(const engine::AwaitGroups& await) { return words_of(row_bytes(await.range).size()); }
 
 std::size_t rights_words(const auto& command) {
   return schema_words<schema::UserRights> + text_words(command.user) + text_words(command.pattern);

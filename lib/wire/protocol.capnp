@@ -108,7 +108,8 @@ struct GuardedCall {
   firstTry @11 :Bool;
 }
 
-# A GuardedCall for a send that avoids parts of its queue. Only a server with that feature gets one.
+# A GuardedCall for a send that avoids parts of its queue, or a call for a part that has handed partitions
+# over. Only a server with that feature gets one.
 struct SteeredCall {
   number @0 :UInt64;
   timeoutMs @1 :Int64;
@@ -124,9 +125,13 @@ struct SteeredCall {
   firstTry @11 :Bool;
   # One bit for each part.
   avoidedParts @12 :UInt64;
+  # The last handover of the part that the routing has considered, and whether the part may relay the send.
+  generation @13 :UInt8;
+  mayRelay @14 :Bool;
 }
 
 struct Ask {
+  # A SteeredCall if it has a generation.
   call @0 :Call;
   # Of Question in port/protocol.hpp.
   question @1 :UInt16;
@@ -503,8 +508,9 @@ struct BackupAnswer {
   backup @12 :Backup;
 }
 
-# An answer to a call that has met unavailable spread shards. It starts with the fields of a BackupAnswer.
-struct OutageAnswer {
+# An answer that tells of unavailable spread shards, or of queues that are spread after their creation. It
+# starts with the fields of a BackupAnswer.
+struct PartsAnswer {
   number @0 :UInt64;
   stampedAtNs @1 :Int64;
   stampedLeaseUs @2 :Int64;
@@ -524,6 +530,18 @@ struct OutageAnswer {
   partsToAvoid @14 :UInt64;
   # The shards that a partial answer lacks.
   missingShards @15 :List(UInt32);
+  spreading @16 :List(Spreading);
+  # The layout of engine::HandoverReport.
+  handover @17 :Data;
+
+  # The fields are those of SpreadStatus in base/spreading.hpp.
+  struct Spreading {
+    queue @0 :Text;
+    stage @1 :UInt8;
+    shards @2 :UInt32;
+    messagesLeft @3 :UInt64;
+    groupsLeft @4 :UInt64;
+  }
 }
 
 struct Backup {

@@ -15,9 +15,10 @@ std::size_t guess_words(const port::Answer& answer) noexcept;
 
 /// Whether the answer has a field that goes into `Shown`.
 bool shows(const port::Answer& answer) noexcept;
-/// Whether it needs the fields of an `OutageAnswer`.
-inline bool reports_outage(const port::Answer& answer) noexcept {
-  return answer.is_shard_down || answer.parts_to_avoid != 0 || !answer.missing_shards.empty();
+/// Whether it needs the fields of a `PartsAnswer`.
+inline bool reports_parts(const port::Answer& answer) noexcept {
+  return answer.is_shard_down || answer.parts_to_avoid != 0 || !answer.missing_shards.empty() ||
+         !answer.spreading.empty() || answer.handover;
 }
 
 /// Everything but payloads.
@@ -54,6 +55,10 @@ void read_cluster(schema::Cluster::Reader from, std::size_t words, port::Cluster
 
 void write_shards(schema::Shards::Builder to, const port::ShardsView& view);
 port::ShardsView read_shards(schema::Shards::Reader from);
+
+/// The fields that a `PartsAnswer` adds.
+void write_parts_fields(schema::PartsAnswer::Builder to, const port::Answer& answer);
+void read_parts_fields(schema::PartsAnswer::Reader from, std::size_t words, port::Answer& answer);
 
 void write_backup(schema::BackupAsk::Builder to, const port::BackupAsk& ask);
 port::BackupAsk read_backup(schema::BackupAsk::Reader from);

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "peerq/engine/rows/layout.hpp"
+#include "wire/entry_columns.hpp"
 #include "wire/protocol_answer.hpp"
 #include "wire/queue_options.hpp"
 #include "wire/segment.hpp"
@@ -35,13 +36,6 @@ struct ItemColumns {
 };
 
 capnp::Data::Reader blob(std::string_view bytes) noexcept { return to_data(as_bytes(bytes)); }
-
-template <class Row>
-std::string row_bytes(const Row& row) {
-  std::string out;
-  engine::encode_row(row, out);
-  return out;
-}
 
 void write_items(Answer::Items::Builder to, const std::vector<engine::ItemReply>& items) {
   const ItemColumns columns(items);

@@ -117,7 +117,7 @@ void read_request(schema::PageRequest::Reader from, engine::PageRequest& page) {
 
 port::Ask read_ask(schema::Ask::Reader from) {
   port::Ask ask;
-  ask.question = enumerator(from.getQuestion(), port::Question::backup, "an unknown query");
+  ask.question = enumerator(from.getQuestion(), port::Question::handover, "an unknown query");
   if (ask.question == port::Question::backup)
     ask.backup = read_backup(capnp::toAny(from).as<schema::BackupAsk>());
   ask.queue = QueueId(from.getQueue());
@@ -240,18 +240,16 @@ void read_conditions(schema::SteeredCall::Reader from, port::Call& call) {
   call.deadline = {from.getDeadlineNs()};
   call.first_sent_at = {from.getFirstSentNs()};
   call.avoided_parts = from.getAvoidedParts();
+  call.generation = from.getGeneration();
+  call.may_relay = from.getMayRelay();
 }
 
 /// The fields that the longer forms of an answer add.
-void read_answer_extensions(schema::OutageAnswer::Reader from, std::size_t words, port::Answer& answer) {
+void read_answer_extensions(schema::PartsAnswer::Reader from, std::size_t words, port::Answer& answer) {
   if (from.hasBackup()) answer.backup = read_backup(from.getBackup());
   if (from.hasCluster()) read_cluster(from.getCluster(), words, answer.cluster.emplace());
   if (from.hasCluster() && from.hasShards()) answer.shards = read_shards(from.getShards());
-  answer.is_shard_down = from.getShardDown();
-  answer.parts_to_avoid = from.getPartsToAvoid();
-  const auto missing = from.getMissingShards();
-  require(missing.size() <= limits::partitions_max, "too many missing shards");
-  for (const std::uint32_t shard : missing) answer.missing_shards.push_back(shard);
+  read_parts_fields(from, words, answer);
 }
 
 bool MessageDecoder::read_plain(const Frame& frame) {
@@ -295,6 +293,7 @@ void MessageDecoder::read(const Frame& frame) {
       const auto from = head_alone<schema::Ask>(head, frame);
       auto& call = message_.emplace<port::Call>();
       read_call(from.getCall(), call);
+      call.generation = capnp::toAny(from.getCall()).as<schema::SteeredCall>().getGeneration();
       const port::Ask ask = read_ask(from);
       require(ask.name.size() + ask.after.size() <= frame.head.size(), "overlapping texts");
       call.body = ask;
@@ -309,7 +308,7 @@ void MessageDecoder::read(const Frame& frame) {
       const auto from = head.root<schema::Answer>();
       auto& answer = message_.emplace<port::Answer>();
       read_answer(from, words, frame.rest, answer);
-      return read_answer_extensions(capnp::toAny(from).as<schema::OutageAnswer>(), words, answer);
+      return read_answer_extensions(capnp::toAny(from).as<schema::PartsAnswer>(), words, answer);
     }
     case FrameKind::words:
       return read_peer_envelopes(head.root<schema::ReplicaWords>(), words, frame.rest,

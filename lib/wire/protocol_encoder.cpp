@@ -91,9 +91,20 @@ void write_guarded_call(auto to, const port::Call& call) {
   to.setFirstSentNs(call.first_sent_at.ns);
 }
 
+bool is_steered(const port::Call& call) noexcept {
+  return call.avoided_parts != 0 || call.generation != 0 || call.may_relay;
+}
+
+void write_steered_call(schema::SteeredCall::Builder to, const port::Call& call) {
+  write_guarded_call(to, call);
+  to.setAvoidedParts(call.avoided_parts);
+  to.setGeneration(call.generation);
+  to.setMayRelay(call.may_relay);
+}
+
 std::size_t call_words(const port::Call& call) noexcept {
   std::size_t root = is_guarded(call) ? root_words<schema::GuardedCall> : root_words<schema::Call>;
-  if (call.avoided_parts != 0) root = root_words<schema::SteeredCall>;
+  if (is_steered(call)) root = root_words<schema::SteeredCall>;
   return root + call.proofs.size() + words_of(call.proofs.size() * sizeof(std::uint32_t));
 }
 
@@ -131,10 +142,8 @@ std::vector<SharedBytes> encode_command(const port::Call& call, const engine::Co
   FrameBuffer frame(1 + head_words + entry.structure, plan);
   put_prefix(frame.take(1), FrameKind::call, head_words);
   HeadBuilder head(frame.take(head_words));
-  if (call.avoided_parts != 0) {
-    auto steered = head.initRoot<schema::SteeredCall>();
-    write_guarded_call(steered, call);
-    steered.setAvoidedParts(call.avoided_parts);
+  if (is_steered(call)) {
+    write_steered_call(head.initRoot<schema::SteeredCall>(), call);
   } else if (is_guarded(call)) {
     write_guarded_call(head.initRoot<schema::GuardedCall>(), call);
   } else {
@@ -147,12 +156,9 @@ std::vector<SharedBytes> encode_command(const port::Call& call, const engine::Co
   return frame.finish();
 }
 
-void write_outage_answer(schema::OutageAnswer::Builder to, const port::Answer& answer) {
+void write_parts_answer(schema::PartsAnswer::Builder to, const port::Answer& answer) {
   write_answer(capnp::toAny(to).as<schema::Answer>(), answer);
-  to.setShardDown(answer.is_shard_down);
-  to.setPartsToAvoid(answer.parts_to_avoid);
-  const auto& missing = answer.missing_shards;
-  if (!missing.empty()) to.setMissingShards(kj::arrayPtr(missing.data(), missing.size()));
+  write_parts_fields(to, answer);
 }
 
 void write_login(auto to, const port::Login& login) {
@@ -279,7 +285,12 @@ struct Encoder {
     const auto& ask = std::get<port::Ask>(call.body);
     const std::size_t blobs = ask.name.size() + ask.after.size() + 64;
     const auto write = [&](auto to) {
-      write_call(to.initCall(), call);
+      if (call.generation != 0) {
+        write_steered_call(capnp::toAny(to).getPointerSection()[0].template initAs<schema::SteeredCall>(),
+                           call);
+      } else {
+        write_call(to.initCall(), call);
+      }
       write_ask(to, ask);
       if constexpr (requires { to.setTicket(0); }) write_backup(to, ask.backup);
     };
@@ -302,12 +313,15 @@ struct Encoder {
         to.setNumber(answer.number);
         write_cluster(to.initCluster(), *answer.cluster);
         if constexpr (requires { to.initShards(); }) write_shards(to.initShards(), *answer.shards);
+        if constexpr (requires { to.hasSpreading(); }) write_parts_fields(to, answer);
       };
+      if (answer.shards && reports_parts(answer))
+        return head_only<schema::PartsAnswer>(FrameKind::answer, blobs, write);
       return answer.shards ? head_only<schema::ShardsAnswer>(FrameKind::answer, blobs, write)
                            : head_only<schema::ClusterAnswer>(FrameKind::answer, blobs, write);
     }
-    if (reports_outage(answer))
-      return with_payloads<schema::OutageAnswer>(FrameKind::answer, answer, write_outage_answer);
+    if (reports_parts(answer))
+      return with_payloads<schema::PartsAnswer>(FrameKind::answer, answer, write_parts_answer);
     return with_payloads<schema::Answer>(FrameKind::answer, answer, write_answer);
   }
   std::vector<SharedBytes> operator()(const port::PeerEnvelopes& said) const {

@@ -112,9 +112,9 @@ bool begins_with(Bytes bytes, const Layout& layout) noexcept {
 
 bool is_plain(const port::Call& call, const engine::Send& send) noexcept {
   return call.in_order && !call.repeated && call.wait_ms == 0 && call.expected_version == 0 &&
-         call.avoided_parts == 0 && call.first_sent_at == SteadyTime() && call.proofs.empty() &&
-         !send.atomic && send.items.size() == 1 && !SendColumns(send.items).any() &&
-         !send.items[0].payload.empty();
+         call.avoided_parts == 0 && call.generation == 0 && !call.may_relay &&
+         call.first_sent_at == SteadyTime() && call.proofs.empty() && !send.atomic &&
+         send.items.size() == 1 && !SendColumns(send.items).any() && !send.items[0].payload.empty();
 }
 
 bool is_plain(const port::Answer& answer) noexcept {
@@ -125,7 +125,7 @@ bool is_plain(const port::Answer& answer) noexcept {
       item.already_gone || item.already_returned || item.deduplicated || item.requester_gone;
   return item.code == errc::ok && item.id != MessageId{} && item.granted_ms == 0 && !has_flag &&
          answer.error.code == errc::ok && answer.error.detail.empty() && !answer.cluster && !shows(answer) &&
-         !reports_outage(answer);
+         !reports_parts(answer);
 }
 
 }  // namespace

@@ -1,5 +1,6 @@
-// The status of the spread shards, in an answer.
+// The status of the spread shards and of the parts of queues, in an answer.
 
+#include "wire/entry_columns.hpp"
 #include "wire/protocol_answer.hpp"
 #include "wire/protocol_reading.hpp"
 #include "wire/queue_options.hpp"
@@ -76,6 +77,42 @@ port::ShardsView read_shards(schema::Shards::Reader from) {
   require(from.getShards().size() <= limits::shards_max, "too many shards");
   for (const auto shard : from.getShards()) view.shards.push_back(read_shard(shard));
   return view;
+}
+
+void write_parts_fields(schema::PartsAnswer::Builder to, const port::Answer& answer) {
+  to.setShardDown(answer.is_shard_down);
+  to.setPartsToAvoid(answer.parts_to_avoid);
+  const auto& missing = answer.missing_shards;
+  if (!missing.empty()) to.setMissingShards(kj::arrayPtr(missing.data(), missing.size()));
+  if (answer.handover) to.setHandover(to_data(as_bytes(row_bytes(*answer.handover))));
+  if (answer.spreading.empty()) return;
+  auto list = to.initSpreading(list_size(answer.spreading));
+  for (unsigned i = 0; i < list.size(); ++i) {
+    const SpreadStatus& status = answer.spreading[i];
+    list[i].setQueue(to_text(status.queue));
+    list[i].setStage(static_cast<std::uint8_t>(status.stage));
+    list[i].setShards(status.shards);
+    list[i].setMessagesLeft(status.messages_left);
+    list[i].setGroupsLeft(status.groups_left);
+  }
+}
+
+void read_parts_fields(schema::PartsAnswer::Reader from, std::size_t words, port::Answer& answer) {
+  answer.is_shard_down = from.getShardDown();
+  answer.parts_to_avoid = from.getPartsToAvoid();
+  const auto missing = from.getMissingShards();
+  require(missing.size() <= limits::partitions_max, "too many missing shards");
+  for (const std::uint32_t shard : missing) answer.missing_shards.push_back(shard);
+  if (from.hasHandover())
+    require(engine::decode_row(from_data(from.getHandover()), answer.handover.emplace()),
+            "an invalid handover");
+  require(fits<schema::PartsAnswer::Spreading>(from.getSpreading().size(), words), "more queues than fit");
+  for (const auto status : from.getSpreading()) {
+    require(status.getQueue().size() <= limits::queue_name_size_max, "a queue's name is too long");
+    answer.spreading.push_back({std::string(from_text(status.getQueue())),
+                                enumerator(status.getStage(), SpreadStage::done, "an unknown stage"),
+                                status.getShards(), status.getMessagesLeft(), status.getGroupsLeft()});
+  }
 }
 
 }  // namespace peerq::wire

@@ -37,14 +37,15 @@ class Filler {
   }
   void text(std::string& value) { value.assign(dice_->below(40), static_cast<char>('a' + dice_->below(26))); }
   void rest(std::string& value) { value = "n" + std::to_string(dice_->below(space_)); }
-  bool ok() const { return true; }
+  bool ok() const { return !is_refused_; }
   bool more(bool) const { return true; }
-  void refuse() const {}
+  void refuse() { is_refused_ = true; }
   std::size_t remaining() const { return 200; }
 
  private:
   Dice* dice_;
   std::uint64_t space_;
+  bool is_refused_ = false;
 };
 
 template <class Row>
@@ -56,12 +57,15 @@ typename Row::Key random_key(Dice& dice) {
   return key;
 }
 
+/// Draws again if the row's own checks refuse it.
 template <class Row>
 Row random_row(Dice& dice) {
-  Row row;
-  Filler filler(dice, 5);
-  Row::layout(filler, row);
-  return row;
+  for (;;) {
+    Row row;
+    Filler filler(dice, 5);
+    Row::layout(filler, row);
+    if (filler.ok()) return row;
+  }
 }
 
 /// The model: keys and rows as bytes, which order as the keys do. Payloads stand under the payloads' number.

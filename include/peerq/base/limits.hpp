@@ -14,6 +14,8 @@ using Years = std::chrono::duration<std::int64_t, std::ratio<365 * 24 * 3600>>;
 
 inline constexpr std::size_t queue_name_size_max = 80;
 inline constexpr std::uint32_t partitions_max = 64;
+/// The shards of a queue that was created shared. A page's cursor has no room for more.
+inline constexpr std::uint32_t spread_later_shards_max = 32;
 inline constexpr std::size_t max_message_size_default = 256 * 1024;
 inline constexpr std::size_t max_message_size_max = 16 * 1024 * 1024;
 inline constexpr std::uint64_t max_messages_max = std::uint64_t{1} << 40;

@@ -51,6 +51,10 @@
   X(lost_replica_recreated, "a replica whose files are missing starts again empty")                \
   X(session_reopened, "a spread shard opens a session without asking the root")                    \
   X(split_send_disowned, "a split send fails as a whole although a part of it was stored")         \
+  X(seal_overtaken, "a send is stored in a part behind its seal")                                  \
+  X(retry_relayed, "a sealed part relays a send that it has stored")                               \
+  X(old_ids_ignored, "a sealed part does not look up its deduplication ids")                       \
+  X(group_does_not_wait, "a new part delivers a group that its parent still has")                  \
   X(raft_stale_tail_acknowledged, "a follower acknowledges entries that its next write removes")   \
   X(raft_vote_before_durable, "a vote leaves before it is durable")                                \
   X(raft_old_leader_answered_by_engine, "a leader of an old term gets the engine's own answer")    \

@@ -88,10 +88,11 @@ struct QueueOptions {
   /// For `interval` and `memory` queues in a cluster: the id of the only peer that stores the queue (S82). 0
   /// means the peer that is asked to create it. Fixed at creation; it has no effect on a single node.
   std::uint64_t home = 0;
-  /// Number of partitions, 1 to 64. Fixed at creation. A spread queue distributes them over several shards;
-  /// in any other queue they add no speed. With more than one, order is guaranteed only within a group, and
-  /// messages that are sent atomically must be in one partition or get `cross_shard` (S80). A message's
-  /// partition follows from its group id, else its deduplication id, else the rest of its batch.
+  /// Number of partitions, 1 to 64. Only `spread_queue` changes it. A spread queue distributes them over
+  /// several shards; in any other queue they add no speed. With more than one, order is guaranteed only
+  /// within a group, and messages that are sent atomically must be in one partition or get `cross_shard`
+  /// (S80). A message's partition follows from its group id, else its deduplication id, else the rest of its
+  /// batch.
   std::uint32_t partitions = 1;
 
   /// Largest message in bytes, including attributes: 1 B to 16 MiB.
@@ -147,7 +148,7 @@ struct QueueOptions {
   /// How long a deduplication id is remembered after the first accepted send (S17). Up to 7 days; 0 turns
   /// deduplication off.
   Milliseconds deduplication_window{limits::deduplication_window_default};
-  /// Fixed at creation.
+  /// Only `spread_queue` changes it.
   DeduplicationScope deduplication_scope = DeduplicationScope::queue;
   /// Gives a send without a deduplication id the BLAKE2b-256 hash of its body as its id.
   bool content_based_deduplication = false;

@@ -67,7 +67,8 @@ enum class Question : std::uint8_t {
   cluster,     ///< the cluster as the queried peer sees it
   available,   ///< peers only: what a receive from `queue` would find; see `node::AvailabilityWatchers`
   shard,       ///< peers only: the status of a spread shard, from its leader
-  backup       ///< `backup`
+  backup,      ///< `backup`
+  handover     ///< peers only: what a parent reports, with up to `max` groups after `after` (S86)
 };
 
 struct Ask {
@@ -102,6 +103,8 @@ struct Call {
   bool in_order = false;                      ///< send: never stored after a later send of its session
   bool is_first_try = false;                  ///< receive: its attempt id has not been used before
   std::uint64_t avoided_parts = 0;  ///< send: a bit for each part that is not to get messages without a key
+  std::uint8_t generation = 0;      ///< from a peer: see `node::Routing`, also for the next field
+  bool may_relay = false;
 };
 
 /// Cancels a call. The call is still answered, promptly.
@@ -135,7 +138,7 @@ struct Answer {
   std::optional<engine::OutcomeRow> outcome;
   std::optional<StoreUsage> usage;
   std::vector<engine::UserSummary> users;
-  std::optional<ClusterView> cluster;  ///< if set, only this, `shards` and `number` are transmitted
+  std::optional<ClusterView> cluster;  ///< if set, only `shards`, `spreading` and `number` go with it
   std::optional<ShardsView> shards;
   std::optional<BackupAnswer> backup;  ///< if set, only this and `number` are transmitted
   /// When each of `configs` was created. Only queries of the catalog set it, and older servers never do.
@@ -143,6 +146,10 @@ struct Answer {
   bool is_shard_down = false;        ///< the call has failed because a spread shard has no majority
   std::uint64_t parts_to_avoid = 0;  ///< for a refused send: the `avoided_parts` to resend it with
   std::vector<std::uint32_t> missing_shards = {};  ///< the shards that a partial answer lacks
+  /// Of those among `configs` that were spread after their creation; with `shards`, of all that are being
+  /// spread.
+  std::vector<SpreadStatus> spreading = {};
+  std::optional<engine::HandoverReport> handover = {};
 };
 
 /// A batch of messages from one peer to another.

@@ -116,6 +116,15 @@ class QueueMachine : public StateMachine {
   virtual bool remembers(QueueId queue, std::string_view attempt_id) = 0;
   /// Whether a reply is stored for this request of a session, which a retry would get (S18).
   virtual bool remembers(const engine::Origin& origin) = 0;
+  /// Whether a retry of this send, with so many messages, is answered without being run (S86).
+  virtual bool has_answered(const engine::Origin& origin, std::size_t /*messages*/) {
+    return remembers(origin);
+  }
+  /// What a parent tells of its handover, with up to `max` groups after the given name.
+  virtual Result<engine::HandoverReport> handover(QueueId, std::string_view /*after*/, std::size_t /*max*/,
+                                                  WallTime) {
+    return errc::not_supported;
+  }
   /// The session, if it is open or has not been cleaned up yet.
   virtual std::optional<engine::SessionRow> session(SessionId id) = 0;
   /// All sessions for which `session` returns a row, in ascending order.

@@ -65,7 +65,7 @@ QueueInspection shown(const storage::InspectedQueue& queue, const storage::Inspe
   if (queue.counters) count(*queue.counters);
   for (std::size_t part = 0; part < shards.size(); ++part) {
     const storage::InspectedStore* const replica = newest_replica(directory, shards[part]);
-    const QueueId id = engine::part_id(queue.config.id, part);
+    const QueueId id = engine::part_id(queue.config, part);
     if (replica != nullptr && replica->parts.contains(id)) count(replica->parts.at(id));
   }
   if (out.parts_counted != 0) out.statistics = total;

@@ -174,6 +174,7 @@ Result<ClusterStatus> QueueService::cluster_status() {
   if (!out.peers.empty()) judge_quorum(out);
   if (!answer->shards) return out;
   out.shard_options = answer->shards->options;
+  out.spreading = std::move(answer->spreading);
   for (const port::ShardView& shard : answer->shards->shards) out.shards.push_back(summary_of(shard));
   return out;
 }

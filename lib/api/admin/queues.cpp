@@ -3,6 +3,7 @@
 #include "peerq/node.hpp"
 
 #include <fmt/format.h>
+#include <algorithm>
 
 #include "api/admin/declaration.hpp"
 #include "api/arguments.hpp"
@@ -100,8 +101,25 @@ Error check_name_to_find(std::string_view name) {
 QueueDescription take_description(port::Answer& answer, std::size_t index) {
   engine::QueueConfig& config = answer.configs[index];
   const WallTime created = index < answer.created.size() ? answer.created[index] : WallTime{};
-  return {std::move(config.name), std::move(config.options), config.paused, config.family.value,
-          detail::to_time_point(created)};
+  const auto status = std::ranges::find(answer.spreading, config.name, &SpreadStatus::queue);
+  return {std::move(config.name),
+          std::move(config.options),
+          config.paused,
+          config.family.value,
+          detail::to_time_point(created),
+          status != answer.spreading.end() ? std::optional(*status) : std::nullopt};
+}
+
+/// A delayed message keeps its place in its group, so all newer ones would have to wait for it. That is no
+/// harm if all have the queue's delay.
+Error check_delayed_messages(const std::shared_ptr<NodeState>& state, const engine::QueueConfig& queue) {
+  if (queue.options.type != QueueType::fifo || queue.options.delay.count() > 0) return {};
+  const auto statistics = detail::handle_of(state, queue).statistics();
+  if (!statistics || statistics->delayed == 0) return {};
+  return {errc::in_use,
+          fmt::format("queue \"{}\" cannot be spread: it has delayed messages ({}), which would hold up "
+                      "their groups until they are due; wait for them or cancel them",
+                      queue.name, statistics->delayed)};
 }
 
 Result<NodeStatistics> node_statistics_of(const Result<port::Answer>& answer) {
@@ -246,6 +264,16 @@ Result<void> QueueService::edit_queue(std::string_view name, UniqueFunction<void
   } while (clock.steady() < deadline);
   return Error(errc::timeout,
                fmt::format("queue \"{}\" was not updated because other callers kept changing it", name));
+}
+
+Result<void> QueueService::spread_queue(std::string_view name, const SpreadOptions& options) {
+  if (Error error = engine::validate_name(name); error.code != errc::ok) return error;
+  const auto queue = config_of(*state_, name);
+  if (!queue) return queue.error();
+  if (Error error = check_delayed_messages(state_, *queue); error.code != errc::ok) return error;
+  auto spread = detail::execute(*state_, engine::SpreadQueue{name, queue->id, options});
+  if (!spread && spread.error() == errc::queue_deleted) return engine::no_such_queue(name);
+  return detail::without_reply(std::move(spread));
 }
 
 Result<void> QueueService::delete_queue(std::string_view name, const DeleteOptions& options) {

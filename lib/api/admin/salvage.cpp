@@ -62,11 +62,12 @@ class SalvageLoader final : public storage::SalvageSink {
 
   /// The options of a part have only its share of the limits, so they never replace the catalog's.
   void add_queue(const engine::QueueConfig& config) override {
-    const QueueId id = engine::queue_of(config.id);
+    const QueueId id = queue_of(config.id);
+    if (config.spreading.part_block != QueueId()) part_blocks_[config.spreading.part_block] = id;
     names_[id] = config.name;
     if (config.name.starts_with("_sys.")) return;
     engine::QueueConfig& known = targets_[config.name].config;
-    if (known.id == id && engine::is_spread(id)) return;
+    if (known.id == id && (engine::is_spread(id) || known.spreading.is_used())) return;
     if (std::pair(id, config.version) <= std::pair(known.id, known.version)) return;
     known = config;
     known.id = id;
@@ -137,9 +138,14 @@ class SalvageLoader final : public storage::SalvageSink {
     SharedBytes payload;
   };
 
+  QueueId queue_of(QueueId part) const {
+    const auto block = part_blocks_.find(engine::queue_of(part));
+    return block != part_blocks_.end() ? block->second : engine::queue_of(part);
+  }
+
   /// A queue whose configuration is lost gets a name of its own.
   std::string name_of(QueueId part) {
-    const QueueId id = engine::queue_of(part);
+    const QueueId id = queue_of(part);
     if (!names_.contains(id)) {
       const std::string name = fmt::format("salvaged-{:016x}", id.value);
       add_queue({.id = id, .version = 0, .name = name, .options = {}});
@@ -250,6 +256,8 @@ class SalvageLoader final : public storage::SalvageSink {
   port::Look look_;
   SalvageSummary summary_;
   std::map<QueueId, std::string> names_;
+  /// As in `node::CatalogView`.
+  std::map<QueueId, QueueId> part_blocks_;
   /// Queues that had the same name at different times become one.
   std::map<std::string, Target> targets_;
   std::vector<std::pair<QueueId, engine::GroupRow>> groups_;

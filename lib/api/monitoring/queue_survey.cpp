@@ -51,7 +51,7 @@ Result<void> QueueSurvey::run(std::span<const ShardProbe> shards, const node::Ca
     const auto reading = readings.find(record->id);
     if (reading == readings.end()) continue;
     reported.push_back(record->id);
-    reading->second.name = catalog.queues.find(engine::queue_of(record->id))->name;
+    reading->second.name = catalog.find_part(record->id)->name;
     out.queues.push_back(std::move(reading->second));
   }
   std::ranges::sort(reported);
@@ -67,7 +67,7 @@ void QueueSurvey::list_queues(std::span<const ShardProbe> shards, const node::Ca
   std::vector<std::pair<QueueId, std::size_t>> stored;
   for (std::size_t i = 0; i < shards.size(); ++i) {
     shards[i].host->board()->get(shards[i].shard)->queues.visit_keys([&](QueueId id) {
-      const node::QueuePlace* const place = catalog.queues.find(engine::queue_of(id));
+      const node::QueuePlace* const place = catalog.find_part(id);
       if (place != nullptr && !place->name.starts_with("_sys.")) stored.emplace_back(id, i);
     });
   }

@@ -12,7 +12,6 @@
 #include "call/replies.hpp"
 #include "peerq/engine/commands/partition.hpp"
 #include "peerq/engine/wording.hpp"
-#include "shard/configure_shard.hpp"
 #include "shard/time/schedule_resolver.hpp"
 
 namespace peerq::node {
@@ -144,6 +143,8 @@ Error answer_from_state(const Replica& replica, QueryRequest& query) {
     case port::Question::redrive_status: return take(machine.redrive(query.queue), answer.redrive);
     case port::Question::schedules:
       return take(machine.schedules(query.queue, ask.after, limits::page_max), answer.schedules);
+    case port::Question::handover:
+      return take(machine.handover(query.queue, ask.after, ask.max, now.wall), answer.handover);
     default: return errc::not_supported;
   }
 }
@@ -151,12 +152,18 @@ Error answer_from_state(const Replica& replica, QueryRequest& query) {
 /// Adds the name of a redrive's target to its status, unless the target was deleted.
 void name_redrive_target(const CatalogView& catalog, port::Answer& answer) {
   if (!answer.redrive) return;
-  const QueueId target = engine::queue_of(answer.redrive->target);
+  const QueueId target = catalog.queue_of(answer.redrive->target);
   const QueuePlace* const place = catalog.queues.find(target);
   if (place == nullptr) return;
   answer.configs.resize(1);
   answer.configs.front().id = target;
   answer.configs.front().name = place->name;
+}
+
+/// A client cannot tell from the id of a part which queue it belongs to, if that queue was created shared.
+void show_source_queues(const CatalogView& catalog, engine::MessagePage& page) {
+  for (engine::MessageInfo& message : page.messages)
+    message.note.source = catalog.queue_of(message.note.source);
 }
 
 }  // namespace
@@ -176,16 +183,14 @@ std::optional<Error> Admission::dispatch(const RequestPointer& request) {
     backup->copier = context_.store->copier();
     return shard_.intake.push(request), std::nullopt;
   }
-  if (const auto* configure = command_if<engine::Configure>(*request)) {
-    configure_shard(shard_, *configure, {},
-                    [this, request](const Error& error) { context_.results.finish(request, error); });
-    return std::nullopt;
-  }
+  if (holds<engine::Configure>(*request)) return handover_.configure(request), std::nullopt;
   // Handles come from the catalog, so an unknown queue was deleted. A transaction reports which of its
   // queues.
-  if (request->kind != Kind::transact && machine->config(request->queue) == nullptr)
-    return Error(errc::queue_deleted);
+  const engine::QueueConfig* const queue = machine->config(request->queue);
+  if (request->kind != Kind::transact && queue == nullptr) return Error(errc::queue_deleted);
+  const bool is_outdated = handover_.concerns(queue, *request);
   if (Error error = shard_.access.check(*machine, *request); error != errc::ok) return error;
+  if (is_outdated && handover_.admit(request)) return std::nullopt;
   if (request->origin.session.value != 0) {
     sessions_.touch(*request);
     // Its reply is known, whatever is full or empty now.
@@ -292,6 +297,8 @@ std::optional<Error> Admission::admit_command(const RequestPointer& request) {
   } else if (const auto* arrive = std::get_if<engine::Arrive>(&command.body)) {
     bytes += arrive->payload.size() + arrive->note.size();
     if (Error error = shard_.replica.check_room(bytes); error != errc::ok) return error;
+  } else if (const auto* await = std::get_if<engine::AwaitGroups>(&command.body)) {
+    for (const std::string& name : await->range.names) bytes += name.size();
   } else if (adds_note(command)) {
     bytes += note_bytes;
     if (Error error = shard_.replica.check_budget(Growth::notes, bytes); error != errc::ok) return error;
@@ -329,6 +336,7 @@ std::optional<Error> Admission::admit_query(const RequestPointer& request) {
   if (shard_.replica.serves) show_by_clock(query.answer, shard_.replica.stamper->offset().lasting());
   // The engine counts only entries of commands, and only those since it was opened.
   if (query.answer.page) query.answer.page->applied = shard_.replica.machine->applied();
+  if (query.answer.page) show_source_queues(shard_.view.catalog(), *query.answer.page);
   shard_.finish_with_payloads(request);
   return std::nullopt;
 }

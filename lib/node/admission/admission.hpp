@@ -4,6 +4,7 @@
 
 #include <optional>
 
+#include "node/admission/handover.hpp"
 #include "node/admission/send_sequencer.hpp"
 #include "node/admission/session_keeper.hpp"
 
@@ -12,8 +13,13 @@ namespace peerq::node {
 /// **Thread** the shard's strand.
 class Admission {
  public:
-  Admission(ShardRunner& shard, SessionKeeper& sessions, const SendSequencer& sequencer) noexcept
-      : context_(shard.services.context), shard_(shard), sessions_(sessions), sequencer_(sequencer) {}
+  Admission(ShardRunner& shard, SessionKeeper& sessions, const SendSequencer& sequencer,
+            Handover& handover) noexcept
+      : context_(shard.services.context),
+        shard_(shard),
+        sessions_(sessions),
+        sequencer_(sequencer),
+        handover_(handover) {}
 
   void admit(const RequestPointer& request);
 
@@ -33,6 +39,7 @@ class Admission {
   ShardRunner& shard_;
   SessionKeeper& sessions_;
   const SendSequencer& sequencer_;
+  Handover& handover_;
 };
 
 }  // namespace peerq::node

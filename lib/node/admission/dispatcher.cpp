@@ -24,6 +24,8 @@ void Dispatcher::dispatch(const RequestPointer& request) {
     if (route_to_home(request) || to_.sequencer.intercept(request)) return;
     if (!is_served_here(*request)) return forward_to_leader(request);
     if (results.refuse(request, check_caught_up(*request))) return;
+  } else if (to_.sequencer.intercept(request)) {
+    return;
   }
   switch (request->scope) {
     case Scope::queue: return admit_to_queues(request);
@@ -186,6 +188,7 @@ void Dispatcher::cancel(Cancellation cancellation) {
     case Stage::pending:
     case Stage::waiting: return shard_.cancel(target);
     case Stage::held: return to_.sequencer.cancel(target);
+    case Stage::relayed: return to_.handover.cancel(cancellation);
     case Stage::unopened: return to_.copier->cancel(target);
     default:
       // A proposed receive gives back its grants; anything else keeps its result. A request can be cancelled

@@ -9,6 +9,7 @@
 #include "catalog/catalog_host.hpp"
 #include "catalog/catalog_publisher.hpp"
 #include "catalog/queue_configurator.hpp"
+#include "catalog/spread_driver.hpp"
 #include "cluster/cluster_manager.hpp"
 #include "cluster/raft_host.hpp"
 #include "cluster/replica_manager.hpp"
@@ -38,6 +39,7 @@ struct CatalogServices {
       : guard(change_guard),
         publisher(catalog.services.context, catalog.view),
         configurator(catalog),
+        spreader(catalog, configurator),
         host(catalog, configurator),
         barrier(catalog, contacts),
         cluster(catalog, contacts),
@@ -46,6 +48,7 @@ struct CatalogServices {
   ChangeGuard& guard;
   CatalogPublisher publisher;
   QueueConfigurator configurator;
+  SpreadDriver spreader;
   CatalogHost host;
   AccessBarrier barrier;
   ClusterManager cluster;
@@ -58,6 +61,7 @@ class BackupSource;
 struct Destinations {
   SendSequencer& sequencer;
   SessionKeeper& sessions;
+  Handover& handover;
   Admission& admission;
   const ForwardQueue& forwards;
   /// Null for a shard of queues.

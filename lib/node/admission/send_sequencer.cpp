@@ -16,7 +16,7 @@ SendSequencer::SendSequencer(const ShardRunner& shard, const ForwardQueue& forwa
 
 /// No other peer ever leads a shard that only this one has.
 bool SendSequencer::intercept(const RequestPointer& request) {
-  if (shard_.replica.group == nullptr || !sends_messages(*request)) return false;
+  if ((shard_.replica.group == nullptr && pauses_ == 0) || !sends_messages(*request)) return false;
   if (request->forwarded_on != nullptr && request->forwarded_on->is_broken) {
     context_.results.finish(request, errc::no_quorum);
   } else if (must_wait(*request)) {
@@ -66,12 +66,13 @@ ReorderBuffer& SendSequencer::buffer_of(const Request& request) noexcept {
 /// A closing node refuses everything, so nothing has to wait.
 bool SendSequencer::is_closed(const ReorderBuffer& buffer) const {
   if (context_.life.is_closing()) return false;
-  if (&buffer == &early_) return !has_progressed_;
+  if (&buffer == &early_) return !has_progressed_ || pauses_ != 0;
   const Replica& data = shard_.replica;
-  if (!data.serves && data.is_raft_leader()) return true;
+  if (data.serves ? pauses_ != 0 : data.is_raft_leader()) return true;
   const bool serves_data_only =
       data.serves && !shard_.view.serves_both() && !PEERQ_PLANTED(user_send_overtakes);
-  return &buffer == &own_ && (returns_awaited_ > 0 || has_undecided_ || serves_data_only);
+  const bool has_relayed = relayed_ != 0 && !data.serves;
+  return &buffer == &own_ && (returns_awaited_ > 0 || has_undecided_ || has_relayed || serves_data_only);
 }
 
 bool SendSequencer::find_undecided() const {

@@ -4,8 +4,11 @@
 // - while older sends are coming back that it had forwarded to the previous leader;
 // - while it serves the data shard but not the catalog: a user's send needs both, and would be forwarded
 //   ahead of older ones that are still in the data shard's log;
-// - after it has stepped down, until it knows which of the sends that it proposed have to be resent.
-// Each of these ends by itself, the last one at the latest by the deadlines of the proposed sends.
+// - after it has stepped down, until it knows which of the sends that it proposed have to be resent, and
+// until
+//   those that it has relayed have ended (S86);
+// - while a part is being sealed (S86), also on a single node.
+// Each of these ends by itself, at the latest by the deadlines of the older sends.
 //
 // It also holds the requests for a home that has not yet learned of their queue or user (S82).
 
@@ -45,6 +48,16 @@ class SendSequencer {
   std::size_t expire();
   void end_all(const Error& error);
 
+  /// Holds all sends until `resume` has been called as often.
+  void pause() noexcept { ++pauses_; }
+  void resume() noexcept {
+    --pauses_;
+    has_progressed_ = true;
+  }
+  /// A send of this peer's callers has been passed on to other parts, or has ended there.
+  void note_relayed() noexcept { ++relayed_; }
+  void note_relay_ended() noexcept { --relayed_; }
+
   /// An entry of any shard was applied, so requests that wait for a queue or a user try again.
   void note_progress() noexcept { has_progressed_ = true; }
   /// This peer has stopped serving the data shard.
@@ -83,6 +96,8 @@ class SendSequencer {
   bool has_progressed_ = false;
   /// Sends that this peer proposed before it stepped down may have to be resent.
   bool has_undecided_ = false;
+  int pauses_ = 0;
+  std::size_t relayed_ = 0;
   std::optional<Announcement> announced_;
   /// How many changes that return sends to this peer are not done.
   int returns_awaited_ = 0;

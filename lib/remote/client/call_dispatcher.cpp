@@ -40,7 +40,8 @@ bool needs_sequence(const Request& request) {
     case Kind::send:
     case Kind::transact: return true;
     case Kind::command:
-      return !node::is_for_node(request) && !node::holds<engine::Configure, engine::Arrive>(request);
+      return !node::is_for_node(request) &&
+             !node::holds<engine::Configure, engine::AwaitGroups, engine::Arrive>(request);
     case Kind::settle: {
       const auto& settle = request.get<node::SettleRequest>();
       return settle.verb != engine::Verb::erase || !settle.results.empty();
@@ -70,6 +71,11 @@ bool needs_shards(const Request& request) {
   const auto* create = node::command_if<engine::CreateQueue>(request);
   return command != nullptr && (engine::concerns_shards(command->body) ||
                                 (create != nullptr && create->options.placement == QueuePlacement::spread));
+}
+
+/// A part that may relay a send needs them too. All peers then know them.
+bool takes_avoided_parts(const ClientLink& link, const Request& request) {
+  return (link.features & feature_avoided_parts) != 0 || request.may_relay;
 }
 
 Error lacks_shards(const Request& request) {
@@ -209,8 +215,9 @@ void CallDispatcher::take_front(std::deque<std::uint64_t>& queue, const ClientLi
     return calls_.fail(*call, unguarded(call->sent_before), done);
   if (Error error = check_features(*call, link); error.code != errc::ok)
     return calls_.fail_unanswered(*call, std::move(error), done);
+  // If the server can spread a queue later, the id does not show whether it is spread.
   if (auto* receive = request.as<node::ReceiveRequest>();
-      receive != nullptr && engine::is_spread(request.queue))
+      receive != nullptr && (engine::is_spread(request.queue) || (link.features & feature_spreading) != 0))
     receive->is_first_try = !std::exchange(call->was_tried, true) && !is_repeatable_by_caller(request);
   if (node::has_change_id(request) && request.condition.change_id == 0) {
     request.condition.change_id = config_.entropy->number() | 1U;
@@ -222,7 +229,7 @@ void CallDispatcher::take_front(std::deque<std::uint64_t>& queue, const ClientLi
     if (call->is_send && !avoidance_.is_idle())
       request.avoided_parts = avoidance_.parts_for(request.get<node::SendRequest>(), clock_.steady());
   }
-  if ((link.features & feature_avoided_parts) == 0) request.avoided_parts = 0;
+  if (!takes_avoided_parts(link, request)) request.avoided_parts = 0;
   call->sent = true;
   if (!is_small_send(request)) ++batch.large_calls;
   batch.calls.emplace_back(call->number, call->request);
@@ -235,8 +242,10 @@ Error CallDispatcher::check_features(const PendingCall& call, const ClientLink& 
   if ((link.features & port::feature_shard_recovery) == 0 && request.kind == node::Kind::command &&
       engine::is_shard_recovery(request.get<node::CommandRequest>().body))
     return {errc::not_supported, "recovering a shard needs an upgrade of every peer"};
+  if ((link.features & feature_spreading) == 0 && node::holds<engine::SpreadQueue>(request))
+    return {errc::not_supported, "spreading an existing queue needs an upgrade of every peer"};
   // It would choose another part than the server of the first attempt did.
-  if ((link.features & feature_avoided_parts) == 0 && request.avoided_parts != 0 && call.sent_before)
+  if (!takes_avoided_parts(link, request) && request.avoided_parts != 0 && call.sent_before)
     return {errc::not_supported, "the server is too old to repeat the send safely"};
   if (!node::holds<engine::AddAccessKey, engine::RemoveAccessKey>(request)) return {};
   return check_access_key_call(request, link, config_);

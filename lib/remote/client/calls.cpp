@@ -67,6 +67,7 @@ bool is_complete(const port::Answer& answer, Question question) {
     case Question::cluster: return answer.cluster.has_value();
     case Question::shard: return answer.shards && answer.shards->shards.size() == 1;
     case Question::backup: return answer.backup.has_value();
+    case Question::handover: return answer.handover.has_value();
     case Question::available:
     case Question::list_queues:
     case Question::redrive_status:
@@ -107,6 +108,8 @@ port::Call call_of(const Request& request, std::uint64_t number, SteadyTime now,
   port::Call call;
   call.number = number;
   call.shard = request.shard;
+  call.generation = request.generation;
+  call.may_relay = request.may_relay;
   call.timeout_ms = left_ms(request.deadline, now);
   proofs.clear();
   if (const auto* query = request.as<node::QueryRequest>()) {

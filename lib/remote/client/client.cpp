@@ -337,13 +337,14 @@ std::shared_ptr<port::Connection> Client::dial(const ClientLink& link, Milliseco
     (void)link.connection->send_all(frames);  // A failure is reported by the end of the connection.
     return link.connection;
   }
-  DialHandler::Config handler{.link = link.id,
-                              .hello = {.features = port::features_supported | feature_restart_forwarding |
-                                                    (config_.forwards ? 0 : feature_avoided_parts),
-                                        .cluster = {}},
-                              .identification = config_.identification,
-                              .clock = environment().clock,
-                              .frame_bytes_max = answer_bytes_max};
+  DialHandler::Config handler{
+      .link = link.id,
+      .hello = {.features = port::features_supported | feature_restart_forwarding | feature_spreading |
+                            (config_.forwards ? 0 : feature_avoided_parts),
+                .cluster = {}},
+      .identification = config_.identification,
+      .clock = environment().clock,
+      .frame_bytes_max = answer_bytes_max};
   auto dialling = std::make_shared<DialHandler>(weak_from_this(), std::move(handler), *config_.protocol,
                                                 *config_.entropy);
   return transport_for(config_.transports, link.address)

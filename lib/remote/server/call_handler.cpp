@@ -51,6 +51,7 @@ void CallHandler::on_call(const port::Call& call, const SharedBytes& frame, Prin
     send->avoided_parts = call.avoided_parts;
     send->is_steerable = send->in_order;
   }
+  if (request->may_relay) request->avoided_parts = call.avoided_parts;
   if (!is_forwarded) {
     if (meter_ == nullptr) meter_ = node::meter_of(channel_->service().environment().meters.get(), principal);
     node::start_metering(*request, meter_, now);
@@ -70,7 +71,7 @@ void CallHandler::on_call(const port::Call& call, const SharedBytes& frame, Prin
   Error refused;
   {
     const std::lock_guard lock(mutex_);
-    if (!tally_ && !is_forwarded && node::involves_spread(*request)) tally_.emplace();
+    serves_client_ = !is_forwarded;
     refused = calls_.add(request, is_long_poll);
     update_flow_control_locked();
   }
@@ -121,6 +122,7 @@ void CallHandler::waits(std::uint64_t call_number, bool is_forwarded) {
 void CallHandler::on_finished(node::Request& request) {
   std::unique_lock lock(mutex_);
   auto call = calls_.remove(request.call_number);
+  if (!tally_ && serves_client_ && engine::is_spread(request.shard.load())) tally_.emplace();
   if (tally_) tally_->add(request);
   if (has_ended_) {
     lock.unlock();

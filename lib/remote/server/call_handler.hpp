@@ -116,6 +116,7 @@ class CallHandler final : public node::WaitObserver, public std::enable_shared_f
   OpenCalls calls_;
   /// Empty until a client uses a spread queue.
   std::optional<ShardTally> tally_;
+  bool serves_client_ = false;
   /// Finished calls other than receives. If there are any, a thread is about to call `send_finished`.
   std::vector<node::RequestPointer> finished_;
   /// Finished receives whose answers wait until the client has read earlier ones, and their payload bytes.

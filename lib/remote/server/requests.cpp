@@ -101,6 +101,7 @@ class RequestMaker {
       const auto view = context_.codec.read_message(own);
       if (!view) return require(view.error());
       item.own = &own;
+      if (!context_.is_forwarded) item.duplicate_of = {};
       item.counted_bytes = counted_size(own, *view);
       to.payload_bytes += own.size();
       require(check_wait(item.outcome_until));
@@ -166,8 +167,8 @@ class RequestMaker {
   void take(QueueId queue, std::span<const engine::SettleItem> from, std::vector<engine::SettleItem>& items,
             std::vector<std::uint32_t>& epochs, std::vector<std::uint64_t>& seals) {
     // The peer that forwards a call to a part has checked the receipts, which name the whole queue.
-    const bool is_sealed =
-        !context_.is_forwarded || (context_.principal != PrincipalId() && !engine::is_spread(call_.shard));
+    const bool is_for_part = engine::is_spread(call_.shard) || call_.generation != 0;
+    const bool is_sealed = !context_.is_forwarded || (context_.principal != PrincipalId() && !is_for_part);
     items.assign(from.begin(), from.end());
     for (auto& item : items) {
       if (next_proof_ == call_.proofs.size()) return require(errc::invalid_receipt);
@@ -297,14 +298,17 @@ class RequestMaker {
         command.verb == engine::ShardVerb::configure || command.verb == engine::ShardVerb::recover;
     return is_for_clients || is_from_node(context_) ? accept(command) : nullptr;
   }
-  RequestPointer of(const engine::Configure& command) {
-    return is_from_node(context_) && engine::is_spread(call_.shard) ? node::make_routed_command(command)
-                                                                    : nullptr;
-  }
-  RequestPointer of(const engine::Arrive& command) {
-    return is_from_node(context_) ? node::make_routed_command(command) : nullptr;
+  RequestPointer of(const engine::Configure& command) { return between_shards(command); }
+  RequestPointer of(const engine::AwaitGroups& command) { return between_shards(command); }
+  RequestPointer of(const engine::Arrive& command) { return between_shards(command); }
+  RequestPointer between_shards(engine::CommandBody command) const {
+    return is_from_node(context_) ? node::make_routed_command(std::move(command)) : nullptr;
   }
 
+  RequestPointer of(const engine::SpreadQueue& command) {
+    require(engine::validate_name(command.name));
+    return accept(command);
+  }
   RequestPointer of(const engine::CreateQueue& command) { return change_queue(command); }
   RequestPointer of(const engine::UpdateQueue& command) { return change_queue(command); }
   RequestPointer of(const engine::PauseQueue& command) { return change_queue(command); }
@@ -390,8 +394,9 @@ Result<RequestPointer> request_of(const port::Call& call, const SharedBytes& fra
     return invalid(fmt::format("shard {} does not exist", call.shard.value));
   Result<RequestPointer> made = errc::invalid_argument;
   if (const auto* ask = std::get_if<port::Ask>(&call.body)) {
-    const bool is_for_peers =
-        ask->question == port::Question::available || ask->question == port::Question::shard;
+    const bool is_for_peers = ask->question == port::Question::available ||
+                              ask->question == port::Question::shard ||
+                              ask->question == port::Question::handover;
     if (is_for_peers && !is_from_node(context)) return invalid("clients may not send this query");
     made = query_of(*ask);
   } else {
@@ -416,6 +421,8 @@ Result<RequestPointer> request_of(const port::Call& call, const SharedBytes& fra
   if (call.first_sent_at > SteadyTime()) request.condition.first_sent_at = std::min(call.first_sent_at, now);
   request.in_order = call.in_order && request.kind == Kind::send && request.origin.session.value != 0;
   request.origin.principal = context.principal;
+  request.generation = context.is_forwarded ? call.generation : 0;
+  request.may_relay = context.is_forwarded && call.may_relay;
   if (call.timeout_ms > 0)
     request.deadline =
         now + Milliseconds(std::min<std::int64_t>(call.timeout_ms, limits::expiry_max.count()));

@@ -13,7 +13,8 @@
 #include "call/retries.hpp"
 #include "peerq/base/plant.hpp"
 #include "peerq/engine/commands/partition.hpp"
-#include "routing/parts/parts.hpp"
+#include "routing/parts/assignment.hpp"
+#include "routing/parts/generation_gate.hpp"
 #include "routing/shard_monitor.hpp"
 
 namespace peerq::routing {
@@ -22,92 +23,24 @@ namespace {
 using node::SendRequest;
 using node::SettleRequest;
 
-/// Each part that a batch reaches costs a commit, so a batch uses one more only for this many messages.
-constexpr std::size_t undivided_batch_max = 16;
-
 /// For each part, the positions of its items in the batch.
 using Positions = std::map<std::size_t, std::vector<std::size_t>>;
 
-/// None if the message may go to any part.
-std::optional<std::size_t> part_for_item(const engine::QueueConfig& queue, const engine::SendItem& item) {
-  const auto partition = engine::partition_of(item, queue.options.partitions);
-  return partition ? std::optional(*partition % queue.shards.size()) : std::nullopt;
-}
-
-/// The parts that a call's messages without a key go to. They are divided evenly, because each part has only
-/// a share of the queue's depth limits. The division must not depend on those limits, which can change before
-/// a retry.
-class KeylessParts {
- public:
-  /// Uses consecutive parts, except `avoided` unless that leaves none. `start` selects the first.
-  KeylessParts(const engine::QueueConfig& queue, std::size_t messages, std::uint64_t start,
-               std::uint64_t avoided = 0) noexcept
-      : usable_(~std::uint64_t{0} >> (64 - queue.shards.size())) {
-    if ((usable_ & ~avoided) != 0) usable_ &= ~avoided;
-    usable_count_ = static_cast<std::size_t>(std::popcount(usable_));
-    first_ = start % usable_count_;
-    used_ =
-        std::clamp<std::size_t>((messages + undivided_batch_max - 1) / undivided_batch_max, 1, usable_count_);
-  }
-
-  /// The part of the call's message without a key that has this index among them.
-  std::size_t of(std::size_t index) const noexcept {
-    std::uint64_t rest = usable_;
-    for (std::size_t skipped = (first_ + index % used_) % usable_count_; skipped != 0; --skipped)
-      rest &= rest - 1;
-    return static_cast<std::size_t>(std::countr_zero(rest));
-  }
-  /// One bit for each part that gets a message.
-  std::uint64_t all() const noexcept {
-    std::uint64_t parts = 0;
-    for (std::size_t index = 0; index < used_; ++index) parts |= std::uint64_t{1} << of(index);
-    return parts;
-  }
-
- private:
-  std::uint64_t usable_;
-  std::size_t usable_count_ = 0;
-  std::size_t first_ = 0;
-  std::size_t used_ = 0;
-};
-
-/// For a call without any key. In a session, a retry through any peer must meet the same parts, so they
-/// depend on the call alone. Any other call avoids the parts that this peer suspects.
-KeylessParts any_parts(Router& router, const node::Request& request, const engine::QueueConfig& queue,
-                       std::size_t messages) {
-  const engine::Origin& origin = request.origin;
-  if (origin.session == SessionId())
-    return {queue, messages, engine::mix(router.next_turn()), router.monitor().suspect_parts(queue)};
-  return {queue, messages, engine::mix(origin.session.value ^ engine::mix(origin.sequence)),
-          request.avoided_parts};
-}
-
 /// The parts that the send's client should avoid instead; 0 if `chosen` are fine, or none are better.
-std::uint64_t parts_to_avoid(Router& router, const SendRequest& send, const engine::QueueConfig& queue,
-                             const KeylessParts& chosen) {
-  const std::uint64_t suspects = send.is_steerable ? router.monitor().suspect_parts(queue) : 0;
-  const bool has_choice = static_cast<std::size_t>(std::popcount(suspects)) < queue.shards.size();
-  return suspects != 0 && has_choice && (suspects & chosen.all()) != 0 ? suspects : 0;
-}
-
-Positions divide_items(const engine::QueueConfig& queue, const node::Outgoing& sent,
-                       const KeylessParts& keyless_parts) {
-  Positions positions;
-  std::size_t keyless = 0;
-  for (std::size_t i = 0; i < sent.items.size(); ++i) {
-    const auto part = part_for_item(queue, sent.items[i]);
-    positions[part ? *part : keyless_parts.of(keyless++)].push_back(i);
-  }
-  return positions;
+engine::PartSet parts_to_avoid(Router& router, const SendRequest& send, const engine::QueueConfig& queue,
+                               std::size_t generation, engine::PartSet chosen) {
+  const engine::PartSet suspects = send.is_steerable ? router.monitor().suspect_parts(queue) : 0;
+  return (suspects & chosen) != 0 && (active_parts(queue, generation) & ~suspects) != 0 ? suspects : 0;
 }
 
 /// A duplicate in another group would go to another part, and not be found.
-Error check_deduplication(const engine::QueueConfig& queue, const node::Outgoing& sent) {
+Error check_deduplication(const engine::QueueConfig& queue, std::size_t generation,
+                          const node::Outgoing& sent) {
   const auto has_both = [](const engine::SendItem& item) {
     return !item.group_id.empty() && !item.deduplication_id.empty();
   };
   if (queue.options.deduplication_scope == DeduplicationScope::group ||
-      std::ranges::none_of(sent.items, has_both))
+      std::ranges::none_of(sent.items, has_both) || std::has_single_bit(active_parts(queue, generation)))
     return {};
   return {errc::cross_shard,
           fmt::format(
@@ -132,6 +65,10 @@ Error item_error(const node::Request& part) {
 void join_items(Router& router, const RequestPointer& whole, const Requests& parts,
                 const Positions& positions) {
   const auto has_failed = [](const RequestPointer& part) { return part->error != errc::ok; };
+  if (parts.size() == 1) {
+    if (!has_failed(parts.front())) whole->take_result(*parts.front());
+    return router.end(whole, parts.front()->error);
+  }
   if (std::ranges::all_of(parts, has_failed)) return router.end(whole, joint_result(parts));
   if (const auto failed = std::ranges::find_if(parts, has_failed);
       failed != parts.end() && PEERQ_PLANTED(split_send_disowned))
@@ -152,26 +89,77 @@ void join_items(Router& router, const RequestPointer& whole, const Requests& par
       continue;
     }
     for (std::size_t i = 0; i < own.size(); ++i) whole->reply.items[own[i]] = ended.reply.items[i];
+    if (!ended.item_details.empty())
+      details.resize(whole->reply.items.size());  // the part has divided it again
+    for (std::size_t i = 0; i < ended.item_details.size(); ++i) details[own[i]] = ended.item_details[i];
     // Extensions count from the earliest entry, so that no lease seems too long.
     whole->stamped_at = std::min(whole->stamped_at, ended.stamped_at);
   }
   router.end(whole);
 }
 
-/// `add(part, position)` copies one item.
+/// `add(part, position)` copies one item. `then` is called after the whole request has ended, unless it is
+/// empty.
 template <class Part, class Add>
 void split_batch(Router& router, const RequestPointer& whole, const engine::QueueConfig& queue,
-                 Positions positions, Add add) {
+                 Positions positions, std::optional<std::size_t> generation, Add add, Task then = {}) {
   Requests parts;
   for (const auto& [number, own] : positions) {
-    const auto part = request_for_part<Part>(whole, queue, number);
+    const auto part = make_part<Part>(whole, queue.id, node::undecided_shard);
+    address(*part, queue, number, generation);
     for (const std::size_t position : own) add(*part, position);
     parts.push_back(part);
   }
   router.fan_out(whole, std::move(parts),
-                 [&router, whole, positions = std::move(positions)](const Requests& ended) {
+                 [&router, whole, positions = std::move(positions),
+                  then = std::move(then)](const Requests& ended) mutable {
                    join_items(router, whole, ended, positions);
+                   if (then) then();
                  });
+}
+
+/// Sends the messages to the parts that were chosen for that generation.
+void deliver(Router& router, RequestPointer request, const engine::QueueConfig& queue,
+             const Assignment& assignment, std::size_t generation, Caller caller, Task then = {}) {
+  auto& send = request->get<SendRequest>();
+  if (!send.may_relay) send.avoided_parts = 0;  // the shards do not need them
+  // The part refuses an atomic batch for several partitions.
+  if (!then && std::has_single_bit(assignment.all()))
+    return submit_to_part(router, std::move(request), queue, assignment.part_of(0), caller, generation);
+  Positions positions;
+  for (std::size_t i = 0; i < send.items.size(); ++i) positions[assignment.part_of(i)].push_back(i);
+  const auto add = [&send](SendRequest& part, std::size_t i) {
+    part.atomic = send.atomic;
+    part.may_relay = send.may_relay;
+    part.avoided_parts = send.avoided_parts;
+    part.items.push_back(send.items[i]);
+    part.payloads.push_back(send.payloads[i]);
+    part.payload_bytes += send.payloads[i].size();
+    if (send.content_based) part.digests.push_back(send.digests[i]);
+  };
+  split_batch<SendRequest>(router, request, queue, std::move(positions), generation, add, std::move(then));
+}
+
+/// Takes the send one handover further than its part was told. Its caller's router keeps it in order.
+void relay_send(Router& router, RequestPointer request, const engine::QueueConfig& queue, Caller caller) {
+  auto& send = request->get<SendRequest>();
+  std::size_t generation = send.generation + 1U;
+  while (generation < queue.spreading.generation() &&
+         !queue.spreading.hands_over(*send.relayed_by, generation))
+    ++generation;
+  PEERQ_ASSERT(generation <= queue.spreading.generation());
+  if (Error error = check_deduplication(queue, generation, send); error != errc::ok)
+    return router.end(request, std::move(error));
+  Assignment assignment(router, send, queue, send.items, send.atomic);
+  assignment.divide(*send.relayed_by, generation);
+  send.may_relay = true;
+  deliver(router, std::move(request), queue, assignment, generation, caller);
+}
+
+/// For a receipt of a part that the queue does not have, as far as this peer knows.
+Error unknown_part(const Router& router) {
+  if (router.catalog()->permissions->freshness() == port::Freshness::current) return errc::invalid_receipt;
+  return {errc::no_quorum, "the receipt is of a part of the queue that this peer has not learned of yet"};
 }
 
 Error apart(const std::string& first, const std::string& second, bool is_first_spread) {
@@ -199,18 +187,40 @@ Error check_family(node::TransactRequest& transact, const node::CatalogView& cat
   return {};
 }
 
+/// Whether the transaction would have gone to one shard before any of its queues was spread further, and may
+/// be a retry from that time. That shard repeats its reply, and otherwise stores nothing in a sealed part.
+bool is_for_first_layout(const node::TransactRequest& transact, const node::CatalogView& catalog) {
+  std::optional<ShardId> shard;
+  bool is_superseded = false;
+  for (const auto& part : transact.parts) {
+    const node::QueuePlace* const place = catalog.queues.find(part.queue);
+    if (place == nullptr) return false;
+    const engine::QueueConfig* const queue = place->spread.get();
+    const ShardId first = queue != nullptr ? queue->shards.front() : place->shard;
+    const SendGeneration generation =
+        queue != nullptr ? generation_for(*queue, transact.origin) : SendGeneration();
+    const bool is_in_first_part =
+        (queue == nullptr || active_parts(*queue, 0) == engine::part_bit(0)) && generation.number == 0 &&
+        std::ranges::all_of(part.epochs, [](std::uint32_t epoch) { return part_in_epoch(epoch) == 0; });
+    if (!is_in_first_part || std::exchange(shard, first).value_or(first) != first) return false;
+    is_superseded = is_superseded || generation.is_superseded;
+  }
+  return is_superseded;
+}
+
 /// The one part that all receipts and keys of the transaction select.
 Result<std::optional<std::size_t>> part_of_transaction(node::TransactRequest& transact,
                                                        const node::CatalogView& catalog,
-                                                       const node::Environment& environment) {
+                                                       const node::Environment& environment,
+                                                       std::size_t generation) {
   std::vector<std::size_t> named;
   for (auto& part : transact.parts) {
     const engine::QueueConfig& queue = *find_spread(catalog, part.queue);
     node::identify_by_content(environment, queue.options, part.sends);
-    if (Error error = check_deduplication(queue, part.sends); error != errc::ok) return error;
+    if (Error error = check_deduplication(queue, generation, part.sends); error != errc::ok) return error;
     for (const std::uint32_t epoch : part.epochs) named.push_back(part_in_epoch(epoch));
     for (const engine::SendItem& item : part.sends.items) {
-      if (const auto number = part_for_item(queue, item)) named.push_back(*number);
+      if (const auto number = part_for_item(queue, generation, item)) named.push_back(*number);
     }
   }
   if (named.empty()) return std::optional<std::size_t>();
@@ -221,43 +231,67 @@ Result<std::optional<std::size_t>> part_of_transaction(node::TransactRequest& tr
       "new messages the group of the deleted ones, or neither a group nor a deduplication id");
 }
 
+void route_new_transaction(Router& router, RequestPointer request, const node::CatalogView& catalog,
+                           Caller caller) {
+  auto& transact = request->get<node::TransactRequest>();
+  if (is_for_first_layout(transact, catalog)) {
+    const SpreadQueue any = find_spread(catalog, transact.parts.front().queue);
+    request->shard = any != nullptr ? any->shards.front() : data_shard;
+    return router.send(std::move(request), caller);
+  }
+  if (Error error = check_family(transact, catalog); error != errc::ok)
+    return router.end(request, std::move(error));
+  const SpreadQueue first = find_spread(catalog, transact.parts.front().queue);
+  if (first->shards.size() == 1) return submit_to_part(router, std::move(request), *first, 0, caller);
+  const std::size_t generation = generation_for(*first, transact.origin).number;
+  const auto named = part_of_transaction(transact, catalog, router.environment(), generation);
+  if (!named) return router.end(request, named.error());
+  transact.is_unordered = !named->has_value();
+  std::size_t number = named->value_or(0);
+  if (transact.is_unordered) {
+    Assignment assignment(router, transact, *first, {}, true);
+    assignment.choose(generation);
+    number = assignment.part_of(0);
+  }
+  if (number >= first->shards.size()) return router.end(request, unknown_part(router));
+  for (auto& part : transact.parts) {
+    part.queue = engine::part_id(*find_spread(catalog, part.queue), number);
+    for (std::uint32_t& epoch : part.epochs) epoch = epoch_without_part(epoch);
+  }
+  submit_to_part(router, std::move(request), *first, number, caller, generation);
+}
+
 }  // namespace
 
-void route_send(Router& router, RequestPointer request, const engine::QueueConfig& queue, Caller caller) {
+void route_send(Router& router, RequestPointer request, const SpreadQueue& queue, Caller caller) {
   auto& send = request->get<SendRequest>();
-  node::identify_by_content(router.environment(), queue.options, send);
-  if (Error error = check_deduplication(queue, send); error != errc::ok)
+  node::identify_by_content(router.environment(), queue->options, send);
+  send.is_unordered = std::ranges::all_of(
+      send.items, [](const engine::SendItem& item) { return engine::key_of(item).empty(); });
+  if (send.relayed_by) return relay_send(router, std::move(request), *queue, caller);
+  const auto [generation, is_superseded] = generation_for(*queue, send.origin);
+  if (Error error = check_deduplication(*queue, generation, send); error != errc::ok)
     return router.end(request, std::move(error));
-  const auto keyed = std::ranges::find_if(
-      send.items, [&](const auto& item) { return part_for_item(queue, item).has_value(); });
-  send.is_unordered = keyed == send.items.end();
-  const std::size_t divisible = send.atomic ? 1 : send.items.size();
-  const KeylessParts keyless = send.is_unordered
-                                   ? any_parts(router, send, queue, divisible)
-                                   : KeylessParts(queue, divisible, *part_for_item(queue, *keyed));
-  send.avoided_parts = 0;  // the shards do not need them
-  if (const std::uint64_t avoided = send.is_unordered ? parts_to_avoid(router, send, queue, keyless) : 0) {
+  Assignment assignment(router, send, *queue, send.items, send.atomic);
+  assignment.choose(generation);
+  if (const engine::PartSet avoided =
+          send.is_unordered ? parts_to_avoid(router, send, *queue, generation, assignment.all()) : 0) {
     send.parts_to_avoid = avoided;
-    const auto part = static_cast<std::size_t>(std::countr_zero(avoided & keyless.all()));
-    return router.end(request, router.monitor().error_for(queue.shards[part]));
+    const auto part = static_cast<std::size_t>(std::countr_zero(avoided & assignment.all()));
+    return router.end(request, router.monitor().error_for(queue->shards[part]));
   }
-  const std::size_t first = keyless.of(0);
-  const auto goes_to_first = [&](const engine::SendItem& item) {
-    const auto part = part_for_item(queue, item);
-    return part ? *part == first : send.items.size() <= undivided_batch_max;
+  send.may_relay = is_superseded;
+  GenerationGate& gate = router.generation_gate();
+  if (!is_superseded && gate.is_idle())
+    return deliver(router, std::move(request), *queue, assignment, generation, caller);
+  auto start = [&router, queue, assignment = std::move(assignment), number = generation](RequestPointer own,
+                                                                                         Caller by) {
+    Task then;
+    if (own->may_relay)
+      then = [&router, id = queue->id, number] { router.generation_gate().ended(id, number); };
+    deliver(router, std::move(own), *queue, assignment, number, by, std::move(then));
   };
-  // The part refuses an atomic batch for several partitions.
-  if (send.atomic || send.items.size() == 1 || std::ranges::all_of(send.items, goes_to_first))
-    return submit_to_part(router, std::move(request), queue, first, caller);
-  Positions positions = divide_items(queue, send, keyless);
-  if (positions.size() <= 1) return submit_to_part(router, std::move(request), queue, first, caller);
-  split_batch<SendRequest>(router, request, queue, std::move(positions),
-                           [&send](SendRequest& part, std::size_t i) {
-                             part.items.push_back(send.items[i]);
-                             part.payloads.push_back(send.payloads[i]);
-                             part.payload_bytes += send.payloads[i].size();
-                             if (send.content_based) part.digests.push_back(send.digests[i]);
-                           });
+  gate.submit(queue->id, {std::move(request), generation, is_superseded, std::move(start)}, caller);
 }
 
 void route_settle(Router& router, RequestPointer request, const engine::QueueConfig& queue, Caller caller) {
@@ -265,14 +299,14 @@ void route_settle(Router& router, RequestPointer request, const engine::QueueCon
   if (settle.epochs.empty()) return router.end(request, errc::invalid_receipt);
   const std::size_t first = part_in_epoch(std::ranges::min(settle.epochs));
   const std::size_t last = part_in_epoch(std::ranges::max(settle.epochs));
-  if (last >= queue.shards.size()) return router.end(request, errc::invalid_receipt);
+  if (last >= queue.shards.size()) return router.end(request, unknown_part(router));
   Positions positions;
   for (std::size_t i = 0; i < settle.epochs.size(); ++i) {
     if (first != last) positions[part_in_epoch(settle.epochs[i])].push_back(i);
     settle.epochs[i] = epoch_without_part(settle.epochs[i]);
   }
   if (first == last) return submit_to_part(router, std::move(request), queue, first, caller);
-  split_batch<SettleRequest>(router, request, queue, std::move(positions),
+  split_batch<SettleRequest>(router, request, queue, std::move(positions), {},
                              [&settle](SettleRequest& part, std::size_t i) {
                                part.verb = settle.verb;
                                part.items.push_back(settle.items[i]);
@@ -283,23 +317,21 @@ void route_settle(Router& router, RequestPointer request, const engine::QueueCon
                              });
 }
 
+/// A queue that has been spread since may have applied the transaction in any of its parts.
 void route_transaction(Router& router, RequestPointer request, const node::CatalogView& catalog,
                        Caller caller) {
   auto& transact = request->get<node::TransactRequest>();
-  if (Error error = check_family(transact, catalog); error != errc::ok)
-    return router.end(request, std::move(error));
-  const SpreadQueue first = find_spread(catalog, transact.parts.front().queue);
-  if (first->shards.size() == 1) return submit_to_part(router, std::move(request), *first, 0, caller);
-  const auto named = part_of_transaction(transact, catalog, router.environment());
-  if (!named) return router.end(request, named.error());
-  transact.is_unordered = !named->has_value();
-  const std::size_t number = transact.is_unordered ? any_parts(router, transact, *first, 1).of(0) : **named;
-  if (number >= first->shards.size()) return router.end(request, errc::invalid_receipt);
-  for (auto& part : transact.parts) {
-    part.queue = engine::part_id(part.queue, number);
-    for (std::uint32_t& epoch : part.epochs) epoch = epoch_without_part(epoch);
-  }
-  submit_to_part(router, std::move(request), *first, number, caller);
+  const SpreadQueue queue =
+      transact.parts.size() == 1 ? find_spread(catalog, transact.parts.front().queue) : nullptr;
+  if (queue == nullptr || transact.origin.session == SessionId() ||
+      !generation_for(*queue, transact.origin).is_superseded)
+    return route_new_transaction(router, std::move(request), catalog, caller);
+  find_earlier_attempt(router, request, *queue, [&router, request, queue](engine::PartSet applied) {
+    if (applied == 0) return route_new_transaction(router, request, *router.catalog(), Caller::network);
+    const auto part = static_cast<std::size_t>(std::countr_zero(applied));
+    request->get<node::TransactRequest>().parts.front().queue = engine::part_id(*queue, part);
+    submit_to_part(router, request, *queue, part, Caller::network);
+  });
 }
 
 }  // namespace peerq::routing

@@ -2,10 +2,11 @@
 
 #include <algorithm>
 #include <optional>
+#include <set>
 #include <utility>
 #include <variant>
 
-#include "routing/parts/parts.hpp"
+#include "routing/parts/assignment.hpp"
 
 namespace peerq::routing {
 namespace {
@@ -15,7 +16,7 @@ using node::CommandRequest;
 template <class Command>
 RequestPointer command_for_part(const RequestPointer& whole, const engine::QueueConfig& queue,
                                 std::size_t part, Command command) {
-  command.queue = engine::part_id(queue.id, part);
+  command.queue = engine::part_id(queue, part);
   return request_for_part<CommandRequest>(whole, queue, part, engine::CommandBody(command));
 }
 
@@ -71,15 +72,21 @@ class CommandRouter {
   void operator()(const engine::Kick& command) const {
     command.ids.empty() ? kick_from(router_, whole_, queue_, {}) : to_all(command);
   }
+  /// The parts that had the group before may still have messages of it.
   void operator()(const engine::ChangeGroup& command) const {
-    run_commands(router_, whole_,
-                 {command_for_part(whole_, *queue_, part_for_key(*queue_, command.group_id), command)});
+    std::set<std::size_t> owners;
+    for (std::size_t generation = 0; generation <= queue_->spreading.generation(); ++generation)
+      owners.insert(part_for_key(*queue_, generation, command.group_id));
+    Requests parts;
+    for (const std::size_t part : owners) parts.push_back(command_for_part(whole_, *queue_, part, command));
+    run_commands(router_, whole_, std::move(parts));
   }
 
   /// A schedule lives in its message's part. One that it replaces may have had another group.
   void operator()(const engine::PutSchedule& command) const {
     const std::size_t home =
-        part_for_key(*queue_, command.item.group_id.empty() ? as_bytes(command.name) : command.item.group_id);
+        part_for_key(*queue_, queue_->spreading.generation(),
+                     command.item.group_id.empty() ? as_bytes(command.name) : command.item.group_id);
     Requests removals;
     for (std::size_t part = 0; part < queue_->shards.size(); ++part) {
       if (part != home)
@@ -120,8 +127,17 @@ class CommandRouter {
 
 }  // namespace
 
+/// A part that is newer than the first attempt of a command would carry out its retry a second time.
 void route_command(Router& router, const RequestPointer& request, const SpreadQueue& queue) {
-  std::visit(CommandRouter(router, request, queue), request->get<CommandRequest>().body);
+  const auto run = [&router, request, queue] {
+    std::visit(CommandRouter(router, request, queue), request->get<CommandRequest>().body);
+  };
+  if (request->origin.session == SessionId() || !generation_for(*queue, request->origin).is_superseded)
+    return run();
+  find_earlier_attempt(router, request, *queue, [&router, request, queue, run](engine::PartSet applied) {
+    const std::size_t older_parts = queue->spreading.layouts[queue->spreading.generation() - 1].parts();
+    applied == 0 || (applied >> older_parts) != 0 ? run() : router.end(request, partly_applied());
+  });
 }
 
 }  // namespace peerq::routing

@@ -8,6 +8,7 @@
 #include "call/retries.hpp"
 #include "call/tasks.hpp"
 #include "peerq/engine/wording.hpp"
+#include "routing/parts/assignment.hpp"
 #include "routing/shard_monitor.hpp"
 
 namespace peerq::routing {
@@ -36,15 +37,13 @@ bool binds_part(const ReceiveRequest& receive) {
   return receive.erase || receive.origin.session != SessionId();
 }
 
-void take_grants(ReceiveRequest& whole, ReceiveRequest& part) {
-  whole.reply = std::move(part.reply);
+void take_grants(ReceiveRequest& whole, ReceiveRequest& part, QueueId queue, std::size_t number) {
+  whole.take_result(part);
   for (std::size_t i = 0; i < whole.reply.grants.size(); ++i) {
-    whole.reply.grants[i].queue = engine::queue_of(part.queue);
-    whole.epochs.push_back(epoch_with_part(part.epoch_of(i), engine::part_of(part.queue)));
+    whole.reply.grants[i].queue = queue;
+    whole.epochs.push_back(epoch_with_part(part.epoch_of(i), number));
   }
   whole.epoch = whole.epochs.front();
-  whole.stamped_at = part.stamped_at;
-  whole.stamped_lease = part.stamped_lease;
   whole.shard = part.shard.load();
 }
 
@@ -84,13 +83,14 @@ void PartReceiver::receive(const RequestPointer& request, const node::CatalogVie
     receive->ticket = ++last_ticket_;
     receives_.emplace(request.get(), receive);
     for (const engine::WeightedQueue& one : weighted)
-      receive->queues.push_back(queue_for(one.queue, *catalog.queues.find(one.queue)));
+      receive->queues.push_back(queue_for(one.queue, *catalog.queues.find(one.queue), actions));
     const bool may_be_repeat = node::is_repeatable(*request) && !receive->request->is_first_try;
     may_be_repeat ? probe(receive, true, actions) : advance(receive, actions);
   });
 }
 
-PartReceiver::QueuePointer PartReceiver::queue_for(QueueId id, const node::QueuePlace& place) {
+PartReceiver::QueuePointer PartReceiver::queue_for(QueueId id, const node::QueuePlace& place,
+                                                   Actions& actions) {
   const SteadyTime now = router_.now();
   if (queues_.size() >= sweep_at_size_) {
     std::erase_if(queues_, [now](const auto& one) {
@@ -102,11 +102,36 @@ PartReceiver::QueuePointer PartReceiver::queue_for(QueueId id, const node::Queue
   if (queue == nullptr) {
     queue = std::make_shared<Queue>(
         Queue{.id = id, .is_fifo = place.spread != nullptr && place.spread->options.type == QueueType::fifo});
-    for (std::size_t part = 0; part < place.parts(); ++part)
-      queue->parts.push_back({.shard = place.spread != nullptr ? place.spread->shards[part] : place.shard});
   }
+  add_parts(queue, place, actions);
   queue->used_at = now;
   return queue;
+}
+
+void PartReceiver::add_parts(const QueuePointer& queue, const node::QueuePlace& place, Actions& actions) {
+  if (place.parts() <= queue->parts.size()) return;
+  queue->parts.resize(place.parts());
+  for (Source source{queue, 0}; source.number < queue->parts.size(); ++source.number) {
+    Part& part = source.part();
+    part.id = queue->id;
+    part.shard = place.shard;
+    if (const engine::QueueConfig* const spread = place.spread.get()) {
+      const std::size_t generation = spread->spreading.generation();
+      part.id = engine::part_id(*spread, source.number);
+      part.shard = spread->shards[source.number];
+      part.generation = spread->spreading.last_handover(source.number, generation);
+      part.is_draining = (active_parts(*spread, generation) & engine::part_bit(source.number)) == 0;
+    }
+    if (!queue->waiters.empty()) maybe_watch(source, actions);
+  }
+}
+
+void PartReceiver::follow_parts(const node::CatalogView& catalog) {
+  update([&](Actions& actions) {
+    for (const auto& [id, queue] : queues_) {
+      if (const node::QueuePlace* const place = catalog.queues.find(id)) add_parts(queue, *place, actions);
+    }
+  });
 }
 
 void PartReceiver::advance(const ReceivePointer& receive, Actions& actions) {
@@ -144,7 +169,7 @@ std::optional<PartReceiver::Source> PartReceiver::pick(Receive& receive) const {
       const Source source{queue, (queue->next + i) % queue->parts.size()};
       if (!source.part().may_have || std::ranges::count(receive.passed, source.id()) != 0) continue;
       if (router_.monitor().state_of(source.part().shard) != ShardState::available) continue;
-      queue->next = source.number + 1;
+      queue->next = source.number + (source.part().is_draining ? 0 : 1);
       return source;
     }
   }
@@ -154,12 +179,8 @@ std::optional<PartReceiver::Source> PartReceiver::pick(Receive& receive) const {
 void PartReceiver::try_part(const ReceivePointer& receive, const Source& source, Actions& actions) {
   const ReceiveRequest& whole = *receive->request;
   const auto part = make_part<ReceiveRequest>(receive->request, source.id(), source.part().shard);
-  part->max_messages = whole.max_messages;
-  part->max_bytes = whole.max_bytes;
-  part->visibility_ms = whole.visibility_ms;
-  part->erase = whole.erase;
-  part->bind_to_session = whole.bind_to_session;
-  part->attempt_id = whole.attempt_id;
+  part->generation = source.part().generation;
+  part->ask_like(whole);
   if (!binds_part(whole)) part->deadline = std::min(whole.deadline, router_.now() + part_patience);
   part->inline_done = true;
   part->on_done = [self = shared_from_this(), receive, source](node::Request& ended) {
@@ -194,7 +215,7 @@ void PartReceiver::tried(const ReceivePointer& receive, const Source& source, Re
     part.is_unreachable = ended.error != errc::ok;
   }
   maybe_watch(source, actions);
-  if (has_grants) take_grants(*receive->request, ended);
+  if (has_grants) take_grants(*receive->request, ended, source.queue->id, source.number);
   receive->request->is_message_corrupt = ended.is_message_corrupt;
   if (!is_passed) return finish(receive, ended.error, actions);
   receive->passed.push_back(source.id());
@@ -230,6 +251,7 @@ void PartReceiver::probe(const ReceivePointer& receive, bool finds_attempt, Acti
       const auto& question = questions.emplace_back(
           make_part<QueryRequest>(receive->request, source.id(), source.part().shard, ask));
       question->get<QueryRequest>().availability = asked;
+      question->generation = source.part().generation;
       question->origin = {};
       question->deadline = std::min(whole.deadline, router_.now() + part_patience);
       sources.push_back(source);
@@ -357,17 +379,19 @@ void PartReceiver::maybe_watch(const Source& source, Actions& actions) {
   if (part.is_watched || part.tries != 0 || is_closed_ || (part.may_have && source.queue->waiters.empty()))
     return;
   part.is_watched = true;
-  Task start = node::while_alive(*this, [source](PartReceiver& self) { self.watch(source); });
+  Task start = node::while_alive(*this, [source, address = static_cast<const Address&>(part)](
+                                            PartReceiver& self) { self.watch(source, address); });
   if (part.misses <= 2) return actions.push_back(std::move(start));
   router_.environment().executor->set_timer(
       nullptr, router_.now() + std::min(part.misses - 2, 10U) * miss_pause, std::move(start));
 }
 
-/// Without the lock: a part's shard never changes.
-void PartReceiver::watch(const Source& source) {
-  const auto query = node::make_query({.question = port::Question::available, .queue = source.id()});
+/// Without the lock.
+void PartReceiver::watch(const Source& source, const Address& address) {
+  const auto query = node::make_query({.question = port::Question::available, .queue = address.id});
   query->availability.wait = watch_time;
-  query->shard = source.part().shard;
+  query->shard = address.shard;
+  query->generation = address.generation;
   query->deadline = router_.now() + watch_time + part_patience;
   query->inline_done = query->is_background = true;
   query->on_done = [self = shared_from_this(), source](node::Request& ended) {

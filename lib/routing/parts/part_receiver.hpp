@@ -39,6 +39,8 @@ class PartReceiver {
   bool cancel(const node::Cancellation& cancellation);
   /// Ends the waiting receives whose users have lost the right to them.
   void check_rights(const node::CatalogView& catalog);
+  /// Lets the receives use the parts that their queues have got since (S86).
+  void follow_parts(const node::CatalogView& catalog);
   /// Ends the waiting receives, and later ones, with `closed`.
   void close();
 
@@ -46,8 +48,15 @@ class PartReceiver {
   struct Receive;
   using ReceivePointer = std::shared_ptr<Receive>;
 
-  struct Part {
+  /// As in `node::Routing`.
+  struct Address {
+    QueueId id;
     ShardId shard;
+    std::uint8_t generation = 0;
+  };
+  struct Part : Address {
+    /// It takes no more messages, so it has the oldest ones.
+    bool is_draining = false;
     /// False from an empty answer until a watch or a probe says otherwise.
     bool may_have = true;
     bool is_watched = false;
@@ -81,7 +90,7 @@ class PartReceiver {
     std::size_t number = 0;
 
     Part& part() const noexcept { return queue->parts[number]; }
-    QueueId id() const noexcept { return engine::part_id(queue->id, number); }
+    QueueId id() const noexcept { return part().id; }
   };
 
   struct Receive {
@@ -116,7 +125,8 @@ class PartReceiver {
 
   template <class Change>
   void update(Change change);
-  QueuePointer queue_for(QueueId id, const node::QueuePlace& place);
+  QueuePointer queue_for(QueueId id, const node::QueuePlace& place, Actions& actions);
+  void add_parts(const QueuePointer& queue, const node::QueuePlace& place, Actions& actions);
   void advance(const ReceivePointer& receive, Actions& actions);
   std::optional<Source> pick(Receive& receive) const;
   bool is_unavailable(const Source& source) const;
@@ -135,7 +145,7 @@ class PartReceiver {
   void stop_waiting(Receive& receive);
   void finish(const ReceivePointer& receive, Error error, Actions& actions);
   void maybe_watch(const Source& source, Actions& actions);
-  void watch(const Source& source);
+  void watch(const Source& source, const Address& address);
   void watched(const Source& source, const node::Request& ended, Actions& actions);
 
   Router& router_;

@@ -5,20 +5,46 @@
 #include <algorithm>
 #include <utility>
 
-#include "peerq/engine/commands/partition.hpp"
-
 namespace peerq::routing {
 
-std::size_t part_for_key(const engine::QueueConfig& queue, Bytes key) {
-  return engine::partition_hash(key) % queue.options.partitions % queue.shards.size();
+/// The shard comes last: until it is set, a cancellation does not read the other fields.
+void address(node::Request& request, const engine::QueueConfig& queue, std::size_t part,
+             std::optional<std::size_t> generation) {
+  PEERQ_ASSERT(part < queue.shards.size());
+  if (part != 0) request.queue = engine::part_id(queue, part);
+  request.generation = queue.spreading.last_handover(part, generation.value_or(queue.spreading.generation()));
+  request.shard = queue.shards[part];
 }
 
 void submit_to_part(Router& router, RequestPointer request, const engine::QueueConfig& queue,
-                    std::size_t part, Caller caller) {
-  PEERQ_ASSERT(request->shard == node::undecided_shard && part < queue.shards.size());
-  if (part != 0) request->queue = engine::part_id(queue.id, part);
-  request->shard = queue.shards[part];
+                    std::size_t part, Caller caller, std::optional<std::size_t> generation) {
+  PEERQ_ASSERT(request->shard == node::undecided_shard);
+  address(*request, queue, part, generation);
   router.send(std::move(request), caller);
+}
+
+RequestPointer ask_if_applied(const RequestPointer& whole, const engine::QueueConfig& queue,
+                              std::size_t part) {
+  auto question = request_for_part<node::QueryRequest>(whole, queue, part,
+                                                       port::Ask{.question = port::Question::available});
+  question->availability.retried = std::exchange(question->origin, {});
+  return question;
+}
+
+void find_earlier_attempt(Router& router, const RequestPointer& whole, const engine::QueueConfig& queue,
+                          UniqueFunction<void(engine::PartSet)> then) {
+  Requests questions;
+  for (std::size_t part = 0; part < queue.shards.size(); ++part)
+    questions.push_back(ask_if_applied(whole, queue, part));
+  router.fan_out(whole, std::move(questions),
+                 [&router, whole, then = std::move(then)](const Requests& ended) mutable {
+                   if (Error error = joint_result(ended); error != errc::ok)
+                     return router.end(whole, std::move(error));
+                   engine::PartSet applied = 0;
+                   for (std::size_t part = 0; part < ended.size(); ++part)
+                     applied |= was_applied(ended[part]) ? engine::part_bit(part) : 0;
+                   then(applied);
+                 });
 }
 
 Error joint_result(const Requests& parts) {

@@ -4,12 +4,13 @@
 
 #include <chrono>
 #include <cstdint>
+#include <optional>
 
 #include "routing/router.hpp"
 
 namespace peerq::routing {
 
-/// A spread queue's configuration, of which only the fixed fields may be used.
+/// See `node::QueuePlace::spread`.
 using SpreadQueue = std::shared_ptr<const engine::QueueConfig>;
 
 /// Null unless the id is that of an existing spread queue.
@@ -18,32 +19,44 @@ inline SpreadQueue find_spread(const node::CatalogView& catalog, QueueId queue) 
   return place != nullptr ? place->spread : nullptr;
 }
 
-/// A receipt has its part in the top bits of its epoch.
-inline constexpr unsigned epoch_part_shift = 26;
-constexpr std::uint32_t epoch_with_part(std::uint32_t epoch, std::size_t part) noexcept {
-  return epoch | static_cast<std::uint32_t>(part) << epoch_part_shift;
-}
-constexpr std::size_t part_in_epoch(std::uint32_t epoch) noexcept { return epoch >> epoch_part_shift; }
-constexpr std::uint32_t epoch_without_part(std::uint32_t epoch) noexcept {
-  return epoch & ((1U << epoch_part_shift) - 1);
-}
+using node::epoch_with_part;
+using node::epoch_without_part;
+using node::part_in_epoch;
 
 /// How long a part may take before a call that can do without it turns to the others. It covers an election.
 inline constexpr auto part_patience = std::chrono::seconds(3);
 
-/// The part of a group, or of a deduplication id without a group.
-std::size_t part_for_key(const engine::QueueConfig& queue, Bytes key);
+/// Addresses the request to one part, as routed in the given generation or else in the newest.
+void address(node::Request& request, const engine::QueueConfig& queue, std::size_t part,
+             std::optional<std::size_t> generation = {});
 
 /// Passes the request itself to one part.
 void submit_to_part(Router& router, RequestPointer request, const engine::QueueConfig& queue,
-                    std::size_t part, Caller caller);
+                    std::size_t part, Caller caller, std::optional<std::size_t> generation = {});
 
 /// As `make_part`, for a part of the queue.
 template <class Part, class... Arguments>
 std::shared_ptr<Part> request_for_part(const RequestPointer& whole, const engine::QueueConfig& queue,
                                        std::size_t part, Arguments&&... arguments) {
-  return make_part<Part>(whole, engine::part_id(queue.id, part), queue.shards[part],
-                         std::forward<Arguments>(arguments)...);
+  auto request =
+      make_part<Part>(whole, queue.id, node::undecided_shard, std::forward<Arguments>(arguments)...);
+  address(*request, queue, part);
+  return request;
+}
+
+/// Returns the question whether the part has applied the call, which `was_applied` answers once it has ended.
+RequestPointer ask_if_applied(const RequestPointer& whole, const engine::QueueConfig& queue,
+                              std::size_t part);
+inline bool was_applied(const RequestPointer& question) {
+  return question->get<node::QueryRequest>().availability.is_remembered;
+}
+/// For a call in a session that may have been made before the queue got its present parts: asks them all, and
+/// calls `then` with those that have applied it. Ends the call if one does not answer.
+void find_earlier_attempt(Router& router, const RequestPointer& whole, const engine::QueueConfig& queue,
+                          UniqueFunction<void(engine::PartSet)> then);
+/// For a retry that the other parts cannot carry out any more.
+inline Error partly_applied() {
+  return {errc::outcome_unknown, "an earlier attempt reached only some parts of the queue"};
 }
 
 /// The result of a call that needs all its parts. If only some failed, it is never "did not happen".
@@ -51,7 +64,7 @@ Error joint_result(const Requests& parts);
 
 // For queues with several parts.
 
-void route_send(Router& router, RequestPointer request, const engine::QueueConfig& queue, Caller caller);
+void route_send(Router& router, RequestPointer request, const SpreadQueue& queue, Caller caller);
 void route_settle(Router& router, RequestPointer request, const engine::QueueConfig& queue, Caller caller);
 void route_command(Router& router, const RequestPointer& request, const SpreadQueue& queue);
 void route_redrive(Router& router, const RequestPointer& request, const SpreadQueue& queue);

@@ -21,6 +21,10 @@ using Answers = std::vector<port::Answer>;
 /// A page's cursor has its part in the top bits of the message number, which no spread shard reaches.
 constexpr unsigned cursor_part_shift = Sequence::number_bits - 6;
 constexpr std::uint64_t cursor_part_mask = (limits::partitions_max - std::uint64_t{1}) << cursor_part_shift;
+/// The root's numbers use all but the highest of those bits. The other parts of a queue that has one there
+/// are therefore counted from the value of that bit.
+constexpr std::uint64_t cursor_offset_after_root = limits::partitions_max / 2 - 1;
+static_assert(cursor_offset_after_root + limits::spread_later_shards_max < limits::partitions_max);
 /// Parts that started a redrive within this time are taken to run the same one, whatever its ids.
 constexpr auto redrive_start_spread = std::chrono::seconds(5);
 
@@ -52,6 +56,26 @@ engine::QueueStats merge_facts(const Answers& parts) {
   return total;
 }
 
+/// While a queue is being spread, a group can have messages in an old and a new part.
+void join_equal_groups(std::vector<engine::GroupInfo>& groups) {
+  std::vector<engine::GroupInfo> joined;
+  for (engine::GroupInfo& group : groups) {
+    if (joined.empty() || joined.back().group_id != group.group_id) {
+      joined.push_back(std::move(group));
+      continue;
+    }
+    engine::GroupInfo& total = joined.back();
+    total.live += group.live;
+    total.ready += group.ready;
+    total.in_flight += group.in_flight;
+    total.held_until = std::max(total.held_until, group.held_until);
+    total.open = total.open || group.open;
+    total.paused = total.paused || group.paused;
+    total.parked = total.parked || group.parked;
+  }
+  groups = std::move(joined);
+}
+
 /// The page ends where that of the first incomplete part does.
 engine::GroupPage merge_groups(Answers& parts, std::size_t max) {
   engine::GroupPage page;
@@ -61,7 +85,8 @@ engine::GroupPage merge_groups(Answers& parts, std::size_t max) {
   }
   std::erase_if(page.groups,
                 [&page](const engine::GroupInfo& group) { return page.next && group.group_id > *page.next; });
-  std::ranges::sort(page.groups, {}, &engine::GroupInfo::group_id);
+  std::ranges::stable_sort(page.groups, {}, &engine::GroupInfo::group_id);
+  join_equal_groups(page.groups);
   if (page.groups.size() <= max || max == 0) return page;
   page.groups.resize(max);
   page.next = page.groups.back().group_id;
@@ -135,13 +160,12 @@ Error take_found(QueryRequest& whole, const Requests& parts) {
 /// The questions for the parts from `first` to before `end`. A query that can do without a part waits for it
 /// only briefly, and does not ask one that is unavailable.
 Requests ask_parts(Router& router, const RequestPointer& whole, const engine::QueueConfig& queue,
-                   std::size_t first, std::size_t end, port::Ask ask) {
+                   std::size_t first, std::size_t end, const port::Ask& ask) {
   auto& query = whole->get<QueryRequest>();
   SteadyTime deadline = query.deadline;
   if (query.allows_partial) {
     const SteadyTime now = router.now();
     deadline = now + std::min<std::chrono::nanoseconds>(part_patience, (deadline - now) / 2);
-    ask.id = {};  // a client has put `allows_partial` there
   }
   const bool skips_unavailable = query.allows_partial && !query.stale_ok;
   Requests parts;
@@ -185,13 +209,18 @@ Error merge(QueryRequest& whole, const Requests& parts) {
 /// The parts are listed one after the other.
 void route_page(Router& router, const RequestPointer& whole, const engine::QueueConfig& queue) {
   port::Ask ask = whole->get<QueryRequest>().ask;
-  const std::uint64_t part = (ask.page.after.value & cursor_part_mask) >> cursor_part_shift;
+  const std::uint64_t offset = engine::is_spread(queue.shards.front()) ? 0 : cursor_offset_after_root;
+  const auto cursor_of = [offset](std::uint64_t of) {
+    return of == 0 ? 0 : (of + offset) << cursor_part_shift;
+  };
+  const std::uint64_t part =
+      std::max((ask.page.after.value & cursor_part_mask) >> cursor_part_shift, offset) - offset;
   if (part >= queue.shards.size())
     return router.end(whole, {errc::invalid_argument, "after is not from a page of this queue"});
-  ask.page.after.value &= ~cursor_part_mask;
+  ask.page.after.value -= cursor_of(part);
   const bool is_last = part + 1 == queue.shards.size();
   router.fan_out(whole, ask_parts(router, whole, queue, part, part + 1, ask),
-                 [&router, whole, part, is_last](const Requests& ended) {
+                 [&router, whole, part, is_last, cursor_of](const Requests& ended) {
                    auto& query = whole->get<QueryRequest>();
                    const Requests answered = without_missing(query, ended);
                    if (Error error = joint_result(answered); error != errc::ok)
@@ -200,9 +229,9 @@ void route_page(Router& router, const RequestPointer& whole, const engine::Queue
                    if (!answered.empty())
                      page = std::move(*answered.front()->get<QueryRequest>().answer.page);
                    if (page.next) {
-                     page.next->value |= part << cursor_part_shift;
+                     page.next->value |= cursor_of(part);
                    } else if (!is_last) {
-                     page.next = Sequence{(part + 1) << cursor_part_shift};
+                     page.next = Sequence{cursor_of(part + 1)};
                    }
                    router.end(whole);
                  });

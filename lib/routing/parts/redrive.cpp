@@ -43,8 +43,7 @@ class RedriveStarter : public std::enable_shared_from_this<RedriveStarter> {
     Requests questions;
     for (std::size_t part = 0; part < parts_.size(); ++part) {
       questions.push_back(question(part, {.question = port::Question::redrive_status}));
-      questions.push_back(question(part, {.question = port::Question::available}));
-      questions.back()->get<node::QueryRequest>().availability.retried = whole_->origin;
+      questions.push_back(ask_if_applied(whole_, *queue_, part));
     }
     submit(std::move(questions), &RedriveStarter::check_statuses);
   }
@@ -71,9 +70,10 @@ class RedriveStarter : public std::enable_shared_from_this<RedriveStarter> {
   }
 
   RequestPointer start_request(std::size_t part, engine::StartRedrive own) const {
-    own.queue = engine::part_id(queue_->id, part);
+    own.queue = engine::part_id(*queue_, part);
     const SpreadQueue target = find_spread(*router_.catalog(), own.target);
-    if (target != nullptr && target->shards.size() > 1) own.target = engine::part_id(own.target, part);
+    if (target != nullptr && engine::is_beside(*target, *queue_))
+      own.target = engine::part_id(own.target, part);
     return request_for_part<node::CommandRequest>(whole_, *queue_, part, engine::CommandBody(own));
   }
 
@@ -94,13 +94,13 @@ class RedriveStarter : public std::enable_shared_from_this<RedriveStarter> {
     for (std::size_t part = 0; part < parts_.size(); ++part) {
       const auto& last = answers[2 * part]->get<node::QueryRequest>().answer.redrive;
       is_running = is_running || (last && !last->finished);
-      if (answers[2 * part + 1]->get<node::QueryRequest>().availability.is_remembered) ++applied;
+      if (was_applied(answers[2 * part + 1])) ++applied;
     }
     if (applied == 0 && is_running)
       return router_.end(whole_, {errc::in_use, "a redrive of this queue is running; stop it first"});
     if (applied == parts_.size() || (!is_limited() && command_.rate == 0)) return start_undivided();
     if (applied == 0 || !is_limited()) return is_counted_ ? start_divided() : read_pages();
-    router_.end(whole_, {errc::outcome_unknown, "an earlier attempt reached only some parts of the queue"});
+    router_.end(whole_, partly_applied());
   }
 
   void read_pages() {
@@ -115,8 +115,7 @@ class RedriveStarter : public std::enable_shared_from_this<RedriveStarter> {
     const auto catalog = router_.catalog();
     const auto would_move = [&](const engine::MessageInfo& message) {
       return node::is_selected(command_, message) &&
-             (command_.target != QueueId() ||
-              catalog->queues.find(engine::queue_of(message.note.source)) != nullptr);
+             (command_.target != QueueId() || catalog->find_part(message.note.source) != nullptr);
     };
     auto answer = answers.begin();
     for (Part& part : parts_) {

@@ -185,6 +185,7 @@ bool BlockedSenders::wait_again(const Send& send) {
   const engine::Reply& reply = send->reply;
   const bool all_refused = std::all_of(reply.items.begin(), reply.items.end(), found_queue_full);
   if (send->answered || !blocks(send->queue) || context_.life.is_closing()) return false;
+  if (closed_.contains(send->queue)) return false;
   if (send->deadline <= context_.now || send->cancelled || (!all_refused && goes_whole(*send))) return false;
   if (reply.code != errc::queue_full && !all_refused)
     send->parts.keep(send->items, reply.items, found_queue_full);
@@ -228,6 +229,11 @@ void BlockedSenders::expire() {
 void BlockedSenders::queue_deleted(QueueId queue) {
   if (queues_.contains(queue)) wake(queue);
   while (has_waiting(queue)) end(*queues_.at(queue).waiting.begin()->second, errc::queue_deleted);
+}
+
+void BlockedSenders::close(QueueId queue) {
+  closed_.insert(queue);
+  while (has_waiting(queue)) end(*queues_.at(queue).waiting.begin()->second, errc::queue_full);
 }
 
 std::vector<BlockedSenders::Send> BlockedSenders::take_all() {

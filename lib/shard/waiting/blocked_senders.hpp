@@ -43,6 +43,9 @@ class BlockedSenders {
     return by_deadline_.empty() ? SteadyTime::never() : by_deadline_.begin()->first.first;
   }
   void queue_deleted(QueueId queue);
+  /// Ends the queue's waiting sends as their deadlines would, and lets none wait again until `reopen`.
+  void close(QueueId queue);
+  void reopen(QueueId queue) { closed_.erase(closed_.find(queue)); }
   /// Removes all waiting sends.
   std::vector<Send> take_all();
   /// Forgets what was reserved. No send may be waiting.
@@ -79,6 +82,7 @@ class BlockedSenders {
   std::map<QueueId, WaitQueue> queues_;
   /// Queues that `poll` examines.
   std::set<QueueId> woken_;
+  std::multiset<QueueId> closed_;
   /// Every waiting send, by deadline and position.
   std::map<std::pair<SteadyTime, std::uint64_t>, const SendRequest*> by_deadline_;
   Gauge bytes_;

@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "peerq/engine/wording.hpp"
+#include "shard/outdated_routes.hpp"
 
 namespace peerq::node {
 namespace {
@@ -85,6 +86,7 @@ void ReceiveWaiters::propose(const Receive& receive) {
 void ReceiveWaiters::wait(const Receive& receive) {
   Results& results = context_.results;
   if (!replica_.serves) return results.hand_back(Results::Next::forward, receive);
+  if (is_outdated(*replica_.queues, *receive)) return hand_back(receive);
   if (results.refuse(receive, access_.check(*replica_.queues, *receive))) return;  // revoked while proposed
   if (ReceiveRequest* former = waiters_.waiting_as(receive->queue, receive->attempt_id)) {
     receive->ticket = former->ticket;
@@ -237,6 +239,16 @@ void ReceiveWaiters::check_rights() {
   };
   const auto is_refused = [&](const ReceiveRequest& waiter) { return refusal(waiter) != errc::ok; };
   for (const auto& waiter : waiters_.take_if(is_refused)) context_.results.finish(waiter, refusal(*waiter));
+}
+
+void ReceiveWaiters::hand_back_outdated() {
+  const auto is_it = [this](const ReceiveRequest& waiter) { return is_outdated(*replica_.queues, waiter); };
+  for (const auto& waiter : waiters_.take_if(is_it)) hand_back(waiter);
+}
+
+void ReceiveWaiters::hand_back(const Receive& receive) {
+  receive->renew();
+  context_.results.hand_back(Results::Next::route, receive);
 }
 
 std::vector<ReceiveWaiters::Receive> ReceiveWaiters::take_all() {

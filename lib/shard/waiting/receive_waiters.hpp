@@ -57,6 +57,8 @@ class ReceiveWaiters {
   void queue_deleted(QueueId queue);
   /// Ends the waiters whose users have lost their right.
   void check_rights();
+  /// Has the waiters routed again that do not know of a queue's new parts (S86).
+  void hand_back_outdated();
   /// Removes all waiters.
   std::vector<Receive> take_all();
   /// Forgets what was reserved for proposed receives.
@@ -70,6 +72,7 @@ class ReceiveWaiters {
   void take_waiters(QueueId queue, Available left, std::vector<RequestPointer>& requests);
   void propose(const Receive& receive);
   void wait(const Receive& receive);
+  void hand_back(const Receive& receive);
 
   Context& context_;
   const AccessControl& access_;

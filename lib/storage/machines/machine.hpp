@@ -143,6 +143,13 @@ class QueueMachineOver final
   bool remembers(const engine::Origin& origin) override {
     return this->guarded_or(false, [&] { return this->engine_.remembers(origin); });
   }
+  bool has_answered(const engine::Origin& origin, std::size_t messages) override {
+    return this->guarded_or(true, [&] { return this->engine_.has_answered(origin, messages); });
+  }
+  Result<engine::HandoverReport> handover(QueueId queue, std::string_view after, std::size_t max,
+                                          WallTime now) override {
+    return this->guarded([&] { return this->engine_.handover(queue, after, max, now); });
+  }
   std::optional<engine::SessionRow> session(SessionId id) override {
     return this->guarded_or(std::optional<engine::SessionRow>{}, [&] { return this->engine_.session(id); });
   }

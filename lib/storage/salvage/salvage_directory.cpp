@@ -238,7 +238,7 @@ Result<void> salvage_directory(const std::string& directory, port::EntryDecoder&
   }
   for (const engine::QueueConfig& queue : root.spread_queues()) {
     for (const ShardId shard : queue.shards) {
-      if (replicas.contains(shard)) continue;
+      if (!engine::is_spread(shard) || replicas.contains(shard)) continue;
       sink.add_loss(queue.id, {}, fmt::format("the directory lacks its part on shard {}", shard.value));
     }
   }

@@ -21,24 +21,6 @@ using Catch::Matchers::ContainsSubstring;
 
 namespace {
 
-/// Lists the queue in small pages, so that cursors pass through all its parts.
-std::multiset<std::string> listed_bodies(const Queue& queue) {
-  std::multiset<std::string> bodies;
-  for (std::optional<std::uint64_t> after = 0; after;) {
-    const ListPage page = queue.list({.after = *after, .max_messages = 3}).value();
-    for (const MessageSummary& message : page.messages) bodies.insert(message.body);
-    after = page.next;
-    REQUIRE(bodies.size() <= 1'000);
-  }
-  return bodies;
-}
-
-std::multiset<std::string> numbers_below(int count) {
-  std::multiset<std::string> bodies;
-  for (int i = 0; i < count; ++i) bodies.insert(std::to_string(i));
-  return bodies;
-}
-
 /// Dead-letters the messages of `jobs` to `dead` and redrives them, until it is destroyed.
 std::jthread keep_moving(const Queue& jobs, const Queue& dead, std::atomic<int>& rounds) {
   return std::jthread([jobs, dead, &rounds](const std::stop_token& stop) {

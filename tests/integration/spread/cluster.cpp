@@ -5,6 +5,7 @@
 #include <filesystem>
 #include <thread>
 
+#include "integration/spread/group_sender.hpp"
 #include "integration/spread/spread.hpp"
 #include "integration/support/clustered.hpp"
 
@@ -13,40 +14,6 @@ namespace peerq::test {
 using namespace std::chrono_literals;
 
 namespace {
-
-/// Sends numbers to a few groups, one after the other, until it is destroyed.
-class GroupSender {
- public:
-  explicit GroupSender(Queue queue)
-      : thread_([this, queue = std::move(queue)](const std::stop_token& stop) {
-          for (; !stop.stop_requested(); ++sent_) {
-            failures_ +=
-                queue.send(std::to_string(sent_), {.group_id = std::to_string(sent_ % groups)}) ? 0 : 1;
-            std::this_thread::sleep_for(2ms);
-          }
-        }) {}
-
-  /// Stops, and checks that the queue has every number once and each group in order.
-  void check(const Queue& queue) {
-    thread_ = {};
-    CHECK(failures_ == 0);
-    std::vector<int> expected(groups);
-    for (int group = 0; group < groups; ++group) expected[static_cast<std::size_t>(group)] = group;
-    const auto bodies = drain_bodies(queue);
-    for (const std::string& body : bodies) {
-      int& next = expected[static_cast<std::size_t>(std::stoi(body) % groups)];
-      REQUIRE(std::stoi(body) == std::exchange(next, next + groups));
-    }
-    CHECK(bodies.size() == static_cast<std::size_t>(sent_));
-    CHECK(sent_ > 0);
-  }
-
- private:
-  static constexpr int groups = 16;
-  int sent_ = 0;
-  int failures_ = 0;
-  std::jthread thread_;
-};
 
 /// Whether every shard has a leader and three replicas that it reaches, and nothing moves.
 bool is_whole(const ClusterStatus& status) {

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>
 #include <cstdint>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -34,6 +35,24 @@ inline std::vector<std::string> drain_bodies(const Queue& queue) {
     const auto erased = queue.erase(got).value();
     REQUIRE(std::ranges::all_of(erased, [](const auto& one) { return one.has_value(); }));
   }
+  return bodies;
+}
+
+/// Lists the queue in small pages, so that cursors pass through all its parts.
+inline std::multiset<std::string> listed_bodies(const Queue& queue) {
+  std::multiset<std::string> bodies;
+  for (std::optional<std::uint64_t> after = 0; after;) {
+    const ListPage page = queue.list({.after = *after, .max_messages = 3}).value();
+    for (const MessageSummary& message : page.messages) bodies.insert(message.body);
+    after = page.next;
+    REQUIRE(bodies.size() <= 1'000);
+  }
+  return bodies;
+}
+
+inline std::multiset<std::string> numbers_below(int count) {
+  std::multiset<std::string> bodies;
+  for (int i = 0; i < count; ++i) bodies.insert(std::to_string(i));
   return bodies;
 }
 

@@ -34,8 +34,9 @@ struct ShardRouting {
   ShardRouting(ShardRunner& shard, const ForwardQueue& forwards)
       : sequencer(shard, forwards),
         sessions(shard),
-        admission(shard, sessions, sequencer),
-        dispatcher(shard, {sequencer, sessions, admission, forwards, nullptr, nullptr}) {}
+        handover(shard, sequencer),
+        admission(shard, sessions, sequencer, handover),
+        dispatcher(shard, {sequencer, sessions, handover, admission, forwards, nullptr, nullptr}) {}
 
   RequestPointer route(const RequestPointer& request) {
     dispatcher.dispatch(request);
@@ -48,6 +49,7 @@ struct ShardRouting {
 
   SendSequencer sequencer;
   SessionKeeper sessions;
+  Handover handover;
   Admission admission;
   Dispatcher dispatcher;
 };

@@ -90,16 +90,16 @@ auto fields_of(auto& ask, port::Ask*) {
 }
 
 /// The status of the cluster and the result of a backup step are sent alone. Times of creation are tested
-/// through the API, and outages in extended_heads_test.cpp.
+/// through the API, outages in extended_heads_test.cpp, and spreading in shards_test.cpp.
 auto fields_of(auto& answer, port::Answer*) {
   auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, cluster, shards, backup, created, is_shard_down,
-         parts_to_avoid, missing_shards] = answer;
+         parts_to_avoid, missing_shards, spreading, handover] = answer;
   return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q);
 }
 
 /// Without the placement of a spread queue's parts, which is not transmitted.
 auto fields_of(auto& config, engine::QueueConfig*) {
-  auto& [a, b, c, d, e, f, g, h] = config;
+  auto& [a, b, c, d, e, f, g, h, spreading, role] = config;
   return std::tie(a, b, c, d, e, f);
 }
 
@@ -319,7 +319,8 @@ bool same_value(const T& a, const T& b) {
 
 bool same_call(const port::Call& a, const port::Call& b) {
   const auto& [number, shard, timeout_ms, wait_ms, proofs, body, principal, expected_version, repeated,
-               deadline, first_sent_at, in_order, is_first_try, avoided_parts] = a;
+               deadline, first_sent_at, in_order, is_first_try, avoided_parts, generation, may_relay] = a;
+  if (generation != b.generation || may_relay != b.may_relay) return false;
   if (is_first_try != b.is_first_try || avoided_parts != b.avoided_parts) return false;
   if (deadline != b.deadline || first_sent_at != b.first_sent_at || in_order != b.in_order) return false;
   if (principal != b.principal || expected_version != b.expected_version || repeated != b.repeated)

@@ -2,6 +2,7 @@
 
 #include <catch2/catch_test_macros.hpp>
 #include <cstddef>
+#include <span>
 #include <variant>
 #include <vector>
 
@@ -52,6 +53,37 @@ TEST_CASE("a change of shards is decoded as it was encoded, and an unknown verb 
 
   change.verb = static_cast<engine::ShardVerb>(200);
   CHECK(round_trip().error() == errc::corrupt);
+}
+
+TEST_CASE("the steps of spreading a queue are decoded as they were encoded") {
+  const std::vector<engine::ShardHolder> holders{{PeerId(3), false}};
+  const engine::SpreadProgress progress{SpreadStage::draining, 5, 7, {{SessionId(11), 13}}};
+  const engine::GroupRange range{"a", "d", {"b", "c"}};
+  engine::Configure configure;
+  configure.config.id = QueueId(17);
+  configure.config.role = {2, {QueueId(), QueueId(19)}, engine::GroupHold::listed};
+  const std::vector<engine::SendItem> items{{.payload = {}},
+                                            {.payload = {}, .duplicate_of = {QueueId(23), Sequence{29}}}};
+  const std::vector<engine::Command> commands{
+      {{}, engine::SpreadQueue{"orders", QueueId(31), {6, true}, holders}},
+      {{}, engine::AdvanceSpreading{QueueId(37), 3, progress}},
+      {{}, engine::AwaitGroups{QueueId(41), range}},
+      {{}, configure},
+      {{}, engine::Send{QueueId(43), false, items}}};
+  for (const engine::Command& command : std::span(commands).first(4))
+    CHECK(engine::version_needed(std::span(&command, 1)) == engine::entry_version_spreading);
+
+  const auto decoder = codec().make_decoder();
+  const auto entry = decoder->decode(codec().encode_entry({}, commands)).value();
+  const auto& spread = std::get<engine::SpreadQueue>(entry.commands[0].body);
+  CHECK((spread.name == "orders" && spread.queue == QueueId(31) && spread.holders[0].peer == PeerId(3)));
+  CHECK((spread.options.shards == 6 && spread.options.deduplicate_by_group));
+  const auto& advance = std::get<engine::AdvanceSpreading>(entry.commands[1].body);
+  CHECK((advance.queue == QueueId(37) && advance.generation == 3 && advance.progress == progress));
+  CHECK(std::get<engine::AwaitGroups>(entry.commands[2].body).range == range);
+  CHECK(std::get<engine::Configure>(entry.commands[3].body).config == configure.config);
+  const auto sent = std::get<engine::Send>(entry.commands[4].body).items;
+  CHECK((sent[0].duplicate_of == MessageId{} && sent[1].duplicate_of == items[1].duplicate_of));
 }
 
 TEST_CASE("a message between replicas keeps its shard, its sender and its receiver") {

@@ -11,8 +11,8 @@
 // - Every grant belongs to an existing user.
 // - No two access keys have the same id.
 //
-// The methods are defined in catalog_engine_{apply,dead_letter,spread}.ipp. Users and their rights are a
-// separate part, `CatalogUsers`.
+// The methods are defined in catalog_engine_{apply,dead_letter,spread,growth}.ipp. Users and their rights are
+// a separate part, `CatalogUsers`.
 #include "peerq/base/header_begin.ipp"
 
 #include <cstddef>
@@ -73,6 +73,8 @@ class CatalogEngine {
   void execute(const UpdateQueue& command, Reply& reply);
   void execute(const PauseQueue& command, Reply& reply);
   void execute(const DeleteQueue& command, Reply& reply);
+  void execute(const SpreadQueue& command, Reply& reply);
+  void execute(const AdvanceSpreading& command, Reply& reply);
   void execute(const Configured& command, Reply& reply);
   void execute(const NewEpoch& command, Reply& reply);
   void execute(const ChangeMembers& command, Reply& reply);
@@ -124,9 +126,11 @@ class CatalogEngine {
 
   // Spread queues.
   Error place(const CreateQueue& command, ShardMap& map, QueueConfig& config) const;
-  void count_parts(ShardMap map, const QueueConfig& config, bool is_added);
+  void count_parts(ShardMap map, const std::vector<ShardId>& parts, bool is_added);
   void save_shards(ShardMap map);
   void unconfirm_spread_queues(const ChangeShards& command, Reply& reply);
+  Error check_may_grow(const QueueConfig& queue) const;
+  void begin_spreading(QueueConfig& queue);
 
   T* tables_;
   detail::CatalogCounters<T> counters_;
@@ -141,6 +145,7 @@ class CatalogEngine {
 
 #include "peerq/engine/catalog/catalog_engine_apply.ipp"
 #include "peerq/engine/catalog/catalog_engine_dead_letter.ipp"
+#include "peerq/engine/catalog/catalog_engine_growth.ipp"
 #include "peerq/engine/catalog/catalog_engine_spread.ipp"
 
 #include "peerq/base/header_end.ipp"

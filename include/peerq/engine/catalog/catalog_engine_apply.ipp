@@ -45,7 +45,8 @@ void CatalogEngine<T>::execute(const CreateQueue& command, Reply& reply) {
   const auto existing = tables_->template find<CatalogQueueRow>(TextKey{std::string(command.name)});
   if (!existing) return create_new(command, reply);
   const QueueOptions& stored = existing->config.options;
-  const std::string difference = first_difference(stored, at_home(stored, command.options, command.any_home));
+  const std::string difference =
+      first_difference(stored, as_placed(existing->config, command.options, command.any_home));
   if (!difference.empty()) {
     return detail::fail(reply,
                         {errc::queue_exists, "queue " + in_quotes(command.name) +
@@ -66,7 +67,7 @@ void CatalogEngine<T>::create_new(const CreateQueue& command, Reply& reply) {
   if (counters_.load().queue_count + more > limits::queues_max) {
     return detail::fail(reply, limit_reached(limits::queues_max, "queues"));
   }
-  count_parts(std::move(map), config, true);
+  count_parts(std::move(map), config.shards, true);
   config.dead_letter = ensure_dead_letter(target, config, reply);
   // A dead-letter queue that is created with the first queue of a family is the older of the two.
   if (target.missing && config.shards.size() == 1 && config.family == QueueId())
@@ -83,7 +84,7 @@ void CatalogEngine<T>::execute(const UpdateQueue& command, Reply& reply) {
   auto row = find_queue(command.name, command.queue, reply);
   if (!row) return;
   const QueueOptions& now = row->config.options;
-  const QueueOptions wanted = at_home(now, command.options);
+  const QueueOptions wanted = as_placed(row->config, command.options);
   QueueOptions fixed = now;  // S9
   fixed.type = wanted.type;
   fixed.durability = wanted.durability;
@@ -167,7 +168,7 @@ void CatalogEngine<T>::execute(const Configured& command, Reply&) {
   const auto removed = tables_->template find<CatalogRemovedRow>(key);
   if (!removed || command.version < removed->config.version) return;
   tables_->template erase<CatalogRemovedRow>(key);
-  count_parts(shards(), removed->config, false);
+  count_parts(shards(), removed->config.shards, false);
 }
 
 /// After a restore, moves new queue ids beyond those that the original may have assigned (S58).

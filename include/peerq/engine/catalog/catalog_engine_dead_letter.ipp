@@ -96,9 +96,9 @@ QueueId CatalogEngine<T>::ensure_dead_letter(const DeadLetterTarget& target, con
   config.options.type = source.options.type;
   config.options.durability = source.options.durability;
   config.options.home = source.options.home;
-  if (!source.shards.empty()) config.shards = {source.shards.front()};
+  if (!source.shards.empty() && is_spread(source.shards.front())) config.shards = {source.shards.front()};
   if (source.shards.size() == 1) config.family = source.family;
-  count_parts(shards(), config, true);
+  count_parts(shards(), config.shards, true);
   const CatalogQueueRow row = insert_queue(std::move(config));
   reply.to_configure.push_back({row.config, false});
   return row.config.id;

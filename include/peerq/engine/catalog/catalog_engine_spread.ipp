@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "peerq/engine/catalog/catalog_engine.hpp"
 #include "peerq/engine/catalog/shard_changes.hpp"
@@ -41,6 +42,8 @@ Error CatalogEngine<T>::place(const CreateQueue& command, ShardMap& map, QueueCo
   if (options.placement == (is_other_spread ? QueuePlacement::shared : QueuePlacement::spread))
     return refuse(errc::invalid_argument, "has another placement; leave placement unset");
   if (!is_other_spread) return {};
+  if (other->spreading.is_used())
+    return refuse(errc::invalid_argument, "was spread after its creation, and can have no queue beside it");
   if (other->options.partitions != options.partitions) {
     return refuse(errc::invalid_argument, "has " + std::to_string(other->options.partitions) +
                                               " partitions; both queues must have the same number");
@@ -53,11 +56,12 @@ Error CatalogEngine<T>::place(const CreateQueue& command, ShardMap& map, QueueCo
   return {};
 }
 
-/// Stores `map`, with the queue counted on its shards.
+/// Stores `map`, with a queue counted on the shards of these parts.
 template <Tables T>
-void CatalogEngine<T>::count_parts(ShardMap map, const QueueConfig& config, bool is_added) {
-  if (config.shards.empty()) return;
-  for (const ShardId id : config.shards) {
+void CatalogEngine<T>::count_parts(ShardMap map, const std::vector<ShardId>& parts, bool is_added) {
+  if (parts.empty()) return;
+  for (const ShardId id : parts) {
+    if (!is_spread(id)) continue;
     ShardPlace* const shard = map.find(id);
     if (shard == nullptr) throw TablesFailure{Error(errc::corrupt, "the catalog refers to a missing shard")};
     is_added ? ++shard->queues : --shard->queues;

@@ -184,20 +184,28 @@ inline bool lacks_majority(const ShardPlace& shard, std::span<const ShardHolder>
 
 }  // namespace detail
 
-/// Chooses distinct shards for the parts of a new queue: new ones while there are fewer than `shard_target`,
-/// and otherwise those with the fewest queues. Shards without a majority are chosen only if there is no
-/// other, or in entries of older versions if there are too few. Returns at most `parts`. `holders` must not
-/// be empty. `members` gives their zones.
-inline std::vector<ShardId> choose_shards(ShardMap& map, std::span<const ShardHolder> holders,
-                                          std::size_t parts, std::span<const MemberInfo> members = {},
-                                          std::uint16_t version = entry_version) {
-  const bool avoids_dead = version >= entry_version_live_shards;
+/// The holders that are still desired members; all of them if none is.
+inline std::vector<ShardHolder> staying_holders(std::span<const ShardHolder> holders,
+                                                std::span<const MemberInfo> members) {
   const auto has_left = [members](const ShardHolder& holder) {
     return !members.empty() &&
            std::ranges::none_of(members, [&](const auto& one) { return one.row.peer == holder.peer; });
   };
   std::vector<ShardHolder> staying(holders.begin(), holders.end());
-  if (avoids_dead && !std::ranges::all_of(staying, has_left)) std::erase_if(staying, has_left);
+  if (!std::ranges::all_of(staying, has_left)) std::erase_if(staying, has_left);
+  return staying;
+}
+
+/// Chooses distinct shards for the parts of a new queue: new ones while there are fewer than `shard_target`,
+/// and otherwise those with the fewest queues. Shards without a majority are chosen only if there is no
+/// other, or in entries of older versions if there are too few. Returns at most `parts`. `holders` must not
+/// be empty. `members` gives their zones. `used` has the shards that the queue is on already.
+inline std::vector<ShardId> choose_shards(ShardMap& map, std::span<const ShardHolder> holders,
+                                          std::size_t parts, std::span<const MemberInfo> members = {},
+                                          std::uint16_t version = entry_version,
+                                          std::span<const ShardId> used = {}) {
+  const bool avoids_dead = version >= entry_version_live_shards;
+  const auto staying = staying_holders(holders, avoids_dead ? members : std::span<const MemberInfo>());
   const std::size_t target = shard_target(map.options, staying.size());
   parts = std::min(parts, target);
   const auto is_free = [holders](const ShardPlace& shard) {
@@ -207,17 +215,18 @@ inline std::vector<ShardId> choose_shards(ShardMap& map, std::span<const ShardHo
   for (std::size_t free = empty; free < parts && map.shards.size() < target; ++free)
     detail::add_shard(map, staying, members);
   std::vector<const ShardPlace*> open;
-  for (const ShardPlace& shard : std::span(map.shards).first(std::min(target, map.shards.size())))
-    open.push_back(&shard);
+  for (const ShardPlace& shard : std::span(map.shards).first(std::min(target, map.shards.size()))) {
+    if (std::ranges::count(used, shard.id) == 0) open.push_back(&shard);
+  }
   std::ranges::stable_sort(open, {}, [holders](const ShardPlace* shard) {
     return std::pair(detail::lacks_majority(*shard, holders), shard->queues);
   });
   const auto live = static_cast<std::size_t>(std::ranges::count_if(
       open, [holders](const ShardPlace* shard) { return !detail::lacks_majority(*shard, holders); }));
-  if (avoids_dead && live != 0) parts = std::min(parts, live);
+  if (avoids_dead && (live != 0 || !used.empty())) parts = std::min(parts, live);
   std::vector<ShardId> chosen;
   for (const ShardPlace* shard : std::span(open).first(parts)) chosen.push_back(shard->id);
-  if (PEERQ_PLANTED(parts_share_shard)) chosen.back() = chosen.front();
+  if (PEERQ_PLANTED(parts_share_shard) && !chosen.empty()) chosen.back() = chosen.front();
   return chosen;
 }
 

@@ -4,7 +4,6 @@
 #include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
-#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -14,9 +13,8 @@
 #include "peerq/base/errc.hpp"
 #include "peerq/base/ids.hpp"
 #include "peerq/base/limits.hpp"
-#include "peerq/base/rights.hpp"
-#include "peerq/base/shard_options.hpp"
 #include "peerq/base/time.hpp"
+#include "peerq/engine/commands/catalog_commands.hpp"
 #include "peerq/engine/commands/config.hpp"
 
 namespace peerq::engine {
@@ -39,6 +37,8 @@ inline constexpr std::uint16_t entry_version_shard_recovery = 7;
 inline constexpr std::uint16_t entry_version_zones = 7;
 /// From this version on, a new queue gets fewer parts instead of one on a shard without a majority.
 inline constexpr std::uint16_t entry_version_live_shards = 7;
+/// From this version on, a queue can be spread after its creation.
+inline constexpr std::uint16_t entry_version_spreading = 7;
 
 /// The entry versions that the peers of a cluster can read. The leader writes no version that a peer cannot
 /// read.
@@ -103,6 +103,8 @@ struct SendItem {
   /// Until when the outcome is kept for a waiting requester, under the message's id (S77). Negative: that
   /// many ms after the entry's wall time. 0: no outcome is kept.
   WallTime outcome_until = {};
+  /// Set by a part that forwards the message, if it has the deduplication id (S86); 0 = none.
+  MessageId duplicate_of = {};
 };
 
 struct Send {
@@ -333,6 +335,12 @@ struct Configure {
   bool removed = false;
 };
 
+/// Tells a new part which of its groups must wait for its parent (S86).
+struct AwaitGroups {
+  QueueId queue;
+  GroupRange range;
+};
+
 /// Used when the shard may have lost the end of its log. New messages get numbers of at least `number_floor`,
 /// and earlier receipts become stale (S58, S82). In the catalog, the floor applies to new queue ids.
 struct NewEpoch {
@@ -342,167 +350,13 @@ struct NewEpoch {
 /// Does nothing. It gives an entry a reason to exist, so that its timestamps fire due timers.
 struct Tick {};
 
-// Commands of the catalog shard.
-
-/// A peer that can store replicas of spread shards. From `entry_version_live_shards` on, it may also be an
-/// unreachable peer that still has replicas but is no desired member.
-struct ShardHolder {
-  PeerId peer;
-  bool is_reachable = true;
-};
-
-struct CreateQueue {
-  std::string_view name;
-  QueueOptions options;
-  /// The caller did not choose `options.home`, so it applies only if the queue is new.
-  bool any_home = false;
-  /// Set by the proposer if a new queue is to be spread over shards of its own choice.
-  std::span<const ShardHolder> holders = {};
-};
-
-struct UpdateQueue {
-  std::string_view name;
-  /// The queue must still have this id; 0 accepts any queue of that name.
-  QueueId queue;
-  QueueOptions options;
-};
-
-struct PauseQueue {
-  std::string_view name;
-  QueueId queue;
-  bool paused = true;
-};
-
-struct DeleteQueue {
-  std::string_view name;
-  QueueId queue;
-  bool force = false;
-};
-
-/// A data shard has applied `Configure(version)`.
-struct Configured {
-  QueueId queue;
-  std::uint64_t version = 0;
-};
-
-/// Creates or updates a user. Fields without a value stay unchanged.
-struct PutUser {
-  std::string_view name;
-  /// If true, the user must not exist yet. If false, the user must exist.
-  bool create = false;
-  /// An administrator has every right and can manage users.
-  std::optional<bool> administrator = {};
-  /// The password hash (`UserRow::password`); empty disables password login.
-  std::optional<std::string_view> password = {};
-  std::optional<std::span<const PublicKey>> keys = {};
-};
-
-struct RemoveUser {
-  std::string_view name;
-};
-
-/// Grants rights on the queues that match a name or a prefix pattern: `orders`, `orders.*` or `*`.
-struct GrantRights {
-  std::string_view user;
-  std::string_view pattern;
-  Rights rights;
-};
-
-/// Revokes rights that were granted for exactly this pattern.
-struct RevokeRights {
-  std::string_view user;
-  std::string_view pattern;
-  Rights rights;
-};
-
-/// Gives a user an access key. It also succeeds if the user has this id with this secret already.
-struct AddAccessKey {
-  std::string_view user;
-  std::string_view id;
-  std::string_view secret;
-
-  friend bool operator==(const AddAccessKey&, const AddAccessKey&) = default;
-};
-
-struct RemoveAccessKey {
-  std::string_view user;
-  std::string_view id;
-
-  friend bool operator==(const RemoveAccessKey&, const RemoveAccessKey&) = default;
-};
-
-/// A kind of membership change. The values are stored on disk.
-enum class MemberVerb : std::uint8_t {
-  add = 0,      ///< adds a peer at `address` that has not joined yet
-  claim = 1,    ///< the peer added at `address` has joined with the id `peer`
-  promote = 2,  ///< makes a learner a voter
-  remove = 3,
-  replace = 4,    ///< adds a successor at `address`; the old peer stays until it has joined
-  drain = 5,      ///< stops leading while another peer can lead
-  resume = 6,     ///< undoes `drain`
-  lead = 7,       ///< requests a leadership transfer; changes no stored state
-  begin = 8,      ///< resets the desired membership to `present`
-  set_zone = 9,   ///< records that `peer` is in `zone`
-  pass_vote = 10  ///< the voter `peer` becomes a learner, and the learner at `address` a voter
-};
-
-/// A current member, according to the Raft configuration in the proposer's log.
-struct PresentMember {
-  PeerId peer;
-  std::string_view address;
-  bool votes = true;
-};
-
-/// Changes the desired membership. The leader then reconciles the Raft configuration with it, one step at a
-/// time.
-struct ChangeMembers {
-  MemberVerb verb = MemberVerb::add;
-  /// The peer to change; unused for `add`.
-  PeerId peer = {};
-  std::string_view address = {};
-  /// add: whether the peer is to be a voter.
-  bool votes = true;
-  /// The current members, filled in by the proposer. A catalog without a desired membership starts from them.
-  std::span<const PresentMember> present = {};
-  /// add: a learner is to store replicas of spread shards, as voters do.
-  bool holds_shards = false;
-  /// add: a learner is to be promoted when the cluster has too few voters.
-  bool is_reserve = false;
-  /// Only for `set_zone`, which has no `address`.
-  std::string_view zone = {};
-};
-
-/// A kind of change of the shard map. The values are stored on disk.
-enum class ShardVerb : std::uint8_t {
-  configure = 0,  ///< sets `options`
-  move = 1,       ///< `replica` is to leave and `peer` is to get a new one; either may be 0
-  finish = 2,     ///< the shard's Raft group has completed the move
-  keep = 3,       ///< `replica` is not to leave after all
-  lead = 4,       ///< `peer` should lead
-  lose = 5,       ///< the files of `replica` are gone
-  retire = 6,     ///< removes a shard that has no queue
-  gather = 7,     ///< in a new epoch: `peer` has the only replica of each shard, with ids from `replica` on
-  recover = 8  ///< all replicas are dropped, and `peer` gets a new one: with the data of `replica`, or empty
-};
-
-struct ChangeShards {
-  ShardVerb verb = ShardVerb::configure;
-  ShardId shard = {};
-  /// The shard must still have this version. Not used by `configure`, `lose` and `gather`.
-  std::uint64_t version = 0;
-  ReplicaId replica = {};
-  PeerId peer = {};
-  ShardOptions options = {};
-
-  friend bool operator==(const ChangeShards&, const ChangeShards&) = default;
-};
-
 using CommandBody =
     std::variant<Tick, Send, Receive, Settle, Kick, Purge, Configure, CreateQueue, UpdateQueue, PauseQueue,
                  DeleteQueue, Configured, NewEpoch, ReceiveSeveral, Cancel, Transact, ChangeGroup,
                  StartRedrive, StopRedrive, Arrive, Moved, OpenSession, CloseSession, PutSchedule,
                  ExtendSchedule, RemoveSchedule, SetWindow, PutUser, RemoveUser, GrantRights, RevokeRights,
-                 ChangeMembers, ChangeShards, AddAccessKey, RemoveAccessKey>;
+                 ChangeMembers, ChangeShards, AddAccessKey, RemoveAccessKey, SpreadQueue, AdvanceSpreading,
+                 AwaitGroups>;
 
 struct Command {
   Origin origin;
@@ -513,8 +367,8 @@ struct Command {
 inline bool concerns_shards(const CommandBody& body) noexcept {
   if (const auto* create = std::get_if<CreateQueue>(&body))
     return !create->holders.empty() || !create->options.beside.empty();
-  const auto* change = std::get_if<ChangeMembers>(&body);
-  return change != nullptr ? change->holds_shards : std::holds_alternative<ChangeShards>(body);
+  if (const auto* change = std::get_if<ChangeMembers>(&body)) return change->holds_shards;
+  return std::holds_alternative<ChangeShards>(body) || std::holds_alternative<SpreadQueue>(body);
 }
 
 inline bool concerns_access_keys(const CommandBody& body) noexcept {
@@ -533,12 +387,21 @@ inline bool concerns_zones(const CommandBody& body) noexcept {
          (change->is_reserve || !change->zone.empty() || change->verb > MemberVerb::begin);
 }
 
+/// Whether a version that spreads only new queues would misread the command. A send with `duplicate_of` does
+/// not count: it follows an entry of the catalog that no such version passes.
+inline bool concerns_spreading(const CommandBody& body) noexcept {
+  if (const auto* configure = std::get_if<Configure>(&body)) return configure->config.role.is_used();
+  return std::holds_alternative<SpreadQueue>(body) || std::holds_alternative<AdvanceSpreading>(body) ||
+         std::holds_alternative<AwaitGroups>(body);
+}
+
 /// The lowest entry version under which these commands follow the current rules.
 inline std::uint16_t version_needed(std::span<const Command> commands) noexcept {
   std::uint16_t version = entry_version_base;
   for (const Command& command : commands) {
     if (is_shard_recovery(command.body)) return entry_version_shard_recovery;
     if (concerns_zones(command.body)) return entry_version_zones;
+    if (concerns_spreading(command.body)) return entry_version_spreading;
     const auto* create = std::get_if<CreateQueue>(&command.body);
     if (create != nullptr && !create->holders.empty()) return entry_version_live_shards;
     if (concerns_access_keys(command.body)) version = entry_version_access_keys;

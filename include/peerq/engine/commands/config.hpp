@@ -9,6 +9,7 @@
 #include "peerq/base/ids.hpp"
 #include "peerq/base/queue_options.hpp"
 #include "peerq/engine/commands/spread_ids.hpp"
+#include "peerq/engine/commands/spreading.hpp"
 
 namespace peerq::engine {
 inline namespace v1 {
@@ -24,10 +25,15 @@ struct QueueConfig {
   /// The queue that `options.dead_letter_queue` names, or 0.
   QueueId dead_letter = {};
   bool paused = false;
-  /// Of a spread queue, in the catalog only: the shard of each part. They are distinct and never change.
+  /// Of a spread queue, in the catalog only: the shard of each part. They are distinct, and only ever added
+  /// to. Part 0 of a queue that was created shared stays on `data_shard`.
   std::vector<ShardId> shards = {};
   /// Of a spread queue: the first of the queues that were created beside each other.
   QueueId family = {};
+  /// In the catalog only.
+  Spreading spreading = {};
+  /// In a part's shard only.
+  PartRole role = {};
 
   friend bool operator==(const QueueConfig&, const QueueConfig&) = default;
 };
@@ -35,6 +41,12 @@ struct QueueConfig {
 /// Whether two spread queues are of one family, so that their parts of the same number share a shard.
 inline bool is_beside(const QueueConfig& a, const QueueConfig& b) noexcept {
   return !a.shards.empty() && a.family == b.family;
+}
+
+/// The id that the engine of a part's shard knows.
+inline QueueId part_id(const QueueConfig& queue, std::size_t part) noexcept {
+  const QueueId block = queue.spreading.part_block;
+  return part_id(part != 0 && block != QueueId() ? block : queue.id, part);
 }
 
 /// The shard that the calls for a queue of this durability name. It stores the queue unless that is spread.

@@ -23,10 +23,14 @@ constexpr std::uint64_t partition_hash(Bytes key) noexcept {
   return mix(hash);
 }
 
-/// Chooses by group id, or else by deduplication id. Returns nothing if the message has neither and may go to
-/// any partition.
+/// The group id, or else the deduplication id. It is empty if the message has neither.
+constexpr Bytes key_of(const SendItem& item) noexcept {
+  return item.group_id.empty() ? item.deduplication_id : item.group_id;
+}
+
+/// Returns nothing if the message has no key and may go to any partition.
 constexpr std::optional<std::uint32_t> partition_of(const SendItem& item, std::uint32_t partitions) noexcept {
-  const Bytes key = item.group_id.empty() ? item.deduplication_id : item.group_id;
+  const Bytes key = key_of(item);
   if (key.empty()) return std::nullopt;
   return static_cast<std::uint32_t>(partition_hash(key) % partitions);
 }

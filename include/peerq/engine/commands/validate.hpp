@@ -10,10 +10,12 @@
 #include <string>
 #include <string_view>
 #include <type_traits>
+#include <utility>
 
 #include "peerq/base/errc.hpp"
 #include "peerq/base/limits.hpp"
 #include "peerq/base/queue_options.hpp"
+#include "peerq/engine/commands/config.hpp"
 #include "peerq/engine/wording.hpp"
 
 namespace peerq::engine {
@@ -343,6 +345,16 @@ inline QueueOptions at_home(const QueueOptions& there, QueueOptions wanted, bool
   wanted.placement = there.placement;
   wanted.beside.clear();
   return wanted;
+}
+
+/// As `at_home`. It also accepts the `partitions` and the `deduplication_scope` from before the queue was
+/// spread, which the programs that use it still name (S86).
+inline QueueOptions as_placed(const QueueConfig& queue, QueueOptions wanted, bool any_home = false) {
+  for (const PartLayout& layout : queue.spreading.layouts) {
+    if (wanted.partitions == layout.owners.size()) wanted.partitions = queue.options.partitions;
+  }
+  if (queue.spreading.queue_scoped_parts != 0) wanted.deduplication_scope = queue.options.deduplication_scope;
+  return at_home(queue.options, std::move(wanted), any_home);
 }
 
 }  // namespace v1

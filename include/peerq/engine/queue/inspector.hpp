@@ -165,8 +165,9 @@ class Inspector {
     out.group_id = group->name;
     const QueueOptions& options = queue.config.options;
     const auto hold = [&out](HoldKind kind, WallTime until = {}) { out.holds.push_back({kind, until}); };
-    if (group->paused) hold(HoldKind::group_paused);
     const bool fifo = queue.is_fifo();
+    const bool waits = queue.awaits_parent(*group);
+    if (group->paused || (waits && !fifo)) hold(HoldKind::group_paused);
     const std::uint64_t cap = options.max_in_flight_per_group;
     if (!fifo && cap != 0 && group->in_flight >= cap) hold(HoldKind::group_cap);
     const auto& rate = options.group_rate;
@@ -184,6 +185,8 @@ class Inspector {
     const auto first = groups_.head_of(queue, row.group, group->levels);
     if (first && first->key.sequence < key.sequence) {
       out.holds.push_back({HoldKind::group_order, {}, 0, {first->key.sequence, 0}});
+    } else if (waits) {
+      hold(HoldKind::group_order);
     }
   }
 

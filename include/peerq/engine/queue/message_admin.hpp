@@ -27,6 +27,7 @@ class MessageAdmin {
         deduplication_(state.deduplication),
         outcomes_(state.outcomes),
         messages_(state.messages),
+        mover_(state.mover),
         lifecycle_(state.lifecycle) {}
 
   /// Makes parked messages ready.
@@ -97,6 +98,7 @@ class MessageAdmin {
     row.receive_count = 0;
     row.due = std::min(row.due, entry_.wall());
     messages_.enter_ready(queue, key, row);
+    mover_.pass_on(queue, key);
   }
 
   ItemReply cancel_one(QueueContext& queue, MessageId id) {
@@ -124,6 +126,7 @@ class MessageAdmin {
   Deduplication<T>& deduplication_;
   Outcomes<T>& outcomes_;
   Messages<T>& messages_;
+  Mover<T>& mover_;
   Lifecycle<T>& lifecycle_;
 };
 

@@ -72,7 +72,8 @@ class QueueAdmin {
   /// others are read when they are needed.
   void reconfigure(QueueContext& queue, const QueueConfig& config) {
     const bool retention_changed = queue.config.options.retention != config.options.retention;
-    const bool groups_changed = affects_groups(queue.config.options, config.options);
+    const bool groups_changed =
+        affects_groups(queue.config.options, config.options) || queue.config.role.hold != config.role.hold;
     const RateLimit group_rate = queue.config.options.group_rate;
     // Refill the bucket up to now at the old rate. A queue without a rate has no bucket.
     const bool has_rate = config.options.rate.per_second_thousandths != 0;

@@ -30,6 +30,7 @@
 #include "peerq/engine/commands/query.hpp"
 #include "peerq/engine/commands/reply.hpp"
 #include "peerq/engine/queue/browser.hpp"
+#include "peerq/engine/queue/handovers.hpp"
 #include "peerq/engine/queue/inspector.hpp"
 #include "peerq/engine/queue/message_admin.hpp"
 #include "peerq/engine/queue/queue_admin.hpp"
@@ -87,6 +88,11 @@ class QueueEngine {
   bool remembers(QueueId queue, std::string_view attempt_id) const;
   /// Whether a reply is stored for this request of a session (S18).
   bool remembers(const Origin& origin) const;
+  /// Whether a retry of this send, with so many messages, is answered without being run (S86).
+  bool has_answered(const Origin& origin, std::size_t messages) const;
+  /// What a parent tells of its handover, with up to `max` groups after the given name.
+  /// **Errors** queue_not_found, queue_deleted.
+  Result<HandoverReport> handover(QueueId queue, std::string_view after, std::size_t max, WallTime now) const;
   /// The session, if it is open or has not been cleaned up yet.
   std::optional<SessionRow> session(SessionId id) const;
   /// All sessions that `session` finds, in ascending order.
@@ -147,6 +153,7 @@ class QueueEngine {
   detail::Sweeper<T> sweeper_{state_, schedules_, redrives_, sessions_};
   detail::Browser<T> browser_{state_};
   detail::Inspector<T> inspector_{state_, browser_};
+  detail::Handovers<T> handovers_{state_, sessions_, inspector_};
   /// The index of the last entry that this object applied.
   LogIndex applied_;
 };
@@ -214,6 +221,7 @@ void QueueEngine<T>::dispatch(const Command& command, Reply& reply) {
       [&](const CloseSession& body) { sessions_.close(body.session, origin.principal, reply); },
       [&](const ChangeGroup& body) { state_.groups.change(body, reply); },
       [&](const SetWindow& body) { state_.windows.set(body, reply); },
+      [&](const AwaitGroups& body) { handovers_.await_groups(body, reply); },
       [&](const NewEpoch& body) { state_.queues.new_epoch(body, reply); },
       [&](const auto&) {
         detail::fail(reply, errc::invalid_argument, "a command of the catalog in a shard of queues");
@@ -299,6 +307,17 @@ bool QueueEngine<T>::remembers(QueueId queue, std::string_view attempt_id) const
 template <Tables T>
 bool QueueEngine<T>::remembers(const Origin& origin) const {
   return sessions_.has_reply(origin);
+}
+
+template <Tables T>
+bool QueueEngine<T>::has_answered(const Origin& origin, std::size_t messages) const {
+  return sessions_.has_answered(origin, messages);
+}
+
+template <Tables T>
+Result<HandoverReport> QueueEngine<T>::handover(QueueId queue, std::string_view after, std::size_t max,
+                                                WallTime now) const {
+  return handovers_.report(queue, after, max, now);
 }
 
 template <Tables T>

@@ -31,6 +31,7 @@ class Sender {
         deduplication_(state.deduplication),
         outcomes_(state.outcomes),
         messages_(state.messages),
+        mover_(state.mover),
         capacity_(state.capacity) {}
 
   void send(const Send& command, Reply& reply) {
@@ -193,6 +194,7 @@ class Sender {
     ++queue.row.sent;
     tables_.insert_payload(MessageId{key.queue, key.sequence}, entry_.payload_of(item));
     messages_.enter_new(queue, key, row);
+    if (grouped) mover_.pass_on(queue, key);  // a schedule's run
     return {key.queue, key.sequence};
   }
 
@@ -203,6 +205,7 @@ class Sender {
   Deduplication<T>& deduplication_;
   Outcomes<T>& outcomes_;
   Messages<T>& messages_;
+  Mover<T>& mover_;
   Capacity<T>& capacity_;
 };
 

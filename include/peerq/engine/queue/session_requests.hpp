@@ -99,6 +99,18 @@ class SessionRequests {
     return tables_.template find<SessionReplyRow>({origin.session, origin.sequence}).has_value();
   }
 
+  /// Whether `admit` answers a send of so many messages without running it. A reply for fewer messages is
+  /// that of the share that this part kept when it divided the send (S86).
+  bool has_answered(const Origin& origin, std::size_t messages) const {
+    if (const auto kept = tables_.template find<SessionReplyRow>({origin.session, origin.sequence})) {
+      StoredReply stored;
+      return !decode_row(as_bytes(kept->reply), stored) || stored.items.empty() ||
+             stored.items.size() >= messages;
+    }
+    const auto row = table_.find(origin.session);
+    return row && origin.sequence <= row->forgotten;
+  }
+
   LeaseTime next_due() const { return table_.next_timer(); }
 
  private:

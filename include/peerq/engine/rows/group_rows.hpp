@@ -2,10 +2,10 @@
 // The rows of message groups (S29, S42-S47). Messages with a group share one lane, numbered in send order,
 // and the ready ones are indexed by group.
 //
-// A group exists while it has a message, is paused, parked or held, or its token bucket is not full. It is
-// *open* if it can deliver: it has a ready message and is not blocked by a FIFO lease, a retry delay, a cap,
-// its rate, a pause or parking. Each priority level has a round-robin *ring* of the open groups with messages
-// at that level, stored as `RankRow`s ordered by turn. A group that was served moves to the back.
+// A group exists while it has a message, is paused, parked, held or waiting, or its token bucket is not full.
+// It is *open* if it can deliver: it has a ready message and is not blocked by a FIFO lease, a retry delay, a
+// cap, its rate, a pause or parking. Each priority level has a round-robin *ring* of the open groups with
+// messages at that level, stored as `RankRow`s ordered by turn. A group that was served moves to the back.
 #include "peerq/base/header_begin.ipp"
 
 #include <compare>
@@ -100,6 +100,8 @@ struct GroupRow {
   LeaseTime timer{0};
   /// The first ready message of each level has a DroppableRow.
   bool droppable = false;
+  /// The part that had the group before still has messages of it, or has paused it (S86).
+  bool waits = false;
 
   friend bool operator==(const GroupRow&, const GroupRow&) = default;
   static void layout(auto& archive, auto& row) {
@@ -115,7 +117,8 @@ struct GroupRow {
     archive.field(row.held_until);
     TokenBucket::layout(archive, row.bucket);
     archive.field(row.timer);
-    if (archive.more(row.droppable)) archive.field(row.droppable);
+    if (archive.more(row.droppable || row.waits)) archive.field(row.droppable);
+    if (archive.more(row.waits)) archive.field(row.waits);
   }
 };
 
@@ -165,8 +168,11 @@ struct DroppableRow {
   static void layout(auto&, auto&) {}
 };
 
-/// Indexes parked and paused groups by name. A purge unparks every group, so rows with an older `purges` are
-/// obsolete.
+/// The `state` of the mark of a group that `waits`. Users cannot list such groups.
+inline constexpr GroupState waiting_mark{2};
+
+/// Indexes parked, paused and waiting groups by name. A purge unparks every group, so rows with an older
+/// `purges` are obsolete.
 struct GroupMarkRow {
   struct Key {
     QueueId queue;

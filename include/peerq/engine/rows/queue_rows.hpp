@@ -347,7 +347,8 @@ void layout_options(auto& archive, auto& options) {
 /// The fields that later formats added. They must be last in their row.
 void layout_later_fields(auto& archive, auto& config) {
   auto& options = config.options;
-  const bool has_shards = !config.shards.empty();
+  const bool is_spread_later = config.spreading.is_used() || config.role.is_used();
+  const bool has_shards = !config.shards.empty() || is_spread_later;
   layout_half(archive, options.rate.per_second_thousandths, 32);
   layout_half(archive, options.group_rate.per_second_thousandths, 32);
   layout_windows(archive, options.windows);
@@ -359,6 +360,9 @@ void layout_later_fields(auto& archive, auto& config) {
   archive.field(options.placement);
   archive.field(config.family);
   layout_list(archive, config.shards);
+  if (!archive.more(is_spread_later)) return;
+  Spreading::layout(archive, config.spreading);
+  PartRole::layout(archive, config.role);
 }
 
 void layout_config(auto& archive, auto& config) {
@@ -377,7 +381,7 @@ void layout_config_end(auto& archive, auto& config) {
   const bool needed = options.rate.per_second_thousandths > half ||
                       options.group_rate.per_second_thousandths > half || !options.windows.empty() ||
                       options.deduplication_scope != DeduplicationScope::queue || options.home != 0 ||
-                      !config.shards.empty();
+                      !config.shards.empty() || config.role.is_used();
   if (archive.more(needed)) layout_later_fields(archive, config);
 }
 

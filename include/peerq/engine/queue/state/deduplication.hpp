@@ -41,6 +41,7 @@ class Deduplication {
 
   /// The message that was accepted under the item's id, if its window is still open.
   std::optional<MessageId> duplicate_of(const QueueContext& queue, const SendItem& item) const {
+    if (item.duplicate_of != MessageId{}) return item.duplicate_of;
     if (!applies_to(queue, item)) return std::nullopt;
     key_.queue = queue.id;
     write_stored_id(queue, item, key_.id);
@@ -52,6 +53,7 @@ class Deduplication {
 
   /// Like `duplicate_of`, as a query at time `now`.
   std::optional<MessageId> sent_as(QueueId id, const SendItem& item, WallTime now) const {
+    if (item.duplicate_of != MessageId{}) return item.duplicate_of;
     const QueueContext* queue = queues_.find(id);
     if (queue == nullptr || queue->removed || !applies_to(*queue, item)) return std::nullopt;
     const auto known = tables_.template find<DeduplicationRow>({id, stored_id(*queue, item)});

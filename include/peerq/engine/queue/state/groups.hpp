@@ -102,7 +102,7 @@ class Groups {
   bool is_open(QueueContext& queue, GroupRow& row) {
     const QueueOptions& options = queue.config.options;
     const bool held = row.held_until.ms != 0 && !PEERQ_PLANTED(retry_delay_not_holding_the_group);
-    if (row.ready == 0 || row.paused || row.parked || held) return false;
+    if (row.ready == 0 || row.paused || row.parked || held || queue.awaits_parent(row)) return false;
     const bool leased = queue.is_fifo() && row.in_flight > 0;
     if (leased && !PEERQ_PLANTED(fifo_group_not_closed_by_lease)) return false;
     const std::uint64_t cap = options.max_in_flight_per_group;
@@ -282,6 +282,7 @@ class Groups {
       GroupRow& group = require(queue, *number).row;
       available_tokens(former_rate, group.bucket, entry_.lease_now());
       if (queue.config.options.group_rate.per_second_thousandths == 0) group.bucket = TokenBucket{};
+      if (queue.config.role.hold == GroupHold::none) group.waits = false;
       timers_.disarm_group_timer(queue, *number, group);
       place(queue, *number, group);
     }
@@ -302,6 +303,9 @@ class Groups {
     }
     const std::uint64_t number = find_or_create(*queue, as_text(command.group_id));
     GroupRow& group = require(*queue, number).row;
+    // The group's new part gets the command too.
+    const bool holds = command.verb == GroupVerb::pause || command.verb == GroupVerb::park;
+    if (holds && group.live == 0 && queue->successor_of(group.name) != QueueId()) return;
     switch (command.verb) {
       case GroupVerb::pause: group.paused = true; break;
       case GroupVerb::resume: group.paused = false; break;
@@ -324,14 +328,14 @@ class Groups {
   /// Greater than the sequence of every message that has a group.
   static constexpr Sequence lane_end = Sequence::make(limits::group_lane + 1, 0);
 
-  /// Erases a group that a purge emptied, unless it is paused, parked or still rate-limited. Its name then
-  /// starts a new group. Returns whether it was erased.
+  /// Erases a group that a purge emptied, unless it is paused, parked, waiting or still rate-limited. Its
+  /// name then starts a new group. Returns whether it was erased.
   bool erase_if_purged(QueueContext& queue, std::uint64_t number) {
     GroupContext* group = find(queue, number);
     if (group == nullptr)
       throw_corrupt("a group name refers to a missing group", {queue.id, Sequence{number}});
     GroupRow& row = group->row;
-    const bool empty = row.live == 0 && !row.paused && !row.parked;
+    const bool empty = row.live == 0 && !row.paused && !row.parked && !row.waits;
     if (!group->purged || !empty ||
         !is_bucket_full(queue.config.options.group_rate, row.bucket, entry_.lease_now()))
       return false;
@@ -429,7 +433,7 @@ class Groups {
     const GroupKey key{queue.id, number};
     GroupRow& row = group.row;
     write_marks(queue, group);
-    const bool empty = row.live == 0 && !row.paused && !row.parked && row.held_until.ms == 0;
+    const bool empty = row.live == 0 && !row.paused && !row.parked && !row.waits && row.held_until.ms == 0;
     const RateLimit& rate = queue.config.options.group_rate;
     if (empty && is_bucket_full(rate, row.bucket, entry_.lease_now())) {
       timers_.disarm_group_timer(queue, number, row);
@@ -463,14 +467,18 @@ class Groups {
     if (now.paused != was.paused) {
       write_mark({queue.id, GroupState::paused, 0, now.name}, now.paused, queue.row.paused_groups);
     }
+    if (now.waits != was.waits) write_mark({queue.id, waiting_mark, 0, now.name}, now.waits);
   }
 
   void write_mark(const GroupMarkRow::Key& key, bool marked, std::uint64_t& count) {
+    count = marked ? count + 1 : count - 1;
+    write_mark(key, marked);
+  }
+
+  void write_mark(const GroupMarkRow::Key& key, bool marked) {
     if (marked) {
-      ++count;
       tables_.template insert<GroupMarkRow>(key, GroupMarkRow{});
     } else {
-      --count;
       tables_.template erase<GroupMarkRow>(key);
     }
   }

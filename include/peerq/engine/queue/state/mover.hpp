@@ -85,12 +85,36 @@ class Mover {
     if (!incoming.came_back) ++queue.row.arrived;
     queue.row.bytes += row.counted_bytes;
     enter(queue, key, incoming, row);
+    if (incoming.redriven) pass_on(queue, key);
+  }
+
+  /// For a message that has just joined its group other than by a send. If the part has handed the group
+  /// over, the message follows like a redriven one, because only one part may deliver a group (S86).
+  void pass_on(QueueContext& queue, const MessageKey& key) {
+    if (queue.config.role.successors.empty()) return;
+    MessageRow row = require_message(tables_, key);
+    const QueueId successor =
+        row.group != 0 ? queue.successor_of(groups_.require(queue, row.group).row.name) : QueueId();
+    if (successor == QueueId()) return;
+    NoteRow note = read_note(tables_, key, row);
+    messages_.take_out(queue, key, row);
+    MovingRow moving = take_moving(queue, key, row, std::move(note));
+    moving.redriven = true;
+    append_to_chain(queue, successor, std::move(moving));
   }
 
   /// Turns a message that was taken out into a `MovingRow`, which waits until another shard accepts it. The
   /// payload stays here. `redrive` is the id of the redrive that moves it, or 0 for a dead letter.
   void start_transfer(QueueContext& queue, const MessageKey& key, MessageRow& row, QueueId target,
                       NoteRow note, std::uint64_t redrive) {
+    MovingRow moving = take_moving(queue, key, row, std::move(note));
+    moving.redriven = redrive != 0;
+    moving.redrive = redrive;
+    append_to_chain(queue, target, std::move(moving));
+  }
+
+ private:
+  MovingRow take_moving(QueueContext& queue, const MessageKey& key, const MessageRow& row, NoteRow note) {
     MovingRow moving;
     moving.id = row.id(key);
     moving.counted_bytes = row.counted_bytes;
@@ -100,16 +124,13 @@ class Mover {
     moving.arrived = row.retention_base();  // in case it comes back
     moving.first_sent = row.first_sent;
     moving.time_to_live_ms = row.time_to_live_ms;
-    moving.redriven = redrive != 0;
-    moving.redrive = redrive;
     moving.note = std::move(note);
     moving.group = messages_.detach(queue, key, row);
     ++queue.row.moving;
     queue.row.moving_bytes += row.counted_bytes;
-    append_to_chain(queue, target, std::move(moving));
+    return moving;
   }
 
- private:
   /// Stores the row under the next transfer number from `queue` to `target`.
   void append_to_chain(QueueContext& queue, QueueId target, MovingRow moving) {
     const TransferRow::Key key{queue.id, TransferRow::Way::out, target};
@@ -133,11 +154,15 @@ class Mover {
                              : messages_.enter_ready(queue, key, row);
     }
     if (incoming.redriven) {
+      // Only a schedule's run that was passed on has no past. It is a new message, and gets the queue's
+      // delay.
+      const Milliseconds delay = queue.config.options.delay;
+      if (delay.count() > 0 && incoming.note == NoteRow{}) row.due = row.arrived + delay;
       const auto& time_to_live = queue.config.options.time_to_live;
       const std::int64_t ms = row.time_to_live_ms != 0 ? row.time_to_live_ms
                               : time_to_live           ? time_to_live->count()
                                                        : 0;
-      if (ms > 0) row.expires = row.arrived + Milliseconds(ms);
+      if (ms > 0) row.expires = row.retention_base() + Milliseconds(ms);
     }
     messages_.enter_new(queue, key, row);
   }

@@ -7,8 +7,10 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <string_view>
 #include <vector>
 
+#include "peerq/engine/commands/partition.hpp"
 #include "peerq/engine/commands/reply.hpp"
 #include "peerq/engine/queue/state/group_cache.hpp"
 #include "peerq/engine/rows/lower_bound.hpp"
@@ -131,6 +133,15 @@ struct QueueContext {
     return static_cast<std::uint64_t>(row.bucket.units / token_units);
   }
   bool is_fifo() const noexcept { return config.options.type == QueueType::fifo; }
+  /// Whether the group must wait for the part that had it before (S86).
+  bool awaits_parent(const GroupRow& group) const noexcept {
+    return config.role.hold == GroupHold::all || (group.waits && config.role.hold == GroupHold::listed);
+  }
+  /// The part that this one has handed the group over to; 0 = none.
+  QueueId successor_of(std::string_view group) const noexcept {
+    return config.role.successors.empty() ? QueueId()
+                                          : config.role.successor_of(partition_hash(as_bytes(group)));
+  }
   bool has_lane(std::uint8_t lane) const noexcept { return (lanes_present >> lane & 1U) != 0; }
   /// Whether the sequence was assigned and has not been purged since (S8). The message may still be gone.
   bool contains(Sequence sequence) const noexcept {

@@ -1,0 +1,191 @@
+#pragma once
+// The commands of the catalog shard. Like those in command.hpp, they are views.
+#include "peerq/base/header_begin.ipp"
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string_view>
+
+#include "peerq/base/ids.hpp"
+#include "peerq/base/queue_options.hpp"
+#include "peerq/base/rights.hpp"
+#include "peerq/base/shard_options.hpp"
+#include "peerq/engine/commands/spreading.hpp"
+
+namespace peerq::engine {
+inline namespace v1 {
+
+/// A peer that can store replicas of spread shards. From `entry_version_live_shards` on, it may also be an
+/// unreachable peer that still has replicas but is no desired member.
+struct ShardHolder {
+  PeerId peer;
+  bool is_reachable = true;
+};
+
+struct CreateQueue {
+  std::string_view name;
+  QueueOptions options;
+  /// The caller did not choose `options.home`, so it applies only if the queue is new.
+  bool any_home = false;
+  /// Set by the proposer if a new queue is to be spread over shards of its own choice.
+  std::span<const ShardHolder> holders = {};
+};
+
+struct UpdateQueue {
+  std::string_view name;
+  /// The queue must still have this id; 0 accepts any queue of that name.
+  QueueId queue;
+  QueueOptions options;
+};
+
+struct PauseQueue {
+  std::string_view name;
+  QueueId queue;
+  bool paused = true;
+};
+
+struct DeleteQueue {
+  std::string_view name;
+  QueueId queue;
+  bool force = false;
+};
+
+/// Gives a queue shards of its own, or more of them (S86).
+struct SpreadQueue {
+  std::string_view name;
+  QueueId queue;
+  SpreadOptions options;
+  /// Set by the proposer.
+  std::span<const ShardHolder> holders = {};
+};
+
+/// Begins the next stage of that, or records the figures of the present one.
+struct AdvanceSpreading {
+  QueueId queue;
+  std::uint8_t generation = 0;
+  SpreadProgress progress;
+};
+
+/// A data shard has applied `Configure(version)`.
+struct Configured {
+  QueueId queue;
+  std::uint64_t version = 0;
+};
+
+/// Creates or updates a user. Fields without a value stay unchanged.
+struct PutUser {
+  std::string_view name;
+  /// If true, the user must not exist yet. If false, the user must exist.
+  bool create = false;
+  /// An administrator has every right and can manage users.
+  std::optional<bool> administrator = {};
+  /// The password hash (`UserRow::password`); empty disables password login.
+  std::optional<std::string_view> password = {};
+  std::optional<std::span<const PublicKey>> keys = {};
+};
+
+struct RemoveUser {
+  std::string_view name;
+};
+
+/// Grants rights on the queues that match a name or a prefix pattern: `orders`, `orders.*` or `*`.
+struct GrantRights {
+  std::string_view user;
+  std::string_view pattern;
+  Rights rights;
+};
+
+/// Revokes rights that were granted for exactly this pattern.
+struct RevokeRights {
+  std::string_view user;
+  std::string_view pattern;
+  Rights rights;
+};
+
+/// Gives a user an access key. It also succeeds if the user has this id with this secret already.
+struct AddAccessKey {
+  std::string_view user;
+  std::string_view id;
+  std::string_view secret;
+
+  friend bool operator==(const AddAccessKey&, const AddAccessKey&) = default;
+};
+
+struct RemoveAccessKey {
+  std::string_view user;
+  std::string_view id;
+
+  friend bool operator==(const RemoveAccessKey&, const RemoveAccessKey&) = default;
+};
+
+/// A kind of membership change. The values are stored on disk.
+enum class MemberVerb : std::uint8_t {
+  add = 0,      ///< adds a peer at `address` that has not joined yet
+  claim = 1,    ///< the peer added at `address` has joined with the id `peer`
+  promote = 2,  ///< makes a learner a voter
+  remove = 3,
+  replace = 4,    ///< adds a successor at `address`; the old peer stays until it has joined
+  drain = 5,      ///< stops leading while another peer can lead
+  resume = 6,     ///< undoes `drain`
+  lead = 7,       ///< requests a leadership transfer; changes no stored state
+  begin = 8,      ///< resets the desired membership to `present`
+  set_zone = 9,   ///< records that `peer` is in `zone`
+  pass_vote = 10  ///< the voter `peer` becomes a learner, and the learner at `address` a voter
+};
+
+/// A current member, according to the Raft configuration in the proposer's log.
+struct PresentMember {
+  PeerId peer;
+  std::string_view address;
+  bool votes = true;
+};
+
+/// Changes the desired membership. The leader then reconciles the Raft configuration with it, one step at a
+/// time.
+struct ChangeMembers {
+  MemberVerb verb = MemberVerb::add;
+  /// The peer to change; unused for `add`.
+  PeerId peer = {};
+  std::string_view address = {};
+  /// add: whether the peer is to be a voter.
+  bool votes = true;
+  /// The current members, filled in by the proposer. A catalog without a desired membership starts from them.
+  std::span<const PresentMember> present = {};
+  /// add: a learner is to store replicas of spread shards, as voters do.
+  bool holds_shards = false;
+  /// add: a learner is to be promoted when the cluster has too few voters.
+  bool is_reserve = false;
+  /// Only for `set_zone`, which has no `address`.
+  std::string_view zone = {};
+};
+
+/// A kind of change of the shard map. The values are stored on disk.
+enum class ShardVerb : std::uint8_t {
+  configure = 0,  ///< sets `options`
+  move = 1,       ///< `replica` is to leave and `peer` is to get a new one; either may be 0
+  finish = 2,     ///< the shard's Raft group has completed the move
+  keep = 3,       ///< `replica` is not to leave after all
+  lead = 4,       ///< `peer` should lead
+  lose = 5,       ///< the files of `replica` are gone
+  retire = 6,     ///< removes a shard that has no queue
+  gather = 7,     ///< in a new epoch: `peer` has the only replica of each shard, with ids from `replica` on
+  recover = 8  ///< all replicas are dropped, and `peer` gets a new one: with the data of `replica`, or empty
+};
+
+struct ChangeShards {
+  ShardVerb verb = ShardVerb::configure;
+  ShardId shard = {};
+  /// The shard must still have this version. Not used by `configure`, `lose` and `gather`.
+  std::uint64_t version = 0;
+  ReplicaId replica = {};
+  PeerId peer = {};
+  ShardOptions options = {};
+
+  friend bool operator==(const ChangeShards&, const ChangeShards&) = default;
+};
+
+}  // namespace v1
+}  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

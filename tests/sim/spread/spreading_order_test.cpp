@@ -1,0 +1,119 @@
+// Pipelined sends keep their order while a FIFO queue is spread, also through a crash in each stage (S61,
+// S86).
+#include <algorithm>
+#include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
+#include <chrono>
+#include <cstddef>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "sim/spread/spreading_cluster.hpp"
+
+namespace peerq::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+/// Sends numbered messages to a few groups of its own, without waiting for the answers.
+class PipelinedSender {
+ public:
+  PipelinedSender(SpreadingCluster& sim, Queue queue, std::string name)
+      : sim_(sim), queue_(std::move(queue)), name_(std::move(name)) {}
+
+  void send_one() {
+    const std::string group = name_ + std::to_string(sent_ % 7);
+    const std::string body = std::to_string(sent_++);
+    expected[group].push_back(body);
+    const SteadyTime began = sim_.cluster.scheduler().now();
+    queue_.send_async(body, {.group_id = group, .timeout = 60s}, [this, began](const Result<Sent>& sent) {
+      if (!sent) errors.push_back(sent.error().text());
+      longest = std::max<std::chrono::nanoseconds>(longest, sim_.cluster.scheduler().now() - began);
+      ++answered_;
+    });
+  }
+  bool is_answered() const noexcept { return answered_ == sent_; }
+
+  std::map<std::string, std::vector<std::string>> expected;
+  std::vector<std::string> errors;
+  std::chrono::nanoseconds longest{0};
+
+ private:
+  SpreadingCluster& sim_;
+  Queue queue_;
+  std::string name_;
+  std::size_t sent_ = 0;
+  std::size_t answered_ = 0;
+};
+
+/// Keeps several sends in flight around the changes of stage, and few in between.
+void send_until(SpreadingCluster& sim, std::vector<PipelinedSender>& senders, std::size_t peer,
+                SpreadStage stage) {
+  for (int step = 0; sim.stage_at(peer) < stage; ++step) {
+    REQUIRE(step < 3'000);
+    for (PipelinedSender& sender : senders) sender.send_one();
+    sim.run_for(sim.stage_at(peer) < SpreadStage::sealing ? 20ms : 1ms);
+  }
+}
+
+void check_all_delivered_in_order(SpreadingCluster& sim, std::vector<PipelinedSender>& senders) {
+  for (int i = 0; i < 20; ++i) {
+    for (PipelinedSender& sender : senders) sender.send_one();
+    sim.run_for(1ms);
+  }
+  while (!std::ranges::all_of(senders, &PipelinedSender::is_answered)) sim.run_for(10ms);
+  std::map<std::string, std::vector<std::string>> expected;
+  for (PipelinedSender& sender : senders) {
+    CHECK(sender.errors == std::vector<std::string>());
+    expected.merge(sender.expected);
+  }
+  CHECK(drain_groups(sim.queue()) == expected);
+  sim.await(SpreadStage::done);
+}
+
+QueueOptions fifo_before_spreading(bool is_shared) {
+  return is_shared ? QueueOptions{.type = QueueType::fifo} : spread_fifo(2);
+}
+
+}  // namespace
+
+TEST_CASE("pipelined sends through every peer keep their order and pace while a queue is spread (S86)") {
+  const bool is_shared = GENERATE(true, false);
+  CAPTURE(is_shared);
+  SpreadingCluster sim(fifo_before_spreading(is_shared));
+  Client client = sim.connect();
+  std::vector<PipelinedSender> senders{{sim, client.open_queue("q").value(), "client"}};
+  for (std::size_t peer = 0; peer < sim.cluster.size(); ++peer)
+    senders.emplace_back(sim, sim.cluster.node(peer).open_queue("q").value(), "peer" + std::to_string(peer));
+  REQUIRE(sim.node().spread_queue("q", {.deduplicate_by_group = true}));
+  send_until(sim, senders, sim.cluster.leader().value(), SpreadStage::draining);
+  check_all_delivered_in_order(sim, senders);
+  for (const PipelinedSender& sender : senders) CHECK(sender.longest < 100ms);
+}
+
+TEST_CASE("a client's sends are stored once and in order if the leader crashes in any stage (S86)") {
+  const bool is_shared = GENERATE(true, false);
+  const SpreadStage stage = GENERATE(SpreadStage::creating, SpreadStage::announcing, SpreadStage::sealing,
+                                     SpreadStage::forwarding, SpreadStage::draining);
+  CAPTURE(is_shared, name_of(stage));
+  SpreadingCluster sim(fifo_before_spreading(is_shared), 1 + static_cast<std::uint64_t>(stage));
+  Client client = sim.connect();
+  std::vector<PipelinedSender> senders{{sim, client.open_queue("q").value(), "client"}};
+  senders.front().send_one();
+  const std::size_t leader = sim.cluster.leader().value();
+  REQUIRE(sim.node().spread_queue("q", {.deduplicate_by_group = true}));
+  send_until(sim, senders, leader, stage);
+  senders.front().send_one();
+  sim.run_for(1ms);
+  sim.cluster.cut_power(leader);
+  for (int i = 0; i < 40; ++i) {
+    senders.front().send_one();
+    sim.run_for(100ms);
+  }
+  REQUIRE(sim.cluster.start(leader));
+  sim.await(SpreadStage::draining);
+  check_all_delivered_in_order(sim, senders);
+}
+
+}  // namespace peerq::test
