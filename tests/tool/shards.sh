@@ -1,7 +1,7 @@
 #!/bin/sh
 # Tests the commands for spread queues and their shards. Usage: shards.sh PEERQ STEP
 # steps: placement settings single_node inspection moves leaderless shard_backup shard_export fifo_export
-# steps: part_limits append_to_parts scale_out zones
+# steps: part_limits append_to_parts scale_out zones spreading
 . "$(dirname "$0")/common.sh"
 
 placement() {
@@ -74,6 +74,30 @@ inspection() {
   expect 1 '^file  *shards/4-1/state/data.mdb$' "$tool" inspect data
   rm -r data/shards/4-1
   expect 1 '"file":"shards/4-1","offset":0,"what":"the replica is missing"' "$tool" --json inspect data
+}
+
+spreading() {
+  serve "shm://$work/socket"
+  expect 0 'created jobs' "$tool" queue create jobs --type fifo --placement shared
+  expect 0 'sent 1' "$tool" send jobs first --group a
+  expect 2 'allow that with --deduplicate-by-group, or use --shards 1' "$tool" queue spread jobs
+  expect 1 'at most 6 .*--replicas-per-peer' "$tool" queue spread jobs --shards 7 --deduplicate-by-group
+  expect 6 'nothing' "$tool" queue spread nothing
+  expect 3 'continues: queue jobs is being spread over 2 shards: draining, 1 message and 1 group left' \
+    "$tool" queue spread jobs --shards 2 --deduplicate-by-group --wait 8s
+  expect 0 '^queue jobs is being spread over 2 shards: draining' "$tool" cluster status
+  expect 0 '"spreading":\[{"queue":"jobs","stage":"draining","shards":2,"messages_left":1,"groups_left":1}' \
+    "$tool" --json cluster status
+  expect 0 'sent 1' "$tool" send jobs second --group a
+  stop TERM
+  expect 0 '^jobs  *false  *2 .* 3 of 3$' "$tool" inspect data --check
+  expect 0 'jobs  *2' "$tool" salvage data salvaged
+  serve "shm://$work/socket"
+  expect 0 'created jobs' "$tool" queue create jobs --type fifo --placement shared
+  expect 0 '^first$' "$tool" receive jobs
+  expect 0 '^second$' "$tool" receive jobs --wait 10s
+  expect 0 '^queue jobs is spread over 2 shards$' "$tool" queue spread jobs --shards 2 --wait 30s
+  expect 0 '"stage":"done","shards":4' "$tool" --json queue spread jobs --shards 4 --wait 30s
 }
 
 # join NAME: starts a peer that joins the cluster of a. `stop_peer` ends it.

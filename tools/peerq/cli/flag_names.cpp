@@ -19,6 +19,8 @@ constexpr std::pair<std::string_view, std::string_view> advice_in_flags[] = {
     {"certificate_file on every peer", "--cert-file on every peer"},
     {"delete with force", "delete with --force"},
     {"public_url must be", "--http-public-url must be"},
+    {"set shards to 1", "use --shards 1"},
+    {"raise replicas_per_peer", "raise --replicas-per-peer with peerq cluster shards"},
     {"set insecure", "set --insecure"},
     {" (TcpOptions::insecure for your own transport)", ""},
     {" (recover_from_lost_majority)", ""},

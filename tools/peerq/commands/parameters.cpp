@@ -212,8 +212,10 @@ void refuse_placement(ParameterOptions& add) {
   add.section("");
   for (const char* flag : {"--placement", "--beside"}) {
     add.option<std::string>(flag, "", "", "", [flag](const std::string&) -> ParameterOptions::Edit {
-      refuse_usage(
-          fmt::format("{} is fixed when a queue is created; to change it, create another queue", flag));
+      refuse_usage(fmt::format("{} is fixed when a queue is created; {}", flag,
+                               flag == std::string_view("--beside")
+                                   ? "to change it, create another queue"
+                                   : "peerq queue spread makes a shared queue a spread one"));
     });
   }
 }

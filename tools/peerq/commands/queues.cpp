@@ -5,6 +5,7 @@
 #include "tools/peerq/cli/command_line.hpp"
 #include "tools/peerq/commands/parameters.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
+#include "tools/peerq/commands/spread.hpp"
 
 namespace peerq::tool {
 
@@ -51,12 +52,15 @@ void warn_about_flags(const Common& common, const CLI::App& command, const std::
 void create_queue(const Common& common, const std::string& name, const QueueOptions& wanted) {
   Reached service = reach(common);
   if (!wanted.beside.empty()) refuse_beside_if_exists(service, name, wanted.beside);
-  const Queue queue = need(service.create_queue(name, wanted));
+  need(service.create_queue(name, wanted));
   if (wanted.placement != QueuePlacement::unset) {
-    if (const Json actual = placement_of(need(queue.options())); actual != placement_of(wanted)) {
+    // A script that has always created a queue as shared goes on working after it was spread.
+    const QueueDescription found = need(service.describe_queue(name));
+    if (const Json actual = placement_of(found.options); actual != placement_of(wanted) && !found.spreading) {
       throw Failure{
-          {errc::queue_exists, fmt::format("queue {} exists with --placement {}, which cannot change", name,
-                                           actual.get<std::string>())}};
+          {errc::queue_exists,
+           fmt::format("queue {} exists with --placement {}{}", name, actual.get<std::string>(),
+                       actual == "shared" ? "; peerq queue spread changes that" : ", which cannot change")}};
     }
   }
   say(common, "created " + name, {{"created", name}});
@@ -156,6 +160,7 @@ void add_queue_commands(CLI::App& app, const Common& common) {
   parent.require_subcommand(1);
   examples(parent, {"peerq queue create orders", "peerq queue list"});
   add_queue_changes(parent, common);
+  add_spread_command(parent, common);
 
   const auto prefix = std::make_shared<std::string>();
   auto* list = parent.add_subcommand("list", "List the queues");

@@ -7,6 +7,7 @@
 #include <array>
 
 #include "tools/peerq/commands/cluster_status.hpp"
+#include "tools/peerq/commands/spread.hpp"
 
 namespace peerq::tool {
 
@@ -150,7 +151,9 @@ Json settings_of(const ShardOptions& options) {
 Json shards_json(const ClusterStatus& status) {
   Json shards = Json::array();
   for (const ShardSummary& shard : status.shards) shards.push_back(shard_json(shard));
-  return {{"shard_options", settings_of(status.shard_options)}, {"shards", shards}};
+  Json out{{"shard_options", settings_of(status.shard_options)}, {"shards", shards}};
+  for (const SpreadStatus& queue : status.spreading) out["spreading"].push_back(spreading_json(queue));
+  return out;
 }
 
 void print_shards(const Common& common, const ClusterStatus& status) {
@@ -161,7 +164,8 @@ void print_shards(const Common& common, const ClusterStatus& status) {
   say(common, "");
   print(common, rows);
   say(common, "");
-  const auto moves = shard_moves(status);
+  auto moves = shard_moves(status);
+  for (const SpreadStatus& queue : status.spreading) moves.push_back(spreading_text(queue));
   if (!moves.empty()) say(common, fmt::format("{}\n", fmt::join(moves, "\n")));
   print(common, settings_of(status.shard_options));
 }

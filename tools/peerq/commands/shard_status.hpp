@@ -23,10 +23,11 @@ Json shard_counts_of(const ClusterStatus& status, std::uint64_t peer);
 
 Json settings_of(const ShardOptions& options);
 
-/// An object with the keys `shard_options` and `shards`.
+/// An object with the keys `shard_options` and `shards`, and `spreading` while a queue is being spread.
 Json shards_json(const ClusterStatus& status);
 
-/// Prints the table of shards, their moves and the settings. Prints nothing with --json or without shards.
+/// Prints the table of shards, their moves, the queues that are being spread, and the settings. Prints
+/// nothing with --json or without shards.
 void print_shards(const Common& common, const ClusterStatus& status);
 
 }  // namespace peerq::tool
