@@ -22,6 +22,7 @@ void run_shared_control(Session& session);
 void run_one_standard_queue(Session& session);
 void run_one_fifo_queue(Session& session);
 void run_growth(Session& session);
+void run_spread_later(Session& session);
 // cost_cases.cpp
 void run_cores(Session& session);
 void run_no_regression(Session& session);

@@ -24,6 +24,7 @@ void run_scale_suite(Session& session) {
                                {"one-queue/standard", run_one_standard_queue},
                                {"one-queue/fifo", run_one_fifo_queue},
                                {"growth", run_growth},
+                               {"spread-later", run_spread_later},
                                {"cores", run_cores},
                                {"no-regression", run_no_regression},
                                {"real-cost", run_real_cost},

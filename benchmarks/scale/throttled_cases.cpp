@@ -5,7 +5,10 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <string>
 #include <thread>
+#include <utility>
+#include <vector>
 
 #include "benchmarks/scale/cases.hpp"
 #include "benchmarks/scale/peer_group.hpp"
@@ -19,6 +22,7 @@ constexpr std::uint64_t disk_bytes_per_second = 2'000'000;
 constexpr PeerSettings slow_disks{.is_metered = true, .log_bytes_per_second = disk_bytes_per_second};
 constexpr std::size_t workers_per_peer = 24;
 constexpr std::size_t many_queues = 72;
+constexpr std::size_t fifo_groups = 1'000;
 
 struct Throughput {
   double messages_per_second = 0;
@@ -51,14 +55,19 @@ struct Layout {
   std::size_t workers = 0;
 };
 
+Throughput throughput_of(const Session& session, const PeerGroup& group, std::vector<Queue> handles,
+                         std::size_t groups) {
+  Workload workload(std::move(handles), {.groups = groups});
+  Throughput throughput = measure_throughput(session, group, workload);
+  workload.finish();
+  return throughput;
+}
+
 Throughput throughput_of(const Session& session, std::size_t peers, const Layout& layout) {
   PeerGroup group(session.settings().data, peers, slow_disks);
   const auto names = group.create_queues("q", layout.queues, layout.options);
   const std::size_t workers = layout.workers != 0 ? layout.workers : peers * workers_per_peer;
-  Workload workload(group.open_everywhere(names, workers), {.groups = layout.groups});
-  Throughput throughput = measure_throughput(session, group, workload);
-  workload.finish();
-  return throughput;
+  return throughput_of(session, group, group.open_everywhere(names, workers), layout.groups);
 }
 
 void run_curve(Session& session, const std::string& name, const Layout& layout, double six, double nine) {
@@ -94,6 +103,35 @@ double seconds_unchanged(PeerGroup& group, std::chrono::duration<double> limit) 
   return limit.count();
 }
 
+/// Sends to the groups in turn.
+void send_to_groups(const Queue& queue, Ledger& ledger, std::size_t count) {
+  for (std::size_t sent = 0; sent < count;) {
+    std::vector<Message> messages;
+    while (messages.size() < 50 && sent < count) messages.push_back(ledger.next(sent++ % fifo_groups));
+    send_batch(queue, messages, ledger);
+  }
+}
+
+/// Fills the shared FIFO queue, spreads it, sends once more to each group, and receives everything. Returns
+/// the number of its shards when the spreading is done.
+std::uint32_t spread_with_backlog(Client admin, const Queue& queue, std::size_t backlog) {
+  Ledger ledger(fifo_groups, kibibyte, true);
+  send_to_groups(queue, ledger, backlog);
+  admin.spread_queue(queue.name(), {.deduplicate_by_group = true}).value();
+  const auto progress = [&] { return admin.describe_queue(queue.name()).value().spreading.value(); };
+  wait_until("sends to go to the new shards", [&] { return progress().stage >= SpreadStage::draining; });
+  send_to_groups(queue, ledger, fifo_groups);
+  for (std::size_t left = backlog + fifo_groups; left != 0;) {
+    const auto deliveries = queue.receive({.max_messages = 250, .wait = std::chrono::seconds(20)}).value();
+    if (deliveries.empty()) throw CannotMeasure("a message of the backlog was not delivered within 20 s");
+    settle_batch(queue, deliveries, ledger);
+    left -= deliveries.size();
+  }
+  ledger.check_complete();
+  wait_until("the end of the spreading", [&] { return progress().stage == SpreadStage::done; });
+  return progress().shards;
+}
+
 }  // namespace
 
 void run_queues(Session& session) {
@@ -118,8 +156,8 @@ void run_one_standard_queue(Session& session) {
 }
 
 void run_one_fifo_queue(Session& session) {
-  run_curve(session, "one-queue/fifo", {.options = spread_queue(64, QueueType::fifo), .groups = 1'000}, 1.7,
-            2.4);
+  run_curve(session, "one-queue/fifo", {.options = spread_queue(64, QueueType::fifo), .groups = fifo_groups},
+            1.7, 2.4);
 }
 
 void run_growth(Session& session) {
@@ -150,6 +188,29 @@ void run_growth(Session& session) {
               1'000, {{"before_growth_ms", steady_send_ms}});
   report_once(session, scale_case("growth/no-further-move", "s", "time watched"), Kind::rate, unchanged,
               watch.count());
+}
+
+void run_spread_later(Session& session) {
+  PeerGroup group(session.settings().data, 2 * voters, slow_disks);
+  const std::size_t workers = group.size() * workers_per_peer;
+  const auto later =
+      group.open_everywhere(group.create_queues("later", 1, {.type = QueueType::fifo}), workers);
+  const std::uint32_t shards =
+      spread_with_backlog(group.connect(0), later.front(), session.settings().scaled(2'000, 10'000));
+  const auto created =
+      group.open_everywhere(group.create_queues("created", 1, spread_queue(64, QueueType::fifo)), workers);
+
+  Rounds rounds(Kind::rate);
+  Extras extras;
+  while (rounds.count() < session.settings().scaled(3, 5)) {
+    const Throughput base = throughput_of(session, group, created, fifo_groups);
+    const Throughput grown = throughput_of(session, group, later, fifo_groups);
+    rounds.add(grown.messages_per_second, base.messages_per_second);
+    extras = grown.extras;
+    for (const auto& [key, value] : base.extras) extras.emplace_back("floor_" + key, value);
+  }
+  extras.emplace_back("shards", shards);
+  session.report(scale_case("spread-later", "messages/s", "created spread", 0.9), rounds, extras);
 }
 
 }  // namespace peerq::bench::scale
