@@ -12,6 +12,7 @@
 #include "directories.hpp"
 #include "listing.hpp"
 #include "load.hpp"
+#include "numbers.hpp"
 #if __has_include("second_release.hpp")
 #include "second_release.hpp"
 #endif
@@ -27,6 +28,8 @@ constexpr const char* usage = R"(usage, in a working directory:
                            the same for the second release
   tour PREFIX ADDRESS...   create the same content through a server, and print it
   load PREFIX ADDRESS...   keep servers busy until the file "stop" exists
+  fill COUNT ADDRESS..., produce FIRST ADDRESS..., consume ADDRESS...
+                           send and receive numbers through a FIFO queue; see numbers.hpp
 Clients log in as "admin" with the file admin.key, and trust authority.crt.
 )";
 
@@ -57,6 +60,14 @@ bool run_command(const std::vector<std::string>& words) {
   } else if (words.size() >= 3 && words[0] == "load") {
     peerq::Client client = connect_as_admin({words.begin() + 2, words.end()});
     run_load(client, words[1], "stop");
+    client.close().value();
+  } else if (words.size() >= 3 && (words[0] == "fill" || words[0] == "produce")) {
+    peerq::Client client = connect_as_admin({words.begin() + 2, words.end()});
+    (words[0] == "fill" ? numbers::fill : numbers::produce)(client, std::stoull(words[1]));
+    client.close().value();
+  } else if (words.size() >= 2 && words[0] == "consume") {
+    peerq::Client client = connect_as_admin({words.begin() + 1, words.end()});
+    numbers::consume(client);
     client.close().value();
   } else {
     return false;

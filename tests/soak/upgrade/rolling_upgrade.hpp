@@ -22,6 +22,10 @@ struct Counts {
   std::uint64_t lost = 0;
   std::uint64_t duplicates = 0;
   std::uint64_t reordered = 0;
+  /// While a queue was being spread, or afterwards (growth.hpp).
+  std::uint64_t longest_send_ms = 0;
+
+  std::uint64_t violations() const noexcept { return failed + lost + duplicates + reordered; }
 };
 
 /// Adds to `counts`. Throws when a process fails, peers disagree, or a step does not finish. `seed` decides

@@ -6,13 +6,22 @@
 #include <thread>
 #include <utility>
 
-#include "support/certificates.hpp"
+#include "peerq/cluster.hpp"
 
 namespace peerq::upgrade {
 
-Stage::Stage(std::string directory) : directory_(std::move(directory)) {
-  std::filesystem::create_directory(directory_);
-  test::Authority(directory_, "authority").issue("server");
+namespace {
+
+std::string created_directory(std::string path) {
+  std::filesystem::create_directory(path);
+  return path;
+}
+
+}  // namespace
+
+Stage::Stage(std::string directory)
+    : directory_(created_directory(std::move(directory))), authority_(directory_, "authority") {
+  authority_.issue("server");
   create_login_key(directory_ + "/cluster.key").value();
   admin_key_ = create_login_key(directory_ + "/admin.key").value();
 }
@@ -21,6 +30,17 @@ std::vector<std::string> Stage::serve_command(const Version& version, const std:
                                               const std::string& address) const {
   return {version.tool,        "serve",       name,         "--listen",        address,     "--listen",
           local_address(name), "--cert-file", "server.crt", "--cert-key-file", "server.key"};
+}
+
+std::vector<std::string> Stage::tls_peer_command(const Version& version, const std::string& name,
+                                                 const std::string& address,
+                                                 const std::string& member) const {
+  const std::string id = std::to_string(peer_id_of(directory_ + "/" + name).value());
+  const auto files = authority_.issue(name, {"127.0.0.1", "IP:127.0.0.1,URI:urn:peerq:peer:" + id});
+  std::vector<std::string> command{version.tool, "serve", name, "--listen", address, "--peer", member};
+  command.insert(command.end(), {"--cert-file", files.certificate, "--cert-key-file", files.key,
+                                 "--client-ca-file", authority_.file()});
+  return command;
 }
 
 std::string Stage::local_address(const std::string& name) const {
@@ -36,12 +56,12 @@ void Stage::add_admin(const std::string& name) const {
 }
 
 Result<Client> Stage::connect_as_admin(const std::vector<std::string>& addresses) const {
-  return Client::connect(addresses,
-                         {.credentials = {.user = "admin", .key_file = directory_ + "/admin.key"}});
+  return Client::connect(addresses, {.credentials = {.user = "admin", .key_file = directory_ + "/admin.key"},
+                                     .tls = {.authority_file = authority_.file()}});
 }
 
-void wait_until(const std::string& what, const std::function<bool()>& condition) {
-  const auto deadline = std::chrono::steady_clock::now() + std::chrono::minutes(2);
+void wait_until(const std::string& what, const std::function<bool()>& condition, std::chrono::minutes limit) {
+  const auto deadline = std::chrono::steady_clock::now() + limit;
   while (!condition()) {
     if (std::chrono::steady_clock::now() > deadline)
       throw std::runtime_error("timed out waiting until " + what);

@@ -1,11 +1,13 @@
 #pragma once
 // Servers and clients of two versions, as processes that share a working directory.
 
+#include <chrono>
 #include <functional>
 #include <string>
 #include <vector>
 
 #include "peerq/client.hpp"
+#include "support/certificates.hpp"
 #include "support/net/child.hpp"
 
 namespace peerq::upgrade {
@@ -31,6 +33,9 @@ class Stage {
   /// `peerq serve` on the data directory `name`. It also listens at `local_address(name)`.
   std::vector<std::string> serve_command(const Version& version, const std::string& name,
                                          const std::string& address) const;
+  /// The same for a peer at a `tls://` address, with `member` as its `--peer`. Issues its certificate.
+  std::vector<std::string> tls_peer_command(const Version& version, const std::string& name,
+                                            const std::string& address, const std::string& member) const;
   std::string local_address(const std::string& name) const;
   /// Waits for the server, and adds the user that clients log in as.
   void add_admin(const std::string& name) const;
@@ -38,10 +43,12 @@ class Stage {
 
  private:
   const std::string directory_;
+  const test::Authority authority_;
   std::string admin_key_;
 };
 
-/// Polls `condition`; throws after two minutes.
-void wait_until(const std::string& what, const std::function<bool()>& condition);
+/// Polls `condition`; throws after `limit`.
+void wait_until(const std::string& what, const std::function<bool()>& condition,
+                std::chrono::minutes limit = std::chrono::minutes(2));
 
 }  // namespace peerq::upgrade
