@@ -27,6 +27,9 @@ namespace peerq::test {
   X(unanswered_send_stored) X(unanswered_send_dropped) X(slow_catch_up_by_snapshot) X(slow_catch_up_by_log) \
   X(clients_left_frozen_leader) X(clients_left_isolated_leader) X(follower_frozen) X(leader_cut_briefly) \
   X(replica_moved) X(replica_replaced) X(replica_rebuilt) X(shard_leader_with_stale_root) \
+  X(shared_queue_spread) X(part_split) X(queue_spread_again) X(fault_while_creating) \
+  X(fault_while_announcing) X(fault_while_sealing) X(fault_while_forwarding) X(fault_while_draining) \
+  X(lease_held_across_seal) X(duplicate_found_across_seal) X(request_repeated_across_seal) \
   X(shard_holder_added) X(shard_holder_removed) X(shard_holder_replaced) X(shard_holder_drained) \
   X(spread_refused_before_upgrade) X(batch_failed_in_part) X(dead_letter_crossed_shards) \
   X(retry_after_session_refused) X(send_to_deleted_queue_refused) X(healthy_shard_served_during_fault) \

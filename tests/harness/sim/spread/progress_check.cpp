@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "peerq/engine/catalog/shard_changes.hpp"
-#include "routing/parts/parts.hpp"
+#include "routing/parts/assignment.hpp"
 
 namespace peerq::test {
 
@@ -22,7 +22,7 @@ constexpr auto progress_patience = 20s;
 std::string group_in_part(const engine::QueueConfig& queue, std::size_t part) {
   for (std::uint64_t number = 0;; ++number) {
     std::string group = fmt::format("progress {}", number);
-    if (routing::part_for_key(queue, as_bytes(group)) == part) return group;
+    if (routing::part_for_key(queue, queue.spreading.generation(), as_bytes(group)) == part) return group;
   }
 }
 
@@ -35,20 +35,16 @@ void ProgressCheck::run(const std::vector<std::size_t>& spared) {
     return;
   testkit::SimScheduler& scheduler = world_.scheduler();
   const std::size_t peer = spared[scheduler.below(spared.size())];
-  const node::LocalNode* const local = local_node_of(world_.cluster(), peer);
-  const auto queue =
-      local != nullptr ? routing::find_spread(*local->catalog(), world_.id_of("work")) : nullptr;
-  if (queue == nullptr) return;  // the peer has just restarted
-  const auto is_spared = [&spared](PeerId id) { return std::ranges::count(spared, id.value - 1) != 0; };
+  const engine::QueueConfig queue = watch_.queue("work");
+  if (queue.shards.empty()) return;
+  const engine::PartSet active = routing::active_parts(queue, queue.spreading.generation());
   const SteadyTime until = scheduler.now() + progress_patience;
-  for (std::size_t part = 0; part < queue->shards.size(); ++part) {
-    const ShardId shard = queue->shards[part];
-    const auto is_healthy = [&] {
-      const engine::ShardPlace* const place = watch_.map().find(shard);
-      return place != nullptr && engine::keeps_majority(*place, is_spared);
-    };
-    for (; is_healthy(); scheduler.run_for(100ms)) {
-      const Error error = send(peer, group_in_part(*queue, part));
+  for (std::size_t part = 0; part < queue.shards.size(); ++part) {
+    if ((active & engine::part_bit(part)) == 0) continue;
+    const ShardId shard = queue.shards[part];
+    const std::string group = group_in_part(queue, part);
+    for (; is_route_spared(spared, group); scheduler.run_for(100ms)) {
+      const Error error = send(peer, group);
       if (error == errc::ok && spared.size() < holders_.peers().size())
         world_.meet(Sometimes::healthy_shard_served_during_fault);
       if (error == errc::ok) break;
@@ -58,6 +54,18 @@ void ProgressCheck::run(const std::vector<std::size_t>& spared) {
           shard.value, fmt::join(spared, ", "), peer, error.text(), watch_.describe()));
     }
   }
+}
+
+bool ProgressCheck::is_route_spared(const std::vector<std::size_t>& spared, const std::string& group) const {
+  const engine::QueueConfig& queue = watch_.queue("work");
+  const auto is_spared = [&spared](PeerId id) { return std::ranges::count(spared, id.value - 1) != 0; };
+  const auto has_majority = [&](std::size_t generation) {
+    const ShardId shard = queue.shards[routing::part_for_key(queue, generation, as_bytes(group))];
+    const engine::ShardPlace* const place = watch_.map().find(shard);
+    return !engine::is_spread(shard) || (place != nullptr && engine::keeps_majority(*place, is_spared));
+  };
+  return has_majority(routing::generation_for(queue, {}).number) &&
+         has_majority(queue.spreading.generation());
 }
 
 Error ProgressCheck::send(std::size_t peer, const std::string& group) {

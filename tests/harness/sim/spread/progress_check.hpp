@@ -20,10 +20,12 @@ class ProgressCheck {
       : world_(world), watch_(watch), holders_(holders), number_(number) {}
 
   /// Sends through one of the `spared` peers to each part of the queue "work" whose shard has a majority
-  /// among them. Does nothing unless they are a majority of the root. No fault is repaired meanwhile.
+  /// among them, as has that of a part which forwards to it (S86). Does nothing unless they are a majority of
+  /// the root. No fault is repaired meanwhile.
   void run(const std::vector<std::size_t>& spared);
 
  private:
+  bool is_route_spared(const std::vector<std::size_t>& spared, const std::string& group) const;
   Error send(std::size_t peer, const std::string& group);
 
   ClusterWorld& world_;

@@ -56,6 +56,18 @@ void ShardFaults::disturb() {
   }
 }
 
+/// Half of the peers that crash restart at once, so that these faults do not add up to a long outage.
+void ShardFaults::strike_at(std::size_t peer) {
+  constexpr std::array kinds{Kind::kill,  Kind::kill,    Kind::power_cut,
+                             Kind::pause, Kind::cut_off, Kind::stale_root};
+  testkit::SimScheduler& scheduler = world_.scheduler();
+  scheduler.run_for(scheduler.draw({0us, 3ms}));
+  strike(kinds.at(scheduler.below(kinds.size())), peer);
+  if (world_.cluster().runs(peer) || scheduler.once_in(2)) return;
+  repair_disks(peer);
+  holders_.start(peer);
+}
+
 void ShardFaults::strike(Kind kind, std::size_t peer) {
   switch (kind) {
     case Kind::kill: return crash(peer, false);

@@ -20,6 +20,8 @@ class ShardFaults {
 
   /// Injects a fault or repairs some.
   void disturb();
+  /// Within a few milliseconds, takes the peer out of service or lets its root fall behind.
+  void strike_at(std::size_t peer);
   /// Ends all faults, and starts the peers that are down.
   void heal();
 

@@ -5,6 +5,9 @@
 
 #include <algorithm>
 #include <chrono>
+#include <variant>
+
+#include "peerq/engine/commands/partition.hpp"
 
 namespace peerq::test {
 
@@ -30,16 +33,16 @@ void ShardWatch::look_again() {
 // Messages.
 
 void ShardWatch::hear(std::size_t from, const port::PeerEnvelope& word) {
-  if (word.receiver == ReplicaId()) return;
   const auto* message = std::get_if<port::PeerMessage>(&word.what);
   if (message == nullptr) return;
+  const auto* append = std::get_if<port::AppendEntries>(&message->body);
+  if (append != nullptr && word.shard != catalog_shard) read_records(word.shard, append->records);
+  if (word.receiver == ReplicaId()) return;
   if (std::holds_alternative<port::AppendResult>(message->body) ||
       std::holds_alternative<port::VoteResult>(message->body))
     return check_answer(from, word, *message);
   asked_.emplace(word.sender, word.receiver);
-  const auto* append = std::get_if<port::AppendEntries>(&message->body);
   if (append == nullptr) return;
-  world_.unseen_receives().note_records(word.shard, append->records);
   Leadership& term =
       terms_.try_emplace({word.shard, message->term}, Leadership{word.sender, {}}).first->second;
   term.committed = std::max(term.committed, append->committed);
@@ -67,14 +70,46 @@ void ShardWatch::check_answer(std::size_t from, const port::PeerEnvelope& word,
                                       word.sender.value, promised.value, disk->synced(data_shard).value));
 }
 
+/// A leader sends the records of its own term in order.
+void ShardWatch::read_records(ShardId shard, const std::vector<port::LogRecord>& records) {
+  for (const port::LogRecord& record : records) {
+    if (record.type != port::EntryType::command || !records_.emplace(shard, record.index, record.term).second)
+      continue;
+    const auto decoder = codec_->make_decoder();
+    const auto entry = decoder->decode(record.body).value();
+    for (const auto& command : entry.commands) {
+      if (const auto* receive = std::get_if<engine::Receive>(&command.body))
+        world_.unseen_receives().note_logged(shard, record.index, *receive);
+      if (const auto* send = std::get_if<engine::Send>(&command.body)) check_send(shard, record, *send);
+      const auto* configure = std::get_if<engine::Configure>(&command.body);
+      if (configure != nullptr && !configure->config.role.successors.empty())
+        seals_[{configure->config.id, record.term}] = configure->config.role;
+    }
+  }
+}
+
+void ShardWatch::check_send(ShardId shard, const port::LogRecord& record, const engine::Send& send) {
+  const auto seal = seals_.find({send.queue, record.term});
+  if (seal == seals_.end()) return;
+  const engine::PartRole& role = seal->second;
+  const bool keeps_nothing = std::ranges::count(role.successors, QueueId()) == 0;
+  const auto is_handed_over = [&role](const engine::SendItem& item) {
+    const Bytes key = engine::key_of(item);
+    return !key.empty() && role.successor_of(engine::partition_hash(key)) != QueueId();
+  };
+  if (keeps_nothing || std::ranges::any_of(send.items, is_handed_over))
+    violation(shard,
+              fmt::format("S86: entry {} stores a message behind the seal of its part", record.index.value));
+}
+
 // States.
 
 void ShardWatch::look() {
+  follow_catalogs();
   for (std::size_t peer = 0; peer < world_.cluster().size(); ++peer) {
     const node::LocalNode* const local = local_node_of(world_.cluster(), peer);
     if (local == nullptr) continue;
     const auto catalog = local->catalog();
-    follow_catalog(peer, *catalog);
     for (const node::RunningReplica& replica : local->replicas()) {
       compare_state(replica);
       if (replica.host->serves_queues() && *catalog->shards != *map_)
@@ -84,21 +119,36 @@ void ShardWatch::look() {
   check_deletions();
 }
 
-void ShardWatch::follow_catalog(std::size_t peer, const node::CatalogView& catalog) {
-  port::CatalogMachine& machine = world_.cluster().store(peer)->catalog();
-  if (machine.applied() <= map_index_) return;
-  map_index_ = machine.applied();
-  map_ = catalog.shards;
-  for (const engine::QueueConfig& queue : machine.list("", "", limits::page_max)) check_placement(queue);
+void ShardWatch::follow_catalogs() {
+  for (std::size_t peer = 0; peer < world_.cluster().size(); ++peer) {
+    port::Store* const store = world_.cluster().store(peer);
+    if (store == nullptr || store->catalog().applied() <= map_index_) continue;
+    map_index_ = store->catalog().applied();
+    map_ = local_node_of(world_.cluster(), peer)->catalog()->shards;
+    for (const engine::QueueConfig& one : store->catalog().list("", "", limits::page_max)) {
+      check_placement(one);
+      queues_[one.name] = one;
+    }
+  }
 }
 
+std::size_t ShardWatch::seals_of(const std::string& name) const {
+  const engine::Spreading& spreading = queue(name).spreading;
+  return spreading.generation() - (spreading.progress.stage < SpreadStage::forwarding ? 1 : 0);
+}
+
+/// A queue gets further shards only with a new generation, and never loses one.
 void ShardWatch::check_placement(const engine::QueueConfig& queue) {
   const std::vector<ShardId>& shards = queue.shards;
-  if (shards.empty()) return;
   if (std::set(shards.begin(), shards.end()).size() != shards.size())
     violation(shards.front(), fmt::format("I18: two parts of queue {} are on one shard", queue.name));
-  if (placements_.try_emplace(queue.id, shards).first->second != shards)
-    violation(shards.front(), fmt::format("I18: the shards of queue {} have changed", queue.name));
+  const auto known = queues_.find(queue.name);
+  if (known == queues_.end() || known->second.id != queue.id) return;
+  const std::vector<ShardId>& before = known->second.shards;
+  const bool has_grown = queue.spreading.generation() > known->second.spreading.generation();
+  if (has_grown ? std::ranges::mismatch(before, shards).in1 != before.end() : before != shards)
+    violation(before.empty() ? data_shard : before.front(),
+              fmt::format("I18: the shards of queue {} have changed", queue.name));
 }
 
 void ShardWatch::compare_state(const node::RunningReplica& replica) {

@@ -8,11 +8,13 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
 #include "harness/sim/cluster_clients.hpp"
 #include "node/local_node.hpp"
+#include "wire/codec.hpp"
 
 namespace peerq::test {
 
@@ -29,11 +31,17 @@ class ShardWatch {
   /// Watches from now on, as long as the scheduler runs.
   void begin();
   void look();
+  /// The part of `look` that brings `map` and `queue` up to date. It is cheap.
+  void follow_catalogs();
   /// The simulation itself deletes this replica's files.
   void note_loss(port::ReplicaName replica) { stored_.erase(replica); }
 
   /// The newest shard map that any peer has applied.
   const engine::ShardMap& map() const noexcept { return *map_; }
+  /// The queue in the newest catalog that any peer has applied. It must have existed at some time.
+  const engine::QueueConfig& queue(const std::string& name) const { return queues_.at(name); }
+  /// The number of the queue's generations whose old parts are known to be sealed (S86).
+  std::size_t seals_of(const std::string& name) const;
   /// The peer that leads the shard, if one that is running considers itself the leader.
   std::optional<std::size_t> leader_of(ShardId shard) const;
   /// Whether every shard has `factor` running replicas that have applied the same entries, and `peers` store
@@ -52,7 +60,8 @@ class ShardWatch {
   void look_again();
   void hear(std::size_t from, const port::PeerEnvelope& word);
   void check_answer(std::size_t from, const port::PeerEnvelope& word, const port::PeerMessage& message);
-  void follow_catalog(std::size_t peer, const node::CatalogView& catalog);
+  void read_records(ShardId shard, const std::vector<port::LogRecord>& records);
+  void check_send(ShardId shard, const port::LogRecord& record, const engine::Send& send);
   void check_placement(const engine::QueueConfig& queue);
   void compare_state(const node::RunningReplica& replica);
   void check_deletions();
@@ -62,8 +71,13 @@ class ShardWatch {
   std::shared_ptr<const engine::ShardMap> map_ = std::make_shared<engine::ShardMap>();
   /// The catalog entry as of which `map_` holds.
   LogIndex map_index_;
-  /// The shards of each queue when it was first seen.
-  std::map<QueueId, std::vector<ShardId>> placements_;
+  /// By name.
+  std::map<std::string, engine::QueueConfig> queues_;
+  std::shared_ptr<const port::Codec> codec_ = wire::make_codec();
+  /// The log records that `read_records` has seen.
+  std::set<std::tuple<ShardId, LogIndex, Term>> records_;
+  /// The roles with which the leader of a term has sealed a part. A later leader may lack that entry.
+  std::map<std::pair<QueueId, Term>, engine::PartRole> seals_;
   /// The replicas that have had a disk and were not seen to lose it, and their peers.
   std::map<port::ReplicaName, std::size_t> stored_;
   std::map<std::pair<ShardId, Term>, Leadership> terms_;

@@ -6,6 +6,7 @@
 #include <chrono>
 #include <numeric>
 #include <random>
+#include <utility>
 
 #include "harness/sim/cluster_checks.hpp"
 
@@ -20,10 +21,11 @@ constexpr std::size_t spare_machines = 3;
 /// The process number of the sends before the upgrade.
 constexpr std::uint32_t early_producer = 30;
 
-testkit::SimClusterOptions spread_cluster_options(std::uint64_t seed, std::size_t peers) {
+testkit::SimClusterOptions spread_cluster_options(std::uint64_t seed, std::size_t peers, bool spreads_later) {
   std::mt19937_64 random(seed ^ 0x5b'4ead);
   testkit::SimClusterOptions out{.seed = seed, .peers = peers + spare_machines, .founders = peers};
-  if (random() % 2 == 0) out.calendar_error = 5s;
+  // The stage `forwarding` lasts for a deduplication window, which must be well above this error.
+  if (random() % 2 == 0) out.calendar_error = spreads_later ? 1s : 5s;
   if (random() % 2 == 0) out.drift_thousandths = 10;
   if (random() % 2 == 0) out.log_cache_bytes = 16 * 1024;  // so that followers need snapshots
   out.node.memory_budget = 2 * 1024 * 1024;
@@ -44,14 +46,16 @@ QueueOptions with_partitions(std::uint32_t partitions, QueueOptions options = {}
 }  // namespace
 
 SpreadLife::SpreadLife(std::uint64_t seed, std::size_t peers)
-    : options_(spread_cluster_options(seed, peers)),
+    : spreads_later_(seed % 5 >= 2),
+      options_(spread_cluster_options(seed, peers, spreads_later_)),
       cluster_(options_),
       world_(cluster_),
       watch_(world_),
       holders_(world_, watch_, peers),
       faults_(world_, watch_, holders_),
       late_caller_(world_, 31),
-      progress_(world_, watch_, holders_, 32) {
+      progress_(world_, watch_, holders_, 32),
+      growth_(world_, watch_, holders_, faults_, pipeliners_, 50) {
   watch_.begin();
   try {
     const bool upgrades = cluster_.scheduler().once_in(3);
@@ -116,6 +120,14 @@ void SpreadLife::create_queues(bool has_dead_letter_queue) {
   const bool has_five = options_.founders >= 5 && scheduler.once_in(3);
   const auto per_peer = static_cast<std::uint32_t>(2 + scheduler.below(3));
   leader().configure_shards({.replicas = has_five ? 5U : 3U, .replicas_per_peer = per_peer}).value();
+  if (spreads_later_) {
+    if (!has_dead_letter_queue) create("dead", with_partitions(1));
+    create_small_queue("work", {.max_receives = 4, .dead_letter_queue = "dead"}, true);
+    create_small_queue("line", {.type = QueueType::fifo}, true);
+    // The clients allow for spread shards only if some queue was created with them.
+    return create_small_queue(ClusterPipeliner::target, {.type = QueueType::fifo},
+                              world_.has_spread_queues());
+  }
   QueueOptions work =
       with_partitions(scheduler.once_in(4) ? 1 : 8, {.max_receives = 4, .dead_letter_queue = "dead"});
   if (!has_dead_letter_queue) {
@@ -126,6 +138,25 @@ void SpreadLife::create_queues(bool has_dead_letter_queue) {
   create("work", work);
   create("line", with_partitions(scheduler.once_in(3) ? 1 : 6, {.type = QueueType::fifo}));
   create(ClusterPipeliner::target, with_partitions(scheduler.once_in(3) ? 1 : 4, {.type = QueueType::fifo}));
+}
+
+/// A queue that has room to grow.
+void SpreadLife::create_small_queue(const std::string& name, QueueOptions options, bool may_be_shared) {
+  testkit::SimScheduler& scheduler = cluster_.scheduler();
+  options = with_partitions(scheduler.once_in(3) ? 2 : 1, std::move(options));
+  options.deduplication_window = Milliseconds(short_window().length_us / 1'000);
+  if (may_be_shared && scheduler.once_in(2)) options.placement = QueuePlacement::shared;
+  if (options.partitions == 1 && scheduler.once_in(2))
+    options.deduplication_scope = DeduplicationScope::queue;
+  create(name, options);
+}
+
+/// Short enough for a queue to be spread twice in a run. The error is as in `ClusterLife`.
+history::DeduplicationWindow SpreadLife::short_window() const {
+  const Milliseconds length = 5s + 3 * options_.calendar_error;
+  const Milliseconds drift = length * options_.drift_thousandths / 1'000;
+  return {.length_us = Microseconds(length).count(),
+          .error_us = Microseconds(1s + 2 * options_.calendar_error + drift).count()};
 }
 
 /// The first two of each kind are embedded in the peers, and the third is remote.
@@ -146,7 +177,13 @@ void SpreadLife::start_clients() {
     Client* const remote = i == 3 ? &connections_.front() : nullptr;
     const SessionId session =
         (remote != nullptr ? remote->open_session() : leader().open_session()).value().id();
-    clients_.push_back(std::make_unique<ClusterProducer>(world_, i, session, remote));
+    if (spreads_later_) {
+      auto producer = std::make_unique<SessionProducer>(world_, watch_, i, session, remote);
+      session_producers_.push_back(producer.get());
+      clients_.push_back(std::move(producer));
+    } else {
+      clients_.push_back(std::make_unique<ClusterProducer>(world_, i, session, remote));
+    }
     clients_.push_back(
         std::make_unique<ClusterConsumer>(world_, 10 + i, i == 3 ? &connections_.back() : nullptr));
     if (i != 1) clients_.push_back(std::make_unique<BatchProducer>(world_, 20 + i, remote));
@@ -160,7 +197,8 @@ void SpreadLife::run(std::uint64_t steps) {
   // The check waits for elections, so the other runs leave it out and let the next fault interrupt them.
   const bool checks_progress = options_.seed % 3 != 2;
   for (; steps > 0 && violations().empty(); --steps) {
-    scheduler.run_for(Milliseconds(scheduler.below(pause_ms)));
+    const Milliseconds pause(scheduler.below(pause_ms));
+    spreads_later_ ? growth_.run_for(pause) : scheduler.run_for(pause);
     late_caller_.act(holders_.peers());
     if (scheduler.once_in(3)) {
       for (ClusterPipeliner& one : pipeliners_) one.send_for(Milliseconds(500 + scheduler.below(2'000)));
@@ -179,10 +217,12 @@ void SpreadLife::prove() {
   if (violations().empty()) await_end_of_work();
   cluster_.scheduler().run_for(8s);  // leases and delays end, and dead letters arrive
   for (const char* name : {"work", "line", "dead"}) {
+    growth_.await_done(name);
     if (violations().empty()) drain_queue(world_, name);
   }
   if (violations().empty()) await_whole_shards();
   if (violations().empty()) check();
+  growth_.await_done(ClusterPipeliner::target);
 }
 
 /// I16
@@ -199,7 +239,7 @@ void SpreadLife::await_whole_shards() {
 void SpreadLife::await_end_of_work() {
   const auto has_ended = [this] {
     return std::ranges::all_of(clients_, &ClusterClient::has_ended) &&
-           std::ranges::all_of(pipeliners_, &ClusterPipeliner::is_idle);
+           std::ranges::all_of(pipeliners_, &ClusterPipeliner::is_idle) && growth_.is_idle();
   };
   if (cluster_.scheduler().run_until(has_ended, cluster_.scheduler().now() + 60s)) return;
   const auto stuck = std::ranges::find_if_not(clients_, &ClusterClient::has_ended);
@@ -214,6 +254,8 @@ void SpreadLife::check() {
   const auto peer = cluster_.leader();
   if (!peer) return world_.violation("I16: there is no leader at the end");
   for (ClusterPipeliner& one : pipeliners_) one.check(*peer);
+  growth_.check(*peer);
+  for (SessionProducer* one : session_producers_) one->check(short_window());
   const auto is_dead_letter = [](const history::Operation& one) { return !one.source.empty(); };
   if (is_dead_letter_queue_apart_ && std::ranges::any_of(world_.history().operations, is_dead_letter))
     world_.meet(Sometimes::dead_letter_crossed_shards);

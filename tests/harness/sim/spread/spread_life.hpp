@@ -3,7 +3,8 @@
 // replicas move. Then everything is repaired, the shards must become whole, and the history is checked.
 //
 // The seed decides how many parts the queues have, where the dead-letter queue is, and whether the cluster
-// begins with the previous version.
+// begins with the previous version. In three runs of five, the queues begin shared or on few shards, and are
+// spread while the clients work (`GrowthDrill`).
 
 #include <cstdint>
 #include <deque>
@@ -12,7 +13,9 @@
 #include <vector>
 
 #include "harness/sim/cluster_life.hpp"
+#include "harness/sim/spread/growth_drill.hpp"
 #include "harness/sim/spread/progress_check.hpp"
+#include "harness/sim/spread/session_producer.hpp"
 #include "harness/sim/spread/shard_faults.hpp"
 #include "harness/sim/spread/spread_clients.hpp"
 
@@ -40,11 +43,14 @@ class SpreadLife {
   void start_and_upgrade();
   void create(const std::string& name, const QueueOptions& options);
   void create_queues(bool has_dead_letter_queue);
+  void create_small_queue(const std::string& name, QueueOptions options, bool may_be_shared);
+  history::DeduplicationWindow short_window() const;
   void start_clients();
   void await_whole_shards();
   void await_end_of_work();
   void check();
 
+  const bool spreads_later_;
   const testkit::SimClusterOptions options_;
   testkit::SimCluster cluster_;
   ClusterWorld world_;
@@ -56,7 +62,10 @@ class SpreadLife {
   /// One for each of `remote_users`.
   std::deque<Client> connections_;
   std::deque<ClusterPipeliner> pipeliners_;
+  GrowthDrill growth_;
   std::vector<std::unique_ptr<ClusterClient>> clients_;
+  /// Those of `clients_`.
+  std::vector<SessionProducer*> session_producers_;
   /// Dead letters must cross from one shard to another.
   bool is_dead_letter_queue_apart_ = true;
 };

@@ -4,14 +4,12 @@
 
 #include <cstdint>
 #include <map>
-#include <memory>
 #include <set>
 #include <utility>
 #include <vector>
 
 #include "harness/history/operation.hpp"
-#include "peerq/port/log.hpp"
-#include "wire/codec.hpp"
+#include "peerq/engine/commands/command.hpp"
 
 namespace peerq::test {
 
@@ -19,8 +17,10 @@ namespace peerq::test {
 class UnseenReceives {
  public:
   void note_answer(std::uint64_t tag, history::Operation call, bool has_messages);
-  /// A leader has sent these records of its shard's log.
-  void note_records(ShardId shard, const std::vector<port::LogRecord>& records);
+  /// A leader has sent this receive in an entry of its shard's log.
+  void note_logged(ShardId shard, LogIndex index, const engine::Receive& receive) {
+    entries_[receive.max_bytes].emplace(shard, index);
+  }
 
   /// A receive of unknown outcome for each call that has more log entries than its answer accounts for.
   std::vector<history::Operation> find() const;
@@ -32,8 +32,6 @@ class UnseenReceives {
     bool has_messages = false;
   };
 
-  std::shared_ptr<const port::Codec> codec_ = wire::make_codec();
-  std::set<std::pair<Position, Term>> decoded_;
   std::map<std::uint64_t, std::set<Position>> entries_;
   std::map<std::uint64_t, Answer> answers_;
 };
