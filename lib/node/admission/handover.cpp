@@ -133,6 +133,7 @@ void Handover::relay_send(const std::shared_ptr<SendRequest>& send) {
   }
   if (shard_.stop_if_damaged()) return context_.results.finish(send, shard_.replica.stopped);
   if (!send->is_forwarded) sequencer_.note_relayed();
+  sequencer_.note_detour(*send);
   relay(send, copy);
 }
 
@@ -157,6 +158,7 @@ void Handover::relay(const RequestPointer& request, const RequestPointer& copy) 
 
 void Handover::relayed(const RequestPointer& request, Request& copy) {
   if (request->kind == Kind::send && !request->is_forwarded) sequencer_.note_relay_ended();
+  sequencer_.note_detour_ended(*request);
   Error error = std::move(copy.error);
   // The caller's peer would take that for the loss of this shard's leader, and hold up all its other sends.
   if (error == errc::no_quorum && request->is_forwarded) error.code = errc::timeout;

@@ -32,7 +32,9 @@ bool SendSequencer::intercept(const RequestPointer& request) {
 bool SendSequencer::must_wait(const Request& request) {
   if (!sends_messages(request)) return false;
   const ReorderBuffer& buffer = buffer_of(request);
-  return !buffer.empty() || is_closed(buffer);
+  const bool may_overtake =
+      returned_on_detour_ != 0 && &buffer == &own_ && request.origin.session == SessionId();
+  return !buffer.empty() || is_closed(buffer) || may_overtake;
 }
 
 void SendSequencer::hold(const RequestPointer& request) {
@@ -84,7 +86,7 @@ bool SendSequencer::find_undecided() const {
 }
 
 bool SendSequencer::can_release(const ReorderBuffer& buffer) {
-  if (buffer.empty()) return false;
+  if (buffer.empty() || (&buffer == &own_ && returned_on_detour_ != 0)) return false;
   has_undecided_ = has_undecided_ && find_undecided();
   return !is_closed(buffer);
 }

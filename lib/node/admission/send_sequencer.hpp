@@ -5,8 +5,9 @@
 // - while it serves the data shard but not the catalog: a user's send needs both, and would be forwarded
 //   ahead of older ones that are still in the data shard's log;
 // - after it has stepped down, until it knows which of the sends that it proposed have to be resent, and
-// until
-//   those that it has relayed have ended (S86);
+//   until those that it has relayed have ended (S86);
+// - if they have no session, while an older one that has come back with the session of this peer's forwarder
+//   is on a detour: it waits for that session to be opened, here or in the part that it is relayed to;
 // - while a part is being sealed (S86), also on a single node.
 // Each of these ends by itself, at the latest by the deadlines of the older sends.
 //
@@ -58,6 +59,12 @@ class SendSequencer {
   void note_relayed() noexcept { ++relayed_; }
   void note_relay_ended() noexcept { --relayed_; }
 
+  /// The request waits for its session or is relayed, or has stopped doing so.
+  void note_detour(const Request& request) noexcept { returned_on_detour_ += is_returned(request) ? 1 : 0; }
+  void note_detour_ended(const Request& request) noexcept {
+    returned_on_detour_ -= is_returned(request) ? 1 : 0;
+  }
+
   /// An entry of any shard was applied, so requests that wait for a queue or a user try again.
   void note_progress() noexcept { has_progressed_ = true; }
   /// This peer has stopped serving the data shard.
@@ -66,6 +73,9 @@ class SendSequencer {
   void announce_leader();
 
  private:
+  /// A client library has numbered it, although no connection has brought it here.
+  static bool is_returned(const Request& send) noexcept { return send.in_order && send.call_number == 0; }
+
   /// What a `LeaderChange` depends on.
   struct Announcement {
     PeerId leader;
@@ -98,6 +108,7 @@ class SendSequencer {
   bool has_undecided_ = false;
   int pauses_ = 0;
   std::size_t relayed_ = 0;
+  std::size_t returned_on_detour_ = 0;
   std::optional<Announcement> announced_;
   /// How many changes that return sends to this peer are not done.
   int returns_awaited_ = 0;

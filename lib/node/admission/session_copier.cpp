@@ -23,7 +23,7 @@ constexpr auto refresh_interval = limits::session_idle_max / 8;
 
 }  // namespace
 
-SessionCopier::SessionCopier(ShardRunner& shard, const SendSequencer& sequencer)
+SessionCopier::SessionCopier(ShardRunner& shard, SendSequencer& sequencer)
     : shard_(shard),
       context_(shard.services.context),
       sequencer_(sequencer),
@@ -60,6 +60,7 @@ bool SessionCopier::await_opening(Key key, const RequestPointer& request) {
   const auto [waiting, is_new] = waiting_.try_emplace(key);
   waiting_bytes_ += sent_bytes_of(*request);
   request->move_to(Stage::unopened);
+  sequencer_.note_detour(*request);
   waiting->second.requests.push_back(request);
   if (!is_new) return false;
   waiting_order_.push_back(key);
@@ -96,6 +97,7 @@ bool SessionCopier::has_ended(SessionId session, const Use& use) const {
 
 void SessionCopier::stop_waiting(Request& request) {
   request.move_to(Stage::fresh);
+  sequencer_.note_detour_ended(request);
   waiting_bytes_ -= sent_bytes_of(request);
 }
 

@@ -21,7 +21,7 @@ namespace peerq::node {
 /// Only the shard's leader has a state. **Thread** the shard's strand.
 class SessionCopier {
  public:
-  SessionCopier(ShardRunner& shard, const SendSequencer& sequencer);
+  SessionCopier(ShardRunner& shard, SendSequencer& sequencer);
 
   /// Whether the request can go on. Otherwise it is handed back to the dispatcher once its session is open
   /// here.
@@ -72,7 +72,7 @@ class SessionCopier {
 
   ShardRunner& shard_;
   Context& context_;
-  const SendSequencer& sequencer_;
+  SendSequencer& sequencer_;
   const bool asks_leader_;
   /// The payloads of the waiting requests.
   Gauge waiting_bytes_;
