@@ -128,7 +128,7 @@ std::uint32_t spread_with_backlog(Client admin, const Queue& queue, std::size_t 
     left -= deliveries.size();
   }
   ledger.check_complete();
-  wait_until("the end of the spreading", [&] { return progress().stage == SpreadStage::done; });
+  wait_until("the end of the spreading", [&] { return progress().stage == SpreadStage::complete; });
   return progress().shards;
 }
 

@@ -29,7 +29,7 @@ void set_queue(CatalogView& view, const engine::QueueConfig& queue) {
   if (spreading.part_block != QueueId()) view.part_blocks.set(spreading.part_block, queue.id);
   view.has_part_blocks = view.has_part_blocks || spreading.part_block != QueueId();
   view.spreading[queue.id] = engine::spread_status_of(queue);
-  if (spreading.progress.stage == SpreadStage::done) view.spreading.erase(queue.id);
+  if (spreading.progress.stage == SpreadStage::complete) view.spreading.erase(queue.id);
 }
 
 void erase_queue(CatalogView& view, const engine::QueueConfig& queue) {

@@ -27,7 +27,7 @@ engine::PartRole role_of(const engine::QueueConfig& queue, std::size_t part) {
       role.successors.push_back(owner == part ? QueueId() : engine::part_id(queue, owner));
   }
   const SpreadStage stage = spreading.progress.stage;
-  if (stage != SpreadStage::done && part >= spreading.layouts[spreading.generation() - 1].parts())
+  if (stage != SpreadStage::complete && part >= spreading.layouts[spreading.generation() - 1].parts())
     role.hold = stage <= SpreadStage::sealing ? engine::GroupHold::all : engine::GroupHold::listed;
   return role;
 }
@@ -37,7 +37,7 @@ engine::PartRole role_of(const engine::QueueConfig& queue, std::size_t part) {
 engine::QueueConfig configuration_of(const engine::QueueConfig& queue, std::size_t part) {
   const SpreadStage stage = queue.spreading.progress.stage;
   const engine::QueueConfig former =
-      stage != SpreadStage::done ? engine::before_last_generation(queue) : queue;
+      stage != SpreadStage::complete ? engine::before_last_generation(queue) : queue;
   const bool is_old = part < former.shards.size();
   const engine::QueueConfig& placed = is_old && stage < SpreadStage::sealing ? former : queue;
   engine::QueueConfig config{.id = engine::part_id(queue, part),

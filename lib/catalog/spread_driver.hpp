@@ -26,7 +26,7 @@ class SpreadDriver {
   /// What this leader knows of one queue.
   struct Job {
     std::size_t generation = 0;
-    SpreadStage stage = SpreadStage::done;
+    SpreadStage stage = SpreadStage::complete;
     SteadyTime stage_seen_at = {};
     /// `never` while a round or a proposal is pending.
     SteadyTime next_at = {};

@@ -110,7 +110,7 @@ void read_parts_fields(schema::PartsAnswer::Reader from, std::size_t words, port
   for (const auto status : from.getSpreading()) {
     require(status.getQueue().size() <= limits::queue_name_size_max, "a queue's name is too long");
     answer.spreading.push_back({std::string(from_text(status.getQueue())),
-                                enumerator(status.getStage(), SpreadStage::done, "an unknown stage"),
+                                enumerator(status.getStage(), SpreadStage::complete, "an unknown stage"),
                                 status.getShards(), status.getMessagesLeft(), status.getGroupsLeft()});
   }
 }

@@ -97,7 +97,7 @@ spreading() {
   expect 0 '^first$' "$tool" receive jobs
   expect 0 '^second$' "$tool" receive jobs --wait 10s
   expect 0 '^queue jobs is spread over 2 shards$' "$tool" queue spread jobs --shards 2 --wait 30s
-  expect 0 '"stage":"done","shards":4' "$tool" --json queue spread jobs --shards 4 --wait 30s
+  expect 0 '"stage":"complete","shards":4' "$tool" --json queue spread jobs --shards 4 --wait 30s
 }
 
 # join NAME: starts a peer that joins the cluster of a. `stop_peer` ends it.

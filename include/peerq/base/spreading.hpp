@@ -22,7 +22,7 @@ enum class SpreadStage : std::uint8_t {
   sealing = 2,     ///< The old parts begin to forward the sends that belong to the new ones.
   forwarding = 3,  ///< Sends pass through the old parts until their deduplication ids have expired.
   draining = 4,    ///< Sends go straight to the new parts, and consumers have yet to empty the old ones.
-  done = 5
+  complete = 5
 };
 
 constexpr std::string_view name_of(SpreadStage stage) noexcept {
@@ -32,15 +32,15 @@ constexpr std::string_view name_of(SpreadStage stage) noexcept {
     case SpreadStage::sealing: return "sealing";
     case SpreadStage::forwarding: return "forwarding";
     case SpreadStage::draining: return "draining";
-    case SpreadStage::done: break;
+    case SpreadStage::complete: break;
   }
-  return "done";
+  return "complete";
 }
 
 /// How far the last `QueueService::spread_queue` of a queue has got.
 struct SpreadStatus {
   std::string queue = {};
-  SpreadStage stage = SpreadStage::done;
+  SpreadStage stage = SpreadStage::complete;
   /// The number of shards that take its messages in the end.
   std::uint32_t shards = 0;
   /// The messages that have yet to leave the old parts. This and the next figure are counted from the stage

@@ -35,7 +35,7 @@ TEST_CASE("a FIFO queue is spread while a client sends to it (S86)", "[cluster]"
   cluster.abandon(1);
   CHECK(cluster.node(0).cluster_status().value().spreading.size() == 1);
   sender.check(queue);
-  CHECK(spreading_reaches(client, SpreadStage::done));
+  CHECK(spreading_reaches(client, SpreadStage::complete));
   CHECK(parts_among(send_all(queue, one_per_group(40))) > 1);
 }
 
@@ -66,7 +66,7 @@ TEST_CASE("a restart and a restored backup continue the spreading of a queue (S5
     return drained.size() >= 40;
   }));
   CHECK(drained == numbers_below(40));
-  CHECK(spreading_reaches(restored, SpreadStage::done));
+  CHECK(spreading_reaches(restored, SpreadStage::complete));
 }
 
 }  // namespace peerq::test

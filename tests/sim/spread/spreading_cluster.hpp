@@ -37,7 +37,7 @@ struct SpreadingCluster {
   /// The stage as the peer's catalog has it, without letting time pass.
   SpreadStage stage_at(std::size_t peer) {
     const auto catalog = service_of(cluster, peer)->local_node().catalog();
-    return catalog->spreading.empty() ? SpreadStage::done : catalog->spreading.begin()->second.stage;
+    return catalog->spreading.empty() ? SpreadStage::complete : catalog->spreading.begin()->second.stage;
   }
   void await(SpreadStage stage, std::chrono::seconds patience = std::chrono::seconds(20)) {
     const SteadyTime until = cluster.scheduler().now() + patience;

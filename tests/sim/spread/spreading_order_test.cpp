@@ -69,7 +69,7 @@ void check_all_delivered_in_order(SpreadingCluster& sim, std::vector<PipelinedSe
     expected.merge(sender.expected);
   }
   CHECK(drain_groups(sim.queue()) == expected);
-  sim.await(SpreadStage::done);
+  sim.await(SpreadStage::complete);
 }
 
 QueueOptions fifo_before_spreading(bool is_shared) {

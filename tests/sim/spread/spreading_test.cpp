@@ -62,7 +62,7 @@ TEST_CASE("a shared queue is spread with its messages, leases, handles and optio
   const Bodies bodies = drain_bodies(queue);
   REQUIRE(bodies.size() == 72);
   CHECK(Bodies(bodies.begin(), bodies.begin() + 8) == Bodies(8, "old"));
-  sim.await(SpreadStage::done);
+  sim.await(SpreadStage::complete);
   CHECK(client.cluster_status().value().spreading.empty());
 
   // The application starts again as it always did, and the operator repeats the command.
@@ -70,7 +70,7 @@ TEST_CASE("a shared queue is spread with its messages, leases, handles and optio
   CHECK(client.update_queue("q", {.max_receives = 3}));
   CHECK(queue.options().value().partitions == 64);
   CHECK(client.spread_queue("q"));
-  CHECK(sim.status() == SpreadStatus{"q", SpreadStage::done, 4, 0, 0});
+  CHECK(sim.status() == SpreadStatus{"q", SpreadStage::complete, 4, 0, 0});
   REQUIRE(client.delete_queue("q"));
   CHECK(queue.send("late").error() == errc::queue_deleted);
   sim.run_for(1s);
@@ -105,7 +105,7 @@ TEST_CASE("a group waits for its own older messages, and for no other group's (S
   const auto rest = drain_groups(queue);
   CHECK(rest.size() == 200);
   for (const auto& [group, bodies] : rest) CHECK(bodies == Bodies{"first", "second"});
-  sim.await(SpreadStage::done);
+  sim.await(SpreadStage::complete);
 }
 
 TEST_CASE("deduplication ids from before the spreading hold to the end of their window (S86)") {
@@ -157,9 +157,9 @@ TEST_CASE("a session's calls are applied once, whenever they are made and repeat
   repeat_all_and_send(2);
   CHECK(queue.in(session.request(1)).purge().error() == errc::outcome_unknown);
   CHECK(drain_bodies(queue).size() == 4 * batch.size() + 2);
-  sim.await(SpreadStage::done);
+  sim.await(SpreadStage::complete);
 
-  sim.spread(SpreadStage::done);
+  sim.spread(SpreadStage::complete);
   repeat_all_and_send(6);
   repeat_all_and_send(7);
   CHECK(parts_among(stored[7]) == 4);
@@ -178,7 +178,7 @@ TEST_CASE("a receive that waits from before the spreading gets a message of a ne
       for (Delivery& delivery : got.value()) received.push_back(std::move(delivery));
     });
   }
-  sim.spread(SpreadStage::done);
+  sim.spread(SpreadStage::complete);
   CHECK(parts_among(send_all(sim.queue(), one_per_group(30))) == 4);
   sim.run_for(1s);
   REQUIRE(received.size() == 30);
@@ -219,7 +219,7 @@ TEST_CASE("paused groups stay paused, and redrives, kicks and schedules follow t
   CHECK(queue.statistics().value().redriven == 3);  // passed on by the old part
   CHECK(sim.status() == SpreadStatus{"q", SpreadStage::draining, 4, 0, 1});
   REQUIRE(queue.resume_group("paused"));
-  sim.await(SpreadStage::done);
+  sim.await(SpreadStage::complete);
   CHECK(drain_bodies(queue) == Bodies{"paused"});
 }
 
@@ -232,7 +232,7 @@ TEST_CASE("an old part keeps its depth limit until it has no more than its new s
   send_all(queue, std::vector<Message>(64));
   CHECK(queue.statistics().value().dropped == 0);
   CHECK(drain_bodies(queue).size() == 224);
-  sim.await(SpreadStage::done);
+  sim.await(SpreadStage::complete);
   sim.run_for(1s);
   for (int i = 0; i < 5; ++i) send_all(queue, std::vector<Message>(64));
   CHECK(queue.statistics().value().ready == 200);
@@ -244,7 +244,7 @@ TEST_CASE("a peer that has not learned of the new parts gives no wrong answer (S
   sim.run_for(1s);
   const Queue stale = sim.cluster.node(behind).open_queue("q").value();
   sim.cluster.drop_messages(catalog_messages_to(behind));
-  sim.spread(SpreadStage::done);
+  sim.spread(SpreadStage::complete);
   REQUIRE(sim.queue().send("new"));
 
   CHECK_THAT(stale.send("refused").error().detail, ContainsSubstring("has not learned"));
@@ -307,10 +307,10 @@ TEST_CASE("a queue that cannot be spread is refused with the reason (S86)") {
 
   REQUIRE(node.spread_queue("q", {.shards = 1}));
   CHECK_THAT(reason("q", {.deduplicate_by_group = true}), ContainsSubstring("still being spread"));
-  sim.await(SpreadStage::done);
+  sim.await(SpreadStage::complete);
   CHECK(sim.queue().options().value().partitions == 1);
   CHECK_THAT(node.create_queue("near", {.beside = "q"}).error().detail, ContainsSubstring("spread after"));
-  sim.spread(SpreadStage::done, {.deduplicate_by_group = true});
+  sim.spread(SpreadStage::complete, {.deduplicate_by_group = true});
   CHECK(sim.status().shards == 3);
   CHECK(node.create_queue("q", {.type = QueueType::fifo, .dead_letter_queue = "dead"}));
 }

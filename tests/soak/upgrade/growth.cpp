@@ -149,11 +149,11 @@ class Growth {
     await_stage(SpreadStage::forwarding, 2min);
     create_file(numbers::full_speed_file);
     await_stage(SpreadStage::draining, 2min);
-    await_stage(SpreadStage::done, 15min);
+    await_stage(SpreadStage::complete, 15min);
   }
 
   void check_flow() {
-    // The load figures cover the last seconds, and should not count what came before the stage `done`.
+    // The load figures cover the last seconds, and should not count what came before the stage `complete`.
     std::this_thread::sleep_for(5s);
     const std::size_t shards = progress().shards;
     await(fmt::format("messages pass through {} shards on all peers", shards),

@@ -25,10 +25,10 @@ void spread_queue(const Common& common, const SpreadRequest& wanted) {
   auto status = need(service.describe_queue(wanted.queue)).spreading;
   if (!status) {
     return say(common, fmt::format("queue {} was created with these shards; nothing changes", wanted.queue),
-               {{"queue", wanted.queue}, {"stage", name_of(SpreadStage::done)}});
+               {{"queue", wanted.queue}, {"stage", name_of(SpreadStage::complete)}});
   }
   const auto until = std::chrono::steady_clock::now() + Milliseconds(wanted.wait_ms);
-  while (wanted.wait_ms > 0 && status->stage != SpreadStage::done) {
+  while (wanted.wait_ms > 0 && status->stage != SpreadStage::complete) {
     show_progress(spreading_text(*status));
     if (std::chrono::steady_clock::now() >= until)
       throw Failure{{errc::timeout, "the change is recorded and continues: " + spreading_text(*status)}};
@@ -46,7 +46,7 @@ void spread_queue(const Common& common, const SpreadRequest& wanted) {
 
 std::string spreading_text(const SpreadStatus& status) {
   const std::string shards = count_with_noun(status.shards, "shard");
-  if (status.stage == SpreadStage::done)
+  if (status.stage == SpreadStage::complete)
     return fmt::format("queue {} is spread over {}", status.queue, shards);
   std::string text =
       fmt::format("queue {} is being spread over {}: {}", status.queue, shards, name_of(status.stage));

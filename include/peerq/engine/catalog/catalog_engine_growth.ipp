@@ -122,7 +122,7 @@ void CatalogEngine<T>::execute(const SpreadQueue& command, Reply& reply) {
 
 template <Tables T>
 Error CatalogEngine<T>::check_may_grow(const QueueConfig& queue) const {
-  if (const SpreadStage stage = queue.spreading.progress.stage; stage != SpreadStage::done) {
+  if (const SpreadStage stage = queue.spreading.progress.stage; stage != SpreadStage::complete) {
     return detail::cannot_spread(queue, errc::in_use,
                                  "it is still being spread, in the stage " + std::string(name_of(stage)));
   }

@@ -69,7 +69,7 @@ inline QueueConfig before_last_generation(QueueConfig queue) {
   layouts.pop_back();
   queue.shards.resize(layouts.back().parts());
   queue.options.partitions = static_cast<std::uint32_t>(layouts.back().owners.size());
-  queue.spreading.progress.stage = SpreadStage::done;
+  queue.spreading.progress.stage = SpreadStage::complete;
   if (layouts.size() == 1) layouts.clear();
   return queue;
 }

@@ -49,7 +49,7 @@ void require_valid(auto& archive, [[maybe_unused]] bool is_valid) {
 
 void layout_stage(auto& archive, auto& stage) {
   archive.field(stage);
-  require_valid(archive, stage <= SpreadStage::done);
+  require_valid(archive, stage <= SpreadStage::complete);
 }
 
 }  // namespace detail
@@ -102,7 +102,7 @@ void layout_marks(auto& archive, auto& marks) {
 
 /// What changes while a queue is being spread.
 struct SpreadProgress {
-  SpreadStage stage = SpreadStage::done;
+  SpreadStage stage = SpreadStage::complete;
   /// As in `SpreadStatus`.
   std::uint64_t messages_left = 0;
   std::uint64_t groups_left = 0;

@@ -49,7 +49,7 @@ void GrowthDrill::ask_for_shards(const std::string& name) {
   watch_.follow_catalogs();
   const engine::QueueConfig queue = watch_.queue(name);
   if (!world_.cluster().runs(peer) || world_.cluster().is_paused(peer) ||
-      (queue.spreading.progress.stage != SpreadStage::done && !scheduler.once_in(8)))
+      (queue.spreading.progress.stage != SpreadStage::complete && !scheduler.once_in(8)))
     return;
   const std::size_t present =
       queue.spreading.is_used() ? queue.spreading.layouts.back().active_count() : queue.shards.size();
@@ -63,7 +63,7 @@ void GrowthDrill::ask_for_shards(const std::string& name) {
     return;
   // An earlier call that timed out may have been applied meanwhile.
   watch_.follow_catalogs();
-  const bool was_being_spread = queue.spreading.progress.stage != SpreadStage::done;
+  const bool was_being_spread = queue.spreading.progress.stage != SpreadStage::complete;
   const bool has_grown = watch_.queue(name).shards != queue.shards;
   if (error == errc::in_use ? was_being_spread || has_grown : error == errc::invalid_argument && has_grown)
     return;
@@ -88,7 +88,7 @@ void GrowthDrill::poll() {
     seen.generation = spreading.generation();
     seen.stage = stage;
     if (seen.name == ClusterPipeliner::target) send_across(stage);
-    if (stage != SpreadStage::done && world_.scheduler().once_in(stage == SpreadStage::sealing ? 2 : 5))
+    if (stage != SpreadStage::complete && world_.scheduler().once_in(stage == SpreadStage::sealing ? 2 : 5))
       strike(queue);
   }
 }
@@ -130,7 +130,7 @@ void GrowthDrill::await_done(const std::string& name) {
   for (const SteadyTime until = scheduler.now() + 60s; world_.violations().empty(); scheduler.run_for(1s)) {
     watch_.follow_catalogs();
     const engine::SpreadProgress progress = watch_.queue(name).spreading.progress;
-    if (progress.stage == SpreadStage::done) return;
+    if (progress.stage == SpreadStage::complete) return;
     const auto leader = world_.cluster().leader();
     if (!leader || scheduler.now() >= until) {
       return world_.violation(fmt::format("S86: {} stays in the stage {}, with {} messages and {} groups{}",

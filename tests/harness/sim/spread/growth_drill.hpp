@@ -23,7 +23,7 @@ class GrowthDrill {
   /// Perhaps asks for more shards, and then lets `pause` pass, or up to 2 s more if a seal is near.
   void run_for(Milliseconds pause);
   bool is_idle() const noexcept { return bursts_.is_idle(); }
-  /// After the faults and the work have ended: empties the queue until it has reached the stage `done`.
+  /// After the faults and the work have ended: empties the queue until it has reached the stage `complete`.
   void await_done(const std::string& name);
   /// Checks the bursts against the queue, as the leader `peer` has it.
   void check(std::size_t peer);
@@ -33,7 +33,7 @@ class GrowthDrill {
     std::string name;
     /// As last seen.
     std::size_t generation = 0;
-    SpreadStage stage = SpreadStage::done;
+    SpreadStage stage = SpreadStage::complete;
     /// When a stage before `sealing` was last seen.
     std::int64_t unsealed_us = 0;
   };
