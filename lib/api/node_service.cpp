@@ -151,7 +151,9 @@ Result<void> NodeService::close_root(SteadyTime deadline) {
   return closed ? forwarded : closed;
 }
 
+/// The clients are disconnected first. They would otherwise get `closed` instead of going on at another peer.
 void NodeService::abandon() {
+  retire();
   stop_routing();
   node_.abandon();
   router_->stop();
