@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
+#include <catch2/generators/catch_generators_range.hpp>
 #include <chrono>
 #include <cstddef>
 #include <map>
@@ -69,7 +70,6 @@ void check_all_delivered_in_order(SpreadingCluster& sim, std::vector<PipelinedSe
     expected.merge(sender.expected);
   }
   CHECK(drain_groups(sim.queue()) == expected);
-  sim.await(SpreadStage::complete);
 }
 
 QueueOptions fifo_before_spreading(bool is_shared) {
@@ -89,6 +89,7 @@ TEST_CASE("pipelined sends through every peer keep their order and pace while a 
   REQUIRE(sim.node().spread_queue("q", {.deduplicate_by_group = true}));
   send_until(sim, senders, sim.cluster.leader().value(), SpreadStage::draining);
   check_all_delivered_in_order(sim, senders);
+  sim.await(SpreadStage::complete);
   for (const PipelinedSender& sender : senders) CHECK(sender.longest < 100ms);
 }
 
@@ -113,6 +114,27 @@ TEST_CASE("a client's sends are stored once and in order if the leader crashes i
   }
   REQUIRE(sim.cluster.start(leader));
   sim.await(SpreadStage::draining);
+  check_all_delivered_in_order(sim, senders);
+  sim.await(SpreadStage::complete);
+}
+
+TEST_CASE("a new leader keeps its own sends behind those that wait for their session to be opened (S61)") {
+  // One of these cuts comes after the forwarder has its session and before the shard has opened it.
+  const auto head_start = std::chrono::microseconds(GENERATE(range(0, 12'000, 2'000)));
+  CAPTURE(head_start.count());
+  SpreadingCluster sim(spread_fifo(1));
+  sim.run_for(1s);
+  const std::size_t leader = sim.node().cluster_status().value().shards.at(0).leader - 1;
+  std::vector<PipelinedSender> senders;
+  for (const std::size_t peer : {(leader + 1) % 3, (leader + 2) % 3})
+    senders.emplace_back(sim, sim.cluster.node(peer).open_queue("q").value(), "peer" + std::to_string(peer));
+  for (PipelinedSender& sender : senders) sender.send_one();
+  sim.run_for(head_start);
+  sim.cluster.cut_power(leader);
+  for (int i = 0; i < 400; ++i) {
+    for (PipelinedSender& sender : senders) sender.send_one();
+    sim.run_for(5ms);
+  }
   check_all_delivered_in_order(sim, senders);
 }
 
