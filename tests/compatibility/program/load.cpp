@@ -27,17 +27,12 @@ class Load {
   Load(QueueService& service, const std::string& prefix)
       : service_(service),
         prefix_(prefix),
-        ordered_(
-            service
-                .create_queue(prefix + "ordered",
-                              {.type = QueueType::fifo, .visibility_timeout = 1h, .deduplication_window = 1h})
-                .value()),
-        work_(service
-                  .create_queue(prefix + "work",
-                                {.visibility_timeout = 1h, .dead_letter_queue = prefix + "dead"})
-                  .value()),
+        ordered_(create("ordered",
+                        {.type = QueueType::fifo, .visibility_timeout = 1h, .deduplication_window = 1h})),
+        work_(create("work", {.visibility_timeout = 1h, .dead_letter_queue = prefix + "dead"})),
         dead_(service.open_queue(prefix + "dead").value()) {
-    service.add_user(prefix + "user").value();
+    change(
+        "add_user", [&] { return service.add_user(prefix + "user"); }, errc::user_exists);
   }
 
   void produce() {
@@ -125,6 +120,13 @@ class Load {
     fmt::print("{} failed: {}\n", call, result.error().text());
     std::fflush(stdout);
     return false;
+  }
+
+  /// The load starts while a new cluster of a release may still be changing its leader.
+  Queue create(const std::string& name, const QueueOptions& options) const {
+    const auto first = service_.create_queue(prefix_ + name, options);
+    if (first || first.error() != errc::outcome_unknown) return first.value();
+    return service_.create_queue(prefix_ + name, options).value();
   }
 
   /// The release answers `outcome_unknown` when its leader hands over between the two entries of a queue
