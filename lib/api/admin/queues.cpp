@@ -115,11 +115,17 @@ QueueDescription take_description(port::Answer& answer, std::size_t index) {
 Error check_delayed_messages(const std::shared_ptr<NodeState>& state, const engine::QueueConfig& queue) {
   if (queue.options.type != QueueType::fifo || queue.options.delay.count() > 0) return {};
   const auto statistics = detail::handle_of(state, queue).statistics();
-  if (!statistics || statistics->delayed == 0) return {};
+  if (!statistics) return statistics.error();
+  if (statistics->delayed == 0) return {};
   return {errc::in_use,
           fmt::format("queue \"{}\" cannot be spread: it has delayed messages ({}), which would hold up "
                       "their groups until they are due; wait for them or cancel them",
                       queue.name, statistics->delayed)};
+}
+
+/// Whether the catalog will take the call for a repeat, or refuse it because the queue is still being spread.
+bool adds_no_parts(const std::optional<SpreadStatus>& status, const SpreadOptions& options) {
+  return status && (status->stage != SpreadStage::complete || status->shards == options.shards);
 }
 
 Result<NodeStatistics> node_statistics_of(const Result<port::Answer>& answer) {
@@ -270,7 +276,10 @@ Result<void> QueueService::spread_queue(std::string_view name, const SpreadOptio
   if (Error error = engine::validate_name(name); error.code != errc::ok) return error;
   const auto queue = config_of(*state_, name);
   if (!queue) return queue.error();
-  if (Error error = check_delayed_messages(state_, *queue); error.code != errc::ok) return error;
+  if (Error error = check_delayed_messages(state_, *queue); error.code != errc::ok) {
+    const auto described = describe_queue(name);
+    if (!described || !adds_no_parts(described->spreading, options)) return error;
+  }
   auto spread = detail::execute(*state_, engine::SpreadQueue{name, queue->id, options});
   if (!spread && spread.error() == errc::queue_deleted) return engine::no_such_queue(name);
   return detail::without_reply(std::move(spread));

@@ -306,6 +306,9 @@ TEST_CASE("a queue that cannot be spread is refused with the reason (S86)") {
   REQUIRE(sim.queue().cancel(delayed));
 
   REQUIRE(node.spread_queue("q", {.shards = 1}));
+  const MessageId meanwhile = sim.queue().send("later", {.delay = 1h, .group_id = "g"}).value().id;
+  CHECK(node.spread_queue("q", {.shards = 1}));
+  REQUIRE(sim.queue().cancel(meanwhile));
   CHECK_THAT(reason("q", {.deduplicate_by_group = true}), ContainsSubstring("still being spread"));
   sim.await(SpreadStage::complete);
   CHECK(sim.queue().options().value().partitions == 1);
