@@ -113,7 +113,7 @@ void send_to_groups(const Queue& queue, Ledger& ledger, std::size_t count) {
 }
 
 /// Fills the shared FIFO queue, spreads it, sends once more to each group, and receives everything. Returns
-/// the number of its shards when the spreading is done.
+/// the number of its shards when the spreading is complete.
 std::uint32_t spread_with_backlog(Client admin, const Queue& queue, std::size_t backlog) {
   Ledger ledger(fifo_groups, kibibyte, true);
   send_to_groups(queue, ledger, backlog);

@@ -69,8 +69,8 @@ bool Handover::admit(const RequestPointer& request) {
     if (has_session && machine.has_answered(send->origin, send->items.size()) &&
         !PEERQ_PLANTED(retry_relayed))
       return false;
-    send->may_relay&& knows_handover(send->queue) ? relay_send(pointer_as<SendRequest>(request))
-                                                  : results.finish(request, route_is_outdated());
+    if (!send->may_relay || !knows_handover(send->queue)) return results.refuse(request, route_is_outdated());
+    relay_send(pointer_as<SendRequest>(request));
     return true;
   }
   if ((has_session && machine.remembers(request->origin)) || holds<engine::Arrive>(*request)) return false;

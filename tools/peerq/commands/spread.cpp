@@ -77,9 +77,8 @@ void add_spread_command(CLI::App& parent, const Common& common) {
   command->add_flag("--deduplicate-by-group", wanted->options.deduplicate_by_group,
                     "Compare deduplication ids only within a group from now on; a FIFO queue needs that for "
                     "several shards");
-  take_time(command->add_option(
-      "--wait", wanted->wait_ms,
-      "Wait up to this long for consumers to empty the old parts, and show the progress"));
+  take_time(command->add_option("--wait", wanted->wait_ms,
+                                "Wait up to this long for the stage complete, and show the progress"));
   command->callback([wanted, &common] { spread_queue(common, *wanted); });
   examples(command,
            {"peerq queue spread orders", "peerq queue spread payments --deduplicate-by-group --wait 1h"});

@@ -125,7 +125,7 @@ void GrowthDrill::strike(const engine::QueueConfig& queue) {
 }
 
 /// Nobody receives from the pipeliners' queue, so that one is purged.
-void GrowthDrill::await_done(const std::string& name) {
+void GrowthDrill::await_complete(const std::string& name) {
   testkit::SimScheduler& scheduler = world_.scheduler();
   for (const SteadyTime until = scheduler.now() + 60s; world_.violations().empty(); scheduler.run_for(1s)) {
     watch_.follow_catalogs();

@@ -24,7 +24,7 @@ class GrowthDrill {
   void run_for(Milliseconds pause);
   bool is_idle() const noexcept { return bursts_.is_idle(); }
   /// After the faults and the work have ended: empties the queue until it has reached the stage `complete`.
-  void await_done(const std::string& name);
+  void await_complete(const std::string& name);
   /// Checks the bursts against the queue, as the leader `peer` has it.
   void check(std::size_t peer);
 

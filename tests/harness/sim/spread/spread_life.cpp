@@ -217,12 +217,12 @@ void SpreadLife::prove() {
   if (violations().empty()) await_end_of_work();
   cluster_.scheduler().run_for(8s);  // leases and delays end, and dead letters arrive
   for (const char* name : {"work", "line", "dead"}) {
-    growth_.await_done(name);
+    growth_.await_complete(name);
     if (violations().empty()) drain_queue(world_, name);
   }
   if (violations().empty()) await_whole_shards();
   if (violations().empty()) check();
-  growth_.await_done(ClusterPipeliner::target);
+  growth_.await_complete(ClusterPipeliner::target);
 }
 
 /// I16
