@@ -25,8 +25,8 @@ struct QueueConfig {
   /// The queue that `options.dead_letter_queue` names, or 0.
   QueueId dead_letter = {};
   bool paused = false;
-  /// Of a spread queue, in the catalog only: the shard of each part. They are distinct, and only ever added
-  /// to. Part 0 of a queue that was created shared stays on `data_shard`.
+  /// Of a spread queue, in the catalog only: the shard of each part. They are distinct, and none is ever
+  /// removed. If the queue was created shared, the first one is `data_shard`.
   std::vector<ShardId> shards = {};
   /// Of a spread queue: the first of the queues that were created beside each other.
   QueueId family = {};
