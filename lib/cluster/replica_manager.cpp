@@ -34,6 +34,7 @@ void ReplicaManager::poll() {
   Replica& replica = shard_.replica;
   if (!replica.is_raft_leader()) {
     transfer_at_ = context_.now + preferred_transfer_pause;
+    is_changing_ = false;
   } else if (std::exchange(act_after_, raft_.heartbeat.next_at()) != raft_.heartbeat.next_at() &&
              !context_.life.is_closing()) {
     shard_.view.update_raft();
@@ -44,6 +45,8 @@ void ReplicaManager::poll() {
       leadership_.leave_if_unfit();
       move_to_preferred(*place);
     }
+  } else if (is_changing_ && !context_.life.is_closing() && shard_.view.place() != nullptr) {
+    reconcile(*shard_.view.place());
   }
   if (!replica.raft.has_news && !connected_.empty()) return;
   if (auto members = replica.group->members(); members != connected_)
@@ -54,6 +57,7 @@ void ReplicaManager::poll() {
 bool ReplicaManager::reconcile(const engine::ShardPlace& place) {
   PEERQ_ASSERT(place.id == context_.spread->shard);
   Replica& replica = shard_.replica;
+  is_changing_ = false;
   // An earlier leader had a newer copy of the map.
   const auto is_newer = [this](const port::Server& server) {
     return port::replica_id(server.id) > shard_.view.catalog().shards->last_replica;
@@ -66,7 +70,8 @@ bool ReplicaManager::reconcile(const engine::ShardPlace& place) {
   raft_.idle.wake();
   // A snapshot is usually much smaller than the log since the last checkpoint.
   if (*step == port::MemberStep::adding) replica.unsaved.is_pressed = true;
-  return *step != port::MemberStep::transferring_leadership;
+  is_changing_ = *step != port::MemberStep::transferring_leadership;
+  return is_changing_;
 }
 
 void ReplicaManager::move_to_preferred(const engine::ShardPlace& place) {

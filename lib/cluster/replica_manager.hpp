@@ -39,6 +39,9 @@ class ReplicaManager {
   /// The heartbeat after which the leader acts next.
   SteadyTime act_after_;
   SteadyTime transfer_at_;
+  /// A change of the members is in progress, and continues in every step instead. A learner is then promoted
+  /// when it has just answered, and the old replica keeps its vote for only one more commit (R38).
+  bool is_changing_ = false;
 };
 
 }  // namespace peerq::node

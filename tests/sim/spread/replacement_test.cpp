@@ -5,7 +5,10 @@
 #include <catch2/matchers/catch_matchers_string.hpp>
 #include <chrono>
 #include <cstddef>
+#include <iterator>
+#include <map>
 #include <string>
+#include <variant>
 
 #include "api/node_state.hpp"
 #include "harness/sim/one_peer.hpp"
@@ -100,6 +103,33 @@ TEST_CASE(
   }
   for (const std::string& line : test.cluster.observer(test.leader).lines(LogLevel::info))
     CHECK_THAT(line, !Catch::Matchers::ContainsSubstring("removing its replica"));
+}
+
+TEST_CASE("the steps of a replica's move follow each other without waiting for heartbeats (R38)") {
+  Replacement test;
+  using Times = std::map<LogIndex, SteadyTime>;
+  std::map<ShardId, Times> changes;
+  test.cluster.overhear([&](std::size_t, const port::PeerEnvelope& envelope) {
+    const auto* message = std::get_if<port::PeerMessage>(&envelope.what);
+    const auto* append = message != nullptr ? std::get_if<port::AppendEntries>(&message->body) : nullptr;
+    if (append == nullptr || !engine::is_spread(envelope.shard)) return;
+    for (const port::LogRecord& record : append->records) {
+      if (record.type == port::EntryType::change && record.index > LogIndex(1))
+        changes[envelope.shard].emplace(record.index, test.cluster.scheduler().now());
+    }
+  });
+  REQUIRE(test.cluster.node(test.leader).replace_peer(test.replaced + 1, testkit::SimCluster::address(3)));
+  REQUIRE(test.cluster.start(3));
+  REQUIRE(test.cluster.admit(3));
+  test.cluster.scheduler().run_for(30s);
+  test.cluster.overhear({});
+
+  REQUIRE(changes.size() == 3);
+  for (const auto& [shard, times] : changes) {
+    CAPTURE(shard.value);
+    REQUIRE(times.size() == 3);  // addition, promotion, removal
+    CHECK(times.rbegin()->second - std::next(times.begin())->second < 25ms);
+  }
 }
 
 TEST_CASE("a replica whose log cannot be synced is replaced") {
