@@ -60,6 +60,18 @@ std::string json_text(const std::string& text) {
   return out + '"';
 }
 
+/// Whether `name` contains one of the texts in `only`, which are separated by `|`. A `^` before a text and a
+/// `$` after it stand for the ends of the name.
+bool is_selected_by(std::string_view only, const std::string& name) {
+  const std::string delimited = '^' + name + '$';
+  for (;;) {
+    const std::size_t bar = only.find('|');
+    if (delimited.find(only.substr(0, bar)) != std::string::npos) return true;
+    if (bar == std::string_view::npos) return false;
+    only.remove_prefix(bar + 1);
+  }
+}
+
 }  // namespace
 
 Session::Session(Settings settings) : settings_(std::move(settings)) {
@@ -88,7 +100,7 @@ void Session::report(const Case& of, const Rounds& rounds,
 }
 
 bool Session::begins(const std::string& name) const {
-  if (name.find(settings_.only) == std::string::npos) return false;
+  if (!is_selected_by(settings_.only, name)) return false;
   if (isatty(STDERR_FILENO) != 0) fmt::print(stderr, "bench: {}\n", name);
   return true;
 }

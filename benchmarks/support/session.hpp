@@ -25,7 +25,7 @@ struct Settings {
   bool markdown = false;
   /// Empty: none.
   std::string json_file = {};
-  /// Only cases whose names contain this; empty: all.
+  /// Only cases whose names contain this; empty: all. It may use `^`, `$` and `|`.
   std::string only = {};
   /// Where the durable cases keep their directories: on the disk that is measured.
   std::filesystem::path data = {};
