@@ -32,6 +32,25 @@ class Contender {
   virtual void purge() = 0;
 };
 
+/// A connection that is used as a simple application would: each call waits for its result.
+/// **Errors** as for `Contender`. **Thread** one.
+class BlockingClient {
+ public:
+  virtual ~BlockingClient() = default;
+
+  virtual void send(std::string_view body) = 0;
+  /// Receives up to `batch` messages, then deletes them, and counts both in `traffic`. Returns their number,
+  /// which is 0 if none arrived within `receive_wait`. Every call on a client must give the same `batch`.
+  virtual std::size_t receive_then_delete(std::size_t batch, Traffic& traffic) = 0;
+};
+
+/// A contender that the everyday suite measures too.
+class BlockingContender : public Contender {
+ public:
+  /// Returns a client for one more thread. It must not outlive the contender.
+  virtual std::unique_ptr<BlockingClient> connect() = 0;
+};
+
 // Each of these returns once its system accepts messages.
 
 std::unique_ptr<Contender> start_embedded_peerq(const Settings& settings);
@@ -39,9 +58,9 @@ std::unique_ptr<Contender> start_embedded_peerq(const Settings& settings);
 std::unique_ptr<Contender> start_peerq_server(const Settings& settings);
 /// Three peer processes, and a client of the leader over TCP.
 std::unique_ptr<Contender> start_peerq_cluster(const Settings& settings);
-std::unique_ptr<Contender> start_sqlite(const Settings& settings);
-std::unique_ptr<Contender> start_redis(const Settings& settings);
-std::unique_ptr<Contender> start_rabbitmq_cluster(const Settings& settings);
+std::unique_ptr<BlockingContender> start_sqlite(const Settings& settings);
+std::unique_ptr<BlockingContender> start_redis(const Settings& settings);
+std::unique_ptr<BlockingContender> start_rabbitmq_cluster(const Settings& settings);
 std::unique_ptr<Contender> start_nats_cluster(const Settings& settings);
 
 }  // namespace peerq::bench::peers

@@ -49,11 +49,6 @@ SmallRun run_small(const Settings& settings, const QueueOptions& options, const 
 
 void set_random_id(std::uint64_t number, SendOptions& options) { write_id(number, options.deduplication_id); }
 
-void set_random_id_and_group(std::uint64_t number, SendOptions& options) {
-  set_random_id(number, options);
-  write_id(mixed(number) % 100'000, options.group_id);
-}
-
 void report_rate(Session& session, const char* name, double target, const std::vector<SmallRun>& runs,
                  const std::vector<SmallRun>& plain) {
   Rounds rounds(Kind::rate);
@@ -79,6 +74,11 @@ void report_bytes(Session& session, const char* name, double limit, const std::v
 }
 
 }  // namespace
+
+void set_random_id_and_group(std::uint64_t number, SendOptions& options) {
+  set_random_id(number, options);
+  write_id(mixed(number) % 100'000, options.group_id);
+}
 
 void run_tail_latency(Session& session) {
   const Case of{.suite = "peers",

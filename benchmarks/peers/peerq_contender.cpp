@@ -8,9 +8,7 @@
 #include <mutex>
 #include <optional>
 
-#include "benchmarks/peers/server_process.hpp"
 #include "benchmarks/support/child.hpp"
-#include "peerq/client.hpp"
 #include "peerq/node.hpp"
 #include "peerq/server.hpp"
 #include "peerq/version.hpp"
@@ -71,41 +69,65 @@ class EmbeddedPeerq final : private EmbeddedNode, public PeerqContender {
       : EmbeddedNode(settings), PeerqContender(node.create_queue("bench").value()) {}
 };
 
-/// One server or a cluster, and a client of the node that serves the queue.
-struct RemoteNodes {
-  RemoteNodes(const Settings& settings, std::size_t count) : servers(settings, "peerq") {
-    std::vector<std::string> addresses(count);
-    for (std::string& address : addresses) address = fmt::format("tcp://127.0.0.1:{}", unused_port());
-    for (std::size_t i = 0; i < count; ++i) {
-      std::vector<std::string> command = self_with({"serve", addresses[i]});
-      if (count > 1) command.insert(command.end(), addresses.begin(), addresses.end());
-      servers.start(std::to_string(i), command);
-    }
-    servers.retry([&] {
-      client = Client::connect({addresses.front()}).value();
-      client->create_queue("bench").value();  // The leader can still change until this succeeds.
-      if (count > 1) client = Client::connect({leader_address()}).value();
-    });
-  }
+std::string leader_address(Client& client) {
+  const ClusterStatus status = client.cluster_status().value();
+  const auto leader = std::ranges::find(status.peers, true, &PeerStatus::serves);
+  if (leader == status.peers.end()) throw CannotMeasure("the cluster has no leader");
+  return leader->address;
+}
 
-  std::string leader_address() {
-    const ClusterStatus status = client->cluster_status().value();
-    const auto leader = std::ranges::find(status.peers, true, &PeerStatus::serves);
-    if (leader == status.peers.end()) throw CannotMeasure("the cluster has no leader");
-    return leader->address;
-  }
-
-  Servers servers;
-  std::optional<Client> client;
-};
+std::vector<std::string> own_server_command(const std::string& address,
+                                            const std::vector<std::string>& peers) {
+  std::vector<std::string> command = self_with({"serve", address});
+  command.insert(command.end(), peers.begin(), peers.end());
+  return command;
+}
 
 class RemotePeerq final : private RemoteNodes, public PeerqContender {
  public:
   RemotePeerq(const Settings& settings, std::size_t count)
-      : RemoteNodes(settings, count), PeerqContender(client->open_queue("bench").value()) {}
+      : RemoteNodes(settings, count, own_server_command),
+        PeerqContender(client->open_queue("bench").value()) {}
+};
+
+class PeerqClient final : public BlockingClient {
+ public:
+  explicit PeerqClient(Queue queue) : queue_(std::move(queue)) {}
+
+  void send(std::string_view body) override { queue_.send(body).value(); }
+
+  std::size_t receive_then_delete(std::size_t batch, Traffic& traffic) override {
+    const auto deliveries =
+        queue_.receive({.max_messages = static_cast<std::uint32_t>(batch), .wait = receive_wait}).value();
+    if (deliveries.empty()) return 0;
+    for (const Delivery& delivery : deliveries) traffic.count_received(delivery.body());
+    const auto results = queue_.erase(deliveries).value();
+    for (const Result<Deleted>& result : results) (void)result.value();
+    traffic.count_deleted(results.size());
+    return results.size();
+  }
+
+ private:
+  Queue queue_;
 };
 
 }  // namespace
+
+RemoteNodes::RemoteNodes(const Settings& settings, std::size_t count, ServeCommand command)
+    : servers(settings, "peerq") {
+  std::vector<std::string> addresses(count);
+  for (std::string& each : addresses) each = fmt::format("tcp://127.0.0.1:{}", unused_port());
+  const std::vector<std::string> members = count > 1 ? addresses : std::vector<std::string>();
+  for (std::size_t i = 0; i < count; ++i) servers.start(std::to_string(i), command(addresses[i], members));
+  servers.retry([&] {
+    address = addresses.front();
+    client = Client::connect({address}).value();
+    client->create_queue("bench").value();  // The leader can still change until this succeeds.
+    if (count == 1) return;
+    address = leader_address(*client);
+    client = Client::connect({address}).value();
+  });
+}
 
 std::string PeerqContender::version() { return PEERQ_VERSION_STRING; }
 
@@ -154,6 +176,8 @@ std::uint64_t PeerqContender::depth() {
 }
 
 void PeerqContender::purge() { queue_.purge().value(); }
+
+std::unique_ptr<BlockingClient> PeerqContender::connect() { return std::make_unique<PeerqClient>(queue_); }
 
 int run_peerq_server(const std::vector<std::string>& arguments) {
   const std::string& address = arguments.at(0);

@@ -144,20 +144,20 @@ class RabbitmqNodes {
   std::array<int, rabbitmq_nodes> ports_{};
 };
 
-/// Both connections go to the node that declares the queue, which becomes its leader.
-class RabbitmqContender final : public Contender {
+/// The calls of a producer or consumer on one connection.
+class RabbitmqClient final : public BlockingClient {
  public:
-  explicit RabbitmqContender(const Settings& settings)
-      : nodes_(settings), producer_(nodes_.first_port()), consumer_(nodes_.first_port()) {
-    declare_queue();
-    nodes_.await_replicas();
-    producer_.checked(amqp_confirm_select(producer_.get(), amqp_channel));
-    // Room for two batches, so that one arrives while the other is acknowledged.
-    consumer_.checked(amqp_basic_qos(consumer_.get(), amqp_channel, 0, 2 * receive_batch, 0));
+  explicit RabbitmqClient(int port) : connection_(port) {
+    connection_.checked(amqp_confirm_select(connection_.get(), amqp_channel));
+  }
+  /// Cancelling waits for the queue. A close alone can overtake the last acknowledgement.
+  ~RabbitmqClient() override {
+    if (subscribed_) amqp_basic_cancel(connection_.get(), amqp_channel, tag_);
+    amqp_connection_close(connection_.get(), AMQP_REPLY_SUCCESS);
   }
 
-  std::string version() override {
-    const amqp_table_t* properties = amqp_get_server_properties(producer_.get());
+  std::string version() {
+    const amqp_table_t* properties = amqp_get_server_properties(connection_.get());
     for (const auto& entry :
          std::span(properties->entries, static_cast<std::size_t>(properties->num_entries))) {
       if (text_of(entry.key) == "version") return std::string(text_of(entry.value.value.bytes));
@@ -165,12 +165,23 @@ class RabbitmqContender final : public Contender {
     throw CannotMeasure("RabbitMQ did not report its version");
   }
 
+  amqp_queue_declare_ok_t declare_queue() {
+    amqp_table_entry_t type{};
+    type.key = amqp_bytes("x-queue-type");
+    type.value.kind = AMQP_FIELD_KIND_UTF8;
+    type.value.value.bytes = amqp_bytes("quorum");
+    return connection_.checked(
+        amqp_queue_declare(connection_.get(), amqp_channel, queue_, 0, /*durable=*/1, 0, 0, {1, &type}));
+  }
+
+  void purge() { connection_.checked(amqp_queue_purge(connection_.get(), amqp_channel, queue_)); }
+
   void send(std::string_view body) override {
     publish(body);
     await_confirm();
   }
 
-  void produce(Traffic& traffic) override {
+  void produce(Traffic& traffic) {
     for (;;) {
       while (unconfirmed_.size() < send_window && traffic.sending()) publish(traffic.next_body());
       if (unconfirmed_.empty()) return;
@@ -178,54 +189,50 @@ class RabbitmqContender final : public Contender {
     }
   }
 
-  void consume(Traffic& traffic) override {
-    const amqp_bytes_t tag = amqp_bytes("worker");
-    consumer_.checked(
-        amqp_basic_consume(consumer_.get(), amqp_channel, queue_, tag, 0, 0, 0, amqp_empty_table));
-    while (traffic.receiving()) {
-      std::size_t count = 0;
-      std::uint64_t last = 0;
-      for (; count < receive_batch; ++count) {
-        const auto delivery =
-            next_delivery(count == 0 ? receive_wait : std::chrono::milliseconds(0), traffic);
-        if (!delivery) break;
-        last = *delivery;
-      }
-      if (count > 0) check_amqp(amqp_basic_ack(consumer_.get(), amqp_channel, last, /*multiple=*/1));
-      traffic.count_deleted(count);
-    }
-    consumer_.checked(amqp_basic_cancel(consumer_.get(), amqp_channel, tag));
+  void subscribe(std::size_t prefetch) {
+    connection_.checked(
+        amqp_basic_qos(connection_.get(), amqp_channel, 0, static_cast<std::uint16_t>(prefetch), 0));
+    connection_.checked(
+        amqp_basic_consume(connection_.get(), amqp_channel, queue_, tag_, 0, 0, 0, amqp_empty_table));
+    subscribed_ = true;
   }
 
-  std::uint64_t depth() override { return declare_queue().message_count; }
+  void unsubscribe() {
+    connection_.checked(amqp_basic_cancel(connection_.get(), amqp_channel, tag_));
+    subscribed_ = false;
+  }
 
-  void purge() override { producer_.checked(amqp_queue_purge(producer_.get(), amqp_channel, queue_)); }
+  /// Unless `subscribe` was called, the prefetch is one batch, so the next arrives after the acknowledgement.
+  std::size_t receive_then_delete(std::size_t batch, Traffic& traffic) override {
+    if (!subscribed_) subscribe(batch);
+    std::size_t count = 0;
+    std::uint64_t last = 0;
+    for (; count < batch; ++count) {
+      const auto delivery = next_delivery(count == 0 ? receive_wait : std::chrono::milliseconds(0), traffic);
+      if (!delivery) break;
+      last = *delivery;
+    }
+    if (count > 0) check_amqp(amqp_basic_ack(connection_.get(), amqp_channel, last, /*multiple=*/1));
+    traffic.count_deleted(count);
+    return count;
+  }
 
  private:
-  amqp_queue_declare_ok_t declare_queue() {
-    amqp_table_entry_t type{};
-    type.key = amqp_bytes("x-queue-type");
-    type.value.kind = AMQP_FIELD_KIND_UTF8;
-    type.value.value.bytes = amqp_bytes("quorum");
-    return producer_.checked(
-        amqp_queue_declare(producer_.get(), amqp_channel, queue_, 0, /*durable=*/1, 0, 0, {1, &type}));
-  }
-
   void publish(std::string_view body) {
     amqp_basic_properties_t properties{};
     properties._flags = AMQP_BASIC_DELIVERY_MODE_FLAG;
     properties.delivery_mode = AMQP_DELIVERY_PERSISTENT;
-    check_amqp(amqp_basic_publish(producer_.get(), amqp_channel, amqp_empty_bytes, queue_, 0, 0, &properties,
-                                  amqp_bytes(body)));
+    check_amqp(amqp_basic_publish(connection_.get(), amqp_channel, amqp_empty_bytes, queue_, 0, 0,
+                                  &properties, amqp_bytes(body)));
     unconfirmed_.insert(unconfirmed_.end(), ++published_);
   }
 
   /// Waits for one confirm, which may cover several messages.
   void await_confirm() {
-    amqp_maybe_release_buffers(producer_.get());
+    amqp_maybe_release_buffers(connection_.get());
     amqp_frame_t frame{};
     timeval limit{stall_limit.count(), 0};
-    check_amqp(amqp_simple_wait_frame_noblock(producer_.get(), &frame, &limit));
+    check_amqp(amqp_simple_wait_frame_noblock(connection_.get(), &frame, &limit));
     if (frame.frame_type != AMQP_FRAME_METHOD || frame.payload.method.id != AMQP_BASIC_ACK_METHOD) {
       throw CannotMeasure("RabbitMQ did not confirm a message");
     }
@@ -236,10 +243,10 @@ class RabbitmqContender final : public Contender {
 
   /// Counts the next message and returns its delivery tag, or nothing if none arrives within `wait` (< 1 s).
   std::optional<std::uint64_t> next_delivery(std::chrono::microseconds wait, Traffic& traffic) {
-    amqp_maybe_release_buffers(consumer_.get());
+    amqp_maybe_release_buffers(connection_.get());
     amqp_envelope_t envelope{};
     timeval limit{0, wait.count()};
-    const amqp_rpc_reply_t reply = amqp_consume_message(consumer_.get(), &envelope, &limit, 0);
+    const amqp_rpc_reply_t reply = amqp_consume_message(connection_.get(), &envelope, &limit, 0);
     if (reply.library_error == AMQP_STATUS_TIMEOUT) return std::nullopt;
     check_amqp(reply);
     traffic.count_received(text_of(envelope.message.body));
@@ -248,18 +255,51 @@ class RabbitmqContender final : public Contender {
     return tag;
   }
 
-  RabbitmqNodes nodes_;
-  AmqpConnection producer_;
-  AmqpConnection consumer_;
+  AmqpConnection connection_;
   amqp_bytes_t queue_ = amqp_bytes("bench");
+  amqp_bytes_t tag_ = amqp_bytes("worker");
+  bool subscribed_ = false;
   /// The number of messages published, which is the sequence number of the last one.
   std::uint64_t published_ = 0;
   std::set<std::uint64_t> unconfirmed_;
 };
 
+/// All connections go to the node that declares the queue, which becomes its leader.
+class RabbitmqContender final : public BlockingContender {
+ public:
+  explicit RabbitmqContender(const Settings& settings)
+      : nodes_(settings), producer_(nodes_.first_port()), consumer_(nodes_.first_port()) {
+    producer_.declare_queue();
+    nodes_.await_replicas();
+  }
+
+  std::string version() override { return producer_.version(); }
+  void send(std::string_view body) override { producer_.send(body); }
+  void produce(Traffic& traffic) override { producer_.produce(traffic); }
+
+  void consume(Traffic& traffic) override {
+    // Room for two batches, so that one arrives while the other is acknowledged.
+    consumer_.subscribe(2 * receive_batch);
+    while (traffic.receiving()) consumer_.receive_then_delete(receive_batch, traffic);
+    consumer_.unsubscribe();
+  }
+
+  std::uint64_t depth() override { return producer_.declare_queue().message_count; }
+  void purge() override { producer_.purge(); }
+
+  std::unique_ptr<BlockingClient> connect() override {
+    return std::make_unique<RabbitmqClient>(nodes_.first_port());
+  }
+
+ private:
+  RabbitmqNodes nodes_;
+  RabbitmqClient producer_;
+  RabbitmqClient consumer_;
+};
+
 }  // namespace
 
-std::unique_ptr<Contender> start_rabbitmq_cluster(const Settings& settings) {
+std::unique_ptr<BlockingContender> start_rabbitmq_cluster(const Settings& settings) {
   return std::make_unique<RabbitmqContender>(settings);
 }
 

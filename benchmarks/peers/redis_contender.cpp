@@ -72,15 +72,61 @@ class RedisConnection {
   std::vector<std::size_t> sizes_;
 };
 
-class RedisContender final : public Contender {
+/// The commands of a producer or consumer on one connection.
+class RedisClient final : public BlockingClient {
+ public:
+  explicit RedisClient(int port) : connection_(port) {}
+
+  void send(std::string_view body) override { connection_.call({"XADD", "bench", "*", "body", body}); }
+
+  std::size_t receive_then_delete(std::size_t batch, Traffic& traffic) override {
+    start_read(batch);
+    return finish_read(traffic) ? finish_delete(traffic) : 0;
+  }
+
+  void start_read(std::size_t batch) {
+    connection_.append({"XREADGROUP", "GROUP", "workers", "worker", "COUNT", std::to_string(batch), "BLOCK",
+                        std::to_string(receive_wait.count()), "STREAMS", "bench", ">"});
+  }
+
+  /// Counts the entries, each of the form [id, ["body", body]], and appends the commands that delete them.
+  /// Returns false if there were none.
+  bool finish_read(Traffic& traffic) {
+    const RedisReply streams = connection_.reply();
+    if (streams->elements == 0) return false;
+    const redisReply& entries = element_of(element_of(*streams, 0), 1);
+    RedisCommand acknowledge{"XACK", "bench", "workers"};
+    RedisCommand erase{"XDEL", "bench"};
+    for (const redisReply* entry : std::span(entries.element, entries.elements)) {
+      acknowledge.push_back(text_of(element_of(*entry, 0)));
+      erase.push_back(acknowledge.back());
+      traffic.count_received(text_of(element_of(element_of(*entry, 1), 1)));
+    }
+    connection_.append(acknowledge);
+    connection_.append(erase);
+    return true;
+  }
+
+  /// Returns the number of deleted entries.
+  std::size_t finish_delete(Traffic& traffic) {
+    connection_.reply();
+    const auto deleted = static_cast<std::size_t>(connection_.reply()->integer);
+    traffic.count_deleted(deleted);
+    return deleted;
+  }
+
+ private:
+  RedisConnection connection_;
+};
+
+class RedisContender final : public BlockingContender {
  public:
   explicit RedisContender(const Settings& settings) : servers_(settings, "redis") {
-    const int port = unused_port();
     servers_.start("server", {server_program(settings, "redis-server", "PEERQ_BENCH_REDIS"), "--bind",
-                              "127.0.0.1", "--port", std::to_string(port), "--appendonly", "yes",
+                              "127.0.0.1", "--port", std::to_string(port_), "--appendonly", "yes",
                               "--appendfsync", "always", "--save", ""});
-    servers_.retry([&] { producer_.emplace(port).call({"PING"}); });
-    consumer_.emplace(port);
+    servers_.retry([&] { producer_.emplace(port_).call({"PING"}); });
+    consumer_.emplace(port_);
     producer_->call({"XGROUP", "CREATE", "bench", "workers", "0", "MKSTREAM"});
   }
 
@@ -107,18 +153,13 @@ class RedisContender final : public Contender {
 
   /// The two commands that delete a batch share a round trip, and so a sync, with the next read.
   void consume(Traffic& traffic) override {
-    const std::string count = std::to_string(receive_batch);
-    const std::string wait = std::to_string(receive_wait.count());
     bool deleting = false;
     while (traffic.receiving()) {
-      consumer_->append({"XREADGROUP", "GROUP", "workers", "worker", "COUNT", count, "BLOCK", wait, "STREAMS",
-                         "bench", ">"});
-      if (deleting) finish_delete(traffic);
-      const RedisReply streams = consumer_->reply();
-      deleting = streams->elements > 0;
-      if (deleting) start_delete(element_of(element_of(*streams, 0), 1), traffic);
+      consumer_->start_read(receive_batch);
+      if (deleting) consumer_->finish_delete(traffic);
+      deleting = consumer_->finish_read(traffic);
     }
-    if (deleting) finish_delete(traffic);
+    if (deleting) consumer_->finish_delete(traffic);
   }
 
   std::uint64_t depth() override {
@@ -127,33 +168,18 @@ class RedisContender final : public Contender {
 
   void purge() override { producer_->call({"XTRIM", "bench", "MAXLEN", "0"}); }
 
+  std::unique_ptr<BlockingClient> connect() override { return std::make_unique<RedisClient>(port_); }
+
  private:
-  /// Counts the entries, each of the form [id, ["body", body]], and appends the commands that delete them.
-  void start_delete(const redisReply& entries, Traffic& traffic) {
-    RedisCommand acknowledge{"XACK", "bench", "workers"};
-    RedisCommand erase{"XDEL", "bench"};
-    for (const redisReply* entry : std::span(entries.element, entries.elements)) {
-      acknowledge.push_back(text_of(element_of(*entry, 0)));
-      erase.push_back(acknowledge.back());
-      traffic.count_received(text_of(element_of(element_of(*entry, 1), 1)));
-    }
-    consumer_->append(acknowledge);
-    consumer_->append(erase);
-  }
-
-  void finish_delete(Traffic& traffic) {
-    consumer_->reply();
-    traffic.count_deleted(static_cast<std::size_t>(consumer_->reply()->integer));
-  }
-
   Servers servers_;
+  int port_ = unused_port();
   std::optional<RedisConnection> producer_;
-  std::optional<RedisConnection> consumer_;
+  std::optional<RedisClient> consumer_;
 };
 
 }  // namespace
 
-std::unique_ptr<Contender> start_redis(const Settings& settings) {
+std::unique_ptr<BlockingContender> start_redis(const Settings& settings) {
   return std::make_unique<RedisContender>(settings);
 }
 

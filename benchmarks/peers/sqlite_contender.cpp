@@ -10,9 +10,36 @@ namespace peerq::bench::peers {
 
 namespace {
 
+/// SQLite cannot wait for a row, so a consumer that finds none sleeps this long.
+constexpr std::chrono::microseconds sqlite_poll_interval{200};
+
+/// Sends on a connection of its own. It receives on the producer's, for the reason given below.
+class SqliteClient final : public BlockingClient {
+ public:
+  SqliteClient(SqliteFile& file, SqliteQueue& shared) : own_(file), shared_(&shared) {}
+
+  void send(std::string_view body) override { own_.send(body, 1); }
+
+  std::size_t receive_then_delete(std::size_t batch, Traffic& traffic) override {
+    const std::vector<SqliteQueue::Handed> messages = shared_->receive(batch);
+    if (messages.empty()) {
+      std::this_thread::sleep_for(sqlite_poll_interval);
+      return 0;
+    }
+    for (const auto& message : messages) traffic.count_received(message.body);
+    shared_->erase(messages);
+    traffic.count_deleted(messages.size());
+    return messages.size();
+  }
+
+ private:
+  SqliteQueue own_;
+  SqliteQueue* shared_;
+};
+
 /// Both threads share one connection. Every transaction writes, so they could not overlap anyway, and a write
 /// on a second connection would invalidate the page cache of the first.
-class SqliteContender final : public Contender {
+class SqliteContender final : public BlockingContender {
  public:
   explicit SqliteContender(const Settings& settings)
       : folder_(settings.data, "sqlite"), file_{folder_ / "queue.sqlite"}, queue_(file_) {
@@ -36,7 +63,7 @@ class SqliteContender final : public Contender {
       batch = queue_.erase_and_receive(batch, receive_batch);
       traffic.count_deleted(previous);
       for (const auto& message : batch) traffic.count_received(message.body);
-      if (batch.empty()) std::this_thread::sleep_for(std::chrono::microseconds(200));
+      if (batch.empty()) std::this_thread::sleep_for(sqlite_poll_interval);
     }
     queue_.erase(batch);
     traffic.count_deleted(batch.size());
@@ -46,6 +73,8 @@ class SqliteContender final : public Contender {
 
   void purge() override { queue_.run("DELETE FROM messages"); }
 
+  std::unique_ptr<BlockingClient> connect() override { return std::make_unique<SqliteClient>(file_, queue_); }
+
  private:
   ScratchFolder folder_;
   SqliteFile file_;
@@ -54,7 +83,7 @@ class SqliteContender final : public Contender {
 
 }  // namespace
 
-std::unique_ptr<Contender> start_sqlite(const Settings& settings) {
+std::unique_ptr<BlockingContender> start_sqlite(const Settings& settings) {
   return std::make_unique<SqliteContender>(settings);
 }
 

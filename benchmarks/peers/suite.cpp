@@ -33,7 +33,7 @@ struct Pairing {
   const char* other;
   /// The other system and its durability, for the output.
   const char* description;
-  std::unique_ptr<Contender> (*start_other)(const Settings& settings);
+  std::function<std::unique_ptr<Contender>(const Settings& settings)> start_other;
   /// The workloads, each with the ratio that peerq should reach.
   std::vector<std::pair<Workload, double>> targets;
 };

@@ -21,10 +21,10 @@ void Traffic::Tally::add(std::uint64_t number) noexcept {
   digest += mixed(number);
 }
 
-Traffic::Traffic(std::size_t body_bytes, double seconds)
+Traffic::Traffic(std::size_t body_bytes, double seconds, std::uint64_t max_messages)
     : body_(random_body(body_bytes)),
-      deadline_(begin_ +
-                std::chrono::duration_cast<Clock::duration>(std::chrono::duration<double>(seconds))) {}
+      deadline_(begin_ + std::chrono::duration_cast<Clock::duration>(std::chrono::duration<double>(seconds))),
+      max_messages_(max_messages) {}
 
 std::string_view Traffic::next_body() {
   const std::uint64_t number = sent_.count;

@@ -4,6 +4,7 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <limits>
 #include <mutex>
 #include <string>
 #include <string_view>
@@ -25,16 +26,19 @@ inline constexpr std::chrono::seconds stall_limit{30};
 std::string random_body(std::size_t size);
 
 /// Each body starts with its number, so that a lost message and a duplicate do not cancel out in the counts.
-/// **Thread** one producer and one consumer call their own methods; `count_deleted` and `fail` any thread.
+/// **Thread** one producer and one consumer call their own methods; `count_deleted`, `stop_sending` and
+/// `fail` any thread.
 class Traffic {
  public:
-  /// Starts the clock. The producer sends for `seconds`; `body_bytes` is at least 8.
-  Traffic(std::size_t body_bytes, double seconds);
+  /// Starts the clock. The producer sends for `seconds`, or until it has sent `max_messages`. `body_bytes` is
+  /// at least 8.
+  Traffic(std::size_t body_bytes, double seconds,
+          std::uint64_t max_messages = std::numeric_limits<std::uint64_t>::max());
 
   // The producer's methods.
 
   /// Whether to send more.
-  bool sending() const { return !failed_ && Clock::now() < deadline_; }
+  bool sending() const { return !failed_ && sent_.count < max_messages_ && Clock::now() < deadline_; }
   /// Counts a message as sent and returns its body, which is valid until the next call.
   std::string_view next_body();
   std::uint64_t sent() const noexcept { return sent_.count; }
@@ -48,6 +52,8 @@ class Traffic {
   void count_received(std::string_view body);
   void count_deleted(std::size_t messages);
 
+  /// Makes the producer stop before its time is up.
+  void stop_sending() noexcept { max_messages_ = 0; }
   /// Ends the run. Only the first reason is kept.
   void fail(const std::string& reason);
 
@@ -76,6 +82,7 @@ class Traffic {
   std::string body_;
   Clock::time_point begin_ = Clock::now();
   Clock::time_point deadline_;
+  std::atomic<std::uint64_t> max_messages_;
   /// Set before `all_sent_`, which publishes it and `sent_`.
   Clock::time_point last_send_;
   std::atomic<bool> all_sent_{false};

@@ -3,15 +3,15 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include <cstdio>
 #include <thread>
 
 #include "benchmarks/support/machine.hpp"
-#include "benchmarks/support/scratch.hpp"
 
 namespace peerq::bench::peers {
 
 namespace {
+
+constexpr std::size_t synced_file_bytes = 16 << 20;
 
 template <class Operation>
 Latencies time_repeatedly(double seconds, Operation operation) {
@@ -25,7 +25,25 @@ Latencies time_repeatedly(double seconds, Operation operation) {
   return latencies;
 }
 
-/// Polls, because RabbitMQ and NATS apply deletes after the consumer has moved on.
+/// Runs one side of the traffic. If it throws, the other side stops too.
+void run_side(const std::function<void()>& side, Traffic& traffic) {
+  try {
+    side();
+  } catch (const std::exception& error) {
+    traffic.fail(error.what());
+  }
+}
+
+Measurement with_costs(double rate, const Traffic& traffic, const MachineUse& before) {
+  const MachineUse after = machine_use();
+  const auto messages = static_cast<double>(traffic.sent());
+  return {rate, 1e6 * (after.cpu_seconds - before.cpu_seconds) / messages,
+          (after.written_bytes - before.written_bytes) / messages};
+}
+
+}  // namespace
+
+// Polls, because RabbitMQ and NATS apply deletes after the consumer has moved on.
 void expect_depth(Contender& contender, std::uint64_t expected) {
   const auto deadline = Clock::now() + stall_limit;
   for (std::uint64_t depth = 0; (depth = contender.depth()) != expected;) {
@@ -41,24 +59,6 @@ void verify_and_purge(Contender& contender, std::uint64_t sent) {
   contender.purge();
   expect_depth(contender, 0);
 }
-
-/// Runs one side of the traffic. If it throws, the other side stops too.
-void run_side(Contender& contender, void (Contender::*side)(Traffic&), Traffic& traffic) {
-  try {
-    (contender.*side)(traffic);
-  } catch (const std::exception& error) {
-    traffic.fail(error.what());
-  }
-}
-
-Measurement with_costs(double rate, const Traffic& traffic, const MachineUse& before) {
-  const MachineUse after = machine_use();
-  const auto messages = static_cast<double>(traffic.sent());
-  return {rate, 1e6 * (after.cpu_seconds - before.cpu_seconds) / messages,
-          (after.written_bytes - before.written_bytes) / messages};
-}
-
-}  // namespace
 
 Measurement measure_latency(Contender& contender, double seconds) {
   const std::string body = random_body(default_body_bytes);
@@ -78,8 +78,12 @@ Measurement measure_sends(Contender& contender, double seconds) {
 }
 
 void run_producer_and_consumer(Contender& contender, Traffic& traffic) {
-  std::thread consumer([&] { run_side(contender, &Contender::consume, traffic); });
-  run_side(contender, &Contender::produce, traffic);
+  run_producer_and_consumer(contender, traffic, [&] { contender.consume(traffic); });
+}
+
+void run_producer_and_consumer(Contender& contender, Traffic& traffic, const std::function<void()>& consume) {
+  std::thread consumer([&] { run_side(consume, traffic); });
+  run_side([&] { contender.produce(traffic); }, traffic);
   traffic.finish_sending();
   consumer.join();
   (void)traffic.lifecycle_rate();  // Reports a failed run before the depth is checked.
@@ -93,35 +97,41 @@ Measurement measure_lifecycle(Contender& contender, double seconds) {
   return with_costs(traffic.lifecycle_rate(), traffic, before);
 }
 
-Latencies measure_disk(const std::filesystem::path& parent, double seconds, std::size_t bytes) {
-  constexpr std::size_t file_bytes = 16 << 20;
-  const ScratchFolder folder(parent, "disk");
-  const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(std::fopen((folder / "file").c_str(), "we"),
-                                                             &std::fclose);
-  if (!file) throw CannotMeasure("cannot create a file in " + folder.path().string());
-  const std::string body = random_body(bytes);
-  const int descriptor = fileno(file.get());
-  std::size_t offset = 0;
-  const auto write_next = [&] {
-    if (pwrite(descriptor, body.data(), body.size(), static_cast<off_t>(offset)) != std::ssize(body)) {
-      throw CannotMeasure("cannot write in " + folder.path().string());
-    }
-    offset = (offset + body.size()) % file_bytes;
-  };
-  const auto sync = [&] {
-    if (fdatasync(descriptor) != 0) throw CannotMeasure("cannot sync in " + folder.path().string());
-  };
+SyncedFile::SyncedFile(const std::filesystem::path& parent, std::string_view name, std::size_t bytes)
+    : folder_(parent, name),
+      file_(std::fopen((folder_ / "file").c_str(), "we"), &std::fclose),
+      piece_(random_body(bytes)) {
+  if (!file_) throw CannotMeasure("cannot create a file in " + folder_.path().string());
   // Unlike `fallocate`, real writes leave no metadata for the timed syncs to update.
-  for (std::size_t i = 0; i < file_bytes / body.size(); ++i) write_next();
+  for (std::size_t i = 0; i < synced_file_bytes / bytes; ++i) write_next();
   sync();
-  return time_repeatedly(seconds, [&] {
-    write_next();
-    sync();
-  });
 }
 
-void await_idle_machine() {
-  for (int attempt = 0; attempt < 20; ++attempt) {
+void SyncedFile::write_and_sync() {
+  write_next();
+  sync();
+}
+
+void SyncedFile::write_next() {
+  if (offset_ + piece_.size() > synced_file_bytes) offset_ = 0;
+  if (pwrite(fileno(file_.get()), piece_.data(), piece_.size(), static_cast<off_t>(offset_)) !=
+      std::ssize(piece_)) {
+    throw CannotMeasure("cannot write in " + folder_.path().string());
+  }
+  offset_ += piece_.size();
+}
+
+void SyncedFile::sync() {
+  if (fdatasync(fileno(file_.get())) != 0) throw CannotMeasure("cannot sync in " + folder_.path().string());
+}
+
+Latencies measure_disk(const std::filesystem::path& parent, double seconds, std::size_t bytes) {
+  SyncedFile file(parent, "disk", bytes);
+  return time_repeatedly(seconds, [&] { file.write_and_sync(); });
+}
+
+void await_idle_machine(std::chrono::milliseconds limit) {
+  for (const auto deadline = Clock::now() + limit; Clock::now() < deadline;) {
     const double before = machine_use().cpu_seconds;
     std::this_thread::sleep_for(std::chrono::milliseconds(50));
     if (machine_use().cpu_seconds - before < 0.015) return;  // The kernel counts in ticks of 10 ms.

@@ -3,9 +3,12 @@
 // the queue holds other messages than it should.
 
 #include <cstddef>
+#include <cstdio>
 #include <filesystem>
+#include <functional>
 
 #include "benchmarks/peers/contender.hpp"
+#include "benchmarks/support/scratch.hpp"
 
 namespace peerq::bench::peers {
 
@@ -26,13 +29,38 @@ Measurement measure_sends(Contender& contender, double seconds);
 Measurement measure_lifecycle(Contender& contender, double seconds);
 /// The same with the caller's traffic, which gives the results.
 void run_producer_and_consumer(Contender& contender, Traffic& traffic);
+/// The same with `consume` in place of the contender's own consumer.
+void run_producer_and_consumer(Contender& contender, Traffic& traffic, const std::function<void()>& consume);
+
+/// Waits until the queue holds `expected` messages.
+void expect_depth(Contender& contender, std::uint64_t expected);
+/// Checks that the queue holds `sent` messages, and removes them.
+void verify_and_purge(Contender& contender, std::uint64_t sent);
+
+/// A preallocated file in the scratch directory `name`, which is written in pieces of `bytes`, as a ring.
+class SyncedFile {
+ public:
+  SyncedFile(const std::filesystem::path& parent, std::string_view name, std::size_t bytes);
+
+  /// Writes the next piece and calls `fdatasync`.
+  void write_and_sync();
+
+ private:
+  void write_next();
+  void sync();
+
+  ScratchFolder folder_;
+  std::unique_ptr<std::FILE, int (*)(std::FILE*)> file_;
+  std::string piece_;
+  std::size_t offset_ = 0;
+};
 
 /// The latencies of writing `bytes` to the next position of a preallocated file and calling `fdatasync`.
 Latencies measure_disk(const std::filesystem::path& parent, double seconds,
                        std::size_t bytes = default_body_bytes);
 
-/// Waits up to a second for the processors to become idle, so that the background work of one contender does
+/// Waits up to `limit` for the processors to become idle, so that the background work of one contender does
 /// not slow the next.
-void await_idle_machine();
+void await_idle_machine(std::chrono::milliseconds limit = std::chrono::seconds(1));
 
 }  // namespace peerq::bench::peers
