@@ -30,7 +30,7 @@ if(sources)
     "${PROJECT_SOURCE_DIR}/tests/support/net/client_stream.cpp"
     "${PROJECT_SOURCE_DIR}/tests/support/net/drip.cpp"
     "${PROJECT_SOURCE_DIR}/tests/support/net/local_peers.cpp")
-  file(GLOB peers_sources CONFIGURE_DEPENDS peers/*.cpp)
+  file(GLOB peers_sources CONFIGURE_DEPENDS peers/*.cpp everyday/*.cpp)
   file(GLOB scale_sources CONFIGURE_DEPENDS scale/*.cpp)
   file(GLOB http_sources CONFIGURE_DEPENDS http/*.cpp)
   add_executable(peerq_bench ${sources} ${peers_sources} ${scale_sources} ${http_sources})
@@ -38,7 +38,7 @@ if(sources)
   peerq_unity(peerq_bench ${sources})
   set_property(SOURCE ${scale_sources} PROPERTY UNITY_GROUP scale)
   set_property(SOURCE ${http_sources} PROPERTY UNITY_GROUP http)
-  # The peers suite is a unit of its own, the only one with the headers of the other systems' C clients.
+  # The peers and everyday suites share a unit, the only one with the headers of the other systems' C clients.
   # Building it needs these clients, but none of their servers.
   set_property(SOURCE ${peers_sources} PROPERTY UNITY_GROUP peers)
   foreach(client hiredis rabbitmq nats)
@@ -56,6 +56,9 @@ if(sources)
     PEERQ_SEND_ONE="$<TARGET_FILE:peerq_bench_send_one>"
     PEERQ_IDLE_NODE="$<TARGET_FILE:peerq_bench_idle_node>")
   add_dependencies(peerq_bench peerq_bench_send_one peerq_bench_idle_node peerq_bench_meter)
+  if(PEERQ_BUILD_TOOLS) # the servers of the everyday suite
+    add_dependencies(peerq_bench peerq_peerq)
+  endif()
   target_link_libraries(peerq_bench PRIVATE
     peerq::testkit peerq::peerq peerq::http fmt::fmt LMDB::LMDB SQLite::SQLite3 XxHash::headers
     CapnProto::capnp OpenSSL::SSL)

@@ -6,6 +6,7 @@
 #include <CLI/CLI.hpp>
 #include <cstdlib>
 
+#include "benchmarks/everyday/cases.hpp"
 #include "benchmarks/http/served_queue.hpp"
 #include "benchmarks/peers/peerq_contender.hpp"
 #include "benchmarks/scale/cases.hpp"
@@ -33,6 +34,7 @@ constexpr Suite suites[] = {{"engine", run_engine_suite},
                             {"embed", run_embed_suite},
                             {"http", run_http_suite},
                             {"peers", run_peers_suite, false},
+                            {"everyday", everyday::run_everyday_suite, false},
                             {"scale", scale::run_scale_suite, false}};
 
 std::filesystem::path data_folder() {
@@ -66,15 +68,17 @@ int run(int count, char** words) {
   std::string chosen;
   Settings settings;
   app.add_option("SUITE", chosen,
-                 "engine, local, backlog, transport, cluster, embed, http, peers, scale "
-                 "or all (all but the last two)")
+                 "engine, local, backlog, transport, cluster, embed, http, peers, everyday, scale "
+                 "or all (all but the last three)")
       ->required()
-      ->check(CLI::IsMember(
-          {"engine", "local", "backlog", "transport", "cluster", "embed", "http", "peers", "scale", "all"}));
+      ->check(CLI::IsMember({"engine", "local", "backlog", "transport", "cluster", "embed", "http", "peers",
+                             "everyday", "scale", "all"}));
   app.add_flag("--quick", settings.quick,
-               "within 60 s a suite, backlog, cluster, peers and scale some minutes");
+               "within 60 s a suite, backlog, cluster, peers, everyday and scale some minutes");
   app.add_option("--json", settings.json_file, "write a JSON line per case to this file");
-  app.add_option("--only", settings.only, "only the cases whose names contain this");
+  app.add_option(
+      "--only", settings.only,
+      "only the cases whose names contain this; ^ and $ match the ends, and | separates alternatives");
   app.add_flag("--markdown", settings.markdown, "print Markdown tables with the machine's facts");
   try {
     app.parse(count, words);

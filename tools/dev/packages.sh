@@ -220,8 +220,8 @@ server_packages() {
   missing_of $libraries
 }
 
-# Unpacks the servers of the peers suite into $builds/servers, once. They are not installed, because their
-# packages would add users, start and enable services, and upgrade or restart the ones that already run.
+# Unpacks the servers that the benchmarks compare with into $builds/servers, once. They are not installed:
+# their packages would add users, start and enable services, and upgrade or restart the ones that already run.
 unpack_servers() {
   command -v apt-get >/dev/null || return 0 # not Debian: the benchmark says how to name the programs
   mkdir -p "$builds"
