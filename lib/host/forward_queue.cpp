@@ -1,6 +1,7 @@
 #include "host/forward_queue.hpp"
 
 #include "call/completion.hpp"
+#include "call/submit_batch.hpp"
 #include "call/tasks.hpp"
 
 namespace peerq::node {
@@ -61,7 +62,9 @@ void ForwardQueue::run(port::Executor& lanes, port::Executor& executor, const st
       Done done{std::move(request)};
       complete(executor, done);
     };
+    SubmitBatch batch;  // one write for the requests of a step
     published_.drain(hand_over, [](Task& task) { task(); });
+    batch.end();
     if (flushes_.compare_exchange_strong(seen, 0, std::memory_order_acq_rel)) return;
   }
   lanes.post(port::Lane::core, CertainTask([this, &lanes, &executor, alive](bool stopped) {

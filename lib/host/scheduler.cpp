@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "call/submit_batch.hpp"
 #include "call/tasks.hpp"
 
 namespace peerq::node {
@@ -74,6 +75,7 @@ void Scheduler::poke_groups(const StrandGroup* except) {
 /// A step costs more than admitting a small send, and cannot propose it before its shard is woken, so only
 /// every few sends cause one. No deadline is missed, because the strand's timer causes a step too.
 void Scheduler::submit(Strand& strand, RequestPointer request) {
+  if (SubmitBatch::is_open()) return submit_in_batch(strand, std::move(request));
   const StrandGroup& group = strand.group_;
   const auto* send = request->as<SendRequest>();
   const bool is_small = send != nullptr && send->payload_bytes <= deferred_send_bytes_max;
@@ -85,6 +87,16 @@ void Scheduler::submit(Strand& strand, RequestPointer request) {
                          !group.life_.is_closing();
   if (!may_defer || strand.deferred_.fetch_add(1, std::memory_order_relaxed) % sends_per_step == 0)
     poke(strand);
+}
+
+/// A thread that may block waits only for a settlement, because any other request may wait for long.
+void Scheduler::submit_in_batch(Strand& strand, RequestPointer request) {
+  RequestPointer own = request->kind == Kind::settle ? request : nullptr;
+  strand.mailbox_.push(std::move(request));
+  SubmitBatch::defer(&strand,
+                     [this, &strand, alive = strand.keep_alive(), own = std::move(own)](bool may_block) {
+                       may_block&& own != nullptr ? run(Runner::caller, {&strand}, own.get()) : poke(strand);
+                     });
 }
 
 void Scheduler::begin_call(Strand& strand, const RequestPointer& request) {

@@ -97,7 +97,7 @@ class Scheduler {
   /// Causes a step of the first strand of every group but `except`.
   void poke_groups(const StrandGroup* except = nullptr);
 
-  /// Posts a request and causes a step, now or when the commit in progress has ended.
+  /// Posts a request and causes a step, now or when the commit in progress or the `SubmitBatch` has ended.
   void submit(Strand& strand, RequestPointer request);
   /// Posts the request of a caller that is about to block, and does the work that this thread can do for it.
   void begin_call(Strand& strand, const RequestPointer& request);
@@ -125,6 +125,7 @@ class Scheduler {
   /// The kind of thread that runs a round.
   enum class Runner : std::uint8_t { caller, submitter, poster, lane, stopped };
 
+  void submit_in_batch(Strand& strand, RequestPointer request);
   void run(Runner runner, Round::Turn first, const Request* own);
   bool finish(StrandGroup& group, Runner runner, Round& round);
   void take_turn(Runner runner, Round& round, Round::Turn turn);

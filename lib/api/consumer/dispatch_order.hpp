@@ -44,6 +44,8 @@ struct Held {
   bool begun = false;
   /// It is being settled or released.
   bool settled = false;
+  /// It is being deleted or rejected, and the next receive does not wait for that.
+  bool is_leaving = false;
   bool lost = false;
 
   // Guarded by the lease keeper's mutex.

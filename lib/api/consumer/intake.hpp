@@ -44,6 +44,10 @@ class ConsumerIntake {
   bool must_run_alone(const Delivery& delivery) const;
   /// Messages are taken one at a time.
   bool is_isolating() const noexcept { return isolating_; }
+  /// How many messages the consumer may hold now.
+  std::size_t capacity() const noexcept {
+    return isolating_ ? 1 : concurrency_ + (suspended_ ? 0 : prefetch_);
+  }
   /// More is held or requested than the last attempts allow. No handler may start.
   bool has_surplus(std::size_t held) const noexcept { return held + requested_ > capacity(); }
 
@@ -52,9 +56,6 @@ class ConsumerIntake {
   void set_limit(std::uint32_t max_receives) noexcept;
 
  private:
-  std::size_t capacity() const noexcept {
-    return isolating_ ? 1 : concurrency_ + (suspended_ ? 0 : prefetch_);
-  }
   bool is_last(const Delivery& delivery) const noexcept;
 
   const std::size_t concurrency_;

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "api/queue/receive.hpp"
+#include "call/submit_batch.hpp"
 
 namespace peerq::detail {
 
@@ -150,8 +151,11 @@ void ConsumerPipeline::receive_more() {
   if (std::exchange(receiving_, true)) return;
   int begun = 0;
   for (; begun < receives_per_turn && !stopping_; ++begun) {
-    const auto options =
-        intake_.begin_receive(occupancy(), order_.groups(), node().core().standing_receives());
+    // Unless a message is waiting for it, each handler that has ended gets a receive of its own.
+    const std::size_t receives_max =
+        node().core().standing_receives() + (order_.ready() <= scheduled_ ? leaving_ : 0);
+    const auto options = intake_.begin_receive(
+        occupancy(), order_.groups() - std::min(order_.groups(), leaving_), receives_max);
     if (!options) break;
     ++activity_.requests;
     lock.unlock();
@@ -207,16 +211,18 @@ void ConsumerPipeline::received(const ReceiveOptions& options, std::vector<Deliv
 /// Under the lock: the messages that count against the intake's capacity. Isolation does not wait for a
 /// handler that has lost its lease, because it may never end.
 std::size_t ConsumerPipeline::occupancy() const {
-  if (!intake_.is_isolating() || activity_.handlers == with_.options.concurrency) return held_.size();
+  if (!intake_.is_isolating() || activity_.handlers == with_.options.concurrency)
+    return held_.size() - leaving_;
   return static_cast<std::size_t>(
-      std::ranges::count_if(held_, [](const HeldPtr& held) { return !held->lost; }));
+             std::ranges::count_if(held_, [](const HeldPtr& held) { return !held->lost; })) -
+         leaving_;
 }
 
 /// Under the lock. Removes the messages for which no handler is free.
 ConsumerPipeline::HeldList ConsumerPipeline::drop_surplus() {
   if (!intake_.is_isolating()) {
     const auto has_begun = [](const HeldPtr& held) { return held->begun; };
-    const auto begun = static_cast<std::size_t>(std::ranges::count_if(held_, has_begun));
+    const auto begun = static_cast<std::size_t>(std::ranges::count_if(held_, has_begun)) - leaving_;
     const std::size_t concurrency = with_.options.concurrency;
     return order_.drop_waiting(concurrency - std::min(concurrency, begun));
   }
@@ -260,10 +266,14 @@ void ConsumerPipeline::resume_receiving() {
 
 // Handling
 
-/// Under the lock: how many handlers could start now.
+/// Under the lock: how many handlers could start now. A message that was received in place of a leaving one
+/// waits until that has left, so a crash repeats no more messages than the consumer may hold.
 std::size_t ConsumerPipeline::startable() const {
   if (stopping_ || intake_.has_surplus(occupancy())) return 0;
-  return std::min<std::size_t>(order_.ready(), with_.options.concurrency - activity_.handlers);
+  const std::size_t idle = with_.options.concurrency - activity_.handlers;
+  if (leaving_ == 0) return std::min(order_.ready(), idle);
+  const std::size_t capacity = intake_.capacity();
+  return std::min({order_.ready(), idle, capacity - std::min(capacity, activity_.handlers + settling_)});
 }
 
 void ConsumerPipeline::call_executor() {
@@ -328,8 +338,15 @@ void ConsumerPipeline::finished(const HeldPtr& held, const Verdict& verdict, boo
   }
   Decision decision{.outcome = release, .own = OwnSettlement::none};
   contain([&] { decision = decide(held->delivery, verdict, interruption, with_.host != nullptr); });
+  bool lends_thread = false;
   {
     const std::lock_guard lock(mutex_);
+    held->is_leaving = !stopping_ && !held->lost && removes_message(decision);
+    leaving_ += held->is_leaving ? 1U : 0U;
+    ++settling_;
+    // An idle thread of the consumer's own runs the commit, which saves two thread switches.
+    lends_thread =
+        held->is_leaving && order_.ready() == 0 && !with_.options.executor && with_.host == nullptr;
     held->settled = true;
     leases_->forget(held);
     --activity_.handlers;
@@ -339,11 +356,13 @@ void ConsumerPipeline::finished(const HeldPtr& held, const Verdict& verdict, boo
     intake_.note_handled(held->delivery, !decision.failed && !held->lost);
   }
   contain([&] {
+    node::SubmitBatch batch;  // the settlement and the next receive share an entry
     apply_decision(with_.queue, held->delivery, decision,
                    [pending = Pending(*this), held](const Settlement& result) mutable {
                      pending.end([&](ConsumerPipeline& self) { self.settled(held, result); });
                    });
     advance();
+    batch.end(lends_thread);
   });
 }
 
@@ -353,6 +372,8 @@ void ConsumerPipeline::settled(const HeldPtr& held, const Settlement& settlement
   {
     const std::lock_guard lock(mutex_);
     --activity_.requests;
+    --settling_;
+    leaving_ -= held->is_leaving ? 1U : 0U;
     held_.erase(held);
     if (settlement.fate == MessageFate::unknown) successors = begin_release(order_.drop_lease_of(*held));
     if (settlement.fate == MessageFate::returned) {

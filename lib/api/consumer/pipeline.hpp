@@ -128,6 +128,9 @@ class ConsumerPipeline : public std::enable_shared_from_this<ConsumerPipeline> {
   /// Every message from its arrival until its settlement is durable.
   std::unordered_set<HeldPtr> held_;
   ConsumerActivity activity_;
+  /// The messages whose handlers have ended, and those of them that are `Held::is_leaving`.
+  std::size_t settling_ = 0;
+  std::size_t leaving_ = 0;
   /// Tasks that were posted and have not yet taken a message.
   std::size_t scheduled_ = 0;
   /// A thread is inside `receive_more`.

@@ -21,6 +21,12 @@ struct Decision {
 Decision decide(const Delivery& delivery, const Verdict& verdict, Interruption interruption,
                 bool is_coroutine);
 
+/// Whether the decision is carried out by one request that takes the message out of its queue.
+inline bool removes_message(const Decision& decision) noexcept {
+  return decision.own == OwnSettlement::none &&
+         (decision.outcome.kind == Outcome::Kind::done || decision.outcome.kind == Outcome::Kind::reject);
+}
+
 /// What became of a message. This decides about the later messages of its FIFO group (S44).
 enum class MessageFate : std::uint8_t {
   removed,   ///< Deleted or dead-lettered; its successors are still leased.

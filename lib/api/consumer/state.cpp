@@ -191,10 +191,11 @@ void ConsumerState::shut_down() {
         "a consumer was destroyed from a callback or handler, and other handlers are "
         "still running; call stop_async first");
   }
-  wait_for_requests(blocks && have_ended ? SteadyTime::never() : short_deadline());
+  // Otherwise a handler's thread may still be waiting for the disk.
+  const bool is_settled = wait_for_requests(blocks && have_ended ? SteadyTime::never() : short_deadline());
   if (blocks) errors_->flush();
   errors_->close(short_wait);
-  have_ended ? threads_->join() : threads_->detach();
+  have_ended&& is_settled ? threads_->join() : threads_->detach();
   pipeline_->drop_handler();
   end_failure_watch();
 }

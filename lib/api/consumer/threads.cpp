@@ -37,20 +37,32 @@ bool HandlerThreads::empty() const {
 }
 
 void HandlerThreads::post(Task task) {
-  {
-    const std::lock_guard lock(mutex_);
-    if (stopping_) return;
-    tasks_.push_back(std::move(task));
-  }
-  has_work_.notify_one();
+  std::unique_lock lock(mutex_);
+  if (stopping_) return;
+  tasks_.push_back(std::move(task));
+  wake_one(lock);
+}
+
+/// Threads are woken one after the other, each by the one before. Short handlers thus run on the few threads
+/// that are awake, and save the others a switch each. Unlocks.
+void HandlerThreads::wake_one(std::unique_lock<std::mutex>& lock) {
+  const bool wakes = !tasks_.empty() && sleeping_ > 0 && !std::exchange(is_waking_, true);
+  lock.unlock();
+  if (wakes) has_work_.notify_one();
 }
 
 Task HandlerThreads::next_task() {
   std::unique_lock lock(mutex_);
-  has_work_.wait(lock, [this] { return stopping_ || !tasks_.empty(); });
+  while (!stopping_ && tasks_.empty()) {
+    ++sleeping_;
+    has_work_.wait(lock);
+    --sleeping_;
+    is_waking_ = false;
+  }
   if (tasks_.empty()) return {};
   Task task = std::move(tasks_.front());
   tasks_.pop_front();
+  wake_one(lock);
   return task;
 }
 

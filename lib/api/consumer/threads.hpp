@@ -31,11 +31,15 @@ class HandlerThreads : public std::enable_shared_from_this<HandlerThreads> {
  private:
   /// Blocks. Empty when the thread should exit.
   Task next_task();
+  void wake_one(std::unique_lock<std::mutex>& lock);
   std::vector<std::thread> take_threads();
 
   mutable std::mutex mutex_;
   std::condition_variable has_work_;
   std::deque<Task> tasks_;
+  std::size_t sleeping_ = 0;
+  /// A sleeping thread has been notified and has not run yet.
+  bool is_waking_ = false;
   bool stopping_ = false;
   std::vector<std::thread> threads_;
 };

@@ -8,6 +8,7 @@
 
 #include "call/completion.hpp"
 #include "call/guard/adapters.hpp"
+#include "call/submit_batch.hpp"
 #include "remote/client/calls.hpp"
 #include "remote/forwarding.hpp"
 #include "remote/frame_limits.hpp"
@@ -75,10 +76,12 @@ void Client::perform(ClientEffects& effects) {
 // Calls.
 
 void Client::submit(std::shared_ptr<Request> request) {
+  const bool is_batched = node::SubmitBatch::is_open() && !request->holds_caller;
+  bool flushes = false;
   update([&](ClientEffects& effects) {
     Error error = admit(request, effects.done);
     if (error.code == errc::ok) {
-      effects.flushes = !dispatcher_.may_linger(*request);
+      flushes = !dispatcher_.may_linger(*request);
       return;
     }
     // It may have been withdrawn from this client earlier, after its answer was lost.
@@ -87,6 +90,8 @@ void Client::submit(std::shared_ptr<Request> request) {
     request->error = std::move(error);
     effects.done.push_back(std::move(request));
   });
+  if (!flushes) return;
+  is_batched ? node::SubmitBatch::defer(this, [self = shared_from_this()](bool) { self->flush(); }) : flush();
 }
 
 Error Client::admit(const std::shared_ptr<Request>& request, node::Done& done) {
