@@ -73,6 +73,8 @@ void NodeState::submit(std::shared_ptr<node::Request> request, Milliseconds time
 void NodeState::prepare(node::Request& request, Milliseconds timeout) const {
   const SteadyTime now = core().clock().steady();
   request.deadline = deadline_after(now, timeout);
+  thread_local const char thread_mark = 0;
+  request.caller = reinterpret_cast<std::uintptr_t>(&thread_mark);
   node::start_metering(request, meter_, now);
   if (user_ != PrincipalId()) act_as(user_, sealer(), request);
 }

@@ -39,6 +39,10 @@ struct Outgoing {
   bool content_based = false;
 };
 
+/// Each part of a spread queue that a batch reaches costs a commit, so a batch without keys uses one more
+/// only for this many messages (S84).
+inline constexpr std::size_t undivided_batch_max = 16;
+
 struct SendRequest final : Request, Outgoing {
   static constexpr Kind own_kind = Kind::send;
   SendRequest() noexcept : Request(own_kind) {}
@@ -54,6 +58,8 @@ struct SendRequest final : Request, Outgoing {
   /// Its client resends it if it is refused with `parts_to_avoid` (`remote::PartAvoidance`).
   bool is_steerable = false;
   std::uint64_t parts_to_avoid = 0;
+  /// The parts that its client's next small sends should pass over, if not those that it has (`StickyParts`).
+  std::uint64_t parts_to_pass = 0;
   /// The sealed part that has submitted it, to be divided among its successors (`Handover`).
   std::optional<std::size_t> relayed_by;
   BatchParts<engine::SendItem> parts;
@@ -145,6 +151,10 @@ struct SettleRequest final : Request {
   std::vector<SharedBytes> results;
   std::string reason;
   BatchParts<engine::SettleItem> parts;
+  /// It may affect so many leases that it needs `engine::entry_version_paced_settles`.
+  bool is_paced = false;
+  /// An entry has deferred some of its items.
+  bool is_continued = false;
 };
 
 struct TransactRequest final : Request {

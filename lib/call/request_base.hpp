@@ -147,6 +147,8 @@ struct CallOptions {
   bool holds_caller = false;
   /// The node made it for work that it resumes after a restart, so closing does not wait for it.
   bool is_background = false;
+  /// Stands for the thread or the connection that it came from; 0 = the node itself.
+  std::uint64_t caller = 0;
   /// At a server: the number of the call in which it arrived.
   std::uint64_t call_number = 0;
   std::shared_ptr<WaitObserver> wait_observer;

@@ -95,6 +95,7 @@ bool LogWriter::grant_turn(ShardId shard) noexcept {
 /// those that do not.
 void LogWriter::take_queued() {
   const std::lock_guard lock(mutex_);
+  commits_begun_.fetch_add(1, std::memory_order_relaxed);
   auto& writes = queued_.writes;
   const auto count = static_cast<std::ptrdiff_t>(std::min(writes_max_, writes.size()));
   committing_.writes.assign(std::make_move_iterator(writes.begin()),

@@ -37,6 +37,8 @@ class LogWriter {
   bool idle() const noexcept { return busy_since() == SteadyTime::never(); }
   /// When the commit in progress began; never if there is none.
   SteadyTime busy_since() const noexcept { return busy_since_.load(); }
+  /// Rises whenever a commit takes the queued writes.
+  std::uint64_t commits_begun() const noexcept { return commits_begun_.load(std::memory_order_relaxed); }
   /// The last commit found the disk full. No new entries are proposed until one succeeds.
   bool is_retrying() const noexcept { return is_retrying_.load(std::memory_order_relaxed); }
   /// The disk space of the records that `StorageMonitor` has not measured yet.
@@ -130,6 +132,7 @@ class LogWriter {
   std::atomic<SteadyTime> busy_since_{SteadyTime::never()};
   std::atomic<bool> is_retrying_{false};
   std::atomic<std::uint64_t> room_needed_{0};
+  std::atomic<std::uint64_t> commits_begun_{0};
 };
 
 }  // namespace peerq::node

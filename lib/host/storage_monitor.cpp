@@ -22,6 +22,7 @@ constexpr std::uint64_t notes_kept = 8 << 10;
 void StorageMonitor::refresh() {
   const std::lock_guard lock(measuring_);
   const auto usage = resources_.store->usage();
+  state_bytes_.store(usage.state_bytes, std::memory_order_relaxed);
   send_room_.store(usage.send_room, std::memory_order_relaxed);
   const std::uint64_t note_room = note_room_.load(std::memory_order_relaxed);
   const std::uint64_t kept = note_room == unlimited ? 0 : std::min(note_room, notes_kept);

@@ -57,6 +57,8 @@ class StorageMonitor {
   bool is_full_or_stalled(SteadyTime now) const { return !accepts_sends() || is_stalled(now); }
   /// The space for new data, as of the last `refresh`.
   std::uint64_t send_room() const noexcept { return send_room_.load(std::memory_order_relaxed); }
+  /// The size of the tables on disk, as of the last `refresh`.
+  std::uint64_t state_bytes() const noexcept { return state_bytes_.load(std::memory_order_relaxed); }
   /// What this store tells the other peers about its disk.
   port::DiskReport report(SteadyTime now) const;
 
@@ -107,6 +109,7 @@ class StorageMonitor {
   std::mutex measuring_;
   std::atomic<bool> accepts_sends_{true};
   /// The figures of `port::StoreUsage`, as of the last `refresh`.
+  std::atomic<std::uint64_t> state_bytes_{0};
   std::atomic<std::uint64_t> send_room_{0};
   std::atomic<std::uint64_t> note_room_{unlimited};
   std::atomic<std::uint64_t> lease_room_{unlimited};

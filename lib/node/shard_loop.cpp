@@ -114,6 +114,7 @@ void ShardLoop::step(Round& round) {
   if (context_.life.is_closing()) end_waiting();
   if (parts.dispatcher.drain() || parts.sequencer.can_release()) parts.strand.run_again();
   if (raft != nullptr) raft->flush();
+  runner_.intake.delay.end_step(context_.now);
   arm_timer();
   if (replica_.queues != nullptr) replica_.queues->trim();
   runner_.services.tables.end_step(replica_.id);

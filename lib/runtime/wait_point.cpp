@@ -19,7 +19,8 @@ void relax() noexcept {
 
 void WaitPoint::wait(std::atomic<std::uint32_t>& word, std::uint32_t old, SteadyTime deadline) noexcept {
   if (word.load(std::memory_order_acquire) != old) return;
-  if (spinning_ && spin(word, old)) return;
+  // Beside several sleepers, a spin would take the processor from those that are being woken.
+  if (spinning_ && sleepers_.load(std::memory_order_relaxed) < 2 && spin(word, old)) return;
   // Counted before the kernel compares the word, so that a waker who changed it sees either the count or
   // nobody.
   sleepers_.fetch_add(1);

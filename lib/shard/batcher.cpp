@@ -8,13 +8,19 @@ namespace {
 
 /// The most entries that a leader has in flight. More would only make them smaller.
 constexpr std::size_t entries_in_flight_max = 4;
+/// With this many requests, a commit no longer waits for more. Their callers then work while the disk does.
+constexpr std::size_t delayed_requests_max = 64;
+
+bool is_paced(const RequestPointer& request) {
+  return request != nullptr && request->kind == Kind::settle && request->get<SettleRequest>().is_paced;
+}
 
 }  // namespace
 
 bool Batcher::may_propose() const {
   if (!replica_.serves || replica_.is_stopped() || intake_.yields || services_.context.life.abandoned)
     return false;
-  if (intake_.pending.empty() && !ticker_.wants_tick && !receivers_.has_woken()) return false;
+  if (intake_.next() == nullptr && !ticker_.wants_tick && !receivers_.has_woken()) return false;
   if (replica_.persistence == Persistence::memory) return true;
   if (services_.writer.is_retrying() || replica_.machine->over_budget()) return false;
   if (replica_.has_too_much_unapplied()) return false;
@@ -26,8 +32,10 @@ bool Batcher::may_propose() const {
   const port::Consensus* group = replica_.group;
   if (group != nullptr && (!group->takes_entries() || replica_.log.entries().size() >= entries_in_flight_max))
     return false;
-  return intake_.pending.bytes().value() >= limits::entry_size_aim ||
-         services_.writer.takes_entry(replica_.id);
+  if (intake_.pending.bytes().value() >= limits::entry_size_aim) return true;
+  const Context& context = services_.context;
+  const bool may_wait = intake_.pending.size() < delayed_requests_max && !context.life.is_closing();
+  return !(may_wait && intake_.delay.holds(context.now)) && services_.writer.takes_entry(replica_.id);
 }
 
 bool Batcher::propose() {
@@ -60,19 +68,21 @@ bool Batcher::propose() {
   ticker_.stamped_at = context.now;
   timers_.convert(commands_, replica_.stamper->stamped_offset());
   header.version = engine::version_needed(commands_);
+  if (std::ranges::any_of(entry.requests, is_paced))
+    header.version = std::max(header.version, engine::entry_version_paced_settles);
   if (replica_.group != nullptr) header.version = std::min(header.version, replica_.raft.entry_version);
   if (is_written) entry.bytes = context.codec->encode_entry(header, commands_);
   replica_.propose(std::move(entry));
   building_bytes.set(0);
+  intake_.delay.note_proposed();
   return true;
 }
 
 void Batcher::take_pending(InFlightEntry& entry) {
-  Pending& pending = intake_.pending;
   std::size_t bytes = 0;
-  while (!pending.empty() &&
-         (bytes == 0 || bytes + pending.first().pending_bytes <= limits::entry_size_aim)) {
-    auto request = pending.take_first();
+  while (const Request* const next = intake_.next()) {
+    if (bytes != 0 && bytes + next->pending_bytes > limits::entry_size_aim) break;
+    auto request = intake_.take_next();
     bytes += request->pending_bytes;
     request->move_to(Stage::proposed);
     if (guard_ != nullptr) request->is_skipped = !guard_->may_propose(*request, replica_.log, entry);

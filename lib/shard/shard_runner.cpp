@@ -78,7 +78,7 @@ ShardRunner::ShardRunner(ShardId id, ShardParts&& parts, const ShardServices& sh
       replica(id, std::move(parts), services),
       view(services.context, services.board, replica),
       access(view),
-      intake(replica, services.context.results),
+      intake(replica, services),
       ticker(services.context, replica),
       receivers(services.context, access, replica, intake, ticker),
       senders(services.context, replica, intake),
@@ -87,7 +87,6 @@ ShardRunner::ShardRunner(ShardId id, ShardParts&& parts, const ShardServices& sh
       batcher(services, replica, intake, ticker, receivers, guard),
       resolver(services.context, replica, intake),
       clock(services.context, replica, ticker, resolver),
-      pacer(*services.context.clock),
       context_(services.context),
       runners_(runners),
       guard_(guard) {
@@ -134,17 +133,21 @@ port::EntryType ShardRunner::apply_next() {
   engine::Effects& effects = replica.effects;
   PEERQ_ASSERT(entry.requests.empty() || effects.replies.size() == entry.requests.size());
   if (replica.serves) ticker.has_more_due = effects.more_due;
+  std::size_t answered = 0;
   for (std::size_t i = 0; i < entry.requests.size(); ++i) {
     const RequestPointer& request = entry.requests[i];
     if (request == nullptr) continue;
     // A settle that takes several entries counts its extensions from the first, so no lease seems too long.
-    if (request->stage != Stage::finished &&
-        !(request->kind == Kind::settle && is_partly_applied(*request))) {
+    const auto* settle = request->as<SettleRequest>();
+    if (request->stage != Stage::finished && (settle == nullptr || !settle->is_continued)) {
       request->stamped_at = entry.stamped_at;
       request->stamped_lease = entry.header.stamps.lease;
     }
     deliver(request, effects.replies[i]);
+    if (request->stage == Stage::finished || request->stage == Stage::fetching) ++answered;
   }
+  if (replica.persistence == Persistence::durable && !entry.requests.empty())
+    intake.note_applied(context_.now - entry.stamped_at, answered);
   if (replica.serves) wake_after_entry();
   return entry.type;
 }
@@ -214,14 +217,21 @@ void ShardRunner::deliver_send(const std::shared_ptr<SendRequest>& send) {
   context_.results.finish(send, result_of_reply(*send));
 }
 
-/// Items that were deferred because the entry had enough to do go into the next one (S44).
+/// Items that were deferred because the entry had enough to do go into the next one (S44). A session keeps
+/// the replies so far, so its request is proposed whole again, by any leader.
 void ShardRunner::deliver_settle(const std::shared_ptr<SettleRequest>& settle) {
   const auto is_deferred = [](const engine::ItemReply& item) { return item.deferred; };
   const auto& items = settle->reply.items;
-  if (std::none_of(items.begin(), items.end(), is_deferred))
+  if (items.size() != settle->items.size() || std::ranges::none_of(items, is_deferred))
     return context_.results.finish(settle, result_of_reply(*settle));
-  if (!std::all_of(items.begin(), items.end(), is_deferred))
+  const bool has_begun = !std::ranges::all_of(items, is_deferred);
+  if (settle->origin.session != SessionId()) {
+    settle->answered = false;
+    settle->may_have_happened = settle->is_paced = true;
+  } else if (has_begun) {
     settle->parts.keep(settle->items, items, is_deferred);
+  }
+  settle->is_continued = true;
   intake.push(settle, settle->pending_bytes);
   intake.yields = true;
 }
@@ -244,8 +254,8 @@ void ShardRunner::deliver_receive(const std::shared_ptr<ReceiveRequest>& receive
   show_by_clock(receive->reply.grants, replica.stamper->stamped_offset().lasting());
   receive->epoch = replica.queues->receipt_epoch(receive->queue);
   if (receive->several.empty()) {
-    pacer.note_delivery(receive->queue, grants.size(), replica.queues->deliverable(receive->queue),
-                        receive->call_number != 0);
+    pacer.note_delivery(receive->queue, context_.now, grants.size(),
+                        replica.queues->deliverable(receive->queue), receive->call_number != 0);
   } else {
     for (const auto& grant : grants) receive->epochs.push_back(replica.queues->receipt_epoch(grant.queue));
   }
@@ -357,7 +367,8 @@ std::size_t ShardRunner::expire_admitted() {
 SteadyTime ShardRunner::next_deadline() {
   if (replica.is_stopped() || !replica.serves) return SteadyTime::never();
   return std::min({receivers.next_deadline(), senders.next_deadline(), outcomes.next_deadline(),
-                   watchers.next_deadline(), ticker.next_deadline(), resolver.next_deadline()});
+                   watchers.next_deadline(), ticker.next_deadline(), resolver.next_deadline(),
+                   intake.delay.next_deadline(context_.now)});
 }
 
 void ShardRunner::begin_serving() {

@@ -78,6 +78,16 @@ std::size_t size_of_notes(const SettleRequest& settle) {
   return bytes;
 }
 
+/// Returning or extending a FIFO message does the same to the others of its lease (S44).
+bool may_affect_many(const Replica& replica, const SettleRequest& settle) {
+  port::QueueMachine& machine = *replica.queues;
+  if (settle.verb == engine::Verb::erase || settle.verb == engine::Verb::reject) return false;
+  const engine::QueueConfig* const queue = machine.config(settle.queue);
+  if (queue == nullptr || queue->options.type != QueueType::fifo) return false;
+  const auto facts = machine.facts(settle.queue, replica.stamper->peek());
+  return facts && facts->counters.in_flight > limits::followers_per_paced_entry;
+}
+
 bool adds_note(const CommandRequest& command) {
   const auto* change = std::get_if<engine::ChangeGroup>(&command.body);
   if (change == nullptr) return std::holds_alternative<engine::StartRedrive>(command.body);
@@ -169,6 +179,7 @@ void show_source_queues(const CatalogView& catalog, engine::MessagePage& page) {
 }  // namespace
 
 void Admission::admit(const RequestPointer& request) {
+  shard_.intake.delay.note_arrival(context_.now);
   if (shard_.stop_if_damaged()) return context_.results.finish(request, shard_.replica.stopped);
   if (auto result = dispatch(request)) shard_.finish_read(request, std::move(*result));
 }
@@ -191,6 +202,9 @@ std::optional<Error> Admission::dispatch(const RequestPointer& request) {
   const bool is_outdated = handover_.concerns(queue, *request);
   if (Error error = shard_.access.check(*machine, *request); error != errc::ok) return error;
   if (is_outdated && handover_.admit(request)) return std::nullopt;
+  // Also for a repeat, which may have to continue the first attempt.
+  if (auto* settle = request->as<SettleRequest>())
+    mark_outdated(machine->receipt_epoch(settle->queue), settle->epochs, settle->items);
   if (request->origin.session.value != 0) {
     sessions_.touch(*request);
     // Its reply is known, whatever is full or empty now.
@@ -230,7 +244,7 @@ std::optional<Error> Admission::admit_send(const RequestPointer& request) {
 
 std::optional<Error> Admission::admit_receive(const RequestPointer& request) {
   if (Error error = check_leases(shard_, request->get<ReceiveRequest>()); error != errc::ok) return error;
-  shard_.pacer.note_receive(request->queue, shard_.services.context.now);
+  shard_.pacer.note_receive(request->queue);
   return shard_.receivers.admit(pointer_as<ReceiveRequest>(request));
 }
 
@@ -244,7 +258,7 @@ std::optional<Error> Admission::admit_settle(const RequestPointer& request) {
   if (Error error = notes > 0 ? shard_.replica.check_budget(Growth::notes, notes) : Error();
       error != errc::ok)
     return error;
-  mark_outdated(shard_.replica.queues->receipt_epoch(settle.queue), settle.epochs, settle.items);
+  settle.is_paced = may_affect_many(shard_.replica, settle);
   shard_.intake.push(request, command_bytes + 24 * settle.items.size() + results + notes);
   return std::nullopt;
 }

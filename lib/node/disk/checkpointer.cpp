@@ -79,7 +79,8 @@ bool Checkpointer::is_due() {
   const bool is_short = !services_.storage.accepts_sends() || unsaved.is_pressed;
   if (!unsaved.has_changed && !saves_all_ && !is_short) return false;
   // An interval shard is ahead of its log, so small checkpoints would make the writer sync without a pause.
-  const bool may_be_small = unsaved.reclaims && replica_.persistence == Persistence::durable;
+  const bool may_be_small = (unsaved.reclaims || shard_.intake.wants_small_checkpoints()) &&
+                            replica_.persistence == Persistence::durable;
   // Saving a change of access lets a peer that crashes check logins without a leader.
   const bool is_wanted = saves_all_ || unsaved.changes_access || (is_short && unsaved.log_bytes > 0) ||
                          unsaved.log_bytes >= unsaved_log_bytes_max || machine.checkpoint_due() ||

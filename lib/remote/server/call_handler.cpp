@@ -46,6 +46,7 @@ void CallHandler::on_call(const port::Call& call, const SharedBytes& frame, Prin
   if (!made) return send_error(call.number, std::move(made).error());
   const auto& request = *made;
   request->call_number = call.number;
+  request->caller = reinterpret_cast<std::uintptr_t>(this);
   if (auto* send = request->as<node::SendRequest>();
       send != nullptr && (features_ & feature_avoided_parts) != 0) {
     send->avoided_parts = call.avoided_parts;

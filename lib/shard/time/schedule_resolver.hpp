@@ -9,7 +9,7 @@
 #include <unordered_set>
 #include <vector>
 
-#include "shard/intake.hpp"
+#include "shard/intake/intake.hpp"
 
 namespace peerq::node {
 

@@ -13,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-#include "shard/intake.hpp"
+#include "shard/intake/intake.hpp"
 
 namespace peerq::node {
 

@@ -111,6 +111,7 @@ void ReceiveWaiters::piggyback(std::vector<RequestPointer>& requests) {
   };
   for (const auto& request : requests) {
     if (const auto* send = request->as<SendRequest>()) note(send->queue, *send);
+    if (const auto* settle = request->as<SettleRequest>()) note_opened_groups(*settle);
     if (const auto* transact = request->as<TransactRequest>()) {
       for (const auto& part : transact->parts) note(part.queue, part.sends);
     }
@@ -130,6 +131,16 @@ void ReceiveWaiters::piggyback(std::vector<RequestPointer>& requests) {
     }
     take_waiters(queue, available(queue, more, std::min(waiters_.count(queue), piggybacked_max)), requests);
   }
+}
+
+/// A delete may let its FIFO group deliver again. If it does not, the waiter just finds nothing.
+void ReceiveWaiters::note_opened_groups(const SettleRequest& settle) {
+  const bool removes = settle.verb == engine::Verb::erase || settle.verb == engine::Verb::reject;
+  if (!removes || !waiters_.waiting(settle.queue) || !is_fifo(settle.queue)) return;
+  const auto facts = replica_.queues->facts(settle.queue, replica_.stamper->peek());
+  if (!facts || facts->paused || facts->counters.ready == 0) return;
+  woken_.insert(settle.queue);
+  arriving_.emplace_back(settle.queue, Available{facts->counters.ready, settle.items.size()});
 }
 
 void ReceiveWaiters::take_waiters(QueueId queue, Available left, std::vector<RequestPointer>& requests) {

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "shard/access_control.hpp"
-#include "shard/intake.hpp"
+#include "shard/intake/intake.hpp"
 #include "shard/time/ticker.hpp"
 #include "shard/waiting/waiters.hpp"
 
@@ -69,6 +69,7 @@ class ReceiveWaiters {
   bool is_fifo(QueueId queue) const;
   Available promised_on(QueueId queue) const;
   Available available(QueueId queue, Available sent, std::size_t receivers) const;
+  void note_opened_groups(const SettleRequest& settle);
   void take_waiters(QueueId queue, Available left, std::vector<RequestPointer>& requests);
   void propose(const Receive& receive);
   void wait(const Receive& receive);

@@ -10,7 +10,7 @@ namespace {
 constexpr std::size_t freeze_pages_min = 32;
 constexpr std::size_t dirty_pages_min = 16;
 /// A small checkpoint is due at the usual thresholds divided by this.
-constexpr std::size_t small_divisor = 16;
+constexpr std::size_t small_divisor = 32;
 /// The figures are estimates and publish no other data, so they need no ordering.
 constexpr auto unordered = std::memory_order_relaxed;
 
@@ -56,10 +56,11 @@ void DeltaBudget::set_bytes(std::atomic<std::size_t>& figure, std::size_t bytes)
   figure.store(bytes, unordered);
 }
 
-bool DeltaBudget::exceeds_share(std::size_t own, std::size_t factor) const noexcept {
+bool DeltaBudget::exceeds_share(std::size_t own, std::size_t factor, std::size_t added) const noexcept {
   const std::size_t stores = share_ != nullptr ? share_->stores.load(unordered) : 1;
-  if (stores == 1 || share_->bytes.load(unordered) < factor * share_->freeze_bytes) return false;
-  return own >= factor * std::max(share_->freeze_bytes / stores, freeze_pages_min * limits_.page_size);
+  if (stores == 1 || share_->bytes.load(unordered) + added < factor * share_->freeze_bytes) return false;
+  return own + added >=
+         factor * std::max(share_->freeze_bytes / stores, freeze_pages_min * limits_.page_size);
 }
 
 void DeltaBudget::set_active(ShardId shard, std::size_t bytes, std::size_t dirty_pages) noexcept {
@@ -97,10 +98,12 @@ bool DeltaBudget::small_freeze_due(ShardId shard, std::size_t dirty_pages) const
          usage_[shard.value].active.load(unordered) >= limits_.freeze_bytes / small_divisor;
 }
 
-bool DeltaBudget::exceeded() const noexcept {
+bool DeltaBudget::is_reached_by(std::size_t more_sevenths) const noexcept {
   if (sum(&Usage::frozen) == 0) return false;
-  return total() >= limits_.total_bytes || largest(&Usage::dirty) >= dirty_pages_max_now_.load(unordered) ||
-         exceeds_share(total(), 2);
+  const std::size_t added = sum(&Usage::active) / 7 * more_sevenths;
+  const std::size_t pages = largest(&Usage::dirty) * (7 + more_sevenths) / 7;
+  return total() + added >= limits_.total_bytes || pages >= dirty_pages_max_now_.load(unordered) ||
+         exceeds_share(total(), 2, added);
 }
 
 /// An entry is merged again each time its table grows fourfold, so eight times what was added keeps up with

@@ -77,7 +77,7 @@ struct RoutedShards : test::BareShards {
   static SessionVerbs take_verbs(Shard& shard) {
     SessionVerbs verbs;
     for (Pending& pending = shard.runner.intake.pending; !pending.empty();) {
-      const auto request = pointer_as<SessionRequest>(pending.take_first());
+      const auto request = pointer_as<SessionRequest>(pending.take_next());
       CHECK(request->session == session);
       verbs.push_back(request->verb);
     }

@@ -1,4 +1,4 @@
-#include "shard/intake.hpp"
+#include "shard/intake/pending.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <vector>
@@ -16,14 +16,14 @@ TEST_CASE("pending requests keep their order and byte count when some are remove
   CHECK(pending.bytes().value() == 21);
   pending.remove(*requests[2]);
   pending.remove(*requests[0]);
-  CHECK(&pending.first() == requests[1].get());
-  CHECK(pending.take_first() == requests[1]);
-  CHECK(pending.take_first() == requests[3]);
+  CHECK(pending.next(true) == requests[1].get());
+  CHECK(pending.take_next() == requests[1]);
+  CHECK(pending.take_next() == requests[3]);
   pending.push(requests[0], 10);
   pending.remove(*requests[5]);
-  CHECK(pending.take_first() == requests[4]);
+  CHECK(pending.take_next() == requests[4]);
   CHECK(pending.bytes().value() == 10);
-  CHECK(pending.take_first() == requests[0]);
+  CHECK(pending.take_next() == requests[0]);
   CHECK(pending.empty());
   CHECK(pending.bytes().value() == 0);
 }

@@ -39,6 +39,9 @@ inline constexpr std::uint16_t entry_version_zones = 7;
 inline constexpr std::uint16_t entry_version_live_shards = 7;
 /// From this version on, a queue can be spread after its creation.
 inline constexpr std::uint16_t entry_version_spreading = 7;
+/// From this version on, a session's settlement can take several entries too (S44). The leader asks for it
+/// when a queue has many leases.
+inline constexpr std::uint16_t entry_version_paced_settles = 7;
 
 /// The entry versions that the peers of a cluster can read. The leader writes no version that a peer cannot
 /// read.

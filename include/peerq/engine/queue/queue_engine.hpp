@@ -183,12 +183,14 @@ void QueueEngine<T>::apply(LogIndex index, const EntryView& entry, Effects& effe
   state_.dead_letters.release_held_back();
 #endif
   sweeper_.sweep();
-  state_.entry.followers_left = limits::followers_per_entry;
+  state_.entry.followers_left =
+      state_.entry.paces_settles() ? limits::followers_per_paced_entry : limits::followers_per_entry;
   for (const Command& command : entry.commands) {
     Reply& reply = effects.replies.emplace_back();
     const detail::Admission admission = sessions_.admit(command, reply);
-    if (admission != detail::Admission::answered) dispatch(command, reply);
-    if (admission == detail::Admission::run_and_store) sessions_.store(command, reply);
+    if (admission == detail::Admission::answered) continue;
+    dispatch(command, reply);
+    if (admission != detail::Admission::run) sessions_.store(command, reply, admission);
   }
   reclaimer_.run_slice();
   write_back();

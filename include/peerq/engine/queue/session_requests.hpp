@@ -26,9 +26,10 @@ namespace detail {
 
 /// What the engine does with a command.
 enum class Admission : std::uint8_t {
-  run,            ///< run it
-  run_and_store,  ///< run it, then pass the reply to `SessionRequests::store`
-  answered,       ///< do not run it; the reply is complete
+  run,              ///< run it
+  run_and_store,    ///< run it, then pass the reply to `SessionRequests::store`
+  run_and_replace,  ///< the same for the rest of a settlement that an earlier entry has begun
+  answered,         ///< do not run it; the reply is complete
 };
 
 /// Makes the commands of a session idempotent, and ends the session's leases when it closes or expires.
@@ -53,12 +54,15 @@ class SessionRequests {
     if (verdict == Sessions<T>::Verdict::run) return Admission::run_and_store;
     if (verdict == Sessions<T>::Verdict::repeated) {
       if (PEERQ_PLANTED(session_replay_applied_twice)) return Admission::run;
+      if (stored.detail == unfinished) return resume(command, stored, reply);
       replay(stored, reply);
     }
     return Admission::answered;
   }
 
-  void store(const Command& command, const Reply& reply) {
+  void store(const Command& command, const Reply& reply, Admission admission) {
+    if (admission == Admission::run_and_replace)
+      return table_.replace(command.origin, to_stored(command, reply));
     if (is_final(command, reply)) table_.end(command.origin, to_stored(command, reply));
   }
 
@@ -114,6 +118,19 @@ class SessionRequests {
   LeaseTime next_due() const { return table_.next_timer(); }
 
  private:
+  /// The `detail` of a stored reply whose settlement still has `count` more items to do (S44).
+  static constexpr std::string_view unfinished = "unfinished";
+
+  /// A repeat that lacks the rest of the batch, such as a tick, is told that this is deferred.
+  static Admission resume(const Command& command, StoredReply& stored, Reply& reply) {
+    reply.items = std::move(stored.items);
+    const std::size_t all = reply.items.size() + std::min<std::uint64_t>(stored.count, limits::batch_max);
+    const auto* settle = std::get_if<Settle>(&command.body);
+    if (settle != nullptr && settle->items.size() == all) return Admission::run_and_replace;
+    reply.items.resize(all, {.deferred = true});
+    return Admission::answered;
+  }
+
   /// Returns false for a request that changed nothing and will be retried under the same number: an empty
   /// receive, or a send that is blocked on a full queue.
   bool is_final(const Command& command, const Reply& reply) const {
@@ -138,6 +155,10 @@ class SessionRequests {
     out.detail = reply.detail;
     out.count = reply.count;
     out.items = reply.items;
+    if (!out.items.empty() && out.items.back().deferred) {
+      out.detail = unfinished;
+      out.count = std::erase_if(out.items, [](const ItemReply& item) { return item.deferred; });
+    }
     const auto* receive = std::get_if<Receive>(&command.body);
     out.erased = receive != nullptr && receive->erase && !reply.grants.empty();
     if (!out.erased) {

@@ -63,6 +63,13 @@ class Sessions {
     tables_->template update<SessionRow>({origin.session}, *row);
   }
 
+  /// Replaces the reply that `begin` has found.
+  void replace(const Origin& origin, const StoredReply& stored) {
+    SessionReplyRow kept;
+    encode_row(stored, kept.reply);
+    tables_->template update<SessionReplyRow>({origin.session, origin.sequence}, kept);
+  }
+
   /// Opens the session for `principal`, or keeps it alive if it is open.
   /// **Errors** invalid_argument, limit_exceeded, permission_denied.
   Error open(const OpenSession& command, PrincipalId principal, LeaseTime now) {

@@ -31,8 +31,9 @@ class Settler {
         dead_letters_(state.dead_letters),
         lifecycle_(state.lifecycle) {}
 
-  /// `whole` forbids deferring items to a later entry. A session needs that, because it stores the reply.
-  void settle(const Settle& command, bool whole, Reply& reply) {
+  /// In a session, only the end of the batch is deferred to a later entry, and `reply` already has the items
+  /// of earlier entries.
+  void settle(const Settle& command, bool in_session, Reply& reply) {
     if (command.items.empty())
       return fail(reply, errc::invalid_argument, "a batch needs at least one receipt");
     if (command.items.size() > limits::batch_max)
@@ -40,8 +41,10 @@ class Settler {
     QueueContext* queue = queues_.use(command.queue, reply);
     if (queue == nullptr) return;
     reply.items.reserve(command.items.size());
-    for (const SettleItem& item : command.items) {
-      const bool deferred = !whole && is_deferred(*queue, command.verb, item);
+    const bool may_defer = !in_session || entry_.paces_settles();
+    bool deferred = false;
+    for (const SettleItem& item : command.items.subspan(reply.items.size())) {
+      deferred = (deferred && in_session) || (may_defer && is_deferred(*queue, command.verb, item));
       reply.items.push_back(deferred ? ItemReply{.deferred = true} : settle_one(*queue, command.verb, item));
     }
   }

@@ -45,6 +45,8 @@ struct EntryContext {
     bytes = nullptr;
   }
 
+  bool paces_settles() const noexcept { return header.version >= entry_version_paced_settles; }
+
   WallTime wall() const noexcept { return header.stamps.wall; }
 
   /// The time for leases, rates and sessions, which jumps of the wall clock do not affect (S1).

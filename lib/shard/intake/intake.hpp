@@ -2,15 +2,17 @@
 // The admitted requests of a shard, on their way into its next entry.
 
 #include <algorithm>
+#include <chrono>
 #include <cstdint>
-#include <deque>
 #include <map>
 #include <memory>
 #include <string>
 #include <utility>
 
-#include "call/gauge.hpp"
 #include "call/request.hpp"
+#include "shard/intake/commit_delay.hpp"
+#include "shard/intake/pending.hpp"
+#include "shard/intake/queue_loads.hpp"
 #include "shard/replica.hpp"
 
 namespace peerq::node {
@@ -57,78 +59,50 @@ class AttemptsInFlight {
   std::size_t sweep_at_ = sweep_at_least;
 };
 
-/// The requests that wait to become part of an entry, in order of arrival. A removed request leaves an empty
-/// slot, so that a cancellation takes constant time.
+/// Shares the shard among its queues. The sends of a *heavy* queue (`QueueLoads`) wait in its backlog while
+/// the next commit is full or a checkpoint is behind, and everything else passes them.
 /// **Thread** the strand.
-class Pending {
+class Intake {
  public:
-  /// `bytes` is its approximate size in an entry.
-  void push(std::shared_ptr<Request> request, std::size_t bytes) {
-    request->move_to(Stage::pending);
-    request->pending_bytes = bytes;
-    request->pending_position = passed_ + slots_.size();
-    bytes_ += bytes;
-    slots_.push_back(std::move(request));
-  }
-
-  /// The oldest; there must be one.
-  const Request& first() const { return *slots_.front(); }
-  std::shared_ptr<Request> take_first() { return take(passed_); }
-  void remove(const Request& request) {
-    PEERQ_ASSERT(request.pending_position - passed_ < slots_.size());
-    const auto taken = take(request.pending_position);
-    PEERQ_ASSERT(taken.get() == &request);
-  }
-  void clear() {
-    passed_ += slots_.size();
-    slots_.clear();
-    bytes_.set(0);
-  }
-
-  bool empty() const noexcept { return slots_.empty(); }
-  const Gauge& bytes() const noexcept { return bytes_; }
-  /// The number of slots, including empty ones.
-  std::size_t size() const noexcept { return slots_.size(); }
-  /// Every slot; null where a request was removed.
-  auto begin() const noexcept { return slots_.begin(); }
-  auto end() const noexcept { return slots_.end(); }
-
- private:
-  /// Keeps the first slot occupied.
-  std::shared_ptr<Request> take(std::uint64_t position) {
-    auto out = std::move(slots_[position - passed_]);
-    bytes_ -= out->pending_bytes;
-    for (; !slots_.empty() && slots_.front() == nullptr; ++passed_) slots_.pop_front();
-    return out;
-  }
-
-  std::deque<std::shared_ptr<Request>> slots_;
-  /// How many slots were removed at the front.
-  std::uint64_t passed_ = 0;
-  Gauge bytes_;
-};
-
-/// **Thread** the strand.
-struct Intake {
-  Intake(const Replica& replica, Results& results) : replica_(replica), results_(results) {}
+  Intake(const Replica& replica, const ShardServices& services) noexcept
+      : replica_(replica), context_(services.context), writer_(services.writer) {}
 
   /// `bytes` is the request's approximate size in an entry. It is handed back if the shard is not served
   /// here.
-  void push(RequestPointer request, std::size_t bytes = command_bytes) {
-    if (request->scope == Scope::internal) request->shard = replica_.id;
-    if (!replica_.serves) return results_.hand_back(Results::Next::forward, request);
-    attempts.add(request);
-    pending.push(std::move(request), bytes);
-  }
+  void push(RequestPointer request, std::size_t bytes = command_bytes);
+  /// The request that may be proposed next, or null.
+  const Request* next() { return pending.next(!pending.has_prompt() && admits_backlogs()); }
+  /// Takes what `next` has returned.
+  RequestPointer take_next();
+  /// An entry of a durable shard was applied `latency` after it was built, and has answered so many requests.
+  void note_applied(std::chrono::nanoseconds latency, std::size_t answered) noexcept;
+  /// Whether a heavy queue is being held back for a light one. The disk should then be busy only briefly.
+  bool wants_small_checkpoints() const;
 
   Pending pending;
   AttemptsInFlight attempts;
+  CommitDelay delay;
   /// No entry is built before the next step, so that other shards and new requests get a turn.
   bool yields = false;
 
  private:
+  bool goes_to_backlog(const Request& request, std::size_t bytes);
+  bool is_contended() const;
+  bool awaits_checkpoint() const;
+  bool admits_backlogs();
+
   const Replica& replica_;
-  Results& results_;
+  Context& context_;
+  const LogWriter& writer_;
+  QueueLoads loads_;
+  /// The light queue that had the last request, and until when that counts.
+  QueueId neighbour_;
+  SteadyTime neighbour_until_;
+  /// Until when the last request from a backlog counts.
+  SteadyTime backlog_until_;
+  /// What the backlogs have added since the commit with this number began.
+  std::uint64_t commit_ = 0;
+  std::size_t backlog_bytes_ = 0;
 };
 
 }  // namespace peerq::node

@@ -1,0 +1,49 @@
+#include "shard/intake/commit_delay.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace peerq::node {
+
+void CommitDelay::note_latency(std::chrono::nanoseconds latency, bool is_loaded) noexcept {
+  if (commit_time_.count() == 0) commit_time_ = latency;
+  if (latency < commit_time_) {
+    commit_time_ -= (commit_time_ - latency) / 4;
+  } else if (!is_loaded) {
+    commit_time_ += std::min(latency - commit_time_, commit_time_) / 32;
+  }
+}
+
+void CommitDelay::note_arrival(SteadyTime now) noexcept {
+  if (expected_ == 0) return;
+  --expected_;
+  next_by_ = now + commit_time_ * 3 / 4;
+}
+
+/// The first caller gets longer, because the entry is applied and answered in its time.
+void CommitDelay::end_step(SteadyTime now) noexcept {
+  const std::size_t answered = std::exchange(answered_, 0);
+  if (answered == 0) return;
+  if (pause_left_ > 0) return void(--pause_left_);
+  awaited_ = expected_ = (now < until() ? expected_ : 0) + answered;
+  next_by_ = now + commit_time_ * 3 / 2;
+  if (!is_holding_) all_by_ = now + std::min(commit_time_ * 3, delay_max);
+}
+
+bool CommitDelay::holds(SteadyTime now) noexcept {
+  end_step(now);
+  if (expected_ != 0 && now < until()) return is_holding_ = true;
+  if (std::exchange(is_holding_, false)) {
+    const bool was_worth_it = expected_ <= awaited_ / 4;
+    pause_ = was_worth_it ? pause_ / 2 : std::min(2 * pause_ + 1, pause_max);
+    pause_left_ = was_worth_it ? 0 : pause_;
+  }
+  return false;
+}
+
+void CommitDelay::note_proposed() noexcept {
+  answered_ = expected_ = 0;
+  is_holding_ = false;
+}
+
+}  // namespace peerq::node

@@ -1,0 +1,86 @@
+#include "shard/intake/intake.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+namespace peerq::node {
+namespace {
+
+/// Up to this size, all pending requests fit into the next commit and keep their order.
+constexpr std::size_t quiet_bytes_max = std::size_t{32} << 10;
+/// How long a light queue counts as in use after its last request.
+constexpr auto neighbour_time = std::chrono::seconds(1);
+/// What the backlogs may add to a commit. Beside a light queue it is the smaller amount, or that much for
+/// each `fast_commit_time` of a slower disk, which needs larger commits to use its bandwidth.
+constexpr std::size_t commit_bytes_max = std::size_t{2} << 20;
+constexpr std::size_t shared_commit_bytes = std::size_t{128} << 10;
+constexpr auto fast_commit_time = std::chrono::microseconds(500);
+
+bool is_continued(const Request& request) {
+  const auto* settle = request.as<SettleRequest>();
+  return settle != nullptr && settle->is_continued;
+}
+
+}  // namespace
+
+void Intake::push(RequestPointer request, std::size_t bytes) {
+  if (request->scope == Scope::internal) request->shard = replica_.id;
+  if (!replica_.serves) return context_.results.hand_back(Results::Next::forward, request);
+  attempts.add(request);
+  goes_to_backlog(*request, bytes) ? pending.push_backlog(std::move(request), bytes)
+                                   : pending.push(std::move(request), bytes);
+}
+
+bool Intake::goes_to_backlog(const Request& request, std::size_t bytes) {
+  if (replica_.persistence == Persistence::memory || request.scope != Scope::queue) return false;
+  if (is_continued(request)) return true;
+  const auto* send = request.as<SendRequest>();
+  const bool is_heavy =
+      send != nullptr ? loads_.add(send->queue, send->stored_size()) : loads_.is_heavy(request.queue);
+  if (!is_heavy && request.queue != QueueId()) {
+    neighbour_ = request.queue;
+    neighbour_until_ = context_.now + neighbour_time;
+  }
+  if (send == nullptr) return false;
+  if (pending.has_backlog(send->queue)) return true;
+  return is_heavy &&
+         (pending.has_backlogs() || pending.bytes().value() + bytes > quiet_bytes_max || awaits_checkpoint());
+}
+
+void Intake::note_applied(std::chrono::nanoseconds latency, std::size_t answered) noexcept {
+  delay.note_latency(latency, context_.now < backlog_until_);
+  delay.note_answered(answered);
+}
+
+bool Intake::is_contended() const { return context_.now < neighbour_until_ && !loads_.is_heavy(neighbour_); }
+
+bool Intake::wants_small_checkpoints() const { return is_contended() && context_.now < backlog_until_; }
+
+bool Intake::awaits_checkpoint() const {
+  if (context_.life.is_closing()) return false;
+  return replica_.machine->nearly_over_budget() || (wants_small_checkpoints() && replica_.reclaim_yields());
+}
+
+bool Intake::admits_backlogs() {
+  if (!pending.has_backlogs() || awaits_checkpoint()) return false;
+  if (replica_.persistence != Persistence::durable) return true;
+  if (const std::uint64_t commit = writer_.commits_begun(); commit != std::exchange(commit_, commit))
+    backlog_bytes_ = 0;
+  const auto slowness =
+      static_cast<std::size_t>(std::max<std::int64_t>(delay.commit_time() / fast_commit_time, 1));
+  return backlog_bytes_ <
+         (is_contended() ? std::min(slowness * shared_commit_bytes, commit_bytes_max) : commit_bytes_max);
+}
+
+RequestPointer Intake::take_next() {
+  const bool is_from_backlog = !pending.has_prompt();
+  RequestPointer request = pending.take_next();
+  if (!is_from_backlog) return request;
+  // The rest of a settlement is as much work as its entry allows.
+  backlog_bytes_ += is_continued(*request) ? commit_bytes_max : request->pending_bytes;
+  backlog_until_ = context_.now + neighbour_time;
+  return request;
+}
+
+}  // namespace peerq::node

@@ -1,0 +1,116 @@
+#include "shard/intake/pending.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace peerq::node {
+
+void Pending::SmallSet::add(std::uint64_t value) {
+  if (value != 0 && !contains(value)) values_.push_back(value);
+}
+
+bool Pending::SmallSet::contains(std::uint64_t value) const {
+  return value != 0 && (values_.size() > size_max || std::ranges::find(values_, value) != values_.end());
+}
+
+/// A caller's delete must not overtake the send of its result, or a crash would lose both messages. A session
+/// forgets old numbers, and only a client limits how far its own run ahead (S18).
+bool Pending::must_follow(const Request& request, QueueId queue, const Backlog& backlog) {
+  if (!request.in_order && backlog.sessions.contains(request.origin.session.value)) return true;
+  if (request.kind == Kind::send || request.kind == Kind::receive) return false;
+  if (backlog.callers.contains(request.caller)) return true;
+  if (const auto* session = request.as<SessionRequest>())
+    return session->verb == SessionRequest::Verb::close && backlog.sessions.contains(session->session.value);
+  if (const auto* transact = request.as<TransactRequest>())
+    return std::ranges::count(transact->parts, queue, &TransactRequest::Part::queue) != 0;
+  return request.kind == Kind::command && (request.queue == queue || request.queue == QueueId());
+}
+
+void Pending::hurry_backlogs_before(const Request& request, QueueId except) {
+  for (auto at = backlogs_.begin(); at != backlogs_.end();) {
+    const auto& [queue, backlog] = *at;
+    if (queue == except || !must_follow(request, queue, backlog)) {
+      ++at;
+      continue;
+    }
+    prompt_.insert(prompt_.end(), backlog.line.begin(), backlog.line.end());
+    at = backlogs_.erase(at);
+  }
+}
+
+void Pending::push(RequestPointer request, std::size_t bytes) {
+  PEERQ_ASSERT(request->kind != Kind::send || !has_backlog(request->queue));  // S61
+  hurry_backlogs_before(*request, QueueId());
+  prompt_.push_back(add(std::move(request), bytes));
+}
+
+void Pending::push_backlog(RequestPointer request, std::size_t bytes) {
+  // Only a session's own numbers order two backlogs, so most sends need not visit the others.
+  if (request->origin.session != SessionId() && !request->in_order)
+    hurry_backlogs_before(*request, request->queue);
+  Backlog& backlog = backlogs_[request->queue];
+  if (!request->holds_caller) backlog.callers.add(request->caller);
+  backlog.sessions.add(request->origin.session.value);
+  backlog.line.push_back(add(std::move(request), bytes));
+}
+
+std::uint64_t Pending::add(RequestPointer request, std::size_t bytes) {
+  const std::uint64_t position = passed_ + slots_.size();
+  request->move_to(Stage::pending);
+  request->pending_bytes = bytes;
+  request->pending_position = position;
+  bytes_ += bytes;
+  slots_.push_back(std::move(request));
+  return position;
+}
+
+Pending::Backlogs::const_iterator Pending::next_backlog() const {
+  const auto later = backlogs_.upper_bound(last_turn_);
+  return later != backlogs_.end() ? later : backlogs_.begin();
+}
+
+const Request* Pending::next(bool with_backlogs) const {
+  if (has_prompt()) return slots_[prompt_.front() - passed_].get();
+  if (!with_backlogs || !has_backlogs()) return nullptr;
+  return slots_[next_backlog()->second.line.front() - passed_].get();
+}
+
+RequestPointer Pending::take_next() {
+  if (has_prompt()) return take(prompt_.front());
+  const auto backlog = next_backlog();
+  last_turn_ = backlog->first;
+  return take(backlog->second.line.front());
+}
+
+void Pending::remove(const Request& request) {
+  PEERQ_ASSERT(request.pending_position - passed_ < slots_.size());
+  const auto taken = take(request.pending_position);
+  PEERQ_ASSERT(taken.get() == &request);
+}
+
+RequestPointer Pending::take(std::uint64_t position) {
+  auto out = std::move(slots_[position - passed_]);
+  bytes_ -= out->pending_bytes;
+  for (; !slots_.empty() && slots_.front() == nullptr; ++passed_) slots_.pop_front();
+  skip_removed(prompt_);
+  if (const auto backlog = backlogs_.find(out->queue); backlog != backlogs_.end()) {
+    skip_removed(backlog->second.line);
+    if (backlog->second.line.empty()) backlogs_.erase(backlog);
+  }
+  return out;
+}
+
+void Pending::skip_removed(Line& line) const {
+  while (!line.empty() && (line.front() < passed_ || slots_[line.front() - passed_] == nullptr))
+    line.pop_front();
+}
+
+void Pending::clear() {
+  passed_ += slots_.size();
+  slots_.clear();
+  prompt_.clear();
+  backlogs_.clear();
+  bytes_.set(0);
+}
+
+}  // namespace peerq::node

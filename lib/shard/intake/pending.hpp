@@ -1,0 +1,88 @@
+#pragma once
+// The requests that wait to become part of an entry, and the order in which they do.
+//
+// Most are *prompt*, and keep their order of arrival. The rest of a queue's load waits in that queue's
+// *backlog*. Prompt requests go first, and the backlogs take turns. A request that must not overtake a
+// backlog makes all of it prompt.
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <vector>
+
+#include "call/gauge.hpp"
+#include "call/request.hpp"
+
+namespace peerq::node {
+
+/// A removed request leaves an empty slot, so that a cancellation takes constant time.
+/// **Thread** the strand.
+class Pending {
+ public:
+  /// Adds a prompt request. `bytes` is its approximate size in an entry.
+  void push(RequestPointer request, std::size_t bytes);
+  /// Adds a request to the backlog of its queue.
+  void push_backlog(RequestPointer request, std::size_t bytes);
+
+  /// The request that is proposed next, or null.
+  const Request* next(bool with_backlogs) const;
+  /// Takes what `next` returns with backlogs; there must be one.
+  RequestPointer take_next();
+  void remove(const Request& request);
+  void clear();
+
+  bool empty() const noexcept { return slots_.empty(); }
+  bool has_prompt() const noexcept { return !prompt_.empty(); }
+  bool has_backlogs() const noexcept { return !backlogs_.empty(); }
+  bool has_backlog(QueueId queue) const { return backlogs_.contains(queue); }
+  const Gauge& bytes() const noexcept { return bytes_; }
+  /// The number of slots, including empty ones.
+  std::size_t size() const noexcept { return slots_.size(); }
+  /// Every slot, in order of arrival; null where a request was removed.
+  auto begin() const noexcept { return slots_.begin(); }
+  auto end() const noexcept { return slots_.end(); }
+
+ private:
+  /// Positions of slots. The first is occupied.
+  using Line = std::deque<std::uint64_t>;
+
+  /// A few values; with more, it contains all.
+  class SmallSet {
+   public:
+    void add(std::uint64_t value);
+    bool contains(std::uint64_t value) const;
+
+   private:
+    static constexpr std::size_t size_max = 32;
+    std::vector<std::uint64_t> values_;
+  };
+
+  struct Backlog {
+    Line line;
+    /// Of all its requests since it was last empty.
+    SmallSet callers;
+    SmallSet sessions;
+  };
+  using Backlogs = std::map<QueueId, Backlog>;
+
+  static bool must_follow(const Request& request, QueueId queue, const Backlog& backlog);
+  void hurry_backlogs_before(const Request& request, QueueId except);
+  std::uint64_t add(RequestPointer request, std::size_t bytes);
+  RequestPointer take(std::uint64_t position);
+  void skip_removed(Line& line) const;
+  Backlogs::const_iterator next_backlog() const;
+
+  /// The first one is occupied.
+  std::deque<RequestPointer> slots_;
+  /// How many slots were removed at the front.
+  std::uint64_t passed_ = 0;
+  Line prompt_;
+  /// None is empty.
+  Backlogs backlogs_;
+  /// The queue whose backlog had the last turn.
+  QueueId last_turn_;
+  Gauge bytes_;
+};
+
+}  // namespace peerq::node
