@@ -214,6 +214,14 @@ Health StoreHost::check_health() {
   return health;
 }
 
+bool StoreHost::has_spare_capacity() const noexcept {
+  constexpr std::uint64_t state_bytes_max = std::uint64_t{32} << 20;
+  const StorageMonitor& storage = parts_->shared.storage;
+  const std::uint64_t unapplied = parts_->shard(data_shard).runner.replica.log.bytes().value();
+  return storage.accepts_sends() && storage.unwritten_bytes.value() + unapplied < limits::entry_size_aim &&
+         storage.state_bytes() < std::min(state_bytes_max, storage.send_room() / 16);
+}
+
 bool StoreHost::serves_queues() const noexcept {
   return parts_->shard(data_shard).sequencer.is_active_leader();
 }

@@ -40,6 +40,8 @@ class StoreHost : public std::enable_shared_from_this<StoreHost> {
   port::Store& store() const noexcept;
   /// Whether this peer of a cluster is the active leader of the store's replicated shards.
   bool serves_queues() const noexcept;
+  /// Whether the store has little to write, and holds little compared with the space that is left.
+  bool has_spare_capacity() const noexcept;
   /// Never blocks. If the disk is full, the store also looks for space in the background.
   Health check_health();
 

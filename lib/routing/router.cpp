@@ -11,6 +11,7 @@
 #include "routing/parts/assignment.hpp"
 #include "routing/parts/generation_gate.hpp"
 #include "routing/parts/part_receiver.hpp"
+#include "routing/parts/sticky_parts.hpp"
 #include "routing/shard_monitor.hpp"
 
 namespace peerq::routing {
@@ -140,6 +141,7 @@ Router::Router(std::shared_ptr<node::LocalNode> node, Forwarding forwarding)
       generation_gate_(std::make_unique<GenerationGate>(*this)),
       receiver_(std::make_unique<PartReceiver>(*this)),
       monitor_(std::make_unique<ShardMonitor>(*this)),
+      sticky_parts_(std::make_unique<StickyParts>(*this)),
       forwarding_(std::move(forwarding)) {
   if (forwarding_->known != nullptr) node_->root()->set_forwarder(root_);
 }

@@ -22,6 +22,7 @@ class CatalogGates;
 class GenerationGate;
 class PartReceiver;
 class ShardMonitor;
+class StickyParts;
 
 using node::make_part;
 using Requests = std::vector<RequestPointer>;
@@ -78,6 +79,7 @@ class Router : public std::enable_shared_from_this<Router> {
   std::vector<std::shared_ptr<ShardRoute>> spread_routes() const;
   GenerationGate& generation_gate() const noexcept { return *generation_gate_; }
   ShardMonitor& monitor() const noexcept { return *monitor_; }
+  StickyParts& sticky_parts() const noexcept { return *sticky_parts_; }
 
   /// Whether the catalog has had a spread shard or a setting for them, as of the last `note_catalog_changed`.
   bool has_shards() const noexcept { return has_shards_; }
@@ -109,6 +111,7 @@ class Router : public std::enable_shared_from_this<Router> {
   const std::unique_ptr<GenerationGate> generation_gate_;
   const std::unique_ptr<PartReceiver> receiver_;
   const std::unique_ptr<ShardMonitor> monitor_;
+  const std::unique_ptr<StickyParts> sticky_parts_;
   std::function<void()> request_update_;
   std::atomic<bool> has_shards_{false};
   /// See `CatalogView::has_part_blocks`.

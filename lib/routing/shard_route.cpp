@@ -164,6 +164,11 @@ std::optional<port::Server> ShardRoute::leader() const {
   return known_->find(leader);
 }
 
+bool ShardRoute::leads_with_spare_capacity() const {
+  const std::lock_guard lock(mutex_);
+  return is_running_ && (leads_here_ || client_ == nullptr) && replica_->has_spare_capacity();
+}
+
 bool ShardRoute::finds_no_leader() const {
   PEERQ_ASSERT(client_ != nullptr);
   if (client_->finds_no_leader()) return true;

@@ -75,6 +75,8 @@ class ShardRoute final : public node::Forwarder {
 
   /// As `node::Service::leader_of`. Without a local replica it is the preferred leader.
   std::optional<port::Server> leader() const;
+  /// Whether the local replica serves the shard, and `node::StoreHost::has_spare_capacity`.
+  bool leads_with_spare_capacity() const;
   /// Whether forwarded calls get no answers, or there is no connection for them.
   bool is_stalled() const { return client_ != nullptr && client_->is_stalled(); }
   /// For a spread shard: whether calls are waiting for a leader that this peer does not find.

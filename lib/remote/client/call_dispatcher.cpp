@@ -271,6 +271,8 @@ std::vector<std::shared_ptr<node::SettleRequest>> CallDispatcher::on_answer(Pend
     enqueue(call);
     return releases;
   } else {
+    if (answer.parts_to_avoid != 0 && answer.error == errc::ok)
+      avoidance_.take_suggestion(call.request->queue, answer.parts_to_avoid, clock_.steady());
     take_answer(*call.request, std::move(answer), time);
     done.push_back(std::move(call.request));
   }

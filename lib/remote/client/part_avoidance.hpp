@@ -1,10 +1,12 @@
 #pragma once
-// Steers a client's messages without a key away from the unavailable parts of a spread queue (S85).
+// Steers a client's messages without a key away from the unavailable parts of a spread queue (S85), and to
+// the part on which the server gathers them (S84).
 //
 // The part of such a send must be the same for all its attempts, at any server, or a retry would be stored
 // twice. It is therefore a function of the call: its session, its number and its `avoided_parts`. Only the
 // client knows whether an attempt may have been applied, so only it changes them. A server suggests a change
-// by refusing a send that has `in_order`, before any shard has seen it.
+// by refusing a send that has `in_order`, before any shard has seen it. With a successful answer, it
+// suggests one for the next small sends.
 
 #include <algorithm>
 #include <chrono>
@@ -22,12 +24,22 @@ class PartAvoidance {
 
   /// For a send that has just been numbered: the parts that the server has last named for its queue.
   std::uint64_t parts_for(const node::SendRequest& send, SteadyTime now) {
-    std::erase_if(recent_, [now](const auto& one) { return one.second.until <= now; });
     const auto found = recent_.find(send.queue);
+    if (found == recent_.end()) return 0;
+    const Avoided& avoided = found->second;
     const auto has_key = [](const engine::SendItem& item) {
       return !item.group_id.empty() || !item.deduplication_id.empty();
     };
-    return found == recent_.end() || std::ranges::any_of(send.items, has_key) ? 0 : found->second.parts;
+    if (std::ranges::any_of(send.items, has_key)) return 0;
+    const bool is_small = send.items.size() <= node::undivided_batch_max;
+    return is_small && avoided.others.until > now ? avoided.others.parts
+           : avoided.unavailable.until > now      ? avoided.unavailable.parts
+                                                  : 0;
+  }
+
+  /// For the successful answer to a send.
+  void take_suggestion(QueueId queue, std::uint64_t parts, SteadyTime now) {
+    entry_of(queue, now).others = {parts, now + memory};
   }
 
   /// If the answer is such a refusal, prepares the call to be resent and returns true. It then follows calls
@@ -36,7 +48,7 @@ class PartAvoidance {
     node::Request& send = *call.request;
     const std::uint64_t parts = answer.parts_to_avoid;
     if (parts == 0 || !send.in_order || call.cancel_code != errc::ok) return false;
-    recent_[send.queue] = {parts, now + memory};
+    entry_of(send.queue, now) = {.unavailable = {parts, now + memory}};
     if (!call.sent_before) send.avoided_parts = parts;
     send.in_order = call.sent = false;
     return true;
@@ -46,12 +58,28 @@ class PartAvoidance {
   /// After this time the parts are tried again, at the cost of a refusal if they are still unavailable.
   static constexpr std::chrono::seconds memory{2};
 
-  struct Avoided {
+  struct Named {
     std::uint64_t parts = 0;
-    SteadyTime until;
+    SteadyTime until = {};
+  };
+  struct Avoided {
+    Named unavailable = {};
+    /// All parts but the suggested one.
+    Named others = {};
   };
 
+  Avoided& entry_of(QueueId queue, SteadyTime now) {
+    if (now >= sweep_at_) {
+      std::erase_if(recent_, [now](const auto& one) {
+        return std::max(one.second.unavailable.until, one.second.others.until) <= now;
+      });
+      sweep_at_ = now + memory;
+    }
+    return recent_[queue];
+  }
+
   std::map<QueueId, Avoided> recent_;
+  SteadyTime sweep_at_;
 };
 
 }  // namespace peerq::remote

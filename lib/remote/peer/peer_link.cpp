@@ -6,6 +6,7 @@
 #include <utility>
 #include <variant>
 
+#include "remote/forwarding.hpp"
 #include "remote/frame_limits.hpp"
 
 namespace peerq::remote {
@@ -168,7 +169,8 @@ void PeerLink::dial(SteadyTime now) {
   backlog_from_.reset();
   silent_at_ = now + timeout + peer_silence_max;
   DialHandler::Config handler{.link = ++link_id_,
-                              .hello = {.cluster = config_.authenticator->rules().cluster},
+                              .hello = {.features = port::Hello().features | feature_avoided_parts,
+                                        .cluster = config_.authenticator->rules().cluster},
                               .identification = make_peer_identification(config_.authenticator, to_.id),
                               .clock = config_.clock,
                               .frame_bytes_max = welcome_bytes_max};
@@ -191,7 +193,8 @@ void PeerLink::note_activity(std::uint64_t id) {
   if (id == link_id_) silent_at_ = config_.clock->steady() + peer_silence_max;
 }
 
-Error PeerLink::on_greeting(std::uint64_t id, const port::Greeting&) {
+Error PeerLink::on_greeting(std::uint64_t id, const port::Greeting& greeting) {
+  features_ = greeting.features;
   note_activity(id);
   return {};
 }

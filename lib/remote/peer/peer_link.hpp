@@ -50,6 +50,8 @@ class PeerLink final : public DialListener, public std::enable_shared_from_this<
   void send(std::vector<port::PeerEnvelope>&& words) const;
   /// Returns nothing if there is no connection.
   std::optional<std::size_t> unsent_bytes() const;
+  /// As of the peer's last greeting.
+  bool has(std::uint64_t feature) const noexcept { return (features_.load() & feature) != 0; }
 
   /// Dials, pings, or gives up a silent connection, whichever is due. Returns the time of the next call.
   SteadyTime poll();
@@ -92,6 +94,7 @@ class PeerLink final : public DialListener, public std::enable_shared_from_this<
   SteadyTime silent_at_;
   /// The approximate size of the largest frame so far, which raises the limit for the backlog.
   mutable std::atomic<std::size_t> largest_frame_{0};
+  std::atomic<std::uint64_t> features_{0};
   /// Bytes given to connections in total.
   mutable std::atomic<std::uint64_t> queued_bytes_{0};
   /// How many of them had been sent at the last ping, if there was a backlog then.

@@ -34,6 +34,8 @@ class PeerLinks final : public port::PeerNetwork, public std::enable_shared_from
   void expect(const std::vector<std::string>& addresses) override;
   void send(PeerId peer, std::vector<port::PeerEnvelope>&& messages) override;
   std::optional<std::size_t> unsent_bytes(PeerId peer) const override;
+  /// Whether every other peer has offered the feature when it was last connected.
+  bool all_have(std::uint64_t feature) const;
   /// Ends all connections. Must not be called from a transport's thread.
   void close();
 

@@ -446,8 +446,10 @@ port::Answer answer_of(Request& request, std::uint64_t number, const CallContext
   answer.stamped_at = request.stamped_at;
   answer.stamped_lease = request.stamped_lease;
   answer.is_shard_down = request.is_shard_down && (request.kind == Kind::command || query != nullptr);
-  if (const auto* send = request.as<node::SendRequest>(); send != nullptr && answer.error == errc::no_quorum)
-    answer.parts_to_avoid = send->parts_to_avoid;
+  if (const auto* send = request.as<node::SendRequest>()) {
+    if (answer.error == errc::no_quorum) answer.parts_to_avoid = send->parts_to_avoid;
+    if (answer.error == errc::ok) answer.parts_to_avoid = send->parts_to_pass;
+  }
   if (query != nullptr && answer.error == errc::ok) answer.missing_shards = query->missing_shards;
   encode_result(request, answer);
   if (answer.error.code != errc::ok) return answer;

@@ -9,8 +9,7 @@
 namespace peerq::routing {
 namespace {
 
-/// Each part that a batch reaches costs a commit, so a batch uses one more only for this many messages.
-constexpr std::size_t undivided_batch_max = 16;
+using node::undivided_batch_max;
 
 std::size_t count_of(engine::PartSet parts) noexcept {
   return static_cast<std::size_t>(std::popcount(parts));

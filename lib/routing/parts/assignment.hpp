@@ -38,6 +38,8 @@ class Assignment {
   Assignment(Router& router, const node::Request& call, const engine::QueueConfig& queue,
              std::span<const engine::SendItem> items, bool is_atomic);
 
+  /// Outside a session: messages without a key pass over these parts too.
+  void pass_over(engine::PartSet parts) noexcept { avoided_ |= parts; }
   /// Chooses the parts for all generations up to this one.
   void choose(std::size_t generation);
   /// For the messages that have reached `parent`: chooses among its successors in that generation.

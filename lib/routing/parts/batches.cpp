@@ -15,6 +15,7 @@
 #include "peerq/engine/commands/partition.hpp"
 #include "routing/parts/assignment.hpp"
 #include "routing/parts/generation_gate.hpp"
+#include "routing/parts/sticky_parts.hpp"
 #include "routing/shard_monitor.hpp"
 
 namespace peerq::routing {
@@ -31,6 +32,16 @@ engine::PartSet parts_to_avoid(Router& router, const SendRequest& send, const en
                                std::size_t generation, engine::PartSet chosen) {
   const engine::PartSet suspects = send.is_steerable ? router.monitor().suspect_parts(queue) : 0;
   return (suspects & chosen) != 0 && (active_parts(queue, generation) & ~suspects) != 0 ? suspects : 0;
+}
+
+/// The part of a numbered send depends on the call alone, so its client is told where to send the next ones.
+void steer(Router& router, SendRequest& send, const engine::QueueConfig& queue, std::size_t generation,
+           Assignment& assignment) {
+  const bool has_session = send.origin.session != SessionId();
+  if (has_session && !send.is_steerable) return;
+  const engine::PartSet others = router.sticky_parts().others(queue, generation, send);
+  if (!has_session) return assignment.pass_over(others);
+  if (others != send.avoided_parts) send.parts_to_pass = others;
 }
 
 /// A duplicate in another group would go to another part, and not be found.
@@ -273,6 +284,7 @@ void route_send(Router& router, RequestPointer request, const SpreadQueue& queue
   if (Error error = check_deduplication(*queue, generation, send); error != errc::ok)
     return router.end(request, std::move(error));
   Assignment assignment(router, send, *queue, send.items, send.atomic);
+  if (send.is_unordered && !is_superseded) steer(router, send, *queue, generation, assignment);
   assignment.choose(generation);
   if (const engine::PartSet avoided =
           send.is_unordered ? parts_to_avoid(router, send, *queue, generation, assignment.all()) : 0) {

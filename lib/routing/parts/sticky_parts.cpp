@@ -1,0 +1,56 @@
+#include "routing/parts/sticky_parts.hpp"
+
+#include "peerq/engine/commands/partition.hpp"
+#include "routing/parts/assignment.hpp"
+#include "routing/shard_monitor.hpp"
+
+namespace peerq::routing {
+namespace {
+
+/// Turns of deleted queues are not removed one by one.
+constexpr std::size_t sticky_queues_max = 16'384;
+
+/// Each part has only a share of these limits, so the sends must be divided evenly at all times.
+bool has_divided_limits(const QueueOptions& options) {
+  return options.max_messages || options.max_bytes || options.max_in_flight != 0 ||
+         options.rate.per_second_thousandths != 0;
+}
+
+}  // namespace
+
+engine::PartSet StickyParts::others(const engine::QueueConfig& queue, std::size_t generation,
+                                    const node::SendRequest& send) {
+  if (send.items.size() > node::undivided_batch_max || has_divided_limits(queue.options)) return 0;
+  const engine::PartSet active = active_parts(queue, generation);
+  const engine::PartSet usable = active & ~router_.monitor().suspect_parts(queue);
+  if (usable == 0) return 0;
+  const std::lock_guard lock(mutex_);
+  if (turns_.size() >= sticky_queues_max) turns_.clear();
+  const auto [at, is_new] = turns_.try_emplace(queue.id);
+  Turn& turn = at->second;
+  if (is_new)
+    turn.rotation = engine::mix(router_.node().self().value + router_.next_turn()) % queue.shards.size();
+  if (turn.bytes_left == 0 || (turn.part && (usable & engine::part_bit(*turn.part)) == 0))
+    begin_turn(turn, queue, usable);
+  turn.bytes_left -= std::min(turn.bytes_left, send.stored_size());
+  return turn.part ? active & ~engine::part_bit(*turn.part) : 0;
+}
+
+void StickyParts::begin_turn(Turn& turn, const engine::QueueConfig& queue, engine::PartSet usable) {
+  turn.bytes_left = turn_bytes;
+  if (all_peers_steer_ && !all_peers_steer_()) return turn.part.reset();
+  const std::size_t parts = queue.shards.size();
+  const std::size_t first = turn.part.value_or(turn.rotation);
+  for (std::size_t i = 0; i < parts; ++i) {
+    turn.part = (first + i) % parts;
+    if ((usable & engine::part_bit(*turn.part)) == 0) continue;
+    const auto route = router_.find_route(queue.shards[*turn.part]);
+    if (route != nullptr && route->leads_with_spare_capacity()) return;
+  }
+  do {
+    turn.rotation = (turn.rotation + 1) % parts;
+  } while ((usable & engine::part_bit(turn.rotation)) == 0);
+  turn.part = turn.rotation;
+}
+
+}  // namespace peerq::routing
