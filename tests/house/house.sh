@@ -387,34 +387,36 @@ test_servers() {
   expect 1 '^--port 1$' build/servers/bin/nats-server --port 1
 }
 
-# result CASE UNIT VALUE FLOOR_VALUE RATIO VERSION: a line of the peers suite's JSON.
+# result SUITE CASE VALUE RATIO VERSION: a line of a benchmark's JSON.
 result() {
-  printf '{"suite":"peers","case":"%s","unit":"%s","value":%s,"floor_value":%s,"ratio":%s,' "$1" "$2" $3 $4 $5
-  printf '"floor_version":"%s"}\n' "$6"
+  printf '{"suite":"%s","case":"%s","value":%s,"ratio":%s,"floor_version":"%s"}\n' "$@"
 }
 
 test_headline() {
   {
-    result tcp/sends/redis messages/s 123456 30900 3.999 '7<8'
-    result embedded/latency/sqlite 'us (p50)' 400.4 200 0.5 3.40
-    result 100B/fifo/bytes-written bytes/message 1500 3000 2 ''
+    result peers embedded/lifecycle/sqlite 123456 3.999 '3<4'
+    result peers 100B/fifo/bytes-written 1500 2 ''
+    for case in sqlite/senders-1 sqlite/senders-8 sqlite/consumer redis/senders-8 redis/consumer \
+      rabbitmq/senders-8 rabbitmq/consumer; do
+      result everyday "plain/$case" 400.4 0.5 3.40
+    done
   } >run.json
   put docs/page.md 'before\n<!-- headline: begin -->\nstale\n<!-- headline: end -->\nafter\n'
   headline="python3 -B $tools/headline.py --readme docs/page.md --chart chart.svg"
   expect 1 '^status 0$' status_of $headline run.json
   expect 2 '^(before|stale|after)$' cat docs/page.md
-  expect 4 '^\|' cat docs/page.md
-  expect 1 '^\| Embedded: .* \| 400 µs \| SQLite 3.40 \| 200 µs \| 0.50× \|$' sed -n 5p docs/page.md
-  expect 1 '^\| Over TCP: .* \| 123,000/s \| Redis 7<8 \| 30,900/s \| 3.99× \|$' sed -n 6p docs/page.md
+  expect 10 '^\|' cat docs/page.md
+  expect 1 '^\| Embedded: .* \| 400/s \| SQLite 3.40 \| 0.50× \|$' sed -n 5p docs/page.md
+  expect 1 '^\| Embedded: pipelined .* \| 123,000/s \| SQLite 3<4 \| 3.99× \|$' sed -n 8p docs/page.md
   expect 1 '^!\[.*\]\(\.\./chart.svg\)$' cat docs/page.md
   expect 1 '^status 0$' status_of python3 -c 'import xml.dom.minidom as x; x.parse("chart.svg")'
-  expect 2 'width="(310.0" .*"faster"|38.8" .*"slower")' cat chart.svg
+  expect 8 'width="(310.0" .*"faster"|38.8" .*"slower")' cat chart.svg
   cp docs/page.md first
   $headline run.json
   cmp -s first docs/page.md || fail "a second run changed the page"
 
   : >empty.json
-  expect 1 'no comparison' $headline empty.json
+  expect 1 'lack the case' $headline empty.json
   put broken.json '{"suite":'
   expect 1 'is not JSON' $headline broken.json
   cmp -s first docs/page.md || fail "a failed run changed the page"

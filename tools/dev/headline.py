@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Makes the README's performance table and chart from the JSON of `./run bench peers --json FILE`."""
+"""Makes the README's performance table and chart from the JSON of `./run bench everyday` and `peers`."""
 
 import argparse
 import json
@@ -13,20 +13,17 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 BEGIN, END = "<!-- headline: begin -->", "<!-- headline: end -->"
 
-# The parts of a case's name, deployment/workload/other, in the order of the table.
-DEPLOYMENTS = {"embedded": "Embedded", "tcp": "Over TCP", "cluster": "Three peers"}
-WORKLOADS = {
-    "latency": "one send at a time",
-    "sends": "sends, 256 in flight",
-    "lifecycle": "send, receive and delete",
-}
-OTHERS = {
-    "disk": "Write and fdatasync",
-    "sqlite": "SQLite {}",
-    "redis": "Redis {}",
-    "rabbitmq": "RabbitMQ {}",
-    "nats": "NATS {} (no sync)",
-}
+# The rows of the table: suite, case, deployment, workload, and the other system.
+ROWS = [
+    ("everyday", "plain/sqlite/senders-1", "Embedded", "blocking sends, 1 thread", "SQLite"),
+    ("everyday", "plain/sqlite/senders-8", "Embedded", "blocking sends, 8 threads", "SQLite"),
+    ("everyday", "plain/sqlite/consumer", "Embedded", "a Consumer with default options", "SQLite"),
+    ("peers", "embedded/lifecycle/sqlite", "Embedded", "pipelined send, receive and delete", "SQLite"),
+    ("everyday", "plain/redis/senders-8", "Over TCP", "blocking sends, 8 threads", "Redis"),
+    ("everyday", "plain/redis/consumer", "Over TCP", "a Consumer with default options", "Redis"),
+    ("everyday", "plain/rabbitmq/senders-8", "Three peers", "blocking sends, 8 threads", "RabbitMQ"),
+    ("everyday", "plain/rabbitmq/consumer", "Three peers", "a Consumer with default options", "RabbitMQ"),
+]
 
 # The chart brings its own background, so it stays readable on a page whose theme differs from the browser's.
 STYLE = """
@@ -41,7 +38,7 @@ svg { font: 14px system-ui, "Segoe UI", Helvetica, Arial, sans-serif; }
 TITLE = "Speed of peerq relative to other durable queues"
 SUBTITLE = "Messages of 1 KiB. Longer is better; the vertical line is equal speed."
 WIDTH, MARGIN, ROW_HEIGHT = 800, 20, 26
-OTHER_X, BAR_X, BAR_WIDTH = 220, 410, 310
+OTHER_X, BAR_X, BAR_WIDTH = 280, 410, 310
 
 
 @dataclass
@@ -50,13 +47,12 @@ class Comparison:
     workload: str
     other: str
     value: str
-    other_value: str
     ratio: float
 
 
-def format_value(value: float, unit: str) -> str:
-    """Three significant digits, with the unit."""
-    return f"{float(f'{value:.3g}'):,.0f}" + (" µs" if unit.startswith("us") else "/s")
+def format_rate(value: float) -> str:
+    """Three significant digits."""
+    return f"{float(f'{value:.3g}'):,.0f}/s"
 
 
 def format_ratio(ratio: float) -> str:
@@ -64,29 +60,24 @@ def format_ratio(ratio: float) -> str:
     return f"{math.floor(ratio * 100 + 1e-6) / 100:.2f}×"
 
 
-def read_comparisons(path: Path) -> list[Comparison]:
-    """Returns the cases that compare peerq with another system. Of a repeated case, the last one counts."""
-    rows = [json.loads(line) for line in path.read_text(encoding="utf-8").splitlines() if line.strip()]
-    cases = {row["case"]: row for row in rows if row["suite"] == "peers"}
-    comparisons = [
-        Comparison(deployment_label, workload_label, other_label.format(row.get("floor_version", "")),
-                   format_value(row["value"], row["unit"]), format_value(row["floor_value"], row["unit"]),
-                   row["ratio"])
-        for deployment, deployment_label in DEPLOYMENTS.items()
-        for workload, workload_label in WORKLOADS.items()
-        for other, other_label in OTHERS.items()
-        if (row := cases.get(f"{deployment}/{workload}/{other}"))
-    ]
-    if not comparisons:
-        raise ValueError(f"{path} has no comparison of the peers suite")
+def read_comparisons(paths: list[Path]) -> list[Comparison]:
+    """Returns the rows of the table. Of a repeated case, the last one counts."""
+    lines = [line for path in paths for line in path.read_text(encoding="utf-8").splitlines() if line.strip()]
+    cases = {(row["suite"], row["case"]): row for row in map(json.loads, lines)}
+    comparisons = []
+    for suite, case, deployment, workload, other in ROWS:
+        row = cases.get((suite, case))
+        if row is None:
+            raise ValueError(f"the results lack the case {case} of the suite {suite}")
+        comparisons.append(Comparison(deployment, workload, f"{other} {row['floor_version']}",
+                                      format_rate(row["value"]), row["ratio"]))
     return comparisons
 
 
 def make_table(comparisons: list[Comparison]) -> str:
-    lines = ["| case | peerq | compared with | its result | peerq's speed |",
-             "| --- | ---: | --- | ---: | ---: |"]
+    lines = ["| case | peerq | compared with | peerq's speed |", "| --- | ---: | --- | ---: |"]
     for row in comparisons:
-        lines.append(f"| {row.deployment}: {row.workload} | {row.value} | {row.other} | {row.other_value} "
+        lines.append(f"| {row.deployment}: {row.workload} | {row.value} | {row.other} "
                      f"| {format_ratio(row.ratio)} |")
     return "\n".join(lines)
 
@@ -133,7 +124,7 @@ def replace_between_markers(page: str, text: str) -> str:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("json", type=Path, help="the results of one run")
+    parser.add_argument("json", type=Path, nargs="+", help="the results of both suites")
     parser.add_argument("--readme", type=Path, default=ROOT / "README.md", help="the page to update")
     parser.add_argument("--chart", type=Path, default=ROOT / "benchmarks/peers.svg", help="the file to write")
     arguments = parser.parse_args()
@@ -145,9 +136,9 @@ def main() -> None:
         arguments.chart.write_text(make_chart(comparisons), encoding="utf-8")
         arguments.readme.write_text(page, encoding="utf-8")
     except KeyError as error:
-        sys.exit(f"headline: a line of {arguments.json} has no field {error}")
+        sys.exit(f"headline: a line of the results has no field {error}")
     except json.JSONDecodeError as error:
-        sys.exit(f"headline: a line of {arguments.json} is not JSON: {error.msg}")
+        sys.exit(f"headline: a line of the results is not JSON: {error.msg}")
     except (OSError, ValueError) as error:
         sys.exit(f"headline: {error}")
 
