@@ -60,6 +60,7 @@ bool Batcher::propose() {
     commands_.push_back({origin_of(*request), is_tick ? engine::Tick{} : request->command()});
   }
   if (commands_.empty()) {
+    building_bytes.set(0);
     if (!ticker_.wants_tick) return false;
     commands_.push_back({{}, engine::Tick{}});
     entry.requests.push_back(nullptr);

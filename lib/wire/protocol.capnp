@@ -526,7 +526,7 @@ struct PartsAnswer {
   backup @12 :Backup;
   # The call has failed because a shard has no majority.
   shardDown @13 :Bool;
-  # The send was refused, and is to be resent with these `avoidedParts`.
+  # The `avoidedParts` with which to resend a refused send, or otherwise to make the next small sends.
   partsToAvoid @14 :UInt64;
   # The shards that a partial answer lacks.
   missingShards @15 :List(UInt32);

@@ -144,7 +144,7 @@ struct Answer {
   /// When each of `configs` was created. Only queries of the catalog set it, and older servers never do.
   std::vector<WallTime> created = {};
   bool is_shard_down = false;        ///< the call has failed because a spread shard has no majority
-  std::uint64_t parts_to_avoid = 0;  ///< for a refused send: the `avoided_parts` to resend it with
+  std::uint64_t parts_to_avoid = 0;  ///< the `avoided_parts` for a refused send, or for the next sends
   std::vector<std::uint32_t> missing_shards = {};  ///< the shards that a partial answer lacks
   /// Of those among `configs` that were spread after their creation; with `shards`, of all that are being
   /// spread.

@@ -68,8 +68,9 @@ class StateMachine {
   /// Whether new entries must wait: the deltas are at their budget while a checkpoint of any shard is in
   /// progress.
   virtual bool over_budget() const noexcept = 0;
-  /// The same, a little earlier. The rest of the budget is kept for queues that have not caused the load.
-  virtual bool nearly_over_budget() const noexcept { return over_budget(); }
+  /// The same a little earlier, once the entries in flight are applied. The rest of the budget is kept for
+  /// queues that have not caused the load.
+  virtual bool nearly_over_budget(std::size_t /*unapplied_bytes*/) const noexcept { return over_budget(); }
   /// Marks the machine as unused, so that its deltas no longer count against the shared budget.
   virtual void stop() noexcept = 0;
   /// Whether the delta is large enough for a small checkpoint, which occupies the disk for less time. Rows

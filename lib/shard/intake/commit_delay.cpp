@@ -15,6 +15,7 @@ void CommitDelay::note_latency(std::chrono::nanoseconds latency, bool is_loaded)
 }
 
 void CommitDelay::note_arrival(SteadyTime now) noexcept {
+  if (latecomers_) ++*latecomers_;
   if (expected_ == 0) return;
   --expected_;
   next_by_ = now + commit_time_ * 3 / 4;
@@ -24,6 +25,7 @@ void CommitDelay::note_arrival(SteadyTime now) noexcept {
 void CommitDelay::end_step(SteadyTime now) noexcept {
   const std::size_t answered = std::exchange(answered_, 0);
   if (answered == 0) return;
+  if (const auto late = std::exchange(latecomers_, std::nullopt)) judge(*late <= answered / 5);
   if (pause_left_ > 0) return void(--pause_left_);
   awaited_ = expected_ = (now < until() ? expected_ : 0) + answered;
   next_by_ = now + commit_time_ * 3 / 2;
@@ -33,12 +35,14 @@ void CommitDelay::end_step(SteadyTime now) noexcept {
 bool CommitDelay::holds(SteadyTime now) noexcept {
   end_step(now);
   if (expected_ != 0 && now < until()) return is_holding_ = true;
-  if (std::exchange(is_holding_, false)) {
-    const bool was_worth_it = expected_ <= awaited_ / 4;
-    pause_ = was_worth_it ? pause_ / 2 : std::min(2 * pause_ + 1, pause_max);
-    pause_left_ = was_worth_it ? 0 : pause_;
-  }
+  if (!std::exchange(is_holding_, false)) return false;
+  expected_ <= awaited_ / 4 ? void(latecomers_ = 0) : judge(false);
   return false;
+}
+
+void CommitDelay::judge(bool was_worth_it) noexcept {
+  pause_ = was_worth_it ? pause_ / 2 : std::min(2 * pause_ + 1, pause_max);
+  pause_left_ = was_worth_it ? 0 : pause_;
 }
 
 void CommitDelay::note_proposed() noexcept {

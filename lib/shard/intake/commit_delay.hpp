@@ -3,12 +3,14 @@
 //
 // Callers that wait for each answer would otherwise form two groups that take turns, each of which waits for
 // the other's commit. So a shard waits until as many requests have arrived as it has answered, for as long as
-// they follow each other faster than commits could. If too many stay away, it does not wait before the next
-// entries, whose number doubles with each such failure.
+// they follow each other faster than commits could. The wait has failed if too many stay away, or if more
+// keep arriving during the commit, which shows that they do not wait for answers. The shard then does not
+// wait before the next entries, whose number doubles with each failure.
 
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
+#include <optional>
 
 #include "peerq/base/time.hpp"
 
@@ -19,7 +21,7 @@ class CommitDelay {
  public:
   /// The wait also ends after three commit times.
   static constexpr std::chrono::nanoseconds delay_max = std::chrono::milliseconds(1);
-  static constexpr std::size_t pause_max = 63;
+  static constexpr std::size_t pause_max = 255;
 
   /// An entry was applied `latency` after it was built. Under load, a long one says nothing about the disk.
   void note_latency(std::chrono::nanoseconds latency, bool is_loaded) noexcept;
@@ -39,6 +41,7 @@ class CommitDelay {
   std::chrono::nanoseconds commit_time() const noexcept { return commit_time_; }
 
  private:
+  void judge(bool was_worth_it) noexcept;
   SteadyTime until() const noexcept { return std::min(next_by_, all_by_); }
 
   std::chrono::nanoseconds commit_time_{0};
@@ -51,6 +54,8 @@ class CommitDelay {
   SteadyTime next_by_;
   SteadyTime all_by_;
   bool is_holding_ = false;
+  /// After a wait for which enough callers came: how many others have arrived since.
+  std::optional<std::size_t> latecomers_;
   /// For how many entries it did not wait after the last failure, and does not wait now.
   std::size_t pause_ = 0;
   std::size_t pause_left_ = 0;

@@ -59,7 +59,8 @@ bool Intake::wants_small_checkpoints() const { return is_contended() && context_
 
 bool Intake::awaits_checkpoint() const {
   if (context_.life.is_closing()) return false;
-  return replica_.machine->nearly_over_budget() || (wants_small_checkpoints() && replica_.reclaim_yields());
+  return replica_.machine->nearly_over_budget(replica_.log.bytes().value()) ||
+         (wants_small_checkpoints() && replica_.reclaim_yields());
 }
 
 bool Intake::admits_backlogs() {

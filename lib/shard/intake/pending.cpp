@@ -5,22 +5,27 @@
 
 namespace peerq::node {
 
-void Pending::SmallSet::add(std::uint64_t value) {
-  if (value != 0 && !contains(value)) values_.push_back(value);
+void Pending::Sources::add(std::uint64_t source, const Line& line) {
+  if (source == 0) return;
+  if (last_positions_.size() > 2 * line.size())
+    std::erase_if(last_positions_, [&line](const auto& one) { return one.second < line.front(); });
+  last_positions_[source] = line.back();
 }
 
-bool Pending::SmallSet::contains(std::uint64_t value) const {
-  return value != 0 && (values_.size() > size_max || std::ranges::find(values_, value) != values_.end());
+bool Pending::Sources::contains(std::uint64_t source, const Line& line) const {
+  const auto found = last_positions_.find(source);
+  return found != last_positions_.end() && found->second >= line.front();
 }
 
 /// A caller's delete must not overtake the send of its result, or a crash would lose both messages. A session
 /// forgets old numbers, and only a client limits how far its own run ahead (S18).
 bool Pending::must_follow(const Request& request, QueueId queue, const Backlog& backlog) {
-  if (!request.in_order && backlog.sessions.contains(request.origin.session.value)) return true;
+  if (!request.in_order && backlog.sessions.contains(request.origin.session.value, backlog.line)) return true;
   if (request.kind == Kind::send || request.kind == Kind::receive) return false;
-  if (backlog.callers.contains(request.caller)) return true;
+  if (backlog.callers.contains(request.caller, backlog.line)) return true;
   if (const auto* session = request.as<SessionRequest>())
-    return session->verb == SessionRequest::Verb::close && backlog.sessions.contains(session->session.value);
+    return session->verb == SessionRequest::Verb::close &&
+           backlog.sessions.contains(session->session.value, backlog.line);
   if (const auto* transact = request.as<TransactRequest>())
     return std::ranges::count(transact->parts, queue, &TransactRequest::Part::queue) != 0;
   return request.kind == Kind::command && (request.queue == queue || request.queue == QueueId());
@@ -49,9 +54,10 @@ void Pending::push_backlog(RequestPointer request, std::size_t bytes) {
   if (request->origin.session != SessionId() && !request->in_order)
     hurry_backlogs_before(*request, request->queue);
   Backlog& backlog = backlogs_[request->queue];
-  if (!request->holds_caller) backlog.callers.add(request->caller);
-  backlog.sessions.add(request->origin.session.value);
+  const Request& added = *request;
   backlog.line.push_back(add(std::move(request), bytes));
+  if (!added.holds_caller) backlog.callers.add(added.caller, backlog.line);
+  backlog.sessions.add(added.origin.session.value, backlog.line);
 }
 
 std::uint64_t Pending::add(RequestPointer request, std::size_t bytes) {

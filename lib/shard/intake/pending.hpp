@@ -9,7 +9,7 @@
 #include <cstdint>
 #include <deque>
 #include <map>
-#include <vector>
+#include <unordered_map>
 
 #include "call/gauge.hpp"
 #include "call/request.hpp"
@@ -47,22 +47,21 @@ class Pending {
   /// Positions of slots. The first is occupied.
   using Line = std::deque<std::uint64_t>;
 
-  /// A few values; with more, it contains all.
-  class SmallSet {
+  /// The callers or sessions of a line's requests, each with its last position.
+  class Sources {
    public:
-    void add(std::uint64_t value);
-    bool contains(std::uint64_t value) const;
+    /// For the request at the end of `line`; 0 is no source.
+    void add(std::uint64_t source, const Line& line);
+    bool contains(std::uint64_t source, const Line& line) const;
 
    private:
-    static constexpr std::size_t size_max = 32;
-    std::vector<std::uint64_t> values_;
+    std::unordered_map<std::uint64_t, std::uint64_t> last_positions_;
   };
 
   struct Backlog {
     Line line;
-    /// Of all its requests since it was last empty.
-    SmallSet callers;
-    SmallSet sessions;
+    Sources callers;
+    Sources sessions;
   };
   using Backlogs = std::map<QueueId, Backlog>;
 

@@ -57,7 +57,9 @@ class Machine : public Port {
 
   bool checkpoint_due() const noexcept override { return !is_poisoned() && state_.checkpoint_due(); }
   bool over_budget() const noexcept override { return !is_poisoned() && state_.over_budget(); }
-  bool nearly_over_budget() const noexcept override { return !is_poisoned() && state_.nearly_over_budget(); }
+  bool nearly_over_budget(std::size_t unapplied_bytes) const noexcept override {
+    return !is_poisoned() && state_.nearly_over_budget(unapplied_bytes);
+  }
   void stop() noexcept override { state_.stop(); }
   bool small_checkpoint_due() const noexcept override {
     return !is_poisoned() && state_.small_checkpoint_due();

@@ -37,7 +37,7 @@ class MemoryShard {
   }
   bool checkpoint_due() const noexcept { return false; }
   bool over_budget() const noexcept { return false; }
-  bool nearly_over_budget() const noexcept { return false; }
+  bool nearly_over_budget(std::size_t /*incoming*/) const noexcept { return false; }
   bool small_checkpoint_due() const noexcept { return false; }
   void stop() noexcept {}
   bool freeze(LogIndex) noexcept { return false; }

@@ -46,7 +46,7 @@ class ShardDelta {
   // These implement the checkpoint and snapshot methods of port::StateMachine.
   bool checkpoint_due() const noexcept;
   bool over_budget() const noexcept { return budget_->exceeded(); }
-  bool nearly_over_budget() const noexcept { return budget_->nearly_exceeded(); }
+  bool nearly_over_budget(std::size_t incoming) const noexcept { return budget_->nearly_exceeded(incoming); }
   bool small_checkpoint_due() const noexcept { return budget_->small_freeze_due(shard_, dirty_pages_); }
   void stop() noexcept;
   bool freeze(LogIndex durable);

@@ -98,12 +98,18 @@ bool DeltaBudget::small_freeze_due(ShardId shard, std::size_t dirty_pages) const
          usage_[shard.value].active.load(unordered) >= limits_.freeze_bytes / small_divisor;
 }
 
-bool DeltaBudget::is_reached_by(std::size_t more_sevenths) const noexcept {
+bool DeltaBudget::nearly_exceeded(std::size_t incoming) const noexcept {
   if (sum(&Usage::frozen) == 0) return false;
-  const std::size_t added = sum(&Usage::active) / 7 * more_sevenths;
-  const std::size_t pages = largest(&Usage::dirty) * (7 + more_sevenths) / 7;
-  return total() + added >= limits_.total_bytes || pages >= dirty_pages_max_now_.load(unordered) ||
-         exceeds_share(total(), 2, added);
+  const std::size_t pages = incoming / limits_.page_size;
+  return is_exceeded_with(incoming + (sum(&Usage::active) + incoming) / 7,
+                          pages + (largest(&Usage::dirty) + pages) / 7);
+}
+
+bool DeltaBudget::is_exceeded_with(std::size_t bytes, std::size_t pages) const noexcept {
+  if (sum(&Usage::frozen) == 0) return false;
+  return total() + bytes >= limits_.total_bytes ||
+         largest(&Usage::dirty) + pages >= dirty_pages_max_now_.load(unordered) ||
+         exceeds_share(total(), 2, bytes);
 }
 
 /// An entry is merged again each time its table grows fourfold, so eight times what was added keeps up with

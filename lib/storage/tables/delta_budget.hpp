@@ -77,9 +77,9 @@ class DeltaBudget {
   /// Like `freeze_due`, for a small checkpoint that takes tens of milliseconds to write.
   bool small_freeze_due(ShardId shard, std::size_t dirty_pages) const noexcept;
   /// Whether entries must wait: a delta is frozen, and either `total_bytes` or `dirty_pages_max` is reached.
-  bool exceeded() const noexcept { return is_reached_by(0); }
-  /// Whether it would be with active deltas that are larger by a seventh.
-  bool nearly_exceeded() const noexcept { return is_reached_by(1); }
+  bool exceeded() const noexcept { return is_exceeded_with(0, 0); }
+  /// Whether it would be with `incoming` bytes, and with active deltas that are larger by a seventh.
+  bool nearly_exceeded(std::size_t incoming) const noexcept;
   /// How much merging follows a checkpoint that added `run_bytes` to the sorted runs. Queries the disk space.
   MergeLimits merge_limits(std::uint64_t run_bytes);
   /// Active and frozen bytes of all shards.
@@ -110,7 +110,7 @@ class DeltaBudget {
   /// that.
   /// `added` counts in both.
   bool exceeds_share(std::size_t own, std::size_t factor, std::size_t added = 0) const noexcept;
-  bool is_reached_by(std::size_t more_sevenths) const noexcept;
+  bool is_exceeded_with(std::size_t bytes, std::size_t pages) const noexcept;
 
   std::array<Usage, durable_shards> usage_;
   DeltaLimits limits_;

@@ -71,8 +71,8 @@ struct ItemReply {
   bool deduplicated = false;
   /// Delete with a result: no requester is waiting for it any more (S77).
   bool requester_gone = false;
-  /// Settle in a FIFO queue, outside a session: the entry's budget was used up and the item had no effect.
-  /// The caller must submit it again in the next entry (S44).
+  /// Settle in a FIFO queue: the entry's budget was used up and the item had no effect. The caller must
+  /// submit it again in the next entry; in a session, with the whole batch (S44).
   bool deferred = false;
 };
 
