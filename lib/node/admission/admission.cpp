@@ -179,7 +179,7 @@ void show_source_queues(const CatalogView& catalog, engine::MessagePage& page) {
 }  // namespace
 
 void Admission::admit(const RequestPointer& request) {
-  shard_.intake.delay.note_arrival(context_.now);
+  shard_.intake.delay.note_arrival(context_.now, request->kind == Kind::send);
   if (shard_.stop_if_damaged()) return context_.results.finish(request, shard_.replica.stopped);
   if (auto result = dispatch(request)) shard_.finish_read(request, std::move(*result));
 }

@@ -14,8 +14,8 @@ void CommitDelay::note_latency(std::chrono::nanoseconds latency, bool is_loaded)
   }
 }
 
-void CommitDelay::note_arrival(SteadyTime now) noexcept {
-  if (latecomers_) ++*latecomers_;
+void CommitDelay::note_arrival(SteadyTime now, bool is_send) noexcept {
+  if (is_send && latecomers_) ++*latecomers_;
   if (expected_ == 0) return;
   --expected_;
   next_by_ = now + commit_time_ * 3 / 4;

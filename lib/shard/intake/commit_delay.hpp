@@ -3,7 +3,7 @@
 //
 // Callers that wait for each answer would otherwise form two groups that take turns, each of which waits for
 // the other's commit. So a shard waits until as many requests have arrived as it has answered, for as long as
-// they follow each other faster than commits could. The wait has failed if too many stay away, or if more
+// they follow each other faster than commits could. The wait has failed if too many stay away, or if sends
 // keep arriving during the commit, which shows that they do not wait for answers. The shard then does not
 // wait before the next entries, whose number doubles with each failure.
 
@@ -26,7 +26,7 @@ class CommitDelay {
   /// An entry was applied `latency` after it was built. Under load, a long one says nothing about the disk.
   void note_latency(std::chrono::nanoseconds latency, bool is_loaded) noexcept;
   void note_answered(std::size_t requests) noexcept { answered_ += requests; }
-  void note_arrival(SteadyTime now) noexcept;
+  void note_arrival(SteadyTime now, bool is_send = false) noexcept;
   /// Whether an entry that could be built now should wait.
   bool holds(SteadyTime now) noexcept;
   /// An entry was built, even if `holds` was not asked.
@@ -54,7 +54,7 @@ class CommitDelay {
   SteadyTime next_by_;
   SteadyTime all_by_;
   bool is_holding_ = false;
-  /// After a wait for which enough callers came: how many others have arrived since.
+  /// After a wait for which enough callers came: how many sends have arrived since.
   std::optional<std::size_t> latecomers_;
   /// For how many entries it did not wait after the last failure, and does not wait now.
   std::size_t pause_ = 0;
