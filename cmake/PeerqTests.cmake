@@ -22,6 +22,8 @@ function(peerq_test_support)
   peerq_unity(peerq_test_support ${sources})
   if(PEERQ_SANITIZE MATCHES "thread") # it runs none of the models and few of the simulations
     target_compile_options(peerq_test_support PRIVATE -O0)
+  else()
+    target_compile_options(peerq_test_support PRIVATE $<$<CONFIG:Release>:-O1>) # a fifth less to compile
   endif()
   target_include_directories(peerq_test_support PUBLIC
     "${PROJECT_SOURCE_DIR}/lib" "${PROJECT_SOURCE_DIR}/tests" "${PROJECT_SOURCE_DIR}")
