@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
 #include <chrono>
 #include <cstdint>
 #include <memory>
@@ -20,9 +21,6 @@ using namespace std::chrono_literals;
 constexpr QueueId paced_queue{1};
 
 struct PacerRig {
-  SteadyTime now() const { return simulation.clock()->steady(); }
-  void advance(std::chrono::nanoseconds time) const { simulation.clock()->advance_to(now() + time); }
-
   /// Finishes sends, which are numbered from 0 in `call_number`.
   void finish(std::size_t sends, std::size_t messages = 1, QueueId queue = paced_queue) {
     for (std::size_t i = 0; i < sends; ++i) {
@@ -36,137 +34,113 @@ struct PacerRig {
   /// Returns how many requests the step completes.
   std::size_t step() {
     const std::size_t before = done.size();
-    pacer.end_step(now(), finished, done);
+    pacer.end_step(now, finished, done);
     return done.size() - before;
   }
-  /// A delivery, and the next receive after `pause`.
-  std::size_t deliver(std::uint64_t messages, std::uint64_t backlog = SendPacer::backlog_min,
-                      std::chrono::nanoseconds pause = 0ms) {
-    pacer.note_delivery(paced_queue, messages, backlog);
-    const std::size_t completed = step();
-    advance(pause);
-    pacer.note_receive(paced_queue, now());
-    return completed;
+  std::size_t deliver(std::uint64_t messages, std::uint64_t backlog = SendPacer::backlog_min) {
+    pacer.note_delivery(paced_queue, now, messages, backlog);
+    return step();
   }
-  /// Starts the pacing with batches of 100, and leaves 225 of 300 sends waiting.
+  /// Delivers 1,000 messages, and leaves 225 sends waiting.
   void hold() {
+    deliver(900);
+    finish(675);
+    REQUIRE(step() == 675);
     deliver(100);
     finish(300);
     REQUIRE(step() == 75);
+    done.clear();
   }
 
-  testkit::Simulation simulation;
-  SendPacer pacer{*simulation.clock()};
+  SteadyTime now = SteadyTime() + 1s;
+  SendPacer pacer;
   Done finished;
   Done done;
   std::uint64_t next_number = 0;
 };
 
-TEST_CASE("pacer: each delivery lets sends complete in order, for three quarters of its messages") {
+TEST_CASE("pacer: deliveries of any size let sends complete in order, for three quarters of their messages") {
   PacerRig rig;
   rig.hold();
   CHECK(rig.step() == 0);
   CHECK(rig.deliver(100) == 75);
   rig.finish(10);
-  CHECK(rig.deliver(100) == 75);
-  CHECK(rig.deliver(100, SendPacer::backlog_min - 1) == 85);
+  for (const std::size_t completed : {0U, 1U, 1U, 1U}) CHECK(rig.deliver(1) == completed);
+  CHECK(rig.deliver(1, SendPacer::backlog_min - 1) == 157);
   CHECK(std::ranges::is_sorted(rig.done, {}, &Request::call_number));
   CHECK(rig.pacer.next_deadline() == SteadyTime::never());
 }
 
-TEST_CASE("pacer: sends complete when a remote consumer returns, or when it has been absent too long") {
+TEST_CASE("pacer: sends complete when a remote consumer returns") {
   PacerRig rig;
   rig.hold();
-  rig.pacer.note_delivery(paced_queue, 100, SendPacer::backlog_min, true);
+  rig.pacer.note_delivery(paced_queue, rig.now, 100, SendPacer::backlog_min, true);
   CHECK(rig.step() == 0);
-  rig.advance(SendPacer::remote_patience - 1ns);
+  rig.pacer.note_receive(paced_queue);
+  CHECK(rig.step() == 75);
+  rig.pacer.note_receive(paced_queue);
   CHECK(rig.step() == 0);
-  SECTION("the consumer returns") {
-    rig.pacer.note_receive(paced_queue, rig.now());
-    CHECK(rig.step() == 75);
-  }
-  SECTION("the consumer stays absent") {
-    rig.advance(1ns);
-    CHECK(rig.step() == 225);
-  }
 }
 
-TEST_CASE("pacer: nothing waits for consumers that pause, take small batches or have a short backlog") {
-  const auto completed_after = [](std::uint64_t batch, std::uint64_t backlog,
-                                  std::chrono::nanoseconds pause) {
+TEST_CASE("pacer: at most half as many messages wait as were just delivered, and none at a short backlog") {
+  const auto waiting_after = [](std::uint64_t delivered, std::uint64_t backlog, std::size_t batch) {
     PacerRig rig;
-    rig.deliver(batch, backlog, pause);
-    rig.finish(100);
-    return rig.step();
+    rig.deliver(delivered, backlog);
+    rig.finish(1'000, batch);
+    return (1'000 - rig.step()) * batch;
   };
-  CHECK(completed_after(SendPacer::batch_min, SendPacer::backlog_min, SendPacer::patience) == 24);
-  CHECK(completed_after(SendPacer::batch_min - 1, SendPacer::backlog_min, 0ms) == 100);
-  CHECK(completed_after(SendPacer::batch_min, SendPacer::backlog_min - 1, 0ms) == 100);
-  CHECK(completed_after(SendPacer::batch_min, SendPacer::backlog_min, SendPacer::patience + 1ns) == 100);
+  CHECK(waiting_after(400, SendPacer::backlog_min, 1) == 200);
+  CHECK(waiting_after(400, SendPacer::backlog_min, 10) == 200);
+  CHECK(waiting_after(1, SendPacer::backlog_min, 1) == 0);
+  CHECK(waiting_after(400, SendPacer::backlog_min - 1, 1) == 0);
 }
 
-TEST_CASE("pacer: few sends, those beyond four batches, and other queues and requests do not wait") {
+TEST_CASE("pacer: few sends, and other queues and requests do not wait") {
   PacerRig rig;
-  rig.deliver(100);
-  rig.finish(75);
-  REQUIRE(rig.step() == 75);
+  rig.deliver(400);
+  rig.finish(300);
+  REQUIRE(rig.step() == 300);
   rig.finish(SendPacer::held_min);
   CHECK(rig.step() == SendPacer::held_min);
   rig.finish(SendPacer::held_min + 1);
   CHECK(rig.step() == 0);
-  rig.finish(100, 10);
-  CHECK(rig.step() == SendPacer::held_min + 1 + 60);
-
-  rig.finish(100);
-  rig.step();
   rig.finish(100, 1, QueueId(2));
   rig.finished.push_back(std::make_shared<SettleRequest>());
   rig.finished.back()->queue = paced_queue;
   CHECK(rig.step() == 101);
 }
 
-TEST_CASE("pacer: all sends complete when the consumers do not come back") {
+TEST_CASE("pacer: all sends complete after a window without deliveries") {
   PacerRig rig;
   rig.hold();
-  rig.pacer.note_delivery(paced_queue, 100, SendPacer::backlog_min);
-  REQUIRE(rig.step() == 75);
-  CHECK(rig.pacer.next_deadline() == rig.now() + SendPacer::patience);
-  rig.advance(SendPacer::patience - 1ns);
+  CHECK(rig.pacer.next_deadline() == rig.now + SendPacer::window);
+  rig.now = rig.now + SendPacer::window;
+  rig.finish(100);
   CHECK(rig.step() == 0);
-  rig.advance(1ns);
-  CHECK(rig.step() == 150);
+  CHECK(rig.pacer.next_deadline() == rig.now + SendPacer::window);
+  rig.now = rig.now + SendPacer::window;
+  CHECK(rig.step() == 325);
 }
 
 TEST_CASE("pacer: a pause ends the pacing even if the shard has no step meanwhile") {
   PacerRig rig;
-  rig.deliver(100);
-  rig.deliver(100, SendPacer::backlog_min, 2 * SendPacer::patience);
-  rig.finish(300);
-  CHECK(rig.step() == 300);
+  rig.deliver(400);
+  rig.now = rig.now + 2 * SendPacer::window;
+  rig.finish(1'000);
+  CHECK(rig.step() == 1'000);
 }
 
-TEST_CASE("pacer: receives that get nothing do not prolong the pacing") {
+TEST_CASE("pacer: no send waits longer than its limit") {
   PacerRig rig;
   rig.hold();
-  rig.advance(SendPacer::held_time_max - 1ms);
-  rig.pacer.note_receive(paced_queue, rig.now());
-  rig.finish(100);
-  CHECK(rig.step() == 0);
-  rig.advance(1ms);
-  CHECK(rig.step() == 325);
-}
-
-TEST_CASE("pacer: no send waits longer than its limit, however slow the deliveries are") {
-  PacerRig rig;
-  rig.hold();
-  const SteadyTime limit = rig.now() + SendPacer::held_time_max;
-  rig.advance(15ms);
-  REQUIRE(rig.deliver(100) == 75);
+  const SteadyTime limit = rig.now + SendPacer::held_time_max;
+  rig.now = rig.now + 15ms;
+  rig.pacer.note_delivery(paced_queue, rig.now, 1'000, SendPacer::backlog_min, true);
   rig.finish(100);
   REQUIRE(rig.step() == 0);
   CHECK(rig.pacer.next_deadline() == limit);
-  rig.simulation.clock()->advance_to(limit);
-  CHECK(rig.step() == 150);
+  rig.now = limit;
+  CHECK(rig.step() == 225);
 }
 
 TEST_CASE("pacer: a blocking send or one with a near deadline ends the pacing, and so does closing") {
@@ -174,7 +148,7 @@ TEST_CASE("pacer: a blocking send or one with a near deadline ends the pacing, a
   rig.hold();
   SECTION("deadline") {
     rig.finish(1);
-    rig.finished.back()->deadline = rig.now() + 5ms;
+    rig.finished.back()->deadline = rig.now + 5ms;
     CHECK(rig.step() == 226);
   }
   SECTION("blocking") {
@@ -184,14 +158,20 @@ TEST_CASE("pacer: a blocking send or one with a near deadline ends the pacing, a
   }
   SECTION("closing") {
     rig.pacer.release_all(rig.done);
-    CHECK(rig.done.size() == 300);
+    CHECK(rig.done.size() == 225);
   }
   CHECK(rig.pacer.next_deadline() == SteadyTime::never());
 }
 
-/// A producer with 256 sends outstanding, and a consumer that takes 100 messages at a time.
+/// A producer with 256 sends outstanding, and a consumer.
 struct PacedTraffic {
-  explicit PacedTraffic(const Queue& to) : queue(to) {
+  struct Shape {
+    std::uint32_t batch = 0;
+    /// It deletes in a call of its own, and waits for that before it receives again.
+    bool awaits_delete = false;
+  };
+
+  PacedTraffic(const Queue& to, Shape of) : queue(to), shape(of) {
     for (int i = 0; i < 256; ++i) send();
     receive();
   }
@@ -203,14 +183,17 @@ struct PacedTraffic {
     });
   }
   void receive() {
-    queue.receive_and_delete_async({.max_messages = 100, .wait = 1h},
-                                   [this](const Result<std::vector<Delivery>>& deliveries) {
-                                     received += deliveries ? deliveries->size() : 0;
-                                     if (deliveries && is_running) receive();
-                                   });
+    const auto then = [this](const Result<std::vector<Delivery>>& deliveries) {
+      received += deliveries ? deliveries->size() : 0;
+      if (!deliveries || !is_running) return;
+      shape.awaits_delete ? queue.erase_async(*deliveries, [this](const auto&) { receive(); }) : receive();
+    };
+    const ReceiveOptions options{.max_messages = shape.batch, .wait = 1h};
+    shape.awaits_delete ? queue.receive_async(options, then) : queue.receive_and_delete_async(options, then);
   }
 
   const Queue& queue;
+  const Shape shape;
   bool is_running = true;
   std::uint64_t started = 0;
   std::uint64_t acknowledged = 0;
@@ -220,12 +203,16 @@ struct PacedTraffic {
 };
 
 TEST_CASE("a consumer that is limited only by the node keeps up with a producer that has a larger window") {
-  testkit::Simulation simulation;
+  using Shape = PacedTraffic::Shape;
+  const Shape shape = GENERATE(Shape{100, false}, Shape{24, false}, Shape{100, true});
+  CAPTURE(shape.batch, shape.awaits_delete);
+  testkit::Simulation simulation({.disk = {.log_sync = {100us, 100us}}});
   auto node = testkit::open_node(simulation).value();
   const Queue queue = node.create_queue("q").value();
-  PacedTraffic traffic(queue);
+  PacedTraffic traffic(queue, shape);
   for (int round = 0; round < 100'000 && traffic.received < 10'000; ++round) simulation.run_for(100us);
   CHECK(traffic.received >= 10'000);
+  // Without pacing, the producer adds 256 messages for each commit.
   CHECK(traffic.started - traffic.received < 2 * SendPacer::backlog_min);
 
   traffic.is_running = false;
