@@ -392,7 +392,7 @@ TEST_CASE("a restarted home closes a session that the data shard lacks, once tha
   test.advance(2s);
   test.copier.poll();
   REQUIRE(test.memory.runner.intake.pending.size() == 1);
-  CHECK(test.memory.runner.intake.pending.first().origin.principal == PrincipalId(3));
+  CHECK(test.memory.runner.intake.pending.next(true)->origin.principal == PrincipalId(3));
   CHECK(RoutedShards::take_verbs(test.memory) == SessionVerbs{SessionRequest::Verb::close});
   CHECK(test.take_keeps() == 0);
 }

@@ -55,7 +55,7 @@ struct WorkingShards : test::BareShards {
   template <class Command>
   static Command only_pending(const Shard& shard) {
     REQUIRE(shard.runner.intake.pending.size() == 1);
-    const auto* command = command_if<Command>(shard.runner.intake.pending.first());
+    const auto* command = command_if<Command>(*shard.runner.intake.pending.next(true));
     REQUIRE(command != nullptr);
     return *command;
   }

@@ -348,8 +348,8 @@ TEST_CASE("on a full disk entries wait before the next checkpoint outgrows the s
   CHECK(budget.exceeded());
 }
 
-TEST_CASE("a small checkpoint is due at a sixteenth of the bytes or the dirty pages") {
-  DeltaBudget budget(limits_of(1600, 160), {});
+TEST_CASE("a small checkpoint is due at 1/32 of the bytes or the dirty pages") {
+  DeltaBudget budget(limits_of(3200, 320), {});
   budget.set_active(data_shard, 99, 9);
   CHECK_FALSE(budget.small_freeze_due(data_shard, 9));
   CHECK(budget.small_freeze_due(data_shard, 10));
