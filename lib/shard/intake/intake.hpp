@@ -64,7 +64,7 @@ class AttemptsInFlight {
 /// **Thread** the strand.
 class Intake {
  public:
-  Intake(const Replica& replica, const ShardServices& services) noexcept
+  Intake(const Replica& replica, const ShardServices& services)
       : replica_(replica), context_(services.context), writer_(services.writer) {}
 
   /// `bytes` is the request's approximate size in an entry. It is handed back if the shard is not served
