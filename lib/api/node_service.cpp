@@ -61,6 +61,7 @@ std::shared_ptr<NodeService> NodeService::make(std::shared_ptr<routing::Router> 
   if (const auto& guard = service->environment().guard) {
     guard->on_discard(service, [](NodeService& failed) {
       failed.router_->stop();
+      failed.router_->discard();
       failed.router_->root_route().stop_dialling();
       if (failed.connections_ == nullptr) return;
       failed.connections_->disconnect();

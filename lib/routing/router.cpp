@@ -413,4 +413,12 @@ void Router::stop() noexcept {
   forwarding_.reset();
 }
 
+void Router::discard() noexcept {
+  receiver_->discard();
+  const std::lock_guard lock(splits_mutex_);
+  for (const auto& [whole, split] : splits_) {
+    for (const RequestPointer& part : split->parts) drop_result(*part);
+  }
+}
+
 }  // namespace peerq::routing

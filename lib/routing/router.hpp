@@ -93,6 +93,8 @@ class Router : public std::enable_shared_from_this<Router> {
   void close();
   /// Makes no more routes. It touches no request.
   void stop() noexcept;
+  /// After an exception: drops the results of the parts of calls, which will never end.
+  void discard() noexcept;
 
  private:
   struct Split;

@@ -47,6 +47,15 @@ void use_spread_queue(AllocationTrial& trial) {
   use_two_nodes(trial, options, nullptr);
 }
 
+/// The router's own requests get the payloads, each of which keeps a replica's files open.
+void read_spread_queue(AllocationTrial& trial) {
+  auto node = trial.reopen_undisturbed({.partitions = 2, .placement = QueuePlacement::spread});
+  const auto queue = trial.value_of([&] { return node->open_queue("orders"); });
+  if (!queue) return;
+  (void)trial.value_of([&] { return queue->peek(1); });
+  (void)trial.value_of([&] { return queue->receive({}); });
+}
+
 void use_host_executor(AllocationTrial& trial) {
   // It lives as long as the process, because a destroyed node may still be ending.
   static std::shared_ptr<HostExecutor> pool;
@@ -104,6 +113,10 @@ TEST_CASE("allocations: a node fails and closes without any memory") {
 
 TEST_CASE("allocations: a node with a spread queue works or fails") {
   CHECK(sweep_allocations(use_spread_queue, GENERATE(std::int64_t{1}, FailingAllocations::all), 20) == "");
+}
+
+TEST_CASE("allocations: a read from a spread queue leaves no replica open") {
+  CHECK(sweep_allocations(read_spread_queue, 1, 60) == "");
 }
 
 TEST_CASE("allocations: a node on a host's executor works or fails") {

@@ -79,6 +79,18 @@ std::optional<Node> AllocationTrial::open_undisturbed() {
   return node;
 }
 
+std::optional<Node> AllocationTrial::reopen_undisturbed(const QueueOptions& options) {
+  failing_.reset();
+  auto node = open();
+  send(create(node.value(), options).value());
+  close(*node);
+  node.reset();
+  node = open();
+  if (!node || !node->open_queue("orders").value().statistics()) violate("the node does not start");
+  failing_.emplace(successes_, failures_);
+  return node;
+}
+
 std::optional<Queue> AllocationTrial::create(QueueService& service, const QueueOptions& options) {
   QueueOptions with_short_leases = options;
   with_short_leases.visibility_timeout = 100ms;

@@ -82,6 +82,8 @@ class AllocationTrial {
   std::optional<Node> open(std::shared_ptr<HostExecutor> executor = nullptr);
   /// Opens the node and creates the queue before allocations begin to fail.
   std::optional<Node> open_undisturbed();
+  /// The same with a queue whose one message has been written to the tables.
+  std::optional<Node> reopen_undisturbed(const QueueOptions& options);
   std::optional<Queue> create(QueueService& service, const QueueOptions& options = {});
   void send(const Queue& queue, std::size_t bytes = 10);
   void send_async(const Queue& queue, RunOn where);

@@ -456,6 +456,13 @@ void PartReceiver::check_rights(const node::CatalogView& catalog) {
   });
 }
 
+void PartReceiver::discard() noexcept {
+  const std::lock_guard lock(mutex_);
+  for (const auto& [request, receive] : receives_) {
+    if (receive->trying != nullptr) drop_result(*receive->trying);
+  }
+}
+
 void PartReceiver::close() {
   update([this](Actions& actions) {
     is_closed_ = true;

@@ -43,6 +43,8 @@ class PartReceiver {
   void follow_parts(const node::CatalogView& catalog);
   /// Ends the waiting receives, and later ones, with `closed`.
   void close();
+  /// See `Router::discard`.
+  void discard() noexcept;
 
  private:
   struct Receive;

@@ -59,6 +59,12 @@ inline Error partly_applied() {
   return {errc::outcome_unknown, "an earlier attempt reached only some parts of the queue"};
 }
 
+/// A result can own a read snapshot of a store, which keeps its directory locked.
+inline void drop_result(node::Request& part) noexcept {
+  part.reply.grants.clear();
+  if (auto* query = part.as<node::QueryRequest>()) query->answer.page.reset();
+}
+
 /// The result of a call that needs all its parts. If only some failed, it is never "did not happen".
 Error joint_result(const Requests& parts);
 
