@@ -95,7 +95,8 @@ void Scheduler::submit_in_batch(Strand& strand, RequestPointer request) {
   strand.mailbox_.push(std::move(request));
   SubmitBatch::defer(&strand,
                      [this, &strand, alive = strand.keep_alive(), own = std::move(own)](bool may_block) {
-                       may_block&& own != nullptr ? run(Runner::caller, {&strand}, own.get()) : poke(strand);
+                       if (own == nullptr || !may_block) return poke(strand);
+                       run(Runner::caller, {&strand}, own.get());
                      });
 }
 

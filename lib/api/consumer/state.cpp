@@ -195,7 +195,7 @@ void ConsumerState::shut_down() {
   const bool is_settled = wait_for_requests(blocks && have_ended ? SteadyTime::never() : short_deadline());
   if (blocks) errors_->flush();
   errors_->close(short_wait);
-  have_ended&& is_settled ? threads_->join() : threads_->detach();
+  (have_ended && is_settled) ? threads_->join() : threads_->detach();
   pipeline_->drop_handler();
   end_failure_watch();
 }

@@ -271,8 +271,11 @@ std::vector<std::shared_ptr<node::SettleRequest>> CallDispatcher::on_answer(Pend
     enqueue(call);
     return releases;
   } else {
-    if (answer.parts_to_avoid != 0 && answer.error == errc::ok)
-      avoidance_.take_suggestion(call.request->queue, answer.parts_to_avoid, clock_.steady());
+    // After a failure, such as a full disk, the next sends try the other parts.
+    const bool has_failed = answer.error != errc::ok;
+    if (has_failed ? call.request->avoided_parts != 0 && !config_.forwards : answer.parts_to_avoid != 0)
+      avoidance_.take_suggestion(call.request->queue, has_failed ? 0 : answer.parts_to_avoid,
+                                 clock_.steady());
     take_answer(*call.request, std::move(answer), time);
     done.push_back(std::move(call.request));
   }
