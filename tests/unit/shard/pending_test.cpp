@@ -105,7 +105,7 @@ TEST_CASE("a caller's delete follows its sends in a backlog, and its sends and r
 
 TEST_CASE("a command or a transaction follows the backlog of its queue") {
   const auto transaction = [](std::uint64_t queue) {
-    const auto request = request_for<TransactRequest>(2);
+    auto request = request_for<TransactRequest>(2);
     request->parts.resize(2);
     request->parts[0].queue = QueueId(2);
     request->parts[1].queue = QueueId(queue);
