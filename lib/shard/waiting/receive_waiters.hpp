@@ -41,6 +41,7 @@ class ReceiveWaiters {
   /// The queue may have messages for its waiters.
   void wake(QueueId queue);
   bool has_woken() const noexcept { return !woken_.empty(); }
+  std::size_t waiting_on(QueueId queue) const { return waiters_.count(queue); }
   /// Appends to the requests of a new entry the waiters that can get something after those requests.
   void piggyback(std::vector<RequestPointer>& requests);
   /// The receive's entry was applied: releases what was reserved for it.
