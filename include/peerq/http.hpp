@@ -34,7 +34,7 @@ struct HttpOptions {
   /// Further connections are refused with status 503.
   std::size_t max_connections = 20'000;
   /// Time limit for a client to send a request's headers, or the next part of its body, or to accept the next
-  /// part of a response.
+  /// part of a response. A part is 64 KiB, and a whole request may take six times as long.
   std::chrono::milliseconds client_timeout = std::chrono::seconds(10);
   /// A connection without a request for this long is closed.
   std::chrono::milliseconds idle_timeout = std::chrono::seconds(120);
@@ -42,6 +42,9 @@ struct HttpOptions {
   std::size_t max_metrics_queues = 200;
   /// Threads for network I/O, 1 to 64.
   std::size_t threads = 2;
+  /// Lets SQS clients set queue attributes that have no effect in peerq: access policies, encryption, and a
+  /// new deduplication scope. They are stored, read back and logged. `insecure` implies it.
+  bool sqs_accept_unenforced = false;
 };
 
 /// Serves HTTP until it is closed or destroyed. The node keeps running, and must be closed after the server.
