@@ -28,6 +28,7 @@ dependencies:
   - xxhash
   # The tests
   - catch2>=3
+  - doxygen
   - git
   - groff
   - python>=3.9

@@ -189,7 +189,7 @@ need() {
   from_conda= && from_system=
   for group in "$@"; do
     case ${conda_prefix:+conda}:$group in
-      conda:build | conda:test | conda:examples | conda:bench) from_conda="$from_conda $group" ;;
+      conda:build | conda:test | conda:examples | conda:bench | conda:docs) from_conda="$from_conda $group" ;;
       conda:clang | conda:package | conda:arm64 | conda:gcc11 | conda:released)
         echo "run: this command needs the system's compilers; leave the environment $conda_prefix" >&2
         exit 1
