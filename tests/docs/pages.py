@@ -12,11 +12,12 @@ LINK = re.compile(r"\]\(<?([^)\s>]+)|^\[[^]]+\]: +(\S+)", re.M)
 
 
 class Page:
-    """A Markdown file. Every list holds pairs of a line number and text."""
+    """A Markdown file. Every list holds tuples that begin with a line number and end with text."""
 
     def __init__(self, path):
         self.path = path
         self.shell_blocks = []
+        self.cpp_blocks = []  # each with the text of the comment above it, if any
         self.script = []  # the blocks below "<!-- run -->", and the commands of "<!-- run: COMMAND -->"
         self.prose = self._take_blocks(path.read_text(encoding="utf-8").split("\n"))
 
@@ -43,6 +44,9 @@ class Page:
             body = [line[2:] if line.startswith(("$ ", "> ")) else "" for line in body]
         if language in SHELL_LANGUAGES:
             self.shell_blocks.append((start + 2, "\n".join(body)))
+        if language == "cpp":
+            marker = re.fullmatch(r"<!-- (.*) -->", lines[start - 1])
+            self.cpp_blocks.append((start + 2, marker[1] if marker else "", "\n".join(body)))
         if lines[start - 1] == "<!-- run -->":
             self.script.append((start + 2, "\n".join(body)))
 
@@ -91,3 +95,10 @@ def check_links(page):
             yield line, f"link to {link}: there is no file {name}"
         elif anchor and (target.suffix != ".md" or anchor not in Page(target).anchors()):
             yield line, f"link to {link}: {target.name} has no heading #{anchor}"
+
+
+def unlisted_pages(pages):
+    """Returns the pages below docs/ to which the README has no link."""
+    linked = {ROOT / link.partition("#")[0] for _, link in Page(ROOT / "README.md").links()}
+    return [page.path.relative_to(ROOT) for page in pages
+            if ROOT / "docs" in page.path.parents and page.path not in linked]
