@@ -7,7 +7,7 @@ function(peerq_page_test name step)
     ENVIRONMENT "CXX=${CMAKE_CXX_COMPILER};CCACHE_NOHASHDIR=1" ${ARGN})
 endfunction()
 
-peerq_page_test("the program of the tutorial runs twice" tutorial FIXTURES_REQUIRED installed_static)
+peerq_page_test("the examples of the guide run twice" guide FIXTURES_REQUIRED installed_static)
 peerq_page_test("a program of a hundred lines needs the installed library and nothing else of ours" standalone
   FIXTURES_REQUIRED installed_static)
 peerq_page_test("the first program of the README is the example hello" same_hello)

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Builds and runs the programs in the documentation. Usage: page.sh SOURCE_DIR BUILD_DIR STEP
-#   tutorial     the program of docs/tutorial.md, built against the installed library and run twice
+#   guide        the examples of docs/guide, built against the installed library and run twice
 #   standalone   examples/standalone, a separate project, built against the installed library
 #   same_hello   the first program of README.md is examples/hello.cpp
 #   installed    the installed manual page and completion, and the compiler command in README.md
@@ -32,10 +32,9 @@ same_lines() {
 }
 
 case $step in
-  tutorial)
-    awk -v "directory=$scratch/project" -f "$here/extract.awk" "$source_dir/docs/tutorial.md"
-    build_and_run "$scratch/project" tutorial "tutorial: everything was as expected"
-    grep -q '^warning: .*out of memory' "$scratch/output"
+  guide)
+    python3 -B "$source_dir/tests/docs/guide.py" "$scratch/project"
+    build_and_run "$scratch/project" guide "guide: every example ran"
     ;;
   standalone)
     cp "$source_dir"/examples/standalone/* "$scratch/project"
