@@ -9,12 +9,12 @@ foreach(script IN LISTS scripts)
     ENVIRONMENT "PEERQ_TEST_BUILD_DIR=${CMAKE_CURRENT_BINARY_DIR}")
 endforeach()
 
-# The programs of test_readme.py are taken from the README's text.
+# The programs of test_readme.py are taken from the guide's text.
 set(readme "${CMAKE_CURRENT_BINARY_DIR}/readme")
 set(extract "${PROJECT_SOURCE_DIR}/tests/packaging/readme/extract.awk")
 add_custom_command(OUTPUT "${readme}/consumer.cpp" "${readme}/producer.py"
-  COMMAND awk -v "directory=${readme}" -f "${extract}" "${PROJECT_SOURCE_DIR}/README.md"
-  DEPENDS "${PROJECT_SOURCE_DIR}/README.md" "${extract}" VERBATIM)
+  COMMAND awk -v "directory=${readme}" -f "${extract}" "${PROJECT_SOURCE_DIR}/docs/guide/clients.md"
+  DEPENDS "${PROJECT_SOURCE_DIR}/docs/guide/clients.md" "${extract}" VERBATIM)
 add_executable(peerq_readme_consumer "${readme}/consumer.cpp")
 peerq_target(peerq_readme_consumer)
 target_link_libraries(peerq_readme_consumer PRIVATE peerq::peerq peerq::http)

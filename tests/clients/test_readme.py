@@ -1,4 +1,4 @@
-"""The README's Python producer feeds its C++ consumer. The build extracts both and compiles the consumer."""
+"""The guide's Python producer feeds its C++ consumer. The build extracts both and compiles the consumer."""
 
 import os
 import pathlib
