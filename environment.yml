@@ -31,7 +31,7 @@ dependencies:
   - doxygen
   - git
   - groff
-  - python>=3.9
+  - python>=3.10
   - rapidcheck
   # The examples email and media
   - aiosmtpd

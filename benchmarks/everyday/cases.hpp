@@ -21,6 +21,12 @@ void run_fifo_lifecycle(Session& session);
 void run_against_sqlite(Session& session);
 void run_against_redis(Session& session);
 void run_against_rabbitmq(Session& session);
+/// Four processes on one directory, against four threads and against SQLite.
+void run_process_cases(Session& session);
+/// The C interface against the C++ one.
+void run_c_cases(Session& session);
+/// Sends from Python processes, against huey and persist-queue.
+void run_python_cases(Session& session);
 /// A spread queue against a shared one.
 void run_spread_cases(Session& session);
 
