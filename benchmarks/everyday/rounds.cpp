@@ -39,10 +39,7 @@ void Samples::report(Session& session, const Case& of) const {
 }
 
 void compare(Session& session, const Case& of, Kind kind, const Side& ours, const Side& floor) {
-  // These groups have so many cases that they would otherwise take most of a quick run.
-  const bool is_brief = of.name.starts_with("sizes/") || of.name.starts_with("plain/");
-  const double quick_seconds = is_brief ? 0.1 : 0.25;
-  const double seconds = session.settings().quick ? quick_seconds : 1.5;
+  const double seconds = session.settings().quick ? 0.5 : 1.5;
   ours(seconds / 2);
   floor(seconds / 2);
   Samples samples(kind);
