@@ -166,16 +166,28 @@ class KillPeersRun : AnyKillRun {
            std::ranges::all_of(last, [&](const auto& one) { return one.second == applied; });
   }
 
+  /// When each process may have learnt of a leader change: at the change, or, if it was held up meanwhile,
+  /// when its calls of that time ended.
+  std::map<std::uint32_t, std::vector<std::int64_t>> leader_changes(const History& history) const {
+    const std::vector<std::uint64_t> numbers = numbers_in(inside("takeovers"));
+    const std::vector<std::int64_t> takeovers_us(numbers.begin(), numbers.end());
+    std::map<std::uint32_t, std::vector<std::int64_t>> changes;
+    for (const auto& o : history.operations) {
+      auto& seen = changes.try_emplace(o.process, takeovers_us).first->second;
+      const auto is_during = [&o](std::int64_t at) { return o.start_us <= at && at <= *o.end_us; };
+      if (o.end_us && std::ranges::any_of(takeovers_us, is_during)) seen.push_back(*o.end_us);
+    }
+    return changes;
+  }
+
   /// During a failover a call may execute twice, and the caller only sees the second result. Adds the
   /// possible first execution of calls that were slow or began close to a leader change.
   void add_first_times(History& history) const {
     constexpr std::int64_t took_over_us = 100'000;
-    const std::vector<std::uint64_t> takeovers_us = numbers_in(inside("takeovers"));
+    const auto changes = leader_changes(history);
     const auto may_be_twice = [&](const history::Operation& o) {
-      return *o.end_us - o.start_us >= took_over_us ||
-             std::ranges::any_of(takeovers_us, [&](std::uint64_t at) {
-               return std::abs(static_cast<std::int64_t>(at) - o.start_us) <= took_over_us;
-             });
+      const auto is_close = [&o](std::int64_t at) { return std::abs(at - o.start_us) <= took_over_us; };
+      return *o.end_us - o.start_us >= took_over_us || std::ranges::any_of(changes.at(o.process), is_close);
     };
     std::vector<history::Operation> first_times;
     for (const auto& o : history.operations) {
