@@ -182,7 +182,7 @@ inline constexpr std::size_t move_bytes_max = 4 * 1024 * 1024;
 /// the batch goes into the next entry (S44).
 inline constexpr std::size_t followers_per_entry = 5'000;
 /// The same from `engine::entry_version_paced_settles` on.
-inline constexpr std::size_t followers_per_paced_entry = 1'000;
+inline constexpr std::size_t followers_per_paced_entry = 250;
 /// Rows that one receive may examine without delivering them.
 inline constexpr std::size_t receive_skip_budget = 256;
 /// Purged rows that one entry reclaims, and groups to which it applies changed options.
