@@ -1,4 +1,4 @@
-# peerq_core is one library out of all folders here but testkit and http. Each folder names its own sources
+# peerq_core is one library out of all folders here but testkit, http and c. Each folder names its own sources
 # and the foreign library that it alone may use. Inside lib/, headers are included as "wire/codec.hpp".
 
 file(WRITE "${CMAKE_CURRENT_BINARY_DIR}/empty.cpp.new" "")
@@ -44,7 +44,7 @@ target_link_libraries(peerq_core PRIVATE fmt::fmt PUBLIC Threads::Threads)
 target_include_directories(peerq_core INTERFACE $<BUILD_INTERFACE:${PEERQ_GENERATED_INCLUDE_DIR}>)
 
 foreach(folder checksum wire storage replication security calendar runtime
-    call host shard cluster catalog node remote routing spread api)
+    call host shard cluster catalog node remote routing spread api parameters)
   add_subdirectory(${folder})
 endforeach()
 

@@ -14,7 +14,8 @@ function layer_of(path) {
   if (path ~ /^include\/peerq\/(asio|fmt|typed|peerq)\.[hi]pp$/) return 6
   if (path ~ /^(include\/peerq|lib)\/testkit\//) return 6
   if (path ~ /^(include\/peerq\/http\.hpp$|lib\/http\/)/) return 6
-  if (path ~ /^include\/peerq\/[^\/]*$/ || path ~ /^lib\/api\//) return 5
+  if (path ~ /^(include\/peerq\.h$|lib\/c\/)/) return 6
+  if (path ~ /^include\/peerq\/[^\/]*$/ || path ~ /^lib\/(api|parameters)\//) return 5
   if (path ~ /^(tools|examples|benchmarks|tests)\//) return 6
   return -1
 }

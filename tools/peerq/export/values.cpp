@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <cmath>
 
-#include "tools/peerq/input/times.hpp"
+#include "peerq/parameters.hpp"
 
 namespace peerq::tool::exported {
 

@@ -8,8 +8,8 @@
 #include <string_view>
 #include <vector>
 
+#include "peerq/parameters.hpp"
 #include "tools/peerq/input/files.hpp"
-#include "tools/peerq/input/times.hpp"
 #include "tools/peerq/input/values.hpp"
 
 namespace peerq::tool {

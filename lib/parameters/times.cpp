@@ -1,4 +1,4 @@
-#include "tools/peerq/input/times.hpp"
+// Reads points in time, weekdays and delivery windows.
 
 #include <fmt/format.h>
 
@@ -9,9 +9,10 @@
 #include <sstream>
 #include <utility>
 
-#include "tools/peerq/input/values.hpp"
+#include "peerq/base/input.hpp"
+#include "peerq/parameters.hpp"
 
-namespace peerq::tool {
+namespace peerq::detail::input {
 
 namespace {
 
@@ -228,4 +229,4 @@ std::string window_text(const DeliveryWindow& window) {
   return out;
 }
 
-}  // namespace peerq::tool
+}  // namespace peerq::detail::input

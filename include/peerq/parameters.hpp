@@ -1,0 +1,56 @@
+#pragma once
+// Reads and writes queue options and times as text. The command line tool and the C interface share these
+// functions; they are not part of the stable API. Spellings and errors are as in peerq/base/input.hpp.
+#include "peerq/base/header_begin.ipp"
+
+#include <cstdint>
+#include <functional>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "peerq/base/export.hpp"
+#include "peerq/base/queue_options.hpp"
+#include "peerq/base/result.hpp"
+#include "peerq/queue_declaration.hpp"
+
+namespace peerq::detail::input {
+
+/// One option of a queue.
+struct QueueParameter {
+  /// Such as `retry_base`.
+  std::string name;
+  /// The values that it takes, for a help text: `TIME|none`, `standard|fifo`.
+  std::string form;
+  /// Its limits for a help text, such as ` (1ms to 12h)`, or empty.
+  std::string range;
+  /// Stores the value of `text` in `options`. An error calls the parameter `label`.
+  std::function<Result<void>(std::string_view label, std::string_view text, QueueOptions& options)> read;
+  /// Returns the text that `read` reads back, or an empty one if the option is unset.
+  std::function<std::string(const QueueOptions& options)> write;
+  /// Names this option in `declaration`, with its value in `options`.
+  std::function<void(const QueueOptions& options, QueueDeclaration& declaration)> declare;
+};
+
+/// Every option of a queue except the lists, `windows` and `tags`.
+PEERQ_API std::span<const QueueParameter> queue_parameters();
+
+/// `true`, `yes`, `on` or `1`; `false`, `no`, `off` or `0`.
+PEERQ_API Result<bool> read_switch(std::string_view text);
+
+/// An RFC 3339 time, `2030-01-31T09:00:00+01:00`, as the time since 1970. A space may replace the `T`, and
+/// the seconds may be left out. A time without `Z`, `UTC` or an offset is refused as ambiguous.
+PEERQ_API Result<Milliseconds> read_time(std::string_view text);
+
+/// `mon-fri`, `Sat, Sun`, `friday-monday`, `weekdays`, `weekends` or `daily`, as `DeliveryWindow::days`.
+PEERQ_API Result<std::uint8_t> read_weekdays(std::string_view text);
+
+/// `22:00-06:00 Europe/Berlin mon-fri`. The zone and the days are optional, and may be in either order.
+PEERQ_API Result<DeliveryWindow> read_window(std::string_view text);
+
+/// The form that `read_window` reads back.
+PEERQ_API std::string window_text(const DeliveryWindow& window);
+
+}  // namespace peerq::detail::input
+
+#include "peerq/base/header_end.ipp"

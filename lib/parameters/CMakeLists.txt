@@ -1,0 +1,1 @@
+peerq_folder(peerq_core)
