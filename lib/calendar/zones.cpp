@@ -1,6 +1,7 @@
 #include "calendar/zones.hpp"
 
 #include <fmt/format.h>
+#include <pthread.h>
 
 #include <algorithm>
 #include <array>
@@ -50,6 +51,9 @@ bool lists_our_days(const date::tzdb& database) {
 /// them itself, by atomics that a thread sanitizer does not see in a library which it did not compile.
 std::mutex& reading() {
   static std::mutex mutex;
+  // A child may open a node of its own, so it must not inherit the mutex while another thread holds it.
+  [[maybe_unused]] static const int registered =
+      ::pthread_atfork([] { mutex.lock(); }, [] { mutex.unlock(); }, [] { mutex.unlock(); });
   return mutex;
 }
 

@@ -31,6 +31,25 @@ class CloseOnFork {
   }
   ~CloseOnFork() { mark(false); }
 
+  /// Calls `create`, which returns a new descriptor or -1, and keeps `errno`. A `fork` in another thread
+  /// waits meanwhile, so that no child gets the descriptor before it is marked.
+  template <class Create>
+  static CloseOnFork of_new(Create create) {
+    CloseOnFork made;
+    const std::lock_guard lock(registry().mutex);
+    const int descriptor = create();
+    try {
+      if (descriptor >= 0) mark_locked(descriptor, true);
+    } catch (...) {
+      ::close(descriptor);
+      throw;
+    }
+    made.descriptor_ = descriptor;
+    return made;
+  }
+
+  int descriptor() const noexcept { return descriptor_; }
+
  private:
   struct Registry {
     std::mutex mutex;
@@ -50,8 +69,12 @@ class CloseOnFork {
 
   void mark(bool value) const {
     if (descriptor_ < 0) return;
-    const auto index = static_cast<std::size_t>(descriptor_);
     const std::lock_guard lock(registry().mutex);
+    mark_locked(descriptor_, value);
+  }
+
+  static void mark_locked(int descriptor, bool value) {
+    const auto index = static_cast<std::size_t>(descriptor);
     std::vector<bool>& marked = registry().marked;
     if (index >= marked.size()) marked.resize(index + 1);
     marked[index] = value;

@@ -25,10 +25,13 @@ class Descriptor {
     if (value_ >= 0) ::close(value_);
   }
 
-  /// For sockets and locks, which must end with this process even if a forked child lives on.
-  static Descriptor closed_on_fork(int value) {
-    Descriptor descriptor(value);
-    descriptor.close_on_fork_ = os::CloseOnFork(value);
+  /// For sockets and locks, which must end with this process even if a forked child lives on. `create`
+  /// returns the new descriptor, or -1.
+  template <class Create>
+  static Descriptor closed_on_fork(Create create) {
+    Descriptor descriptor;
+    descriptor.close_on_fork_ = os::CloseOnFork::of_new(create);
+    descriptor.value_ = descriptor.close_on_fork_.descriptor();
     return descriptor;
   }
 

@@ -105,7 +105,7 @@ void Listening::accept_one() {
   os::reserve_standard_descriptors();
   if (!os::has_descriptor_for_client()) return back_off(os::error_text(EMFILE));
   Descriptor socket = Descriptor::closed_on_fork(
-      ::accept4(file_.socket().get(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK));
+      [this] { return ::accept4(file_.socket().get(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK); });
   if (!socket) {
     if (errno != EAGAIN && errno != EINTR && errno != ECONNABORTED) back_off(os::error_text(errno));
     return;

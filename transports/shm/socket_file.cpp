@@ -13,6 +13,7 @@
 #include <thread>
 
 #include "os/descriptors.hpp"
+#include "peerq/base/assert.hpp"
 #include "system_error.hpp"
 
 namespace peerq::shm {
@@ -22,19 +23,32 @@ namespace {
 constexpr std::string_view scheme = "shm://";
 /// How many may wait to be accepted; the system's own limit counts too.
 constexpr int backlog = 4'096;
+/// The limit for the last part of a path that does not fit into a socket address.
+constexpr std::size_t file_name_max = 64;
 
-/// `path` is short enough: `path_of` has seen to that.
-sockaddr_un name_of_socket(const std::string& path) noexcept {
+bool fits_address(const std::string& path) noexcept { return path.size() < sizeof(sockaddr_un::sun_path); }
+
+/// Calls `bind` or `connect`. A long path is reached through a descriptor of its folder.
+int call_with_name(decltype(&::connect) call, const Descriptor& socket, const std::string& path) {
   sockaddr_un name{};
   name.sun_family = AF_UNIX;
-  std::memcpy(name.sun_path, path.data(), path.size());
-  return name;
+  Descriptor folder;
+  std::string short_path = path;
+  if (!fits_address(path)) {
+    const std::size_t slash = path.rfind('/');
+    folder = Descriptor(os::open_file(path.substr(0, slash), O_PATH | O_DIRECTORY));
+    if (!folder) return -1;
+    short_path = "/proc/thread-self/fd/" + std::to_string(folder.get()) + path.substr(slash);
+  }
+  PEERQ_ASSERT(fits_address(short_path));
+  std::memcpy(name.sun_path, short_path.data(), short_path.size());
+  return call(socket.get(), reinterpret_cast<const sockaddr*>(&name), sizeof name);
 }
 
 /// A lock on the folder of a path, so that of two processes that find a stale socket only one replaces it.
 Descriptor lock_folder(const std::string& path) {
   const std::string folder = path.substr(0, path.rfind('/') + 1);
-  Descriptor lock = Descriptor::closed_on_fork(os::open_file(folder, O_RDONLY | O_DIRECTORY));
+  Descriptor lock = Descriptor::closed_on_fork([&] { return os::open_file(folder, O_RDONLY | O_DIRECTORY); });
   for (int attempt = 0; lock && ::flock(lock.get(), LOCK_EX | LOCK_NB) != 0; ++attempt) {
     // Held for an instant by us, but by others perhaps for ever.
     if (errno != EWOULDBLOCK || attempt == 1'000) return {};
@@ -66,22 +80,22 @@ Result<std::string> path_of(const std::string& address) {
                  "the address must be shm:// followed by an absolute path, not \"" + address + "\"");
   }
   std::string path = address.substr(scheme.size());
-  if (path.size() >= sizeof(sockaddr_un::sun_path)) {
-    return Error(errc::invalid_argument, "the socket path exceeds the system limit of 107 bytes: " + path);
+  if (!fits_address(path) && path.size() - path.rfind('/') - 1 > file_name_max) {
+    return Error(errc::invalid_argument,
+                 "a socket path of more than 107 bytes must end in a name of at most " +
+                     std::to_string(file_name_max) + " bytes: " + path);
   }
   return path;
 }
 
 Descriptor make_socket() {
   os::reserve_standard_descriptors();
-  return Descriptor::closed_on_fork(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+  return Descriptor::closed_on_fork(
+      [] { return ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0); });
 }
 
-Connected connect_to(const Descriptor& socket, const std::string& path) noexcept {
-  const sockaddr_un name = name_of_socket(path);
-  if (::connect(socket.get(), reinterpret_cast<const sockaddr*>(&name), sizeof name) == 0) {
-    return Connected::yes;
-  }
+Connected connect_to(const Descriptor& socket, const std::string& path) {
+  if (call_with_name(::connect, socket, path) == 0) return Connected::yes;
   switch (errno) {
     case EAGAIN: return Connected::busy;
     case EACCES:
@@ -103,10 +117,7 @@ Result<SocketFile> SocketFile::make(const std::string& path, bool is_for_all) {
   SocketFile file;
   file.socket_ = make_socket();
   if (!file.socket_) return system_error(errc::limit_exceeded, "cannot create a socket");
-  const sockaddr_un name = name_of_socket(path);
-  if (::bind(file.socket_.get(), reinterpret_cast<const sockaddr*>(&name), sizeof name) != 0) {
-    return system_error(errc::invalid_argument, failure);
-  }
+  if (call_with_name(::bind, file.socket_, path) != 0) return system_error(errc::invalid_argument, failure);
   struct stat status {};
   if (::lstat(path.c_str(), &status) == 0) {
     file.path_ = path;

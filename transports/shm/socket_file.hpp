@@ -43,7 +43,7 @@ class SocketFile {
 enum class Connected { yes, busy, no_one, no_right, failed };
 
 /// Begins a connection, without blocking: `busy` when too many wait there.
-Connected connect_to(const Descriptor& socket, const std::string& path) noexcept;
+Connected connect_to(const Descriptor& socket, const std::string& path);
 
 Descriptor make_socket();
 

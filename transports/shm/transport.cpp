@@ -4,6 +4,7 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <new>
 
 #include "dial.hpp"
@@ -35,7 +36,9 @@ class ShmTransport final : public port::Transport {
     const auto path = path_of(address);
     if (!path) return path.error();
     if (auto ready = prepare_to_dial(); !ready) return std::move(ready).error();
-    auto file = SocketFile::make(*path, !users_.others.empty());
+    // Root needs no permission.
+    const bool is_for_all = std::ranges::any_of(users_.others, [](std::uint32_t uid) { return uid != 0; });
+    auto file = SocketFile::make(*path, is_for_all);
     if (!file) return file.error();
     auto listening =
         std::make_shared<Listening>(loop_, Listening::Options{options, ring_bytes_, users_, address},
