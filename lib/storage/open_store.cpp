@@ -79,7 +79,7 @@ class DirectoryStore final : public port::Store {
   }
 
   Result<void> open(const port::StoreOptions& options, const DirectoryStatus& facts, port::Entropy& entropy,
-                    Observer& observer);
+                    Observer& observer, Sharing sharing);
 
   const port::Identity& identity() const noexcept override { return identity_; }
   port::Log& log() noexcept override { return *journal_; }
@@ -220,13 +220,19 @@ Result<SetsInUse> DirectoryStore::sets_in_use() {
 }
 
 Result<void> DirectoryStore::open(const port::StoreOptions& options, const DirectoryStatus& facts,
-                                  port::Entropy& entropy, Observer& observer) {
+                                  port::Entropy& entropy, Observer& observer, Sharing sharing) {
   const std::uint64_t disk_bytes = facts.free_bytes +
                                    bytes_without_holes(journal_path(directory_.log_folder())) +
                                    bytes_without_holes(directory_.log_folder() + "/data.mdb") +
                                    bytes_without_holes(directory_.state_folder() + "/data.mdb");
-  auto lock = DirectoryLock::take(directory_.path());
+  auto lock = DirectoryLock::take(directory_.path(), sharing);
   if (!lock) return std::move(lock).error();
+  // The facts were read without the lock. Files that another process has completed must not count as partial.
+  const auto format = directory_.format();
+  if (!format) return format.error();
+  if (*format != facts.format)
+    return Error(errc::data_dir_locked,
+                 directory_.path() + " was being created or upgraded by another process; try again");
   if (!facts.complete()) {
     if (auto made = directory_.make_folders(); !made) return made;
   }
@@ -374,7 +380,7 @@ Result<std::unique_ptr<port::Store>> open_store(const port::StoreOptions& option
                                                 port::FileSystem& file_system, port::Entropy& entropy,
                                                 Observer& observer, std::shared_ptr<DiskShare> share,
                                                 std::shared_ptr<DeltaShare> memory, ShrinkOptions shrink,
-                                                std::function<void()> on_exception) {
+                                                std::function<void()> on_exception, Sharing sharing) {
   if (auto supported = check_lmdb_version(); !supported) return std::move(supported).error();
   const DataDirectory directory(options.directory);
   auto facts = directory.inspect(file_system);
@@ -406,7 +412,7 @@ Result<std::unique_ptr<port::Store>> open_store(const port::StoreOptions& option
   auto store = std::make_unique<DirectoryStore>(
       options, file_system, std::move(*maps), std::move(count), std::move(*member), std::move(memory),
       supported_shrink(shrink, options, observer), std::move(on_exception));
-  if (auto opened = store->open(options, *facts, entropy, observer); !opened)
+  if (auto opened = store->open(options, *facts, entropy, observer, sharing); !opened)
     return std::move(opened).error();
   if (open_lock) open_lock.unlock();
   if (facts->is_on_fuse) {

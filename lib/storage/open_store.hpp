@@ -9,6 +9,7 @@
 #include "peerq/port/file_system.hpp"
 #include "peerq/port/observer.hpp"
 #include "peerq/port/store.hpp"
+#include "storage/directory_lock.hpp"
 #include "storage/disk/disk_share.hpp"
 #include "storage/shrink/shrink_options.hpp"
 
@@ -29,12 +30,10 @@ struct DeltaShare;
 /// detail says what to do; node_failed.
 /// **Durable** a newly created directory, on return.
 /// **Thread** blocks on the disk.
-Result<std::unique_ptr<port::Store>> open_store(const port::StoreOptions& options,
-                                                port::FileSystem& file_system, port::Entropy& entropy,
-                                                Observer& observer,
-                                                std::shared_ptr<DiskShare> share = nullptr,
-                                                std::shared_ptr<DeltaShare> memory = nullptr,
-                                                ShrinkOptions shrink = {},
-                                                std::function<void()> on_exception = nullptr);
+Result<std::unique_ptr<port::Store>> open_store(
+    const port::StoreOptions& options, port::FileSystem& file_system, port::Entropy& entropy,
+    Observer& observer, std::shared_ptr<DiskShare> share = nullptr,
+    std::shared_ptr<DeltaShare> memory = nullptr, ShrinkOptions shrink = {},
+    std::function<void()> on_exception = nullptr, Sharing sharing = Sharing::none);
 
 }  // namespace peerq::storage
