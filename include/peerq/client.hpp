@@ -1,5 +1,5 @@
 #pragma once
-// A client of a server that runs in this process, in another process or on another machine.
+// A client of a data directory that several processes share, or of a server.
 #include "peerq/base/header_begin.ipp"
 
 #include <chrono>
@@ -12,6 +12,7 @@
 #include "peerq/base/export.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/host_executor.hpp"
+#include "peerq/node.hpp"
 #include "peerq/observer.hpp"
 #include "peerq/queue_service.hpp"
 #include "peerq/transports/all.hpp"
@@ -26,7 +27,7 @@ struct Credentials {
   /// Sent only over `tls://`, `shm://` and `inproc://`. Over `tcp://`, even on loopback, connecting fails
   /// with `config_insecure` unless `insecure` is set.
   std::string password = {};
-  /// File with an Ed25519 private key, as created by `peerq user key`. Only its owner may be able to read it.
+  /// File with an Ed25519 private key, as created by `peerq user key`. See docs/users.md, key files.
   std::string key_file = {};
   /// Allows sending the password over unencrypted `tcp://`. Only an `insecure` server accepts it.
   /// Also allows `add_access_key` to send a secret over `tcp://` beyond this machine.
@@ -34,6 +35,7 @@ struct Credentials {
 };
 
 struct ClientOptions {
+  /// How the client logs in.
   Credentials credentials = {};
   /// Time limit for the first connection, over all addresses together.
   std::chrono::milliseconds connect_timeout = std::chrono::seconds(10);
@@ -51,11 +53,12 @@ struct ClientOptions {
   std::vector<std::shared_ptr<port::Transport>> transports = {};
 };
 
-/// A connection to a server, which reconnects automatically. With several addresses, the client leaves a
-/// server that is frozen, unreachable or without a leader after about a second, as soon as another one works.
-/// Unanswered calls are resent and applied once: changes use session request numbers (S18), and receives use
-/// attempt ids (S21). A restart or failover therefore shows only as a delay. A call that cannot be repeated
-/// safely ends with `outcome_unknown`. Every call ends by its timeout, and is never started after it.
+/// A connection to a server or a shared data directory, which reconnects automatically. With several
+/// addresses, the client leaves a server that is frozen, unreachable or without a leader after about a
+/// second, as soon as another one works. Unanswered calls are resent and applied once: changes use session
+/// request numbers (S18), and receives use attempt ids (S21). A restart or failover therefore shows only as a
+/// delay. A call that cannot be repeated safely ends with `outcome_unknown`. Every call ends by its timeout,
+/// and is never started after it.
 ///
 /// Any peer of a cluster accepts calls and forwards them. After a few seconds the client reconnects to the
 /// active leader if it can, at one of the given addresses or at the leader's own.
@@ -65,6 +68,17 @@ struct ClientOptions {
 /// **Thread** any.
 class PEERQ_API Client : public QueueService {
  public:
+  /// Opens or creates a data directory that any number of processes on this machine use at once. The one that
+  /// gets the directory's lock is the host: it runs the node and serves the others over shared memory. When
+  /// it exits or dies, another takes over, which the callers of `sync` queues see only as a delay (S88).
+  ///
+  /// The options for disk and memory apply while this process is the host. Its node always has threads of its
+  /// own. Waiting for another host takes at most `call_timeout`, or 1 s if that is longer.
+  /// **Errors** as `Node::open`; data_dir_locked: for 5 s the lock was held by a process that does not share;
+  /// timeout: the host does not answer; permission_denied: another system user owns the directory (root can
+  /// use that user's host, but does not become one); not_supported: `cluster` is set.
+  static Result<Client> open(const NodeOptions& options);
+
   /// Connects to the first address that works, trying each once, in order. Addresses look like
   /// `shm:///run/app/peerq`, `tcp://host:7400` or `tls://host:7401`.
   /// **Errors** invalid_argument, or the error of the last address: unreachable, timeout, auth_required,

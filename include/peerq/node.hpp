@@ -21,23 +21,25 @@
 namespace peerq {
 
 struct NodeOptions {
-  /// The data directory; created if missing. Only one node can have it open at a time.
+  /// The data directory; created if missing. Only one `Node` can have it open at a time; `Client::open` lets
+  /// several processes share it.
   std::string data_dir = {};
   /// Disk budget in bytes: at least 1 MiB, or 0 for no limit. Part of it is reserved for leases, deletes and
   /// checkpoints, so sends get `storage_full` before it is reached. It never refuses a delete.
   std::uint64_t max_disk_bytes = 0;
-  /// Bytes of memory for changes that are not yet checkpointed; at least 4 MiB. The rest is kept only on
-  /// disk.
+  /// Bytes of memory for changes that are not yet checkpointed; at least 4 MiB, and 64 MiB by default. The
+  /// rest is kept only on disk.
   std::size_t memory_budget = limits::memory_budget_default;
   /// Limit on the bytes of asynchronous sends that are waiting to be written or for space in a full queue; at
-  /// least 1 MiB. Further sends get `limit_exceeded` until some of the pending ones complete.
+  /// least 1 MiB, and 256 MiB by default. Further sends get `limit_exceeded` until some of the pending ones
+  /// complete.
   std::uint64_t max_waiting_bytes = limits::max_waiting_bytes_default;
   /// Receives log lines, events and counters; may be null.
   std::shared_ptr<Observer> observer = {};
   /// Runs the node's work. If null, the node starts its own threads. A `Consumer` starts threads for its
   /// handlers in either case, unless `ConsumerOptions::executor` is set.
   std::shared_ptr<HostExecutor> executor = {};
-  /// Timeout of calls that have none of their own; at least 1 ms. See `Queue::within`.
+  /// Timeout of calls that have none of their own; at least 1 ms, and 30 s by default. See `Queue::within`.
   Milliseconds call_timeout = limits::timeout_default;
   /// If set, the node is a peer of a cluster; otherwise it is a single node.
   std::optional<ClusterOptions> cluster = {};
@@ -47,6 +49,13 @@ struct NodeOptions {
   /// Compacts the data files after a backlog is drained, for which peerq writes LMDB's pages itself. If
   /// false, the files reuse their free space but do not return it.
   bool compact_files = true;
+  /// Lets other processes of the same system user, and root, use the directory through `Client::open` and
+  /// `peerq --dir` while this node runs. If such a process is the host already, it hands the directory over
+  /// within `call_timeout`. `Client::open` always shares.
+  bool shared = false;
+  /// Lets `Client::open` create `memory` queues, although they lose their messages whenever the host changes.
+  /// A `Node` always can.
+  bool allow_memory_queues = false;
 };
 
 /// An open data directory. A node is movable. Its queue handles and deliveries may outlive it; their calls
@@ -61,9 +70,10 @@ class PEERQ_API Node : public QueueService {
   /// Opens or creates the data directory and recovers its contents. Blocks on disk I/O; a peer of a new
   /// cluster also waits for all the other initial members.
   /// **Errors** invalid_argument, data_dir_unsupported, data_dir_locked, storage_full, corrupt,
-  /// version_mismatch, node_failed, limit_exceeded. For a peer also in_use; config_insecure; timeout: the
-  /// detail names the missing members, or says that this peer was not added; peer_rejected: the cluster was
-  /// formed without this directory.
+  /// version_mismatch, node_failed, limit_exceeded; not_supported: `shared` is set, but no socket can be
+  /// created in the directory. For a peer also in_use; config_insecure; timeout: the detail names the missing
+  /// members, or says that this peer was not added; peer_rejected: the cluster was formed without this
+  /// directory.
   static Result<Node> open(const NodeOptions& options);
 
   /// Confirms that a wall clock jump of more than a day was correct, so that time-to-live and retention

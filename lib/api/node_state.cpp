@@ -9,6 +9,8 @@
 #include "api/consumer/state.hpp"
 #include "api/deadline.hpp"
 #include "api/ending_nodes.hpp"
+#include "api/open/directory_host.hpp"
+#include "api/open/directory_server.hpp"
 #include "call/completion.hpp"
 #include "call/guard/exception_guard.hpp"
 #include "call/meters.hpp"
@@ -80,11 +82,14 @@ void NodeState::prepare(node::Request& request, Milliseconds timeout) const {
 }
 
 /// Rejects a call from a forked child, a user's call at a peer whose copy of the rights is no longer updated,
-/// and a call with an invalid session request number.
+/// a queue that would not survive a change of host, and a call with an invalid session request number.
 Error NodeState::check_request(const node::Request& request) const {
   if (forked()) return errc::forked;
   if (user_ != PrincipalId() && request.kind != node::Kind::notification && !ended() && core().is_outsider())
     return not_a_member();
+  if (parts_.host != nullptr) {
+    if (Error error = parts_.host->check(request); error.code != errc::ok) return error;
+  }
   const auto& origin = request.origin;
   if (origin.session.value == 0 && origin.sequence == 0) return {};
   if (origin.session.value == 0)
@@ -179,9 +184,11 @@ Result<void> NodeState::close(std::chrono::milliseconds timeout) {
   const SteadyTime until = deadline_after(now, timeout);
   contain([&] { stop_consumers(deadline_after(now, timeout - timeout / 4)); });
   await_file_uses(until);
+  if (parts_.server != nullptr) parts_.server->close((until - core().clock().steady()) / 4);
   auto closed = core().close(until);
   const bool is_late = closed.error() == errc::timeout;
   if (is_late) core().abandon();
+  if (closed && parts_.host != nullptr) closed = parts_.host->close(until - core().clock().steady());
   const bool ended = end(std::max(until, core().clock().steady() + abandon_time));
   if (is_late) {
     return Error(errc::timeout,
@@ -255,12 +262,15 @@ void NodeState::end_inline() noexcept {
 }
 
 void NodeState::shut() {
+  if (parts_.server != nullptr) parts_.server->shut();
   parts_.executor->stop();
   core().shut();
+  if (parts_.host != nullptr) parts_.host->stop();
 }
 
 void NodeState::abandon() noexcept {
   if (node_ != nullptr || forked() || ended_.exchange(true)) return;
+  if (parts_.server != nullptr) parts_.server->close({});
   core().abandon();
   const SteadyTime until = core().clock().steady() + abandon_time;
   await_file_uses(until);

@@ -65,6 +65,8 @@ class IssuedReceipts {
   std::size_t prune_at_ = prune_at_min;
 };
 
+class DirectoryHost;
+class DirectoryServer;
 class NodeMonitor;
 
 /// Supplied by the composition roots (open/node.cpp, open/client.cpp) and by the test kit.
@@ -84,6 +86,10 @@ struct NodeStateDependencies {
   Milliseconds call_timeout = limits::timeout_default;
   /// Collects the node's metrics; null for a client.
   std::shared_ptr<NodeMonitor> monitor = nullptr;
+  /// Of a node that shares its directory. It ends before the node, so that no client gets `closed`.
+  std::shared_ptr<DirectoryServer> server = nullptr;
+  /// Of `Client::open`. It ends after the client, whose last calls need it.
+  std::shared_ptr<DirectoryHost> host = nullptr;
 };
 
 /// Shared by all handles of a node. The node stops when the `Node` is destroyed; this object lives until the
@@ -149,6 +155,9 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   ReceiveShares& shares() noexcept { return root_.shares_; }
   IssuedReceipts& receipts() noexcept { return root_.receipts_; }
   node::SendPool& send_pool() noexcept { return *root_.send_pool_; }
+
+  /// Call it before the node is given to the application.
+  void attach(std::shared_ptr<DirectoryServer> server) noexcept { parts_.server = std::move(server); }
 
   Result<void> close(std::chrono::milliseconds timeout);
   /// Shuts down after a failed recovery, when no request has run yet.
@@ -254,6 +263,8 @@ struct QueueHandle {
   bool divides_limits = false;
   /// See `Queue::allow_partial`.
   bool allows_partial = false;
+  /// See `with_sqs_rules`.
+  bool sqs_rules = false;
   /// The timeout of calls that specify none.
   Milliseconds timeout = limits::timeout_default;
   /// The session request under which this handle's calls run (`Queue::in`); none by default.

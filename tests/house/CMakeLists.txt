@@ -6,6 +6,7 @@ foreach(part layers text lint apt soak planted bench servers headline tests symb
 endforeach()
 
 set(libraries peerq_core peerq_testkit ${PEERQ_TRANSPORTS})
+list(REMOVE_ITEM libraries peerq_shm) # it is empty: the core library contains that transport
 if(PEERQ_WITH_HTTP)
   list(APPEND libraries peerq_http)
 endif()

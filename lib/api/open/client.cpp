@@ -2,13 +2,17 @@
 
 #include "peerq/client.hpp"
 
+#include <algorithm>
 #include <functional>
+#include <new>
 #include <utility>
 
 #include "api/arguments.hpp"
 #include "api/deadline.hpp"
 #include "api/node_state.hpp"
 #include "api/open/client_dependencies.hpp"
+#include "api/open/directory_host.hpp"
+#include "api/open/directory_server.hpp"
 #include "api/open/identification.hpp"
 #include "api/open/make_executor.hpp"
 #include "calendar/system_calendar.hpp"
@@ -41,7 +45,9 @@ Result<Client> detail::assemble_client(ClientDependencies parts, const std::vect
                                                    .identification = std::move(parts.identification),
                                                    .transports = options.transports,
                                                    .addresses = addresses,
-                                                   .allows_plain_secrets = options.credentials.insecure});
+                                                   .max_waiting_bytes = parts.max_waiting_bytes,
+                                                   .allows_plain_secrets = options.credentials.insecure,
+                                                   .directory = parts.host});
   if (parts.guard != nullptr) parts.guard->on_discard(client, std::mem_fn(&remote::Client::shut));
   auto state = std::make_shared<NodeState>(NodeStateDependencies{.core = node::make_guarded_service(client),
                                                                  .executor = std::move(parts.executor),
@@ -50,7 +56,8 @@ Result<Client> detail::assemble_client(ClientDependencies parts, const std::vect
                                                                  .keep_alive = options.executor,
                                                                  .real_time = parts.real_time,
                                                                  .identity = {},
-                                                                 .call_timeout = options.call_timeout});
+                                                                 .call_timeout = options.call_timeout,
+                                                                 .host = parts.host});
   const SteadyTime deadline = deadline_after(client->clock().steady(), options.connect_timeout);
   Result<void> connected;
   if (!node::guarded(parts.guard.get(), [&] { connected = client->connect(deadline); }))
@@ -62,7 +69,14 @@ Result<Client> detail::assemble_client(ClientDependencies parts, const std::vect
   return Access::client(std::move(state));
 }
 
-Result<Client> Client::connect_over(const std::vector<std::string>& addresses, const ClientOptions& options) {
+namespace {
+
+/// Even a client with a very short `call_timeout` waits this long for a host.
+constexpr Milliseconds host_wait_min{1'000};
+
+/// `host` is null except for `Client::open`.
+Result<Client> start_client(const std::vector<std::string>& addresses, const ClientOptions& options,
+                            const std::shared_ptr<detail::DirectoryHost>& host = nullptr) {
   if (Error error = detail::check_timeout(options.call_timeout); error.code != errc::ok) return error;
   auto identification = detail::make_identification(options.credentials);
   if (!identification) return std::move(identification).error();
@@ -74,6 +88,9 @@ Result<Client> Client::connect_over(const std::vector<std::string>& addresses, c
     if (transport == nullptr) continue;  // reported by `connect`
     if (auto ready = transport->prepare_to_dial(); !ready) return std::move(ready).error();
   }
+  if (host != nullptr) {
+    if (auto started = host->start(); !started) return std::move(started).error();
+  }
   auto guard = std::make_shared<node::ExceptionGuard>("client", options.observer);
   auto executor = detail::make_executor(options.executor, options.observer, guard);
   if (!executor) return std::move(executor).error();
@@ -82,8 +99,45 @@ Result<Client> Client::connect_over(const std::vector<std::string>& addresses, c
                                   .entropy = security::make_system_entropy(),
                                   .identification = std::move(*identification),
                                   .real_time = true,
-                                  .guard = std::move(guard)},
+                                  .guard = std::move(guard),
+                                  .host = host,
+                                  .max_waiting_bytes = host != nullptr ? host->options().max_waiting_bytes
+                                                                       : limits::max_waiting_bytes_default},
                                  standard, options);
+}
+
+}  // namespace
+
+void detail::wake_host(const std::string& directory) {
+  (void)start_client({socket_address(directory)},
+                     {.connect_timeout = host_wait_min, .transports = {make_shm_transport()}});
+}
+
+Result<Client> Client::connect_over(const std::vector<std::string>& addresses, const ClientOptions& options) {
+  return start_client(addresses, options);
+}
+
+Result<Client> Client::open(const NodeOptions& options) try {
+  if (options.cluster) {
+    return Error(errc::not_supported,
+                 "Client::open cannot start a peer of a cluster; use Node::open, with "
+                 "NodeOptions::shared if other processes need the directory");
+  }
+  const auto checked = detail::checked_options(options);
+  if (!checked) return checked.error();
+  const auto host = std::make_shared<detail::DirectoryHost>(*checked);
+  const ShmOptions shm{.allowed_uids = {detail::owner_of(checked->data_dir)}};
+  auto client = start_client({detail::socket_address(checked->data_dir)},
+                             {.connect_timeout = std::max(options.call_timeout, host_wait_min),
+                              .observer = options.observer,
+                              .executor = options.executor,
+                              .call_timeout = options.call_timeout,
+                              .transports = {make_shm_transport(shm)}},
+                             host);
+  host->note_opened();
+  return client;
+} catch (const std::bad_alloc&) {
+  return Error(errc::limit_exceeded, "out of memory");  // short enough to need no allocation
 }
 
 }  // namespace peerq

@@ -14,6 +14,8 @@
 
 namespace peerq::detail {
 
+class DirectoryHost;
+
 struct ClientDependencies {
   std::shared_ptr<port::Clock> clock;
   std::shared_ptr<port::Executor> executor;
@@ -23,10 +25,16 @@ struct ClientDependencies {
   bool real_time = false;
   /// Null in a simulation.
   std::shared_ptr<node::ExceptionGuard> guard = nullptr;
+  /// Only for `Client::open`.
+  std::shared_ptr<DirectoryHost> host = nullptr;
+  std::uint64_t max_waiting_bytes = limits::max_waiting_bytes_default;
 };
 
 /// Creates the client and makes its first connection. **Errors** as `Client::connect`.
 Result<Client> assemble_client(ClientDependencies parts, const std::vector<std::string>& addresses,
                                const ClientOptions& options);
+
+/// Logs in at the socket of `directory`, and leaves again. That makes its host look for a claim on the lock.
+void wake_host(const std::string& directory);
 
 }  // namespace peerq::detail

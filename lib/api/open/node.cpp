@@ -1,5 +1,7 @@
 // The composition root of a node: chooses the implementation of each port for a real process.
 
+#include <unistd.h>
+
 #include <chrono>
 #include <filesystem>
 #include <new>
@@ -8,9 +10,13 @@
 #include <vector>
 
 #include "api/arguments.hpp"
+#include "api/deadline.hpp"
 #include "api/ending_nodes.hpp"
 #include "api/monitoring/monitor.hpp"
 #include "api/node_state.hpp"
+#include "api/open/client_dependencies.hpp"
+#include "api/open/directory_host.hpp"
+#include "api/open/directory_server.hpp"
 #include "api/open/make_executor.hpp"
 #include "api/open/node_dependencies.hpp"
 #include "api/open/peer.hpp"
@@ -52,6 +58,7 @@ struct HostEnvironment {
   std::shared_ptr<storage::DeltaShare> memory;
   storage::ShrinkOptions shrink;
   std::function<void()> on_exception;
+  storage::Sharing sharing = storage::Sharing::none;
 };
 
 /// Some files are opened later, when the working directory may have changed.
@@ -116,7 +123,7 @@ Result<void> open_directory(const port::StoreOptions& options, detail::NodeDepen
                             const std::shared_ptr<HostEnvironment>& environment) {
   auto store = storage::open_store(options, environment->file_system, *parts.entropy, *parts.observer,
                                    environment->disk, environment->memory, environment->shrink,
-                                   environment->on_exception);
+                                   environment->on_exception, environment->sharing);
   if (!store) return std::move(store).error();
   parts.store = std::move(*store);
   parts.keep_alive = environment;
@@ -259,7 +266,7 @@ Result<Node> assemble(NodeDependencies parts) {
 
 namespace {
 
-Result<Node> open_once(const NodeOptions& options) {
+Result<Node> open_once(const NodeOptions& options, storage::Sharing sharing) {
   detail::NodeDependencies parts;
   parts.observer = options.observer != nullptr ? options.observer : std::make_shared<Observer>();
   parts.guard = std::make_shared<node::ExceptionGuard>("node", parts.observer);
@@ -267,6 +274,7 @@ Result<Node> open_once(const NodeOptions& options) {
   parts.entropy = security::make_system_entropy();
   auto environment = std::make_shared<HostEnvironment>();
   environment->host = options.executor;
+  environment->sharing = sharing;
   environment->on_exception = [guard = parts.guard] { guard->fail(); };
   environment->shrink = {.trim_heap = options.trim_heap, .compact_files = options.compact_files};
   environment->memory = std::make_shared<storage::DeltaShare>(options.memory_budget);
@@ -295,19 +303,64 @@ Result<Node> open_once(const NodeOptions& options) {
   return peer;
 }
 
+constexpr auto lock_poll = std::chrono::milliseconds(10);
+
+/// Takes the directory over from the processes of `Client::open`. They would otherwise keep a restarted
+/// server out for as long as one of them runs.
+Result<Node> open_shared(const NodeOptions& options) {
+  using storage::DirectoryLock;
+  const std::string directory = absolute_path(options.data_dir);
+  const auto clock = runtime::make_system_clock();
+  const SteadyTime deadline = detail::deadline_after(clock->steady(), options.call_timeout);
+  const auto must_displace = [&] {
+    return DirectoryLock::sharing_of(directory) == storage::Sharing::client &&
+           detail::owner_of(directory) == ::geteuid() && clock->steady() < deadline;
+  };
+  for (;;) {
+    const auto claim = DirectoryLock::claim(directory);
+    while (must_displace()) {
+      detail::wake_host(directory);
+      std::this_thread::sleep_for(lock_poll);
+    }
+    auto node = detail::open_serving_node(options, storage::Sharing::node, nullptr);
+    // A new directory cannot be claimed, so a client may have come first.
+    if (node.error() != errc::data_dir_locked || !must_displace()) return node;
+  }
+}
+
 }  // namespace
+
+Result<NodeOptions> detail::checked_options(NodeOptions options) {
+  if (Error error = peerq::check(options); error.code != errc::ok) return error;
+  options.data_dir = absolute_path(options.data_dir);
+  return options;
+}
+
+Result<Node> detail::open_serving_node(const NodeOptions& options, storage::Sharing sharing,
+                                       std::function<void()> on_login) {
+  const std::string directory = absolute_path(options.data_dir);
+  auto node = open_once(options, sharing);
+  if (!node) return node;
+  NodeState& state = *Access::state(*node);
+  auto server = DirectoryServer::start(state, directory, std::move(on_login));
+  if (!server) {
+    (void)node->close();
+    return std::move(server).error();
+  }
+  state.attach(std::move(*server));
+  return node;
+}
 
 /// The directory may be locked by a node that was just destroyed, which is worth waiting for.
 Result<Node> Node::open(const NodeOptions& options) try {
   constexpr auto ending_node_wait = std::chrono::seconds(5);
-  constexpr auto ending_node_poll = std::chrono::milliseconds(10);
   if (Error error = check(options); error.code != errc::ok) return error;
   const auto deadline = std::chrono::steady_clock::now() + ending_node_wait;
   for (;;) {
     const bool may_wait = detail::EndingNodes::any() && std::chrono::steady_clock::now() < deadline;
-    auto node = open_once(options);
+    auto node = options.shared ? open_shared(options) : open_once(options, storage::Sharing::none);
     if (node || node.error() != errc::data_dir_locked || !may_wait) return node;
-    std::this_thread::sleep_for(ending_node_poll);
+    std::this_thread::sleep_for(lock_poll);
   }
 } catch (const std::bad_alloc&) {
   return Error(errc::limit_exceeded, "out of memory");  // short enough to need no allocation

@@ -251,6 +251,10 @@ void Client::on_timer() {
     if (config_.forwards && !actions.ping.empty()) blocked = dispatcher_.take_blocked(now);
     timer_.fire_by(std::min(dispatcher_.next_deadline(), connections_.next_deadline()));
   }
+  if (config_.directory != nullptr && !effects.done.empty()) {
+    const std::string host = config_.directory->describe_host();
+    for (const auto& expired : effects.done) expired->error.detail.append("; ").append(host);
+  }
   if (replaced != nullptr) replaced->cancel();
   if (actions.silent_link != 0)
     on_end(actions.silent_link, Error(errc::timeout, "the server is not responding"));
@@ -275,12 +279,29 @@ Result<void> Client::connect(SteadyTime deadline) {
     const std::lock_guard lock(mutex_);
     connections_.connect();
   }
+  if (config_.directory != nullptr) return await_host(deadline);
   while (first_connect_ended_.load(std::memory_order_acquire) == 0 && clock().steady() < deadline)
     executor().wait(first_connect_ended_, 0, deadline);
   const std::lock_guard lock(mutex_);
   if (connections_.connector().is_ready()) return {};
   const Error& last = connections_.connector().last_error();
   return last.code == errc::ok ? Error(errc::timeout, "no server answered in time") : last;
+}
+
+Result<void> Client::await_host(SteadyTime deadline) {
+  for (;;) {
+    const std::uint32_t seen = progress_.load(std::memory_order_acquire);
+    std::unique_lock lock(mutex_);
+    if (connections_.connector().is_ready()) return {};
+    const Error last = connections_.connector().last_error();
+    lock.unlock();
+    const bool is_final = is_refusal(last.code) || last.code == errc::limit_exceeded;
+    const bool is_late = clock().steady() >= deadline;
+    if (Error error = config_.directory->failure(is_final || is_late); error.code != errc::ok) return error;
+    if (is_final) return last;
+    if (is_late) return Error(errc::timeout, config_.directory->describe_host());
+    executor().wait(progress_, seen, deadline);
+  }
 }
 
 void Client::redirect(std::vector<std::string> addresses) {
@@ -406,7 +427,12 @@ Error Client::on_message(std::uint64_t link, port::ProtocolMessage& message) {
 }
 
 void Client::on_end(std::uint64_t link, const Error& why) {
-  update([&](ClientEffects& effects) { connections_.on_end(link, why, effects); });
+  bool needs_server = false;
+  update([&](ClientEffects& effects) {
+    connections_.on_end(link, why, effects);
+    needs_server = !is_closed() && !(is_closing_ && dispatcher_.calls().empty());
+  });
+  if (needs_server && config_.directory != nullptr) config_.directory->on_disconnect();
 }
 
 // Closing.

@@ -31,7 +31,8 @@ class Client final : public node::Service, public DialListener, public std::enab
 
   /// Connects for the first time, trying each address once. Blocks. **Errors** invalid_argument: an address
   /// has no transport; otherwise the error of the last address: unreachable, timeout, auth_required,
-  /// auth_failed, auth_busy, version_mismatch, peer_rejected.
+  /// auth_failed, auth_busy, version_mismatch, peer_rejected. The client of a directory keeps trying until
+  /// `deadline`, unless it is refused or the directory reports a failure.
   Result<void> connect(SteadyTime deadline);
   /// Switches to these addresses, and resends pending calls as after a disconnect. With an empty list, calls
   /// wait for the next redirect. Does nothing if only their order differs, and stays connected if the
@@ -95,6 +96,7 @@ class Client final : public node::Service, public DialListener, public std::enab
   void flush();
   Outgoing next_outgoing(node::Done& refused);
   void end_call(node::Request& request, errc code, bool may_ask_again);
+  Result<void> await_host(SteadyTime deadline);
   bool drain(SteadyTime deadline);
   void end_waiting_calls(bool includes_sends);
   bool await_calls(SteadyTime deadline);
@@ -109,7 +111,7 @@ class Client final : public node::Service, public DialListener, public std::enab
   ClientConfig config_;
   /// Set to 1 when the first login has succeeded, every address has failed, or the client is closed.
   std::atomic<std::uint32_t> first_connect_ended_{0};
-  /// Incremented to wake `close`, which waits for calls to finish.
+  /// Incremented to wake `close`, which waits for calls to finish, and `await_host`.
   std::atomic<std::uint32_t> progress_{0};
   /// Held while requests are encoded, so that `withdraw` can wait until they are no longer read. Taken before
   /// `mutex_`.

@@ -13,6 +13,19 @@
 
 namespace peerq::remote {
 
+/// A data directory whose server runs in whichever of its clients' processes holds the lock.
+/// **Thread** any. No method blocks for longer than it takes to read a file.
+class SharedDirectory {
+ public:
+  virtual ~SharedDirectory() = default;
+  /// A connection has ended or could not be made, so this process may have to become the host.
+  virtual void on_disconnect() noexcept = 0;
+  /// Why waiting for a host is pointless; ok if it is not. With `is_last_try`, any known obstacle counts.
+  virtual Error failure(bool is_last_try) const = 0;
+  /// For the detail of a timeout: which process should have answered, or why there is none.
+  virtual std::string describe_host() const = 0;
+};
+
 struct ClientConfig {
   std::shared_ptr<const port::ProtocolCodec> protocol;
   std::shared_ptr<port::Entropy> entropy;
@@ -38,6 +51,9 @@ struct ClientConfig {
   node::SharedTotal waiting_bytes = nullptr;
   /// Allows sending the secret of a new access key over `tcp://` beyond this machine.
   bool allows_plain_secrets = false;
+  /// If set, the only address is this directory's socket. The kernel reports the end of its server, so the
+  /// client never gives up a silent one, does not ping while idle, and redials quickly.
+  std::shared_ptr<SharedDirectory> directory = nullptr;
 };
 
 }  // namespace peerq::remote

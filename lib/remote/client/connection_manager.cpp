@@ -45,13 +45,14 @@ ConnectionManager::ConnectionManager(const ClientConfig& config, const port::Clo
                                      Connector::Dial dial)
     : forwards_(config.forwards),
       dials_on_demand_(config.spread_shard != ShardId()),
+      is_local_(config.directory != nullptr),
       clock_(clock),
       timer_(timer),
       random_(random),
       dispatcher_(dispatcher),
-      connector_(config.addresses, config.forwards, std::move(dial), random),
+      connector_(config.addresses, config.forwards, std::move(dial), random, is_local_),
       locator_(random),
-      follows_leader_(!config.forwards) {}
+      follows_leader_(!config.forwards && !is_local_) {}
 
 ClientLink* ConnectionManager::find(std::uint64_t id) noexcept {
   if (id == connector_.link().id) return &connector_.link();
@@ -134,6 +135,7 @@ Connections ConnectionManager::close() {
 
 void ConnectionManager::on_call_added() {
   if (dials_on_demand_ && !connector_.is_ready()) connect_if_idle();
+  if (is_local_ && !std::exchange(has_called_since_ping_, true)) timer_.fire_by(ping_at());
   if (!forwards_ && !connector_.has_other_address()) return;
   timer_.fire_by(connector_.is_ready() ? health_.pinged_at() + busy_ping_interval : search_at());
 }
@@ -174,6 +176,7 @@ void ConnectionManager::on_welcome(std::uint64_t id, const port::Welcome& welcom
   if (is_current) {
     become_ready(now);
     effects.ends_first_connect = effects.flushes = true;
+    if (is_local_) effects.made_progress = true;
     return;
   }
   // A server at which this client is another user would grant other rights, and is not used.
@@ -304,6 +307,7 @@ ConnectionManager::Actions ConnectionManager::poll(SteadyTime now) {
   if (silent_at() <= now) actions.silent_link = link.id;
   if (ping_at() <= now) {
     health_.pinged(now);
+    has_called_since_ping_ = false;
     actions.ping.push_back(link.id);
   }
   return actions;
@@ -348,7 +352,7 @@ SteadyTime ConnectionManager::search_at() const {
 /// Frequent pings detect a stall early. That helps a client with another address, and a forwarding peer,
 /// which tells its own clients when the leader is stalled.
 SteadyTime ConnectionManager::ping_at() const {
-  if (!connector_.is_ready()) return SteadyTime::never();
+  if (!connector_.is_ready() || (is_local_ && !has_called_since_ping_)) return SteadyTime::never();
   const CallTable& calls = dispatcher_.calls();
   if (calls.empty() || !(forwards_ || connector_.has_other_address()))
     return health_.pinged_at() + idle_ping_interval;
@@ -358,7 +362,8 @@ SteadyTime ConnectionManager::ping_at() const {
 
 /// When the current link is given up unless something arrives.
 SteadyTime ConnectionManager::silent_at() const {
-  if (connector_.is_ready()) return health_.received_at() + server_silence_max;
+  if (connector_.is_ready())
+    return is_local_ ? SteadyTime::never() : health_.received_at() + server_silence_max;
   return health_.received_at() +
          (connector_.link().is_logged_in ? spare_silence_max : login_silence_max * connector_.patience());
 }

@@ -126,6 +126,8 @@ class ConnectionManager {
   const bool forwards_;
   /// A peer has a client for each spread shard. Most are idle, and must cost nothing when leaders change.
   const bool dials_on_demand_;
+  /// See `ClientConfig::directory`.
+  const bool is_local_;
   const port::Clock& clock_;
   ClientTimer& timer_;
   std::minstd_rand& random_;
@@ -134,10 +136,13 @@ class ConnectionManager {
   ServerHealth health_;
   ServerSearch search_;
   LeaderLocator locator_;
-  /// False for a forwarding peer, which is told where the leader is, and once the client is closing.
+  /// False for a forwarding peer, which is told where the leader is, for a local client, and once the client
+  /// is closing.
   bool follows_leader_;
   /// True until a login has succeeded or every address has failed, unless the client dials on demand.
   bool is_first_connect_ = !dials_on_demand_;
+  /// A local client pings only after a call, to improve its sample of the server's clock.
+  bool has_called_since_ping_ = false;
   /// Whether `principal_` is known.
   bool has_logged_in_ = false;
   std::atomic<std::uint64_t> principal_{0};

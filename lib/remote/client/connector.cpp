@@ -21,6 +21,9 @@ constexpr auto peer_pause_max = std::chrono::milliseconds(250);
 /// The bound for a forwarding peer whose dials cost a handshake each, and for any client whose connections
 /// end soon after the login.
 constexpr auto dropped_pause_max = std::chrono::seconds(1);
+/// The bound for the client of a data directory. Its pause grows by a millisecond with each failure, so it is
+/// a small part of the time that the next host has taken so far.
+constexpr auto local_pause_max = std::chrono::milliseconds(250);
 /// A peer that is rejected more often than this may have been removed, and slows down to keep logs short.
 constexpr std::uint32_t peer_refusals_max = 60;
 
@@ -38,8 +41,13 @@ bool is_refusal(errc code) noexcept {
          code == errc::invalid_argument;
 }
 
-Connector::Connector(std::vector<std::string> addresses, bool forwards, Dial dial, std::minstd_rand& random)
-    : addresses_(std::move(addresses)), forwards_(forwards), dial_(std::move(dial)), random_(random) {
+Connector::Connector(std::vector<std::string> addresses, bool forwards, Dial dial, std::minstd_rand& random,
+                     bool is_local)
+    : addresses_(std::move(addresses)),
+      forwards_(forwards),
+      is_local_(is_local),
+      dial_(std::move(dial)),
+      random_(random) {
   if (addresses_.empty()) last_error_ = {errc::unreachable, "no server has answered"};
 }
 
@@ -104,6 +112,7 @@ std::shared_ptr<port::Connection> Connector::lost(Error why, SteadyTime now) {
 /// The next dial starts at once while an address is untried, and then after a growing pause. The pause is
 /// random, so that the clients of a restarted server do not all return together.
 std::chrono::nanoseconds Connector::redial_pause(bool was_ready, bool was_reached) {
+  if (is_local_) return std::min(Milliseconds(failures_) + Milliseconds(1), local_pause_max);
   std::chrono::nanoseconds longest =
       last_error_.code == errc::unreachable ? unreachable_pause_max : pause_max;
   const bool is_unwanted = last_error_.code == errc::peer_rejected && failures_ > peer_refusals_max;

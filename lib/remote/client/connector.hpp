@@ -83,8 +83,9 @@ class Connector {
     closed
   };
 
-  /// `forwards`: see `ClientConfig`.
-  Connector(std::vector<std::string> addresses, bool forwards, Dial dial, std::minstd_rand& random);
+  /// `forwards`: see `ClientConfig`. `is_local`: see `ClientConfig::directory`.
+  Connector(std::vector<std::string> addresses, bool forwards, Dial dial, std::minstd_rand& random,
+            bool is_local = false);
 
   Stage stage() const noexcept { return stage_; }
   bool is_ready() const noexcept { return stage_ == Stage::ready; }
@@ -130,6 +131,7 @@ class Connector {
 
   std::vector<std::string> addresses_;
   const bool forwards_;
+  const bool is_local_;
   const Dial dial_;
   std::minstd_rand& random_;
   Stage stage_ = Stage::waiting;

@@ -36,7 +36,7 @@ Result<std::string> Server::listen(const std::shared_ptr<port::Transport>& trans
     const std::lock_guard lock(mutex_);
     if (closed_) return errc::closed;
     listeners_.push_back(std::move(*listener));
-    if (std::exchange(is_polling_, true)) return at;
+    if (!context_.config.polls_connections || std::exchange(is_polling_, true)) return at;
   }
   schedule_poll();
   return at;

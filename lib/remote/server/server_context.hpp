@@ -91,6 +91,9 @@ struct ServerConfig {
   std::shared_ptr<const BootstrapPeer> bootstrap = nullptr;
   /// Admits peers that were added to the cluster. If null, none can join.
   std::shared_ptr<const JoinConfig> joining = nullptr;
+  /// Whether connections are checked every second, and dropped if they are silent or slow to log in. That is
+  /// needless if all clients are trusted processes of this machine, whose end the kernel reports.
+  bool polls_connections = true;
 };
 
 /// **Thread** any.

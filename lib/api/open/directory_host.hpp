@@ -1,0 +1,105 @@
+#pragma once
+// Makes the process of a `Client::open` the host of its data directory whenever there is none (S88).
+//
+// The client always talks to the directory's socket, whichever process is behind it. Each connection that
+// ends or fails wakes a thread here, which tries the lock and, if it gets it, runs a node with a
+// `DirectoryServer`. The kernel alone frees the lock, so there are never two hosts.
+
+#include <atomic>
+#include <chrono>
+#include <condition_variable>
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <thread>
+
+#include "call/request.hpp"
+#include "peerq/node.hpp"
+#include "remote/client/client_config.hpp"
+
+namespace peerq::detail {
+
+/// The system user who may host `directory`, so that all its files have one owner.
+std::uint32_t owner_of(const std::string& directory);
+
+/// **Thread** any, except that `start`, `close` and `stop` are called one at a time.
+class DirectoryHost final : public remote::SharedDirectory {
+ public:
+  /// `options` come from `checked_options`.
+  explicit DirectoryHost(NodeOptions options);
+  DirectoryHost(const DirectoryHost&) = delete;
+  DirectoryHost& operator=(const DirectoryHost&) = delete;
+  ~DirectoryHost() override { stop(); }
+
+  /// Tries to become the host on the calling thread, then starts the thread for later attempts.
+  /// **Errors** as `Node::open`, except data_dir_locked.
+  Result<void> start();
+  /// From now on, a directory that has disappeared is not created again.
+  void note_opened() noexcept { may_create_ = false; }
+  /// Closes the node if this process is the host, and makes no further attempt. **Errors** as `Node::close`.
+  Result<void> close(std::chrono::nanoseconds time);
+  /// Destroys the node if it is still open, and waits for the thread.
+  void stop() noexcept;
+
+  const NodeOptions& options() const noexcept { return options_; }
+  /// Refuses to create a queue that would lose its messages at a change of host.
+  Error check(const node::Request& request) const;
+
+  void on_disconnect() noexcept override { wakeup_->raise(); }
+  Error failure(bool is_last_try) const override;
+  std::string describe_host() const override;
+
+ private:
+  using Clock = std::chrono::steady_clock;
+  class NodeObserver;
+
+  /// Tells the thread to look at the directory and the node again. The node's threads share it, and may
+  /// outlive the host.
+  class Wakeup {
+   public:
+    void raise() noexcept;
+    void await();
+
+   private:
+    std::mutex mutex_;
+    std::condition_variable raised_;
+    bool is_raised_ = false;
+  };
+
+  /// Why the last attempt found no host and did not become one; ok if there is no such reason.
+  struct Obstacle {
+    Error error = {};
+    /// Until then it may be a passing state.
+    Clock::time_point final_at = {};
+  };
+
+  void run();
+  void try_hosting();
+  Error check_directory() const;
+  void maybe_step_down();
+  void set_obstacle(Error error, Clock::duration grace = {});
+
+  const NodeOptions options_;
+  const std::shared_ptr<Wakeup> wakeup_ = std::make_shared<Wakeup>();
+  std::atomic<bool> may_create_{true};
+  std::thread thread_;
+
+  // Only the thread uses these, once it runs.
+  std::optional<Node> node_;
+  std::shared_ptr<NodeObserver> observer_;
+  /// After a failure in this process, the others get the first chance.
+  Clock::time_point next_attempt_at_;
+
+  /// Guards the fields below.
+  mutable std::mutex mutex_;
+  Obstacle obstacle_;
+  bool is_stopping_ = false;
+  /// Set by `close`, which then waits for `closed_`.
+  std::optional<Clock::time_point> close_by_;
+  std::optional<Result<void>> closed_;
+  std::condition_variable has_closed_;
+};
+
+}  // namespace peerq::detail
