@@ -1,0 +1,487 @@
+// Several real processes on one data directory. A test forks them all before it opens anything itself.
+
+#include <fcntl.h>
+#include <sched.h>
+#include <sys/file.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <atomic>
+#include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
+#include <catch2/matchers/catch_matchers_string.hpp>
+#include <chrono>
+#include <filesystem>
+#include <fstream>
+#include <future>
+#include <list>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include "integration/support/child_process.hpp"
+#include "integration/support/forked_process.hpp"
+#include "integration/support/temporary_directory.hpp"
+#include "peerq/peerq.hpp"
+#include "storage/directory_lock.hpp"
+#include "support/sanitized.hpp"
+
+namespace peerq::test::shared_directory {
+namespace {
+
+using namespace std::chrono_literals;
+using Catch::Matchers::ContainsSubstring;
+
+/// Unlike `eventually`, it allows for dozens of processes on a busy machine. It throws, so a fork can use it.
+template <class Condition>
+void await(Condition condition) {
+  const auto give_up = std::chrono::steady_clock::now() + 100s;
+  while (!condition()) {
+    if (std::chrono::steady_clock::now() > give_up)
+      throw std::runtime_error("the condition did not come true");
+    std::this_thread::sleep_for(2ms);
+  }
+}
+
+/// A data directory, and a number by which its processes take turns.
+struct Scene {
+  TemporaryDirectory parent;
+  std::string path = parent.inside("data");
+  SharedWithForks<std::atomic<int>> step;
+
+  Client open() const { return Client::open({.data_dir = path, .call_timeout = 100s}).value(); }
+  pid_t host() const { return storage::DirectoryLock::last_holder(path); }
+  void await_step(int number) const {
+    await([&] { return *step >= number; });
+  }
+
+  /// For a fork: becomes the host, reaches step 1, and closes at step 2.
+  void host_until_step_2() const {
+    Client client = open();
+    (void)client.declare_queue("jobs").value();
+    *step = 1;
+    await_step(2);
+    client.close().value();
+  }
+};
+
+/// Receives and deletes all messages.
+std::vector<std::string> drain_bodies(const Queue& queue) {
+  std::vector<std::string> bodies;
+  for (;;) {
+    const auto deliveries = queue.receive_and_delete({.max_messages = 100}).value();
+    if (deliveries.empty()) return bodies;
+    for (const Delivery& delivery : deliveries) bodies.emplace_back(delivery.body());
+  }
+}
+
+std::vector<std::string> numbers_below(int count) {
+  std::vector<std::string> numbers;
+  for (int number = 0; number < count; ++number) numbers.push_back(std::to_string(number));
+  return numbers;
+}
+
+void send_once(const Scene& scene, const std::string& body) {
+  Client client = scene.open();
+  client.declare_queue("jobs").value().send(body).value();
+  client.close(100s).value();
+}
+
+void write_proc_file(const std::string& path, const std::string& text) {
+  if (!(std::ofstream(path) << text << std::flush)) throw std::runtime_error("cannot write " + path);
+}
+
+/// For a fork: runs `work` as process 1 of a new PID namespace, with the same user id.
+void in_pid_namespace(const std::function<void()>& work) {
+  const std::string uid = std::to_string(::geteuid());
+  const std::string gid = std::to_string(::getegid());
+  if (::unshare(CLONE_NEWPID) != 0) {
+    if (::unshare(CLONE_NEWUSER | CLONE_NEWPID) != 0)
+      throw std::runtime_error("cannot create a PID namespace");
+    write_proc_file("/proc/self/setgroups", "deny");
+    write_proc_file("/proc/self/uid_map", uid + " " + uid + " 1");
+    write_proc_file("/proc/self/gid_map", gid + " " + gid + " 1");
+  }
+  const pid_t first = ::fork();
+  if (first != 0) {
+    if (!crash::wait_for(first).clean()) throw std::runtime_error("process 1 has failed");
+    return;
+  }
+  ::prctl(PR_SET_PDEATHSIG, SIGKILL);
+  if (::getpid() != 1) ::_exit(1);
+  work();
+  ::_exit(0);
+}
+
+/// How often the threads of peerq in this process have gone to sleep.
+std::uint64_t library_wakeups(pid_t process) {
+  std::uint64_t total = 0;
+  for (const auto& task : std::filesystem::directory_iterator("/proc/" + std::to_string(process) + "/task")) {
+    std::ifstream status(task.path() / "status");
+    std::string word;
+    if (!(status >> word >> word) || !word.starts_with("peerq-")) continue;
+    while (status >> word && word != "voluntary_ctxt_switches:") {
+    }
+    std::uint64_t count = 0;
+    status >> count;
+    total += count;
+  }
+  return total;
+}
+
+TEST_CASE("shared directory: 32 processes open a missing directory at once (S88)", "[process]") {
+  constexpr int count = 32;
+  Scene scene;
+  scene.path = scene.parent.inside("missing/too/data");
+  std::list<ForkedProcess> processes;
+  for (const std::string& number : numbers_below(count)) {
+    processes.emplace_back([&] {
+      ++*scene.step;
+      scene.await_step(count);
+      send_once(scene, number);
+    });
+  }
+  for (ForkedProcess& process : processes) CHECK(process.succeeds());
+  Client client = scene.open();
+  const auto bodies = drain_bodies(client.open_queue("jobs").value());
+  CHECK(std::ranges::is_permutation(bodies, numbers_below(count)));
+  CHECK(client.close());
+  CHECK_FALSE(std::filesystem::exists(scene.path + "/SOCKET"));
+}
+
+TEST_CASE("shared directory: the host's exit or death is only a delay (S88)", "[process]") {
+  const bool is_killed = GENERATE(false, true);
+  CAPTURE(is_killed);
+  const Scene scene;
+  ForkedProcess host([&] { scene.host_until_step_2(); });
+  scene.await_step(1);
+  Client client = scene.open();
+  const Queue jobs = client.open_queue("jobs").value();
+  const Queue polled = client.declare_queue("polled").value();
+  const Queue consumed = client.declare_queue("consumed").value();
+  const Queue ordered = client.declare_queue("ordered", {.type = QueueType::fifo}).value();
+  REQUIRE(jobs.send("leased"));
+  const Delivery leased = jobs.receive({.visibility_timeout = 1h}).value().at(0);
+  auto long_poll = std::async(std::launch::async, [&] { return polled.receive({.wait = 20s}); });
+  std::atomic<int> handled = 0;
+  Consumer consumer(consumed, [&](const Delivery&) { ++handled; });
+  REQUIRE(scene.host() == host.id());
+
+  // The host ends in the middle of these sends. Their deduplication ids would hide a repeat from the queue,
+  // so `jobs` gets them too.
+  constexpr int count = 400;
+  std::atomic<int> acknowledged = 0;
+  const auto note = [&](const Result<Sent>& sent) { acknowledged += sent && !sent->deduplicated ? 1 : 0; };
+  for (const std::string& number : numbers_below(count)) {
+    ordered.send_async(number, {.group_id = "g", .deduplication_id = number}, note);
+    jobs.send_async(number, {}, note);
+    if (number != "200") continue;
+    if (is_killed) host.kill();
+    *scene.step = 2;
+  }
+  if (!is_killed) REQUIRE(host.succeeds());
+  await([&] { return acknowledged == 2 * count; });
+  CHECK(scene.host() == ::getpid());
+  CHECK(drain_bodies(ordered) == numbers_below(count));
+  CHECK(drain_bodies(jobs) == numbers_below(count));
+  CHECK(leased.erase());
+  REQUIRE(polled.send("awaited"));
+  CHECK(long_poll.get().value().at(0).body() == "awaited");
+  REQUIRE(consumed.send("handled"));
+  await([&] { return handled == 1; });
+  CHECK(consumer.status());
+  CHECK(client.close());
+}
+
+TEST_CASE("shared directory: a path of 300 bytes is shared", "[process]") {
+  Scene scene;
+  scene.path = scene.parent.inside(std::string(150, 'a') + "/" + std::string(150, 'b'));
+  ForkedProcess host([&] { scene.host_until_step_2(); });
+  scene.await_step(1);
+  Client client = scene.open();
+  CHECK(client.open_queue("jobs"));
+  CHECK(scene.host() == host.id());
+  host.kill();
+  CHECK(client.open_queue("jobs"));
+  CHECK(client.close());
+}
+
+TEST_CASE("shared directory: processes that are both number 1 in their PID namespaces share it",
+          "[process]") {
+  const Scene scene;
+  ForkedProcess first([&] { in_pid_namespace([&] { scene.host_until_step_2(); }); });
+  scene.await_step(1);
+  ForkedProcess second([&] {
+    in_pid_namespace([&] {
+      Client client = scene.open();
+      const Queue jobs = client.open_queue("jobs").value();
+      jobs.send("as a client").value();
+      *scene.step = 2;
+      scene.await_step(3);
+      jobs.send("as the host").value();
+      client.close().value();
+    });
+  });
+  CHECK(first.succeeds());
+  *scene.step = 3;
+  CHECK(second.succeeds());
+  Client client = scene.open();
+  CHECK(drain_bodies(client.open_queue("jobs").value()) ==
+        std::vector<std::string>{"as a client", "as the host"});
+  CHECK(client.close());
+}
+
+TEST_CASE("shared directory: a stopped host keeps the lock, and timeouts name it (S88)", "[process]") {
+  const Scene scene;
+  ForkedProcess host([&] { scene.host_until_step_2(); });
+  scene.await_step(1);
+  Client client = scene.open();
+  const Queue jobs = client.open_queue("jobs").value();
+  REQUIRE(jobs.send("before"));
+  REQUIRE(::kill(host.id(), SIGSTOP) == 0);
+  REQUIRE(::waitpid(host.id(), nullptr, WUNTRACED) == host.id());
+
+  const auto names_host = ContainsSubstring("process " + std::to_string(host.id()));
+  const Error unsent = jobs.within(200ms).send("too late").error();
+  CHECK(unsent == errc::outcome_unknown);
+  CHECK_THAT(unsent.detail, names_host);
+  const Error unopened = Client::open({.data_dir = scene.path, .call_timeout = 1s}).error();
+  CHECK(unopened == errc::timeout);
+  CHECK_THAT(unopened.detail, names_host);
+  CHECK(scene.host() == host.id());
+
+  auto waiting = std::async(std::launch::async, [&] { return jobs.send("after"); });
+  REQUIRE(::kill(host.id(), SIGCONT) == 0);
+  CHECK(waiting.get());
+  CHECK(drain_bodies(jobs) == std::vector<std::string>{"before", "after"});
+  CHECK(client.close());
+}
+
+TEST_CASE("shared directory: a lease expires between short runs (S2)", "[process]") {
+  const Scene scene;
+  const auto short_run = [&](Milliseconds lease) {
+    return in_child([&] {
+      Client client = scene.open();
+      const auto deliveries =
+          client.open_queue("jobs").value().receive({.visibility_timeout = lease}).value();
+      if (lease == 1s && !deliveries.empty()) ::kill(::getpid(), SIGKILL);
+      return deliveries.empty() ? std::string("nothing") : std::string(deliveries[0].body());
+    });
+  };
+  REQUIRE(ForkedProcess([&] { send_once(scene, "job"); }).succeeds());
+  REQUIRE_THAT(short_run(1s), ContainsSubstring("signal 9"));
+  std::this_thread::sleep_for(1'100ms);
+  CHECK(short_run(1h) == "job");
+  CHECK(short_run(1h) == "nothing");
+}
+
+TEST_CASE("shared directory: a holder that does not share is named, and waited for", "[process]") {
+  const Scene scene;
+  REQUIRE(ForkedProcess([&] { send_once(scene, "job"); }).succeeds());
+  // This is all that a released version does to the lock.
+  ForkedProcess holder([&] {
+    const int lock = ::open((scene.path + "/LOCK").c_str(), O_RDWR);
+    if (::flock(lock, LOCK_EX) != 0) throw std::runtime_error("flock failed");
+    std::ofstream(scene.path + "/LOCK") << ::getpid() << '\n';
+    *scene.step = 1;
+    scene.await_step(2);
+  });
+  scene.await_step(1);
+  const Error locked = Client::open({.data_dir = scene.path, .call_timeout = 1s}).error();
+  CHECK(locked == errc::data_dir_locked);
+  CHECK_THAT(locked.detail, ContainsSubstring(std::to_string(holder.id()) + ", which does not share it"));
+
+  auto opening = std::async(std::launch::async, [&] { return scene.open(); });
+  CHECK(opening.wait_for(100ms) == std::future_status::timeout);
+  holder.kill();
+  Client client = opening.get();
+  CHECK(drain_bodies(client.open_queue("jobs").value()) == std::vector<std::string>{"job"});
+  CHECK_THAT(Node::open({.data_dir = scene.path}).error().detail, ContainsSubstring("Client::open"));
+  CHECK(client.close());
+}
+
+TEST_CASE("shared directory: neither the host nor a client polls while idle", "[process][heavy]") {
+  const Scene scene;
+  ForkedProcess host([&] { scene.host_until_step_2(); });
+  scene.await_step(1);
+  Client client = scene.open();
+  REQUIRE(client.open_queue("jobs"));
+  // Longer than the intervals at which an ordinary client pings and an ordinary server polls.
+  constexpr auto quiet_time = 3'500ms;
+  std::uint64_t wakeups = 0;
+  auto quiet_since = std::chrono::steady_clock::now();
+  await([&] {
+    std::this_thread::sleep_for(50ms);
+    const std::uint64_t now = library_wakeups(host.id()) + library_wakeups(::getpid());
+    if (std::exchange(wakeups, now) != now) quiet_since = std::chrono::steady_clock::now();
+    return std::chrono::steady_clock::now() - quiet_since >= quiet_time;
+  });
+  CHECK(wakeups > 0);
+  CHECK(client.close());
+}
+
+TEST_CASE("shared directory: only its owner hosts, and root may be a client (S88)", "[process]") {
+  if (::geteuid() != 0) {
+    // Without the privilege to change users, a link has to stand in for a file of another user.
+    const Scene own;
+    std::filesystem::create_directory(own.path);
+    std::filesystem::create_symlink("/", own.path + "/FORMAT");
+    CHECK(Client::open({.data_dir = own.path}).error() == errc::permission_denied);
+    return;
+  }
+  constexpr uid_t owner = 65'534;
+  const auto become = [](uid_t user) {
+    if (::setuid(user) != 0) throw std::runtime_error("setuid failed");
+  };
+  const Scene scene;
+  std::filesystem::permissions(scene.parent.path(), std::filesystem::perms::all);
+  ForkedProcess host([&] {
+    become(owner);
+    scene.host_until_step_2();
+  });
+  scene.await_step(1);
+  CHECK(in_child([&] {
+          become(owner - 1);
+          return std::string(name_of(Client::open({.data_dir = scene.path}).error().code));
+        }) == "permission_denied");
+  Client client = scene.open();
+  const Queue jobs = client.open_queue("jobs").value();
+  CHECK(jobs.send("from root"));
+  *scene.step = 2;
+  REQUIRE(host.succeeds());
+
+  CHECK(Client::open({.data_dir = scene.path}).error() == errc::permission_denied);
+  CHECK_THAT(jobs.within(100ms).statistics().error().detail, ContainsSubstring("belongs to uid 65534"));
+  CHECK(client.close());
+  for (const auto& entry : std::filesystem::recursive_directory_iterator(scene.path)) {
+    struct stat status {};
+    CHECK((::stat(entry.path().c_str(), &status) == 0 && status.st_uid == owner));
+  }
+}
+
+TEST_CASE("shared directory: a shared node takes over from a host, and hands back (S88)", "[process]") {
+  const bool is_closed = GENERATE(true, false);
+  const Scene scene;
+  ForkedProcess host([&] { scene.host_until_step_2(); });
+  scene.await_step(1);
+  Client client = scene.open();
+  const Queue jobs = client.open_queue("jobs").value();
+  REQUIRE(jobs.send("first"));
+  {
+    Node node = Node::open({.data_dir = scene.path, .shared = true}).value();
+    CHECK(scene.host() == ::getpid());
+    CHECK(Node::open({.data_dir = scene.path, .shared = true}).error() == errc::data_dir_locked);
+    CHECK(jobs.send("second"));
+    CHECK(node.open_queue("jobs").value().statistics().value().ready == 2);
+    if (is_closed) CHECK(node.close());
+  }
+  CHECK(drain_bodies(jobs) == std::vector<std::string>{"first", "second"});
+  *scene.step = 2;
+  CHECK(host.succeeds());
+  CHECK(client.close());
+}
+
+TEST_CASE("shared directory: a host whose node fails unlocks it (S88)", "[process]") {
+  const Scene scene;
+  ForkedProcess host([&] {
+    Client client = scene.open();
+    const Queue jobs = client.declare_queue("jobs").value();
+    *scene.step = 1;
+    scene.await_step(2);
+    std::signal(SIGXFSZ, SIG_IGN);
+    const rlimit no_writes{0, 0};
+    if (::setrlimit(RLIMIT_FSIZE, &no_writes) != 0) throw std::runtime_error("setrlimit failed");
+    (void)jobs.send("fails the node");
+    scene.await_step(3);
+    jobs.send("through the next host").value();
+  });
+  scene.await_step(1);
+  Client client = scene.open();
+  const Queue jobs = client.open_queue("jobs").value();
+  *scene.step = 2;
+  await([&] { return scene.host() == ::getpid(); });
+  *scene.step = 3;
+  CHECK(host.succeeds());
+  CHECK(drain_bodies(jobs).back() == "through the next host");
+  CHECK(client.close());
+}
+
+TEST_CASE("shared directory: a host that cannot listen unlocks it", "[process]") {
+  const Scene scene;
+  std::filesystem::create_directories(scene.path + "/SOCKET");
+  const Error error = Client::open({.data_dir = scene.path}).error();
+  CHECK(error == errc::not_supported);
+  CHECK_THAT(error.detail, ContainsSubstring("SOCKET: the path exists and is not a socket"));
+  CHECK(Node::open({.data_dir = scene.path}).value().close());
+}
+
+TEST_CASE("shared directory: a removed directory is not created again", "[process]") {
+  const Scene scene;
+  ForkedProcess host([&] { scene.host_until_step_2(); });
+  scene.await_step(1);
+  Client client = scene.open();
+  const Queue jobs = client.open_queue("jobs").value().within(100ms);
+  std::filesystem::remove_all(scene.path);
+  host.kill();
+  await([&] { return jobs.statistics().error().detail.ends_with("was removed while it was in use"); });
+  CHECK_FALSE(std::filesystem::exists(scene.path));
+  CHECK(client.close());
+}
+
+TEST_CASE("shared directory: options that cannot work are refused", "[process]") {
+  const Scene scene;
+  CHECK(Client::open({}).error() == errc::invalid_argument);
+  CHECK(Client::open({.data_dir = scene.path, .cluster = ClusterOptions()}).error() == errc::not_supported);
+  std::ofstream(scene.parent.inside("file")) << "text";
+  CHECK(Client::open({.data_dir = scene.parent.inside("file")}).error() == errc::data_dir_unsupported);
+  CHECK_FALSE(std::filesystem::exists(scene.path));
+  Client client = scene.open();
+  CHECK(client.create_queue("cache", {.durability = Durability::memory}).error() == errc::not_supported);
+  CHECK(client.declare_queue("cache", {.durability = Durability::memory}).error() == errc::not_supported);
+  Client allowed = Client::open({.data_dir = scene.path, .allow_memory_queues = true}).value();
+  CHECK(allowed.create_queue("cache", {.durability = Durability::memory}));
+  CHECK(client.close());
+  CHECK(allowed.open_queue("cache"));
+  CHECK(allowed.close());
+}
+
+TEST_CASE("shared directory: a fork of the host opens it again, and outlives its parent", "[process]") {
+  const Scene scene;
+  ForkedProcess parent([&] {
+    Client inherited = scene.open();
+    const Queue jobs = inherited.declare_queue("jobs").value();
+    if (::fork() != 0) scene.await_step(3);
+    if (jobs.send("never").error() != errc::forked) ::_exit(1);
+    // The sanitizers do not support threads in the fork of a process that has some.
+    if (is_sanitized) {
+      *scene.step = 1;
+      scene.await_step(2);
+      ::_exit(0);
+    }
+    Client client = scene.open();
+    client.open_queue("jobs").value().send("through the parent").value();
+    *scene.step = 1;
+    scene.await_step(2);
+    client.open_queue("jobs").value().send("as the host").value();
+    client.close().value();
+    *scene.step = 3;
+    ::_exit(0);
+  });
+  scene.await_step(1);
+  parent.kill();
+  if (!is_sanitized) {
+    *scene.step = 2;
+    scene.await_step(3);
+  }
+  Client client = scene.open();
+  CHECK(drain_bodies(client.open_queue("jobs").value()).size() == (is_sanitized ? 0 : 2));
+  *scene.step = 3;
+  CHECK(client.close());
+}
+
+}  // namespace
+}  // namespace peerq::test::shared_directory
