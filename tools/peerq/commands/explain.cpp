@@ -2,6 +2,7 @@
 
 #include "peerq/explain.hpp"
 
+#include "peerq/dead_letter.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 
 namespace peerq::tool {
@@ -41,9 +42,18 @@ Json holds_of(const Explanation& explanation) {
 }
 
 void explain_message(const Common& common, const Queue& queue, const std::string& id) {
-  const Explanation why = need(queue.explain(need(parse_message_id(id))));
-  say(common, printable(to_string(why)),
-      {{"id", id}, {"status", state_word(why.status)}, {"holds", holds_of(why)}, {"text", to_string(why)}});
+  const MessageId message = need(parse_message_id(id));
+  const Explanation why = need(queue.explain(message));
+  std::string text = to_string(why);
+  Json out{{"id", id}, {"status", state_word(why.status)}, {"holds", holds_of(why)}};
+  // A message whose body is corrupt cannot be read, but can still be explained.
+  if (const auto is_one = is_dead_letter(queue, message); is_one && *is_one) {
+    out["dead_letter"] = true;
+    if (why.holds.empty()) text = "it stays here until it is retried, redriven, cancelled or received";
+    text = "a dead letter: " + text;
+  }
+  out["text"] = text;
+  say(common, printable(text), out);
 }
 
 }  // namespace

@@ -19,6 +19,7 @@ struct BrowseArguments {
   std::string id;
   bool stale = false;
   bool raw = false;
+  bool pretty = false;
 };
 
 /// The latest failure in a few words; empty if there was none.
@@ -164,8 +165,35 @@ void list_messages(const Common& common, const Queue& queue, const BrowseArgumen
   if (wanted.stale) say(common, fmt::format("as of entry {}", applied));
 }
 
+/// Indents valid JSON. It copies every token, because parsing would round numbers and drop repeated keys.
+std::string indented_json(std::string_view text) {
+  constexpr std::size_t indented_levels_max = 32;
+  std::string out;
+  std::size_t depth = 0;
+  const auto break_line = [&] { out.append("\n").append(2 * std::min(depth, indented_levels_max), ' '); };
+  char previous = 0;
+  for (std::size_t at = 0; at < text.size(); ++at) {
+    const char c = text[at];
+    if (c == ' ' || c == '\t' || c == '\n' || c == '\r') continue;
+    const bool closes = c == '}' || c == ']';
+    const bool has_opened = previous == '{' || previous == '[';
+    if (closes) --depth;
+    if (closes != has_opened || previous == ',') break_line();
+    if (c == '{' || c == '[') ++depth;
+    const std::size_t begin = at;
+    if (c == '"') {
+      for (++at; text[at] != '"'; ++at) at += text[at] == '\\' ? 1 : 0;
+    }
+    out.append(text.substr(begin, at + 1 - begin)).append(c == ':' ? " " : "");
+    previous = c;
+  }
+  return out;
+}
+
 void get_message(const Common& common, const Queue& queue, const BrowseArguments& wanted) {
   if (wanted.raw && common.json) refuse_usage("--raw and --json cannot be combined");
+  if (wanted.pretty && (wanted.raw || common.json))
+    refuse_usage("--pretty cannot be combined with --raw or --json");
   const MessageSummary message =
       need(queue.get(need(parse_message_id(wanted.id)), {.stale_ok = wanted.stale}));
   if (wanted.raw) {
@@ -177,7 +205,12 @@ void get_message(const Common& common, const Queue& queue, const BrowseArguments
     for (const char* key : {"sent_at_ms", "due_at_ms", "expires_at_ms"}) fields.erase(key);
     if (fields.contains("failures")) fields["failures"] = failure_in_brief(message.failure);
   }
+  if (!wanted.pretty || !fields.contains("body")) return print(common, fields);
+  fields.erase("body");
   print(common, fields);
+  // The parser takes a NUL for the end of its input.
+  const bool is_json = message.body.find('\0') == std::string::npos && Json::accept(message.body);
+  say(common, "\n" + (is_json ? indented_json(message.body) : message.body));
 }
 
 }  // namespace
@@ -208,7 +241,8 @@ void add_message_commands(CLI::App& app, const Common& common) {
   command = add("get", "Show one message without receiving it", get_message);
   command->add_option("id", wanted->id, "Id of the message")->required();
   command->add_flag("--raw", wanted->raw, "Print only the body, byte for byte");
-  examples(command, {"peerq get orders ID", "peerq get orders ID --raw"});
+  command->add_flag("--pretty", wanted->pretty, "Print the body last, on lines of its own; JSON is indented");
+  examples(command, {"peerq get orders ID", "peerq get failed ID --pretty", "peerq get orders ID --raw"});
 }
 
 }  // namespace peerq::tool

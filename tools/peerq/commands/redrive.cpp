@@ -1,10 +1,11 @@
-// peerq redrive: moves messages out of a dead-letter queue.
+// peerq redrive and retry: they move messages out of a dead-letter queue.
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <thread>
 
+#include "peerq/dead_letter.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 
 namespace peerq::tool {
@@ -65,12 +66,23 @@ void stop_running_redrive(const Common& common, const Queue& queue) {
       {{"queue", queue.name()}, {"stopped", stopped}});
 }
 
+/// For a redrive that moves nothing: the user may have named a source instead of its dead-letter queue.
+void warn_if_source_queue(const Common& common, const Queue& queue) {
+  const auto options = queue.options();
+  if (!options || options->dead_letter_queue.empty()) return;
+  warn(common, fmt::format("nothing to move; the dead letters of {0} are in queue {1}: "
+                           "use `peerq redrive {1} --from {0}`",
+                           queue.name(), options->dead_letter_queue));
+}
+
 void await_redrive(const Common& common, const Queue& queue) {
   for (;;) {
     const auto status = need(queue.redrive_status());
     if (!status || status->finished) {
       end_progress();
-      return print(common, redrive_counts(status.value_or(RedriveStatus())));
+      const RedriveStatus counts = status.value_or(RedriveStatus());
+      if (counts.moved + counts.failed == 0) warn_if_source_queue(common, queue);
+      return print(common, redrive_counts(counts));
     }
     show_progress(fmt::format("moved {}, skipped {}, failed {} (continues after Ctrl-C; see --stop)",
                               status->moved, status->skipped, status->failed));
@@ -88,17 +100,51 @@ void run_redrive(const Common& common, const Queue& queue, const RedriveArgument
   if (wanted.stop) return stop_running_redrive(common, queue);
   if (wanted.dry_run) {
     const std::uint64_t count = need(queue.redrive_dry_run(redrive_options_of(wanted)));
+    if (count == 0) warn_if_source_queue(common, queue);
     return say(common, "would move " + count_with_noun(count, "message"), {{"would_move", count}});
   }
   need(queue.redrive(redrive_options_of(wanted)));
   if (!wanted.no_wait) return await_redrive(common, queue);
+  if (const auto counters = queue.statistics(); counters && counters->arrived == 0)
+    warn_if_source_queue(common, queue);
   const char* when = common.directory.empty() ? "" : "; it runs only while the directory is open";
   say(common, "started the redrive of " + queue.name() + when, {{"started", queue.name()}});
+}
+
+struct RetryArguments {
+  std::string id;
+  std::string target;
+};
+
+void retry_one(const Common& common, const Queue& queue, const RetryArguments& wanted) {
+  auto retried = retry_dead_letter(queue, need(parse_message_id(wanted.id)), wanted.target);
+  if (!retried) {
+    Error error = std::move(retried).error();
+    const auto options = queue.options();
+    if (error == errc::message_not_found && options && !options->dead_letter_queue.empty())
+      error.detail += "; its dead letters are in queue " + options->dead_letter_queue;
+    if (error == errc::queue_not_found && wanted.target.empty()) error.detail += "; name another with --to";
+    throw Failure{std::move(error)};
+  }
+  say(common, fmt::format("sent to {} as {}", retried->queue, to_string(retried->id)),
+      {{"queue", retried->queue}, {"id", to_string(retried->id)}});
+}
+
+void add_retry(CLI::App& app, const Common& common) {
+  const auto wanted = std::make_shared<RetryArguments>();
+  auto* command =
+      add_queue_command(app, "retry", "Send one dead letter to its source queue again, with a new id", common,
+                        [wanted, &common](const Queue& queue) { retry_one(common, queue, *wanted); });
+  command->get_option("queue")->description("Name of the dead-letter queue");
+  command->add_option("id", wanted->id, "Id of the dead letter")->required();
+  command->add_option("--to", wanted->target, "Send it to this queue instead");
+  examples(command, {"peerq retry failed ID", "peerq retry failed ID --to orders"});
 }
 
 }  // namespace
 
 void add_redrive(CLI::App& app, const Common& common) {
+  add_retry(app, common);
   const auto wanted = std::make_shared<RedriveArguments>();
   RedriveOptions& options = wanted->options;
   auto* command = add_queue_command(

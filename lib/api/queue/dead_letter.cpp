@@ -1,0 +1,84 @@
+// Retrying one dead letter: a deduplicated send, followed by a cancel.
+
+#include "peerq/dead_letter.hpp"
+
+#include <fmt/format.h>
+
+#include "api/arguments.hpp"
+#include "api/calls.hpp"
+#include "peerq/engine/commands/validate.hpp"
+#include "peerq/engine/wording.hpp"
+
+namespace peerq {
+
+namespace {
+
+Result<MessageSummary> read_dead_letter(const Queue& queue, const MessageId& id) {
+  auto letter = queue.get(id);
+  if (!letter) return letter;
+  const auto is_one = is_dead_letter(queue, id);
+  if (!is_one) return is_one.error();
+  if (!*is_one) {
+    return Error(errc::invalid_argument,
+                 fmt::format("message {} of queue \"{}\" is not a dead letter", to_string(id), queue.name()));
+  }
+  if (letter->status == MessageStatus::in_flight)
+    return Error(errc::lease_held, fmt::format("a consumer has received message {}", to_string(id)));
+  return letter;
+}
+
+Result<Queue> open_retry_target(const Queue& queue, std::string_view name) {
+  if (Error error = engine::validate_name(name); error.code != errc::ok) return error;
+  if (name == queue.name())
+    return Error(errc::invalid_argument, "a dead letter cannot be retried in its dead-letter queue");
+  const detail::QueueHandle& handle = *detail::Access::handle(queue);
+  const auto config = detail::find_queue(*handle.node, name, handle.timeout);
+  if (!config) return config.error() == errc::queue_not_found ? engine::no_such_queue(name) : config.error();
+  return detail::handle_of(handle.node, *config).within(handle.timeout);
+}
+
+/// A redriven message can return with the same id, but then with a later failure.
+std::string retry_deduplication_id(const MessageSummary& letter) {
+  const auto& history = letter.failure.history;
+  const auto failed_at = history.empty() ? letter.sent_at : history.back().at;
+  return fmt::format("retry-{}-{}-{}", to_string(letter.id), history.size(),
+                     std::chrono::duration_cast<Milliseconds>(failed_at.time_since_epoch()).count());
+}
+
+}  // namespace
+
+Result<bool> is_dead_letter(const Queue& queue, const MessageId& id) {
+  auto answer = detail::query(*detail::Access::handle(queue), {.question = port::Question::get, .id = id});
+  if (answer.error() == errc::message_not_found) return detail::no_such_message(queue.name(), id);
+  if (!answer) return std::move(answer).error();
+  const engine::MessageInfo& message = answer->page->messages.front();
+  return message.dead_lettered && message.note.source.value != 0;
+}
+
+Result<Retried> retry_dead_letter(const Queue& queue, const MessageId& id, std::string_view target) {
+  // The calls below cannot share the number of one session request.
+  const Queue dead_letters = detail::Access::queue(detail::plain(detail::Access::handle(queue)));
+  const auto letter = read_dead_letter(dead_letters, id);
+  if (!letter) return letter.error();
+  const auto destination = open_retry_target(dead_letters, target.empty() ? letter->failure.source : target);
+  if (!destination) return destination.error();
+  // No message has this id. A caller who could not remove the original is refused before a copy exists.
+  if (const auto allowed = dead_letters.cancel(MessageId()); !allowed) return allowed.error();
+
+  const auto sent = destination->send(letter->body, {.delay = Milliseconds(0),
+                                                     .attributes = letter->attributes,
+                                                     .reply_to = letter->reply_to,
+                                                     .correlation_id = letter->correlation_id,
+                                                     .priority = static_cast<std::uint8_t>(letter->priority),
+                                                     .group_id = letter->group_id,
+                                                     .deduplication_id = retry_deduplication_id(*letter)});
+  if (!sent) return sent.error();
+  if (const auto removed = dead_letters.cancel(id); !removed) {
+    return Error(removed.error().code,
+                 fmt::format("message {} was sent to queue \"{}\", but may also still be in queue \"{}\"",
+                             to_string(id), destination->name(), queue.name()));
+  }
+  return Retried{.queue = destination->name(), .id = sent->id};
+}
+
+}  // namespace peerq
