@@ -28,6 +28,7 @@ class NodeMonitor {
   Result<Metrics> collect(const MetricsOptions& options, SteadyTime deadline);
   /// Never blocks.
   node::Health health();
+  const node::LocalNode& local_node() const noexcept { return *parts_.node; }
 
  private:
   const MonitorDependencies parts_;

@@ -103,21 +103,35 @@ ShardReading reading_of(const node::ShardRunner& runner) {
 
 Result<ShardReading> ShardProbe::read_shard() const { return read_on_strand(*this, &reading_of); }
 
-Result<std::vector<std::optional<QueueMetrics>>> ShardProbe::read_queues(std::vector<QueueId> ids) const {
+Result<std::vector<std::optional<QueueReading>>> ShardProbe::read_queues(std::vector<QueueId> ids) const {
   return read_on_strand(*this, [ids = std::move(ids)](node::ShardRunner& runner) {
-    std::vector<std::optional<QueueMetrics>> out(ids.size());
+    std::vector<std::optional<QueueReading>> out(ids.size());
     node::Replica& replica = runner.replica;
     if (replica.is_stopped()) return out;
     const Stamps now = replica.stamper->peek();
     for (std::size_t i = 0; i < ids.size(); ++i) {
       const auto facts = replica.queues->facts(ids[i], now);
       if (!facts) continue;
-      out[i] = QueueMetrics{.partition = engine::part_of(ids[i]),
-                            .is_leader = replica.serves,
-                            .statistics = statistics_of(*facts, now.wall)};
+      out[i] =
+          QueueReading{.metrics = {.partition = engine::part_of(ids[i]),
+                                   .is_leader = replica.serves,
+                                   .statistics = statistics_of(*facts, now.wall)},
+                       .waiting_receives = static_cast<std::uint32_t>(runner.receivers.waiting_on(ids[i]))};
     }
     return out;
   });
+}
+
+Result<std::vector<engine::QueueConfig>> ShardProbe::list_queues(std::string after, std::size_t max) const {
+  using Listed = std::pair<Error, std::vector<engine::QueueConfig>>;
+  auto listed = read_on_strand(*this, [after = std::move(after), max](node::ShardRunner& runner) -> Listed {
+    if (runner.replica.is_stopped()) return {runner.replica.stopped, {}};
+    auto queues = runner.services.context.catalog().list("", after, max);
+    return {runner.replica.machine->damage(), std::move(queues)};
+  });
+  if (!listed) return std::move(listed).error();
+  if (listed->first != errc::ok) return std::move(listed->first);
+  return std::move(listed->second);
 }
 
 }  // namespace peerq::detail

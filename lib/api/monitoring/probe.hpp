@@ -3,6 +3,7 @@
 
 #include <memory>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "node/local_node.hpp"
@@ -20,11 +21,21 @@ struct ShardReading {
   std::vector<LinkMetrics> links;
 };
 
+struct QueueReading {
+  /// Without the name.
+  QueueMetrics metrics;
+  /// The receives that wait in the shard. Only its leader has any.
+  std::uint32_t waiting_receives = 0;
+};
+
 /// **Errors** of each method: closed; timeout. **Thread** any; the methods block.
 struct ShardProbe {
   Result<ShardReading> read_shard() const;
-  /// Returns one result for each id, without the name. It is empty if the queue cannot be read.
-  Result<std::vector<std::optional<QueueMetrics>>> read_queues(std::vector<QueueId> ids) const;
+  /// Returns one result for each id. It is empty if the queue cannot be read.
+  Result<std::vector<std::optional<QueueReading>>> read_queues(std::vector<QueueId> ids) const;
+  /// For the catalog: returns up to `max` queues whose names follow `after`. **Errors** also the reason why
+  /// the catalog has stopped.
+  Result<std::vector<engine::QueueConfig>> list_queues(std::string after, std::size_t max) const;
 
   std::shared_ptr<node::StoreHost> host;
   ShardId shard;

@@ -122,8 +122,8 @@ Result<void> QueueSurvey::read(Records records, std::span<const ShardProbe> shar
     if (!found) return std::move(found).error();
     for (std::size_t i = first; i < end; ++i) {
       Record& record = *records[i];
-      std::optional<QueueMetrics>& reading = (*found)[i - first];
-      const QueueStatistics seen = reading ? reading->statistics : QueueStatistics();
+      std::optional<QueueReading>& reading = (*found)[i - first];
+      const QueueStatistics seen = reading ? reading->metrics.statistics : QueueStatistics();
       record.figures = {.ready = seen.ready,
                         .delayed = seen.delayed,
                         .in_flight = seen.in_flight,
@@ -133,7 +133,7 @@ Result<void> QueueSurvey::read(Records records, std::span<const ShardProbe> shar
       const auto depth = static_cast<double>(seen.ready + seen.delayed + seen.in_flight + seen.parked);
       record.peak = std::max(depth, decayed_peak(record.peak, now - record.read_at));
       record.read_at = now;
-      if (reading) readings.emplace(record.id, std::move(*reading));
+      if (reading) readings.emplace(record.id, std::move(reading->metrics));
     }
   }
   return {};
