@@ -1,5 +1,6 @@
 """The dashboard in headless Chromium. Screenshots go to the folder PEERQ_TEST_SCREENSHOTS, if that is set."""
 
+import concurrent.futures
 import os
 import shutil
 
@@ -76,6 +77,24 @@ class BrowserTest(harness.ServerTest):
         if folder := os.environ.get("PEERQ_TEST_SCREENSHOTS"):
             self.browser.save_screenshot(f"{folder}/{name}.png")
 
+    def resize(self, width, height):
+        metrics = {"width": width, "height": height, "deviceScaleFactor": 1, "mobile": False}
+        self.browser.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", metrics)
+        self.addCleanup(self.browser.execute_cdp_cmd, "Emulation.clearDeviceMetricsOverride", {})
+
+    def on_first_screen(self, selector, text):
+        """Waits for the element, and checks that all of it is visible without scrolling."""
+        element = self.find(selector, text)
+        self.assertTrue(self.browser.execute_script("""
+            const box = arguments[0].getBoundingClientRect();
+            return scrollY === 0 && box.top >= 0 && box.bottom <= innerHeight && box.right <= innerWidth &&
+              document.documentElement.scrollWidth <= innerWidth;""", element), f"{selector} with {text!r}")
+        return element
+
+    def reject_all(self, queue):
+        kept = self.server.tool_json("receive", queue, "-n", "1000", "--keep", "--visibility-timeout", "1h")
+        self.server.tool("reject", queue, *(one["receipt"] for one in kept), "--reason", "card declined")
+
     def create(self, queue, *options, bodies=()):
         self.server.tool("queue", "create", queue, *options)
         if bodies:
@@ -103,7 +122,7 @@ class SingleNode(BrowserTest):
         self.open("queues")
         self.find("[data-key=other]")
         search = self.find("[type=search]")
-        search.send_keys("li")
+        search.send_keys("IV")
         harness.wait_until(lambda: not self.browser.find_elements(By.CSS_SELECTOR, "[data-key=other]"))
         self.server.tool("send", "live", "two")
         self.find("[data-key=live] td:nth-child(2)", "2")
@@ -112,7 +131,6 @@ class SingleNode(BrowserTest):
         self.browser.execute_script("getSelection().selectAllChildren(arguments[0])", link)
         self.server.tool("send", "live", "three")
         self.find("[data-key=live] td:nth-child(2)", "3")
-        self.find(".legend", "Ready 3")
         self.assertEqual(self.browser.execute_script("return String(getSelection())"), "live")
 
     def test_a_send_shows_in_the_rate_chart(self):
@@ -145,10 +163,10 @@ class SingleNode(BrowserTest):
 
     def test_redrive(self):
         self.create("payments", "--dead-letter-queue", "payments-failed", bodies=['{"order": 1041}'])
-        [kept] = self.server.tool_json("receive", "payments", "--keep", "--visibility-timeout", "1h")
-        self.server.tool("reject", "payments", kept["receipt"], "--reason", "card declined")
+        self.reject_all("payments")
         self.open("dead-letters")
         self.find("h1", "Dead letters")
+        self.find("[data-key=payments-failed] td.wrap", "payments")
         self.find("td a", "payments-failed").click()
         self.find("td", "card declined")
         self.screenshot("dead-letter")
@@ -157,6 +175,45 @@ class SingleNode(BrowserTest):
         self.find("dialog button", "Redrive").click()
         self.find("[data-key=Moved]", "1 of 1")
         self.assertEqual(self.server.stats("payments")["ready"], 1)
+
+    def test_a_dead_letter_is_read_and_deleted(self):
+        body = '{"id":12345678901234567890123,"id":[1.10,{}],"note":"<b>a\\",[\u202e"}'
+        self.create("mail", "--dead-letter-queue", "mail-failed", bodies=[body])
+        self.reject_all("mail")
+        self.open("queues/mail-failed")
+        self.find("button.link").click()
+        self.find("dialog .notice.bad", "Rejected in mail after 1 attempt: card declined")
+        self.assertNotIn("Nothing holds it back", self.find("dialog").text)
+        self.assertEqual(self.find("dialog pre").text.split("\n"), [
+            '{', '  "id": 12345678901234567890123,', '  "id": [', '    1.10,', '    {}', '  ],',
+            '  "note": "<b>a\\",[U+202E"', '}'])
+        self.find("button", "Show as sent").click()
+        self.find("dialog pre", body.replace("\u202e", "U+202E"))
+        self.find("dialog button", "Delete").click()
+        self.find("dialog button.danger").click()
+        self.find(".empty", "No messages")
+        self.assertEqual(self.matching("dialog"), [])
+        self.assertEqual([self.server.stats(queue)["ready"] for queue in ("mail", "mail-failed")], [0, 0])
+
+    def test_groups_schedules_limits_and_consumers(self):
+        self.create("ledger", "--type", "fifo", "--max-messages", "500", "--rate", "20")
+        self.server.tool("send", "ledger", "one", "two", "--group", "<acme>")
+        self.server.tool("group", "park", "ledger", "<acme>")
+        self.server.tool("schedule", "set", "ledger", "close", "@yearly", "close the books", "--group", "all")
+        receiver = self.server.spawn("receiver", [harness.TOOL, "--server", self.server.peers[0].address,
+                                                  "receive", "ledger", "--wait", "10m"])
+        self.open("queues/ledger")
+        self.find(".tiles [data-key=Parked]", "1 group")
+        self.find("[data-key=limits]", "2 of 500")
+        self.find("[data-key=limits]", "20 per second")
+        self.find("[data-key=schedules] td", "@yearly")
+        self.find("[data-key=consumers]", "1 receive")
+        self.assertNotRegex(self.find("main").text, r"Parked\s0")
+        self.screenshot("queue")
+        self.find("[data-key=groups] td", "<acme>")
+        self.find("[data-key=groups] button", "Resume").click()
+        self.find("dialog button", "Resume").click()
+        receiver.wait_for_output("one")
 
     def test_purge_needs_the_name(self):
         self.create("old", bodies=["one", "two"])
@@ -194,6 +251,51 @@ class SingleNode(BrowserTest):
         self.find("h1", "Log in")
 
 
+class Incident(BrowserTest):
+    peers = 3
+
+    def test_the_first_screen_leads_to_the_problem(self):
+        with concurrent.futures.ThreadPoolExecutor(8) as pool:
+            list(pool.map(lambda number: self.sqs.create_queue(QueueName=f"app-{number:03}"), range(300)))
+        self.create("orders", "--placement", "spread", "--partitions", "2")
+        self.create("payments", "--dead-letter-queue", "payments-failed",
+                    bodies=[f'{{"order":{1000 + number},"amount":19.90}}' for number in range(120)])
+        self.reject_all("payments")
+        self.server.tool("send", "orders", input="order\n" * 19_871)
+        self.server.tool("send", "app-007", input="job\n" * 9)
+        lost = next(peer for peer in self.server.peers[1:] if peer is not self.server.leader())
+        lost.kill()
+
+        self.log_in()
+        for width, height in ((375, 667), (1280, 720)):
+            self.resize(width, height)
+            self.find(".banner", "2 of 3 peers reachable")
+            self.find(".banner", "2 of 2 shards have too few working replicas")
+            self.on_first_screen(".banner.bad", f"({lost.address}) is unreachable")
+            self.on_first_screen(".tiles [data-key=Ready]", "19,880")
+            self.on_first_screen(".tiles [data-key='Dead letters']", "120")
+            self.screenshot(f"incident-{width}")
+        self.find("h2", "303 queues")
+        names = [cell.text for cell in self.matching("td.name a")[:3]]
+        self.assertEqual(sorted(names[:2]) + names[2:], ["orders", "payments-failed", "app-007"])
+
+        self.find(".tiles [data-key='Dead letters'] a", "payments-failed").click()
+        self.on_first_screen("button.link", "").click()
+        retry = self.on_first_screen("dialog button", "Retry in payments")
+        self.screenshot("dead-letter-1280")
+        retry.click()
+        self.find("#toast", "ready in payments again")
+        self.find(".tiles [data-key='Dead letters']", "119")
+        [retried] = self.server.tool_json("receive", "payments")
+        self.assertEqual(retried["body"], '{"order":1000,"amount":19.90}')
+
+        self.find("nav a", "Queues").click()
+        self.find("th button", "Name").click()
+        self.find("tbody tr:first-child", "app-000")
+        self.find("th button", "Name").click()
+        self.find("tbody tr:first-child", "payments-failed")
+
+
 class ThreePeers(BrowserTest):
     peers = 3
 
@@ -216,7 +318,13 @@ class ThreePeers(BrowserTest):
 
     def test_peers_shards_and_loss_of_quorum(self):
         self.create("events", "--placement", "spread", "--partitions", "4")
-        self.open("cluster")
+        [home] = [one["peer"] for one in self.server.tool_json("cluster", "status")
+                  if one.get("address") == self.server.peers[2].address]
+        self.create("elsewhere", "--durability", "memory", "--home", home, bodies=["one", "two"])
+        self.open("queues")
+        self.find("[data-key=elsewhere] td:nth-child(2)", "2")
+        self.find(".banner", "3 of 3 peers reachable")
+        self.find("nav a", "Cluster").click()
         self.find(".tiles", "3 of 3")
         self.find("[data-key=Peers] td", "Leader")
         self.assertEqual(len(self.matching("[data-key=Peers] tbody tr")), 3)
@@ -227,6 +335,9 @@ class ThreePeers(BrowserTest):
             peer.kill()
         self.find(".tiles", "No quorum")
         self.screenshot("no-quorum")
+        self.find("nav a", "Queues").click()
+        self.find(".banner.bad", "No quorum")
+        self.find("tbody tr:first-child[data-key=elsewhere]", "unavailable")
 
 
 if __name__ == "__main__":

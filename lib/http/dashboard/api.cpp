@@ -7,24 +7,57 @@
 #include <map>
 #include <vector>
 
+#include "http/dashboard/health.hpp"
+#include "http/dashboard/overview.hpp"
+#include "http/encoding.hpp"
+#include "peerq/dead_letter.hpp"
+
 namespace peerq::http::dashboard {
 namespace {
 
-constexpr std::size_t queues_per_page = 50;
 constexpr std::size_t messages_per_page = 25;
+constexpr std::size_t groups_per_page = 10;
+constexpr std::size_t schedules_shown_max = 100;
 constexpr std::size_t preview_size = 160;
 /// A page of messages that is larger than this is listed without previews.
 constexpr std::uint64_t previewed_bytes_max = 8 * 1'024 * 1'024;
 /// One search for dead-letter queues reads this many pages of the catalog.
 constexpr std::size_t searched_pages_max = 5;
-constexpr std::size_t sources_shown_max = 5;
 constexpr Milliseconds queue_timeout = std::chrono::seconds(10);
 
 /// One call. Its methods use `Result::value`, and `call_api` turns the exception back into an error.
 class ApiCall {
  public:
-  ApiCall(const NodeAccess& node, const UserIdentity& user, const Json& arguments)
-      : node_(node), user_(user), arguments_(arguments), service_(node.as(user)) {}
+  ApiCall(const NodeAccess& node, Sampler& sampler, const UserIdentity& user, const Json& arguments)
+      : node_(node), sampler_(sampler), user_(user), arguments_(arguments), service_(node.as(user)) {}
+
+  /// The first page: totals, history, and one page of the queues.
+  Json overview() {
+    const OverviewQuery query{.search = text("search"),
+                              .sort = text("sort"),
+                              .is_reversed = text("reversed") == "true",
+                              .only_dead_letters = text("dead_letters") == "true",
+                              .offset = number<std::size_t>("offset")};
+    const auto sample = sampler_.latest().value();
+    if (sample == nullptr) return {{"pending", true}};
+    const QueueRights rights(node_, user_);
+    Json reply = overview_of(*sample, rights, query).value();
+    reply["history"] = view_of(sampler_.history_of_all(rights));
+    return reply;
+  }
+
+  Json health() { return health_of(node_, user_.administrator); }
+
+  /// The history of one queue, and what is known of its consumers.
+  Json activity() {
+    const std::string name = text("queue");
+    if (!may_see_figures(node_.rights(user_, name)))
+      throw BadResult({errc::permission_denied, "the user may not see the figures of this queue"});
+    const auto sample = sampler_.latest().value();
+    Json reply = sample != nullptr ? activity_of(*sample, QueueRights(node_, user_), name) : Json::object();
+    reply["history"] = view_of(sampler_.history_of(name));
+    return reply;
+  }
 
   /// A page of the queues whose names have a `prefix`, with their statistics.
   Json queues() {
@@ -79,10 +112,11 @@ class ApiCall {
     const Queue opened = open();
     Json reply = row_of(opened.name());
     reply["options"] = view_of(opened.options().value());
-    if (!may(Right::look, opened.name())) return reply;
+    if (!may_see_figures(node_.rights(user_, opened.name()))) return reply;
     const QueueStatistics counters = opened.allow_partial().statistics().value();
     reply["statistics"] = view_of(counters);
-    if (!counters.missing_shards.empty()) return reply;  // the status of a redrive needs every part
+    // The status of a redrive needs every part.
+    if (!counters.missing_shards.empty() || !may(Right::look, opened.name())) return reply;
     if (const auto status = opened.redrive_status().value()) reply["redrive"] = view_of(*status);
     return reply;
   }
@@ -114,23 +148,82 @@ class ApiCall {
     const MessageId id = parse_message_id(text("id")).value();
     Json reply = detailed_view_of(opened.get(id).value());
     reply["holds"] = view_of(opened.explain(id).value());
+    reply["dead_letter"] = is_dead_letter(opened, id).value();
+    reply["may_manage"] = may(Right::manage, opened.name());
     return reply;
+  }
+
+  Json groups() {
+    ListGroupsOptions options{.after = bytes_in_hex("after"), .max_groups = groups_per_page};
+    if (const std::string wanted = text("state"); !wanted.empty()) {
+      if (wanted != "parked" && wanted != "paused") refuse("state must be parked or paused");
+      options.state = wanted == "parked" ? GroupState::parked : GroupState::paused;
+    }
+    const GroupPage page = open().allow_partial().list_groups(options).value();
+    Json reply;
+    reply["next"] = page.next ? Json(to_hex(*page.next)) : Json();
+    reply["groups"] = Json::array();
+    for (const GroupSummary& group : page.groups) reply["groups"].push_back(view_of(group));
+    return reply;
+  }
+
+  Json schedules() {
+    const auto all = open().schedules().value();
+    Json reply;
+    reply["count"] = all.size();
+    reply["schedules"] = Json::array();
+    for (std::size_t i = 0; i < std::min(all.size(), schedules_shown_max); ++i)
+      reply["schedules"].push_back(view_of(all[i]));
+    return reply;
+  }
+
+  Json retry() {
+    const MessageId id = parse_message_id(text("id")).value();
+    const Retried retried = retry_dead_letter(open(), id, text("target")).value();
+    Json reply;
+    reply["queue"] = retried.queue;
+    reply["id"] = to_string(retried.id);
+    return reply;
+  }
+
+  Json kick() {
+    const MessageId id = parse_message_id(text("id")).value();
+    if (open().kick(std::span(&id, 1)).value() == 0)
+      throw BadResult({errc::message_not_found, "the message is no longer parked"});
+    return Json::object();
+  }
+
+  Json cancel() {
+    const MessageId id = parse_message_id(text("id")).value();
+    if (open().cancel(id).value().already_gone)
+      throw BadResult({errc::message_not_found, "the message is no longer in the queue"});
+    return Json::object();
+  }
+
+  Json resume_group() {
+    open().resume_group(bytes_in_hex("group")).value();
+    return Json::object();
+  }
+
+  Json unpark_group() {
+    open().resume_parked_group(bytes_in_hex("group")).value();
+    return Json::object();
   }
 
   Json pause() {
     open().pause().value();
-    return logged("paused");
+    return Json::object();
   }
 
   Json resume() {
     open().resume().value();
-    return logged("resumed");
+    return Json::object();
   }
 
   Json purge() {
     if (text("confirm") != text("queue")) refuse("to confirm the purge, type the name of the queue");
     const std::uint64_t purged = open().purge().value();
-    Json reply = logged("purged");
+    Json reply;
     reply["purged"] = std::to_string(purged);
     return reply;
   }
@@ -139,12 +232,12 @@ class ApiCall {
     open()
         .redrive({.target = text("target"), .causes = causes(), .rate = number<std::uint32_t>("rate")})
         .value();
-    return logged("started a redrive of");
+    return Json::object();
   }
 
   Json stop_redrive() {
     open().stop_redrive().value();
-    return logged("stopped the redrive of");
+    return Json::object();
   }
 
   Json cluster() {
@@ -160,6 +253,18 @@ class ApiCall {
   }
 
   std::string text(const char* name) const { return text_argument(arguments_, name).value(); }
+
+  std::string bytes_in_hex(const char* name) const {
+    const std::string digits = text(name);
+    std::string bytes;
+    for (std::size_t at = 0; at < digits.size(); at += 2) {
+      const int high = hex_digit_value(digits[at]);
+      const int low = at + 1 < digits.size() ? hex_digit_value(digits[at + 1]) : -1;
+      if (high < 0 || low < 0) refuse(std::string(name) + " must consist of pairs of hexadecimal digits");
+      bytes.push_back(static_cast<char>(16 * high + low));
+    }
+    return bytes;
+  }
 
   /// A missing number is 0.
   template <class Number>
@@ -197,13 +302,7 @@ class ApiCall {
   Queue open() { return service_.open_queue(text("queue")).value().within(queue_timeout); }
   bool may(Right right, std::string_view name) const { return node_.rights(user_, name).has(right); }
 
-  Json row_of(const std::string& name) const {
-    Json row;
-    row["name"] = name;
-    row["may_look"] = may(Right::look, name);
-    row["may_manage"] = may(Right::manage, name);
-    return row;
-  }
+  Json row_of(const std::string& name) const { return view_of_rights(name, node_.rights(user_, name)); }
 
   /// Asks all queues at once, so that shards without a leader cost one timeout and fail only their own rows.
   Json rows_of(const std::vector<std::string>& names) {
@@ -211,7 +310,7 @@ class ApiCall {
     std::map<std::size_t, std::future<Result<QueueStatistics>>> pending;
     for (const std::string& name : names) {
       Json& row = rows.emplace_back(row_of(name));
-      if (!may(Right::look, name)) continue;
+      if (!may_see_figures(node_.rights(user_, name))) continue;
       const auto opened = service_.open_queue(name, {.stale_ok = true});
       if (!opened) {
         row["failure"] = view_of(opened.error());
@@ -234,14 +333,8 @@ class ApiCall {
     return rows;
   }
 
-  /// Logs who made a change, and returns an empty reply.
-  Json logged(const std::string& action) const {
-    const std::string who = user_.id == 0 ? "an anonymous user" : "user \"" + user_.name + "\"";
-    node_.log(LogLevel::info, "dashboard: " + who + " " + action + " queue \"" + text("queue") + "\"");
-    return Json::object();
-  }
-
   const NodeAccess& node_;
+  Sampler& sampler_;
   const UserIdentity& user_;
   const Json& arguments_;
   UserHandle service_;
@@ -250,20 +343,32 @@ class ApiCall {
 struct ApiRoute {
   std::string_view name;
   Json (ApiCall::*method)();
+  /// Otherwise this peer answers from what it has itself.
+  bool needs_leader = true;
 };
 
-constexpr std::array api_routes{ApiRoute{"queues", &ApiCall::queues},
+constexpr std::array api_routes{ApiRoute{"overview", &ApiCall::overview, false},
+                                ApiRoute{"health", &ApiCall::health, false},
+                                ApiRoute{"activity", &ApiCall::activity, false},
+                                ApiRoute{"queues", &ApiCall::queues},
                                 ApiRoute{"statistics", &ApiCall::statistics},
                                 ApiRoute{"dead_letter_queues", &ApiCall::dead_letter_queues},
                                 ApiRoute{"queue", &ApiCall::queue},
                                 ApiRoute{"messages", &ApiCall::messages},
                                 ApiRoute{"message", &ApiCall::message},
+                                ApiRoute{"groups", &ApiCall::groups},
+                                ApiRoute{"schedules", &ApiCall::schedules},
+                                ApiRoute{"retry", &ApiCall::retry},
+                                ApiRoute{"kick", &ApiCall::kick},
+                                ApiRoute{"cancel", &ApiCall::cancel},
+                                ApiRoute{"resume_group", &ApiCall::resume_group},
+                                ApiRoute{"unpark_group", &ApiCall::unpark_group},
                                 ApiRoute{"pause", &ApiCall::pause},
                                 ApiRoute{"resume", &ApiCall::resume},
                                 ApiRoute{"purge", &ApiCall::purge},
                                 ApiRoute{"redrive", &ApiCall::redrive},
                                 ApiRoute{"stop_redrive", &ApiCall::stop_redrive},
-                                ApiRoute{"cluster", &ApiCall::cluster}};
+                                ApiRoute{"cluster", &ApiCall::cluster, false}};
 
 bool lacks_leader(const NodeAccess& node) {
   const auto status = node.as({.administrator = true}).cluster_status();
@@ -279,15 +384,15 @@ Result<std::string> text_argument(const Json& arguments, const char* name) {
   return found->get<std::string>();
 }
 
-Result<Json> call_api(const NodeAccess& node, const UserIdentity& user, std::string_view name,
-                      const Json& arguments) {
+Result<Json> call_api(const NodeAccess& node, Sampler& sampler, const UserIdentity& user,
+                      std::string_view name, const Json& arguments) {
   const auto route = std::ranges::find(api_routes, name, &ApiRoute::name);
   if (route == api_routes.end()) return Error(errc::not_supported, "the dashboard has no such call");
   const Readiness readiness = node.readiness();
   // Without a leader, each poll would occupy a worker until its timeout.
-  if (!readiness.ready && name != "cluster" && lacks_leader(node)) return Error(errc::no_quorum);
+  if (!readiness.ready && route->needs_leader && lacks_leader(node)) return Error(errc::no_quorum);
   try {
-    ApiCall call(node, user, arguments);
+    ApiCall call(node, sampler, user, arguments);
     Json reply = (call.*route->method)();
     if (!readiness.ready) reply["warning"] = readiness.reason;
     return reply;

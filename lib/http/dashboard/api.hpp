@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "http/dashboard/sampler.hpp"
 #include "http/dashboard/views.hpp"
 #include "peerq/node_access.hpp"
 
@@ -15,7 +16,7 @@ Result<std::string> text_argument(const Json& arguments, const char* name);
 
 /// Makes the call with the user's rights. Blocks. **Errors** not_supported: there is no such call; the
 /// node's.
-Result<Json> call_api(const NodeAccess& node, const UserIdentity& user, std::string_view name,
-                      const Json& arguments);
+Result<Json> call_api(const NodeAccess& node, Sampler& sampler, const UserIdentity& user,
+                      std::string_view name, const Json& arguments);
 
 }  // namespace peerq::http::dashboard

@@ -6,6 +6,7 @@
 #include "http/dashboard/api.hpp"
 #include "http/dashboard/assets.hpp"
 #include "http/dashboard/browser_policy.hpp"
+#include "http/dashboard/sampler.hpp"
 #include "http/dashboard/sessions.hpp"
 #include "http/login_throttle.hpp"
 #include "peerq/version.hpp"
@@ -31,7 +32,8 @@ unsigned status_for(errc code) {
     case errc::queue_not_found:
     case errc::queue_deleted:
     case errc::message_not_found: return 404;
-    case errc::in_use: return 409;
+    case errc::in_use:
+    case errc::lease_held: return 409;
     case errc::auth_busy: return 429;
     default: return 503;
   }
@@ -109,6 +111,7 @@ class DashboardHandler final : public Handler {
  public:
   explicit DashboardHandler(const Context& context)
       : context_(context),
+        sampler_(context.node),
         calls_(context.workers, pending_calls_max),
         logins_(context.password_workers, pending_logins_max) {}
 
@@ -139,7 +142,7 @@ class DashboardHandler final : public Handler {
         [this, caller = std::move(*user), call = std::move(name), given = std::move(*arguments),
          stop = request.stop] {
           if (stop.stop_requested()) return error_response(errc::cancelled);
-          const auto reply = call_api(context_.node, caller, call, given);
+          const auto reply = call_api(context_.node, sampler_, caller, call, given);
           return reply ? json_response(*reply) : error_response(reply.error());
         },
         std::move(respond));
@@ -211,6 +214,7 @@ class DashboardHandler final : public Handler {
   }
 
   const Context& context_;
+  Sampler sampler_;
   Sessions sessions_;
   LoginThrottle throttle_;
   Backlog calls_;

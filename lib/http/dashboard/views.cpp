@@ -130,6 +130,23 @@ Json view_of(const QueueOptions& options) {
   view["max_messages"] = scalar(options.max_messages);
   view["max_receives"] = options.max_receives;
   view["dead_letter_queue"] = options.dead_letter_queue;
+  view["max_bytes"] = scalar(options.max_bytes);
+  view["max_message_size"] = scalar(options.max_message_size);
+  view["overflow"] = label(options.overflow, {"reject", "drop_oldest", "block"});
+  view["max_in_flight"] = options.max_in_flight;
+  view["max_in_flight_per_group"] = options.max_in_flight_per_group;
+  view["rate"] = static_cast<double>(options.rate.per_second_thousandths) / 1'000;
+  view["group_rate"] = static_cast<double>(options.group_rate.per_second_thousandths) / 1'000;
+  view["delay"] = scalar(options.delay);
+  view["time_to_live"] = scalar(options.time_to_live);
+  view["windows"] = Json::array();
+  for (const DeliveryWindow& window : options.windows) {
+    Json& item = view["windows"].emplace_back();
+    item["zone"] = window.zone;
+    item["from"] = window.from.count();
+    item["to"] = window.to.count();
+    item["days"] = window.days;
+  }
   return view;
 }
 
@@ -139,10 +156,15 @@ Json view_of(const QueueStatistics& statistics) {
   view["delayed"] = scalar(statistics.delayed);
   view["in_flight"] = scalar(statistics.in_flight);
   view["parked"] = scalar(statistics.parked);
+  view["held"] = scalar(statistics.held);
+  view["parked_groups"] = scalar(statistics.parked_groups);
+  view["paused_groups"] = scalar(statistics.paused_groups);
   view["bytes"] = scalar(statistics.bytes);
   view["added"] = scalar(statistics.sent + statistics.arrived);
   view["has_arrivals"] = statistics.arrived != 0;
   view["received"] = scalar(statistics.received);
+  view["redelivered"] = scalar(statistics.redelivered);
+  view["dead_lettered"] = scalar(statistics.dead_lettered);
   view["deleted"] = scalar(statistics.deleted);
   view["oldest_age"] = scalar(statistics.oldest_age);
   view["paused"] = statistics.paused;
@@ -190,6 +212,30 @@ Json view_of(const ClusterStatus& status) {
   return view;
 }
 
+Json view_of(const ScheduleSummary& schedule) {
+  Json view;
+  view["name"] = schedule.name;
+  view["specification"] = schedule.specification;
+  view["zone"] = schedule.zone;
+  view["next"] = scalar(schedule.next);
+  view["sent"] = scalar(schedule.sent);
+  view["lost"] = scalar(schedule.lost);
+  view["missed"] = scalar(schedule.missed_runs);
+  return view;
+}
+
+Json view_of(const GroupSummary& group) {
+  Json view;
+  view["key"] = to_hex(group.group_id);
+  view["id"] = view_of_bytes(group.group_id);
+  view["messages"] = scalar(group.messages);
+  view["in_flight"] = scalar(group.in_flight);
+  view["paused"] = group.paused;
+  view["parked"] = group.parked;
+  view["held_until"] = scalar(group.held_until);
+  return view;
+}
+
 Json view_of(const MessageSummary& message) {
   Json view;
   view["id"] = to_string(message.id);
@@ -211,6 +257,7 @@ Json detailed_view_of(const MessageSummary& message) {
   view["body"] = view_of_bytes(message.body, body_shown_max);
   view["reply_to"] = view_of_bytes(message.reply_to);
   view["correlation_id"] = view_of_bytes(message.correlation_id);
+  view["attempts"] = message.failure.attempts;
   view["attributes"] = Json::array();
   for (const auto& [name, value] : message.attributes) {
     Json& item = view["attributes"].emplace_back();

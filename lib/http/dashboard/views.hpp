@@ -17,6 +17,9 @@ Json view_of(const QueueStatistics& statistics);
 Json view_of(const RedriveStatus& status);
 Json view_of(const Explanation& explanation);
 Json view_of(const ClusterStatus& status);
+Json view_of(const ScheduleSummary& schedule);
+/// `key` is the group's id in hex, by which calls name it.
+Json view_of(const GroupSummary& group);
 
 /// The message without its body and attributes.
 Json view_of(const MessageSummary& message);

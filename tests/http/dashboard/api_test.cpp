@@ -2,6 +2,7 @@
 
 #include <catch2/catch_test_macros.hpp>
 #include <map>
+#include <thread>
 
 #include "http/dashboard/sessions.hpp"
 #include "http/json.hpp"
@@ -29,6 +30,28 @@ struct Browser {
     INFO(name << ": " << reply.body);
     REQUIRE(reply.status == 200);
     return Json::parse(reply.body);
+  }
+
+  /// Repeats the call until its reply satisfies `is_done`, because the server samples the queues in
+  /// intervals.
+  template <class IsDone>
+  Json await(const std::string& name, const Arguments& arguments, IsDone is_done) const {
+    const auto deadline = std::chrono::steady_clock::now() + std::chrono::minutes(2);
+    for (;;) {
+      Json reply = call(name, arguments);
+      if (is_done(reply)) return reply;
+      INFO(name << ": " << reply.dump());
+      REQUIRE(std::chrono::steady_clock::now() < deadline);
+      std::this_thread::sleep_for(std::chrono::milliseconds(50));
+    }
+  }
+
+  /// The names on a page of the overview, separated by spaces.
+  std::string listed(const Arguments& query = {}) const {
+    Json reply = await("overview", query, [](Json& overview) { return overview.contains("queues"); });
+    std::string names;
+    for (Json& row : reply["queues"]) names += (names.empty() ? "" : " ") + row["name"].get<std::string>();
+    return names;
   }
 
   HttpReply log_in(const std::string& password = "secret", HttpHeaders headers = {}) {
@@ -258,6 +281,107 @@ TEST_CASE("dashboard: dead letters show their reasons and can be redriven") {
   browser.call("redrive", failed);
   REQUIRE(queue.receive({.wait = std::chrono::minutes(2)}).value().size() == 1);
   CHECK(browser.call("queue", failed)["redrive"]["moved"] == "1");
+}
+
+/// Creates `orders` and its dead-letter queue `failed`, and returns the id of one dead letter.
+std::string make_dead_letter(Node& node) {
+  const Queue queue = node.create_queue("orders", {.dead_letter_queue = "failed"}).value();
+  const MessageId id = queue.send("one").value().id;
+  queue.reject(queue.receive().value(), "no stock").value();
+  return to_string(id);
+}
+
+void create_filled(Node& node, const std::string& name, std::size_t messages,
+                   const QueueOptions& options = {}) {
+  node.create_queue(name, options).value().send_all(std::vector<Message>(messages, {.body = "one"})).value();
+}
+
+TEST_CASE("dashboard: the overview sums all queues, and puts the worst first") {
+  ServedNode served({.insecure = true});
+  for (int i = 100; i < 160; ++i) served.node.create_queue("a" + std::to_string(i)).value();
+  make_dead_letter(served.node);
+  create_filled(served.node, "x-Memory", 2, {.durability = Durability::memory});
+  create_filled(served.node, "y-spread", 7, {.partitions = 2, .placement = QueuePlacement::spread});
+  const Queue fifo = served.node.create_queue("z-parked", {.type = QueueType::fifo}).value();
+  fifo.send_all(std::vector<Message>(9, {.body = "one", .options = {.group_id = "g"}})).value();
+  fifo.park_group("g").value();
+  const Browser browser{served};
+
+  Json overview =
+      browser.await("overview", {}, [](Json& reply) { return reply["totals"]["parked_groups"] == "1"; });
+  CHECK(overview["visible"] == 65);
+  CHECK(overview["totals"]["ready"] == "18");
+  CHECK(overview["totals"]["dead_letters"] == "1");
+  CHECK(overview["totals"]["incomplete"] == 0);
+  CHECK(overview["totals"]["most"]["ready"] == "z-parked");
+  CHECK(overview["history"]["points"].back()["ready"] == 18);
+  CHECK(overview["next"] == "50");
+  CHECK(browser.listed().starts_with("z-parked "));
+  CHECK(browser.listed({{"sort", "ready"}}).starts_with("z-parked y-spread x-Memory failed a100 "));
+  CHECK(browser.listed({{"sort", "name"}, {"offset", "59"}}) ==
+        "a159 failed orders x-Memory y-spread z-parked");
+  CHECK(browser.listed({{"sort", "name"}, {"reversed", "true"}, {"offset", "63"}}) == "a101 a100");
+  CHECK(browser.listed({{"offset", "18446744073709551615"}}).empty());
+  CHECK(browser.listed({{"search", "-mE"}}) == "x-Memory");
+  CHECK(browser.call("overview", {{"dead_letters", "true"}})["queues"][0]["sources"].dump() ==
+        R"(["orders"])");
+  CHECK(browser.post("overview", {{"sort", "size"}}).status == 400);
+  CHECK(browser.call("health")["peers"] == 0);
+}
+
+TEST_CASE("dashboard: totals, order and history reveal only what the user may see") {
+  ServedNode served;
+  const std::string id = make_dead_letter(served.node);
+  create_filled(served.node, "hidden", 50);
+  create_filled(served.node, "outbox", 20);
+  create_filled(served.node, "shown", 3);
+  served.node.add_user("ann", {.password = "secret"}).value();
+  served.node.grant("ann", "shown", Right::look).value();
+  served.node.grant("ann", "failed", Right::look).value();
+  served.node.grant("ann", "outbox", Right::send).value();
+  Browser browser{served};
+  browser.log_in();
+
+  Json overview = browser.await("overview", {}, [](Json& reply) { return reply["totals"]["ready"] == "3"; });
+  CHECK(overview["history"]["points"].back()["ready"] == 3);
+  CHECK_FALSE(mentions(overview.dump(), "hidden"));
+  CHECK_FALSE(overview["queues"][2].contains("statistics"));
+  CHECK(browser.listed({{"sort", "ready"}}) == "shown failed outbox");
+  CHECK(browser.call("activity", {{"queue", "failed"}})["sources"].empty());
+  for (const char* name : {"activity", "groups", "schedules"})
+    CHECK(browser.post(name, {{"queue", "outbox"}}).status == 403);
+
+  const Arguments letter{{"queue", "failed"}, {"id", id}, {"group", "61"}};
+  served.node.grant("ann", "orders", Right::send).value();
+  for (const char* change : {"retry", "cancel", "kick", "resume_group", "unpark_group"})
+    CHECK(browser.post(change, letter).status == 403);
+  const Queue orders = served.node.open_queue("orders").value();
+  CHECK(orders.statistics().value().ready == 0);
+  served.node.grant("ann", "failed", Right::manage).value();
+  served.node.revoke("ann", "orders", Right::send).value();
+  CHECK(browser.post("retry", letter).status == 403);
+  served.node.grant("ann", "orders", Right::send).value();
+  CHECK(browser.call("retry", letter)["queue"] == "orders");
+  CHECK(orders.statistics().value().ready == 1);
+  CHECK(browser.post("retry", letter).status == 404);
+  CHECK(browser.post("cancel", letter).status == 404);
+}
+
+TEST_CASE("dashboard: a parked message and a group with a binary id can be released") {
+  ServedNode served({.insecure = true});
+  const Queue queue = served.node.create_queue("jobs", {.type = QueueType::fifo}).value();
+  const std::string id = to_string(queue.send("one", {.group_id = "a"}).value().id);
+  queue.reject(queue.receive().value()).value();
+  queue.pause_group("\xff\x01").value();
+  const Browser browser{served};
+  CHECK(browser.call("message", {{"queue", "jobs"}, {"id", id}})["dead_letter"] == false);
+  browser.call("kick", {{"queue", "jobs"}, {"id", id}});
+  CHECK(browser.call("groups", {{"queue", "jobs"}, {"state", "paused"}})["groups"][0]["key"] == "ff01");
+  CHECK(browser.post("resume_group", {{"queue", "jobs"}, {"group", "ff0"}}).status == 400);
+  browser.call("resume_group", {{"queue", "jobs"}, {"group", "ff01"}});
+  const QueueStatistics after = queue.statistics().value();
+  CHECK(after.ready == 1);
+  CHECK(after.paused_groups == 0);
 }
 
 }  // namespace

@@ -79,7 +79,8 @@ function route() {
     const queue = path === "queues" && name;
     document.title = `${queue || section.title} · peerq`;
     showHeader(section);
-    (queue ? queuePage : section.show)(main, page.signal, queue);
+    if (queue) queuePage(main, page.signal, queue);
+    else section.show(main, page.signal, session);
     main.focus({ preventScroll: true });
   }
 }

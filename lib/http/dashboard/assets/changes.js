@@ -2,7 +2,7 @@
 
 import { call } from "./api.js";
 import { h } from "./dom.js";
-import { CAUSES, plural } from "./format.js";
+import { CAUSES, bytes, plural } from "./format.js";
 import { confirmChange, field } from "./widgets.js";
 
 /** Returns the `run` function of a dialog. */
@@ -52,6 +52,23 @@ export const redrive = (queue, refresh) => confirmChange({
   ],
   verb: "Redrive",
   run: changing("redrive", queue, refresh, () => `Started the redrive of ${queue}.`),
+});
+
+export const deleteMessage = (queue, id, refresh) => confirmChange({
+  title: "Delete this message?",
+  content: h("p", {}, `This removes the message from “${queue}”. It cannot be undone.`),
+  verb: "Delete",
+  tone: "danger",
+  run: () => changing("cancel", queue, refresh, () => `Deleted the message from ${queue}.`)({ id }),
+});
+
+export const resumeGroup = (queue, group, refresh) => confirmChange({
+  title: ["Resume the group “", bytes(group.id), "”?"],
+  content: h("p", {}, group.parked ? "Its first message gets all its attempts again."
+                                   : "Consumers get the group's messages again."),
+  verb: "Resume",
+  run: () => changing(group.parked ? "unpark_group" : "resume_group", queue, refresh,
+    () => `Resumed a group of ${queue}.`)({ group: group.key }),
 });
 
 export const stopRedrive = (queue, refresh) => confirmChange({

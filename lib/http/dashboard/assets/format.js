@@ -21,6 +21,13 @@ export const plural = (value, noun) => `${count(value)} ${noun}${BigInt(value) =
 export const depthOf = (statistics) =>
   Object.keys(STATES).reduce((sum, state) => sum + BigInt(statistics[state]), 0n);
 
+/** Parked messages and parked groups, which both wait for an operator. */
+export function parkedOf(figures) {
+  if (!figures || figures.parked_groups === "0") return count(figures?.parked);
+  const groups = plural(figures.parked_groups, "group");
+  return figures.parked === "0" ? groups : `${count(figures.parked)} + ${groups}`;
+}
+
 const compact = new Intl.NumberFormat("en-US", { notation: "compact", maximumFractionDigits: 1 });
 
 export const rounded = (value) => (value == null ? NONE : compact.format(value));
@@ -54,6 +61,29 @@ export function visible(text, { multiline = false } = {}) {
     const code = part.codePointAt(0).toString(16).toUpperCase().padStart(4, "0");
     return h("span", { class: "escape" }, ESCAPES[part] ?? `U+${code}`);
   }));
+}
+
+const JSON_TOKEN = /"(?:[^"\\]|\\.)*"|[{[]\s*[}\]]|[{}[\],:]|[^\s"{}[\],:]+/g;
+const INDENTED_LEVELS = 32;
+
+/**
+ * Indents a JSON object or array, and returns null for other text. It copies every token, because parsing
+ * would round numbers and drop repeated keys.
+ */
+export function indentedJson(text) {
+  try {
+    if (!(JSON.parse(text) instanceof Object)) return null;
+  } catch {
+    return null;
+  }
+  let depth = 0;
+  const lineBreak = (change) => `\n${"  ".repeat(Math.min((depth += change), INDENTED_LEVELS))}`;
+  return text.match(JSON_TOKEN).map((token) => {
+    if (token === "{" || token === "[") return token + lineBreak(1);
+    if (token === "}" || token === "]") return lineBreak(-1) + token;
+    if (token === ",") return token + lineBreak(0);
+    return token === ":" ? ": " : token;
+  }).join("");
 }
 
 /** Shows bytes as the server sent them: as text, or in hex. */

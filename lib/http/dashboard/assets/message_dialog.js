@@ -1,9 +1,10 @@
-// One message, and why it is waiting.
+// One message: why it is waiting, its content, and retrying or deleting it.
 
 import { call, poll } from "./api.js";
+import { deleteMessage } from "./changes.js";
 import { h, patch } from "./dom.js";
-import { CAUSES, STATES, bytes, count, size, time, visible } from "./format.js";
-import { button, facts, notice, openDialog, status, table } from "./widgets.js";
+import { CAUSES, STATES, bytes, count, indentedJson, plural, size, time, visible } from "./format.js";
+import { button, facts, notice, openDialog, status, table, toast } from "./widgets.js";
 
 const HOLDS = {
   queue_paused: "The queue is paused",
@@ -23,14 +24,31 @@ const HOLDS = {
   group_order: "Earlier messages of its group come first",
 };
 
-function explanation(holds) {
+function explanation({ holds, dead_letter, cause, source, attempts, reason }) {
   const reasons =
     holds.map(({ kind, until }) => `${HOLDS[kind] ?? kind}${until ? ` until ${time(until)}` : ""}.`);
+  const section = (tone, title) => h("section", { class: `notice ${tone}`, "data-key": "why" },
+    h("h3", {}, title), h("ul", {}, reasons.map((line) => h("li", {}, line))));
+  if (dead_letter) {
+    reasons.unshift([`${CAUSES[cause]} in ${source}`, attempts > 0 && ` after ${plural(attempts, "attempt")}`,
+                     reason.size > 0 ? [": ", bytes(reason)] : "."]);
+    if (holds.length === 0) reasons.push("It stays here until it is retried, deleted or received.");
+    return section("bad", "This is a dead letter");
+  }
   if (holds.length === 0) {
     reasons.push("Nothing holds it back. It waits for a consumer, after any messages ahead.");
   }
-  return h("section", { class: `notice ${holds.length > 0 ? "warn" : "good"}`, "data-key": "why" },
-    h("h3", {}, "Why is this waiting?"), h("ul", {}, reasons.map((reason) => h("li", {}, reason))));
+  return section(holds.length > 0 ? "warn" : "good", "Why is this waiting?");
+}
+
+function bodyOf({ body }, isRaw, toggle) {
+  const indented = body.text && !body.truncated && indentedJson(body.text);
+  const shown = indented && !isRaw ? { ...body, text: indented } : body;
+  return h("section", { "data-key": "Body" },
+    h("h3", {}, "Body ", indented && h("button", { type: "button", class: "plain", onclick: toggle },
+      isRaw ? "Format JSON" : "Show as sent")),
+    h("pre", { tabindex: 0 },
+      body.size > 0 ? bytes(shown, { multiline: true }) : h("span", { class: "muted" }, "(empty)")));
 }
 
 const part = (title, content) => h("section", { "data-key": title }, h("h3", {}, title), content);
@@ -38,7 +56,7 @@ const ifAny = (value) => value.size > 0 && bytes(value);
 
 const details = (message) => [
   facts([
-    ["State", STATES[message.state]],
+    ["State", !(message.dead_letter && message.state === "ready") && STATES[message.state]],
     ["Sent", time(message.sent_at)],
     ["Expires", message.expires_at && time(message.expires_at)],
     ["Size", size(message.size)],
@@ -47,34 +65,65 @@ const details = (message) => [
     ["Group", ifAny(message.group)],
     ["Reply to", ifAny(message.reply_to)],
     ["Correlation id", ifAny(message.correlation_id)],
-    ["Last error", ifAny(message.reason)],
+    ["Last error", !message.dead_letter && ifAny(message.reason)],
   ]),
-  part("Body", h("pre", { tabindex: 0 },
-    message.body.size > 0 ? bytes(message.body, { multiline: true }) : h("span", { class: "muted" },
-      "(empty)"))),
   message.attributes.length > 0 && part("Attributes", table([
     ["Name", (attribute) => visible(attribute.name)],
     ["Value", (attribute) => bytes(attribute.value), "wrap"],
   ], message.attributes, (attribute) => attribute.name)),
   message.history.length > 0 && part("Failures", table([
-    ["Time", (failure) => time(failure.at)],
+    ["Time", (failure) => time(failure.at), "optional"],
     ["Queue", (failure) => failure.queue],
     ["Cause", (failure) => CAUSES[failure.cause]],
     ["Reason", (failure) => bytes(failure.reason), "wrap"],
   ], message.history, (failure) => failure.at)),
 ];
 
-export function openMessage(queue, id) {
+/** `changed` is called after the message was retried or deleted. */
+export function openMessage(queue, id, changed) {
   const content = h("div", { class: "stack" });
   const closed = new AbortController();
   const dialog = openDialog(["Message ", h("code", {}, id)], "wide",
     button("Close", () => dialog.close(), "corner"), content);
   dialog.addEventListener("close", () => closed.abort());
-  poll(closed.signal, () => call("message", { queue, id }), (message, error) => {
+  const shown = {};
+
+  function finish() {
+    dialog.close();
+    changed();
+  }
+
+  async function retry(route) {
+    if (shown.isBusy) return;
+    show({ isBusy: true, failure: null });
+    try {
+      const reply = await call(route, { queue, id });
+      toast(`The message is ready in ${reply.queue ?? queue} again.`);
+      finish();
+    } catch (failure) {
+      show({ isBusy: false, failure });
+    }
+  }
+
+  const actions = ({ may_manage, state, dead_letter, source }) => may_manage && state !== "in_flight" &&
+    h("div", { class: "actions", "data-key": "actions", "aria-busy": String(Boolean(shown.isBusy)) },
+      button("Delete", () => deleteMessage(queue, id, finish), "risky"),
+      dead_letter ? button(`Retry in ${source}`, () => retry("retry"), "primary")
+                  : state === "parked" && button("Retry", () => retry("kick"), "primary"));
+
+  function show(changes) {
+    const { message, error, failure, isRaw } = Object.assign(shown, changes);
     const isGone = error?.code === "message_not_found";
     if (isGone) closed.abort();
     patch(content,
       isGone ? notice("warn", "this message is no longer in the queue") : status(message, error),
-      message && [!isGone && explanation(message.holds), details(message)]);
-  });
+      failure && notice("bad", `the retry failed: ${failure.message}`),
+      message && [
+        !isGone && [explanation(message), actions(message)],
+        bodyOf(message, isRaw, () => show({ isRaw: !isRaw })),
+        details(message),
+      ]);
+  }
+
+  poll(closed.signal, () => call("message", { queue, id }), (message, error) => show({ message, error }));
 }

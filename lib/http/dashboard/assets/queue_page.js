@@ -1,14 +1,16 @@
-// One queue: its counts, charts, redrive and messages.
+// One queue: its counts, history, redrive, groups and messages.
 
 import { call, poll } from "./api.js";
 import * as changes from "./changes.js";
-import { History } from "./charts.js";
+import { charts } from "./charts.js";
 import { h, patch } from "./dom.js";
-import { CAUSES, NONE, STATES, bytes, count, depthOf, duration, size, time } from "./format.js";
+import { CAUSES, NONE, STATES, bytes, count, depthOf, duration, parkedOf, size, time } from "./format.js";
 import { openMessage } from "./message_dialog.js";
+import { consumerWarning, consumersCard, limitsCard, schedulesCard, settingsCard } from "./queue_cards.js";
 import { queueBadges } from "./queues_page.js";
 import {
-  Pager, badge, button, card, empty, facts, heading, notice, queueLink, status, table,
+  Pager, badge, button, card, empty, facts, heading, notice, queueLink, sourceLinks, status, table, tabs,
+  tiles,
 } from "./widgets.js";
 
 const REDRIVE_ERRORS = {
@@ -20,7 +22,7 @@ const REDRIVE_ERRORS = {
 function actions(queue, refresh) {
   const action = (text, change, tone) => button(text, () => change(queue.name, refresh), tone);
   const { statistics, redrive } = queue;
-  // Without the look right, the state is unknown and every change is offered.
+  // Without its figures, the state is unknown and every change is offered.
   return queue.may_manage && h("div", { class: "actions" },
     (!statistics || (statistics.has_arrivals && redrive?.finished !== false)) && action("Redrive",
       changes.redrive),
@@ -29,11 +31,17 @@ function actions(queue, refresh) {
     action("Purge", changes.purge, "risky"));
 }
 
-const tiles = (statistics) => facts([
-  ...Object.entries(STATES).map(([state, title]) => [title, count(statistics[state])]),
+const queueTiles = ({ statistics, activity }) => tiles([
+  [activity.holds_dead_letters ? "Dead letters" : "Ready", count(statistics.ready),
+   activity.holds_dead_letters ? statistics.ready > 0 && "bad" : activity.backlog && "warn",
+   statistics.held > 0 ? `${count(statistics.held)} held by their groups`
+                       : activity.sources?.length > 0 && ["from ", sourceLinks(activity.sources)]],
+  ["In flight", count(statistics.in_flight)],
+  ["Delayed", count(statistics.delayed)],
+  ["Parked", parkedOf(statistics), (statistics.parked > 0 || statistics.parked_groups > 0) && "bad"],
   ["Oldest", duration(statistics.oldest_age)],
   ["Size", size(statistics.bytes)],
-], "tiles");
+]);
 
 function redriveCard({ name, redrive, may_manage }, refresh) {
   const { moved, skipped, failed, total, finished, stopped, last_error } = redrive;
@@ -46,28 +54,22 @@ function redriveCard({ name, redrive, may_manage }, refresh) {
     last_error && notice("warn", `some messages stayed here: ${REDRIVE_ERRORS[last_error] ?? last_error}`));
 }
 
-const settingsCard = (options) => card("settings", heading(h("h2", {}, "Settings")), facts([
-  ["Type", options.type === "fifo" ? "FIFO" : options.type],
-  ["Durability", options.durability],
-  ["Partitions", count(options.partitions)],
-  ["Visibility timeout", duration(options.visibility_timeout)],
-  ["Retention", options.retention ? duration(options.retention) : "unlimited"],
-  ["Most messages", options.max_messages ? count(options.max_messages) : "unlimited"],
-  ["Most attempts", options.max_receives ? count(options.max_receives) : "unlimited"],
-  ["Dead-letter queue", options.dead_letter_queue ? queueLink(options.dead_letter_queue) : "none"],
-]));
-
 const failureOf = (message) => message.cause in CAUSES && [
   CAUSES[message.cause], message.source && [" in ", queueLink(message.source)],
   message.reason.size > 0 && h("div", { class: "muted clip" }, bytes(message.reason)),
 ];
 
-const messageTable = (name, messages) => table([
+/** A message that a redrive has moved keeps its failure, but is no longer a dead letter. */
+const stateBadge = (queue, { state, source }) =>
+  (state === "ready" && queue.activity.holds_dead_letters && source && source !== queue.name
+    ? badge("Dead letter", "bad") : badge(STATES[state], state));
+
+const messageTable = (queue, messages, refresh) => table([
   ["Message", (message) => h("button", {
     type: "button", class: "link", title: `Show message ${message.id} and why it is waiting`,
-    onclick: () => openMessage(name, message.id),
+    onclick: () => openMessage(queue.name, message.id, refresh),
   }, `…${message.id.slice(-8)}`)],
-  ["State", (message) => badge(STATES[message.state], message.state)],
+  ["State", (message) => stateBadge(queue, message), "optional"],
   ["Body", (message) => h("code", { class: "clip" }, message.body ? bytes(message.body) : NONE)],
   messages.some(failureOf) && ["Failure", failureOf],
   ["Receives", (message) => count(message.receive_count), "number optional"],
@@ -75,53 +77,106 @@ const messageTable = (name, messages) => table([
   ["Sent", (message) => time(message.sent_at), "number optional"],
 ].filter(Boolean), messages, (message) => message.id);
 
+const groupState = (group) => [
+  group.parked && badge("parked", "bad"),
+  group.paused && badge("paused", "warn"),
+  group.held_until && badge("waits for a retry", "delayed", `Until ${time(group.held_until)}`),
+  !group.parked && !group.paused && !group.held_until && badge("active"),
+];
+
+const groupTable = (queue, groups, refresh) => table([
+  ["Group", (group) => bytes(group.id), "name"],
+  ["State", groupState],
+  ["Messages", (group) => count(group.messages), "number"],
+  ["In flight", (group) => count(group.in_flight), "number optional"],
+  queue.may_manage && ["Action", (group) => (group.parked || group.paused) &&
+    button("Resume", () => changes.resumeGroup(queue.name, group, refresh)), "number"],
+].filter(Boolean), groups, (group) => group.key);
+
+/** A paged list that can be limited to one state. */
+class Listing {
+  pager = new Pager();
+  /** Null until the user has chosen. */
+  state = null;
+
+  async load(route, queue, state) {
+    return { state, ...(await call(route, { queue, state, after: this.pager.cursor })) };
+  }
+
+  tabs(choices, shown, refresh) {
+    return tabs("State", choices, shown, (state) => {
+      this.state = state;
+      this.pager.reset();
+      refresh();
+    });
+  }
+}
+
 export function queuePage(root, signal, name) {
-  const history = new History();
-  const pager = new Pager();
-  let state = "";
+  const messages = new Listing();
+  const groups = new Listing();
+
+  function loadMessages(statistics) {
+    const state = messages.state ?? "";
+    // Finding the messages of one state can scan the whole queue, which is wasted if there are none.
+    return state && statistics[state] === "0" ? { state, messages: [] }
+                                              : messages.load("messages", name, state);
+  }
 
   async function load() {
-    const shown = state;
     const queue = await call("queue", { queue: name });
-    if (!queue.statistics) return queue;
-    // Finding the messages of one state can scan the whole queue, which is wasted if there are none.
-    const page = shown && queue.statistics[shown] === "0"
-      ? { messages: [] }
-      : await call("messages", { queue: name, state: shown, after: pager.cursor });
-    return { ...queue, ...page, shown };
+    const { statistics, may_look } = queue;
+    if (!statistics) return queue;
+    const [activity, messagePage, groupPage, schedules] = await Promise.all([
+      call("activity", { queue: name }),
+      may_look && loadMessages(statistics),
+      may_look && groups.load("groups", name, groups.state ?? (statistics.parked_groups > 0 ? "parked" : "")),
+      may_look && !statistics.missing_shards && call("schedules", { queue: name }),
+    ]);
+    const { backlog, holds_dead_letters } = activity;
+    return { ...queue, backlog, holds_dead_letters, activity, messagePage, groupPage, schedules };
   }
 
-  function select(wanted) {
-    state = wanted;
-    pager.reset();
-    refresh();
-  }
-
-  function messagesCard({ statistics, messages, next, shown }) {
-    const tab = ([value, title]) => h("button", {
-      type: "button", "aria-pressed": String(value === shown), onclick: () => select(value),
-    }, title, " ", h("span", { class: "muted" }, count(value ? statistics[value] : depthOf(statistics))));
+  function messagesCard(queue) {
+    const { statistics, messagePage: { messages: listed, next, state } } = queue;
+    const choices = Object.entries(STATES).map(([value, title]) => [value, title, statistics[value]]);
     return card("messages",
-      heading(h("h2", {}, "Messages"), h("div", { class: "tabs", role: "group", "aria-label": "State" },
-        [["", "All"], ...Object.entries(STATES)].map(tab))),
-      messages.length > 0
-        ? messageTable(name, messages)
-        : empty(pager.cursor || next ? "No messages on this page" : `No messages${shown && " in this state"}`),
-      pager.view(next, refresh));
+      heading(h("h2", {}, "Messages"),
+        messages.tabs([["", "All", depthOf(statistics)], ...choices], state, refresh)),
+      listed.length > 0 ? messageTable(queue, listed, refresh)
+        : empty(messages.pager.cursor || next ? "No messages on this page"
+                                              : `No messages${state && " in this state"}`),
+      messages.pager.view(next, refresh));
+  }
+
+  function groupsCard(queue) {
+    const { statistics, groupPage: { groups: listed, next, state } } = queue;
+    const choices = [["", "All"], ["parked", "Parked", statistics.parked_groups],
+                     ["paused", "Paused", statistics.paused_groups]];
+    return (listed.length > 0 || state || groups.pager.cursor) && card("groups",
+      heading(h("h2", {}, "Groups"), groups.tabs(choices, state, refresh)),
+      listed.length > 0 ? groupTable(queue, listed, refresh) : empty("No such groups"),
+      groups.pager.view(next, refresh));
   }
 
   const refresh = poll(signal, load, (latest, error) => {
     const queue = ["queue_not_found", "permission_denied"].includes(error?.code) ? null : latest;
-    if (queue && !error) history.record([queue]);
+    // In a dead-letter queue, the messages are what the user came for.
+    const messagesComeFirst = queue?.holds_dead_letters;
     patch(root,
       heading(h("h1", {}, name, queue && queueBadges(queue)), queue && actions(queue, refresh)),
       status(queue, error),
       queue?.statistics && [
-        tiles(queue.statistics),
+        consumerWarning(queue),
+        queueTiles(queue),
         queue.redrive && redriveCard(queue, refresh),
-        history.view(),
-        messagesCard(queue),
+        queue.messagePage && messagesComeFirst && messagesCard(queue),
+        queue.groupPage && groupsCard(queue),
+        charts(queue.activity.history),
       ],
-      queue && settingsCard(queue.options));
+      queue && h("div", { class: "columns", "data-key": "columns" },
+        queue.statistics && consumersCard(queue), limitsCard(queue), settingsCard(queue.options)),
+      queue?.schedules && schedulesCard(queue.schedules),
+      queue?.messagePage && !messagesComeFirst && messagesCard(queue));
   });
 }

@@ -1,12 +1,17 @@
 // The parts that several pages use.
 
 import { h, patch } from "./dom.js";
-import { visible } from "./format.js";
+import { count, visible } from "./format.js";
 
 const TOAST_TIME = 6000;
+const SOURCES_SHOWN = 4;
 
 export const queueUrl = (name) => `#/queues/${encodeURIComponent(name)}`;
 export const queueLink = (name) => h("a", { href: queueUrl(name) }, name);
+export const sourceLinks = (names) => [
+  names.slice(0, SOURCES_SHOWN).map((name, index) => [index > 0 && ", ", queueLink(name)]),
+  names.length > SOURCES_SHOWN && " and others",
+];
 export const badge = (text, tone = "", title) => h("span", { class: `badge ${tone}`, title }, text);
 
 export const button = (text, onclick, tone) =>
@@ -21,7 +26,7 @@ export const card = (key, ...children) => h("section", { class: "card", "data-ke
 export const empty = (title, ...hint) =>
   h("div", { class: "empty", "data-key": "empty" }, h("strong", {}, title), h("p", {}, hint));
 
-const sentence = (text) => text.charAt(0).toUpperCase() + text.slice(1).replace(/\.?$/, ".");
+export const sentence = (text) => text.charAt(0).toUpperCase() + text.slice(1).replace(/\.?$/, ".");
 
 export const notice = (tone, text) =>
   h("p", { class: `notice ${tone}`, role: "alert", "data-key": tone }, visible(sentence(text)));
@@ -33,9 +38,16 @@ export function status(data, error) {
   return data.warning && notice("warn", `this server is not ready: ${data.warning}`);
 }
 
-/** `columns` holds a [title, function from row to content, class] for each column. */
-export function table(columns, rows, keyOf) {
-  const head = columns.map(([title, , kind]) => h("th", { scope: "col", class: kind }, title));
+/**
+ * `columns` holds a [title, function from row to content, class, sort key] for each column. `sorting` has the
+ * current `key`, whether it is `ascending`, and a function to `choose` a key.
+ */
+export function table(columns, rows, keyOf, sorting) {
+  const head = columns.map(([title, , kind, key]) => h("th", {
+    scope: "col",
+    class: kind,
+    "aria-sort": key && key === sorting.key ? (sorting.ascending ? "ascending" : "descending") : null,
+  }, key ? button(title, () => sorting.choose(key)) : title));
   const body = rows.map((row) => h("tr", { "data-key": keyOf(row) },
     columns.map(([, content, kind]) => h("td", { class: kind }, content(row)))));
   return h("div", { class: "scroll", "data-key": "table" },
@@ -46,6 +58,18 @@ export function table(columns, rows, keyOf) {
 export const facts = (pairs, kind = "facts") =>
   h("dl", { class: kind, "data-key": kind }, pairs.filter(([, value]) => value).map(([name, value]) =>
     h("div", { "data-key": name }, h("dt", {}, name), h("dd", {}, value))));
+
+/** A list of [name, figure, tone, note]. */
+export const tiles = (items) =>
+  h("dl", { class: "tiles", "data-key": "tiles" }, items.filter(Boolean).map(([name, value, tone, note]) =>
+    h("div", { class: tone, "data-key": name },
+      h("dt", {}, name), h("dd", {}, value), note && h("dd", { class: "note" }, note))));
+
+/** Buttons that choose one of several [value, title, count]. A count of zero is left out. */
+export const tabs = (label, choices, chosen, choose) =>
+  h("div", { class: "tabs", role: "group", "aria-label": label }, choices.map(([value, title, number]) =>
+    h("button", { type: "button", "aria-pressed": String(value === chosen), onclick: () => choose(value) },
+      title, number > 0 && [" ", h("span", { class: "muted" }, count(number))])));
 
 /** Pages through a listing by its cursors, since the server neither counts nor skips entries. */
 export class Pager {
@@ -89,8 +113,8 @@ export function toast(text) {
 
 /** Opens a modal dialog outside the page's content, so that updates of the page do not touch it. */
 export function openDialog(title, kind, ...children) {
-  const dialog = h("dialog", { class: kind, "aria-labelledby": "dialog-title" },
-    h("h2", { id: "dialog-title" }, title), children);
+  const id = `dialog-title-${document.querySelectorAll("dialog").length}`;
+  const dialog = h("dialog", { class: kind, "aria-labelledby": id }, h("h2", { id }, title), children);
   dialog.addEventListener("close", () => dialog.remove());
   document.body.append(dialog);
   dialog.showModal();

@@ -1,0 +1,107 @@
+#include "http/dashboard/sampler.hpp"
+
+#include <algorithm>
+#include <future>
+#include <utility>
+
+#include "os/resource_limits.hpp"
+#include "os/threads.hpp"
+
+namespace peerq::http::dashboard {
+namespace {
+
+using SampleClock = std::chrono::steady_clock;
+
+constexpr std::chrono::milliseconds sample_wait_max{500};
+
+/// The pause after a sample that took this long, while a page is open.
+Instant::duration pause_if_watched(Instant::duration took) {
+  return std::clamp<Instant::duration>(10 * took, std::chrono::seconds(1), std::chrono::seconds(10));
+}
+
+Instant::duration pause_if_unwatched(Instant::duration took) {
+  return std::clamp<Instant::duration>(100 * took, History::slot_length, std::chrono::minutes(1));
+}
+
+}  // namespace
+
+Sampler::Sampler(NodeAccess node) : node_(std::move(node)) {
+  const std::lock_guard lock(mutex_);
+  (void)start_thread();  // if that fails, `latest` tries again and reports the error
+}
+
+Sampler::~Sampler() {
+  {
+    const std::lock_guard lock(mutex_);
+    stop_.request_stop();
+  }
+  changed_.notify_all();
+  if (thread_.joinable()) thread_.join();
+}
+
+Result<void> Sampler::start_thread() {
+  if (thread_.joinable()) return {};
+  return os::catch_shortage([this]() -> Result<void> {
+    thread_ = os::start_thread("peerq-http-hist", [this] { run(); });
+    return {};
+  });
+}
+
+Result<std::shared_ptr<const Sample>> Sampler::latest() {
+  std::unique_lock lock(mutex_);
+  if (auto started = start_thread(); !started) return std::move(started).error();
+  if (ended_at_ == Instant() || SampleClock::now() >= ended_at_ + pause_if_watched(took_)) {
+    is_wanted_ = true;
+    changed_.notify_all();
+    const Instant seen = ended_at_;
+    if (took_ < sample_wait_max) changed_.wait_for(lock, sample_wait_max, [&] { return ended_at_ != seen; });
+  }
+  if (error_ != errc::ok) return error_;
+  return sample_;
+}
+
+Timeline Sampler::history_of_all(const QueueRights& rights) {
+  const std::lock_guard lock(mutex_);
+  if (rights.sees_all_figures()) return history_.totals();
+  return history_.sum_of([&](std::string_view queue) { return rights.sees_figures(queue); });
+}
+
+Timeline Sampler::history_of(std::string_view queue) {
+  const std::lock_guard lock(mutex_);
+  return history_.of_queue(queue);
+}
+
+void Sampler::run() {
+  std::unique_lock lock(mutex_);
+  for (;;) {
+    changed_.wait_for(lock, pause_if_unwatched(took_),
+                      [this] { return is_wanted_ || stop_.stop_requested(); });
+    if (stop_.stop_requested()) return;
+    lock.unlock();
+    const Instant began = SampleClock::now();
+    Error error = take_sample();
+    lock.lock();
+    error_ = std::move(error);
+    ended_at_ = SampleClock::now();
+    took_ = ended_at_ - began;
+    is_wanted_ = false;
+    changed_.notify_all();
+  }
+}
+
+/// Only this thread changes `sample_`, so it reads it without the lock.
+Error Sampler::take_sample() try {
+  auto figures = read_queue_figures(node_, stop_.get_token());
+  if (!figures) return std::move(figures).error();
+  auto sample = std::make_shared<const Sample>(std::move(*figures), sample_.get(), SampleClock::now());
+  const std::lock_guard lock(mutex_);
+  history_.record(*sample);
+  sample_.swap(sample);
+  return {};
+} catch (const std::bad_alloc&) {
+  return {errc::limit_exceeded, "out of memory"};
+} catch (const std::future_error&) {
+  return errc::node_failed;  // a failed node has dropped a request
+}
+
+}  // namespace peerq::http::dashboard
