@@ -1,0 +1,141 @@
+"""Waits for the C library in ways that Ctrl-C and asyncio can interrupt.
+
+Python runs a signal handler only when a C function has returned, so the main thread never waits inside one.
+"""
+
+from __future__ import annotations
+
+import functools
+import select
+import threading
+import weakref
+from collections.abc import Callable, Coroutine
+from typing import Any, Generic, ParamSpec, TypeVar
+
+from ._errors import Error
+from ._native import Handle, create, error_from, invoke, library
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+# Each running call has a descriptor, and a process often may have only 1,024. Further tasks wait for their
+# turn, separately for each method and queue, so that sends to a full queue hold up nothing else.
+_RUNNING_MAX = 128
+_turns: weakref.WeakValueDictionary[object, Any] = weakref.WeakValueDictionary()
+
+
+class Call(Generic[T]):
+    """A call that runs in the background. `read` makes its value from the results, which may be null."""
+
+    def __init__(self, read: Callable[[Handle], T], handle: Handle | None) -> None:
+        self._read = read
+        self._handle = handle
+
+    @staticmethod
+    def start(read: Callable[[Handle], T], function: Callable[..., int], *arguments: object) -> Call[T]:
+        return Call(read, create(function, library.peerq_call_free, *arguments))
+
+    @staticmethod
+    def finished(value: T) -> Call[T]:
+        """A call that had nothing to do, such as an empty batch."""
+        return Call(lambda _: value, None)
+
+    def cancel(self) -> None:
+        """Ends the wait. Any thread may call it."""
+        library.peerq_call_cancel(self._handle)
+
+    def wait(self) -> T:
+        try:
+            if (descriptor := library.peerq_call_fd(self._handle)) >= 0:
+                poller = select.poll()
+                poller.register(descriptor, select.POLLIN)
+                poller.poll()
+            return self._finish()
+        except BaseException:
+            self.cancel()  # A traceback can keep this object alive, and with it a waiting receive.
+            raise
+
+    async def wait_async(self) -> T:
+        import asyncio  # It is slow to import, and most programs do not need it.
+
+        try:
+            if (descriptor := library.peerq_call_fd(self._handle)) >= 0:
+                loop = asyncio.get_running_loop()
+                ended = asyncio.Event()
+                loop.add_reader(descriptor, ended.set)
+                try:
+                    await ended.wait()
+                finally:
+                    loop.remove_reader(descriptor)
+            return self._finish()
+        except BaseException:
+            self.cancel()
+            raise
+
+    def _finish(self) -> T:
+        results = Handle(library.peerq_results_free)
+        try:
+            if self._handle is not None:
+                invoke(library.peerq_call_finish, self._handle, results.output())
+        except Error:
+            if not results:  # Otherwise only some items failed, and `read` reports them.
+                raise
+        return self._read(results)
+
+
+def item_error(results: Handle, index: int) -> Error | None:
+    pointer = library.peerq_results_error(results, index)
+    return error_from(pointer) if pointer else None
+
+
+def _name_like(wrapper: Callable[..., object], start: Callable[..., object], suffix: str) -> None:
+    functools.update_wrapper(wrapper, start)
+    start.__qualname__ = start.__qualname__.replace("._", ".")  # The TypeError for a wrong argument shows it.
+    wrapper.__name__ = start.__name__.lstrip("_") + suffix
+    wrapper.__qualname__ = start.__qualname__ + suffix
+
+
+def blocking(start: Callable[P, Call[T]]) -> Callable[P, T]:
+    """Makes the method `name` from `_name`, which starts the call and has the signature and the docstring."""
+    def method(*arguments: P.args, **keywords: P.kwargs) -> T:
+        return start(*arguments, **keywords).wait()
+
+    _name_like(method, start, "")
+    return method
+
+
+def awaitable(start: Callable[P, Call[T]]) -> Callable[P, Coroutine[Any, Any, T]]:
+    """Makes the method `name_async` from `_name`."""
+    async def method(*arguments: P.args, **keywords: P.kwargs) -> T:
+        import asyncio
+
+        key = asyncio.get_running_loop(), start, getattr(arguments[0], "name", None)
+        async with _turns.setdefault(key, asyncio.Semaphore(_RUNNING_MAX)):
+            return await start(*arguments, **keywords).wait_async()
+
+    _name_like(method, start, "_async")
+    return method
+
+
+def interruptibly(function: Callable[..., T], *arguments: object) -> T:
+    """Calls a function that has only a blocking form. After an interrupt it continues in the background."""
+    if threading.current_thread() is not threading.main_thread():
+        return function(*arguments)
+    values: list[T] = []
+    errors: list[BaseException] = []
+
+    def run() -> None:
+        try:
+            values.append(function(*arguments))
+        except BaseException as error:
+            errors.append(error)
+
+    thread = threading.Thread(target=run, name="peerq call", daemon=True)
+    try:
+        thread.start()
+    except RuntimeError:  # Python 3.12 starts no thread for an atexit handler.
+        return function(*arguments)
+    thread.join()
+    if errors:
+        raise errors.pop()
+    return values.pop()

@@ -1,0 +1,258 @@
+"""Received messages, and how they are settled."""
+
+from __future__ import annotations
+
+import abc
+import contextlib
+from collections.abc import Iterable, Iterator, Sequence
+from ctypes import c_void_p
+from datetime import datetime, timedelta, timezone
+from typing import TypeVar, overload
+
+from ._call import Call, awaitable, blocking, item_error
+from ._errors import Error, check_batch
+from ._native import Handle, decode, library, read_bytes, record_items
+from ._options import Duration, make_options
+
+ACTIONS = {"ack": 1, "nack": 2, "release": 3, "reject": 4, "extend": 5}
+
+Self = TypeVar("Self", bound="Leased")
+
+
+def _describe(exception: BaseException) -> str:
+    text = type(exception).__name__
+    with contextlib.suppress(Exception):  # Its __str__ may be broken, and the nack matters more.
+        text = f"{text}: {exception}".removesuffix(": ")
+    return text.encode(errors="backslashreplace").decode()
+
+
+class Leased(abc.ABC):
+    """The calls that Message and Batch share. Each returns when its change is durable."""
+
+    @abc.abstractmethod
+    def _messages(self) -> list[Message]:
+        """The messages that a call applies to."""
+
+    @abc.abstractmethod
+    def _report(self, errors: list[Error | None]) -> None:
+        """Raises if the call failed for a message."""
+
+    def _settle(self, action: str, **options: object) -> Call[None]:
+        messages = self._messages()
+        if not messages:
+            return Call.finished(None)
+
+        def read(results: Handle) -> None:
+            errors = [item_error(results, index) for index in range(len(messages))]
+            for message, error in zip(messages, errors):
+                if error is None and action != "extend":
+                    message._settled = True
+            self._report(errors)
+
+        pointers = (c_void_p * len(messages))(*(message._handle.address for message in messages))
+        return Call.start(read, library.peerq_settle_start, pointers, len(messages), ACTIONS[action],
+                          make_options(options))
+
+    def _ack(self) -> Call[None]:
+        """Deletes the message. Raises StaleReceipt if it has been delivered again."""
+        return self._settle("ack")
+
+    def _nack(self, *, delay: Duration | None = None, reason: str | None = None) -> Call[None]:
+        """Returns the message and counts the attempt. `delay` defaults to the queue's retry policy."""
+        return self._settle("nack", delay=delay, reason=reason)
+
+    def _release(self) -> Call[None]:
+        """Returns the message without counting the attempt."""
+        return self._settle("release")
+
+    def _reject(self, reason: str | None = None) -> Call[None]:
+        """Moves the message to the dead-letter queue, or parks it if there is none."""
+        return self._settle("reject", reason=reason)
+
+    def _extend(self, duration: Duration) -> Call[None]:
+        """Makes the lease end `duration` from now. Raises LeaseExpired if it has already ended."""
+        return self._settle("extend", visibility_timeout=duration)
+
+    ack = blocking(_ack)
+    ack_async = awaitable(_ack)
+    nack = blocking(_nack)
+    nack_async = awaitable(_nack)
+    release = blocking(_release)
+    release_async = awaitable(_release)
+    reject = blocking(_reject)
+    reject_async = awaitable(_reject)
+    extend = blocking(_extend)
+    extend_async = awaitable(_extend)
+
+    def _leave(self, exception: BaseException | None) -> Call[None]:
+        if all(message._settled for message in self._messages()):
+            return Call.finished(None)
+        if exception is None:
+            return self._ack()
+        if isinstance(exception, Exception):
+            return self._nack(reason=_describe(exception))
+        return self._release()  # Ctrl-C, an exit or a cancelled task is no fault of the message.
+
+    def __enter__(self: Self) -> Self:
+        return self
+
+    def __exit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
+        # The block's own exception matters more. A message that was not returned comes back by itself.
+        with contextlib.suppress(*([] if exception is None else [Error])):
+            self._leave(exception).wait()
+
+    async def __aenter__(self: Self) -> Self:
+        return self
+
+    async def __aexit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
+        with contextlib.suppress(*([] if exception is None else [Error])):
+            await self._leave(exception).wait_async()
+
+
+class Message(Leased):
+    """A received message and its lease. Any thread may use it, but only in the process that received it.
+
+    A `with` or `async with` block settles it at its end, unless the block has done so: it acks after success,
+    nacks after an Exception, and releases after KeyboardInterrupt, SystemExit or a cancellation.
+    """
+
+    def __init__(self, handle: Handle) -> None:
+        self._handle = handle
+        self._settled = False
+        self.body: bytes = read_bytes(library.peerq_message_body, handle)
+
+    def _messages(self) -> list[Message]:
+        return [self]
+
+    def _report(self, errors: list[Error | None]) -> None:
+        if errors[0] is not None:
+            raise errors[0]
+
+    def _field(self, name: bytes) -> str:
+        return decode(read_bytes(library.peerq_record_get, library.peerq_message_fields(self._handle), name))
+
+    def __repr__(self) -> str:
+        return f"<peerq.Message {self.id} of {self.queue_name!r}, {len(self.body)} bytes>"
+
+    @property
+    def text(self) -> str:
+        """The body, decoded as UTF-8."""
+        return self.body.decode()
+
+    @property
+    def attributes(self) -> dict[str, str]:
+        """The attributes as text. `attribute_bytes` has binary values."""
+        return {name: decode(value) for name, value in self.attribute_bytes.items()}
+
+    @property
+    def attribute_bytes(self) -> dict[str, bytes]:
+        return dict(record_items(library.peerq_message_attributes(self._handle)))
+
+    @property
+    def id(self) -> str:
+        return self._field(b"id")
+
+    @property
+    def receipt(self) -> str:
+        """A token for `Queue.settle`, which works later or in another process."""
+        return self._field(b"receipt")
+
+    @property
+    def queue_name(self) -> str:
+        return self._field(b"queue")
+
+    @property
+    def receive_count(self) -> int:
+        """The attempts that count towards max_receives: 1 on the first delivery."""
+        return int(self._field(b"receive_count"))
+
+    @property
+    def attempt(self) -> int:
+        """The number of this lease. It rises with every lease of the message, so it is a fencing token."""
+        return int(self._field(b"attempt"))
+
+    @property
+    def priority(self) -> int:
+        return int(self._field(b"priority"))
+
+    @property
+    def sent_at(self) -> datetime:
+        return datetime.fromtimestamp(int(self._field(b"sent_at_ms")) / 1_000, timezone.utc)
+
+    @property
+    def group_id(self) -> str | None:
+        return self._field(b"group_id") or None
+
+    @property
+    def reply_to(self) -> str | None:
+        return self._field(b"reply_to") or None
+
+    @property
+    def correlation_id(self) -> str | None:
+        return self._field(b"correlation_id") or None
+
+    @property
+    def last_error(self) -> str | None:
+        """The last reason given by a nack or a reject."""
+        return self._field(b"last_error") or None
+
+    @property
+    def source_queue(self) -> str | None:
+        """The queue that dead-lettered the message."""
+        return self._field(b"source_queue") or None
+
+    @property
+    def failure_cause(self) -> str | None:
+        """Why it was dead-lettered: attempts, rejected, time_to_live, retention or overflow."""
+        return self._field(b"failure_cause") or None
+
+    @property
+    def lease_left(self) -> timedelta:
+        """The time left on the lease, or zero if it has ended. It never overestimates."""
+        return timedelta(milliseconds=max(library.peerq_message_lease_left_ms(self._handle), 0))
+
+
+class Batch(Leased, Sequence[Message]):
+    """Up to 1,000 messages of one queue, which are settled together, also by `with`.
+
+    Calls skip the messages that are already settled. If one fails for some of the others, it raises
+    BatchError, whose `results` has an item for each message that was not skipped.
+    """
+
+    def __init__(self, messages: Iterable[Message] = ()) -> None:
+        self._items = list(messages)
+
+    def _messages(self) -> list[Message]:
+        return [message for message in self._items if not message._settled]
+
+    def _report(self, errors: list[Error | None]) -> None:
+        check_batch(errors)
+
+    def __repr__(self) -> str:
+        return f"peerq.Batch({self._items!r})"
+
+    def __len__(self) -> int:
+        return len(self._items)
+
+    def __iter__(self) -> Iterator[Message]:
+        return iter(self._items)
+
+    @overload
+    def __getitem__(self, index: int) -> Message:
+        ...
+
+    @overload
+    def __getitem__(self, index: slice) -> Batch:
+        ...
+
+    def __getitem__(self, index: int | slice) -> Message | Batch:
+        return Batch(self._items[index]) if isinstance(index, slice) else self._items[index]
+
+
+def take_messages(results: Handle) -> Batch:
+    messages = []
+    for index in range(library.peerq_results_count(results)):
+        handle = Handle(library.peerq_message_free)
+        handle.adopt(library.peerq_results_take_message(results, index))
+        messages.append(Message(handle))
+    return Batch(messages)

@@ -1,0 +1,144 @@
+"""Loads the C library (peerq.h), and owns its handles."""
+
+from __future__ import annotations
+
+import ctypes
+import functools
+import operator
+import os
+from collections.abc import Callable, Iterator
+from ctypes import byref, c_char_p, c_int, c_int64, c_size_t, c_void_p
+from typing import Any, NoReturn
+
+from ._errors import Error, InvalidArgument, make_error
+
+SONAME = "libpeerq_c.so.1"
+_HAPPENED_NO = 0
+
+# The result and the parameters of each function: v nothing, i int, l int64_t, z size_t, s text, p a pointer.
+_TYPES: dict[str, Any] = {"v": None, "i": c_int, "l": c_int64, "z": c_size_t, "s": c_char_p, "p": c_void_p}
+PROTOTYPES = {
+    "version": "s:", "code_name": "s:i",
+    "error_code": "i:p", "error_text": "s:p", "error_happened": "i:p", "error_free": "v:p",
+    "options_new": "i:pp", "options_set_bytes": "i:pspzp", "options_free": "v:p",
+    "record_count": "z:p", "record_name": "s:pz", "record_value": "p:pzp", "record_get": "p:psp",
+    "record_free": "v:p",
+    "open": "i:sppp", "open_peer": "i:sppp", "connect": "i:sppp", "create_key": "i:sp", "close": "i:pp",
+    "service_free": "v:p",
+    "declare_queue": "i:psppp", "open_queue": "i:pspp", "delete_queue": "i:pspp", "list_queues": "i:pppp",
+    "queue_options": "i:ppp", "queue_statistics": "i:ppp", "queue_purge": "i:ppp", "queue_pause": "i:pp",
+    "queue_resume": "i:pp", "queue_free": "v:p", "settle_receipt": "i:psipp",
+    "message_body": "p:pp", "message_fields": "p:p", "message_attributes": "p:p",
+    "message_lease_left_ms": "l:p", "message_free": "v:p",
+    "results_count": "z:p", "results_error": "p:pz", "results_id": "s:pz", "results_deduplicated": "i:pz",
+    "results_take_message": "p:pz", "results_free": "v:p",
+    "transaction_new": "i:ppp", "transaction_ack": "i:ppp", "transaction_send": "i:pppzpp",
+    "transaction_free": "v:p",
+    "send_start": "i:ppppzppp", "receive_start": "i:pppp", "settle_start": "i:pzippp",
+    "transaction_start": "i:pppp",
+    "call_fd": "i:p", "call_finish": "i:ppp", "call_cancel": "v:p", "call_free": "v:p",
+}
+
+
+def _load() -> ctypes.CDLL:
+    """Loads the library that PEERQ_LIBRARY names, or else the wheel's, or else the system's."""
+    bundled = os.path.join(os.path.dirname(os.path.abspath(__file__)), "libraries", SONAME)
+    path = os.environ.get("PEERQ_LIBRARY") or (bundled if os.path.exists(bundled) else SONAME)
+    try:
+        loaded = ctypes.CDLL(path)
+        for name, prototype in PROTOTYPES.items():
+            function = getattr(loaded, f"peerq_{name}")
+            function.restype = _TYPES[prototype[0]]
+            function.argtypes = [_TYPES[letter] for letter in prototype[2:]]
+    except (OSError, AttributeError) as error:
+        raise ImportError(f"cannot load peerq's C library: {error}. Install peerq's wheel, "
+                          f"or set PEERQ_LIBRARY to the path of {SONAME}") from None
+    return loaded
+
+
+library = _load()
+
+
+class NotCopyable:
+    __slots__ = ()
+
+    def __reduce__(self) -> NoReturn:
+        raise TypeError("peerq's objects cannot be pickled or copied; pass the path or the address to the "
+                        "other process, and open it there")
+
+
+class Handle(NotCopyable):
+    """Owns a pointer, which starts as null. It is freed with this object, so never during a call on it."""
+
+    __slots__ = ("_as_parameter_", "_free")
+
+    def __init__(self, free: Callable[[c_void_p], None]) -> None:
+        self._as_parameter_ = c_void_p()
+        self._free = functools.partial(free, self._as_parameter_)
+
+    # Python discards an exception that leaves __del__, including the KeyboardInterrupt of a Ctrl-C that
+    # arrives then. This finalizer runs no Python code, so signal handlers wait until it is over.
+    __del__ = property(operator.attrgetter("_free"))
+
+    def __bool__(self) -> bool:
+        return bool(self._as_parameter_)
+
+    @property
+    def address(self) -> int | None:
+        return self._as_parameter_.value
+
+    def adopt(self, address: int) -> None:
+        assert not self
+        self._as_parameter_.value = address
+
+    def output(self) -> object:
+        """The argument through which a function stores the pointer."""
+        return byref(self._as_parameter_)
+
+
+def error_from(pointer: Handle | int) -> Error:
+    return make_error(library.peerq_code_name(library.peerq_error_code(pointer)).decode(),
+                      library.peerq_error_text(pointer).decode(errors="backslashreplace"),
+                      library.peerq_error_happened(pointer) != _HAPPENED_NO)
+
+
+def invoke(function: Callable[..., int], *arguments: object) -> None:
+    """Calls a function whose last parameter is the error, and raises that."""
+    error = Handle(library.peerq_error_free)
+    if function(*arguments, error.output()) != 0:
+        raise error_from(error) if error else MemoryError()
+
+
+def create(function: Callable[..., int], free: Callable[[c_void_p], None], *arguments: object) -> Handle:
+    """Calls a function whose last parameters are a new handle and the error."""
+    handle = Handle(free)
+    invoke(function, *arguments, handle.output())
+    return handle
+
+
+def c_text(text: str | bytes, what: str) -> bytes:
+    """Encodes text for a parameter that ends at the first zero byte."""
+    if not isinstance(text, (str, bytes)):
+        raise TypeError(f"{what} must be a str, not {type(text).__name__}")
+    encoded = text.encode(errors="surrogateescape") if isinstance(text, str) else text
+    if b"\0" in encoded:
+        raise InvalidArgument(f"{what} {text!r} contains a null character")
+    return encoded
+
+
+def decode(value: bytes) -> str:
+    """Decodes a name or an id. Bytes that are not UTF-8 are restored when the text is passed back."""
+    return value.decode(errors="surrogateescape")
+
+
+def read_bytes(function: Callable[..., int | None], *arguments: object) -> bytes:
+    """Copies what a function returns as a pointer, whose size it stores through its last parameter."""
+    size = c_size_t()
+    pointer = function(*arguments, byref(size))
+    return ctypes.string_at(pointer, size.value) if pointer else b""
+
+
+def record_items(record: Handle | int) -> Iterator[tuple[str, bytes]]:
+    for index in range(library.peerq_record_count(record)):
+        name = decode(library.peerq_record_name(record, index))
+        yield name, read_bytes(library.peerq_record_value, record, index)

@@ -1,0 +1,101 @@
+"""Converts Python values to the bytes and the named text options that the C library takes."""
+
+from __future__ import annotations
+
+import math
+import numbers
+import os
+from collections.abc import Iterator, Mapping, Sequence
+from datetime import datetime, timedelta
+from typing import Union
+
+from ._errors import InvalidArgument
+from ._native import Handle, c_text, create, invoke, library
+
+Body = Union[bytes, bytearray, memoryview, str]
+"""Bytes, or text that is sent as UTF-8."""
+Duration = Union[timedelta, float, str]
+"""A timedelta, a number of seconds, or text with a unit, such as "30s" or "1h30m"."""
+Path = Union[str, "os.PathLike[str]"]
+Option = Union[Body, Duration, Path, datetime, Sequence[str], Sequence[int], Mapping[str, Body], None]
+
+# The options for which a number means seconds.
+DURATIONS = frozenset("""
+    call_timeout connect_timeout deduplication_window delay election_timeout forming_timeout max_lease_time
+    priority_aging retention retry_base retry_cap sync_interval time_to_live timeout visibility_timeout wait
+    """.split())
+# The options that take a mapping, and the prefix of its keys.
+_MAPPINGS = {"attributes": "attribute.", "tags": "tag."}
+
+
+def to_bytes(value: object, what: str) -> bytes:
+    if isinstance(value, bytes):
+        return value
+    if isinstance(value, str):
+        return value.encode(errors="surrogateescape")
+    if isinstance(value, (bytearray, memoryview)):
+        return bytes(value)
+    raise TypeError(f"{what} must be bytes or a str, not {type(value).__name__}")
+
+
+def _milliseconds(seconds: float, name: str) -> int:
+    """Rounds up, so that nothing happens early and a short time does not become zero."""
+    if not 0 <= seconds < math.inf:
+        raise InvalidArgument(f"{name} must be finite and not negative, but is {seconds} seconds")
+    return (round(seconds * 1_000_000) + 999) // 1_000
+
+
+def duration_text(value: object, name: str) -> str:
+    if isinstance(value, str):
+        return value
+    if isinstance(value, timedelta):
+        value = value.total_seconds()
+    if isinstance(value, bool) or not isinstance(value, numbers.Real):
+        raise TypeError(f"{name} must be a timedelta, a number of seconds or text such as '30s', "
+                        f"not {type(value).__name__}")
+    return f"{_milliseconds(float(value), name)}ms"
+
+
+def _plain_value(value: object, name: str) -> bytes:
+    if isinstance(value, bool):
+        return b"true" if value else b"false"
+    if isinstance(value, numbers.Real):
+        return str(value).encode()
+    if isinstance(value, os.PathLike):
+        return os.fsencode(value)
+    if isinstance(value, (str, bytes, bytearray, memoryview)):
+        return to_bytes(value, name)
+    raise TypeError(f"the option {name} cannot be a {type(value).__name__}")
+
+
+def _entries(name: str, value: object) -> Iterator[tuple[str, bytes]]:
+    """Yields the names and values that the C library takes for one keyword argument."""
+    if name in DURATIONS:
+        yield name, duration_text(value, name).encode()
+    elif name == "deliver_at" and not isinstance(value, str):
+        if not isinstance(value, (datetime, int, float)):
+            raise TypeError(f"deliver_at must be a datetime or a Unix time, not {type(value).__name__}")
+        seconds = value.timestamp() if isinstance(value, datetime) else value
+        yield "deliver_at_ms", b"%d" % _milliseconds(max(seconds, 0), name)
+    elif name in _MAPPINGS:
+        if not isinstance(value, Mapping):
+            raise TypeError(f"{name} must be a mapping, not {type(value).__name__}")
+        for key, each in value.items():
+            yield f"{_MAPPINGS[name]}{key}", to_bytes(each, f"{name}[{key!r}]")
+    elif name in ("peers", "window", "weights") and isinstance(value, (list, tuple, set)):
+        items = [_plain_value(item, name) for item in value]
+        yield from [(name, b",".join(items))] if name == "weights" else ((name, item) for item in items)
+    else:
+        yield name, _plain_value(value, name)
+
+
+def make_options(options: Mapping[str, object]) -> Handle | None:
+    """Options whose value is None are left out. The call that takes the result checks names and values."""
+    entries = [entry for name, value in options.items() if value is not None
+               for entry in _entries(name, value)]
+    if not entries:
+        return None
+    handle = create(library.peerq_options_new, library.peerq_options_free)
+    for name, value in entries:
+        invoke(library.peerq_options_set_bytes, handle, c_text(name, "the name"), value, len(value))
+    return handle

@@ -1,0 +1,162 @@
+"""Opening a directory, a cluster peer or a connection."""
+
+from __future__ import annotations
+
+import os
+import threading
+from collections.abc import Callable, Iterable, Mapping
+
+from ._call import interruptibly
+from ._errors import Closed, Forked, InvalidArgument
+from ._fork import PerProcess
+from ._native import Handle, c_text, create, invoke, library, record_items
+from ._options import Option, Path, make_options
+from ._queue import Queue
+from ._transaction import Transaction
+
+_FILE_OPTIONS = ("key_file", "tls_authority", "tls_certificate", "tls_key")
+
+
+class Service:
+    """The queues of a directory, a cluster or a server. Any thread may use it, and so may a forked child.
+
+    It closes at the end of a `with` block, when it and all that came from it are garbage-collected, or when
+    the process exits.
+    """
+
+    def __init__(self, name: str, handle: Handle, reopen: Callable[[], Handle]) -> None:
+        # The closures do not refer to `self`, so that the last reference closes the service at once.
+        closed = threading.Event()
+
+        def reopen_unless_closed() -> Handle:
+            if closed.is_set():
+                raise Closed("the service is closed")
+            return reopen()
+
+        self._name = name
+        self._closed = closed
+        self._handle = PerProcess(handle, reopen_unless_closed)
+
+    def __repr__(self) -> str:
+        return f"<peerq.Service {self._name!r}>"
+
+    def queue(self, name: str, **options: Option | Queue) -> Queue:
+        """Creates the queue, or changes only the given options of the existing one.
+
+        The options are the flags of `peerq queue create`, such as type="fifo" or visibility_timeout="30s".
+        """
+        values = {key: value.name if isinstance(value, Queue) else value for key, value in options.items()}
+        return self._queue(name, library.peerq_declare_queue, make_options(values))
+
+    def open_queue(self, name: str) -> Queue:
+        """Opens an existing queue, or raises QueueNotFound."""
+        return self._queue(name, library.peerq_open_queue)
+
+    def _queue(self, name: str, function: Callable[..., int], *arguments: object) -> Queue:
+        service, encoded = self._handle, c_text(name, "the queue name")
+
+        def call(function: Callable[..., int], *arguments: object) -> Handle:
+            free = library.peerq_queue_free
+            return interruptibly(create, function, free, service.get(), encoded, *arguments)
+
+        handle = PerProcess(call(function, *arguments), lambda: call(library.peerq_open_queue))
+        return Queue(name, handle, self._closed.is_set)
+
+    def list_queues(self, prefix: str | None = None) -> list[str]:
+        """Returns the names of the queues, sorted."""
+        record = interruptibly(create, library.peerq_list_queues, library.peerq_record_free,
+                               self._handle.get(), make_options({"prefix": prefix}))
+        return [name for name, _ in record_items(record)]
+
+    def delete_queue(self, name: str, *, force: bool = False) -> None:
+        """Deletes the queue and its messages. Without `force`, a dead-letter queue in use raises InUse."""
+        interruptibly(invoke, library.peerq_delete_queue, self._handle.get(), c_text(name, "the queue name"),
+                      make_options({"force": force}))
+
+    def transaction(self) -> Transaction:
+        return Transaction(create(library.peerq_transaction_new, library.peerq_transaction_free,
+                                  self._handle.get()))
+
+    def close(self) -> None:
+        """Closes the service in this process. Consumer loops end, and other calls raise Closed."""
+        self._closed.set()
+        if handle := self._handle.existing():
+            invoke(library.peerq_close, handle)
+
+    def __enter__(self) -> Service:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
+    async def __aenter__(self) -> Service:
+        return self
+
+    async def __aexit__(self, *exception: object) -> None:
+        import asyncio
+
+        await asyncio.to_thread(self.close)
+
+
+def _absolute(path: Path, what: str) -> str:
+    """A forked child opens the path again, possibly in another working directory."""
+    text = os.fsdecode(path)
+    if not text:
+        raise InvalidArgument(f"{what} is an empty path")
+    return text if os.path.isabs(text) else os.path.join(os.getcwd(), text)
+
+
+def _opener(function: Callable[..., int], target: bytes,
+            options: Mapping[str, object]) -> Callable[[], Handle]:
+    values = dict(options)
+    for name in _FILE_OPTIONS:
+        if isinstance(path := values.get(name), (str, os.PathLike)):
+            values[name] = os.fsencode(_absolute(path, name))
+    return lambda: interruptibly(create, function, library.peerq_service_free, target, make_options(values))
+
+
+def open(directory: Path, **options: Option) -> Service:
+    """Opens or creates a data directory. Any number of processes may have it open at once.
+
+    Options: call_timeout, max_disk_bytes, memory_budget, max_waiting_bytes, log.
+    """
+    path = _absolute(directory, "the directory")
+    opener = _opener(library.peerq_open, c_text(os.fsencode(path), "the directory"), options)
+    return Service(path, opener(), opener)
+
+
+def open_peer(directory: Path, *, address: str, peers: Iterable[str], **options: Option) -> Service:
+    """Opens a directory as a peer of a cluster, and waits until the cluster has formed or added it.
+
+    Options: those of `open`, and key_file, listen, zone, auto_join, election_timeout, forming_timeout,
+    plain_tcp, insecure, tls_certificate, tls_key, tls_authority.
+    """
+    def refuse() -> Handle:
+        raise Forked(f"the peer {address} runs in the parent process; use peerq.connect in a forked child")
+
+    path = _absolute(directory, "the directory")
+    members = peers if isinstance(peers, str) else list(peers)
+    opener = _opener(library.peerq_open_peer, c_text(os.fsencode(path), "the directory"),
+                     {**options, "address": address, "peers": members})
+    return Service(path, opener(), refuse)
+
+
+def connect(addresses: str | Iterable[str], **options: Option) -> Service:
+    """Connects to the first server that answers, such as "tls://a.example:7400", and reconnects as needed.
+
+    Options: user, password, key_file, insecure, connect_timeout, call_timeout, log, tls_certificate, tls_key,
+    tls_authority.
+    """
+    joined = addresses if isinstance(addresses, str) else ",".join(addresses)
+    if "tls://" in joined.lower() and not options.get("tls_authority") and not os.path.isdir("/usr/lib/ssl"):
+        import ssl
+
+        # The wheel's OpenSSL is Debian's, and would look for the system's authorities only there.
+        options["tls_authority"] = ssl.get_default_verify_paths().cafile
+    opener = _opener(library.peerq_connect, c_text(joined, "the address"), options)
+    return Service(joined, opener(), opener)
+
+
+def create_key(path: Path) -> None:
+    """Writes a new key for the option key_file of a cluster. It never overwrites a file."""
+    invoke(library.peerq_create_key, c_text(os.fsencode(path), "the path"))

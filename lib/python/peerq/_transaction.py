@@ -1,0 +1,89 @@
+"""Transactions."""
+
+from __future__ import annotations
+
+from ._call import Call, awaitable, blocking
+from ._errors import InvalidArgument
+from ._message import Message
+from ._native import Handle, invoke, library
+from ._options import Body, Duration, Option, make_options, to_bytes
+from ._queue import Queue, Sent, read_all_sent
+
+
+class Transaction:
+    """Acks and sends that are applied together or not at all. Use it from one thread at a time.
+
+    A `with` or `async with` block commits it at its end. After an exception, nothing is applied.
+    """
+
+    def __init__(self, handle: Handle) -> None:
+        self._handle = handle
+        self._acked: list[Message] = []
+        self._is_empty = True
+        self._is_over = False
+
+    def _check_open(self) -> None:
+        if self._is_over:
+            raise InvalidArgument("the transaction is over; begin a new one with Service.transaction")
+
+    def ack(self, message: Message) -> None:
+        """Adds the deletion of a message. Its lease must still be live at the commit."""
+        self._check_open()
+        if not isinstance(message, Message):
+            raise TypeError(f"ack takes a Message, not {type(message).__name__}")
+        invoke(library.peerq_transaction_ack, self._handle, message._handle)
+        self._acked.append(message)
+        self._is_empty = False
+
+    def send(self, queue: Queue, body: Body, **options: Option) -> None:
+        """Adds a send. `options` are those of `Queue.send`, except `timeout`."""
+        self._check_open()
+        if not isinstance(queue, Queue):
+            raise TypeError(f"send takes a Queue, not {type(queue).__name__}")
+        data = to_bytes(body, "the body")
+        invoke(library.peerq_transaction_send, self._handle, queue._handle.get(), data, len(data),
+               make_options(options))
+        self._is_empty = False
+
+    def _commit(self, *, timeout: Duration | None = None) -> Call[list[Sent]]:
+        """Applies the transaction durably, and returns a result for each send. It can be called once."""
+        def read(results: Handle) -> list[Sent]:
+            sent = read_all_sent(results)
+            for message in acked:
+                message._settled = True
+            return sent
+
+        self._check_open()
+        handle, acked = self._handle, self._acked
+        options = make_options({"timeout": timeout})
+        self._end()
+        if self._is_empty:
+            return Call.finished([])
+        return Call.start(read, library.peerq_transaction_start, handle, options)
+
+    commit = blocking(_commit)
+    commit_async = awaitable(_commit)
+
+    def _end(self) -> None:
+        """Lets go of the messages, whose leases would otherwise be kept alive as long as this object."""
+        self._is_over = True
+        self._handle = Handle(library.peerq_transaction_free)
+        self._acked = []
+
+    def _leave(self, exception: BaseException | None) -> Call[list[Sent]]:
+        if exception is None and not self._is_over:
+            return self._commit()
+        self._end()
+        return Call.finished([])
+
+    def __enter__(self) -> Transaction:
+        return self
+
+    def __exit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
+        self._leave(exception).wait()
+
+    async def __aenter__(self) -> Transaction:
+        return self
+
+    async def __aexit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
+        await self._leave(exception).wait_async()
