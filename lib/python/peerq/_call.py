@@ -89,8 +89,11 @@ def item_error(results: Handle, index: int) -> Error | None:
 
 
 def _name_like(wrapper: Callable[..., object], start: Callable[..., object], suffix: str) -> None:
+    """Makes `help`, and the TypeError for a wrong argument, describe the public method."""
+    start.__qualname__ = start.__qualname__.replace("._", ".")
+    if (result := start.__annotations__["return"]).startswith("Call["):
+        start.__annotations__["return"] = result[len("Call["):-1]
     functools.update_wrapper(wrapper, start)
-    start.__qualname__ = start.__qualname__.replace("._", ".")  # The TypeError for a wrong argument shows it.
     wrapper.__name__ = start.__name__.lstrip("_") + suffix
     wrapper.__qualname__ = start.__qualname__ + suffix
 

@@ -118,7 +118,7 @@ def _opener(function: Callable[..., int], target: bytes,
 def open(directory: Path, **options: Option) -> Service:
     """Opens or creates a data directory. Any number of processes may have it open at once.
 
-    Options: call_timeout, max_disk_bytes, memory_budget, max_waiting_bytes, log.
+    Options: call_timeout, max_disk_bytes, memory_budget, max_waiting_bytes, allow_memory_queues, log.
     """
     path = _absolute(directory, "the directory")
     opener = _opener(library.peerq_open, c_text(os.fsencode(path), "the directory"), options)
@@ -128,8 +128,8 @@ def open(directory: Path, **options: Option) -> Service:
 def open_peer(directory: Path, *, address: str, peers: Iterable[str], **options: Option) -> Service:
     """Opens a directory as a peer of a cluster, and waits until the cluster has formed or added it.
 
-    Options: those of `open`, and key_file, listen, zone, auto_join, election_timeout, forming_timeout,
-    plain_tcp, insecure, tls_certificate, tls_key, tls_authority.
+    Options: key_file, listen, zone, auto_join, election_timeout, forming_timeout, plain_tcp, insecure,
+    tls_certificate, tls_key, tls_authority, shared, and those of `open` except allow_memory_queues.
     """
     def refuse() -> Handle:
         raise Forked(f"the peer {address} runs in the parent process; use peerq.connect in a forked child")
