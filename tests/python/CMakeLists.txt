@@ -1,0 +1,33 @@
+# Tests of the Python package in lib/python, on this tree's C library (see support.py).
+
+add_executable(peerq_python_consumer consumer.cpp)
+peerq_target(peerq_python_consumer)
+target_link_libraries(peerq_python_consumer PRIVATE peerq::peerq)
+
+# peerq_python_test(<name> <labels> <interpreter> <script> <arguments of unittest>...)
+function(peerq_python_test name labels interpreter script)
+  add_test(NAME "python: ${name}" COMMAND ${interpreter} -B "${CMAKE_CURRENT_SOURCE_DIR}/${script}" ${ARGN})
+  set(environment "PEERQ_LIBRARY=$<TARGET_FILE:peerq_c>" "PEERQ_TEST_TOOL=$<TARGET_FILE:peerq_peerq>"
+    "PEERQ_TEST_CONSUMER=$<TARGET_FILE:peerq_python_consumer>")
+  set(timeout 600)
+  if("matrix" IN_LIST labels)
+    list(APPEND environment PEERQ_TEST_LONG=1)
+    set(timeout 7200)
+  endif()
+  set_tests_properties("python: ${name}" PROPERTIES
+    LABELS "python;${labels}" TIMEOUT ${timeout} PROCESSORS 2 ENVIRONMENT "${environment}")
+endfunction()
+
+peerq_python_test("queues, messages, batches and transactions" "" python3 test_api.py)
+peerq_python_test("asyncio" "" python3 test_asyncio.py)
+peerq_python_test("fork, Ctrl-C and exit" "" python3 test_processes.py)
+peerq_python_test("clusters and connections" "" python3 test_cluster.py)
+peerq_python_test("the examples of the manual" docs python3 test_manual.py)
+# These need Debian's packages, which only Debian's interpreter sees.
+peerq_python_test("gunicorn feeds a C++ consumer through reloads and kills" clients /usr/bin/python3
+  test_gunicorn.py)
+peerq_python_test("pip installs the self-contained wheel" packaging /usr/bin/python3 test_install.py Wheel)
+
+peerq_python_test("1,000 exits with open handles" matrix python3 test_processes.py Exit)
+peerq_python_test("gunicorn through many reloads and kills" matrix /usr/bin/python3 test_gunicorn.py)
+peerq_python_test("pip builds the package from a git URL" matrix /usr/bin/python3 test_install.py Git)

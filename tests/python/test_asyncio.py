@@ -1,0 +1,96 @@
+"""The asyncio forms of the Python package."""
+
+import asyncio
+import unittest
+
+from support import PATIENCE, Case, bodies_in
+
+import peerq
+
+
+class Asyncio(Case, unittest.IsolatedAsyncioTestCase):
+    def setUp(self):
+        super().setUp()
+        self.service = self.open()
+        self.jobs = self.service.queue("jobs", visibility_timeout="1h")
+
+    async def test_a_waiting_receive_lets_other_tasks_run(self):
+        waiting = asyncio.create_task(self.jobs.receive_async(wait=PATIENCE))
+        await asyncio.sleep(0)
+        sent = await self.jobs.send_async("job", priority=8)
+        async with await waiting as message:
+            self.assertEqual((message.id, message.priority), (sent.id, 8))
+        self.assertEqual(self.jobs.statistics().deleted, 1)
+
+    async def test_a_cancelled_receive_releases_a_message_that_it_already_had(self):
+        self.jobs.send("job")
+        receiving = asyncio.create_task(self.jobs.receive_async())
+        await asyncio.sleep(0)
+        while self.jobs.statistics().in_flight == 0:  # The task cannot run meanwhile.
+            pass
+        receiving.cancel()
+        await asyncio.wait([receiving])
+        self.assertTrue(receiving.cancelled())
+        self.assertEqual(self.jobs.receive(wait=PATIENCE).receive_count, 1)
+
+    async def test_a_block_nacks_after_an_exception_and_releases_after_a_cancellation(self):
+        self.jobs.send("job")
+        with self.assertRaises(KeyError):
+            async with await self.jobs.receive_async():
+                raise KeyError
+        working = asyncio.Event()
+
+        async def work():
+            async for message in self.jobs.consume():
+                async with message:
+                    working.set()
+                    await asyncio.sleep(PATIENCE)
+
+        task = asyncio.create_task(work())
+        await working.wait()
+        task.cancel()
+        await asyncio.wait([task])
+        message = self.jobs.receive()
+        self.assertEqual((message.receive_count, message.last_error), (2, "KeyError"))
+
+    async def test_tasks_share_a_consumer_and_commit_transactions(self):
+        results = self.service.queue("results")
+        consumer, handled = self.jobs.consume(), []
+
+        async def work():
+            async for message in consumer:
+                async with message, self.service.transaction() as transaction:
+                    transaction.ack(message)
+                    transaction.send(results, message.body)
+                handled.append(message.text)
+                if len(handled) == 20:
+                    consumer.stop()
+
+        await asyncio.gather(work(), work(), work(), self.jobs.send_batch_async(map(str, range(20))))
+        async with await results.receive_batch_async(100) as batch:
+            self.assertEqual(sorted(int(message.body) for message in batch), list(range(20)))
+        self.assertEqual((self.jobs.statistics().deleted, results.statistics().deleted), (20, 20))
+
+    async def test_closing_ends_a_waiting_receive(self):
+        async with self.service:
+            waiting = asyncio.create_task(self.jobs.receive_async(wait=PATIENCE))
+            await asyncio.sleep(0)
+        with self.assertRaises(peerq.Closed):
+            await waiting
+
+    def test_more_tasks_than_descriptors_can_send(self):
+        self.python("""
+            import asyncio, resource, peerq
+            resource.setrlimit(resource.RLIMIT_NOFILE, (256, 256))
+            jobs = peerq.open("data").queue("jobs")
+
+            async def main():
+                await asyncio.gather(*(jobs.send_async(str(number)) for number in range(600)))
+
+            asyncio.run(main())
+        """).finish()
+        self.assertEqual(sorted(map(int, bodies_in(self.jobs))), list(range(600)))
+
+
+if __name__ == "__main__":
+    unittest.main()

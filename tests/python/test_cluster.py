@@ -1,0 +1,132 @@
+"""The Python package as a cluster peer, and as a client of a server."""
+
+import os
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+
+from support import PATIENCE, Case, bodies_in, free_addresses, wait_until
+
+import peerq
+
+# A peer that runs each line of its input.
+PEER = """
+    import os, pathlib, sys, peerq
+    directory, address, *peers = sys.argv[1:]
+    service = peerq.open_peer(pathlib.Path(directory), address=address, peers=peers, key_file="key",
+                              call_timeout=120)
+    jobs = service.queue("jobs", type="fifo", visibility_timeout="1h")
+
+    def send_from_child():
+        if os.fork() == 0:
+            try:
+                jobs.send("child", group_id="g")
+            except peerq.Forked as error:
+                print(error)
+            os._exit(0)
+        os.wait()
+
+    print("formed")
+    for line in sys.stdin:
+        exec(line)
+        print("done")
+"""
+
+
+class Cluster(Case):
+    def test_three_processes_survive_the_loss_of_any_one(self):
+        peerq.create_key(self.directory / "key")
+        addresses = free_addresses(3)
+        expected = []
+
+        def start(index):
+            return self.python(PEER, f"peer{index}", addresses[index], *addresses)
+
+        def run(peer, line):
+            peer.wait_for("formed")
+            done = peer.output().count("done")
+            peer.tell(line)
+            peer.wait_for("done", done + 1)
+
+        def send(peer):
+            expected.append(str(len(expected)))
+            run(peer, f"jobs.send('{expected[-1]}', group_id='g')")
+
+        peers = [start(index) for index in range(3)]
+        for lost in range(3):  # One of them is the leader at its turn.
+            for peer in peers:
+                send(peer)
+            peers[lost].kill()
+            send(peers[lost - 1])
+            send(peers[lost - 2])
+            if lost < 2:
+                peers[lost] = start(lost)
+        run(peers[0], "print([message.text for message in jobs.receive_batch(100)])")
+        self.assertIn(str(expected), peers[0].output())
+        run(peers[1], "send_from_child()")
+        self.assertIn("use peerq.connect in a forked child", peers[1].output())
+
+
+class Connection(Case):
+    def serve(self):
+        server = self.start(os.environ["PEERQ_TEST_TOOL"], "serve", "data", "--listen", self.address)
+        server.wait_for("listening on")
+        return server
+
+    def setUp(self):
+        super().setUp()
+        self.address = f"shm://{self.directory}/socket"
+
+    def test_a_failed_connection_raises(self):
+        with self.assertRaises(peerq.Unreachable) as caught:
+            peerq.connect(self.address)
+        self.assertIsInstance(caught.exception, ConnectionError)
+        self.serve()
+        with self.assertRaises(peerq.AuthFailed):
+            peerq.connect(self.address, user="nobody", password="wrong password", connect_timeout=PATIENCE)
+
+    def test_a_forked_child_connects_again(self):
+        self.serve()
+        self.python("""
+            import os, sys, peerq
+            jobs = peerq.connect(sys.argv[1:], connect_timeout=120).queue("jobs")
+            if os.fork() == 0:
+                jobs.send("child")
+            else:
+                os.wait()
+                jobs.send("parent")
+        """, f"shm://{self.directory}/absent", self.address).finish()
+        with peerq.connect(self.address, connect_timeout=PATIENCE) as service:
+            self.assertEqual(bodies_in(service.queue("jobs")), ["child", "parent"])
+
+    def test_a_consumer_waits_out_an_outage(self):
+        server = self.serve()
+        with peerq.connect(self.address, connect_timeout=PATIENCE) as service:
+            service.queue("jobs")
+        self.addCleanup(setattr, peerq._consumer, "_LONG_POLL", peerq._consumer._LONG_POLL)
+        peerq._consumer._LONG_POLL = 0.1
+
+        def open_impatiently():
+            try:
+                return peerq.connect(self.address, call_timeout=0.3).open_queue("jobs")
+            except (peerq.Timeout, peerq.Unreachable, peerq.OutcomeUnknown):
+                return None
+
+        jobs = wait_until(open_impatiently, "a connection")
+        server.kill()
+        with self.assertRaises((peerq.Unreachable, peerq.OutcomeUnknown)):
+            list(jobs.consume(idle_timeout=0))
+        consumer = jobs.consume(visibility_timeout=1)
+        with self.assertLogs("peerq", "WARNING") as log, ThreadPoolExecutor() as pool:
+            try:
+                received = pool.submit(next, consumer)
+                wait_until(lambda: log.records, "a warning")
+                self.serve()
+                with peerq.connect(self.address, connect_timeout=PATIENCE) as service:
+                    service.open_queue("jobs").send("after the outage")
+                self.assertEqual(received.result(PATIENCE).text, "after the outage")
+            finally:
+                consumer.stop()
+
+
+if __name__ == "__main__":
+    unittest.main()

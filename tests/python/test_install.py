@@ -1,0 +1,71 @@
+"""Installs the package into a new virtual environment outside the checkout, and runs the manual's example.
+
+Wheel  installs the wheel that PEERQ_TEST_WHEEL names, or else one that it packs from PEERQ_LIBRARY.
+Git    installs the checkout's last commit by a git+file:// URL, which compiles the library.
+"""
+
+import os
+import re
+import subprocess
+import sys
+import unittest
+from pathlib import Path
+
+from support import ROOT, Case, manual_examples
+
+BUILD_SECONDS = 7_000
+
+
+class Installation(Case):
+    def install(self, requirement):
+        """Returns the directory of the installed package."""
+        environment = {name: value for name, value in os.environ.items()
+                       if name not in ("PYTHONPATH", "PEERQ_LIBRARY")}
+        python = self.directory / "environment/bin/python"
+        self.start(sys.executable, "-m", "venv", "environment", env=environment).finish()
+        self.start(python, "-m", "pip", "install", "--no-index", "--no-cache-dir", requirement,
+                   env=environment).finish(timeout=BUILD_SECONDS)
+        example = manual_examples()[0][0]
+        self.check_example(example, self.start(python, "-c", example, env=environment))
+
+        code = "import importlib.metadata as m, peerq; print(m.version('peerq') == peerq.__version__)"
+        self.assertEqual(self.start(python, "-c", code, env=environment).finish(), "True\n")
+        (package,) = self.directory.glob("environment/lib/*/site-packages/peerq")
+        self.assertTrue((package / "py.typed").exists())
+        self.assertTrue((package / "libraries/libpeerq_c.so.1").exists())
+        return package
+
+
+class Wheel(Installation):
+    def test_it_loads_only_its_own_libraries_and_those_of_every_system(self):
+        if given := os.environ.get("PEERQ_TEST_WHEEL"):
+            wheel = Path(given).resolve()
+        else:
+            self.start(sys.executable, ROOT / "tools/package/python_wheel.py",
+                       Path(os.environ["PEERQ_LIBRARY"]).resolve(), ROOT / "LICENSE", ".").finish()
+            (wheel,) = self.directory.glob("*.whl")
+        libraries = self.install(wheel) / "libraries"
+
+        loaded = subprocess.check_output(["ldd", libraries / "libpeerq_c.so.1"], text=True)
+        outside = {name.split(".so")[0] for name, path in re.findall(r"(\S+) => (\S+)", loaded)
+                   if Path(path).parent != libraries}
+        self.assertIn("libc", outside)
+        self.assertLessEqual(outside, set("libc libdl libgcc_s libm libpthread librt libstdc++ libz".split()))
+        symbols = subprocess.check_output(["objdump", "-T", *libraries.iterdir()], text=True)
+        promised = int(re.search(r"-py3-none-manylinux_2_(\d+)_", wheel.name)[1])
+        self.assertLessEqual(max(map(int, re.findall(r"GLIBC_2\.(\d+)", symbols))), promised)
+
+        if given:
+            (licences,) = libraries.parents[1].glob("peerq-*.dist-info/licenses/LICENSE")
+            headings = re.findall(r"^======== ([\w-]+)", licences.read_text(errors="replace"), re.M)
+            self.assertLessEqual({"peerq", "capnproto", "fmtlib", "howardhinnant-date", "libsodium", "lmdb",
+                                  "openssl", "raft", "xxhash"}, set(headings))
+
+
+class Git(Installation):
+    def test_pip_builds_it_without_downloads(self):
+        self.install(f"git+{ROOT.as_uri()}")
+
+
+if __name__ == "__main__":
+    unittest.main()
