@@ -1,5 +1,7 @@
-# ./run package; sourced by run. It makes the Debian packages, the self-contained tool with its licences, and
-# an OCI image of that tool.
+# ./run package; sourced by run. It makes the Debian packages, the self-contained tool with its licences, an
+# OCI image of that tool, and the Python wheel.
+
+c_library=lib/c/libpeerq_c.so.1
 
 # unpack_debian_sources DIRECTORY PACKAGE...: puts the source of each installed package in DIRECTORY/PACKAGE.
 unpack_debian_sources() (
@@ -22,11 +24,25 @@ unpack_debian_sources() (
   echo "$wanted" >versions
 )
 
+# The Debian packages that own the files on the standard input.
+owning_packages() {
+  sort -u | xargs dpkg-query -S 2>/dev/null | sed -n 's/^\([^ :,]*\)[:,].*/\1/p' | sort -u
+}
+
 # linked_packages TREE: the Debian packages whose headers or archives went into the self-contained tool.
 linked_packages() {
   { ninja -C "$1" -t deps && cat "$1/peerq_static.map"; } |
-    grep -oE '/usr/include/[^ ]+|/(usr/)?lib/[^ :(]+\.a\b' | sort -u | xargs realpath -q | sort -u |
-    xargs dpkg-query -S 2>/dev/null | sed -n 's/^\([^ :,]*\)[:,].*/\1/p' | sort -u
+    grep -oE '/usr/include/[^ ]+|/(usr/)?lib/[^ :(]+\.a\b' | sort -u | xargs realpath -q | owning_packages
+}
+
+# wheel_packages TREE: the Debian packages whose headers or libraries went into the C library.
+wheel_packages() {
+  {
+    ninja -C "$1" -t inputs peerq_c | grep '\.o$' | xargs ninja -C "$1" -t deps |
+      grep -oE '/usr/include/[^ ]+' | sort -u | xargs realpath -q
+    # The package database has some libraries below /lib, and others below /usr/lib.
+    ldd "$1/$c_library" | awk '$3 ~ /^\// { print $3 }' | xargs realpath | sed 's|^/usr|*|'
+  } | owning_packages
 }
 
 # licence_texts TREE PACKAGE...: the licences of peerq and of what it bundles, the packages' copyright files,
@@ -54,6 +70,13 @@ licence_texts() {
   done
 }
 
+# make_wheel TREE DIRECTORY
+make_wheel() {
+  licence_texts "$1" $(wheel_packages "$1") >"$2/wheel-licences.txt"
+  logged "$2/wheel.log" /usr/bin/python3 -B "$root/tools/package/python_wheel.py" "$1/$c_library" \
+    "$2/wheel-licences.txt" "$2"
+}
+
 make_packages() {
   tree=$(cd "$(tree_of package)" && pwd)
   unpack_debian_sources "$tree/debian_sources" libfmt-dev libhowardhinnant-date-dev prometheus-cpp-dev
@@ -70,7 +93,9 @@ make_packages() {
     licence_texts "$tree" $linked tzdata ca-certificates >"$made/image-licences.txt"
     logged "$tree.image.log" "$root/tools/package/make_image.sh" "$made/peerq" "$made/image-licences.txt" \
       "$made/peerq-image.tar"
-    for file in "$made"/*.deb "$made/peerq" "$made/peerq-licences.txt" "$made/peerq-image.tar"; do
+    make_wheel "$tree" "$made"
+    for file in "$made"/*.deb "$made"/*.whl "$made/peerq" "$made/peerq-licences.txt" \
+      "$made/peerq-image.tar"; do
       cp -fT "$file" "$1/${file##*/}"
       echo "${1%/}/${file##*/}"
     done
