@@ -23,7 +23,7 @@ function(peerq_test_support)
   if(PEERQ_SANITIZE MATCHES "thread") # it runs none of the models and few of the simulations
     target_compile_options(peerq_test_support PRIVATE -O0)
   else()
-    target_compile_options(peerq_test_support PRIVATE $<$<CONFIG:Release>:-O1>) # a fifth less to compile
+    target_compile_options(peerq_test_support PRIVATE $<$<CONFIG:Release>:-O1>)
   endif()
   target_include_directories(peerq_test_support PUBLIC
     "${PROJECT_SOURCE_DIR}/lib" "${PROJECT_SOURCE_DIR}/tests" "${PROJECT_SOURCE_DIR}")

@@ -22,7 +22,9 @@ peerq_test_support()
 peerq_test_suite(unit RECURSE THREADS "calendar/times|remote/|runtime/|transports/")
 peerq_test_suite(conformance RECURSE COMPUTES release THREADS "transport_")
 if(NOT PEERQ_SANITIZE MATCHES "thread") # these have one thread
-  peerq_test_suite(sim RECURSE PROGRAM peerq_sim_tests)
+  if(NOT PEERQ_SANITIZE_EXCEPT) # the preset asan_full has them, in ./run soak --only matrix
+    peerq_test_suite(sim RECURSE PROGRAM peerq_sim_tests)
+  endif()
   peerq_test_suite(model RECURSE COMPUTES always)
 endif()
 peerq_test_suite(integration RECURSE TIMEOUT 300 WAYS ${ways} USUAL_WAYS ${usual_ways})
