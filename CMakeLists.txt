@@ -19,6 +19,11 @@ include(PeerqDevelopment)
 option(PEERQ_WITH_CLUSTER "Support clusters (uses libraft)" ON)
 option(PEERQ_WITH_TCP "Support tcp:// and tls:// (needs Boost and OpenSSL)" ON)
 option(PEERQ_WITH_TESTKIT "Build peerq::testkit" ON)
+set(with_c OFF)
+if(PROJECT_IS_TOP_LEVEL OR PEERQ_INSTALL)
+  set(with_c ON)
+endif()
+option(PEERQ_WITH_C "Build peerq::c, the shared library of the C interface" ${with_c})
 set(can_build_http OFF)
 if(PEERQ_WITH_TCP AND NOT DEFINED PEERQ_WITH_HTTP)
   find_package(PrometheusCore QUIET)
@@ -32,7 +37,7 @@ endif()
 cmake_dependent_option(PEERQ_WITH_HTTP "Build peerq::http (needs prometheus-cpp and nlohmann-json)"
   ${can_build_http} PEERQ_WITH_TCP OFF)
 
-# Tests, examples and benchmarks use each of these features. The benchmarks also need peerq::http.
+# Tests, examples and benchmarks use each of these features. The benchmarks also need HTTP and C.
 set(left_out "")
 foreach(feature PEERQ_WITH_CLUSTER PEERQ_WITH_TCP PEERQ_WITH_TESTKIT)
   if(NOT ${feature})
@@ -48,7 +53,7 @@ if(BUILD_SHARED_LIBS)
   set(with_tests OFF)
 endif()
 set(with_benchmarks ${with_programs})
-if(NOT PEERQ_WITH_HTTP)
+if(NOT PEERQ_WITH_HTTP OR NOT PEERQ_WITH_C)
   set(with_benchmarks OFF)
 endif()
 
@@ -75,6 +80,10 @@ if(programs_off AND left_out)
   message(FATAL_ERROR
     "Tests, examples and benchmarks need every feature: configure with ${missing}, or with${programs_off}.")
 endif()
+if(PEERQ_BUILD_BENCHMARKS AND NOT PEERQ_WITH_C)
+  message(FATAL_ERROR "PEERQ_BUILD_BENCHMARKS needs peerq::c: configure with -DPEERQ_WITH_C=ON, "
+    "or with -DPEERQ_BUILD_BENCHMARKS=OFF.")
+endif()
 if(PEERQ_BUILD_BENCHMARKS AND NOT PEERQ_WITH_HTTP)
   message(FATAL_ERROR "PEERQ_BUILD_BENCHMARKS needs peerq::http: configure with -DPEERQ_WITH_HTTP=ON, "
     "or with -DPEERQ_BUILD_BENCHMARKS=OFF.")
@@ -87,6 +96,9 @@ add_subdirectory(lib)
 add_subdirectory(transports)
 if(PEERQ_WITH_HTTP)
   add_subdirectory(lib/http)
+endif()
+if(PEERQ_WITH_C)
+  add_subdirectory(lib/c)
 endif()
 
 # peerq::peerq is the core, the transports and what the header-only edges (peerq/asio.hpp) need.

@@ -1,5 +1,5 @@
 # Install rules: headers, libraries, the CMake package and the pkg-config files, all with the same names.
-# The components `library` and `development` become separate packages (PeerqPackages.cmake).
+# The components `library`, `c_library` and `development` become separate packages (PeerqPackages.cmake).
 include(CMakePackageConfigHelpers)
 
 set(config_dir "${CMAKE_INSTALL_LIBDIR}/cmake/peerq")
@@ -16,6 +16,14 @@ if(PEERQ_WITH_HTTP) # in a file of its own, which is read only where its depende
     LIBRARY DESTINATION "${CMAKE_INSTALL_LIBDIR}" COMPONENT library NAMELINK_COMPONENT development
     ARCHIVE DESTINATION "${CMAKE_INSTALL_LIBDIR}" COMPONENT development)
   install(EXPORT peerqHttpTargets NAMESPACE peerq:: DESTINATION "${config_dir}" COMPONENT development)
+endif()
+if(PEERQ_WITH_C) # in a file of its own too, because it needs no other package
+  install(FILES "${PROJECT_SOURCE_DIR}/include/peerq.h" DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}"
+    COMPONENT development)
+  install(TARGETS peerq_c EXPORT peerqCTargets
+    LIBRARY DESTINATION "${CMAKE_INSTALL_LIBDIR}" COMPONENT c_library NAMELINK_COMPONENT development
+    INCLUDES DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}")
+  install(EXPORT peerqCTargets NAMESPACE peerq:: DESTINATION "${config_dir}" COMPONENT development)
 endif()
 
 if(NOT DEFINED BUILD_SHARED_LIBS)
@@ -45,14 +53,15 @@ foreach(id LMDB RAFT)
   endif()
 endforeach()
 
-# One .pc file per target: peerq (core and transports), peerq-core, each transport, peerq-testkit, peerq-http.
+# One .pc file per target: peerq (core and transports), peerq-core, each transport, peerq-testkit, peerq-http,
+# peerq-c.
 function(peerq_pkg_config name description libs requires)
   set(PC_NAME "${name}")
   set(PC_DESCRIPTION "${description}")
   set(PC_LIBS "${libs}")
   set(PC_REQUIRES "${requires}")
   set(PC_CFLAGS "-I\${includedir}")
-  if(BUILD_SHARED_LIBS)
+  if(BUILD_SHARED_LIBS AND NOT name STREQUAL "peerq-c")
     string(APPEND PC_CFLAGS " -DPEERQ_SHARED")
   endif()
   # Relative to the file itself, so that the installed tree can be moved.
@@ -118,6 +127,9 @@ if(PEERQ_WITH_HTTP)
     string(APPEND requires ", libssl, libcrypto, prometheus-cpp-core")
   endif()
   peerq_pkg_config(peerq-http "The SQS API, metrics and a dashboard for peerq" "${libs}" "${requires}")
+endif()
+if(PEERQ_WITH_C)
+  peerq_pkg_config(peerq-c "The C interface of peerq" "-L\${libdir} -lpeerq_c" "")
 endif()
 if(PEERQ_WITH_TESTKIT)
   peerq_pkg_config(peerq-testkit "Virtual time and fault injection for users of peerq"

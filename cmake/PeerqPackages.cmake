@@ -1,5 +1,5 @@
-# Debian packages, one for each install component: the shared libraries, the development files and the tool.
-# `./run package DIR` builds them with the preset `package`.
+# Debian packages, one for each install component: the C++ libraries, the C library, the development files and
+# the tool. `./run package DIR` builds them with the preset `package`.
 if(NOT BUILD_SHARED_LIBS OR NOT PEERQ_INSTALL OR PEERQ_PLANTS)
   message(FATAL_ERROR "PEERQ_PACKAGES needs BUILD_SHARED_LIBS=ON, PEERQ_INSTALL=ON and PEERQ_PLANTS=OFF.")
 endif()
@@ -59,6 +59,20 @@ if(PEERQ_WITH_CLUSTER AND NOT PEERQ_RAFT_IS_BUNDLED)
   list(APPEND library_needs "libraft0 (>= 0.22.1)")
 endif()
 set(library_embeds libxxhash-dev libhowardhinnant-date-dev libcapnp-dev)
+if(PEERQ_WITH_C)
+  get_target_property(c_soversion peerq_c SOVERSION)
+  set(c_package "libpeerq-c${c_soversion}")
+  peerq_package(c_library ${c_package} SECTION libs
+    DESCRIPTION
+      "peerq is a library for durable message queues. This package has the shared"
+      "library of its C interface, which programs in other languages use too."
+    DEPENDS ${library_needs}
+    EMBEDS ${library_embeds})
+  if(PEERQ_LMDB_IS_BUNDLED OR PEERQ_RAFT_IS_BUNDLED)
+    install(DIRECTORY "${PEERQ_BUNDLED_LICENSES}/" DESTINATION "share/doc/${c_package}/licenses"
+      COMPONENT c_library EXCLUDE_FROM_ALL)
+  endif()
+endif()
 if(PEERQ_WITH_HTTP)
   list(APPEND library_embeds nlohmann-json3-dev)
 endif()
@@ -72,6 +86,9 @@ peerq_package(library ${library_package} SECTION libs
 # The shared libraries hide their dependencies, so find_package(peerq) needs only threads and Boost's headers.
 # peerq/fmt.hpp includes fmt.
 set(development_needs "${library_package} (= ${PROJECT_VERSION})" "libc6-dev | libc-dev" libfmt-dev)
+if(PEERQ_WITH_C)
+  list(APPEND development_needs "${c_package} (= ${PROJECT_VERSION})")
+endif()
 if(PEERQ_WITH_TCP)
   list(APPEND development_needs
     "libboost-dev (>= 1.83) | libboost${Boost_VERSION_MAJOR}.${Boost_VERSION_MINOR}-dev")
@@ -79,7 +96,7 @@ endif()
 peerq_package(development libpeerq-dev SECTION libdevel
   DESCRIPTION
     "peerq is a C++20 library for durable message queues. This package has the"
-    "headers, and the files for CMake and pkg-config."
+    "C++ and C headers, and the files for CMake and pkg-config."
   DEPENDS ${development_needs})
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_SUGGESTS "g++, cmake, pkg-config")
 

@@ -23,11 +23,15 @@ function(peerq_private_boost target)
 endfunction()
 
 # peerq_limit_exports(<target>): a shared library exports only names of peerq. Hidden visibility is not
-# enough, because the headers of several dependencies override it.
+# enough, because the headers of several dependencies override it. The target's property PEERQ_EXPORTS may
+# name a version script of its own.
 function(peerq_limit_exports target)
   get_target_property(type ${target} TYPE)
   if(type STREQUAL "SHARED_LIBRARY")
-    set(script "${CMAKE_CURRENT_FUNCTION_LIST_DIR}/exports.map")
+    get_target_property(script ${target} PEERQ_EXPORTS)
+    if(NOT script)
+      set(script "${CMAKE_CURRENT_FUNCTION_LIST_DIR}/exports.map")
+    endif()
     target_link_options(${target} PRIVATE "LINKER:--version-script=${script}")
     set_property(TARGET ${target} APPEND PROPERTY LINK_DEPENDS "${script}")
   endif()

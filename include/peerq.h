@@ -1,4 +1,5 @@
-/* The C interface of peerq (C99). Link with `pkg-config --libs peerq-c`. docs/c.md lists the options.
+/** @file
+ * The C interface of peerq (C99). Link with `pkg-config --libs peerq-c`. docs/c.md lists the options.
  *
  * Errors   A function with an `error` parameter returns PEERQ_OK or an error code. Unless `error` is NULL, it
  *          sets `*error` to NULL or to an error that the caller frees. After a failure, output handles are
@@ -22,16 +23,24 @@ extern "C" {
 #pragma GCC visibility push(default)
 
 typedef struct peerq_error peerq_error;
-typedef struct peerq_options peerq_options;         /* Names and values for a call. NULL means none. */
-typedef struct peerq_record peerq_record;           /* Names and values from a call. */
-typedef struct peerq_service peerq_service;         /* An open directory, a cluster peer or a connection. */
-typedef struct peerq_queue peerq_queue;             /* A queue of a service. */
-typedef struct peerq_message peerq_message;         /* A received message and its lease. */
-typedef struct peerq_results peerq_results;         /* A result for each item of a batch, in order. */
-typedef struct peerq_transaction peerq_transaction; /* Acks and sends to apply together. */
-typedef struct peerq_call peerq_call;               /* A call that runs in the background. */
+/** Names and values for a call. NULL means none. */
+typedef struct peerq_options peerq_options;
+/** Names and values from a call. */
+typedef struct peerq_record peerq_record;
+/** An open directory, a cluster peer or a connection. */
+typedef struct peerq_service peerq_service;
+/** A queue of a service. */
+typedef struct peerq_queue peerq_queue;
+/** A received message and its lease. */
+typedef struct peerq_message peerq_message;
+/** A result for each item of a batch, in order. */
+typedef struct peerq_results peerq_results;
+/** Acks and sends to apply together. */
+typedef struct peerq_transaction peerq_transaction;
+/** A call that runs in the background. */
+typedef struct peerq_call peerq_call;
 
-/* Error codes. The numbers never change; later versions may add codes. */
+/** Error codes. The numbers never change; later versions may add codes. */
 enum {
   PEERQ_OK = 0,
   PEERQ_INVALID_ARGUMENT = 1,
@@ -79,27 +88,30 @@ enum {
   PEERQ_USER_EXISTS = 43,
   PEERQ_USER_NOT_FOUND = 44
 };
-/* Whether a failed call took effect. */
+/** Whether a failed call took effect. */
 enum { PEERQ_HAPPENED_NO = 0, PEERQ_HAPPENED_YES = 1, PEERQ_HAPPENED_UNKNOWN = 2 };
-/* The `action` of the settle functions. */
+/** The `action` of the settle functions. */
 enum {
-  PEERQ_ACK = 1,     /* Deletes the message. */
-  PEERQ_NACK = 2,    /* Returns it to the queue and counts the attempt. Options: delay, reason. */
-  PEERQ_RELEASE = 3, /* Returns it without counting the attempt. */
-  PEERQ_REJECT = 4,  /* Dead-letters it, or parks it if there is no dead-letter queue. Option: reason. */
-  PEERQ_EXTEND = 5   /* Makes its lease end `visibility_timeout` (a required option) from now. */
+  PEERQ_ACK = 1,     /**< Deletes the message. */
+  PEERQ_NACK = 2,    /**< Returns it to the queue and counts the attempt. Options: delay, reason. */
+  PEERQ_RELEASE = 3, /**< Returns it without counting the attempt. */
+  PEERQ_REJECT = 4,  /**< Dead-letters it, or parks it if there is no dead-letter queue. Option: reason. */
+  PEERQ_EXTEND = 5   /**< Makes its lease end `visibility_timeout` (a required option) from now. */
 };
-/* Bytes of a message id: 32 hex digits and a terminating zero. */
+/** Bytes of a message id: 32 hex digits and a terminating zero. */
 enum { PEERQ_ID_SIZE = 33 };
 
-const char* peerq_version(void);       /* Such as "0.3.0". */
-const char* peerq_code_name(int code); /* Such as "queue_full"; NULL if there is no such code. */
+/** Such as "0.3.0". */
+const char* peerq_version(void);
+/** Such as "queue_full"; NULL if there is no such code. */
+const char* peerq_code_name(int code);
 int peerq_error_code(const peerq_error* error);
-const char* peerq_error_text(const peerq_error* error); /* The code's name, a colon, and what failed. */
+/** The code's name, a colon, and what failed. */
+const char* peerq_error_text(const peerq_error* error);
 int peerq_error_happened(const peerq_error* error);
 void peerq_error_free(peerq_error* error);
 
-/* Options are text, such as "delay" and "5s". The call that uses them refuses an unknown name or a bad value.
+/** Options are text, such as "delay" and "5s". The call that uses them refuses a wrong name or value.
  * If a name is set twice, the last value counts, except for the lists `peers` and `window`. */
 int peerq_options_new(peerq_options** options, peerq_error** error);
 int peerq_options_set(peerq_options* options, const char* name, const char* value, peerq_error** error);
@@ -107,93 +119,98 @@ int peerq_options_set_bytes(peerq_options* options, const char* name, const void
                             peerq_error** error);
 void peerq_options_free(peerq_options* options);
 
-/* A value is followed by a zero byte, which `*size` does not count. `size` may be NULL. */
+/** A value is followed by a zero byte, which `*size` does not count. `size` may be NULL. */
 size_t peerq_record_count(const peerq_record* record);
 const char* peerq_record_name(const peerq_record* record, size_t index);
 const char* peerq_record_value(const peerq_record* record, size_t index, size_t* size);
-const char* peerq_record_get(const peerq_record* record, const char* name, size_t* size); /* NULL if absent */
+/** NULL if absent. */
+const char* peerq_record_get(const peerq_record* record, const char* name, size_t* size);
 void peerq_record_free(peerq_record* record);
 
-/* Opens or creates a data directory. Any number of processes may have it open at once. */
+/** Opens or creates a data directory. Any number of processes may have it open at once. */
 int peerq_open(const char* directory, const peerq_options* options, peerq_service** service,
                peerq_error** error);
-/* Opens a directory as a peer of a cluster, and waits until the cluster has formed or added it. */
+/** Opens a directory as a peer of a cluster, and waits until the cluster has formed or added it. */
 int peerq_open_peer(const char* directory, const peerq_options* options, peerq_service** service,
                     peerq_error** error);
-/* Connects to the first server that answers. `addresses` are separated by commas. */
+/** Connects to the first server that answers. `addresses` are separated by commas. */
 int peerq_connect(const char* addresses, const peerq_options* options, peerq_service** service,
                   peerq_error** error);
-/* Writes a new key for the option `key_file` of a cluster. It never overwrites a file. */
+/** Writes a new key for the option `key_file` of a cluster. It never overwrites a file. */
 int peerq_create_key(const char* path, peerq_error** error);
-/* Closes the service now; waiting and later calls get PEERQ_CLOSED. It may be repeated. Otherwise a service
+/** Closes the service now; waiting and later calls get PEERQ_CLOSED. It may be repeated. Otherwise a service
  * closes when it and all handles obtained from it are freed, or when the process exits. */
 int peerq_close(peerq_service* service, peerq_error** error);
 void peerq_service_free(peerq_service* service);
 
-/* Creates the queue, or changes only the given options of the existing one. */
+/** Creates the queue, or changes only the given options of the existing one. */
 int peerq_declare_queue(peerq_service* service, const char* name, const peerq_options* options,
                         peerq_queue** queue, peerq_error** error);
 int peerq_open_queue(peerq_service* service, const char* name, peerq_queue** queue, peerq_error** error);
-/* Deletes the queue and its messages. Option: force. */
+/** Deletes the queue and its messages. Option: force. */
 int peerq_delete_queue(peerq_service* service, const char* name, const peerq_options* options,
                        peerq_error** error);
-/* The names of the record are those of the queues, sorted. Option: prefix. */
+/** The names of the record are those of the queues, sorted. Option: prefix. */
 int peerq_list_queues(peerq_service* service, const peerq_options* options, peerq_record** queues,
                       peerq_error** error);
-/* The queue's options, with the names and values that peerq_declare_queue takes. */
+/** The queue's options, with the names and values that peerq_declare_queue takes. */
 int peerq_queue_options(peerq_queue* queue, peerq_record** options, peerq_error** error);
-/* The queue's counters in decimal, such as ready, delayed and in_flight. */
+/** The queue's counters in decimal, such as ready, delayed and in_flight. */
 int peerq_queue_statistics(peerq_queue* queue, peerq_record** statistics, peerq_error** error);
-int peerq_queue_purge(peerq_queue* queue, uint64_t* removed, peerq_error** error); /* `removed` may be NULL */
+/** `removed` may be NULL. */
+int peerq_queue_purge(peerq_queue* queue, uint64_t* removed, peerq_error** error);
 int peerq_queue_pause(peerq_queue* queue, peerq_error** error);
 int peerq_queue_resume(peerq_queue* queue, peerq_error** error);
 void peerq_queue_free(peerq_queue* queue);
 
-/* Returns when the message is durable. `id` is NULL or has room for PEERQ_ID_SIZE bytes. */
+/** Returns when the message is durable. `id` is NULL or has room for PEERQ_ID_SIZE bytes. */
 int peerq_send(peerq_queue* queue, const void* body, size_t size, const peerq_options* options, char* id,
                peerq_error** error);
-/* Leases one message. If none arrives within the option `wait`, it succeeds and `*message` is NULL. With the
+/** Leases one message. If none arrives within the option `wait`, it succeeds and `*message` is NULL. With the
  * option `keep_alive`, the library extends the lease until the message is settled or freed. */
 int peerq_receive(peerq_queue* queue, const peerq_options* options, peerq_message** message,
                   peerq_error** error);
 int peerq_settle(peerq_message* message, int action, const peerq_options* options, peerq_error** error);
-/* Settles by the field `receipt` of a message, later or in another process. */
+/** Settles by the field `receipt` of a message, later or in another process. */
 int peerq_settle_receipt(peerq_queue* queue, const char* receipt, int action, const peerq_options* options,
                          peerq_error** error);
 
-const void* peerq_message_body(const peerq_message* message, size_t* size); /* No zero byte follows it. */
-/* Both records belong to the message. The fields are id, receipt, receive_count, group_id and others. */
+/** No zero byte follows it. */
+const void* peerq_message_body(const peerq_message* message, size_t* size);
+/** Both records belong to the message. The fields are id, receipt, receive_count, group_id and others. */
 const peerq_record* peerq_message_fields(const peerq_message* message);
 const peerq_record* peerq_message_attributes(const peerq_message* message);
-int64_t peerq_message_lease_left_ms(const peerq_message* message); /* 0 once the lease has ended. */
-/* Does not settle the message: unless it was settled, it is delivered again when its lease ends. */
+/** 0 once the lease has ended. */
+int64_t peerq_message_lease_left_ms(const peerq_message* message);
+/** Does not settle the message: unless it was settled, it is delivered again when its lease ends. */
 void peerq_message_free(peerq_message* message);
 
-/* Batches have 1 to 1,000 items. A batch call returns PEERQ_OK only if every item succeeded. If only items
+/** Batches have 1 to 1,000 items. A batch call returns PEERQ_OK only if every item succeeded. If only items
  * failed, `*results` is set despite the error, and must be freed. Only a receive requires `results`.
  *
  * `each` is NULL, or has the options of each message, which may be NULL. `options` applies to all of them. */
 int peerq_send_batch(peerq_queue* queue, const void* const* bodies, const size_t* sizes,
                      const peerq_options* const* each, size_t count, const peerq_options* options,
                      peerq_results** results, peerq_error** error);
-/* Leases up to `max_messages` (an option), possibly none. */
+/** Leases up to `max_messages` (an option), possibly none. */
 int peerq_receive_batch(peerq_queue* queue, const peerq_options* options, peerq_results** results,
                         peerq_error** error);
-/* The messages must be from one queue. */
+/** The messages must be from one queue. */
 int peerq_settle_batch(peerq_message* const* messages, size_t count, int action, const peerq_options* options,
                        peerq_results** results, peerq_error** error);
 
 size_t peerq_results_count(const peerq_results* results);
-/* NULL if the item succeeded. The error belongs to the results. */
+/** NULL if the item succeeded. The error belongs to the results. */
 const peerq_error* peerq_results_error(const peerq_results* results, size_t index);
-const char* peerq_results_id(const peerq_results* results, size_t index); /* Of a successful send. */
+/** Of a successful send. */
+const char* peerq_results_id(const peerq_results* results, size_t index);
 int peerq_results_deduplicated(const peerq_results* results, size_t index);
-/* Hands a received message to the caller, who frees it. A second call with this index returns NULL. */
+/** Hands a received message to the caller, who frees it. A second call with this index returns NULL. */
 peerq_message* peerq_results_take_message(peerq_results* results, size_t index);
-/* Releases the received messages that were not taken. */
+/** Releases the received messages that were not taken. */
 void peerq_results_free(peerq_results* results);
 
-/* A transaction collects acks and sends; committing applies all or none. It has a result for each send. */
+/** A transaction collects acks and sends; committing applies all or none. It has a result for each send. */
 int peerq_transaction_new(peerq_service* service, peerq_transaction** transaction, peerq_error** error);
 int peerq_transaction_ack(peerq_transaction* transaction, peerq_message* message, peerq_error** error);
 int peerq_transaction_send(peerq_transaction* transaction, peerq_queue* queue, const void* body, size_t size,
@@ -202,7 +219,7 @@ int peerq_transaction_commit(peerq_transaction* transaction, const peerq_options
                              peerq_results** results, peerq_error** error);
 void peerq_transaction_free(peerq_transaction* transaction);
 
-/* These start the batch calls above, or a commit, without blocking. */
+/** These start the batch calls above, or a commit, without blocking. */
 int peerq_send_start(peerq_queue* queue, const void* const* bodies, const size_t* sizes,
                      const peerq_options* const* each, size_t count, const peerq_options* options,
                      peerq_call** call, peerq_error** error);
@@ -212,16 +229,16 @@ int peerq_settle_start(peerq_message* const* messages, size_t count, int action,
                        peerq_call** call, peerq_error** error);
 int peerq_transaction_start(peerq_transaction* transaction, const peerq_options* options, peerq_call** call,
                             peerq_error** error);
-/* A descriptor that becomes readable when the call has ended. Poll it; do not read or close it. */
+/** A descriptor that becomes readable when the call has ended. Poll it; do not read or close it. */
 int peerq_call_fd(const peerq_call* call);
-/* Returns 1 if the call has ended, or 0 after a signal or `timeout_ms`. A negative timeout means no limit. */
+/** Returns 1 if the call has ended, or 0 after a signal or `timeout_ms`. A negative one is no limit. */
 int peerq_call_wait(const peerq_call* call, int timeout_ms);
-/* Waits for the call to end, and returns what its blocking form would. It can be called once. */
+/** Waits for the call to end, and returns what its blocking form would. It can be called once. */
 int peerq_call_finish(peerq_call* call, peerq_results** results, peerq_error** error);
-/* Ends the call at once. A receive ends with PEERQ_CANCELLED and its messages are released. Any other call
+/** Ends the call at once. A receive ends with PEERQ_CANCELLED and its messages are released. Any other call
  * that was still running may yet take effect, and ends with PEERQ_OUTCOME_UNKNOWN. */
 void peerq_call_cancel(peerq_call* call);
-/* Cancels the call unless it was finished. */
+/** Cancels the call unless it was finished. */
 void peerq_call_free(peerq_call* call);
 
 #pragma GCC visibility pop

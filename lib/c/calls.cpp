@@ -1,0 +1,102 @@
+#include "c/calls.hpp"
+
+#include <poll.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <system_error>
+
+namespace peerq::c {
+
+CallState::CallState(Kind kind) : kind_(kind), descriptor_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
+  if (descriptor_ < 0) {
+    refuse(errc::limit_exceeded,
+           "the descriptor of a call cannot be created: " + std::generic_category().message(errno));
+  }
+}
+
+CallState::~CallState() { ::close(descriptor_); }
+
+// An outcome that is not stored releases its messages, after the lock.
+void CallState::end(Result<Items> outcome) {
+  {
+    const std::lock_guard lock(mutex_);
+    if (std::exchange(has_ended_, true)) return;
+    outcome_.emplace(std::move(outcome));
+  }
+  ::eventfd_write(descriptor_, 1);
+}
+
+void CallState::cancel() {
+  if (kind_ == Kind::change) {
+    end(Error(errc::outcome_unknown,
+              "the call was cancelled after it had started, and may still take effect"));
+    return;
+  }
+  end(errc::cancelled);
+  stop_.request_stop();
+  std::optional<Result<Items>> arrived;
+  const std::lock_guard lock(mutex_);
+  if (!outcome_) return;
+  arrived.emplace(std::move(*outcome_));
+  outcome_.emplace(errc::cancelled);
+}
+
+bool CallState::wait(int timeout_ms) const noexcept {
+  pollfd readable{.fd = descriptor_, .events = POLLIN, .revents = 0};
+  return ::poll(&readable, 1, timeout_ms) > 0;
+}
+
+Result<Items> CallState::take() {
+  std::unique_lock lock(mutex_);
+  while (!has_ended_) {
+    lock.unlock();
+    wait(-1);
+    lock.lock();
+  }
+  if (!outcome_) refuse_argument("call", "was finished already");
+  Result<Items> outcome = std::move(*outcome_);
+  outcome_.reset();
+  return outcome;
+}
+
+}  // namespace peerq::c
+
+using namespace peerq::c;
+
+namespace {
+
+/// Null unless `call` is a call of this process.
+CallState* own_call(const peerq_call* call) noexcept {
+  const auto* const found = find_handle<CallHandle>(call);
+  return found == nullptr || found->is_inherited() ? nullptr : found->state.get();
+}
+
+}  // namespace
+
+int peerq_call_fd(const peerq_call* call) {
+  const CallState* const state = own_call(call);
+  return state == nullptr ? -1 : state->descriptor();
+}
+
+int peerq_call_wait(const peerq_call* call, int timeout_ms) {
+  const CallState* const state = own_call(call);
+  if (state == nullptr) return -1;
+  return state->wait(timeout_ms) ? 1 : 0;
+}
+
+int peerq_call_finish(peerq_call* call, peerq_results** results, peerq_error** error) {
+  clear_optional(results);
+  return guarded(error, [&] {
+    const auto& running = use_handle<CallHandle>(call, "call");
+    if (running.state->kind() == CallState::Kind::receive) output(results, "results");
+    deliver(running.service, running.state->take(), results);
+  });
+}
+
+void peerq_call_cancel(peerq_call* call) {
+  if (CallState* const state = own_call(call)) guarded(nullptr, [&] { state->cancel(); });
+}
+
+void peerq_call_free(peerq_call* call) { free_handle<CallHandle>(call); }

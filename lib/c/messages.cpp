@@ -1,0 +1,385 @@
+// Sending, receiving and settling, alone, in batches and in transactions.
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "api/arguments.hpp"
+#include "c/calls.hpp"
+#include "c/options.hpp"
+
+namespace peerq::c {
+
+namespace {
+
+void check_count(std::size_t count, std::string_view what) {
+  Result<void>(detail::check_batch(count, what)).value();
+}
+
+std::optional<Milliseconds> read_timeout(OptionReader& in) {
+  std::optional<Milliseconds> timeout;
+  in.duration("timeout", timeout);
+  Result<void>(detail::check_timeout(timeout)).value();
+  return timeout;
+}
+
+struct SendBatch {
+  std::vector<Message> messages;
+  BatchOptions options;
+};
+
+SendBatch read_send_batch(const void* const* bodies, const std::size_t* sizes,
+                          const peerq_options* const* each, std::size_t count, const peerq_options* options) {
+  check_count(count, "messages");
+  if (bodies == nullptr) refuse_argument("bodies", "is null");
+  if (sizes == nullptr) refuse_argument("sizes", "is null");
+  SendBatch batch;
+  SendOptions common;
+  OptionReader in(options);
+  read_message_options(in, common);
+  in.flag("atomic", batch.options.atomic);
+  batch.options.timeout = read_timeout(in);
+  in.finish("a batch of sends");
+  batch.messages.reserve(count);
+  for (std::size_t i = 0; i < count; ++i) {
+    try {
+      batch.messages.push_back({std::string(bytes_argument(bodies[i], sizes[i], "body")), common});
+      if (each == nullptr || each[i] == nullptr) continue;
+      OptionReader own(each[i]);
+      read_message_options(own, batch.messages.back().options);
+      own.finish("a message");
+    } catch (const BadResult& failure) {
+      if (count == 1) throw;
+      refuse(failure.error().code, fmt::format("message {}: {}", i, failure.error().detail));
+    }
+  }
+  return batch;
+}
+
+/// A single message takes the faster path of a single send.
+void start_sends(const Queue& queue, SendBatch batch, const SharedCall& call) {
+  if (batch.messages.size() > 1)
+    return queue.send_async(batch.messages, batch.options, completion_of(call), RunOn::any_thread);
+  Message& message = batch.messages.front();
+  message.options.timeout = batch.options.timeout;
+  const auto answer = [call](const Result<Sent>& sent) {
+    call->complete([&] {
+      Items items;
+      items.list.push_back(item_of(sent));
+      return items;
+    });
+  };
+  queue.send_async(message.body, message.options, answer, RunOn::any_thread);
+}
+
+struct Receive {
+  ReceiveOptions options;
+  /// Null without `keep_alive`.
+  std::shared_ptr<detail::LeaseKeeper> keeper;
+};
+
+Receive read_receive(const QueueHandle& queue, const peerq_options* given, bool is_batch) {
+  OptionReader in(given);
+  Receive receive;
+  ReceiveOptions& options = receive.options;
+  in.duration("wait", options.wait);
+  in.duration("visibility_timeout", options.visibility_timeout);
+  bool keeps_alive = false;
+  in.flag("keep_alive", keeps_alive);
+  if (keeps_alive) receive.keeper = queue.keeper;
+  in.bytes("attempt_id", options.attempt_id);
+  options.timeout = read_timeout(in);
+  if (is_batch) {
+    const auto count = in.number("max_messages", 1, limits::receive_messages_max);
+    options.max_messages = static_cast<std::uint32_t>(count.value_or(1));
+    options.max_bytes = in.size("max_bytes", options.max_bytes);
+  }
+  in.finish(is_batch ? "a receive" : "a receive of one message");
+  return receive;
+}
+
+/// An action of the settle functions, with its options.
+class Settlement {
+ public:
+  Settlement(int action, const peerq_options* options) : action_(action) {
+    if (action < PEERQ_ACK || action > PEERQ_EXTEND) {
+      refuse_argument("action", fmt::format("is {}, but must be PEERQ_ACK, PEERQ_NACK, PEERQ_RELEASE, "
+                                            "PEERQ_REJECT or PEERQ_EXTEND",
+                                            action));
+    }
+    OptionReader in(options);
+    if (action == PEERQ_NACK) in.duration("delay", nack_.delay);
+    if (action == PEERQ_NACK || action == PEERQ_REJECT) in.bytes("reason", nack_.reason);
+    if (action == PEERQ_EXTEND) in.duration("visibility_timeout", length_);
+    timeout_ = read_timeout(in);
+    constexpr std::array names{"an ack", "a nack", "a release", "a reject", "an extension"};
+    in.finish(names.at(static_cast<std::size_t>(action) - 1));
+    if (action == PEERQ_EXTEND && !length_)
+      refuse(errc::invalid_argument, "PEERQ_EXTEND needs the option visibility_timeout");
+  }
+
+  /// Call it before settling. A message that cannot be settled then returns when its lease ends.
+  void stop_keeping(std::span<peerq_message* const> messages) const {
+    if (action_ == PEERQ_EXTEND) return;
+    for (peerq_message* const message : messages) find_handle<MessageHandle>(message)->lease.stop_keeping();
+  }
+
+  /// Settles a receipt or a span of deliveries, and returns what `convert` makes of the result.
+  template <class What, class Convert>
+  auto run(Queue queue, What what, Convert convert) const {
+    if (timeout_) queue = queue.within(*timeout_);
+    switch (action_) {
+      case PEERQ_ACK: return convert(queue.erase(what));
+      case PEERQ_NACK: return convert(queue.nack(what, nack_));
+      case PEERQ_RELEASE: return convert(queue.release(what));
+      case PEERQ_REJECT: return convert(queue.reject(what, nack_.reason));
+      default: return convert(queue.extend(what, *length_));
+    }
+  }
+
+  Result<Items> run(std::span<const Delivery> deliveries) const {
+    return run(queue_of(deliveries.front()), deliveries, [](const auto& batch) { return items_of(batch); });
+  }
+
+  void start(std::span<const Delivery> deliveries, const SharedCall& call) const {
+    Queue queue = queue_of(deliveries.front());
+    if (timeout_) queue = queue.within(*timeout_);
+    const auto answer = completion_of(call);
+    constexpr RunOn where = RunOn::any_thread;
+    switch (action_) {
+      case PEERQ_ACK: return queue.erase_async(deliveries, answer, where);
+      case PEERQ_NACK: return queue.nack_async(deliveries, nack_, answer, where);
+      case PEERQ_RELEASE: return queue.release_async(deliveries, answer, where);
+      case PEERQ_REJECT: return queue.reject_async(deliveries, nack_.reason, answer, where);
+      default: return queue.extend_async(deliveries, *length_, answer, where);
+    }
+  }
+
+ private:
+  int action_;
+  /// A reject uses its reason too.
+  NackOptions nack_;
+  std::optional<Milliseconds> length_;
+  std::optional<Milliseconds> timeout_;
+};
+
+struct SettleBatch {
+  SharedService service;
+  std::vector<Delivery> deliveries;
+};
+
+SettleBatch read_settle_batch(peerq_message* const* messages, std::size_t count) {
+  check_count(count, "messages");
+  if (messages == nullptr) refuse_argument("messages", "is null");
+  SettleBatch batch;
+  batch.deliveries.reserve(count);
+  for (peerq_message* const given : std::span(messages, count)) {
+    const auto& message = use_handle<MessageHandle>(given, "messages[i]");
+    if (batch.service == nullptr) batch.service = message.service;
+    // Queues of different directories can have the same id.
+    if (batch.service != message.service) refuse_argument("messages", "has messages of different services");
+    batch.deliveries.push_back(message.lease.delivery());
+  }
+  return batch;
+}
+
+struct TransactionHandle : HandleOf<peerq_transaction, Tag::transaction> {
+  void check_same(const SharedService& other, std::string_view name) const {
+    if (other != service) refuse_argument(name, "belongs to another service than the transaction");
+  }
+
+  SharedService service;
+  Transaction steps;
+};
+
+TransactOptions read_commit_options(const peerq_options* options) {
+  OptionReader in(options);
+  const TransactOptions commit{.timeout = read_timeout(in)};
+  in.finish("a commit");
+  return commit;
+}
+
+}  // namespace
+
+}  // namespace peerq::c
+
+using namespace peerq;
+using namespace peerq::c;
+
+int peerq_send(peerq_queue* queue, const void* body, size_t size, const peerq_options* options, char* id,
+               peerq_error** error) {
+  if (id != nullptr) *id = '\0';
+  return guarded(error, [&] {
+    const auto& to = use_handle<QueueHandle>(queue, "queue");
+    OptionReader in(options);
+    SendOptions sending;
+    read_message_options(in, sending);
+    sending.timeout = read_timeout(in);
+    in.finish("a send");
+    const Sent sent = to.queue.send(bytes_argument(body, size, "body"), sending).value();
+    if (id != nullptr) id[to_string(sent.id).copy(id, PEERQ_ID_SIZE - 1)] = '\0';
+  });
+}
+
+int peerq_send_batch(peerq_queue* queue, const void* const* bodies, const size_t* sizes,
+                     const peerq_options* const* each, size_t count, const peerq_options* options,
+                     peerq_results** results, peerq_error** error) {
+  clear_optional(results);
+  return guarded(error, [&] {
+    const auto& to = use_handle<QueueHandle>(queue, "queue");
+    const SendBatch batch = read_send_batch(bodies, sizes, each, count, options);
+    deliver(to.service, items_of(to.queue.send(batch.messages, batch.options)), results);
+  });
+}
+
+int peerq_send_start(peerq_queue* queue, const void* const* bodies, const size_t* sizes,
+                     const peerq_options* const* each, size_t count, const peerq_options* options,
+                     peerq_call** call, peerq_error** error) {
+  return guarded(error, [&] {
+    auto& out = output(call, "call");
+    const auto& to = use_handle<QueueHandle>(queue, "queue");
+    SendBatch batch = read_send_batch(bodies, sizes, each, count, options);
+    auto started = std::make_unique<CallHandle>(to.service, CallState::Kind::change);
+    start_sends(to.queue, std::move(batch), started->state);
+    out = hand_over(std::move(started));
+  });
+}
+
+int peerq_receive(peerq_queue* queue, const peerq_options* options, peerq_message** message,
+                  peerq_error** error) {
+  return guarded(error, [&] {
+    auto& out = output(message, "message");
+    const auto& from = use_handle<QueueHandle>(queue, "queue");
+    Receive receive = read_receive(from, options, false);
+    std::vector<Delivery> received = from.queue.receive(receive.options).value();
+    if (received.empty()) return;
+    Lease lease(std::move(received.front()), std::move(receive.keeper));
+    out = hand_over(std::make_unique<MessageHandle>(from.service, std::move(lease)));
+  });
+}
+
+int peerq_receive_batch(peerq_queue* queue, const peerq_options* options, peerq_results** results,
+                        peerq_error** error) {
+  return guarded(error, [&] {
+    output(results, "results");
+    const auto& from = use_handle<QueueHandle>(queue, "queue");
+    const Receive receive = read_receive(from, options, true);
+    deliver(from.service, received_items(from.queue.receive(receive.options), receive.keeper), results);
+  });
+}
+
+int peerq_receive_start(peerq_queue* queue, const peerq_options* options, peerq_call** call,
+                        peerq_error** error) {
+  return guarded(error, [&] {
+    auto& out = output(call, "call");
+    const auto& from = use_handle<QueueHandle>(queue, "queue");
+    Receive receive = read_receive(from, options, true);
+    auto started = std::make_unique<CallHandle>(from.service, CallState::Kind::receive);
+    receive.options.stop = started->state->stop_token();
+    // On the callback thread, because keeping or releasing the messages calls the node.
+    auto answer = [state = started->state, keeper = receive.keeper](Result<std::vector<Delivery>> received) {
+      state->complete([&] { return received_items(std::move(received), keeper); });
+    };
+    from.queue.receive_async(receive.options, std::move(answer), RunOn::callback_lane);
+    out = hand_over(std::move(started));
+  });
+}
+
+int peerq_settle(peerq_message* message, int action, const peerq_options* options, peerq_error** error) {
+  return guarded(error, [&] {
+    const Delivery& delivery = use_handle<MessageHandle>(message, "message").lease.delivery();
+    const auto check = [](const auto& batch) { batch.value().front().value(); };
+    const Settlement settlement(action, options);
+    settlement.stop_keeping({&message, 1});
+    settlement.run(queue_of(delivery), std::span(&delivery, 1), check);
+  });
+}
+
+int peerq_settle_receipt(peerq_queue* queue, const char* receipt, int action, const peerq_options* options,
+                         peerq_error** error) {
+  return guarded(error, [&] {
+    const auto& of = use_handle<QueueHandle>(queue, "queue");
+    const auto check = [](const auto& result) { result.value(); };
+    Settlement(action, options).run(of.queue, text_argument(receipt, "receipt"), check);
+  });
+}
+
+int peerq_settle_batch(peerq_message* const* messages, size_t count, int action, const peerq_options* options,
+                       peerq_results** results, peerq_error** error) {
+  clear_optional(results);
+  return guarded(error, [&] {
+    const SettleBatch batch = read_settle_batch(messages, count);
+    const Settlement settlement(action, options);
+    settlement.stop_keeping({messages, count});
+    deliver(batch.service, settlement.run(batch.deliveries), results);
+  });
+}
+
+int peerq_settle_start(peerq_message* const* messages, size_t count, int action, const peerq_options* options,
+                       peerq_call** call, peerq_error** error) {
+  return guarded(error, [&] {
+    auto& out = output(call, "call");
+    const SettleBatch batch = read_settle_batch(messages, count);
+    const Settlement settlement(action, options);
+    auto started = std::make_unique<CallHandle>(batch.service, CallState::Kind::change);
+    settlement.stop_keeping({messages, count});
+    settlement.start(batch.deliveries, started->state);
+    out = hand_over(std::move(started));
+  });
+}
+
+int peerq_transaction_new(peerq_service* service, peerq_transaction** transaction, peerq_error** error) {
+  return guarded(error, [&] {
+    auto& out = output(transaction, "transaction");
+    auto made = std::make_unique<TransactionHandle>();
+    made->service = use_handle<ServiceHandle>(service, "service").service;
+    out = hand_over(std::move(made));
+  });
+}
+
+int peerq_transaction_ack(peerq_transaction* transaction, peerq_message* message, peerq_error** error) {
+  return guarded(error, [&] {
+    auto& to = use_handle<TransactionHandle>(transaction, "transaction");
+    const auto& received = use_handle<MessageHandle>(message, "message");
+    to.check_same(received.service, "message");
+    to.steps.erase(received.lease.delivery());
+  });
+}
+
+int peerq_transaction_send(peerq_transaction* transaction, peerq_queue* queue, const void* body, size_t size,
+                           const peerq_options* options, peerq_error** error) {
+  return guarded(error, [&] {
+    auto& to = use_handle<TransactionHandle>(transaction, "transaction");
+    const auto& target = use_handle<QueueHandle>(queue, "queue");
+    to.check_same(target.service, "queue");
+    OptionReader in(options);
+    SendOptions sending;
+    read_message_options(in, sending);
+    in.finish("a message");
+    to.steps.send(target.queue, std::string(bytes_argument(body, size, "body")), std::move(sending));
+  });
+}
+
+int peerq_transaction_commit(peerq_transaction* transaction, const peerq_options* options,
+                             peerq_results** results, peerq_error** error) {
+  clear_optional(results);
+  return guarded(error, [&] {
+    const auto& of = use_handle<TransactionHandle>(transaction, "transaction");
+    const auto sent = of.service->queues().transact(of.steps, read_commit_options(options));
+    deliver(of.service, items_of(sent), results);
+  });
+}
+
+int peerq_transaction_start(peerq_transaction* transaction, const peerq_options* options, peerq_call** call,
+                            peerq_error** error) {
+  return guarded(error, [&] {
+    auto& out = output(call, "call");
+    const auto& of = use_handle<TransactionHandle>(transaction, "transaction");
+    const TransactOptions commit = read_commit_options(options);
+    auto started = std::make_unique<CallHandle>(of.service, CallState::Kind::change);
+    of.service->queues().transact_async(of.steps, commit, completion_of(started->state), RunOn::any_thread);
+    out = hand_over(std::move(started));
+  });
+}
+
+void peerq_transaction_free(peerq_transaction* transaction) { free_handle<TransactionHandle>(transaction); }

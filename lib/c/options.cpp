@@ -1,0 +1,209 @@
+#include "c/options.hpp"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <span>
+
+#include "peerq/base/input.hpp"
+#include "peerq/engine/wording.hpp"
+#include "peerq/parameters.hpp"
+
+namespace peerq::c {
+
+namespace {
+
+namespace input = detail::input;
+
+/// The system clock counts nanoseconds, and overflows in 2262.
+constexpr std::uint64_t unix_ms_max = 9'000'000'000'000;
+
+/// `attribute.` for `attribute.KEY`; empty for a plain name.
+std::string_view prefix_of(std::string_view name) { return name.substr(0, name.find('.') + 1); }
+
+Result<Milliseconds> read_option_duration(std::string_view text) { return input::read_duration(text); }
+
+void set_option(peerq_options* options, const char* name, std::string_view value) {
+  auto& to = use_handle<OptionsHandle>(options, "options");
+  std::string spelled(text_argument(name, "name"));
+  for (char& c : spelled) {
+    if (c == '.') break;
+    if (c == '-') c = '_';
+    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
+  }
+  if (spelled.empty()) refuse_argument("name", "is empty");
+  // A program may set an option again for each message, so the old value must not pile up.
+  const bool is_list = spelled == "peers" || spelled == "window";
+  const auto old = is_list ? to.pairs.end() : std::ranges::find(to.pairs, spelled, &Pairs::value_type::first);
+  if (old == to.pairs.end()) {
+    to.pairs.emplace_back(std::move(spelled), value);
+  } else {
+    old->second = value;
+  }
+}
+
+}  // namespace
+
+OptionReader::OptionReader(const peerq_options* options) {
+  if (options == nullptr) return;
+  const Pairs& pairs = use_handle<OptionsHandle>(options, "options").pairs;
+  if (!pairs.empty()) given_ = &pairs;
+}
+
+bool OptionReader::add_known(std::string_view name) {
+  if (given_ == nullptr) return false;
+  PEERQ_ASSERT(known_count_ < known_.size());
+  known_[known_count_++] = name;
+  return true;
+}
+
+const std::string* OptionReader::value(std::string_view name) {
+  if (!add_known(name)) return nullptr;
+  const auto found = std::ranges::find(*given_, name, &Pairs::value_type::first);
+  return found == given_->end() ? nullptr : &found->second;
+}
+
+std::vector<std::string_view> OptionReader::all(std::string_view name) {
+  std::vector<std::string_view> values;
+  if (!add_known(name)) return values;
+  for (const auto& [given, text] : *given_) {
+    if (given == name) values.emplace_back(text);
+  }
+  return values;
+}
+
+Pairs OptionReader::keyed(std::string_view pattern) {
+  Pairs found;
+  if (!add_known(pattern)) return found;
+  const std::string_view prefix = prefix_of(pattern);
+  for (const auto& [given, text] : *given_) {
+    if (given.starts_with(prefix)) found.emplace_back(given.substr(prefix.size()), text);
+  }
+  return found;
+}
+
+void OptionReader::bytes(std::string_view name, std::string& to) {
+  if (const std::string* const given = value(name)) to = *given;
+}
+
+void OptionReader::text(std::string_view name, std::string& to) {
+  bytes(name, to);
+  if (to.find('\0') != std::string::npos)
+    refuse(errc::invalid_argument, fmt::format("{} must not contain a zero byte", name));
+}
+
+void OptionReader::flag(std::string_view name, bool& to) {
+  to = parsed(name, input::read_switch).value_or(to);
+}
+
+void OptionReader::duration(std::string_view name, Milliseconds& to) {
+  to = parsed(name, read_option_duration).value_or(to);
+}
+
+void OptionReader::duration(std::string_view name, std::optional<Milliseconds>& to) {
+  if (const auto given = parsed(name, read_option_duration)) to = given;
+}
+
+std::uint64_t OptionReader::size(std::string_view name, std::uint64_t otherwise) {
+  return parsed(name, input::read_size).value_or(otherwise);
+}
+
+std::optional<std::uint64_t> OptionReader::number(std::string_view name, std::uint64_t min,
+                                                  std::uint64_t max) {
+  const std::string* const given = value(name);
+  if (given == nullptr) return std::nullopt;
+  return named(name, input::read_number(*given, min, max));
+}
+
+void OptionReader::finish(std::string_view call) const {
+  if (given_ == nullptr) return;
+  const std::span known(known_.data(), known_count_);
+  for (const auto& pair : *given_) {
+    const std::string_view prefix = prefix_of(pair.first);
+    const auto matches = [&](std::string_view name) {
+      return prefix.empty() ? name == pair.first : name.starts_with(prefix);
+    };
+    if (std::ranges::any_of(known, matches)) continue;
+    refuse(errc::invalid_argument, fmt::format("{} has no option {}; its options are {}", call,
+                                               engine::in_quotes(pair.first), fmt::join(known, ", ")));
+  }
+}
+
+void read_message_options(OptionReader& in, SendOptions& options) {
+  std::optional<Milliseconds> delay;
+  in.duration("delay", delay);
+  std::optional<Milliseconds> at = in.parsed("deliver_at", input::read_time);
+  if (const auto ms = in.number("deliver_at_ms", 0, unix_ms_max)) {
+    if (at) refuse(errc::invalid_argument, "deliver_at and deliver_at_ms are both set; use only one of them");
+    at = Milliseconds(*ms);
+  }
+  if (delay || at) {  // either replaces both of a batch
+    options.delay = delay;
+    options.deliver_at.reset();
+    if (at) options.deliver_at.emplace(*at);
+  }
+  in.duration("time_to_live", options.time_to_live);
+  if (const auto priority = in.number("priority", 0, limits::priority_max))
+    options.priority = static_cast<std::uint8_t>(*priority);
+  in.bytes("group_id", options.group_id);
+  in.bytes("deduplication_id", options.deduplication_id);
+  in.bytes("correlation_id", options.correlation_id);
+  in.text("reply_to", options.reply_to);
+  for (auto& [key, value] : in.keyed("attribute.KEY"))
+    options.attributes.insert_or_assign(std::move(key), std::move(value));
+}
+
+QueueDeclaration read_declaration(const peerq_options* options) {
+  OptionReader in(options);
+  QueueDeclaration declaration;
+  QueueOptions values;
+  for (const input::QueueParameter& parameter : input::queue_parameters()) {
+    const std::string* const given = in.value(parameter.name);
+    if (given == nullptr) continue;
+    parameter.read(parameter.name, *given, values).value();
+    parameter.declare(values, declaration);
+  }
+  for (const std::string_view window : in.all("window")) {
+    if (!input::is_none(window))
+      values.windows.push_back(OptionReader::named("window", input::read_window(window)));
+    declaration.windows = values.windows;
+  }
+  for (auto& [key, value] : in.keyed("tag.KEY")) declaration.tags.emplace(std::move(key), std::move(value));
+  in.finish("a queue");
+  return declaration;
+}
+
+Pairs declaration_pairs(const QueueOptions& options) {
+  Pairs pairs;
+  for (const input::QueueParameter& parameter : input::queue_parameters()) {
+    std::string text = parameter.write(options);
+    if (!text.empty()) pairs.emplace_back(parameter.name, std::move(text));
+  }
+  for (const DeliveryWindow& window : options.windows)
+    pairs.emplace_back("window", input::window_text(window));
+  for (const auto& [key, value] : options.tags) pairs.emplace_back("tag." + key, value);
+  return pairs;
+}
+
+}  // namespace peerq::c
+
+using namespace peerq::c;
+
+int peerq_options_new(peerq_options** options, peerq_error** error) {
+  return guarded(error, [&] {
+    auto& out = output(options, "options");
+    out = hand_over(std::make_unique<OptionsHandle>());
+  });
+}
+
+int peerq_options_set(peerq_options* options, const char* name, const char* value, peerq_error** error) {
+  return guarded(error, [&] { set_option(options, name, text_argument(value, "value")); });
+}
+
+int peerq_options_set_bytes(peerq_options* options, const char* name, const void* value, size_t size,
+                            peerq_error** error) {
+  return guarded(error, [&] { set_option(options, name, bytes_argument(value, size, "value")); });
+}
+
+void peerq_options_free(peerq_options* options) { free_handle<OptionsHandle>(options); }

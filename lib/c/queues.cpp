@@ -1,0 +1,142 @@
+// Managing queues.
+
+#include "c/options.hpp"
+#include "c/services.hpp"
+
+namespace peerq::c {
+
+namespace {
+
+Pairs statistics_pairs(const QueueStatistics& of) {
+  const std::pair<const char*, std::uint64_t> counters[] = {{"ready", of.ready},
+                                                            {"delayed", of.delayed},
+                                                            {"in_flight", of.in_flight},
+                                                            {"parked", of.parked},
+                                                            {"held", of.held},
+                                                            {"parked_groups", of.parked_groups},
+                                                            {"paused_groups", of.paused_groups},
+                                                            {"moving", of.moving},
+                                                            {"bytes", of.bytes},
+                                                            {"sent", of.sent},
+                                                            {"arrived", of.arrived},
+                                                            {"received", of.received},
+                                                            {"redelivered", of.redelivered},
+                                                            {"deleted", of.deleted},
+                                                            {"expired", of.expired},
+                                                            {"dead_lettered", of.dead_lettered},
+                                                            {"purged", of.purged},
+                                                            {"cancelled", of.cancelled},
+                                                            {"dropped", of.dropped},
+                                                            {"redriven", of.redriven},
+                                                            {"paused", of.paused ? 1 : 0}};
+  Pairs pairs;
+  for (const auto& [name, value] : counters) pairs.emplace_back(name, std::to_string(value));
+  if (of.oldest_age) pairs.emplace_back("oldest_age_ms", std::to_string(of.oldest_age->count()));
+  return pairs;
+}
+
+Pairs queue_names(QueueService& service, ListQueuesOptions options) {
+  Pairs names;
+  while (true) {
+    const auto page = service.list_queues(options).value();
+    for (const QueueDescription& queue : page) names.emplace_back(queue.name, "");
+    if (page.size() < options.max_queues) return names;
+    options.after = page.back().name;
+  }
+}
+
+peerq_record* record_handle(Pairs pairs) {
+  auto record = std::make_unique<RecordHandle>();
+  record->pairs = std::move(pairs);
+  return hand_over(std::move(record));
+}
+
+}  // namespace
+
+// A lost lease shows in `peerq_message_lease_left_ms`, so the keeper has nobody to tell.
+QueueHandle::QueueHandle(SharedService of, Queue opened)
+    : service(std::move(of)),
+      queue(std::move(opened)),
+      keeper(std::make_shared<detail::LeaseKeeper>(queue, true, [](const detail::HeldPtr&) {})) {}
+
+}  // namespace peerq::c
+
+using namespace peerq;
+using namespace peerq::c;
+
+int peerq_declare_queue(peerq_service* service, const char* name, const peerq_options* options,
+                        peerq_queue** queue, peerq_error** error) {
+  return guarded(error, [&] {
+    auto& out = output(queue, "queue");
+    const SharedService& of = use_handle<ServiceHandle>(service, "service").service;
+    Queue declared =
+        of->queues().declare_queue(text_argument(name, "name"), read_declaration(options)).value();
+    out = hand_over(std::make_unique<QueueHandle>(of, std::move(declared)));
+  });
+}
+
+int peerq_open_queue(peerq_service* service, const char* name, peerq_queue** queue, peerq_error** error) {
+  return guarded(error, [&] {
+    auto& out = output(queue, "queue");
+    const SharedService& of = use_handle<ServiceHandle>(service, "service").service;
+    Queue opened = of->queues().open_queue(text_argument(name, "name")).value();
+    out = hand_over(std::make_unique<QueueHandle>(of, std::move(opened)));
+  });
+}
+
+int peerq_delete_queue(peerq_service* service, const char* name, const peerq_options* options,
+                       peerq_error** error) {
+  return guarded(error, [&] {
+    const SharedService& of = use_handle<ServiceHandle>(service, "service").service;
+    OptionReader in(options);
+    DeleteOptions deleting;
+    in.flag("force", deleting.force);
+    in.finish("the deletion of a queue");
+    of->queues().delete_queue(text_argument(name, "name"), deleting).value();
+  });
+}
+
+int peerq_list_queues(peerq_service* service, const peerq_options* options, peerq_record** queues,
+                      peerq_error** error) {
+  return guarded(error, [&] {
+    auto& out = output(queues, "queues");
+    const SharedService& of = use_handle<ServiceHandle>(service, "service").service;
+    OptionReader in(options);
+    ListQueuesOptions listing;
+    in.text("prefix", listing.prefix);
+    in.finish("a list of queues");
+    out = record_handle(queue_names(of->queues(), std::move(listing)));
+  });
+}
+
+int peerq_queue_options(peerq_queue* queue, peerq_record** options, peerq_error** error) {
+  return guarded(error, [&] {
+    auto& out = output(options, "options");
+    out = record_handle(declaration_pairs(use_handle<QueueHandle>(queue, "queue").queue.options().value()));
+  });
+}
+
+int peerq_queue_statistics(peerq_queue* queue, peerq_record** statistics, peerq_error** error) {
+  return guarded(error, [&] {
+    auto& out = output(statistics, "statistics");
+    out = record_handle(statistics_pairs(use_handle<QueueHandle>(queue, "queue").queue.statistics().value()));
+  });
+}
+
+int peerq_queue_purge(peerq_queue* queue, uint64_t* removed, peerq_error** error) {
+  if (removed != nullptr) *removed = 0;
+  return guarded(error, [&] {
+    const std::uint64_t count = use_handle<QueueHandle>(queue, "queue").queue.purge().value();
+    if (removed != nullptr) *removed = count;
+  });
+}
+
+int peerq_queue_pause(peerq_queue* queue, peerq_error** error) {
+  return guarded(error, [&] { use_handle<QueueHandle>(queue, "queue").queue.pause().value(); });
+}
+
+int peerq_queue_resume(peerq_queue* queue, peerq_error** error) {
+  return guarded(error, [&] { use_handle<QueueHandle>(queue, "queue").queue.resume().value(); });
+}
+
+void peerq_queue_free(peerq_queue* queue) { free_handle<QueueHandle>(queue); }

@@ -1,0 +1,198 @@
+#include "c/results.hpp"
+
+#include <fmt/format.h>
+
+namespace peerq::c {
+
+namespace {
+
+struct ResultsHandle : HandleOf<peerq_results, Tag::results> {
+  /// What the accessors return for an item.
+  struct Shown {
+    std::unique_ptr<ErrorHandle> error;
+    std::string id;
+  };
+
+  ResultsHandle(SharedService of, Items&& outcome) : service(std::move(of)), items(std::move(outcome)) {
+    shown.resize(items.list.size());
+    for (std::size_t i = 0; i < shown.size(); ++i) {
+      const Item& item = items.list[i];
+      if (item.sent) shown[i].id = to_string(item.sent->id);
+      if (item.error.code == errc::ok) continue;
+      shown[i].error = std::make_unique<ErrorHandle>(item.error);
+      shown[i].error->is_borrowed = true;
+    }
+  }
+
+  /// Declared first, so that the service is still open when `items` releases its messages.
+  const SharedService service;
+  Items items;
+  std::vector<Shown> shown;
+};
+
+/// Null unless `results` has an item of this index.
+ResultsHandle* results_with(const peerq_results* results, std::size_t index) noexcept {
+  auto* const found = find_handle<ResultsHandle>(results);
+  return found != nullptr && index < found->shown.size() ? found : nullptr;
+}
+
+/// Like `all_succeeded`, it reports the first item whose outcome is unknown, or else the first that failed.
+void check_items(const std::vector<Item>& items) {
+  const auto has_failed = [](const Item& item) { return item.error.code != errc::ok; };
+  const auto is_unknown = [](const Item& item) { return item.error.happened() == Happened::unknown; };
+  auto reported = std::ranges::find_if(items, is_unknown);
+  if (reported == items.end()) reported = std::ranges::find_if(items, has_failed);
+  if (reported == items.end()) return;
+  Error error = reported->error;
+  if (items.size() == 1) throw BadResult(error);
+  const auto succeeded = std::ssize(items) - std::ranges::count_if(items, has_failed);
+  error.detail =
+      fmt::format("{} of {} items succeeded; item {}: {}", succeeded, items.size(), reported - items.begin(),
+                  error.detail.empty() ? text_of(error.code) : error.detail);
+  if (succeeded > 0) throw PartialFailure(error);
+  throw BadResult(error);
+}
+
+Pairs message_fields(const Delivery& of) {
+  const auto sent_at = std::chrono::duration_cast<Milliseconds>(of.sent_at().time_since_epoch());
+  const Failure& failure = of.failure();
+  return {{"id", to_string(of.id())},
+          {"receipt", of.receipt()},
+          {"queue", of.queue_name()},
+          {"attempt", std::to_string(of.attempt())},
+          {"receive_count", std::to_string(of.receive_count())},
+          {"priority", std::to_string(of.priority())},
+          {"sent_at_ms", std::to_string(sent_at.count())},
+          {"group_id", std::string(of.group_id())},
+          {"reply_to", of.reply_to()},
+          {"correlation_id", of.correlation_id()},
+          {"failure_cause", failure.cause == FailureCause::none ? "" : std::string(name_of(failure.cause))},
+          {"last_error", failure.last_error},
+          {"source_queue", failure.source}};
+}
+
+/// Null if `message` is not a message, or if there is no memory for its records.
+const peerq_record* record_of(const peerq_message* message, RecordHandle MessageHandle::*record) noexcept {
+  auto* const found = find_handle<MessageHandle>(message);
+  if (found == nullptr) return nullptr;
+  const auto describe = [found] {
+    const Attributes attributes = found->lease.delivery().attributes();
+    found->attributes.pairs.assign(attributes.begin(), attributes.end());
+    found->fields.pairs = message_fields(found->lease.delivery());
+    found->attributes.is_borrowed = true;
+    found->fields.is_borrowed = true;
+  };
+  const int code = guarded(nullptr, [&] { std::call_once(found->described, describe); });
+  return code == PEERQ_OK ? (found->*record).opaque() : nullptr;
+}
+
+}  // namespace
+
+// If the message is settled by receipt or in a transaction, its next extension fails and the keeper stops.
+Lease::Lease(Delivery delivery, std::shared_ptr<detail::LeaseKeeper> keeper)
+    : delivery_(std::move(delivery)), keeper_(std::move(keeper)) {
+  if (keeper_ == nullptr) return;
+  held_ = std::make_shared<detail::Held>(delivery_);
+  keeper_->arm(keeper_->watch(held_));
+}
+
+void Lease::stop_keeping() const {
+  if (keeper_ != nullptr) keeper_->forget(held_);
+}
+
+Queue queue_of(const Delivery& delivery) {
+  return detail::Access::queue(detail::Access::state(delivery)->queue);
+}
+
+// If the release fails, the messages return when their leases end.
+Items::~Items() {
+  guarded(nullptr, [this] {
+    std::vector<Delivery> left;
+    for (const Item& item : list) {
+      if (item.lease) left.push_back(item.lease->delivery());
+    }
+    if (left.empty()) return;
+    queue_of(left.front())
+        .release_async(
+            left, [](const Result<std::vector<Result<Returned>>>&) {}, RunOn::any_thread);
+  });
+}
+
+Result<Items> received_items(Result<std::vector<Delivery>> received,
+                             const std::shared_ptr<detail::LeaseKeeper>& keeper) {
+  if (!received) return std::move(received).error();
+  Items items;
+  items.list.reserve(received->size());
+  for (Delivery& delivery : *received) items.list.emplace_back().lease.emplace(std::move(delivery), keeper);
+  return items;
+}
+
+void deliver(SharedService service, Result<Items> outcome, peerq_results** results) {
+  if (results == nullptr) return check_items(outcome.value().list);
+  auto handle = std::make_unique<ResultsHandle>(std::move(service), std::move(outcome).value());
+  const std::vector<Item>& items = handle->items.list;
+  *results = hand_over(std::move(handle));
+  check_items(items);
+}
+
+}  // namespace peerq::c
+
+using namespace peerq;
+using namespace peerq::c;
+
+const void* peerq_message_body(const peerq_message* message, size_t* size) {
+  const auto* const found = find_handle<MessageHandle>(message);
+  const std::string_view body = found == nullptr ? std::string_view() : found->lease.delivery().body();
+  if (size != nullptr) *size = body.size();
+  if (found == nullptr) return nullptr;
+  return body.empty() ? "" : body.data();
+}
+
+const peerq_record* peerq_message_fields(const peerq_message* message) {
+  return record_of(message, &MessageHandle::fields);
+}
+
+const peerq_record* peerq_message_attributes(const peerq_message* message) {
+  return record_of(message, &MessageHandle::attributes);
+}
+
+int64_t peerq_message_lease_left_ms(const peerq_message* message) {
+  const auto* const found = find_handle<MessageHandle>(message);
+  return found == nullptr ? -1 : found->lease.delivery().lease_left().count();
+}
+
+void peerq_message_free(peerq_message* message) { free_handle<MessageHandle>(message); }
+
+size_t peerq_results_count(const peerq_results* results) {
+  const auto* const found = find_handle<ResultsHandle>(results);
+  return found == nullptr ? 0 : found->shown.size();
+}
+
+const peerq_error* peerq_results_error(const peerq_results* results, size_t index) {
+  const auto* const found = results_with(results, index);
+  return found == nullptr || !found->shown[index].error ? nullptr : found->shown[index].error->opaque();
+}
+
+const char* peerq_results_id(const peerq_results* results, size_t index) {
+  const auto* const found = results_with(results, index);
+  return found == nullptr || found->shown[index].id.empty() ? nullptr : found->shown[index].id.c_str();
+}
+
+int peerq_results_deduplicated(const peerq_results* results, size_t index) {
+  const auto* const found = results_with(results, index);
+  return found != nullptr && found->items.list[index].sent.value_or(Sent()).deduplicated ? 1 : 0;
+}
+
+peerq_message* peerq_results_take_message(peerq_results* results, size_t index) {
+  auto* const found = results_with(results, index);
+  if (found == nullptr || found->is_inherited()) return nullptr;
+  std::optional<Lease>& lease = found->items.list[index].lease;
+  peerq_message* message = nullptr;
+  guarded(nullptr, [&] {
+    if (lease) message = hand_over(std::make_unique<MessageHandle>(found->service, std::move(*lease)));
+    lease.reset();
+  });
+  return message;
+}
+
+void peerq_results_free(peerq_results* results) { free_handle<ResultsHandle>(results); }

@@ -1,0 +1,97 @@
+#pragma once
+// Received messages, and the results of batches.
+
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "c/services.hpp"
+
+namespace peerq::c {
+
+/// A delivery. With a keeper, its lease is extended until `stop_keeping` or its destruction.
+class Lease {
+ public:
+  /// `keeper` may be null.
+  Lease(Delivery delivery, std::shared_ptr<detail::LeaseKeeper> keeper);
+  Lease(Lease&&) noexcept = default;
+  Lease& operator=(Lease&&) = delete;
+  ~Lease() { stop_keeping(); }
+
+  const Delivery& delivery() const noexcept { return delivery_; }
+  void stop_keeping() const;
+
+ private:
+  Delivery delivery_;
+  std::shared_ptr<detail::LeaseKeeper> keeper_;
+  detail::HeldPtr held_;
+};
+
+/// The queue that a message was received from.
+Queue queue_of(const Delivery& delivery);
+
+struct MessageHandle : HandleOf<peerq_message, Tag::message> {
+  MessageHandle(SharedService of, Lease&& received) : service(std::move(of)), lease(std::move(received)) {}
+
+  const SharedService service;
+  const Lease lease;
+  /// The records are filled at their first use.
+  std::once_flag described;
+  RecordHandle fields;
+  RecordHandle attributes;
+};
+
+/// The outcome of one item of a batch.
+struct Item {
+  Error error = {};
+  /// Of a send.
+  std::optional<Sent> sent = {};
+  /// Of a receive, until the caller takes it.
+  std::optional<Lease> lease = {};
+};
+
+/// The outcome of a batch. Destroying it releases the received messages that nobody took.
+class Items {
+ public:
+  Items() = default;
+  Items(Items&&) noexcept = default;
+  Items& operator=(Items&&) = delete;
+  ~Items();
+
+  std::vector<Item> list;
+};
+
+inline Item item_of(const Sent& sent) { return {.sent = sent}; }
+
+/// Of a settled message, only the error is kept.
+template <class T>
+Item item_of(const Result<T>& result) {
+  if (!result) return {.error = result.error()};
+  if constexpr (std::is_same_v<T, Sent>) return item_of(*result);
+  return {};
+}
+
+template <class T>
+Result<Items> items_of(const Result<std::vector<T>>& batch) {
+  if (!batch) return batch.error();
+  Items items;
+  items.list.reserve(batch->size());
+  for (const T& result : *batch) items.list.push_back(item_of(result));
+  return items;
+}
+
+/// `keeper` may be null.
+Result<Items> received_items(Result<std::vector<Delivery>> received,
+                             const std::shared_ptr<detail::LeaseKeeper>& keeper);
+
+/// Ends a batch call: sets `*results` unless that is null, and throws if the batch or any item failed.
+void deliver(SharedService service, Result<Items> outcome, peerq_results** results);
+
+/// Clears an output parameter that may be null.
+inline void clear_optional(peerq_results** results) noexcept {
+  if (results != nullptr) *results = nullptr;
+}
+
+}  // namespace peerq::c

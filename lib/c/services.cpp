@@ -1,0 +1,218 @@
+// Opening and closing services, also at exit.
+
+#include "c/services.hpp"
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <atomic>
+#include <cstdlib>
+#include <functional>
+
+#include "c/options.hpp"
+#include "peerq/base/input.hpp"
+#include "peerq/client.hpp"
+#include "peerq/node.hpp"
+
+namespace peerq::c {
+
+namespace {
+
+/// Closes the services that are still open when the process exits, so that `interval` queues are written and
+/// a connection's session ends at once. **Thread** any.
+class ExitList {
+ public:
+  static void add(const SharedService& service) {
+    ExitList& list = of_this_process();
+    const std::lock_guard lock(list.mutex_);
+    std::erase_if(list.services_, [](const auto& weak) { return weak.expired(); });
+    list.services_.push_back(service);
+  }
+
+ private:
+  /// A forked child makes a list of its own, because the mutex of its parent's may be locked. No list is ever
+  /// destroyed.
+  static ExitList& of_this_process() {
+    ExitList* seen = current().load();
+    while (seen == nullptr || seen->owner_ != os::process_id()) {
+      auto made = std::make_unique<ExitList>();
+      made->parent_ = seen;
+      if (!current().compare_exchange_strong(seen, made.get())) continue;
+      if (seen == nullptr) std::atexit(close_all);  // a child inherits the handler
+      seen = made.release();
+    }
+    return *seen;
+  }
+
+  static void close_all() noexcept {
+    ExitList& list = *current().load();
+    if (list.owner_ != os::process_id()) return;
+    guarded(nullptr, [&] {
+      const std::lock_guard lock(list.mutex_);
+      for (const auto& weak : list.services_) {
+        if (const SharedService service = weak.lock()) (void)service->close();
+      }
+    });
+  }
+
+  static std::atomic<ExitList*>& current() noexcept {
+    static std::atomic<ExitList*> list{nullptr};
+    return list;
+  }
+
+  const pid_t owner_ = os::process_id();
+  /// Keeps the inherited list reachable for leak checkers.
+  ExitList* parent_ = nullptr;
+  std::mutex mutex_;
+  std::vector<std::weak_ptr<OpenService>> services_;
+};
+
+class StandardErrorLog final : public Observer {
+ public:
+  explicit StandardErrorLog(LogLevel lowest) : lowest_(lowest) {}
+
+  void log(LogLevel level, std::string_view line) noexcept override {
+    if (level < lowest_) return;
+    guarded(nullptr, [&] {
+      std::string text = fmt::format("peerq: {}: {}", name_of(level), line);
+      std::ranges::replace_if(
+          text, [](unsigned char c) { return c < ' ' || c == 0x7f; }, ' ');
+      text += '\n';
+      [[maybe_unused]] const auto written = ::write(STDERR_FILENO, text.data(), text.size());
+    });
+  }
+
+ private:
+  const LogLevel lowest_;
+};
+
+std::shared_ptr<Observer> read_log_option(OptionReader& in) {
+  const std::string* const given = in.value("log");
+  if (given == nullptr || detail::input::is_none(*given)) return nullptr;
+  const auto level =
+      OptionReader::named("log", detail::input::read_word(*given, {"debug", "info", "warning", "error"}));
+  return std::make_shared<StandardErrorLog>(static_cast<LogLevel>(level));
+}
+
+void append_addresses(std::string_view list, std::vector<std::string>& addresses) {
+  while (!list.empty()) {
+    const std::string_view address = list.substr(0, list.find(','));
+    if (!detail::input::folded(address).empty()) addresses.emplace_back(address);
+    list.remove_prefix(std::min(address.size() + 1, list.size()));
+  }
+}
+
+void read_tls_options(OptionReader& in, TlsOptions& tls) {
+  in.text("tls_certificate", tls.certificate_file);
+  in.text("tls_key", tls.key_file);
+  in.text("tls_authority", tls.authority_file);
+}
+
+NodeOptions read_node_options(OptionReader& in, const char* directory) {
+  NodeOptions options{.data_dir = std::string(text_argument(directory, "directory"))};
+  options.max_disk_bytes = in.size("max_disk_bytes", options.max_disk_bytes);
+  options.memory_budget = in.size("memory_budget", options.memory_budget);
+  options.max_waiting_bytes = in.size("max_waiting_bytes", options.max_waiting_bytes);
+  in.duration("call_timeout", options.call_timeout);
+  options.observer = read_log_option(in);
+  return options;
+}
+
+void read_cluster_options(OptionReader& in, ClusterOptions& cluster) {
+  in.text("address", cluster.address);
+  in.text("listen", cluster.listen);
+  for (const std::string_view list : in.all("peers")) append_addresses(list, cluster.peers);
+  in.text("key_file", cluster.key_file);
+  in.text("zone", cluster.zone);
+  in.flag("auto_join", cluster.auto_join);
+  in.duration("election_timeout", cluster.election_timeout);
+  in.duration("forming_timeout", cluster.forming_timeout);
+  in.flag("plain_tcp", cluster.plain_tcp);
+  in.flag("insecure", cluster.insecure);
+  read_tls_options(in, cluster.tls);
+}
+
+ClientOptions read_client_options(const peerq_options* given) {
+  OptionReader in(given);
+  ClientOptions options;
+  in.text("user", options.credentials.user);
+  in.bytes("password", options.credentials.password);
+  in.text("key_file", options.credentials.key_file);
+  in.flag("insecure", options.credentials.insecure);
+  in.duration("connect_timeout", options.connect_timeout);
+  in.duration("call_timeout", options.call_timeout);
+  options.observer = read_log_option(in);
+  read_tls_options(in, options.tls);
+  in.finish("a connection");
+  return options;
+}
+
+template <class Service>
+peerq_service* service_handle(Result<Service> opened) {
+  auto handle = std::make_unique<ServiceHandle>();
+  handle->service = std::make_shared<OpenService>(std::make_shared<Service>(std::move(opened).value()));
+  ExitList::add(handle->service);
+  return hand_over(std::move(handle));
+}
+
+}  // namespace
+
+OpenService::~OpenService() {
+  guarded(nullptr, [this] { (void)close(); });
+}
+
+Result<void> OpenService::close() {
+  const std::lock_guard lock(closing_);
+  auto closed = queues_->close();
+  return closed.error() == errc::closed ? Result<void>() : closed;
+}
+
+}  // namespace peerq::c
+
+using namespace peerq;
+using namespace peerq::c;
+
+int peerq_open(const char* directory, const peerq_options* options, peerq_service** service,
+               peerq_error** error) {
+  return guarded(error, [&] {
+    auto& out = output(service, "service");
+    OptionReader in(options);
+    NodeOptions node = read_node_options(in, directory);
+    in.flag("allow_memory_queues", node.allow_memory_queues);
+    in.finish("a directory");
+    out = service_handle(Client::open(node));
+  });
+}
+
+int peerq_open_peer(const char* directory, const peerq_options* options, peerq_service** service,
+                    peerq_error** error) {
+  return guarded(error, [&] {
+    auto& out = output(service, "service");
+    OptionReader in(options);
+    NodeOptions node = read_node_options(in, directory);
+    in.flag("shared", node.shared);
+    read_cluster_options(in, node.cluster.emplace());
+    in.finish("a peer");
+    out = service_handle(Node::open(node));
+  });
+}
+
+int peerq_connect(const char* addresses, const peerq_options* options, peerq_service** service,
+                  peerq_error** error) {
+  return guarded(error, [&] {
+    auto& out = output(service, "service");
+    std::vector<std::string> list;
+    append_addresses(text_argument(addresses, "addresses"), list);
+    out = service_handle(Client::connect(list, read_client_options(options)));
+  });
+}
+
+int peerq_create_key(const char* path, peerq_error** error) {
+  return guarded(error, [&] { create_login_key(std::string(text_argument(path, "path"))).value(); });
+}
+
+int peerq_close(peerq_service* service, peerq_error** error) {
+  return guarded(error, [&] { use_handle<ServiceHandle>(service, "service").service->close().value(); });
+}
+
+void peerq_service_free(peerq_service* service) { free_handle<ServiceHandle>(service); }

@@ -1,0 +1,47 @@
+#pragma once
+// The handles of an open service and of its queues.
+
+#include <memory>
+#include <mutex>
+#include <utility>
+
+#include "api/consumer/leases.hpp"
+#include "c/handles.hpp"
+#include "peerq/queue_service.hpp"
+
+namespace peerq::c {
+
+/// A node or client, shared by all handles that came from it; the last one closes it. Closing waits for the
+/// library's threads, so no completion handler may own it. **Thread** any.
+class OpenService {
+ public:
+  explicit OpenService(std::shared_ptr<QueueService> queues) : queues_(std::move(queues)) {}
+  ~OpenService();
+  OpenService(const OpenService&) = delete;
+  OpenService& operator=(const OpenService&) = delete;
+
+  QueueService& queues() const noexcept { return *queues_; }
+  /// Returns when the service is closed, even if another thread began that.
+  Result<void> close();
+
+ private:
+  const std::shared_ptr<QueueService> queues_;
+  std::mutex closing_;
+};
+
+using SharedService = std::shared_ptr<OpenService>;
+
+struct ServiceHandle : HandleOf<peerq_service, Tag::service> {
+  SharedService service;
+};
+
+struct QueueHandle : HandleOf<peerq_queue, Tag::queue> {
+  QueueHandle(SharedService of, Queue opened);
+
+  const SharedService service;
+  const Queue queue;
+  /// For receives with `keep_alive`.
+  const std::shared_ptr<detail::LeaseKeeper> keeper;
+};
+
+}  // namespace peerq::c
