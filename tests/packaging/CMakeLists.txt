@@ -32,6 +32,10 @@ peerq_packaging_test("FetchContent builds the shared library and the README's fi
 foreach(kind static shared)
   peerq_packaging_test("find_package gives a program the ${kind} library" find_package_${kind}
     FIXTURES_REQUIRED installed_${kind})
+  if(PEERQ_WITH_C)
+    peerq_packaging_test("the C program of the manual runs with the ${kind} installation" c_${kind}
+      FIXTURES_REQUIRED installed_${kind})
+  endif()
   if(PEERQ_WITH_HTTP)
     peerq_packaging_test("a program serves SQS with the installed ${kind} peerq::http" http_${kind}
       FIXTURES_REQUIRED installed_${kind})

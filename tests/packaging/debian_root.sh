@@ -34,12 +34,14 @@ use_tool() {
 }
 
 use_library() {
-  apt_install /check/libpeerq-dev_*.deb g++ cmake make pkg-config
+  apt_install /check/libpeerq-dev_*.deb /check/libpeerq-c[0-9]*.deb g++ cmake make pkg-config
   cd /check/program
   cmake -B build
   cmake --build build -t app
   build/app | grep -x 'received: hello'
   c++ -std=c++20 hello.cpp $(pkg-config --cflags --libs peerq)
+  ./a.out | grep -x 'received: hello'
+  cc -std=c99 ../c/hello.c $(pkg-config --cflags --libs peerq-c)
   ./a.out | grep -x 'received: hello'
   (cd /usr/include && ls peerq/*.hpp peerq/transports/*.hpp peerq/testkit/*.hpp) | sed 's/.*/#include <&>/' |
     c++ -std=c++20 -E -x c++ $(pkg-config --cflags peerq) - >/dev/null
@@ -72,9 +74,10 @@ if [ $# -ne 2 ] || [ ! -x "$1/usr/bin/apt-get" ] || [ "$1" -ef / ]; then
 fi
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$1" && pwd)
-mkdir -p "$root/check/program"
+mkdir -p "$root/check/program" "$root/check/c"
 cp "$0" "$2"/*.deb "$root/check"
 awk -v "directory=$root/check/program" -f "$here/readme/extract.awk" "$here/../../README.md"
+awk -v "directory=$root/check/c" -f "$here/readme/extract.awk" "$here/../../docs/c.md"
 # The mounts end with the namespace.
 unshare --mount sh -ec 'mount --bind "$0" "$0"; mount -t proc proc "$0/proc"; exec chroot "$0" "$@"' "$root" \
   env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin DEBIAN_FRONTEND=noninteractive \

@@ -70,6 +70,22 @@ pkg_config() {
   done
 }
 
+# Builds the program of docs/c.md with only a C compiler: with pkg-config, and with CMake.
+c_program() {
+  rm -rf "$scratch"
+  mkdir -p "$scratch"
+  cd "$scratch"
+  awk -v "directory=$scratch" -f "$here/readme/extract.awk" "$source_dir/docs/c.md"
+  pc_dir=$(dirname "$(find "$work/prefix_$1" -name peerq-c.pc)")
+  "$source_dir/tests/c/interface.sh" exports "$pc_dir/../libpeerq_c.so"
+  cc -std=c99 -Wall -Wextra -pedantic -Werror hello.c \
+    $(PKG_CONFIG_PATH=$pc_dir pkg-config --cflags --libs peerq-c)
+  LD_LIBRARY_PATH=$(dirname "$pc_dir") ./a.out | grep -x "received: hello"
+  cmake -G Ninja -B build "-DCMAKE_PREFIX_PATH=$work/prefix_$1" -DCMAKE_DISABLE_FIND_PACKAGE_fmt=ON
+  cmake --build build
+  build/hello | grep -x "received: hello"
+}
+
 # fetch OPTION...: builds and runs the README's first program in a project that fetches peerq from a git
 # repository, which is made from the sources as they are now.
 fetch() {
@@ -170,7 +186,7 @@ no_exceptions() {
   fails_with "data_dir is empty" "$scratch/program" ""
 }
 
-# Packages the shared library of install_shared, which has no tool. debian_root.sh tries all three packages.
+# Packages the shared library of install_shared, which has no tool. debian_root.sh tries all the packages.
 debian() {
   rm -rf "$scratch"
   cpack --config "$work/install_shared/build/CPackConfig.cmake" -B "$scratch"
@@ -178,6 +194,8 @@ debian() {
   for name in tzdata libsodium libssl; do grep -q $name "$scratch/depends"; done
   grep -q PEERQ_BUNDLE_RAFT "$work/cache.cmake" || grep -q libraft "$scratch/depends"
   dpkg-deb --field "$scratch"/libpeerq-dev_*.deb Depends | grep 'libpeerq[0-9.]* (= .*libboost'
+  dpkg-deb --field "$scratch"/libpeerq-dev_*.deb Depends | grep 'libpeerq-c1 (= '
+  dpkg-deb --field "$scratch"/libpeerq-c1_*.deb Depends | grep -v libpeerq | grep libsodium
   for package in "$scratch"/*.deb; do dpkg-deb --extract "$package" "$scratch/unpacked"; done
   test -s "$scratch/unpacked/usr/share/doc/libpeerq-dev/copyright"
   # Together they have every file of an installation.
@@ -200,7 +218,11 @@ case $step in
   find_package_*) find_package "${step#find_package_}" ;;
   http_*) http_program "${step#http_}" ;;
   pkg_config_*) pkg_config "${step#pkg_config_}" ;;
-  exported_names) "$source_dir/tests/house/symbols.sh" $(find "$work/prefix_shared" -name 'libpeerq*.so') ;;
+  exported_names) # libpeerq_shm is empty, and c_program checks libpeerq_c
+    "$source_dir/tests/house/symbols.sh" $(find "$work/prefix_shared" -name 'libpeerq*.so' \
+      ! -name libpeerq_shm.so ! -name libpeerq_c.so)
+    ;;
+  c_*) c_program "${step#c_}" ;;
   add_subdirectory)
     rm -rf "$scratch/build"
     cmake -G Ninja -S "$here/in_tree" -B "$scratch/build" $quickly "-DPEERQ_SOURCE=$source_dir"

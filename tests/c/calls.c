@@ -1,0 +1,272 @@
+/* Calls in the background, leases that are kept alive, threads, and the lifetimes of handles. */
+
+#include <fcntl.h>
+#include <poll.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include "support.h"
+
+static const void* const two_bodies[] = {"a", "b"};
+static const size_t two_sizes[] = {1, 1};
+
+static int becomes_readable(const peerq_call* call, int timeout_ms) {
+  struct pollfd readable = {peerq_call_fd(call), POLLIN, 0};
+  return poll(&readable, 1, timeout_ms) == 1 && readable.revents == POLLIN;
+}
+
+void test_calls(void) {
+  peerq_queue* const queue = open_queue("jobs", WITH("visibility_timeout", "1h", "max_message_size", "1"));
+  peerq_call* receive = NULL;
+  peerq_call* call = NULL;
+  peerq_results* results = NULL;
+  OK(peerq_receive_start(queue, WITH("wait", "1h", "max_messages", "2"), &receive, E));
+  CHECK(peerq_call_wait(receive, 20) == 0 && !becomes_readable(receive, 0));
+
+  OK(peerq_send_start(queue, two_bodies, two_sizes, NULL, 2, NULL, &call, E));
+  OK(peerq_call_finish(call, &results, E));
+  CHECK(peerq_results_count(results) == 2 && peerq_results_id(results, 1) != NULL);
+  peerq_results_free(results);
+  INVALID("finished already", peerq_call_finish(call, NULL, E));
+  peerq_call_free(call);
+
+  CHECK(becomes_readable(receive, 60000) && peerq_call_wait(receive, -1) == 1);
+  INVALID("'results' is null", peerq_call_finish(receive, NULL, E));
+  OK(peerq_call_finish(receive, &results, E));
+  peerq_call_free(receive);
+  peerq_message* const taken[] = {peerq_results_take_message(results, 0),
+                                  peerq_results_take_message(results, 1)};
+  peerq_results_free(results);
+  CHECK(body_is(taken[0], "a") && body_is(taken[1], "b"));
+
+  OK(peerq_settle_start(taken, 2, PEERQ_NACK, WITH("delay", "1h"), &call, E));
+  peerq_message_free(taken[0]);
+  peerq_message_free(taken[1]);
+  CHECK(peerq_call_wait(call, 60000) == 1);
+  peerq_call_cancel(call); /* too late to matter */
+  OK(peerq_call_finish(call, NULL, E));
+  peerq_call_free(call);
+  CHECK(counter(queue, "delayed") == 2);
+
+  OK(peerq_send_start(queue, (const void* const[]){"too long"}, (const size_t[]){8}, NULL, 1, NULL, &call,
+                      E));
+  FAILS(PEERQ_MESSAGE_TOO_LARGE, "", peerq_call_finish(call, &results, E));
+  CHECK(peerq_error_code(peerq_results_error(results, 0)) == PEERQ_MESSAGE_TOO_LARGE);
+  peerq_results_free(results);
+  peerq_call_free(call);
+  peerq_queue_free(queue);
+}
+
+void test_cancelling(void) {
+  peerq_queue* const queue =
+      open_queue("jobs", WITH("visibility_timeout", "1h", "max_messages", "1", "overflow", "block"));
+  const peerq_options* const waiting = WITH("wait", "1h", "keep_alive", "true");
+  peerq_call* call = NULL;
+  peerq_results* results = NULL;
+  OK(peerq_receive_start(queue, waiting, &call, E));
+  peerq_call_cancel(call);
+  CHECK(becomes_readable(call, 0));
+  FAILS(PEERQ_CANCELLED, "", peerq_call_finish(call, &results, E));
+  peerq_call_free(call);
+
+  /* The message arrives before the cancellation, and then at any time around it. */
+  send_text(queue, "job");
+  for (int round = 0; round < 20; ++round) {
+    OK(peerq_receive_start(queue, waiting, &call, E));
+    CHECK(peerq_call_wait(call, round == 0 ? 60000 : round % 3) == 1 || round > 0);
+    if (round % 2 == 0) {
+      peerq_call_cancel(call);
+      FAILS(PEERQ_CANCELLED, "", peerq_call_finish(call, &results, E));
+    }
+    peerq_call_free(call);
+  }
+  peerq_message* const message = next_message(queue);
+  CHECK(body_is(message, "job") && is(field(message, "receive_count"), "1"));
+  peerq_message_free(message);
+
+  OK(peerq_send_start(queue, two_bodies, two_sizes, NULL, 1, NULL, &call, E)); /* waits for space */
+  CHECK(peerq_call_wait(call, 20) == 0);
+  peerq_call_cancel(call);
+  const int code = peerq_call_finish(call, NULL, E);
+  CHECK(peerq_error_happened(last_error) == PEERQ_HAPPENED_UNKNOWN);
+  FAILS(PEERQ_OUTCOME_UNKNOWN, "may still take effect", code);
+  peerq_call_free(call);
+  peerq_queue_free(queue);
+}
+
+/* On a stalled machine a short lease can end before its extension, so a longer one is tried then. */
+static peerq_message* outlive_lease(peerq_queue* queue) {
+  for (long lease_ms = 400; lease_ms < 20000; lease_ms *= 3) {
+    char lease[32];
+    snprintf(lease, sizeof lease, "%ldms", lease_ms);
+    peerq_call* call = NULL;
+    peerq_results* results = NULL;
+    OK(peerq_receive_start(queue, WITH("wait", "1m", "keep_alive", "on", "visibility_timeout", lease), &call,
+                           E));
+    CHECK(peerq_call_wait(call, 60000) == 1);
+    sleep_ms(lease_ms * 3 / 2); /* before the caller has even taken the message */
+    OK(peerq_call_finish(call, &results, E));
+    peerq_message* const message = peerq_results_take_message(results, 0);
+    peerq_results_free(results);
+    peerq_call_free(call);
+    sleep_ms(lease_ms * 3 / 2);
+    if (peerq_message_lease_left_ms(message) > 0 && counter(queue, "in_flight") == 1) return message;
+    peerq_message_free(message);
+  }
+  return NULL;
+}
+
+void test_keep_alive(void) {
+  peerq_queue* const queue = open_queue("jobs", NULL);
+  send_text(queue, "slow");
+  peerq_message* message = outlive_lease(queue);
+  CHECK(message != NULL);
+  peerq_message_free(message);
+  await_counter(queue, "ready", 1);
+
+  OK(peerq_receive(queue, WITH("visibility_timeout", "400ms", "keep_alive", "true"), &message, E));
+  INVALID("delay", peerq_settle(message, PEERQ_NACK, WITH("delay", "9999d"), E));
+  await_counter(queue, "ready", 1); /* a message that could not be settled is not held for ever */
+  peerq_message_free(message);
+
+  OK(peerq_receive(queue, WITH("visibility_timeout", "50ms"), &message, E));
+  await_counter(queue, "ready", 1);
+  CHECK(peerq_message_lease_left_ms(message) == 0);
+  peerq_message_free(message);
+  peerq_queue_free(queue);
+}
+
+/* Whether nobody holds the lock of the directory. */
+static int is_closed(void) {
+  const int lock = open("data/LOCK", O_RDONLY | O_CLOEXEC);
+  CHECK(lock >= 0);
+  const int is_free = flock(lock, LOCK_EX | LOCK_NB) == 0;
+  close(lock);
+  return is_free;
+}
+
+void test_lifetimes(void) {
+  peerq_queue* queue = open_queue("jobs", WITH("visibility_timeout", "1h"));
+  OK(peerq_send_batch(queue, two_bodies, two_sizes, NULL, 2, NULL, NULL, E));
+  peerq_message* message = next_message(queue);
+  peerq_results* results = NULL;
+  OK(peerq_receive_batch(queue, NULL, &results, E));
+  peerq_queue_free(queue);
+  OK(peerq_settle(message, PEERQ_ACK, NULL, E));
+  peerq_message_free(message);
+  CHECK(!is_closed());
+  peerq_results_free(results); /* releases "b", and then closes */
+  CHECK(is_closed());
+
+  peerq_service* service = NULL;
+  peerq_call* call = NULL;
+  OK(peerq_open("data", NULL, &service, E));
+  OK(peerq_open_queue(service, "jobs", &queue, E));
+  OK(peerq_receive(queue, WITH("keep_alive", "true"), &message, E));
+  OK(peerq_receive_start(queue, WITH("wait", "1h"), &call, E));
+  OK(peerq_close(service, E));
+  OK(peerq_close(service, E));
+  CHECK(is_closed() && body_is(message, "b") && is(field(message, "receive_count"), "1"));
+  FAILS(PEERQ_CLOSED, "", peerq_call_finish(call, &results, E));
+  peerq_call_free(call);
+  FAILS(PEERQ_CLOSED, "", peerq_send(queue, "x", 1, NULL, NULL, E));
+  FAILS(PEERQ_CLOSED, "", peerq_settle(message, PEERQ_ACK, NULL, E));
+  OK(peerq_receive_start(queue, NULL, &call, E));
+  FAILS(PEERQ_CLOSED, "", peerq_call_finish(call, &results, E));
+  peerq_service_free(service);
+  peerq_call_free(call);
+  peerq_queue_free(queue);
+  peerq_message_free(message);
+}
+
+struct Worker {
+  peerq_queue* queue;
+  const peerq_options* options;
+  pthread_t thread;
+  int last_code;
+};
+
+static void* acknowledge_until_closed(void* argument) {
+  struct Worker* const worker = argument;
+  while (worker->last_code == PEERQ_OK) {
+    peerq_message* message = NULL;
+    worker->last_code = peerq_receive(worker->queue, worker->options, &message, NULL);
+    if (message != NULL) peerq_settle(message, PEERQ_ACK, NULL, NULL);
+    peerq_message_free(message);
+  }
+  return NULL;
+}
+
+void test_threads(void) {
+  peerq_service* service = NULL;
+  peerq_queue* queue = NULL;
+  OK(peerq_open("data", NULL, &service, E));
+  OK(peerq_declare_queue(service, "jobs", NULL, &queue, E));
+  const peerq_options* const options = WITH("wait", "1h", "keep_alive", "true");
+  struct Worker workers[4];
+  for (int i = 0; i < 4; ++i) {
+    workers[i] = (struct Worker){.queue = queue, .options = options, .last_code = PEERQ_OK};
+    CHECK(pthread_create(&workers[i].thread, NULL, acknowledge_until_closed, &workers[i]) == 0);
+  }
+  for (int i = 0; i < 40; ++i) send_text(queue, "job");
+  await_counter(queue, "deleted", 40);
+  OK(peerq_close(service, E));
+  for (int i = 0; i < 4; ++i)
+    CHECK(pthread_join(workers[i].thread, NULL) == 0 && workers[i].last_code == PEERQ_CLOSED);
+  peerq_queue_free(queue);
+  peerq_service_free(service);
+}
+
+struct Peer {
+  char directory[8];
+  peerq_options* options;
+  peerq_service* service;
+  pthread_t thread;
+};
+
+static void* open_peer(void* argument) {
+  struct Peer* const peer = argument;
+  peerq_error* error = NULL;
+  const int code = peerq_open_peer(peer->directory, peer->options, &peer->service, &error);
+  check(code == PEERQ_OK, peerq_error_text(error), __FILE__, __LINE__);
+  return NULL;
+}
+
+void test_cluster(void) {
+  char here[256];
+  char addresses[3][300];
+  char all[1000];
+  CHECK(getcwd(here, sizeof here) != NULL);
+  for (int i = 0; i < 3; ++i) snprintf(addresses[i], sizeof addresses[i], "shm://%s/%d.sock", here, i);
+  snprintf(all, sizeof all, "%s, %s,%s", addresses[0], addresses[1], addresses[2]);
+  OK(peerq_create_key("key", E));
+  INVALID("", peerq_create_key("key", E));
+  peerq_service* client = NULL;
+  FAILS(PEERQ_UNREACHABLE, "", peerq_connect(all, NULL, &client, E));
+
+  struct Peer peers[3];
+  for (int i = 0; i < 3; ++i) {
+    snprintf(peers[i].directory, sizeof peers[i].directory, "peer%d", i);
+    peers[i].options = WITH("address", addresses[i], "key_file", "key", "peers", addresses[0], "peers",
+                            addresses[1], "peers", addresses[2]);
+    CHECK(pthread_create(&peers[i].thread, NULL, open_peer, &peers[i]) == 0);
+  }
+  for (int i = 0; i < 3; ++i) CHECK(pthread_join(peers[i].thread, NULL) == 0);
+  peerq_queue* queue = NULL;
+  OK(peerq_declare_queue(peers[0].service, "jobs", NULL, &queue, E));
+  send_text(queue, "replicated");
+  peerq_queue_free(queue);
+  peerq_service_free(peers[0].service);
+
+  OK(peerq_connect(all, WITH("connect_timeout", "1m", "call_timeout", "1m"), &client, E));
+  OK(peerq_open_queue(client, "jobs", &queue, E));
+  peerq_message* const message = next_message(queue);
+  CHECK(body_is(message, "replicated"));
+  OK(peerq_settle(message, PEERQ_ACK, NULL, E));
+  peerq_message_free(message);
+  peerq_queue_free(queue);
+  peerq_service_free(client);
+  for (int i = 1; i < 3; ++i) peerq_service_free(peers[i].service);
+}
