@@ -28,13 +28,13 @@ void Intake::push(RequestPointer request, std::size_t bytes) {
   if (request->scope == Scope::internal) request->shard = replica_.id;
   if (!replica_.serves) return context_.results.hand_back(Results::Next::forward, request);
   attempts.add(request);
-  goes_to_backlog(*request, bytes) ? pending.push_backlog(std::move(request), bytes)
-                                   : pending.push(std::move(request), bytes);
+  const bool is_shared = replica_.persistence != Persistence::memory && request->scope == Scope::queue;
+  if (is_shared && is_continued(*request)) return pending.push_continued(std::move(request), bytes);
+  is_shared&& goes_to_backlog(*request, bytes) ? pending.push_backlog(std::move(request), bytes)
+                                               : pending.push(std::move(request), bytes);
 }
 
 bool Intake::goes_to_backlog(const Request& request, std::size_t bytes) {
-  if (replica_.persistence == Persistence::memory || request.scope != Scope::queue) return false;
-  if (is_continued(request)) return true;
   const auto* send = request.as<SendRequest>();
   const bool is_heavy =
       send != nullptr ? loads_.add(send->queue, send->stored_size()) : loads_.is_heavy(request.queue);
@@ -78,8 +78,7 @@ RequestPointer Intake::take_next() {
   const bool is_from_backlog = !pending.has_prompt();
   RequestPointer request = pending.take_next();
   if (!is_from_backlog) return request;
-  // The rest of a settlement is as much work as its entry allows.
-  backlog_bytes_ += is_continued(*request) ? commit_bytes_max : request->pending_bytes;
+  backlog_bytes_ += request->pending_bytes;
   backlog_until_ = context_.now + neighbour_time;
   return request;
 }

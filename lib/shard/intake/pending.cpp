@@ -31,10 +31,23 @@ bool Pending::must_follow(const Request& request, QueueId queue, const Backlog& 
   return request.kind == Kind::command && (request.queue == queue || request.queue == QueueId());
 }
 
-void Pending::hurry_backlogs_before(const Request& request, QueueId except) {
+/// The longest backlog that the request must follow and may join, or the default key.
+Pending::Key Pending::backlog_to_join(const Request& request) const {
+  if (request.kind != Kind::settle && request.kind != Kind::receive) return {};
+  Key longest;
+  std::size_t length = 0;
+  for (const auto& [key, backlog] : backlogs_) {
+    if (backlog.line.size() <= length || !must_follow(request, key.first, backlog)) continue;
+    longest = key;
+    length = backlog.line.size();
+  }
+  return longest;
+}
+
+void Pending::hurry_backlogs_before(const Request& request, Key except) {
   for (auto at = backlogs_.begin(); at != backlogs_.end();) {
-    const auto& [queue, backlog] = *at;
-    if (queue == except || !must_follow(request, queue, backlog)) {
+    const auto& [key, backlog] = *at;
+    if (key == except || !must_follow(request, key.first, backlog)) {
       ++at;
       continue;
     }
@@ -45,28 +58,41 @@ void Pending::hurry_backlogs_before(const Request& request, QueueId except) {
 
 void Pending::push(RequestPointer request, std::size_t bytes) {
   PEERQ_ASSERT(request->kind != Kind::send || !has_backlog(request->queue));  // S61
-  hurry_backlogs_before(*request, QueueId());
-  prompt_.push_back(add(std::move(request), bytes));
+  const Key key = backlog_to_join(*request);
+  hurry_backlogs_before(*request, key);
+  if (key != Key()) return add_to_backlog(key, std::move(request), bytes);
+  prompt_.push_back(add(key, std::move(request), bytes));
 }
 
 void Pending::push_backlog(RequestPointer request, std::size_t bytes) {
+  const Key key{request->queue, Content::sends};
   // Only a session's own numbers order two backlogs, so most sends need not visit the others.
-  if (request->origin.session != SessionId() && !request->in_order)
-    hurry_backlogs_before(*request, request->queue);
-  Backlog& backlog = backlogs_[request->queue];
+  if (request->origin.session != SessionId() && !request->in_order) hurry_backlogs_before(*request, key);
+  add_to_backlog(key, std::move(request), bytes);
+}
+
+void Pending::push_continued(RequestPointer request, std::size_t bytes) {
+  const Key key{request->queue, Content::settlements};
+  add_to_backlog(key, std::move(request), bytes);
+}
+
+void Pending::add_to_backlog(Key key, RequestPointer request, std::size_t bytes) {
+  PEERQ_ASSERT(key != Key());
+  Backlog& backlog = backlogs_[key];
   const Request& added = *request;
-  backlog.line.push_back(add(std::move(request), bytes));
+  backlog.line.push_back(add(key, std::move(request), bytes));
   if (!added.holds_caller) backlog.callers.add(added.caller, backlog.line);
   backlog.sessions.add(added.origin.session.value, backlog.line);
 }
 
-std::uint64_t Pending::add(RequestPointer request, std::size_t bytes) {
+std::uint64_t Pending::add(Key key, RequestPointer request, std::size_t bytes) {
   const std::uint64_t position = passed_ + slots_.size();
   request->move_to(Stage::pending);
   request->pending_bytes = bytes;
   request->pending_position = position;
   bytes_ += bytes;
   slots_.push_back(std::move(request));
+  keys_.push_back(key);
   return position;
 }
 
@@ -96,10 +122,14 @@ void Pending::remove(const Request& request) {
 
 RequestPointer Pending::take(std::uint64_t position) {
   auto out = std::move(slots_[position - passed_]);
+  const Key key = keys_[position - passed_];
   bytes_ -= out->pending_bytes;
-  for (; !slots_.empty() && slots_.front() == nullptr; ++passed_) slots_.pop_front();
+  for (; !slots_.empty() && slots_.front() == nullptr; ++passed_) {
+    slots_.pop_front();
+    keys_.pop_front();
+  }
   skip_removed(prompt_);
-  if (const auto backlog = backlogs_.find(out->queue); backlog != backlogs_.end()) {
+  if (const auto backlog = backlogs_.find(key); backlog != backlogs_.end()) {
     skip_removed(backlog->second.line);
     if (backlog->second.line.empty()) backlogs_.erase(backlog);
   }
@@ -114,6 +144,7 @@ void Pending::skip_removed(Line& line) const {
 void Pending::clear() {
   passed_ += slots_.size();
   slots_.clear();
+  keys_.clear();
   prompt_.clear();
   backlogs_.clear();
   bytes_.set(0);

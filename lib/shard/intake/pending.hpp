@@ -2,14 +2,16 @@
 // The requests that wait to become part of an entry, and the order in which they do.
 //
 // Most are *prompt*, and keep their order of arrival. The rest of a queue's load waits in that queue's
-// *backlog*. Prompt requests go first, and the backlogs take turns. A request that must not overtake a
-// backlog makes all of it prompt.
+// *backlog*, and the unfinished settlements of a queue form another. Prompt requests go first, and the
+// backlogs take turns. A settlement or receive that must not overtake a backlog joins it. Any other such
+// request makes the backlog prompt, because later sends must not pass it.
 
 #include <cstddef>
 #include <cstdint>
 #include <deque>
 #include <map>
 #include <unordered_map>
+#include <utility>
 
 #include "call/gauge.hpp"
 #include "call/request.hpp"
@@ -20,10 +22,12 @@ namespace peerq::node {
 /// **Thread** the strand.
 class Pending {
  public:
-  /// Adds a prompt request. `bytes` is its approximate size in an entry.
+  /// Adds a request that need not wait for its queue. `bytes` is its approximate size in an entry.
   void push(RequestPointer request, std::size_t bytes);
-  /// Adds a request to the backlog of its queue.
+  /// Adds a send to the backlog of its queue.
   void push_backlog(RequestPointer request, std::size_t bytes);
+  /// Adds the rest of a settlement. It has had its turn, so it need not follow anything.
+  void push_continued(RequestPointer request, std::size_t bytes);
 
   /// The request that is proposed next, or null.
   const Request* next(bool with_backlogs) const;
@@ -35,7 +39,7 @@ class Pending {
   bool empty() const noexcept { return slots_.empty(); }
   bool has_prompt() const noexcept { return !prompt_.empty(); }
   bool has_backlogs() const noexcept { return !backlogs_.empty(); }
-  bool has_backlog(QueueId queue) const { return backlogs_.contains(queue); }
+  bool has_backlog(QueueId queue) const { return backlogs_.contains({queue, Content::sends}); }
   const Gauge& bytes() const noexcept { return bytes_; }
   /// The number of slots, including empty ones.
   std::size_t size() const noexcept { return slots_.size(); }
@@ -63,24 +67,30 @@ class Pending {
     Sources callers;
     Sources sessions;
   };
-  using Backlogs = std::map<QueueId, Backlog>;
+  enum class Content : std::uint8_t { sends, settlements };
+  using Key = std::pair<QueueId, Content>;
+  using Backlogs = std::map<Key, Backlog>;
 
   static bool must_follow(const Request& request, QueueId queue, const Backlog& backlog);
-  void hurry_backlogs_before(const Request& request, QueueId except);
-  std::uint64_t add(RequestPointer request, std::size_t bytes);
+  Key backlog_to_join(const Request& request) const;
+  void hurry_backlogs_before(const Request& request, Key except);
+  void add_to_backlog(Key key, RequestPointer request, std::size_t bytes);
+  std::uint64_t add(Key key, RequestPointer request, std::size_t bytes);
   RequestPointer take(std::uint64_t position);
   void skip_removed(Line& line) const;
   Backlogs::const_iterator next_backlog() const;
 
   /// The first one is occupied.
   std::deque<RequestPointer> slots_;
+  /// For each slot, the backlog to which its request was added, or the default key.
+  std::deque<Key> keys_;
   /// How many slots were removed at the front.
   std::uint64_t passed_ = 0;
   Line prompt_;
   /// None is empty.
   Backlogs backlogs_;
-  /// The queue whose backlog had the last turn.
-  QueueId last_turn_;
+  /// The backlog that had the last turn.
+  Key last_turn_;
   Gauge bytes_;
 };
 

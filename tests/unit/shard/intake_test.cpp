@@ -152,6 +152,33 @@ TEST_CASE("a delete is durable only after its caller's earlier sends to a floode
   CHECK((stored_before == 100) == is_same_caller);
 }
 
+TEST_CASE("a long nack and a flood of another queue both advance with every commit") {
+  constexpr std::size_t groups = 40;
+  constexpr std::uint32_t depth = limits::followers_per_paced_entry / 2 + 1;
+  FloodedNode test;
+  const Queue deep = test.node.create_queue("deep", {.type = QueueType::fifo}).value();
+  std::vector<Delivery> heads;
+  for (std::size_t group = 0; group < groups; ++group) {
+    REQUIRE(deep.send_all(std::vector<Message>(depth, {"x", {.group_id = std::to_string(group)}})));
+    heads.push_back(deep.receive({.max_messages = depth}).value().at(0));
+  }
+  test.flood(100);
+  test.finish_flood();
+  test.simulation.run_for(2s);
+  test.bytes_by_commit.clear();
+  std::size_t stored_before = 0;
+  const auto returned = [&](const Result<std::vector<Result<Returned>>>& results) {
+    CHECK(all_succeeded(results));
+    stored_before = test.stored.size();
+  };
+  deep.nack_async(heads, {.delay = 0ms}, returned, RunOn::any_thread);
+  test.flood_as_another_caller(24);
+  test.simulation.run_for(5s);
+  CHECK(stored_before == test.started);
+  CHECK(test.bytes_by_commit.size() <= 8);  // at least 128 KiB each, while the nack takes 20 commits
+  CHECK(deep.statistics().value().in_flight == 0);
+}
+
 TEST_CASE("sends that time out in a backlog are not stored, and later ones are") {
   FloodedNode test(limits::memory_budget_default / 4);
   test.flood(400, 50ms);

@@ -80,7 +80,8 @@ TEST_CASE("prompt requests pass the backlogs, which take turns") {
         PendingOrder{prompt, sends[0], sends[3], sends[5], sends[1], sends[4], sends[2]});
 }
 
-/// Whether the request passes a send to queue 1 by caller 10 in session 20. It must pass another backlog.
+/// Whether the request passes a send to queue 1 by caller 10 in session 20. It need not follow another
+/// backlog.
 bool passes_backlog(const RequestPointer& request, bool is_sender_blocked = false) {
   Pending pending;
   const auto send = request_for<SendRequest>(1, 10, 20);
@@ -90,7 +91,8 @@ bool passes_backlog(const RequestPointer& request, bool is_sender_blocked = fals
   pending.push_backlog(unrelated, 1);
   pending.push(request, 1);
   const PendingOrder order = take_all_pending(pending);
-  CHECK(order.at(2) == unrelated);
+  const bool joins = request->kind == Kind::settle && order.at(0) != request;
+  CHECK(order.at(joins ? 1 : 2) == unrelated);
   return order.at(0) == request;
 }
 
@@ -150,7 +152,53 @@ TEST_CASE("a delete follows a backlog however many callers that has") {
   for (std::uint64_t caller = 1; caller <= 2'000; ++caller)
     pending.push_backlog(request_for<SendRequest>(1, caller), 1);
   pending.push(request_for<SettleRequest>(2, 2'000), 1);
-  CHECK(pending.next(false)->kind == Kind::send);
+  CHECK(take_all_pending(pending).back()->kind == Kind::settle);
+}
+
+TEST_CASE("a flooder's deletes and receives wait in its backlog, and others still pass it") {
+  Pending pending;
+  const PendingOrder flooder{request_for<SendRequest>(1, 10, 20), request_for<SettleRequest>(2, 10, 20),
+                             request_for<ReceiveRequest>(2, 10, 20), request_for<SettleRequest>(2, 10, 20)};
+  pending.push_backlog(flooder[0], 1);
+  for (std::size_t i = 1; i < flooder.size(); ++i) pending.push(flooder[i], 1);
+  const auto other = request_for<SendRequest>(2, 11, 21);
+  pending.push(other, 1);
+  pending.remove(*flooder[3]);
+  CHECK(take_all_pending(pending) == PendingOrder{other, flooder[0], flooder[1], flooder[2]});
+  CHECK_FALSE(pending.has_backlogs());
+}
+
+TEST_CASE("a delete follows all backlogs with its caller's sends, and joins the longest") {
+  Pending pending;
+  PendingOrder sends;
+  for (const std::uint64_t queue : {1U, 1U, 2U}) {
+    sends.push_back(request_for<SendRequest>(queue, 10));
+    pending.push_backlog(sends.back(), 1);
+  }
+  const auto erase = request_for<SettleRequest>(3, 10);
+  const auto other = request_for<SendRequest>(3, 11);
+  pending.push(erase, 1);
+  pending.push(other, 1);
+  CHECK(take_all_pending(pending) == PendingOrder{sends[2], other, sends[0], sends[1], erase});
+}
+
+TEST_CASE("the rest of a settlement takes turns with the sends of its queue, and a purge follows both") {
+  Pending pending;
+  PendingOrder sends;
+  for (int i = 0; i < 3; ++i) {
+    sends.push_back(request_for<SendRequest>(1, 10, 20));
+    pending.push_backlog(sends.back(), 1);
+  }
+  const auto rest = request_for<SettleRequest>(1, 10, 20);
+  pending.push_continued(rest, 1);
+  SECTION("in turns") {
+    CHECK(take_all_pending(pending) == PendingOrder{sends[0], rest, sends[1], sends[2]});
+  }
+  SECTION("before a purge") {
+    const auto purge = make_command(engine::Purge{QueueId(1)});
+    pending.push(purge, 1);
+    CHECK(take_all_pending(pending) == PendingOrder{sends[0], sends[1], sends[2], rest, purge});
+  }
 }
 
 TEST_CASE("a backlog keeps its order when requests are removed, and ends with the last one") {
