@@ -55,12 +55,16 @@ if(sources)
     PEERQ_CXX_COMPILER="${CMAKE_CXX_COMPILER}"
     PEERQ_SEND_ONE="$<TARGET_FILE:peerq_bench_send_one>"
     PEERQ_IDLE_NODE="$<TARGET_FILE:peerq_bench_idle_node>")
+  set_property(SOURCE everyday/python_cases.cpp PROPERTY COMPILE_DEFINITIONS
+    PEERQ_SOURCE_DIR="${PROJECT_SOURCE_DIR}"
+    PEERQ_BINARY_DIR="${PROJECT_BINARY_DIR}"
+    PEERQ_C_LIBRARY="$<TARGET_FILE:peerq_c>")
   add_dependencies(peerq_bench peerq_bench_send_one peerq_bench_idle_node peerq_bench_meter)
   if(PEERQ_BUILD_TOOLS) # the servers of the everyday suite
     add_dependencies(peerq_bench peerq_peerq)
   endif()
   target_link_libraries(peerq_bench PRIVATE
-    peerq::testkit peerq::peerq peerq::http fmt::fmt LMDB::LMDB SQLite::SQLite3 XxHash::headers
+    peerq::testkit peerq::peerq peerq::c peerq::http fmt::fmt LMDB::LMDB SQLite::SQLite3 XxHash::headers
     CapnProto::capnp OpenSSL::SSL)
 endif()
 

@@ -358,11 +358,12 @@ test_bench() {
 
   # Only the peers and everyday suites get servers, and they run only when they are named.
   echo 'unpack_servers() { echo unpacked; }' >>tools/dev/packages.sh
+  echo 'install_python_queues() { echo installed; }' >>tools/dev/packages.sh
   program $bin/peerq_bench 'echo "measured $1|$2|$3"'
   expect 7 '^measured' $bench
-  expect 0 'unpacked|peers|everyday' $bench
-  expect 2 '^(unpacked|measured everyday\|--quick\|)$' $bench everyday --quick
-  expect 2 '^(unpacked|measured peers\|--only\|a b)$' $bench peers --only 'a b'
+  expect 0 'unpacked|installed|peers|everyday' $bench
+  expect 3 '^(unpacked|installed|measured everyday\|--quick\|)$' $bench everyday --quick
+  expect 2 '^(unpacked|installed|measured peers\|--only\|a b)$' $bench peers --only 'a b'
   expect 1 '^status 2$' status_of $bench peers --only
 }
 

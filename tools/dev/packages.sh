@@ -268,3 +268,21 @@ unpack_prometheus() {
     mv "$partial" "$builds/prometheus"
   ) 9>"$builds/apt.lock" || exit 1
 }
+
+# Installs huey and persist-queue for the everyday benchmarks. Debian has no huey, so its files come from
+# conda-forge, into $builds/huey. Without either, only their cases fail, and say what is missing.
+install_python_queues() {
+  [ -z "${PEERQ_BENCH_PYTHON:-}" ] && [ -n "$(distribution)" ] || return 0
+  need python_queues
+  command -v micromamba >/dev/null || return 0
+  mkdir -p "$builds"
+  (
+    flock 9
+    prefix=$(cd "$builds" && pwd)/huey
+    [ ! -d "$prefix/huey" ] || exit 0
+    echo "run: unpacking huey into $prefix" >&2
+    rm -rf "$prefix"
+    micromamba create -y -p "$prefix" --no-deps --override-channels -c conda-forge huey \
+      >"$prefix.log" 2>&1 </dev/null || echo "run: micromamba failed; its output is in $prefix.log" >&2
+  ) 9>"$builds/apt.lock"
+}
