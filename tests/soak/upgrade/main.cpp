@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include <filesystem>
+#include <fstream>
 #include <stdexcept>
 #include <vector>
 
@@ -46,6 +47,33 @@ void run_tours(const std::string& directory, const Version& released, const Vers
       ++tours;
     }
   }
+}
+
+/// Throws unless `tool --dir` is refused with data_dir_locked.
+void expect_locked(const Stage& stage, const Version& version) {
+  Child command(stage.directory(), "locked_" + version.name,
+                {version.tool, "--dir", "data", "queue", "list"});
+  wait_until("the command ends", [&] { return command.ended().has_value(); });
+  std::string output;
+  std::getline(std::ifstream(command.log()), output, '\0');
+  if (command.ended()->status != 1 || output.find("data_dir_locked") == std::string::npos)
+    throw std::runtime_error(version.name + " was not locked out: " + output);
+}
+
+/// A release does not share its directory. Each version must keep the other out, and a client of the
+/// directory must go on once the release has left.
+void run_lock_trial(const std::string& directory, const Version& released, const Version& current) {
+  const Stage stage(fmt::format("{}/lock_{}", directory, released.name));
+  Child serving(stage.directory(), "server",
+                stage.serve_command(released, "data", "tcp://127.0.0.1:" + test::free_port()));
+  stage.add_admin("data");
+  expect_locked(stage, current);
+  serving.stop();
+  auto client = Client::open({.data_dir = stage.directory() + "/data"}).value();
+  if (client.list_users().value().size() != 1) throw std::runtime_error("the release's user is missing");
+  // The first release cannot read the upgraded directory, and says so before it tries the lock.
+  if (!released.is_first_release) expect_locked(stage, released);
+  client.close().value();
 }
 
 /// The programs that tests/compatibility/build_release.sh has built in `directory`/`commit`.
@@ -97,7 +125,9 @@ int run(int count, char** arguments) {
   std::uint64_t violations = 0;
   try {
     for (const Version& released : releases) {
-      if (cycles != 0) run_tours(scratch.path(), released, current, tours);
+      if (cycles == 0) break;
+      run_tours(scratch.path(), released, current, tours);
+      run_lock_trial(scratch.path(), released, current);
     }
     for (; done < cycles && violations == 0; ++done) {
       for (const Version& released : releases) {

@@ -1,5 +1,5 @@
 #pragma once
-// Upgrades a cluster of three processes peer by peer, as docs/cluster.md describes it, while a client of
+// Upgrades a cluster of three processes peer by peer, as docs/upgrading.md describes it, while a client of
 // each version keeps it busy.
 
 #include <atomic>
