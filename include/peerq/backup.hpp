@@ -1,5 +1,5 @@
 #pragma once
-// Backing up, restoring and inspecting data directories. See also `Node::backup` and docs/operations.md.
+// Backing up, restoring and inspecting data directories. See also `Node::backup` and docs/backup.md.
 #include "peerq/base/header_begin.ipp"
 
 #include <cstddef>
@@ -32,6 +32,7 @@ struct BackupOptions {
   std::uint64_t bytes_per_second = 0;
   /// Reads the copy back and verifies every checksum before the backup counts as complete.
   bool check = true;
+  /// Receives the progress; may be empty.
   ProgressCallback progress = {};
   /// Ends the task with `cancelled` and removes the partial copy.
   std::stop_token stop = {};
@@ -40,6 +41,7 @@ struct BackupOptions {
 struct RestoreOptions {
   /// Limit on the bytes written per second; 0 means no limit.
   std::uint64_t bytes_per_second = 0;
+  /// Receives the progress; may be empty.
   ProgressCallback progress = {};
   /// Ends the task with `cancelled` and removes the partial copy.
   std::stop_token stop = {};
@@ -82,6 +84,7 @@ struct InspectOptions {
   bool check = false;
   /// How many corrupt places to describe. All of them are counted.
   std::size_t max_damages = 100;
+  /// Receives the progress; may be empty.
   ProgressCallback progress = {};
   /// Ends the task with `cancelled`.
   std::stop_token stop = {};

@@ -26,7 +26,7 @@ class QueueService;
 /// peer.
 struct ClusterOptions {
   /// The address at which other peers and clients reach this peer, such as `tls://a.example:7400`,
-  /// `tcp://10.0.0.1:7400` or `shm:///run/app/a`. It cannot be changed later.
+  /// `tcp://10.0.0.1:7400` or `shm:///run/app/a`. It has up to 255 B, and cannot be changed later.
   std::string address = {};
   /// The address to listen on; defaults to `address`. Needed if `address` has a host name or is translated.
   std::string listen = {};

@@ -97,7 +97,8 @@ class PEERQ_API Consumer {
 
   /// Stops receiving and releases the messages that have not reached a handler. Running handlers get `grace`
   /// to finish; then their tokens are stopped. Returns when they have ended and their messages are settled,
-  /// so a handler that ignores its token delays it; a warning is logged then. It may be called repeatedly.
+  /// so a handler that ignores its token delays it; a warning is logged after 1 s. It may be called
+  /// repeatedly.
   ///
   /// Where waiting could deadlock, it returns and the handlers finish in the background: in this consumer's
   /// own handler, `on_error` or stop callback, in a callback of the node, or on the executor of its

@@ -30,9 +30,10 @@ struct Access;
 struct ReceiveOptions {
   /// Most messages to return: 1 to 1,000.
   std::uint32_t max_messages = 1;
-  /// Most bytes to return: 1 B to 64 MiB. The first message is returned even if it is larger.
+  /// Most bytes to return: 1 B to 64 MiB, and 4 MiB by default. The first message is returned even if it is
+  /// larger.
   std::uint64_t max_bytes = limits::receive_bytes_default;
-  /// How long to wait for the first message (long polling); 0 does not wait.
+  /// How long to wait for the first message (long polling), with no upper limit; 0 does not wait.
   Milliseconds wait{0};
   /// Length of the leases: 1 ms to 12 h. Defaults to the queue's. Not for `receive_and_delete`.
   std::optional<Milliseconds> visibility_timeout = {};

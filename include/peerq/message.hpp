@@ -24,16 +24,17 @@ using Attributes = std::map<std::string, std::string, std::less<>>;
 struct SendOptions {
   /// Time until the message becomes ready: 0 to 10 years, in milliseconds. Defaults to the queue's delay.
   std::optional<Milliseconds> delay = {};
-  /// When the message becomes ready, instead of `delay`. A past time means now (S16).
+  /// When the message becomes ready, instead of `delay`: up to 10 years ahead. A past time means now (S16).
   std::optional<std::chrono::system_clock::time_point> deliver_at = {};
   /// Time from becoming ready to expiry: 1 ms to 10 years. Defaults to the queue's time-to-live.
   std::optional<Milliseconds> time_to_live = {};
+  /// Keys and values that travel with the message, and count towards its size.
   Attributes attributes = {};
   /// Name of a queue for replies; passed on unchanged.
   std::string reply_to = {};
   /// Up to 128 bytes; passed on unchanged.
   std::string correlation_id = {};
-  /// 0 to 9; 9 is delivered first (S26).
+  /// 0 to 9, and 4 by default; 9 is delivered first (S26).
   std::uint8_t priority = limits::priority_default;
   /// Up to 128 arbitrary bytes, or empty for no group. A FIFO queue requires one (S62) and keeps order within
   /// each group (S42). In a standard queue, groups share the deliveries fairly (S29).

@@ -39,10 +39,11 @@ struct QueueDescription {
 };
 
 struct ListQueuesOptions {
+  /// Lists only names that begin with this.
   std::string prefix = {};
   /// Lists only names after this one; use it to get the next page.
   std::string after = {};
-  /// 1 to 1,000.
+  /// The size of the page: 1 to 1,000 (the default).
   std::size_t max_queues = limits::page_max;
 };
 

@@ -52,7 +52,9 @@ class Named {
 };
 
 /// Some options of a queue, with the names, order and meanings of `QueueOptions`. An option that is left out
-/// keeps its value in an existing queue, and has its default in a new one.
+/// keeps its value in an existing queue, and has its default in a new one. A field counts as named even if
+/// its value is the default, so `{.max_messages = std::nullopt, .windows = {}}` removes the limit and the
+/// windows. `weights` needs double braces.
 ///
 ///   node.declare_queue("jobs", {.max_receives = 5, .retry = {.base = 1s}});
 struct QueueDeclaration {

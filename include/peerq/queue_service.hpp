@@ -208,6 +208,8 @@ class PEERQ_API QueueService {
   /// a peer has an older version; in_use: the shard has changed meanwhile.
   Result<ShardRecoverySummary> recover_shard(std::uint32_t shard, const ShardRecoveryOptions& options = {});
 
+  // Closing.
+
   /// Stops consumers (their handlers get three quarters of `deadline`), releases their unfinished messages,
   /// writes all pending data and closes the directory (S56).
   /// **Errors** timeout: the node is closed anyway and the next open replays the log; the directory is

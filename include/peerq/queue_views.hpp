@@ -50,8 +50,9 @@ struct MessageSummary {
 struct PeekOptions {
   /// Where to continue: `ListPage::next` of the previous page.
   std::uint64_t after = 0;
-  /// 1 to 1,000.
+  /// The size of the page: 1 to 1,000, and 100 by default.
   std::size_t max_messages = limits::page_default;
+  /// Includes the body and attributes of each message.
   bool with_body = true;
   /// In a cluster, lets the local or connected peer answer, even if no leader is reachable. The result may be
   /// out of date; `ListPage::applied` says which log entry it reflects.
@@ -65,10 +66,11 @@ struct ListOptions {
   std::optional<MessageStatus> status = {};
   /// Where to continue: `ListPage::next` of the previous page.
   std::uint64_t after = 0;
-  /// 1 to 1,000.
+  /// The size of the page: 1 to 1,000, and 100 by default.
   std::size_t max_messages = limits::page_default;
+  /// Includes the body and attributes of each message.
   bool with_body = true;
-  /// As `PeekOptions::stale_ok`.
+  /// Lets any peer answer, as `PeekOptions::stale_ok` does.
   bool stale_ok = false;
 };
 
@@ -158,7 +160,7 @@ struct ListGroupsOptions {
   std::optional<GroupState> state = {};
   /// Where to continue: `GroupPage::next` of the previous page.
   std::string after = {};
-  /// 1 to 1,000.
+  /// The size of the page: 1 to 1,000, and 100 by default.
   std::size_t max_groups = limits::page_default;
 };
 

@@ -1,5 +1,5 @@
 #pragma once
-// Saving what is intact in a corrupt data directory. See docs/operations.md.
+// Saving what is intact in a corrupt data directory. See docs/recovery.md.
 #include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
@@ -13,6 +13,7 @@
 namespace peerq {
 
 struct SalvageOptions {
+  /// Receives the progress; may be empty.
   ProgressCallback progress = {};
   /// Ends the task with `cancelled` and removes the partial copy.
   std::stop_token stop = {};

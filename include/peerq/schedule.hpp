@@ -14,13 +14,17 @@ namespace peerq {
 
 /// What a schedule sends, and when.
 struct ScheduleOptions {
-  /// An interval such as `every 90s` (s, m, h or d, counted from when the schedule is set), a five-field cron
-  /// expression such as `0 3 * * MON-FRI`, or `@hourly`, `@daily`, `@weekly`, `@monthly` or `@yearly`.
+  /// When to send, in up to 256 B. `Queue::schedules` may return an equivalent spelling.
+  /// - An interval such as `every 90s`, `every 5 minutes` or `every 1h30m`: whole seconds from 1 s to 10
+  ///   years, counted from when the schedule is set.
+  /// - Five cron fields, such as `0 3 * * MON-FRI`. They may use `0/15`, `?` and English names.
+  /// - `@hourly`, `@daily` (`@midnight`), `@weekly`, `@monthly` or `@yearly` (`@annually`).
   std::string specification = {};
   /// IANA time zone of a cron expression, such as "Europe/Berlin".
   std::string zone = "UTC";
   /// Which runs to send after missing some in an outage.
   MissedRuns missed = MissedRuns::one;
+  /// The body of each message.
   std::string body = {};
   /// Options of each message; `delay`, `deliver_at` and `deduplication_id` are not allowed.
   SendOptions message = {};

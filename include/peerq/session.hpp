@@ -23,7 +23,7 @@ struct Access;
 }  // namespace detail
 
 struct SessionOptions {
-  /// The session expires this long after its last request: 10 s to 24 h.
+  /// The session expires this long after its last request: 10 s to 24 h, and 10 min by default.
   Milliseconds idle = limits::session_idle_default;
 };
 

@@ -19,8 +19,11 @@ enum class QueueType : std::uint8_t { standard, fifo };
 /// When a change reaches stable storage: before it is acknowledged (`sync`), within `sync_interval`
 /// (`interval`), or never (`memory`). See S82.
 enum class Durability : std::uint8_t { sync, interval, memory };
+/// What a send to a full queue does; see `QueueOptions::overflow`.
 enum class Overflow : std::uint8_t { reject, drop_oldest, block };
+/// What a FIFO group does at the attempt limit; see `QueueOptions::poison`.
 enum class Poison : std::uint8_t { block, park_group };
+/// How priorities share deliveries; see `QueueOptions::priority_mode`.
 enum class PriorityMode : std::uint8_t { strict, weighted };
 /// Whether a deduplication id is compared within the whole queue or within the message's group.
 enum class DeduplicationScope : std::uint8_t { queue, group };
@@ -37,7 +40,7 @@ enum class QueuePlacement : std::uint8_t {
 struct RetryPolicy {
   /// The first delay: 0 (ready at once) to 12 h.
   Milliseconds base{0};
-  /// The longest delay, up to 30 days.
+  /// The longest delay: up to 30 days, and 15 min by default.
   Milliseconds cap{limits::retry_cap_default};
   /// Growth per attempt in thousandths, 1,000 to 10,000; 2,000 doubles the delay.
   std::uint32_t factor_thousandths = 2000;
@@ -49,7 +52,7 @@ struct RetryPolicy {
 
 /// A token bucket (S30). Each delivery costs one token.
 struct RateLimit {
-  /// Tokens added per second, times 1,000; 0 means no limit.
+  /// Tokens added per second, times 1,000: up to 10^10, or 0 for no limit.
   std::uint64_t per_second_thousandths = 0;
   /// Size of the bucket, up to 10^7. 0 means one second's worth of whole tokens, and at least 1.
   std::uint32_t burst = 0;
@@ -60,11 +63,13 @@ struct RateLimit {
 /// A period in which a queue delivers: on each of `days`, from `from` to `to`, in minutes after local
 /// midnight. If `to` is not after `from`, the window ends on the next day.
 struct DeliveryWindow {
-  /// IANA time zone, such as "Europe/Berlin".
+  /// IANA time zone in any letter case, such as "Europe/Berlin"; up to 64 B.
   std::string zone = "UTC";
+  /// When the window opens: 00:00 to 23:59.
   std::chrono::minutes from{0};
+  /// When the window closes: 00:00 to 24:00.
   std::chrono::minutes to{0};
-  /// The days on which the window opens: bit 0 is Monday, bit 6 is Sunday.
+  /// The days on which the window opens, at least one: bit 0 is Monday, bit 6 is Sunday.
   std::uint8_t days = 0x7f;
 
   friend bool operator==(const DeliveryWindow&, const DeliveryWindow&) = default;
@@ -77,16 +82,18 @@ enum class GroupState : std::uint8_t { parked = 0, paused = 1 };
 /// Which runs a schedule sends after missing some in an outage: one for all of them, none or all (S79).
 enum class MissedRuns : std::uint8_t { one = 0, none = 1, all = 2 };
 
-/// The options of a queue. Every field has a default; docs/reference.md lists all defaults and limits.
+/// The options of a queue. S9 says when a change of each takes effect.
 struct QueueOptions {
   /// `fifo` keeps order within each group. Fixed at creation.
   QueueType type = QueueType::standard;
-  /// Fixed at creation.
+  /// When a change reaches the disk. Fixed at creation.
   Durability durability = Durability::sync;
-  /// For `interval` queues: the longest span of changes that a crash can lose, 1 ms to 10 s.
+  /// For `interval` queues: the longest span of changes that a crash can lose, 1 ms to 10 s; 100 ms by
+  /// default.
   Milliseconds sync_interval{limits::sync_interval_default};
   /// For `interval` and `memory` queues in a cluster: the id of the only peer that stores the queue (S82). 0
-  /// means the peer that is asked to create it. Fixed at creation; it has no effect on a single node.
+  /// means the peer that is asked to create it. Fixed at creation; it has no effect on a single node, and
+  /// must be 0 for a `sync` queue.
   std::uint64_t home = 0;
   /// Number of partitions, 1 to 64. Only `spread_queue` changes it. A spread queue distributes them over
   /// several shards; in any other queue they add no speed. With more than one, order is guaranteed only
@@ -95,19 +102,19 @@ struct QueueOptions {
   /// batch.
   std::uint32_t partitions = 1;
 
-  /// Largest message in bytes, including attributes: 1 B to 16 MiB.
+  /// Largest message in bytes, including attributes: 1 B to 16 MiB, and 256 KiB by default.
   std::uint64_t max_message_size = limits::max_message_size_default;
-  /// Limit on the number of messages, counting every state. Unlimited by default.
+  /// Limit on the number of messages, counting every state: 0 to 2^40. Unlimited by default.
   std::optional<std::uint64_t> max_messages = {};
-  /// Limit on the total bytes of messages, at least `max_message_size`. Unlimited by default.
+  /// Limit on the total bytes of messages: `max_message_size` to 2^50. Unlimited by default.
   std::optional<std::uint64_t> max_bytes = {};
   /// What a send to a full queue does (S15): `reject` fails with `queue_full`, `drop_oldest` drops the oldest
   /// ready messages of the lowest priority, and `block` waits in order until there is space or it times out.
   Overflow overflow = Overflow::reject;
 
-  /// How long a received message is hidden from other receivers: 1 ms to 12 h.
+  /// How long a received message is hidden from other receivers: 1 ms to 12 h, and 30 s by default.
   Milliseconds visibility_timeout{limits::visibility_timeout_default};
-  /// Longest lease including all extensions: `visibility_timeout` to 7 days.
+  /// Longest lease including all extensions: `visibility_timeout` to 7 days, and 12 h by default.
   Milliseconds max_lease_time{limits::max_lease_time_default};
   /// Default delay of a send: 0 to 10 years.
   Milliseconds delay{0};
@@ -116,19 +123,20 @@ struct QueueOptions {
   /// How long a message is kept: 1 s to 10 years. Unlimited by default.
   std::optional<Milliseconds> retention = {};
 
-  /// Number of attempts after which a message is dead-lettered, or parked if there is no dead-letter queue. 0
-  /// means no limit.
+  /// Number of attempts after which a message is dead-lettered, or parked if there is no dead-letter queue:
+  /// up to 1,000,000, or 0 for no limit.
   std::uint32_t max_receives = 0;
   /// Name of the dead-letter queue, or empty for none. It is created with defaults if missing.
   std::string dead_letter_queue = {};
   /// Whether expired messages are dead-lettered too.
   bool dead_letter_expired = true;
+  /// How long a message waits after a nack.
   RetryPolicy retry = {};
 
-  /// Limit on the messages in flight at once; 0 means no limit.
+  /// Limit on the messages in flight at once: up to 2^31 - 1, or 0 for no limit.
   std::uint32_t max_in_flight = 0;
 
-  /// Limit on the messages of one group in flight at once; 0 means no limit.
+  /// Limit on the messages of one group in flight at once: up to 2^31 - 1, or 0 for no limit.
   std::uint32_t max_in_flight_per_group = 0;
   /// What a FIFO group does when its first message has used up its attempts (S45): `block` dead-letters or
   /// parks that message and continues, and `park_group` waits for an operator. It has no effect in a standard
@@ -136,19 +144,20 @@ struct QueueOptions {
   Poison poison = Poison::block;
   /// `strict` delivers higher priorities first; `weighted` shares deliveries by `weights` (S26).
   PriorityMode priority_mode = PriorityMode::strict;
-  /// For `weighted` mode only: the shares of priorities 0 to 9, each 1 to 1,000.
+  /// For `weighted` mode only: the shares of priorities 0 to 9, each 1 to 1,000. The default is 1 to 10.
   std::array<std::uint16_t, limits::priority_count> weights = limits::weights_default;
   /// For `strict` mode only: a message gains one priority level for each such interval that it waits. 1 s to
   /// 30 days, or 0 for off. In `weighted` mode no level can starve.
   Milliseconds priority_aging{0};
-  /// Delivery rate limits of the whole queue and of each group.
+  /// Limit on the rate of deliveries from the whole queue.
   RateLimit rate = {};
+  /// Limit on the rate of deliveries from each group.
   RateLimit group_rate = {};
 
-  /// How long a deduplication id is remembered after the first accepted send (S17). Up to 7 days; 0 turns
-  /// deduplication off.
+  /// How long a deduplication id is remembered after the first accepted send (S17). Up to 7 days, and 5
+  /// min by default; 0 turns deduplication off.
   Milliseconds deduplication_window{limits::deduplication_window_default};
-  /// Only `spread_queue` changes it.
+  /// Where deduplication ids are compared. Only `spread_queue` changes it.
   DeduplicationScope deduplication_scope = DeduplicationScope::queue;
   /// Gives a send without a deduplication id the BLAKE2b-256 hash of its body as its id.
   bool content_based_deduplication = false;
@@ -158,10 +167,12 @@ struct QueueOptions {
   /// Your own labels: up to 50, with keys up to 128 B and values up to 256 B.
   std::map<std::string, std::string> tags = {};
 
-  /// Used only when the queue is created. An existing queue reports `spread`, or else `unset`.
+  /// Which shards store the queue; `spread` needs the durability `sync`. Used only when the queue is created.
+  /// An existing queue reports `spread`, or else `unset`.
   QueuePlacement placement = QueuePlacement::unset;
-  /// The name of an existing queue with the same number of partitions. This queue is created on its shards,
-  /// so that one transaction can use both. Used only when the queue is created, and not reported afterwards.
+  /// The name of an existing `sync` queue on whose shards this one is created, so that one transaction can
+  /// use both. If that queue is spread, their `partitions` must be equal. Used only when the queue is
+  /// created, and not reported afterwards.
   std::string beside = {};
 
   friend bool operator==(const QueueOptions&, const QueueOptions&) = default;

@@ -11,9 +11,10 @@ namespace peerq {
 struct ShardOptions {
   /// Whether a new `sync` queue whose `placement` is unset is spread.
   bool spread_by_default = false;
-  /// How many peers store each shard: 3 or 5. A cluster with fewer peers stores it on all of them.
+  /// How many peers store each shard: 3 (the default) or 5. A cluster with fewer peers stores it on all of
+  /// them.
   std::uint32_t replicas = limits::replicas_default;
-  /// New queues get new shards until the peers have this many replicas on average: 1 to 64.
+  /// New queues get new shards until the peers have this many replicas on average: 1 to 64, and 6 by default.
   std::uint32_t replicas_per_peer = limits::replicas_per_peer_default;
 
   friend bool operator==(const ShardOptions&, const ShardOptions&) = default;

@@ -12,6 +12,7 @@ struct SpreadOptions {
   /// The number of shards that are to take the queue's messages; 0 = as many as `ShardOptions` allows.
   std::uint32_t shards = 0;
   /// Changes the queue's `deduplication_scope` to `group`. A FIFO queue needs that for more than one shard.
+  /// It works only while the queue is on one shard.
   bool deduplicate_by_group = false;
 };
 

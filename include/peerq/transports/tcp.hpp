@@ -17,11 +17,12 @@
 namespace peerq {
 
 /// TLS 1.3 settings. The files are in PEM format. Changed files are reloaded for new connections; while they
-/// are unusable, the previous contents stay in use. A private key must be unencrypted and readable only by
-/// its owner (otherwise `config_insecure`).
+/// are unusable, the previous contents stay in use. A private key must be unencrypted, and protected as
+/// docs/users.md describes under key files (otherwise `config_insecure`).
 struct TlsOptions {
-  /// This side's certificate chain and private key. Required for a listener.
+  /// This side's certificate chain. Required for a listener.
   std::string certificate_file = {};
+  /// The private key of that certificate.
   std::string key_file = {};
   /// The trusted certificate authority (CA). If empty, a client trusts the system's CAs, and a listener asks
   /// for no client certificate.
@@ -31,14 +32,15 @@ struct TlsOptions {
 };
 
 struct TcpOptions {
+  /// The certificates for `tls://`.
   TlsOptions tls = {};
   /// Allows unencrypted `tcp://` to listen beyond this machine. Anyone on the network can read or alter the
   /// traffic.
   bool insecure = false;
 
-  /// Time limits for an accepted connection: until its first byte, and from then until the end of the TLS
-  /// handshake. 0 means no limit.
+  /// Time limit for the first byte of an accepted connection; 0 means no limit.
   std::chrono::milliseconds first_byte_time = std::chrono::seconds(2);
+  /// Time limit from the first byte to the end of the TLS handshake; 0 means no limit.
   std::chrono::milliseconds handshake_time = std::chrono::seconds(5);
   /// Time limit for `Connection::close`.
   std::chrono::milliseconds closing_time = std::chrono::seconds(5);
