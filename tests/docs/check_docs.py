@@ -1,6 +1,7 @@
 """Checks the project's Markdown files. Usage: check_docs.py TOOL BUILD_DIRECTORY STEP
 
-  check      links and anchors exist; so does everything named in a command; the reference has every option
+  check      links and anchors exist; so does everything named in a command; the README leads to every page
+  api        the generated API reference describes every option, and has every exported class and function
   run        the shell blocks below a line "<!-- run -->" succeed, and print what "# prints: TEXT" says
   mistakes   each kind of mistake is reported, on a page made for the purpose
 
@@ -11,9 +12,9 @@ import sys
 import tempfile
 from pathlib import Path
 
+from api_reference import check_api_reference, unreported_option
 from commands import CommandChecker
-from options import check_options
-from pages import ROOT, Page, all_pages, check_links
+from pages import ROOT, Page, all_pages, check_links, unlisted_pages
 from scripts import run_script
 
 RUN = "<!-- run -->\n```sh\n{}\n```"
@@ -28,6 +29,8 @@ MISTAKES = {
     "`--plain-tpc`": "no command has the option --plain-tpc",
     "```sh\nid=$(peerq cluster id data \\\n  --nope)\n```": "lists no option --nope",
     "```sh\necho a | peerk send q\n```": "unknown program peerk",
+    "`lib/storage/absent.hpp`": "there is no file lib/storage/absent.hpp",
+    "```sh\nopenssl req -newkey ed25519\n```": "browsers refuse",
     "`./run tset`": "lists no command tset",
     "`./run bench local --markdown`": "has no option --markdown",
     "`./run soak --only kil`": "has no name kil",
@@ -49,16 +52,16 @@ def unreported_mistakes(checker, tool):
         for text, expected in MISTAKES.items():
             path.write_text(f"# Title\n\n[Correct](#title): `peerq send q --group g`.\n\n{text}\n")
             page = Page(path)
-            found = [*check_links(page), *checker.check(page), *run_script(page, tool)]
+            found = [*check_links(page), *checker.check(page), *run_script(page, tool, directory)]
             if len(found) != 1 or found[0][0] < 5 or expected not in found[0][1]:
                 yield f"{text!r} should be reported once, as {expected!r}, but gave {found}"
-        reference = (ROOT / "docs/reference.md").read_text(encoding="utf-8")
-        path.write_text(reference.replace("| `max_bytes` | 4 MiB", "| `size` | 4 MiB"), encoding="utf-8")
-        if not any("ReceiveOptions::max_bytes" in message for _, message in check_options(Page(path))):
-            yield "an option that is missing from the reference was not reported"
+    yield from unreported_option()
 
 
 def findings(tool, build_directory, step):
+    if step == "api":
+        yield from check_api_reference()
+        return
     checker = None if step == "run" else CommandChecker(tool, build_directory)
     if step == "mistakes":
         yield from unreported_mistakes(checker, tool)
@@ -66,16 +69,17 @@ def findings(tool, build_directory, step):
     pages = all_pages()
     if not any(page.script for page in pages):
         yield "no page with a runnable block was found"
+    if step == "check":
+        yield from (f"README.md: no link to {name}" for name in unlisted_pages(pages))
     for page in pages:
         name = page.path.relative_to(ROOT)
-        found = run_script(page, tool) if step == "run" else [*check_links(page), *checker.check(page)]
-        if step == "check" and name == Path("docs/reference.md"):
-            found += check_options(page)
+        found = (run_script(page, tool, build_directory / "tests/docs/programs") if step == "run"
+                 else [*check_links(page), *checker.check(page)])
         yield from (f"{name}:{line}: {message}" for line, message in found)
 
 
 def main():
-    if len(sys.argv) != 4 or sys.argv[3] not in ("check", "run", "mistakes"):
+    if len(sys.argv) != 4 or sys.argv[3] not in ("check", "api", "run", "mistakes"):
         sys.exit(__doc__)
     problems = list(findings(Path(sys.argv[1]).resolve(), Path(sys.argv[2]).resolve(), sys.argv[3]))
     print("\n".join([*problems, f"problems: {len(problems)}"]))

@@ -10,7 +10,7 @@ import subprocess
 from pages import ROOT
 
 # Shell blocks may use these programs without further checks.
-SYSTEM_PROGRAMS = set("""apt apt-get c++ cat cd chmod chown cp ctest curl docker dpkg echo export git grep
+SYSTEM_PROGRAMS = set("""apt apt-get c++ cat cc cd chmod chown cp ctest curl docker dpkg echo export git grep
     gunzip gzip head install journalctl jq kill kubectl ls man micromamba mkdir mv openssl printf rm seq
     sleep source systemctl tail tee umask unset wait wc xargs zcat . for done fi""".split())
 PREFIXES = {"sudo", "time", "do", "if", "then", "else", "while", "until", "!"}
@@ -89,6 +89,7 @@ class CommandChecker:
         self.build_directory = build_directory
         presets = json.loads(text_of("CMakePresets.json"))["configurePresets"]
         self.presets = {preset["name"] for preset in presets if not preset.get("hidden")}
+        self.compiled = set()  # the programs that the page being checked builds
         self.helps = {}
         self._read_help(())
         self.checks = {"peerq": self._peerq, "./run": self._run, "cmake": self._cmake,
@@ -102,6 +103,8 @@ class CommandChecker:
     def check(self, page):
         """Yields a line number and a message for each wrong command."""
         lines = [line for block in page.shell_blocks for line in logical_lines(*block)]
+        self.compiled = {f"./{name}" for _, line in lines
+                         for name in re.findall(r"^c(?:c|\+\+) .*-o (\w+)", line)}
         for check, entries in ((self._shell_line, lines), (self._code_span, page.code_spans())):
             for number, text in entries:
                 try:
@@ -111,11 +114,13 @@ class CommandChecker:
 
     def _shell_line(self, line):
         for program, *arguments in split_commands(line):
-            if program in self.checks:
+            if program == "openssl":
+                require("ed25519" not in arguments, "browsers refuse Ed25519 certificates; use P-256")
+            elif program in self.checks:
                 self.checks[program](arguments)
             elif built := re.fullmatch(r"build/(\w+)/bin/(\w+)", program):
                 self._built_program(*built.groups(), arguments)
-            elif program not in SYSTEM_PROGRAMS:
+            elif program not in SYSTEM_PROGRAMS and program not in self.compiled:
                 require("/" in program, f"unknown program {program}; correct it or add it to SYSTEM_PROGRAMS")
                 require(os.access(ROOT / program, os.X_OK), f"{program} is not an executable of the project")
 
@@ -123,9 +128,9 @@ class CommandChecker:
         program = re.sub(r"^(\w+=\S+ |sudo )*", "", span).split(" ")[0]
         if NOT_A_COMMAND.fullmatch(span):
             return
-        if program in {*self.checks, "c++"} or re.fullmatch(r"build/\w+/bin/\w+|\.ci/run", program):
+        if program in {*self.checks, "c++", "cc"} or re.fullmatch(r"build/\w+/bin/\w+|\.ci/run", program):
             self._shell_line(span)
-        elif re.fullmatch(r"(tools|tests)/[\w/]+\.(sh|awk|py)", program):
+        elif re.fullmatch(r"(cmake|examples|include|lib|tests|tools)/[\w/]+\.\w+", program):
             require((ROOT / program).exists(), f"there is no file {program}")
         elif " " in span and (program,) in self.helps and self.helps[(program,)].subcommands:
             self._shell_line(f"peerq {span}")  # such as `queue create`

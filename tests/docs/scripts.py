@@ -22,14 +22,14 @@ def confine(script, directory):
     return ADDRESS.sub(lambda address: address[0].removesuffix(address[2]) + str(ports[address[2]]), script)
 
 
-def execute(script, directory, tool):
+def execute(script, directory, tool, programs):
     """Returns the exit status, or None after a timeout. Kills whatever the script left running."""
     (directory / "bin").mkdir()
     (directory / "bin/peerq").symlink_to(tool)
     (directory / "work").mkdir()
     environment = {name: value for name, value in os.environ.items()
                    if not name.startswith("PEERQ_") and name != "NOTIFY_SOCKET"}
-    environment["PATH"] = f"{directory}/bin:{environment['PATH']}"
+    environment["PATH"] = f"{directory}/bin:{programs}:{environment['PATH']}"
     with open(directory / "output", "w") as output, open(directory / "trace", "w") as trace:
         shell = subprocess.Popen(["sh", "-eux", "-c", script], cwd=directory / "work", env=environment,
                                  stdin=subprocess.DEVNULL, stdout=output, stderr=trace,
@@ -44,8 +44,11 @@ def execute(script, directory, tool):
         shell.wait()
 
 
-def run_script(page, tool):
-    """Yields a line number and a message if a command fails or a "# prints: TEXT" line is not printed."""
+def run_script(page, tool, programs):
+    """Yields a line number and a message if a command fails or a "# prints: TEXT" line is not printed.
+
+    The tool and the directory `programs`, which has those that were built from the pages, are on the path.
+    """
     for line, block in page.script:
         for address in re.findall(r"\b(?:tcp|tls|shm)://[^\s,]*", block):
             if not re.match(r"shm:///tmp/|\w+://(localhost|127\.0\.0\.1|0\.0\.0\.0):\d", address):
@@ -57,7 +60,7 @@ def run_script(page, tool):
     script = "\n".join(f"echo {line} >/tmp/line\n{block}" for line, block in page.script)
     with tempfile.TemporaryDirectory(prefix="peerq-docs-", ignore_cleanup_errors=True) as name:
         directory = Path(name)
-        status = execute(confine(script, directory), directory, tool)
+        status = execute(confine(script, directory), directory, tool, programs)
         output, trace = ((directory / file).read_text(errors="replace") for file in ("output", "trace"))
         if status != 0:
             reason = "timed out" if status is None else f"exited with {status}"
