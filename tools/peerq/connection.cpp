@@ -13,16 +13,24 @@ namespace peerq::tool {
 
 namespace {
 
-Node open_data_directory(const Common& common) {
+Reached open_data_directory(const Common& common) {
   std::error_code error;
   if (!std::filesystem::exists(common.directory + "/FORMAT", error) && !error) {
     const bool is_backup = std::filesystem::exists(common.directory + "/BACKUP", error);
-    refuse_usage(fmt::format(
-        "there is no data directory at {}; {}", common.directory,
-        is_backup ? "this is a backup, which needs peerq restore first" : "peerq serve creates one"));
+    refuse_usage(fmt::format("there is no data directory at {}; {}", common.directory,
+                             is_backup ? "this is a backup, which needs peerq restore first"
+                                       : "peerq queue create or peerq serve creates one"));
   }
-  return need(Node::open(
-      {.data_dir = common.directory, .call_timeout = common.timeout.value_or(limits::timeout_default)}));
+  // The queue may be meant for a server, which keeps its messages.
+  const NodeOptions options{.data_dir = common.directory,
+                            .call_timeout = common.timeout.value_or(limits::timeout_default),
+                            .allow_memory_queues = true};
+  auto client = Client::open(options);
+  // Without a host, root can still use another user's directory, and anyone a file system without sockets.
+  const bool needs_node = client.error() == errc::not_supported ||
+                          (client.error() == errc::permission_denied && ::geteuid() == 0);
+  if (needs_node) return need(Node::open(options));
+  return need(std::move(client));
 }
 
 /// Empty if the user does not log in with a password.

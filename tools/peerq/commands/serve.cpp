@@ -155,10 +155,21 @@ std::optional<ClusterOptions> cluster_of(const Serve& wanted, const Common& comm
                         .on_waiting = [&servers](const Readiness& now) { report_waiting(servers, now); }};
 }
 
+/// Lets `peerq --dir` and other processes use the directory, unless its file system cannot hold a socket.
+Node open_and_share(NodeOptions options) {
+  options.shared = true;
+  auto shared = Node::open(options);
+  if (shared.error() != errc::not_supported) return need(std::move(shared));
+  options.shared = false;
+  Node alone = need(Node::open(options));
+  options.observer->log(LogLevel::warning, shared.error().detail);
+  return alone;
+}
+
 /// A new peer may wait minutes for the others. No client is served yet and the directory survives a crash at
 /// any moment, so a signal ends the process at once.
 Node open_unless_stopped(const NodeOptions& options, const sigset_t& stop_signals, const ServerLog& log) {
-  auto opening = std::async(std::launch::async, [&options] { return Node::open(options); });
+  auto opening = std::async(std::launch::async, [&options] { return open_and_share(options); });
   for (unsigned polls = 1; opening.wait_for(Milliseconds(50)) != std::future_status::ready; ++polls) {
     const timespec at_once{};
     if (sigtimedwait(&stop_signals, nullptr, &at_once) > 0)
@@ -166,7 +177,7 @@ Node open_unless_stopped(const NodeOptions& options, const sigset_t& stop_signal
     // --forming-timeout limits that wait, not the start timeout of systemd.
     if (polls % 100 == 0 && options.cluster) (void)notify_systemd("EXTEND_TIMEOUT_USEC=30000000");
   }
-  return need(opening.get());
+  return opening.get();
 }
 
 /// Every connection takes a descriptor, and the usual soft limit is only 1,024.

@@ -1,0 +1,59 @@
+#!/bin/sh
+# --dir on a data directory that other processes have open.
+# steps: beside_server beside_peer many_at_once server_takes_over
+. "$(dirname "$0")/common.sh"
+
+here() { "$tool" --dir data "$@"; }
+
+# A directory with the queue `orders`, which nobody has open.
+closed_directory() {
+  serve "shm://$work/socket"
+  expect 0 'created' "$tool" queue create orders
+  stop TERM
+  unset PEERQ_SERVER
+}
+
+beside_server() {
+  serve "shm://$work/socket"
+  unset PEERQ_SERVER
+  expect 0 'created' here queue create orders
+  expect 0 'created' here queue create cache --durability memory
+  expect 0 'sent 1' here send cache kept
+  expect 0 'kept' "$tool" --server "shm://$work/socket" receive cache
+  [ "$(cat data/LOCK)" = "$server" ] || fail "the server has lost its directory"
+  stop KILL
+  expect 0 'sent 1' here send orders after
+  [ ! -e data/SOCKET ] || fail "a socket is left"
+}
+
+beside_peer() {
+  three_peers
+  expect 0 'sent 1' "$tool" --dir b.disk/data send orders forwarded
+  expect 0 'forwarded' at c receive orders
+}
+
+many_at_once() {
+  closed_directory
+  for number in 1 2 3 4 5 6 7 8; do
+    here send orders "$number" >/dev/null &
+    other="$other $!"
+  done
+  for one in $other; do wait "$one" || fail "a send failed"; done
+  other=
+  got=$(here receive orders -n 10 | sort | tr -d '\n')
+  [ "$got" = 12345678 ] || fail "received $got"
+}
+
+server_takes_over() {
+  closed_directory
+  "$tool" --dir data receive orders --wait 20s >received &
+  other=$!
+  soon 0 "^$other\$" cat data/LOCK
+  serve "shm://$work/socket"
+  expect 0 'sent 1' "$tool" send orders handed-over
+  wait "$other" || fail "the receive did not continue"
+  other=
+  grep -qx handed-over received || fail "received: $(cat received)"
+}
+
+"$step"
