@@ -3,11 +3,13 @@
 import os
 import unittest
 from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 
 from support import PATIENCE, Case, bodies_in, free_addresses, wait_until
 
 import peerq
 
+TOOL = os.environ["PEERQ_TEST_TOOL"]
 # A peer that runs each line of its input.
 PEER = """
     import os, pathlib, sys, peerq
@@ -67,8 +69,8 @@ class Cluster(Case):
 
 
 class Connection(Case):
-    def serve(self):
-        server = self.start(os.environ["PEERQ_TEST_TOOL"], "serve", "data", "--listen", self.address)
+    def serve(self, *options):
+        server = self.start(TOOL, "serve", "data", "--listen", self.address, *options)
         server.wait_for("listening on")
         return server
 
@@ -80,9 +82,33 @@ class Connection(Case):
         with self.assertRaises(peerq.Unreachable) as caught:
             peerq.connect(self.address)
         self.assertIsInstance(caught.exception, ConnectionError)
-        self.serve()
-        with self.assertRaises(peerq.AuthFailed):
-            peerq.connect(self.address, user="nobody", password="wrong password", connect_timeout=PATIENCE)
+
+    def test_a_login_over_tls(self):
+        self.start(*"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=server "
+                   "-addext subjectAltName=IP:127.0.0.1 -keyout key -out certificate".split()).finish()
+        address = free_addresses(1)[0].replace("tcp", "tls")
+        server = self.serve("--listen", address, "--cert-file", "certificate", "--cert-key-file", "key")
+        server.wait_for("listening on tls")
+        adding = self.start(TOOL, "--server", self.address, "user", "add", "ann", "--administrator",
+                            "--new-password-file", "-")
+        adding.tell("the password")
+        adding.finish()
+        certificate = self.directory / "certificate"
+
+        def connect(password="the password", **options):
+            with peerq.connect(address, user="ann", password=password, connect_timeout=PATIENCE,
+                               **options) as service:
+                return service.list_queues()
+
+        self.assertEqual(connect(tls_authority=certificate), [])
+        self.assertRaises(peerq.AuthFailed, connect, "another", tls_authority=certificate)
+        with self.assertRaises(peerq.Error) as caught:
+            connect()
+        self.assertEqual(caught.exception.code, "peer_rejected")
+        # On a distribution without Debian's folder of authorities, it trusts those of Python.
+        with (mock.patch("os.path.isdir", return_value=False),
+              mock.patch("ssl.get_default_verify_paths", return_value=mock.Mock(cafile=str(certificate)))):
+            self.assertEqual(connect(), [])
 
     def test_a_forked_child_connects_again(self):
         self.serve()
