@@ -26,6 +26,7 @@
 #include "integration/support/child_process.hpp"
 #include "integration/support/forked_process.hpp"
 #include "integration/support/temporary_directory.hpp"
+#include "os/close_on_fork.hpp"
 #include "peerq/peerq.hpp"
 #include "storage/directory_lock.hpp"
 #include "support/sanitized.hpp"
@@ -417,6 +418,45 @@ TEST_CASE("shared directory: a host that cannot listen unlocks it", "[process]")
   CHECK(error == errc::not_supported);
   CHECK_THAT(error.detail, ContainsSubstring("SOCKET: the path exists and is not a socket"));
   CHECK(Node::open({.data_dir = scene.path}).value().close());
+}
+
+TEST_CASE("shared directory: one that is completed while an opener waits is not taken for unfinished",
+          "[process]") {
+  const Scene scene;
+  ForkedProcess creator([&] { send_once(scene, "job"); });
+  const pid_t exited = creator.id();
+  REQUIRE(creator.succeeds());
+  std::filesystem::rename(scene.path + "/FORMAT", scene.parent.inside("FORMAT"));
+  auto lock = storage::DirectoryLock::take(scene.path).value();
+  std::ofstream(scene.path + "/LOCK") << exited << '\n';  // an opener waits for such a holder
+  auto opening = std::async(std::launch::async, [&] { return Node::open({.data_dir = scene.path}).error(); });
+  await([&] {
+    int lock_files = 0;
+    std::error_code closed;
+    for (const auto& file : std::filesystem::directory_iterator("/proc/self/fd"))
+      lock_files += std::filesystem::read_symlink(file, closed).filename() == "LOCK" ? 1 : 0;
+    return lock_files > 1 || opening.wait_for(0s) == std::future_status::ready;
+  });
+  std::filesystem::rename(scene.parent.inside("FORMAT"), scene.path + "/FORMAT");
+  lock.reset();
+  CHECK(opening.get() == errc::data_dir_locked);
+}
+
+TEST_CASE("shared directory: a fork does not inherit a descriptor that is just being created", "[process]") {
+  std::future<crash::Ended> child;
+  storage::Descriptor file;
+  const auto marked = os::CloseOnFork::of_new([&] {
+    const int descriptor = ::open("/dev/null", O_RDONLY | O_CLOEXEC);
+    file = storage::Descriptor(descriptor);
+    child = std::async(std::launch::async, [descriptor] {
+      const pid_t forked = ::fork();
+      if (forked == 0) ::_exit((::fcntl(descriptor, F_GETFL) & O_PATH) != 0 ? 0 : 1);
+      return crash::wait_for(forked);
+    });
+    child.wait_for(100ms);
+    return descriptor;
+  });
+  CHECK(child.get().clean());
 }
 
 TEST_CASE("shared directory: a removed directory is not created again", "[process]") {
