@@ -1,6 +1,6 @@
 #!/bin/sh
 # Reading, retrying and deleting one dead letter. Usage: dead_letters.sh PEERQ STEP
-# steps: reading retrying source_queue
+# steps: reading retrying rights source_queue
 . "$(dirname "$0")/common.sh"
 
 field() { sed -n "s/.*\"$1\":\"\([^\"]*\).*/\1/p"; }
@@ -53,6 +53,18 @@ retrying() {
   expect 6 'name another with --to' "$tool" retry failed "$first"
   expect 0 '^{"queue":"other","id":"' "$tool" --json retry failed "$first" --to other
   expect 0 '"ready":1,' "$tool" --json stats failed
+}
+
+rights() {
+  start
+  dead_letter one
+  (umask 077 && echo 'a long password' >password)
+  "$tool" user add ann --new-password-file password >/dev/null
+  "$tool" user grant ann '*' look send >/dev/null
+  expect 4 'manage' "$tool" --user ann --password-file password retry failed "$id"
+  expect 0 '"ready":0,' "$tool" --json stats orders
+  "$tool" user grant ann failed manage >/dev/null
+  expect 0 '^sent to orders' "$tool" --user ann --password-file password retry failed "$id"
 }
 
 source_queue() {

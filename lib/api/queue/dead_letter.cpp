@@ -37,6 +37,16 @@ Result<Queue> open_retry_target(const Queue& queue, std::string_view name) {
   return detail::handle_of(handle.node, *config).within(handle.timeout);
 }
 
+/// A caller who could not remove the original must be refused before a copy exists.
+Error check_may_cancel(const Queue& queue) {
+  const detail::NodeState& state = *detail::Access::handle(queue)->node;
+  if (const auto users = state.core().permissions())
+    return users->check(state.acting_user(), Right::manage, queue.name());
+  if (state.core().principal() == PrincipalId()) return {};
+  // A client does not know its rights, so it tries an id that no message has.
+  return queue.cancel(MessageId()).error();
+}
+
 /// A redriven message can return with the same id, but then with a later failure.
 std::string retry_deduplication_id(const MessageSummary& letter) {
   const auto& history = letter.failure.history;
@@ -62,8 +72,7 @@ Result<Retried> retry_dead_letter(const Queue& queue, const MessageId& id, std::
   if (!letter) return letter.error();
   const auto destination = open_retry_target(dead_letters, target.empty() ? letter->failure.source : target);
   if (!destination) return destination.error();
-  // No message has this id. A caller who could not remove the original is refused before a copy exists.
-  if (const auto allowed = dead_letters.cancel(MessageId()); !allowed) return allowed.error();
+  if (Error error = check_may_cancel(dead_letters); error.code != errc::ok) return error;
 
   const auto sent = destination->send(letter->body, {.delay = Milliseconds(0),
                                                      .attributes = letter->attributes,
