@@ -13,6 +13,10 @@ Right right_for(const Request& request) noexcept {
   return request.kind == Kind::query ? Right::look : Right::manage;
 }
 
+bool asks_for_figures(const Request& request) noexcept {
+  return asks(request, port::Question::facts) || asks(request, port::Question::redrive_status);
+}
+
 }  // namespace
 
 /// Every user may send to a reply queue, and the user of its session may do everything with it (S77).
@@ -44,7 +48,10 @@ Error AccessControl::check(port::QueueMachine& shard, const Request& request) co
   } else if (const auto* receive = request.as<ReceiveRequest>()) {
     receive->visit_queues([&](QueueId queue) { need(Right::receive, queue); });
   } else {
-    need(right_for(request), request.queue);
+    const engine::QueueConfig* const config =
+        asks_for_figures(request) ? shard.config(request.queue) : nullptr;
+    if (config == nullptr || !current().allowed(principal, Right::monitor, config->name))
+      need(right_for(request), request.queue);
   }
   const auto* redrive = command_if<engine::StartRedrive>(request);
   if (redrive == nullptr || error != errc::ok) return error;
@@ -60,7 +67,9 @@ Error AccessControl::check_catalog(port::CatalogMachine& catalog, const Request&
   const std::string_view name = subject_of(request);
   if (asks(request, port::Question::find_queue)) {
     const auto has = [&](Right right) { return check_right(principal, right, name) == errc::ok; };
-    if (has(Right::look) || has(Right::send) || has(Right::receive) || has(Right::manage)) return {};
+    if (has(Right::look) || has(Right::send) || has(Right::receive) || has(Right::manage) ||
+        has(Right::monitor))
+      return {};
     return {errc::permission_denied,
             "the user has no rights on queue " + engine::in_quotes(name) +
                 "; grant the one that is needed, such as \"send\" to send or \"receive\" to receive"};

@@ -110,6 +110,19 @@ struct Send {
     # Zeros: it is none.
     duplicateOf @6 :List(Kick.Id);
   }
+
+  # Instead of those two if a message has a past.
+  struct ImportedExtras {
+    priorities @0 :List(UInt8);
+    dueMs @1 :List(Int64);
+    timeToLiveMs @2 :List(Int64);
+    groupIds @3 :List(Data);
+    deduplicationIds @4 :List(Data);
+    outcomeUntilMs @5 :List(Int64);
+    duplicateOf @6 :List(Kick.Id);
+    # The layout of engine::MessagePast. Empty: it has none.
+    pasts @7 :List(Data);
+  }
 }
 
 struct Receive {

@@ -21,10 +21,11 @@ struct SendColumns {
       deduplication |= !item.deduplication_id.empty();
       outcomes |= item.outcome_until.ms != 0;
       duplicates |= item.duplicate_of.incarnation != QueueId();
+      pasts |= !item.past.empty();
     }
   }
   bool any() const noexcept {
-    return priorities || due || time_to_live || groups || deduplication || outcomes || duplicates;
+    return priorities || due || time_to_live || groups || deduplication || outcomes || duplicates || pasts;
   }
 
   bool priorities = false;
@@ -34,6 +35,7 @@ struct SendColumns {
   bool deduplication = false;
   bool outcomes = false;
   bool duplicates = false;
+  bool pasts = false;
 };
 
 /// The same of a settle.

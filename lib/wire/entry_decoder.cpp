@@ -422,6 +422,8 @@ void read_extras(schema::Send::Extras::Reader extras, std::span<SendItem> items)
   read_column(extras.getOutcomeUntilMs(), items, [](auto& item, auto ms) { item.outcome_until = {ms}; });
   read_column(capnp::toAny(extras).as<schema::Send::RelayedExtras>().getDuplicateOf(), items,
               [](auto& item, auto id) { item.duplicate_of = message_id(id); });
+  read_column(capnp::toAny(extras).as<schema::Send::ImportedExtras>().getPasts(), items,
+              [](auto& item, auto past) { item.past = from_data(past); });
 }
 
 engine::Send Decoder::read_send(QueueId queue, schema::Send::Reader send) {

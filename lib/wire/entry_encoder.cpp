@@ -79,10 +79,17 @@ void write_extras(schema::Send::Extras::Builder extras, std::span<const SendItem
 /// The extras are the third pointer of a send.
 schema::Send::Extras::Builder init_extras(schema::Send::Builder send, std::span<const SendItem> items,
                                           const SendColumns& columns) {
-  if (!columns.duplicates) return send.initExtras();
-  auto extras = capnp::toAny(send).getPointerSection()[2].initAs<schema::Send::RelayedExtras>();
-  auto ids = extras.initDuplicateOf(list_size(items));
-  for (unsigned i = 0; i < ids.size(); ++i) write_message_id(ids[i], items[i].duplicate_of);
+  if (!columns.duplicates && !columns.pasts) return send.initExtras();
+  auto pointer = capnp::toAny(send).getPointerSection()[2];
+  if (columns.pasts) {
+    auto imported = pointer.initAs<schema::Send::ImportedExtras>();
+    set_blobs(imported.initPasts(list_size(items)), items, &SendItem::past);
+  }
+  auto extras = pointer.getAs<schema::Send::RelayedExtras>();  // creates it if it is null
+  if (columns.duplicates) {
+    auto ids = extras.initDuplicateOf(list_size(items));
+    for (unsigned i = 0; i < ids.size(); ++i) write_message_id(ids[i], items[i].duplicate_of);
+  }
   return capnp::toAny(extras).as<schema::Send::Extras>();
 }
 

@@ -20,9 +20,10 @@ std::size_t body_words(const engine::Send& send) {
   std::size_t words = schema_words<schema::Send> + count + words_of(count * sizeof(std::uint32_t));
   const SendColumns columns(send.items);
   if (!columns.any()) return words;
-  words += columns.duplicates
-               ? schema_words<schema::Send::RelayedExtras> + list_words<schema::Kick::Id>(count)
-               : schema_words<schema::Send::Extras>;
+  words += columns.pasts        ? schema_words<schema::Send::ImportedExtras> + count
+           : columns.duplicates ? schema_words<schema::Send::RelayedExtras>
+                                : schema_words<schema::Send::Extras>;
+  if (columns.duplicates) words += list_words<schema::Kick::Id>(count);
   if (columns.priorities) words += words_of(count);
   if (columns.due) words += count;
   if (columns.time_to_live) words += count;
@@ -30,7 +31,8 @@ std::size_t body_words(const engine::Send& send) {
   if (columns.deduplication) words += count;
   if (columns.outcomes) words += count;
   for (const auto& item : send.items)
-    words += words_of(item.group_id.size()) + words_of(item.deduplication_id.size());
+    words +=
+        words_of(item.group_id.size()) + words_of(item.deduplication_id.size()) + words_of(item.past.size());
   return words;
 }
 

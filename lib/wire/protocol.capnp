@@ -329,6 +329,7 @@ struct Shown {
 
   struct Schedule {
     name @0 :Text;
+    # The layout of engine::ScheduleInfo.
     row @1 :Data;
   }
 
@@ -340,7 +341,7 @@ struct Shown {
     # 32 bytes each.
     keys @4 :List(Data);
     patterns @5 :List(Text);
-    # Of each pattern: 1 send, 2 receive, 4 manage, 8 look.
+    # Of each pattern: 1 send, 2 receive, 4 manage, 8 look, 16 monitor.
     rights @6 :List(UInt8);
   }
 

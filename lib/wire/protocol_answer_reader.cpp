@@ -159,7 +159,7 @@ void read_schedules(capnp::List<Shown::Schedule>::Reader from, std::size_t words
   schedules.resize(from.size());
   for (unsigned i = 0; i < from.size(); ++i) {
     schedules[i].name = from_text(from[i].getName());
-    read_row(from[i].getRow(), schedules[i].row);
+    read_row(from[i].getRow(), schedules[i]);
     require(schedules[i].row.missed <= MissedRuns::all, "an unknown policy for missed runs");
   }
 }

@@ -173,7 +173,7 @@ void write_schedules(Shown::Builder to, const std::vector<engine::ScheduleInfo>&
   auto out = to.initSchedules(list_size(schedules));
   for (unsigned i = 0; i < out.size(); ++i) {
     if (!schedules[i].name.empty()) out[i].setName(to_text(schedules[i].name));
-    out[i].setRow(blob(row_bytes(schedules[i].row)));
+    out[i].setRow(blob(row_bytes(schedules[i])));
   }
 }
 

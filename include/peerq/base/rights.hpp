@@ -16,7 +16,8 @@ enum class Right : std::uint8_t {
   send = 1,
   receive = 2,  ///< receive and settle
   manage = 4,   ///< create, update, delete, purge, pause, kick, redrive, cancel, groups, schedules
-  look = 8      ///< peek, list, statistics, explain
+  look = 8,     ///< peek, list, statistics, explain
+  monitor = 16  ///< statistics and metrics, but no messages; `look` includes it
 };
 
 constexpr std::string_view name_of(Right right) noexcept {
@@ -25,6 +26,7 @@ constexpr std::string_view name_of(Right right) noexcept {
     case Right::receive: return "receive";
     case Right::manage: return "manage";
     case Right::look: return "look";
+    case Right::monitor: return "monitor";
   }
   return "unknown";
 }
@@ -36,11 +38,12 @@ class Rights {
   constexpr Rights(Right one) noexcept  // NOLINT(google-explicit-constructor): a right converts to a set
       : bits_(static_cast<std::uint8_t>(one)) {}
 
+  /// Allows everything. It leaves out `monitor`, which adds nothing to `look`.
   static constexpr Rights all() noexcept { return of_bits(0x0f); }
   /// Builds a set from a bit mask, ignoring unknown bits.
   static constexpr Rights of_bits(std::uint8_t bits) noexcept {
     Rights out;
-    out.bits_ = bits & 0x0f;
+    out.bits_ = bits & 0x1f;
     return out;
   }
 
@@ -64,7 +67,7 @@ constexpr Rights operator|(Right a, Right b) noexcept { return Rights(a) | Right
 /// Returns the names separated by commas, such as `send, look`; empty for no rights.
 inline std::string to_string(Rights rights) {
   std::string out;
-  for (const Right right : {Right::send, Right::receive, Right::manage, Right::look}) {
+  for (const Right right : {Right::send, Right::receive, Right::manage, Right::look, Right::monitor}) {
     if (rights.has(right)) out.append(out.empty() ? "" : ", ").append(name_of(right));
   }
   return out;

@@ -46,7 +46,7 @@ PEERQ_FIELDS(engine::Hold, a, b, c, d)
 PEERQ_FIELDS(engine::Explanation, a, b, c)
 PEERQ_FIELDS(engine::GroupInfo, a, b, c, d, e, f, g, h)
 PEERQ_FIELDS(engine::GroupPage, a, b)
-PEERQ_FIELDS(engine::ScheduleInfo, a, b)
+PEERQ_FIELDS(engine::ScheduleInfo, a, b, c)
 PEERQ_FIELDS(engine::UserSummary, a, b, c, d, e, f, g)
 PEERQ_FIELDS(port::PeerEnvelopes, a)
 PEERQ_FIELDS(port::BootstrapStatus, a, b, c)
@@ -192,6 +192,12 @@ class Filler {
     fill_all(user.name, user.principal, user.administrator, user.has_password, user.keys, user.rights);
     if (!full_ && has()) fill(user.access_keys);
   }
+  /// The golden frames have no schedule with its message.
+  void fill(engine::ScheduleInfo& schedule) {
+    fill(schedule.name);
+    fill(schedule.row);
+    if (!full_ && has()) fill(schedule.payload);
+  }
   void fill(QueueOptions& value) {
     if (has()) value = unusual_options();
   }
@@ -224,7 +230,7 @@ class Filler {
   void fill(WallTime& value) { fill(value.ms); }
   void fill(LeaseTime& value) { fill(value.us); }
   void fill(SteadyTime& value) { fill(value.ns); }
-  void fill(Rights& value) { value = Rights::of_bits(static_cast<std::uint8_t>(number())); }
+  void fill(Rights& value) { value = Rights::of_bits(static_cast<std::uint8_t>(number())) & Rights::all(); }
   template <class A, class B>
   void fill(std::pair<A, B>& value) {
     fill(value.first);

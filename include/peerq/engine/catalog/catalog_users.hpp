@@ -83,12 +83,13 @@ class CatalogUsers {
     if (!user) return no_such_user(command.user);
     const UserRightRow::Key key{user->principal, std::string(command.pattern)};
     const auto had = tables_->template find<UserRightRow>(key);
-    if (!had || (had->rights & command.rights).empty()) {
+    const Rights revoked = command.rights == Rights::all() ? Rights::all() | Right::monitor : command.rights;
+    if (!had || (had->rights & revoked).empty()) {
       return {errc::invalid_argument, "user " + in_quotes(command.user) + " has no grant of [" +
                                           to_string(command.rights) + "] for the exact pattern " +
                                           in_quotes(command.pattern)};
     }
-    const Rights left = had->rights.without(command.rights);
+    const Rights left = had->rights.without(revoked);
     if (left.empty()) {
       tables_->template erase<UserRightRow>(key);
       return count_patterns(command.user, *user, -1);

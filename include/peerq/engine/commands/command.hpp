@@ -31,6 +31,10 @@ inline constexpr std::uint16_t entry_version_refunds = 4;
 inline constexpr std::uint16_t entry_version_shards = 5;
 /// From this version on, users have access keys.
 inline constexpr std::uint16_t entry_version_access_keys = 6;
+/// From this version on, there is the right `monitor`.
+inline constexpr std::uint16_t entry_version_monitor_right = 7;
+/// From this version on, a sent message can have a past.
+inline constexpr std::uint16_t entry_version_message_pasts = 7;
 /// From this version on, a spread shard that has lost its majority can be recovered.
 inline constexpr std::uint16_t entry_version_shard_recovery = 7;
 /// From this version on, members have zones, and the cluster can choose its voters.
@@ -108,6 +112,8 @@ struct SendItem {
   WallTime outcome_until = {};
   /// Set by a part that forwards the message, if it has the deduplication id (S86); 0 = none.
   MessageId duplicate_of = {};
+  /// Of an imported message: an encoded `MessagePast`. Otherwise empty.
+  Bytes past = {};
 };
 
 struct Send {
@@ -378,6 +384,19 @@ inline bool concerns_access_keys(const CommandBody& body) noexcept {
   return std::holds_alternative<AddAccessKey>(body) || std::holds_alternative<RemoveAccessKey>(body);
 }
 
+inline bool concerns_monitor_right(const CommandBody& body) noexcept {
+  if (const auto* grant = std::get_if<GrantRights>(&body)) return grant->rights.has(Right::monitor);
+  const auto* revoke = std::get_if<RevokeRights>(&body);
+  return revoke != nullptr && revoke->rights.has(Right::monitor);
+}
+
+inline bool have_pasts(std::span<const SendItem> items) noexcept {
+  for (const SendItem& item : items) {
+    if (!item.past.empty()) return true;
+  }
+  return false;
+}
+
 inline bool is_shard_recovery(const CommandBody& body) noexcept {
   const auto* change = std::get_if<ChangeShards>(&body);
   return change != nullptr && change->verb == ShardVerb::recover;
@@ -405,6 +424,9 @@ inline std::uint16_t version_needed(std::span<const Command> commands) noexcept 
     if (is_shard_recovery(command.body)) return entry_version_shard_recovery;
     if (concerns_zones(command.body)) return entry_version_zones;
     if (concerns_spreading(command.body)) return entry_version_spreading;
+    if (concerns_monitor_right(command.body)) return entry_version_monitor_right;
+    const auto* send = std::get_if<Send>(&command.body);
+    if (send != nullptr && have_pasts(send->items)) return entry_version_message_pasts;
     const auto* create = std::get_if<CreateQueue>(&command.body);
     if (create != nullptr && !create->holders.empty()) return entry_version_live_shards;
     if (concerns_access_keys(command.body)) version = entry_version_access_keys;

@@ -156,6 +156,14 @@ struct MovingMessage {
 struct ScheduleInfo {
   std::string name;
   ScheduleRow row;
+  /// The encoded message. It may be large, so it is empty unless just one schedule was asked for.
+  std::string payload = {};
+
+  /// In an answer. The name is sent separately.
+  static void layout(auto& archive, auto& info) {
+    ScheduleRow::layout(archive, info.row);
+    if (archive.more(!info.payload.empty())) archive.text(info.payload);
+  }
 };
 
 /// A user and the rights granted to them.

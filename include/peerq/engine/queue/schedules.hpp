@@ -147,7 +147,7 @@ class Schedules {
     while (out.size() < max) {
       const auto found = tables_.template first<ScheduleRow>(from, end);
       if (!found) break;
-      out.push_back({found->key.name, found->row});
+      out.push_back({found->key.name, found->row, max == 1 ? require_body(found->key).payload : ""});
       from.name = found->key.name;
       from.name.push_back('\0');
     }

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <utility>
@@ -14,6 +15,7 @@
 #include "peerq/engine/commands/command.hpp"
 #include "peerq/engine/commands/reply.hpp"
 #include "peerq/engine/queue/state/shard_state.hpp"
+#include "peerq/engine/rows/message_past.hpp"
 
 namespace peerq::engine {
 inline namespace v1 {
@@ -95,6 +97,7 @@ class Sender {
     if (item.time_to_live_ms < -1 || item.time_to_live_ms > limits::expiry_max.count()) {
       return {errc::invalid_argument, "time_to_live is at most 10 years"};
     }
+    if (!item.past.empty() && !past_of(item)) return {errc::invalid_argument, "a message's past is invalid"};
     if (item.counted_bytes > queue.config.options.max_message_size) {
       return {errc::message_too_large,
               "max_message_size is " + std::to_string(queue.config.options.max_message_size) + " bytes"};
@@ -193,9 +196,32 @@ class Sender {
     queue.row.bytes += row.counted_bytes;
     ++queue.row.sent;
     tables_.insert_payload(MessageId{key.queue, key.sequence}, entry_.payload_of(item));
-    messages_.enter_new(queue, key, row);
-    if (grouped) mover_.pass_on(queue, key);  // a schedule's run
+    if (!item.past.empty() && restore_past(item, key, row)) {
+      if (!grouped) lane.row.add_other();
+      row.due = {};
+      tables_.template insert<MessageRow>(key, row);
+      messages_.enter_parked(queue, key, row);
+    } else {
+      messages_.enter_new(queue, key, row);
+      if (grouped) mover_.pass_on(queue, key);  // a schedule's run
+    }
     return {key.queue, key.sequence};
+  }
+
+  static std::optional<MessagePast> past_of(const SendItem& item) {
+    MessagePast past;
+    if (!decode_row(item.past, past)) return std::nullopt;
+    return past;
+  }
+
+  /// Gives an imported message its past, which `check_item` has accepted. Returns whether it was parked.
+  bool restore_past(const SendItem& item, const MessageKey& key, MessageRow& row) {
+    const MessagePast past = past_of(item).value_or(MessagePast{});
+    if (past.first_sent.ms > 0) row.first_sent = std::min(past.first_sent, row.arrived);
+    row.attempt = row.receive_count = past.receive_count;
+    row.dead_lettered = past.dead_lettered;
+    if (past.note != NoteRow{}) write_note(tables_, key, row, past.note);
+    return past.parked;
   }
 
   T& tables_;
