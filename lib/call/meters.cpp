@@ -33,6 +33,8 @@ class UsageTally {
       for (const auto& part : transact->parts) bytes_in_ += part.sends.payload_bytes;
     } else if (request.kind == Kind::receive && request.error.code == errc::ok) {
       for (const auto& grant : request.reply.grants) bytes_out_ += grant.payload.bytes.size();
+    } else if (const auto* command = request.as<CommandRequest>(); command != nullptr && command->audit) {
+      command->audit(*command);
     }
   }
 
@@ -99,6 +101,8 @@ void start_metering(Request& request, UserMeter* meter, SteadyTime now) noexcept
   if (request.kind == Kind::notification || request.kind == Kind::session) return;
   request.meter = meter;
   request.arrived_at = now;
+  if (request.kind == Kind::command && meter != nullptr && meter->meters.on_command)
+    meter->meters.on_command(request.get<CommandRequest>());
 }
 
 void count_finished(std::span<const std::shared_ptr<Request>> requests, SteadyTime now) noexcept {

@@ -5,6 +5,7 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -17,6 +18,7 @@
 
 namespace peerq::node {
 
+struct CommandRequest;
 struct Request;
 class Meters;
 
@@ -62,6 +64,9 @@ class Meters {
   LatencyMeter send_latency;
   std::atomic<std::uint64_t> failed_sends{0};
   LatencyMeter commit_latency;
+  /// Sees each command that enters this peer through the API or from a client, and may set its `audit`.
+  /// Neither function may throw. It is set before the first request.
+  std::function<void(CommandRequest&)> on_command;
 
  private:
   const std::shared_ptr<const port::Clock> clock_;

@@ -2,6 +2,7 @@
 // What a caller can ask of a node: one struct for each kind of request, and the questions about them.
 
 #include <cstdint>
+#include <functional>
 #include <list>
 #include <memory>
 #include <optional>
@@ -220,6 +221,9 @@ struct CommandRequest final : Request {
   engine::CommandBody body;
   /// For a command of the node itself: runs on its shard's strand when it has ended, instead of `on_done`.
   UniqueFunction<void(const CommandRequest&)> on_outcome;
+  /// Writes the line of the audit log when the request has ended, before its caller learns that. May be
+  /// empty.
+  std::function<void(const CommandRequest&)> audit;
 
  private:
   std::vector<std::shared_ptr<const void>> kept_;

@@ -10,6 +10,7 @@
 
 #include "call/content_ids.hpp"
 #include "call/replies.hpp"
+#include "node/admission/imported_messages.hpp"
 #include "peerq/engine/commands/partition.hpp"
 #include "peerq/engine/wording.hpp"
 #include "shard/time/schedule_resolver.hpp"
@@ -152,7 +153,8 @@ Error answer_from_state(const Replica& replica, QueryRequest& query) {
       return take(machine.groups(query.queue, ask.after, ask.max, ask.group_state), answer.groups);
     case port::Question::redrive_status: return take(machine.redrive(query.queue), answer.redrive);
     case port::Question::schedules:
-      return take(machine.schedules(query.queue, ask.after, limits::page_max), answer.schedules);
+      return take(machine.schedules(query.queue, ask.after, ask.max == 1 ? 1 : limits::page_max),
+                  answer.schedules);
     case port::Question::handover:
       return take(machine.handover(query.queue, ask.after, ask.max, now.wall), answer.handover);
     default: return errc::not_supported;
@@ -233,6 +235,8 @@ std::optional<Error> Admission::admit_send(const RequestPointer& request) {
     send.reply.items.assign(send.items.size(), {.code = errc::message_too_large});
     return Error();
   }
+  if (Error error = engine::have_pasts(send.items) ? admit_pasts(shard_, send) : Error(); error != errc::ok)
+    return error;
   if (Error error = shard_.replica.check_room(send.stored_size()); error != errc::ok) return error;
   if (Error error = sequencer_.check_waiting(send); error != errc::ok) return error;
   identify_by_content(context_, queue.options, send);
