@@ -5,8 +5,11 @@
 // the transports are separate libraries.
 
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+#include <array>
+#include <climits>
 #include <string>
 
 namespace peerq::os {
@@ -32,10 +35,34 @@ inline void reserve_standard_descriptors() noexcept {
   }
 }
 
-/// Like `open`, but the descriptor is above 2 and is closed on `exec`. A new file gets mode 0600.
+/// If root has made this file or directory in another user's directory, gives it to that user, whose service
+/// could not open it otherwise. It never follows a link, which that user could have put there.
+inline void give_to_owner_of_parent(const std::string& path) noexcept {
+  std::array<char, PATH_MAX> parent_path{};
+  const std::size_t slash = path.rfind('/');
+  if (::geteuid() != 0 || slash >= parent_path.size()) return;
+  path.copy(parent_path.data(), slash + 1);
+  const int parent = ::open(parent_path.data(), O_PATH | O_DIRECTORY | O_CLOEXEC);
+  if (parent < 0) return;
+  struct stat owner {};
+  const bool is_foreign = ::fstat(parent, &owner) == 0 && owner.st_uid != 0;
+  const int file = is_foreign ? ::openat(parent, &path[slash + 1], O_PATH | O_NOFOLLOW | O_CLOEXEC) : -1;
+  struct stat status {};
+  if (file >= 0 && ::fstat(file, &status) == 0 && status.st_uid == 0 &&
+      (S_ISDIR(status.st_mode) || (S_ISREG(status.st_mode) && status.st_nlink == 1))) {
+    [[maybe_unused]] const int failed = ::fchownat(file, "", owner.st_uid, owner.st_gid, AT_EMPTY_PATH);
+  }
+  if (file >= 0) ::close(file);
+  ::close(parent);
+}
+
+/// Like `open`, but the descriptor is above 2 and is closed on `exec`. A new file gets mode 0600, and the
+/// owner of its directory.
 inline int open_file(const std::string& path, int flags) noexcept {
   reserve_standard_descriptors();
-  return ::open(path.c_str(), flags | O_CLOEXEC, 0600);
+  const int descriptor = ::open(path.c_str(), flags | O_CLOEXEC, 0600);
+  if (descriptor >= 0 && (flags & O_CREAT) != 0) give_to_owner_of_parent(path);
+  return descriptor;
 }
 
 }  // namespace peerq::os

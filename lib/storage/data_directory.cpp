@@ -101,12 +101,18 @@ Result<DirectoryStatus> DataDirectory::inspect(port::FileSystem& file_system) co
 
 Result<void> DataDirectory::make() const {
   if (auto made = make_ancestors(path_); !made) return made;
-  return make_directory(path_);
+  if (auto made = make_directory(path_); !made) return made;
+  if (const std::string shards = parent_of(path_); path_exists(parent_of(shards) + "/FORMAT")) {  // a replica
+    os::give_to_owner_of_parent(shards);
+    os::give_to_owner_of_parent(path_);
+  }
+  return {};
 }
 
 Result<void> DataDirectory::make_folders() const {
   for (const std::string& folder : {log_folder(), state_folder()}) {
     if (auto made = make_directory(folder); !made) return made;
+    os::give_to_owner_of_parent(folder);
   }
   return {};
 }

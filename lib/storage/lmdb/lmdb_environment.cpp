@@ -115,6 +115,7 @@ Result<std::shared_ptr<LmdbEnvironment>> LmdbEnvironment::open_with(const Option
   MDB_stat stats{};
   mdb_env_stat(environment, &stats);
   opened->page_size_ = stats.ms_psize;
+  for (const char* name : {"/data.mdb", "/lock.mdb"}) os::give_to_owner_of_parent(options.folder + name);
   return opened;
 }
 
