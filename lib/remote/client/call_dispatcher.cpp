@@ -244,6 +244,14 @@ Error CallDispatcher::check_features(const PendingCall& call, const ClientLink& 
     return {errc::not_supported, "recovering a shard needs an upgrade of every peer"};
   if ((link.features & feature_spreading) == 0 && node::holds<engine::SpreadQueue>(request))
     return {errc::not_supported, "spreading an existing queue needs an upgrade of every peer"};
+  if ((link.features & feature_spreading) == 0) {  // the version that has it has these too
+    const auto* command = request.as<node::CommandRequest>();
+    if (command != nullptr && engine::concerns_monitor_right(command->body))
+      return {errc::not_supported, "the monitor right needs an upgrade of every peer"};
+    if (const auto* send = request.as<node::SendRequest>();
+        send != nullptr && engine::have_pasts(send->items))
+      return {errc::not_supported, "importing the past of messages needs an upgrade of every peer"};
+  }
   // It would choose another part than the server of the first attempt did.
   if (!takes_avoided_parts(link, request) && request.avoided_parts != 0 && call.sent_before)
     return {errc::not_supported, "the server is too old to repeat the send safely"};
