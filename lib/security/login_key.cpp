@@ -15,6 +15,7 @@
 #include "os/resource_limits.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/base/input.hpp"
+#include "peerq/base/secret_file.hpp"
 
 namespace peerq::security {
 
@@ -93,7 +94,8 @@ Error check_owner(const std::string& path, int file) {
     return {errc::config_insecure, fmt::format("{} belongs to user {}; it must belong to user {} or to root",
                                                path, status.st_uid, geteuid())};
   }
-  if (detail::input::is_private_mode(status.st_mode, own)) return {};
+  if (detail::input::is_private_mode(status.st_mode, own) || detail::input::is_mounted_secret(path))
+    return {};
   if (!own) {  // Mode 600 would make the file unreadable for this process.
     return {errc::config_insecure,
             fmt::format("{} belongs to root and has mode {:04o}, so other users have access; "
@@ -129,7 +131,9 @@ std::unique_ptr<port::LoginKey> generate_login_key() {
 }
 
 Result<PublicKey> create_key_file(const std::string& path) {
-  const KeyFile file{os::open_file(path, O_WRONLY | O_CREAT | O_EXCL)};
+  os::reserve_standard_descriptors();  // not `open_file`, which would give root's key to the directory's
+                                       // owner
+  const KeyFile file{::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600)};
   if (file.number < 0) return system_error(path, "cannot be created");
   Seed seed = new_seed();
   std::array<char, file_size + 1> text{};

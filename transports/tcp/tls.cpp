@@ -14,6 +14,7 @@
 #include "os/descriptors.hpp"
 #include "os/resource_limits.hpp"
 #include "peerq/base/input.hpp"
+#include "peerq/base/secret_file.hpp"
 #include "tls_stream.hpp"
 
 namespace peerq::tcp {
@@ -63,7 +64,8 @@ Result<void> use_key(SSL_CTX* context, const TlsOptions& options) {
   const std::unique_ptr<BIO, int (*)(BIO*)> bio(BIO_new_fd(opened, BIO_CLOSE), BIO_free);
   struct stat status {};
   if (::fstat(opened, &status) != 0 ||
-      !detail::input::is_private_mode(status.st_mode, status.st_uid == ::geteuid()))
+      (!detail::input::is_private_mode(status.st_mode, status.st_uid == ::geteuid()) &&
+       !detail::input::is_mounted_secret(file)))
     return Error(
         errc::config_insecure,
         fmt::format("the TLS key_file {} has mode {:04o}, so other users have access; run chmod 600 on it, "

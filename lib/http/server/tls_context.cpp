@@ -10,6 +10,7 @@
 #include "os/descriptors.hpp"
 #include "os/resource_limits.hpp"
 #include "peerq/base/input.hpp"
+#include "peerq/base/secret_file.hpp"
 
 namespace peerq::http::server {
 
@@ -44,7 +45,8 @@ Result<void> load_identity(SSL_CTX* context, const TlsOptions& options) {
     return unusable_file("certificate_file", options.certificate_file, "not a PEM certificate");
   struct stat key {};
   if (::stat(options.key_file.c_str(), &key) == 0 &&
-      !detail::input::is_private_mode(key.st_mode, key.st_uid == ::geteuid()))
+      !detail::input::is_private_mode(key.st_mode, key.st_uid == ::geteuid()) &&
+      !detail::input::is_mounted_secret(options.key_file))
     return Error(
         errc::config_insecure,
         fmt::format("other users have access to the TLS key_file {} (mode {:04o}); run chmod 600 on it",

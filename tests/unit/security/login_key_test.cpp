@@ -43,13 +43,13 @@ TEST_CASE("a key file that others can use is config_insecure and says what to do
   const test::ScratchDirectory scratch;
   const std::string path = scratch / "key";
   REQUIRE(security::create_key_file(path).has_value());
-  for (const mode_t mode : {0640, 0444, 0460, 0620, 0604, 0602, 0610, 0601}) {
+  for (const mode_t mode : {0640, 0644, 0446, 0460, 0620, 0604, 0602, 0610, 0601}) {
     REQUIRE(chmod(path.c_str(), mode) == 0);
     const Error error = security::read_key_file(path).error();
     CHECK(error == errc::config_insecure);
     CHECK(error.detail.find("chmod 600") != std::string::npos);
   }
-  for (const mode_t mode : {0400, 0440}) {
+  for (const mode_t mode : {0400, 0440, 0444}) {
     REQUIRE(chmod(path.c_str(), mode) == 0);
     CHECK(security::read_key_file(path).has_value());
   }
