@@ -26,7 +26,8 @@ struct UserOptions {
   bool administrator = false;
 };
 
-/// Changes to a user. A field that is not set keeps its value.
+/// Changes to a user. A field that is not set keeps its value. Only an administrator can make them, except
+/// that users who logged in with their current password can replace it by another.
 struct UserChanges {
   /// An empty password disables password login.
   std::optional<std::string_view> password = {};
@@ -71,7 +72,7 @@ struct ListUsersOptions {
 /// **Errors** invalid_argument: the file exists or cannot be created.
 PEERQ_API Result<std::string> create_login_key(const std::string& path);
 /// Returns the public key of a private key file.
-/// **Errors** invalid_argument; config_insecure: other system users have access to the file.
+/// **Errors** invalid_argument; config_insecure: the file is not protected as docs/users.md describes.
 PEERQ_API Result<std::string> public_key_of(const std::string& path);
 
 }  // namespace peerq

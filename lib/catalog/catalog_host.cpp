@@ -30,6 +30,15 @@ Error check_room_for_parts(ShardRunner& catalog, std::span<const engine::ShardHo
           "there is no room for the " + std::to_string(added) + " new shards of a spread queue"};
 }
 
+/// Whether it only replaces the caller's own password by another.
+bool changes_own_password(const Request& request, const port::Permissions& users) {
+  const auto* put = command_if<engine::PutUser>(request);
+  if (put == nullptr || put->create || put->administrator || put->keys || put->password.value_or("").empty())
+    return false;
+  const auto user = users.find(request.origin.principal);
+  return user != nullptr && user->name() == put->name && !user->info().row.password.empty();
+}
+
 }  // namespace
 
 void CatalogHost::admit_queues(const RequestPointer& request) {
@@ -121,7 +130,9 @@ void CatalogHost::admit_users(const RequestPointer& request) {
   PEERQ_ASSERT(catalog_.services.strand.is_current() && request->scope == Scope::users);
   Results& results = context_.results;
   if (catalog_.stop_if_damaged()) return results.finish(request, catalog_.replica.stopped);
-  if (results.refuse(request, access_.check_administrator(*request, "list or change users"))) return;
+  if (!changes_own_password(*request, access_.current()) &&
+      results.refuse(request, access_.check_administrator(*request, "list or change users")))
+    return;
   if (auto* query = request->as<QueryRequest>()) {
     list_users(*query);
     return results.finish(request);

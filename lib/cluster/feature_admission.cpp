@@ -60,8 +60,14 @@ VersionedFeature feature_of(const Request& request) {
   if (engine::concerns_spreading(body))
     return {engine::entry_version_spreading, "changes of a queue's shards"};
   if (engine::concerns_zones(body)) return {engine::entry_version_zones, "automatic joins"};
+  if (engine::concerns_monitor_right(body)) return {engine::entry_version_monitor_right, "monitor rights"};
   if (engine::concerns_access_keys(body)) return {engine::entry_version_access_keys, "access keys"};
   return {engine::entry_version_shards, "spread queues"};
+}
+
+bool has_monitor_right(const port::Permissions::UserPointer& user) {
+  return std::ranges::any_of(user->info().rights,
+                             [](const auto& one) { return one.second.has(Right::monitor); });
 }
 
 bool is_recovery(const Request& request) {
@@ -89,7 +95,7 @@ bool FeatureAdmission::admit(const std::shared_ptr<CommandRequest>& request) {
     spread->holders = request->keep(holders_of(catalog_, members_));
   const bool is_about_shards = engine::concerns_shards(request->body);
   if (!is_about_shards && !engine::concerns_access_keys(request->body) &&
-      !engine::concerns_zones(request->body))
+      !engine::concerns_zones(request->body) && !engine::concerns_monitor_right(request->body))
     return true;
   if (is_about_shards && !context_.has_replica_stores) {
     context_.results.finish(request,
@@ -129,6 +135,9 @@ std::uint16_t known_entry_version(ShardRunner& catalog) {
 std::optional<FeatureAdmission::Obstacle> FeatureAdmission::check_versions(const Request& request) {
   const std::uint16_t needed = feature_of(request).version;
   Replica& catalog = catalog_.replica;
+  if (request.scope == Scope::users &&
+      std::ranges::any_of(catalog_.access.current().users(), has_monitor_right))
+    catalog.raft.entry_version = std::max(catalog.raft.entry_version, engine::entry_version_monitor_right);
   const std::uint16_t version = known_entry_version(catalog_);
   if (catalog.group == nullptr || version >= needed) return std::nullopt;
   if (context_.entry_versions.newest < needed) return Obstacle{context_.self, true};

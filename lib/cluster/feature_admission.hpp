@@ -1,6 +1,6 @@
 #pragma once
-// What the catalog's leader checks and decides before a command about spread shards, access keys or reserve
-// voters goes into its log. Older versions cannot read these commands.
+// What the catalog's leader checks and decides before a command about spread shards, access keys, reserve
+// voters or the monitor right goes into its log. Older versions cannot read these commands.
 
 #include <cstdint>
 #include <memory>

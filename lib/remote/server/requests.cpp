@@ -86,13 +86,13 @@ class RequestMaker {
     auto request = is_pooled ? context_.send_pool->take_detached() : std::make_shared<node::SendRequest>();
     request->queue = command.queue;
     request->atomic = command.atomic;
-    take(command.items, *request);
+    take(command.items, *request, true);
     require(check_count(command.items.size(), "messages"));
     return request;
   }
 
-  /// The items keep pointing into the frame.
-  void take(std::span<const engine::SendItem> items, node::Outgoing& to) {
+  /// The items keep pointing into the frame. Admission checks pasts only in a send.
+  void take(std::span<const engine::SendItem> items, node::Outgoing& to, bool may_have_pasts = false) {
     if (items.size() > limits::send_entries_max) return;
     to.items.assign(items.begin(), items.end());
     to.payloads.reserve(items.size());
@@ -103,7 +103,8 @@ class RequestMaker {
       item.own = &own;
       if (!context_.is_forwarded) item.duplicate_of = {};
       item.counted_bytes = counted_size(own, *view);
-      to.payload_bytes += own.size();
+      if (!may_have_pasts) item.past = {};
+      to.payload_bytes += own.size() + item.past.size();
       require(check_wait(item.outcome_until));
     }
   }

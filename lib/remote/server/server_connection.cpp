@@ -92,6 +92,10 @@ void ServerConnection::handle(const port::Login& login) {
   if ((!context.accepts_clients() && !context.was_removed()) || peer_.is_provisional())
     return connection().close();
   channel_->set_user(login.user);
+  if (const auto users = channel_->service().permissions();
+      users && login.method == port::LoginMethod::password) {
+    if (const auto user = users->find(login.user)) password_hash_ = user->info().row.password;
+  }
   channel_->set_stage(Stage::authenticating);
   context.config.authenticator->identify(handshake_, login, connection().peer(),
                                          [self = shared_from_this()](const Result<PrincipalId>& principal) {
@@ -128,10 +132,28 @@ void ServerConnection::handle_call(const port::Call& call, const SharedBytes& fr
     return channel_->refuse(
         {errc::frame_invalid, "received a call from a peer that has not joined the cluster"});
   }
+  if (!is_peer() && !may_change_own_password(call)) {
+    port::Answer refusal;
+    refusal.number = call.number;
+    refusal.error = {errc::permission_denied, "to change your own password, log in with the current one"};
+    return channel_->send(refusal);
+  }
   if (!is_peer()) return calls_->on_call(call, frame, principal_, PeerId());
   if (!peer_.check_membership()) return;
   if (!call.principal) return channel_->refuse({errc::frame_invalid, "a forwarded call names no user"});
   calls_->on_call(call, frame, *call.principal, peer_.id());
+}
+
+/// A connection outlasts a change of its password. Whoever had the old one must not set the next. True for
+/// any other call, and for an administrator.
+bool ServerConnection::may_change_own_password(const port::Call& call) const {
+  const auto* command = std::get_if<engine::Command>(&call.body);
+  const auto* put = command != nullptr ? std::get_if<engine::PutUser>(&command->body) : nullptr;
+  if (put == nullptr || put->create || !put->password) return true;
+  const auto users = channel_->service().permissions();
+  const auto user = users != nullptr ? users->find(principal_) : nullptr;
+  return user == nullptr || user->administrator() || user->name() != put->name ||
+         user->info().row.password == password_hash_;
 }
 
 void ServerConnection::poll(SteadyTime now, std::chrono::nanoseconds login_max) {

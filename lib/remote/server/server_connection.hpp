@@ -58,6 +58,7 @@ class ServerConnection final : public port::ConnectionHandler,
   }
   void submit_received();
   void handle_call(const port::Call& call, const SharedBytes& frame);
+  bool may_change_own_password(const port::Call& call) const;
   void on_authenticated(const Result<PrincipalId>& principal);
 
   const OnEnd on_end_;
@@ -72,6 +73,8 @@ class ServerConnection final : public port::ConnectionHandler,
   /// Written before the stage becomes ready, and constant afterwards.
   Handshake handshake_;
   PrincipalId principal_;
+  /// The hash against which the login was checked; empty unless the client logged in with a password.
+  std::string password_hash_;
 };
 
 }  // namespace peerq::remote
