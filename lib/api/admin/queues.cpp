@@ -10,9 +10,11 @@
 #include "api/calls.hpp"
 #include "api/deadline.hpp"
 #include "calendar/spelling.hpp"
+#include "calendar/system_calendar.hpp"
 #include "call/reply_queues.hpp"
 #include "peerq/engine/commands/validate.hpp"
 #include "peerq/engine/wording.hpp"
+#include "peerq/tool_support.hpp"
 
 namespace peerq {
 
@@ -46,13 +48,17 @@ Result<QueueId> id_of(NodeState& state, std::string_view name) {
 }
 
 /// Also gives zones their exact names, which is how every version expects them in the log.
-Error prepare_options(const NodeState& state, std::string_view name, QueueOptions& options) {
+Error prepare_options(const port::Calendar& known, std::string_view name, QueueOptions& options) {
   for (DeliveryWindow& window : options.windows) window.zone = calendar::standard_zone(window.zone);
   if (Error error = engine::validate_name(name); error.code != errc::ok) return error;
   if (Error error = engine::validate(options); error.code != errc::ok) return error;
   if (options.windows.empty()) return {};
-  auto checked = state.core().calendar().check(options.windows);
+  auto checked = known.check(options.windows);
   return checked ? Error() : std::move(checked).error();
+}
+
+Error prepare_options(const NodeState& state, std::string_view name, QueueOptions& options) {
+  return prepare_options(state.core().calendar(), name, options);
 }
 
 void warn_about_options(const NodeState& state, std::string_view name, const QueueOptions& options) {
@@ -136,6 +142,12 @@ Result<NodeStatistics> node_statistics_of(const Result<port::Answer>& answer) {
 }
 
 }  // namespace
+
+Result<void> detail::check_queue_options(std::string_view name, QueueOptions& options) {
+  if (Error error = prepare_options(*calendar::make_calendar(), name, options); error.code != errc::ok)
+    return error;
+  return {};
+}
 
 Queue detail::handle_of(const std::shared_ptr<NodeState>& state, const engine::QueueConfig& config) {
   auto handle = std::make_shared<QueueHandle>();

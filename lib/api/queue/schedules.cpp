@@ -4,7 +4,9 @@
 #include "api/calls.hpp"
 #include "api/queue/outgoing.hpp"
 #include "calendar/spelling.hpp"
+#include "calendar/system_calendar.hpp"
 #include "peerq/engine/commands/validate.hpp"
+#include "peerq/tool_support.hpp"
 
 namespace peerq {
 
@@ -75,6 +77,44 @@ Result<std::vector<ScheduleSummary>> Queue::schedules() const {
     for (auto& info : answer->schedules) out.push_back(summary_of(std::move(info)));
     after = out.back().name;
   }
+}
+
+Result<std::optional<ScheduleOptions>> detail::read_schedule(const Queue& queue, std::string_view name) {
+  if (Error error = engine::validate_name(name); error.code != errc::ok) return error;
+  std::string just_before(name);
+  --just_before.back();
+  just_before.push_back('\x7f');
+  const QueueHandle& handle = *Access::handle(queue);
+  auto answer = query(handle, {.question = port::Question::schedules, .after = just_before, .max = 1});
+  if (!answer) return std::move(answer).error();
+  if (answer->schedules.empty() || answer->schedules.front().name != name)
+    return std::optional<ScheduleOptions>();
+  const engine::ScheduleInfo& info = answer->schedules.front();
+  if (info.payload.empty())
+    return Error(errc::not_supported, "the server is too old to show a schedule's message");
+  const SharedBytes payload = SharedBytes::copy(as_bytes(info.payload));
+  const auto view = handle.node->core().codec().read_message(payload);
+  if (!view) return Error(errc::corrupt, "the message of schedule " + info.name + " cannot be decoded");
+  ScheduleOptions out{.specification = info.row.specification,
+                      .zone = info.row.zone,
+                      .missed = info.row.missed,
+                      .body = std::string(as_text(view->body))};
+  out.message.attributes = attributes_of(*view);
+  out.message.reply_to = view->reply_to;
+  out.message.correlation_id = as_text(view->correlation_id);
+  out.message.priority = info.row.priority;
+  out.message.group_id = info.row.group;
+  if (info.row.time_to_live_ms > 0) out.message.time_to_live = Milliseconds(info.row.time_to_live_ms);
+  return std::optional(std::move(out));
+}
+
+Result<void> detail::check_schedule_options(std::string_view name, const ScheduleOptions& options) {
+  if (Error error = engine::validate_name(name); error.code != errc::ok) return error;
+  if (Error error = check_message(options.body, options.message, {}); error.code != errc::ok) return error;
+  const auto known = calendar::make_calendar();
+  if (known->check_schedule(options.specification, options.zone)) return {};
+  return known->check_schedule(calendar::standard_specification(options.specification),
+                               calendar::standard_zone(options.zone));
 }
 
 Result<bool> Queue::remove_schedule(std::string_view name) const {

@@ -2,12 +2,16 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <map>
 
 #include "api/arguments.hpp"
+#include "api/calls.hpp"
 #include "api/node_state.hpp"
 #include "api/queue/outgoing.hpp"
+#include "peerq/engine/rows/message_past.hpp"
 #include "peerq/engine/wording.hpp"
+#include "peerq/tool_support.hpp"
 
 namespace peerq {
 
@@ -149,7 +153,77 @@ Result<std::vector<Result<Sent>>> batch_result(const QueueHandle& queue, const S
   return out;
 }
 
+/// The node turns `source` into the id of a part.
+std::string encoded_past(const detail::MessagePast& past, QueueId source, std::string_view queue) {
+  const auto wall_time = [](std::chrono::system_clock::time_point time) {
+    return WallTime{std::chrono::duration_cast<Milliseconds>(time.time_since_epoch()).count()};
+  };
+  const Failure& failure = past.failure;
+  engine::MessagePast out;
+  if (past.sent_at) out.first_sent = wall_time(*past.sent_at);
+  out.receive_count = std::min(past.receive_count, limits::max_receives_max);
+  out.parked = past.parked;
+  out.dead_lettered = !past.parked && !failure.source.empty() && failure.source != queue;
+  engine::NoteRow& note = out.note;
+  note.cause = static_cast<engine::Cause>(failure.cause);
+  note.last_error = failure.last_error.substr(0, limits::reason_size_max);
+  note.source = source;
+  note.source_name = failure.source;
+  note.origin_name = failure.origin;
+  note.attempts = failure.attempts;
+  for (const PastFailure& one : failure.history) {
+    if (note.history.size() == limits::failures_kept) note.history.erase(note.history.begin());
+    note.history.push_back({one.queue, static_cast<engine::Cause>(one.cause),
+                            one.error.substr(0, limits::kept_reason_size_max), one.attempts,
+                            wall_time(one.at)});
+    if (one.queue == failure.source) note.dead_lettered_at = wall_time(one.at);
+  }
+  std::string bytes;
+  engine::encode_row(out, bytes);
+  return bytes;
+}
+
+/// The ids of the source queues, or 0 for those that the caller cannot find.
+Result<std::map<std::string_view, QueueId>> find_sources(const QueueHandle& queue,
+                                                         std::span<const detail::MessagePast> pasts) {
+  std::map<std::string_view, QueueId> sources;
+  for (const detail::MessagePast& past : pasts) {
+    const auto [source, is_new] = sources.try_emplace(past.failure.source);
+    if (!is_new || source->first.empty()) continue;
+    const auto found = detail::find_queue(*queue.node, source->first, queue.timeout);
+    if (found) {
+      source->second = found->id;
+    } else if (found.error() != errc::queue_not_found && found.error() != errc::permission_denied) {
+      return found.error();
+    }
+  }
+  return sources;
+}
+
 }  // namespace
+
+Result<std::vector<Result<Sent>>> detail::send_with_pasts(const Queue& queue,
+                                                          std::span<const Message> messages,
+                                                          std::span<const MessagePast> pasts,
+                                                          const BatchOptions& options) {
+  PEERQ_ASSERT(pasts.size() == messages.size());
+  const QueueHandle& handle = *Access::handle(queue);
+  auto batch = make_batch(handle, messages, options);
+  if (!batch) return std::move(batch).error();
+  if (batch->request == nullptr) return batch_result(handle, nullptr, std::move(batch->refused));
+  const auto sources = find_sources(handle, pasts);
+  if (!sources) return sources.error();
+  SendRequest& request = *batch->request;
+  auto item = request.items.begin();
+  for (std::size_t i = 0; i < pasts.size(); ++i) {
+    if (!batch->refused.empty() && batch->refused[i].code != errc::ok) continue;
+    const QueueId source = sources->at(pasts[i].failure.source);
+    item->past = as_bytes(request.names.emplace_back(encoded_past(pasts[i], source, handle.name)));
+    request.payload_bytes += (item++)->past.size();
+  }
+  handle.node->call(batch->request, options.timeout.value_or(handle.timeout));
+  return batch_result(handle, &request, std::move(batch->refused));
+}
 
 Result<Sent> Queue::send(std::string_view body, const SendOptions& options) const {
   if (Error error = check_single(*handle_, body, options); error.code != errc::ok) return error;

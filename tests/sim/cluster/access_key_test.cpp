@@ -1,12 +1,15 @@
-// Access keys in a simulated cluster: replication, and peers of an older version.
+// Access keys, the monitor right and imported pasts in a simulated cluster:
+// replication, and peers of an older version.
 
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 #include <chrono>
 #include <string>
+#include <vector>
 
 #include "api/node_state.hpp"
 #include "peerq/testkit/cluster.hpp"
+#include "peerq/tool_support.hpp"
 
 namespace peerq::test {
 namespace {
@@ -61,6 +64,35 @@ TEST_CASE("access keys are refused until every peer is upgraded (S53)") {
   cluster.scheduler().run_for(std::chrono::seconds(5));
   const AccessKey key = cluster.node(1).add_access_key("ann").value();
   CHECK(cluster.secret_at(older, key.id) == key.secret);
+}
+
+TEST_CASE("the monitor right and the pasts of messages are refused until every peer is upgraded (S53)") {
+  AccessKeyCluster cluster;
+  const std::size_t older = GENERATE(0U, 2U);
+  cluster.set_versions(older, {.newest = engine::entry_version_monitor_right - 1});
+  cluster.start_all();
+  const Queue queue = cluster.node(1).create_queue("orders").value();
+  const std::vector<Message> messages{{.body = "stuck"}};
+  const std::vector<detail::MessagePast> pasts{{.receive_count = 3, .parked = true}};
+  CHECK(cluster.node(1).grant("ann", "*", Right::monitor).error() == errc::not_supported);
+  CHECK(detail::send_with_pasts(queue, messages, pasts, {}).error() == errc::not_supported);
+  CHECK(cluster.node(1).grant("ann", "*", Rights::all()).error() == errc::ok);
+  CHECK(cluster.node(1).revoke("ann", "*", Rights::all()).error() == errc::ok);
+
+  cluster.kill(older);
+  cluster.set_versions(older, {});
+  REQUIRE(cluster.start(older));
+  cluster.scheduler().run_for(std::chrono::seconds(5));
+  CHECK(cluster.node(1).grant("ann", "*", Right::monitor).error() == errc::ok);
+  const MessageId id = detail::send_with_pasts(queue, messages, pasts, {}).value().at(0).value().id;
+
+  const std::size_t first = cluster.leader().value();
+  cluster.kill(first);
+  Node& survivor = cluster.node((first + 1) % 3);
+  const MessageSummary stored = survivor.open_queue("orders").value().get(id).value();
+  CHECK(stored.status == MessageStatus::parked);
+  CHECK(stored.receive_count == 3);
+  CHECK(survivor.revoke("ann", "*", Right::monitor).error() == errc::ok);
 }
 
 }  // namespace

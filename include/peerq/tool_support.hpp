@@ -1,0 +1,45 @@
+#pragma once
+// What the command line tool needs to export, import and declare queues. It is not part of the stable API.
+#include "peerq/base/header_begin.ipp"
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string_view>
+#include <vector>
+
+#include "peerq/base/export.hpp"
+#include "peerq/queue.hpp"
+
+namespace peerq::detail {
+
+/// What happened to a message before it was exported.
+struct MessagePast {
+  std::optional<std::chrono::system_clock::time_point> sent_at = {};
+  std::uint32_t receive_count = 0;
+  bool parked = false;
+  /// If `source` names another queue, the message is a dead letter. A redrive can return it there if that
+  /// queue exists and the caller may send to it.
+  Failure failure = {};
+};
+
+/// As `Queue::send`, with one past for each message. It needs the right to manage the queue too.
+/// **Errors** also not_supported: a server or peer is too old, or has not reported its version yet.
+PEERQ_API Result<std::vector<Result<Sent>>> send_with_pasts(const Queue& queue,
+                                                            std::span<const Message> messages,
+                                                            std::span<const MessagePast> pasts,
+                                                            const BatchOptions& options);
+
+/// Returns a schedule with its message, or nothing if it does not exist.
+/// **Errors** not_supported: the server is too old.
+PEERQ_API Result<std::optional<ScheduleOptions>> read_schedule(const Queue& queue, std::string_view name);
+
+// These check what does not depend on a node, as the calls that take the same arguments would. The first also
+// gives zones their exact names.
+PEERQ_API Result<void> check_queue_options(std::string_view name, QueueOptions& options);
+PEERQ_API Result<void> check_schedule_options(std::string_view name, const ScheduleOptions& options);
+
+}  // namespace peerq::detail
+
+#include "peerq/base/header_end.ipp"
