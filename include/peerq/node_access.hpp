@@ -38,6 +38,9 @@ struct UserIdentity {
   std::uint64_t id = 0;
   std::string name = {};
   bool administrator = false;
+  /// Changes whenever the user's password is set or removed, and is 0 without one. A login that you remember
+  /// should end when `NodeAccess::find_user` returns another value.
+  std::uint64_t password_version = 0;
 };
 
 /// The secret of an access key, and its user.

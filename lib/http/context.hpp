@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "http/refusal_counts.hpp"
 #include "peerq/base/unique_function.hpp"
 #include "peerq/http.hpp"
 #include "peerq/node_access.hpp"
@@ -30,6 +31,7 @@ struct Context {
   Workers& password_workers;
   /// For work that never blocks, so that leased messages do not wait behind calls that do.
   Workers& response_workers;
+  std::shared_ptr<RefusalCounts> sqs_refusals = std::make_shared<RefusalCounts>();
 };
 
 }  // namespace peerq::http

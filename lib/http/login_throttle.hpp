@@ -6,10 +6,12 @@
 #include <map>
 #include <mutex>
 #include <string>
+#include <string_view>
 
 namespace peerq::http {
 
-/// Limits the failed logins of each client address. An attempt counts from its start, so that parallel
+/// Limits the failed logins of each user name at each client address, so that one user's mistakes do not lock
+/// out the others behind a proxy. An attempt counts from its start, so that parallel
 /// attempts cannot exceed the limit. **Thread** any.
 class LoginThrottle {
  public:
@@ -17,13 +19,16 @@ class LoginThrottle {
 
   static constexpr std::size_t attempts_max = 10;
   static constexpr std::chrono::seconds window{60};
-  /// Beyond this, the address with the oldest window is forgotten.
-  static constexpr std::size_t addresses_max = 4'096;
+  /// Beyond this, the key with the oldest window is forgotten.
+  static constexpr std::size_t keys_max = 16'384;
 
-  /// Counts an attempt, or returns false if the address has used up the attempts of its window.
-  bool admit(const std::string& address, Instant now);
+  /// `user` is what the client has sent, and need not exist.
+  static std::string key_of(std::string_view address, std::string_view user);
+
+  /// Counts an attempt, or returns false if the key has used up the attempts of its window.
+  bool admit(const std::string& key, Instant now);
   /// Takes back one attempt that succeeded or was never checked. Earlier failures still count.
-  void refund(const std::string& address);
+  void refund(const std::string& key);
 
  private:
   struct Window {

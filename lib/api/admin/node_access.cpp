@@ -2,6 +2,7 @@
 
 #include "peerq/node_access.hpp"
 
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -31,8 +32,13 @@ Error no_match(const port::Permissions& users, errc rejection) {
   return {errc::no_quorum, "there is no match among this peer's users, which may be out of date"};
 }
 
+/// Every hash of a password has a new salt.
 UserIdentity identity_of_user(const port::User& user) {
-  return {.id = user.principal().value, .name = user.name(), .administrator = user.administrator()};
+  const std::string& hash = user.info().row.password;
+  return {.id = user.principal().value,
+          .name = user.name(),
+          .administrator = user.administrator(),
+          .password_version = hash.empty() ? 0 : std::hash<std::string>()(hash) | 1U};
 }
 
 }  // namespace

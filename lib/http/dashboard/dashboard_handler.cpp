@@ -148,13 +148,14 @@ class DashboardHandler final : public Handler {
         std::move(respond));
   }
 
-  /// Looks the user up for every request, so that removing a user ends that user's sessions.
+  /// Looks the user up for every request, so that a removal or a new password ends that user's sessions.
   Result<UserIdentity> authenticate(const Request& request) {
     if (context_.options.insecure) return UserIdentity{.administrator = true};
     const std::string_view token = session_token(request);
     if (const auto id = sessions_.use(token, std::chrono::steady_clock::now())) {
       auto user = context_.node.find_user(*id);
-      if (user || user.error() != errc::user_not_found) return user;
+      if (user ? sessions_.has_password(token, user->password_version) : user.error() != errc::user_not_found)
+        return user;
       sessions_.close(token);
     }
     return Error(errc::auth_required, "log in to use the dashboard");
@@ -176,8 +177,8 @@ class DashboardHandler final : public Handler {
     auto name = text_argument(arguments, "user");
     auto password = text_argument(arguments, "password");
     if (!name || !password) return respond(error_response(name ? password.error() : name.error()));
-    const std::string address = request.client_address;
-    if (!throttle_.admit(address, std::chrono::steady_clock::now())) {
+    const std::string attempt = LoginThrottle::key_of(request.client_address, *name);
+    if (!throttle_.admit(attempt, std::chrono::steady_clock::now())) {
       Response refusal = error_response({errc::auth_busy, "too many failed logins; try again in a minute"});
       refusal.headers.emplace_back("Retry-After", std::to_string(LoginThrottle::window.count()));
       return respond(std::move(refusal));
@@ -185,7 +186,7 @@ class DashboardHandler final : public Handler {
     auto check = [this, login = std::move(request), user = std::move(*name), secret = std::move(*password)] {
       return log_in(login, user, secret);
     };
-    if (!logins_.post(std::move(check), std::move(respond))) throttle_.refund(address);
+    if (!logins_.post(std::move(check), std::move(respond))) throttle_.refund(attempt);
   }
 
   Response log_in(const Request& request, std::string_view name, std::string_view password) {
@@ -197,9 +198,9 @@ class DashboardHandler final : public Handler {
     }
     // Other errors count too: a peer that is behind answers a wrong password with no_quorum.
     if (!user) return error_response(user.error());
-    throttle_.refund(request.client_address);
+    throttle_.refund(LoginThrottle::key_of(request.client_address, name));
     sessions_.close(session_token(request));
-    const auto token = sessions_.open(user->id, std::chrono::steady_clock::now());
+    const auto token = sessions_.open(user->id, std::chrono::steady_clock::now(), user->password_version);
     if (!token) return error_response(token.error());
     Response response = session_response(&*user);
     response.headers.emplace_back("Set-Cookie", session_cookie(request, *token));

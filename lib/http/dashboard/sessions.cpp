@@ -9,14 +9,14 @@
 
 namespace peerq::http::dashboard {
 
-Result<std::string> Sessions::open(std::uint64_t user, Instant now) {
+Result<std::string> Sessions::open(std::uint64_t user, Instant now, std::uint64_t password_version) {
   std::array<char, 32> random{};
   if (RAND_bytes(reinterpret_cast<unsigned char*>(random.data()), static_cast<int>(random.size())) != 1)
     return Error(errc::not_supported, "the system provides no random numbers for a session");
   std::string token = to_hex({random.data(), random.size()});
   const std::lock_guard lock(mutex_);
   make_room(user, now);
-  entries_[sha256_hex(token)] = {user, now, now};
+  entries_[sha256_hex(token)] = {user, now, now, password_version};
   return token;
 }
 
@@ -37,6 +37,13 @@ std::optional<std::uint64_t> Sessions::use(std::string_view token, Instant now) 
   if (found == entries_.end() || found->second.has_expired(now)) return std::nullopt;
   found->second.used = now;
   return found->second.user;
+}
+
+bool Sessions::has_password(std::string_view token, std::uint64_t password_version) {
+  const std::string key = sha256_hex(token);
+  const std::lock_guard lock(mutex_);
+  const auto found = entries_.find(key);
+  return found != entries_.end() && found->second.password_version == password_version;
 }
 
 void Sessions::close(std::string_view token) {

@@ -25,10 +25,12 @@ class Sessions {
   static constexpr std::size_t per_user_max = 16;
   static constexpr std::size_t total_max = 4'096;
 
-  /// Returns the secret token of a new session.
-  Result<std::string> open(std::uint64_t user, Instant now);
+  /// Returns the secret token of a new session. See `UserIdentity::password_version`.
+  Result<std::string> open(std::uint64_t user, Instant now, std::uint64_t password_version = 0);
   /// Returns the session's user and restarts its idle time, or nothing if the session has ended.
   std::optional<std::uint64_t> use(std::string_view token, Instant now);
+  /// Whether the session was opened with this version of the password.
+  bool has_password(std::string_view token, std::uint64_t password_version);
   void close(std::string_view token);
 
  private:
@@ -36,6 +38,7 @@ class Sessions {
     std::uint64_t user = 0;
     Instant opened;
     Instant used;
+    std::uint64_t password_version = 0;
 
     bool has_expired(Instant now) const { return now - used >= idle_limit || now - opened >= lifetime; }
   };

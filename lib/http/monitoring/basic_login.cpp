@@ -14,7 +14,7 @@
 namespace peerq::http::monitoring {
 namespace {
 
-/// How long a changed password still works.
+/// How long a right password is not checked again.
 constexpr auto verified_time = std::chrono::minutes(1);
 constexpr std::size_t verified_max = 256;
 constexpr int waiting_checks_max = 8;
@@ -53,46 +53,54 @@ void BasicLogin::check(const Request& request, Answer answer) {
   std::string password = credentials.substr(colon + 1);
   if (auto key = context_.node.find_access_key(name); key && is_same_secret(key->secret, password))
     return answer(std::move(key->user));
+  // A remembered password is throttled too, or it could be guessed at full speed.
+  std::string attempt = LoginThrottle::key_of(request.client_address, name);
+  if (!throttle_.admit(attempt, std::chrono::steady_clock::now())) {
+    return answer(Error(errc::limit_exceeded,
+                        "too many failed logins of this user from this address; try again later"));
+  }
   std::string digest = digest_of(credentials);
-  if (auto user = find_verified(digest)) return answer(std::move(*user));
-
-  if (!throttle_.admit(request.client_address, std::chrono::steady_clock::now()))
-    return answer(Error(errc::limit_exceeded, "too many failed logins from this address; try again later"));
+  if (auto user = find_verified(digest)) {
+    throttle_.refund(attempt);
+    return answer(std::move(*user));
+  }
   if (waiting_checks_.fetch_add(1) >= waiting_checks_max) {
     --waiting_checks_;
-    throttle_.refund(request.client_address);
+    throttle_.refund(attempt);
     return answer(Error(errc::auth_busy, "too many password checks are waiting; try again"));
   }
   context_.password_workers.post([this, name = std::move(name), password = std::move(password),
-                                  digest = std::move(digest), address = request.client_address,
+                                  digest = std::move(digest), attempt = std::move(attempt),
                                   answer = std::move(answer)]() mutable {
     auto user = context_.node.check_password(name, password);
     --waiting_checks_;
     if (user) {
-      throttle_.refund(address);
-      remember(digest, user->id);
+      throttle_.refund(attempt);
+      remember(digest, *user);
     }
     answer(std::move(user));
   });
 }
 
-/// The user is looked up again, so that a removal or a change of rights applies at once.
+/// The user is looked up again, so that a removal or a new password applies at once.
 std::optional<UserIdentity> BasicLogin::find_verified(const std::string& digest) {
   std::unique_lock lock(mutex_);
   const auto found = verified_.find(digest);
   if (found == verified_.end() || found->second.until <= std::chrono::steady_clock::now())
     return std::nullopt;
-  const std::uint64_t id = found->second.user;
+  const Verified verified = found->second;
   lock.unlock();
-  auto user = context_.node.find_user(id);
-  return user ? std::optional(std::move(*user)) : std::nullopt;
+  auto user = context_.node.find_user(verified.user);
+  if (!user || user->password_version != verified.password_version) return std::nullopt;
+  return std::move(*user);
 }
 
-void BasicLogin::remember(const std::string& digest, std::uint64_t user) {
+void BasicLogin::remember(const std::string& digest, const UserIdentity& user) {
   const Instant now = std::chrono::steady_clock::now();
   const std::lock_guard lock(mutex_);
   std::erase_if(verified_, [now](const auto& entry) { return entry.second.until <= now; });
-  if (!digest.empty() && verified_.size() < verified_max) verified_[digest] = {user, now + verified_time};
+  if (!digest.empty() && verified_.size() < verified_max)
+    verified_[digest] = {user.id, user.password_version, now + verified_time};
 }
 
 std::string BasicLogin::digest_of(std::string_view credentials) const {

@@ -24,7 +24,7 @@ class BasicLogin {
 
   /// Calls `answer` once: at once, or on a password worker. Never blocks.
   /// **Errors** auth_required, auth_failed; auth_busy: too many checks are waiting; limit_exceeded: too many
-  /// from this address have failed; those of `NodeAccess::check_password`.
+  /// of this user from this address have failed; those of `NodeAccess::check_password`.
   void check(const Request& request, Answer answer);
 
  private:
@@ -32,11 +32,12 @@ class BasicLogin {
   /// A password that was found to be right.
   struct Verified {
     std::uint64_t user = 0;
+    std::uint64_t password_version = 0;
     Instant until;
   };
 
   std::optional<UserIdentity> find_verified(const std::string& digest);
-  void remember(const std::string& digest, std::uint64_t user);
+  void remember(const std::string& digest, const UserIdentity& user);
   /// Returns a keyed hash, or an empty string if none can be made.
   std::string digest_of(std::string_view credentials) const;
 

@@ -160,11 +160,17 @@ void add_shard_series(const ShardMetrics& shard, Families& out) {
 
 }  // namespace
 
-std::string exposition_of(const Metrics& metrics, const Readiness& readiness, Totals totals) {
+std::string exposition_of(const Metrics& metrics, const Readiness& readiness, Totals totals,
+                          const RefusalCounts::Counts& sqs_refusals) {
   Families out;
   out.add("ready", "1 if this peer has a quorum and disk space, and has caught up.", readiness.ready);
   for (const QueueMetrics& queue : metrics.queues) add_queue_series(queue, out);
-  if (totals.of_queues) add_queue_totals(metrics, out);
+  if (totals.of_queues) {
+    add_queue_totals(metrics, out);
+    for (const auto& [code, count] : sqs_refusals)
+      out.add("sqs_refused_total", "SQS requests and batch entries that were refused.", count,
+              {{"code", code}});
+  }
   for (const UserMetrics& user : metrics.users) add_user_series(user, out);
   if (totals.of_users) add_user_totals(metrics, out);
   out.add_histogram("send_duration_seconds", "Time from the arrival of a send request until it is committed.",

@@ -3,6 +3,7 @@
 
 #include <string>
 
+#include "http/refusal_counts.hpp"
 #include "peerq/metrics.hpp"
 
 namespace peerq::http::monitoring {
@@ -13,6 +14,7 @@ struct Totals {
   bool of_users = false;
 };
 
-std::string exposition_of(const Metrics& metrics, const Readiness& readiness, Totals totals);
+std::string exposition_of(const Metrics& metrics, const Readiness& readiness, Totals totals,
+                          const RefusalCounts::Counts& sqs_refusals);
 
 }  // namespace peerq::http::monitoring

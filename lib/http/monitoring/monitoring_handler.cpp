@@ -63,15 +63,17 @@ class MonitoringHandler final : public Handler {
     const NodeAccess& node = context_.node;
     auto metrics = node.metrics({.max_queues = context_.options.max_metrics_queues});
     if (!metrics) return refusal_response(metrics.error());
-    const auto may_look = [&](std::string_view queue) { return node.rights(user, queue).has(Right::look); };
-    std::erase_if(metrics->queues, [&](const QueueMetrics& queue) { return !may_look(queue.name); });
+    const auto may_monitor = [&](std::string_view queue) {
+      return !(node.rights(user, queue) & (Right::look | Right::monitor)).empty();
+    };
+    std::erase_if(metrics->queues, [&](const QueueMetrics& queue) { return !may_monitor(queue.name); });
     if (!user.administrator)
       std::erase_if(metrics->users, [&](const UserMetrics& other) { return other.id != user.id; });
     // Totals would give away what was just removed. Only the pattern `*` matches the name "*".
-    const Totals totals{.of_queues = may_look("*"), .of_users = user.administrator};
+    const Totals totals{.of_queues = may_monitor("*"), .of_users = user.administrator};
     return {200,
             "text/plain; version=0.0.4; charset=utf-8",
-            exposition_of(*metrics, node.readiness(), totals),
+            exposition_of(*metrics, node.readiness(), totals, context_.sqs_refusals->read()),
             {{"Cache-Control", "no-store"}}};
   }
 

@@ -146,7 +146,8 @@ MaybeError add_message_counts(ManagementCall& call, const std::set<std::string_v
   // Celery reads the number of ready messages whenever it declares a queue, so any right is enough for that
   // one figure. The caller has already found the queue under the user's own rights.
   const bool ready_only =
-      !names_other_counts && !call.node.rights(call.request.user, call.queue_name).has(Right::look);
+      !names_other_counts &&
+      (call.node.rights(call.request.user, call.queue_name) & (Right::look | Right::monitor)).empty();
   UserHandle reader = call.node.as(ready_only ? UserIdentity() : call.request.user);
   const auto queue = reader.open_queue(call.queue_name);
   if (!queue) return to_sqs_error(queue.error());

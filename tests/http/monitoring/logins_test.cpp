@@ -1,0 +1,139 @@
+// Logins, the monitor right and the audit log, on every route of a real server.
+
+#include <catch2/catch_test_macros.hpp>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "http/encoding.hpp"
+#include "http/support/served_node.hpp"
+#include "peerq/client.hpp"
+#include "peerq/server.hpp"
+
+namespace peerq::test::http_logins {
+namespace {
+
+HttpReply scrape_as(const ServedNode& served, const std::string& login) {
+  return served.get("/metrics", {{"Authorization", "Basic " + http::base64_encode(login)}});
+}
+
+HttpReply dashboard_call(const ServedNode& served, const std::string& name, const std::string& arguments,
+                         const std::string& cookie = {}) {
+  return served.post("/ui/api/" + name, arguments, {{"X-Peerq-Dashboard", "1"}, {"Cookie", cookie}});
+}
+
+HttpReply dashboard_login(const ServedNode& served, const std::string& user, const std::string& password) {
+  return dashboard_call(served, "login", R"({"user":")" + user + R"(","password":")" + password + "\"}");
+}
+
+std::string cookie_of(const HttpReply& login) {
+  REQUIRE(login.status == 200);
+  const std::string set = login.header("set-cookie");
+  return set.substr(0, set.find(';'));
+}
+
+class AuditLines final : public Observer {
+ public:
+  void log(LogLevel, std::string_view line) noexcept override {
+    const std::lock_guard lock(mutex_);
+    if (line.starts_with("audit: ")) lines_.emplace_back(line);
+  }
+  std::vector<std::string> take() {
+    const std::lock_guard lock(mutex_);
+    return std::exchange(lines_, {});
+  }
+
+ private:
+  std::mutex mutex_;
+  std::vector<std::string> lines_;
+};
+
+TEST_CASE("http logins: the monitor right shows figures but no message") {
+  ServedNode served;
+  const MessageId id = served.node.create_queue("orders").value().send("private").value().id;
+  served.node.add_user("eye", {.password = "secret"}).value();
+  served.node.grant("eye", "*", Right::monitor).value();
+  const std::string page = scrape_as(served, "eye:secret").body;
+  CHECK(page.find(R"(peerq_queue_messages{queue="orders",partition="0",state="ready"} 1)") != page.npos);
+  CHECK(page.find("\npeerq_queues 1\n") != page.npos);
+
+  const std::string cookie = cookie_of(dashboard_login(served, "eye", "secret"));
+  const std::string arguments = R"({"queue":"orders","id":")" + to_string(id) + "\"}";
+  for (const char* call : {"messages", "message"})
+    CHECK(dashboard_call(served, call, arguments, cookie).status == 403);
+}
+
+TEST_CASE("http logins: a new or removed password ends sessions and scrapes at once") {
+  ServedNode served;
+  for (const char* name : {"ann", "bob"}) served.node.add_user(name, {.password = "leaked"}).value();
+  const std::string ann = cookie_of(dashboard_login(served, "ann", "leaked"));
+  const std::string bob = cookie_of(dashboard_login(served, "bob", "leaked"));
+  REQUIRE(scrape_as(served, "ann:leaked").status == 200);
+  served.node.grant("ann", "*", Right::look).value();
+  served.node.update_user("ann", {.administrator = true}).value();
+  CHECK(dashboard_call(served, "queues", "{}", ann).status == 200);
+
+  SECTION("new") {
+    served.node.update_user("ann", {.password = "fresh"}).value();
+    CHECK(scrape_as(served, "ann:fresh").status == 200);
+    CHECK(dashboard_call(served, "queues", "{}", cookie_of(dashboard_login(served, "ann", "fresh"))).status ==
+          200);
+  }
+  SECTION("removed") { served.node.update_user("ann", {.password = ""}).value(); }
+  CHECK(dashboard_call(served, "queues", "{}", ann).status == 401);
+  CHECK(scrape_as(served, "ann:leaked").status == 401);
+  CHECK(dashboard_call(served, "queues", "{}", bob).status == 200);
+}
+
+TEST_CASE("http logins: a connection with a leaked password cannot set the next one") {
+  ServedNode served;
+  served.node.add_user("ann", {.password = "leaked"}).value();
+  const std::string address = "shm://" + std::string(served.directory / "socket");
+  const Server server = Server::start(served.node, {address}).value();
+  Client thief = Client::connect({address}, {.credentials = {.user = "ann", .password = "leaked"}}).value();
+  served.node.update_user("ann", {.password = "fresh"}).value();
+  CHECK(thief.update_user("ann", {.password = "stolen"}).error() == errc::permission_denied);
+  CHECK(scrape_as(served, "ann:fresh").status == 200);
+}
+
+TEST_CASE("http logins: wrong passwords of one user do not lock out another at the same address") {
+  ServedNode served;
+  for (const char* name : {"ann", "bob"}) served.node.add_user(name, {.password = "secret"}).value();
+  // On a slow machine the window may end in between.
+  const auto fails_until_throttled = [](const auto& attempt) {
+    unsigned status = 401;
+    for (int i = 0; i < 100 && status == 401; ++i) status = attempt().status;
+    return status == 429;
+  };
+  CHECK(fails_until_throttled([&] { return dashboard_login(served, "ann", "wrong"); }));
+  CHECK(dashboard_login(served, "bob", "secret").status == 200);
+  CHECK(fails_until_throttled([&] { return scrape_as(served, "ann:wrong"); }));
+  CHECK(scrape_as(served, "bob:secret").status == 200);
+}
+
+TEST_CASE("http audit: changes through the dashboard and SQS are logged once") {
+  using Lines = std::vector<std::string>;
+  const auto audit = std::make_shared<AuditLines>();
+  SECTION("the dashboard") {
+    ServedNode served({}, {.observer = audit});
+    served.node.create_queue("orders").value().send("one").value();
+    served.node.add_user("ann", {.password = "secret", .administrator = true}).value();
+    CHECK(audit->take() == Lines{R"(audit: the owner: create queue "orders": ok)",
+                                 R"(audit: the owner: add user "ann" (administrator, new password): ok)"});
+    const std::string cookie = cookie_of(dashboard_login(served, "ann", "secret"));
+    CHECK(dashboard_call(served, "purge", R"({"queue":"orders","confirm":"orders"})", cookie).status == 200);
+    CHECK(audit->take() == Lines{R"(audit: user "ann": purge queue "orders": ok, 1 message)"});
+  }
+  SECTION("SQS") {
+    const ServedNode served({.insecure = true}, {.observer = audit});
+    for (int i = 0; i < 2; ++i) CHECK(served.get("/?Action=CreateQueue&QueueName=orders").status == 200);
+    CHECK(served.get("/?Action=DeleteQueue&QueueUrl=" + served.url() + "/000000000000/orders").status == 200);
+    CHECK(audit->take() == Lines{R"(audit: the owner: create queue "orders": ok)",
+                                 R"(audit: the owner: delete queue "orders": ok)"});
+  }
+}
+
+}  // namespace
+}  // namespace peerq::test::http_logins
