@@ -19,7 +19,7 @@ void find_short_schedules(port::QueueMachine& machine, QueueId queue, std::set<e
   for (std::string after;;) {
     const auto page = machine.schedules(queue, after, schedules_page);
     if (!page || page->empty()) return;
-    for (const auto& [name, row] : *page) {
+    for (const auto& [name, row, payload] : *page) {
       if (row.runs.size() < limits::schedule_runs_low) found.insert({queue, name});
     }
     after = page->back().name;
