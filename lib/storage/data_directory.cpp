@@ -102,7 +102,7 @@ Result<DirectoryStatus> DataDirectory::inspect(port::FileSystem& file_system) co
 Result<void> DataDirectory::make() const {
   if (auto made = make_ancestors(path_); !made) return made;
   if (auto made = make_directory(path_); !made) return made;
-  if (const std::string shards = parent_of(path_); path_exists(parent_of(shards) + "/FORMAT")) {  // a replica
+  if (const std::string shards = parent_of(path_); shards.ends_with("/shards")) {  // a replica
     os::give_to_owner_of_parent(shards);
     os::give_to_owner_of_parent(path_);
   }
