@@ -1,12 +1,13 @@
 #!/bin/sh
 # Tests of export and import. See common.sh.
 # steps: export_round_trip import_mistakes import_limits export_volume
+# steps: failures_kept spread_sources import_rights refused_first long_lines
 # To measure a large transfer: PEERQ_EXPORT_MESSAGES=1000000 tests/tool/export.sh "$PWD/PEERQ" export_volume
 . "$(dirname "$0")/common.sh"
 
 header='{"type":"peerq-export","version":1}'
 
-# What an import must preserve: everything but the field "info".
+# What every import must preserve: everything but the field "info".
 carried() { sed 's/,"info":{.*}}$/}/' "$@"; }
 
 has() { grep -qF -- "$2" "$1" || fail "no $2 in $1: $(cat "$1")"; }
@@ -63,7 +64,7 @@ export_round_trip() {
   { printf '\357\273\277'; sed 's/$/\r\n \r\n\r/' first; } >saved
   if "$tool" --dir typo import saved --from-line 5 2>errors; then fail "continued in a new directory"; fi
   [ ! -e typo ] || fail "--from-line created the directory"
-  expect 0 'imported 4 queues and 8 messages; 2 in flight or parked' "$tool" --dir copy import saved
+  expect 0 'imported 4 queues and 8 messages; 1 in flight became ready' "$tool" --dir copy import saved
   "$tool" --dir copy export >second
   carried first >expected
   carried second | diff expected - || fail "the copy differs"
@@ -84,9 +85,9 @@ $header
 {"type":"end"}
 END
   expect 0 'not set.*idle/bare' "$tool" import settings
-  expect 0 'add a "body" to 1 line' "$tool" export --output third
+  expect 0 '' "$tool" export --output third
   has third "$(sed -n 2p settings)"
-  has third '"queue":"idle","name":"new","specification":"@yearly","zone":"UTC","missed":"all"}'
+  has third '"queue":"idle","name":"new","specification":"@yearly","zone":"UTC","missed":"all","body":"x",'
   if grep -q bare third; then fail "a schedule without a body was set"; fi
 }
 
@@ -143,6 +144,155 @@ import_limits() {
   expect 0 '"max_message_size":3,"max_messages":2,.*"time_to_live_ms":1,' "$tool" --json queue show q
   expect 1 'line 3: queue q is full' "$tool" import --append full
   [ "$(bodies q)" = 'a b c large ' ] || fail "messages were dropped"
+}
+
+# Everything but the ids, which an import does not keep.
+without_ids() { sed 's/"id":"[0-9a-f]*",//' "$@"; }
+
+# reject QUEUE REASON: rejects the next message.
+reject() {
+  "$tool" receive "$1" --keep 2>receipt >/dev/null
+  "$tool" reject "$1" "$(sed 's/^receipt //' receipt)" --reason "$2"
+}
+
+# Two dead letters of different sources, a parked message and a schedule.
+fill_failures() {
+  for source in orders mails; do
+    "$tool" queue create $source --max-receives 3 --dead-letter-queue failed
+    "$tool" send $source "$source 1" --priority 7
+    reject $source "no $source today"
+  done
+  "$tool" queue create jobs
+  "$tool" send jobs stuck waiting
+  reject jobs 'bad job'
+  "$tool" schedule set jobs nightly '0 3 * * *' report --zone Europe/Berlin -a kind=daily \
+    --priority 2 --ttl 1h
+  "$tool" schedule set jobs nightly2 @yearly ''
+}
+
+failures_kept() {
+  serve "shm://$work/socket"
+  fill_failures >/dev/null
+  expect 0 'exported 4 queues and 4 messages' "$tool" export --output first
+  [ ! -s errors ] || fail "a warning: $(cat errors)"
+  has first '"source":"orders","last_error":"no orders today","origin":"orders","cause":"rejected"'
+  has first '"body":"report","attributes":{"kind":"daily"},"priority":2,"time_to_live_ms":3600000}'
+  copy() { "$tool" --dir copy "$@"; }
+  expect 0 '^imported 4 queues and 4 messages; set 2 schedules$' copy import first
+  copy export | without_ids >second
+  without_ids first | diff - second || fail "the copy differs"
+  expect 0 '"ready":1,.*"parked":1' copy --json stats jobs
+  [ "$(copy receive jobs -n 10)" = waiting ] || fail "a parked message was delivered"
+  expect 0 'kicked 1' copy kick jobs --all
+  expect 0 '^stuck$' copy receive jobs
+  expect 0 '' copy redrive failed
+  for source in orders mails; do expect 0 "^$source 1\$" copy receive $source; done
+
+  # Without its source, a dead letter needs a target.
+  "$tool" export failed >alone
+  expect 0 '2 messages' "$tool" --dir part import alone
+  expect 0 '' "$tool" --dir part queue create other
+  "$tool" --dir part redrive failed >/dev/null 2>&1 || true
+  expect 0 '"ready":2' "$tool" --dir part --json stats failed
+  expect 0 '' "$tool" --dir part redrive failed --to other --from mails
+  [ "$("$tool" --dir part receive other -n 10)" = 'mails 1' ] || fail "the source was not kept"
+
+  # An export of an earlier version imports as it did.
+  sed '1s/,"restore_info":true//' first >earlier
+  expect 0 '1 in flight or parked became ready' "$tool" --dir plain import earlier
+  expect 0 '"ready":2,.*"parked":0' "$tool" --dir plain --json stats jobs
+}
+
+# A redrive must return each group to its own part, where it follows the group's other messages.
+spread_sources() {
+  serve "shm://$work/socket"
+  {
+    "$tool" queue create jobs --type fifo --deduplication-scope group --placement spread --partitions 3 \
+      --max-receives 3 --dead-letter-queue failed
+    for group in a b c d e f; do
+      "$tool" send jobs "$group-dead" --group $group
+      reject jobs broken
+    done
+    for group in a b c d e f; do "$tool" send jobs "$group-live" --group $group; done
+  } >/dev/null
+  soon 0 '"ready":6' "$tool" --json stats failed
+  "$tool" export >all
+  stop TERM
+  rm -r data
+  serve "shm://$work/socket"
+  expect 0 '12 messages' "$tool" import all
+  expect 0 '' "$tool" redrive failed
+  soon 0 '"ready":12' "$tool" --json stats jobs
+  for _ in $(seq 12); do "$tool" receive jobs --keep 2>/dev/null || true; done | sort | tr '\n' ' ' >leased
+  expect 0 '^a-live b-live c-live d-live e-live f-live $' cat leased
+}
+
+# An import must not let a user send, through a redrive, where that user may not.
+import_rights() {
+  serve "shm://$work/socket"
+  fill_failures >/dev/null
+  "$tool" export failed | sed 's/"queue":"failed"/"queue":"mine"/' >mine
+  expect 0 '' "$tool" user add ann --key "$("$tool" user key ann.key)"
+  for grant in 'mine all' 'orders send' 'mails look'; do expect 0 '' "$tool" user grant ann $grant; done
+  ann() { "$tool" -u ann --key-file ann.key "$@"; }
+  expect 0 '2 messages$' ann import mine
+  ann redrive mine >/dev/null 2>&1 || true
+  expect 0 '^orders 1$' "$tool" receive orders
+  expect 0 '"ready":0' "$tool" --json stats mails
+  expect 0 '"ready":1' "$tool" --json stats mine
+
+  expect 0 '' "$tool" user revoke ann mine manage
+  grep -v '"type":"queue"' mine | sed 's/"queues":1,//' >more
+  expect 0 'not restored for 2 messages: .*manage' ann import --append more
+  expect 0 '"ready":3' "$tool" --json stats mine
+}
+
+refused_first() {
+  serve "shm://$work/socket"
+  with_line() {
+    printf '%s\n' "$header" '{"type":"queue","queue":"q"}' "$(message q a)" "$1" '{"type":"end"}' >bad
+  }
+  alone() { env -u PEERQ_SERVER "$tool" "$@"; }
+  with_line "$(message qq b)"
+  expect 2 'line 4: no earlier line defines queue qq' alone import --check bad
+  expect 6 'line 4: queue qq does not exist' "$tool" import --check bad
+  expect 6 'line 4: queue qq does not exist.*nothing was imported' "$tool" import bad
+  expect 2 'line 4: no earlier line defines queue qq; nothing was imported' alone --dir new import bad
+  [ ! -e new ] || fail "a directory was created"
+  while IFS='|' read -r line problem; do
+    with_line "$line"
+    expect 2 "line 4: .*$problem" alone import --check bad
+    expect 2 "line 4: .*$problem.*; nothing was imported" "$tool" import bad
+  done <<'END'
+{"type":"group","queue":"q","group":""}|"group" is empty
+{"type":"message","queue":"q","body":"","reply_to":"a b"}|"reply_to"
+{"type":"schedule","queue":"q","name":"s","specification":"often","body":""}|often
+{"type":"schedule","queue":"q","name":"s","specification":"@daily","zone":"Mars/Base","body":""}|Mars/Base
+{"type":"queue","queue":"a b"}|a b
+{"type":"queue","queue":"r","options":{"max_bytes":1}}|max_bytes
+{"type":"queue","queue":"r","options":{"type":"fifo","dead_letter_queue":"q"}}|same type
+END
+  expect 0 '' "$tool" queue create ordered --type fifo
+  with_line "$(message ordered b)"
+  expect 2 'line 4: "group" is missing.*nothing was imported' "$tool" import bad
+  with_line '{"type":"queue","queue":"r","options":{"dead_letter_queue":"ordered"}}'
+  expect 2 'line 4: .*same type.*nothing was imported' "$tool" import bad
+  expect 6 'q' "$tool" queue show q
+  expect 0 '' "$tool" queue create qq
+  with_line "$(message qq b)"
+  expect 0 'complete' "$tool" import --check bad
+  expect 0 '2 messages' "$tool" import bad
+}
+
+# The parser's time grows with the square of these counts, so they are refused before it runs.
+long_lines() {
+  for values in "[$(yes '{}' | head -n 80000 | paste -sd ,)]" "{$(seq -f '"%.0f":0' 80000 | paste -sd ,)}"; do
+    printf '%s\n{"type":"message","queue":"q","body":"","info":%s}\n' "$header" "$values" >long
+    expect 2 'line 2: the line has more than 2000 values' "$tool" import --check long
+  done
+  printf '%s\n' "$header" '{"type":"queue","queue":"q"}' \
+    "$(message q "$(yes '\",{[:' | head -n 5000 | tr -d '\n')")" '{"type":"end"}' >text
+  expect 0 'complete: 1 queue and 1 message' "$tool" import --check text
 }
 
 # measured NAME COMMAND...: prints the peak memory of the command if GNU time is installed.

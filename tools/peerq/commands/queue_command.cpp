@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <array>
+#include <filesystem>
 #include <iostream>
 
 namespace peerq::tool {
@@ -37,6 +38,22 @@ CLI::App* add_queue_command(CLI::App& parent, const char* name, const char* desc
     action(need(service.open_queue(*queue, {.stale_ok = stale != nullptr && *stale})));
   });
   return command;
+}
+
+void create_directory_if_new(const Common& common) {
+  const std::string& directory = common.directory;
+  std::error_code error;
+  if (directory.empty() ||
+      (std::filesystem::exists(directory, error) && !std::filesystem::is_empty(directory, error)))
+    return;
+  auto node = Node::open({.data_dir = directory});
+  if (!node && node.error() == errc::data_dir_locked) return;  // another process is creating it
+  need(need(std::move(node)).close());
+}
+
+std::string name_warning(const std::string& name, const QueueOptions& options) {
+  if (options.type == QueueType::fifo || !folded(name).ends_with(".fifo")) return {};
+  return fmt::format("queue {} is a standard queue despite its name; a FIFO queue needs --type fifo", name);
 }
 
 std::string count_with_noun(std::uint64_t count, std::string_view noun) {

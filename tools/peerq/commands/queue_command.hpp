@@ -12,6 +12,13 @@ namespace peerq::tool {
 CLI::App* add_queue_command(CLI::App& parent, const char* name, const char* description, const Common& common,
                             std::function<void(const Queue&)> action, const bool* stale = nullptr);
 
+/// Creates the data directory of --dir if that is missing or empty. One with other files is left alone, since
+/// its name is more likely a mistake.
+void create_directory_if_new(const Common& common);
+
+/// A warning if the name of a new queue promises what its options do not keep; otherwise empty.
+std::string name_warning(const std::string& name, const QueueOptions& options);
+
 /// "1 message", "2 messages".
 std::string count_with_noun(std::uint64_t count, std::string_view noun);
 

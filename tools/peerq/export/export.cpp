@@ -165,17 +165,24 @@ class Exporter {
     write_groups(queue, GroupState::parked);
     write_messages(queue);
     for (const ScheduleSummary& schedule : need(queue.schedules())) {
-      output_.write(export_line(queue.name(), schedule));
-      ++schedules_;
+      auto options = detail::read_schedule(queue, schedule.name);
+      if (!options && options.error() == errc::not_supported) {
+        output_.write(export_line(queue.name(), schedule, std::nullopt));
+        ++bare_schedules_;
+      } else if (const auto found = need(std::move(options))) {  // otherwise it has just been removed
+        output_.write(export_line(queue.name(), schedule, found));
+      }
     }
     moving_ += need(queue.statistics()).moving;
   }
 
   void print_warnings(const Common& common) const {
-    if (schedules_ > 0) {
-      warn(common, fmt::format("the messages of schedules cannot be read; add a \"body\" to {} of type "
-                               "\"schedule\" before you import",
-                               export_count(schedules_, "line")));
+    if (bare_schedules_ > 0) {
+      warn(
+          common,
+          fmt::format("the server is too old to show the messages of schedules; add a \"body\" to {} of type "
+                      "\"schedule\" before you import",
+                      export_count(bare_schedules_, "line")));
     }
     if (moving_ > 0) {
       warn(common, fmt::format("the export may lack {} in transfer between queues; repeat it when none "
@@ -223,7 +230,7 @@ class Exporter {
   ExportOutput& output_;
   bool shows_progress_;
   std::uint64_t messages_ = 0;
-  std::uint64_t schedules_ = 0;
+  std::uint64_t bare_schedules_ = 0;
   std::uint64_t moving_ = 0;
 };
 

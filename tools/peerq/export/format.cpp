@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "peerq/engine/commands/validate.hpp"
 #include "tools/peerq/export/values.hpp"
 
 namespace peerq::tool {
@@ -16,14 +17,36 @@ constexpr std::uint64_t format_version = 1;
 /// Enough for the largest message, even if another program has escaped each byte as \u00XX.
 constexpr std::size_t line_size_max = 7 * limits::max_message_size_max;
 constexpr int nesting_max = 16;
+/// Far more than a line with all attributes, tags or failures has.
+constexpr std::size_t values_max = 2'000;
+constexpr std::size_t key_size_max = 2'048;
+
+/// Bounds the work of the parser, which compares each key of an object with all before it.
+void check_line_shape(std::string_view text) {
+  int depth = 0;
+  std::size_t values = 0;
+  std::size_t string_size = 0;
+  for (std::size_t at = 0; at < text.size(); ++at) {
+    const char next = text[at];
+    if (next == '"') {
+      const std::size_t begin = at++;
+      while (at < text.size() && text[at] != '"') at += text[at] == '\\' ? 2U : 1U;
+      string_size = at - begin;
+    }
+    if (next == '[' || next == '{') ++depth;
+    if (next == ']' || next == '}') --depth;
+    if (depth > nesting_max) throw BadExportValue{"the JSON is nested too deeply"};
+    if (next == ',' && ++values >= values_max)
+      throw BadExportValue{fmt::format("the line has more than {} values", values_max)};
+    if (next == ':' && string_size > key_size_max)
+      throw BadExportValue{fmt::format("a key is longer than {} bytes", key_size_max)};
+  }
+}
 
 Json parse_line(const std::string& text) {
-  const auto limit_nesting = [](int depth, Json::parse_event_t, Json&) {
-    if (depth > nesting_max) throw BadExportValue{"the JSON is nested too deeply"};
-    return true;
-  };
+  check_line_shape(text);
   try {
-    return Json::parse(text, limit_nesting);
+    return Json::parse(text);
   } catch (const Json::parse_error& error) {
     if (error.byte > text.size()) throw BadExportValue{"the JSON is incomplete; the file may be truncated"};
     throw BadExportValue{fmt::format("invalid JSON at column {}", error.byte)};
@@ -32,7 +55,10 @@ Json parse_line(const std::string& text) {
   }
 }
 
-void check_header(const std::string& text) {
+Json bare_header() { return {{"type", format_name}, {"version", format_version}}; }
+
+/// Returns whether the export asks for the `info` of its messages to be restored.
+bool read_header(const std::string& text) {
   Json header;
   try {
     header = parse_line(text);
@@ -40,13 +66,16 @@ void check_header(const std::string& text) {
     header = nullptr;  // The advice below is more useful than a column number.
   }
   if (!header.is_object() || !header.contains("type") || header["type"] != std::string(format_name))
-    throw BadExportValue{"not a peerq export, which begins with " + export_header().dump()};
+    throw BadExportValue{"not a peerq export, which begins with " + bare_header().dump()};
   std::uint64_t version = 0;
   Fields(header).required("version", version);
   if (version != format_version) {
     throw BadExportValue{fmt::format("the export has version {}, but this peerq reads only version {}",
                                      version, format_version)};
   }
+  bool restores_info = false;
+  Fields(header).optional("restore_info", restores_info);
+  return restores_info;
 }
 
 void check_field_size(std::string_view name, const std::string& value, std::size_t limit) {
@@ -65,7 +94,14 @@ void read_send_options(Fields& fields, SendOptions& options) {
   fields.with("priority", [&](const Json& value) {
     options.priority = static_cast<std::uint8_t>(read_unsigned(value, limits::priority_max));
   });
+  fields.optional("reply_to", options.reply_to);
+  fields.optional("correlation_id", options.correlation_id);
   check_group_id(options.group_id);
+  check_field_size("reply_to", options.reply_to, limits::queue_name_size_max);
+  check_field_size("correlation_id", options.correlation_id, limits::correlation_id_size_max);
+  if (const Error error = engine::validate_any_name(options.reply_to);
+      error != errc::ok && !options.reply_to.empty())
+    throw BadExportValue{"\"reply_to\" " + error.detail};
   if (options.attributes.size() > limits::attributes_max) {
     throw BadExportValue{fmt::format("there are {} attributes, but the limit is {}",
                                      options.attributes.size(), limits::attributes_max)};
@@ -78,21 +114,60 @@ void read_send_options(Fields& fields, SendOptions& options) {
   }
 }
 
-ExportedMessage read_message(Fields& fields) {
+void read_count(Fields& fields, const char* name, std::uint32_t& out) {
+  fields.with(name, [&out](const Json& value) {
+    out = static_cast<std::uint32_t>(read_unsigned(value, std::numeric_limits<std::uint32_t>::max()));
+  });
+}
+
+void read_queue_name(Fields& fields, const char* name, std::string& out) {
+  if (!fields.optional(name, out)) return;
+  if (const Error error = engine::validate_any_name(out); error != errc::ok)
+    throw BadExportValue{fmt::format("\"{}\" {}", name, error.detail)};
+}
+
+/// Unknown fields are ignored here, which is where later versions can add some.
+void read_info(const Json& info, detail::MessagePast& out) {
+  Fields fields(info);
+  std::string state;
+  fields.optional("state", state);
+  out.parked = state == "parked";
+  fields.optional("sent_at", out.sent_at);
+  read_count(fields, "receive_count", out.receive_count);
+  peerq::Failure& failure = out.failure;
+  read_queue_name(fields, "source", failure.source);
+  failure.origin = failure.source;
+  read_queue_name(fields, "origin", failure.origin);
+  fields.optional("last_error", failure.last_error);
+  fields.optional("cause", failure.cause);
+  read_count(fields, "attempts", failure.attempts);
+  fields.with("failures", [&failure](const Json& all) {
+    if (!all.is_array()) refuse_value(all, "an array");
+    for (const Json& one : all) {
+      Fields of_one(one);
+      PastFailure& past = failure.history.emplace_back();
+      read_queue_name(of_one, "queue", past.queue);
+      of_one.optional("cause", past.cause);
+      of_one.optional("error", past.error);
+      read_count(of_one, "attempts", past.attempts);
+      of_one.optional("at", past.at);
+    }
+  });
+}
+
+ExportedMessage read_message(Fields& fields, bool restores_info) {
   ExportedMessage out;
   SendOptions& options = out.message.options;
   fields.required("queue", out.queue);
   fields.required("body", out.message.body);
   read_send_options(fields, options);
-  fields.optional("reply_to", options.reply_to);
-  fields.optional("correlation_id", options.correlation_id);
-  check_field_size("reply_to", options.reply_to, limits::queue_name_size_max);
-  check_field_size("correlation_id", options.correlation_id, limits::correlation_id_size_max);
   fields.optional("deliver_at", options.deliver_at);
   fields.optional("expires_at", out.expires_at);
   fields.with("info", [&](const Json& info) {
+    if (restores_info) read_info(info, out.past);
     const auto state = info.find("state");
-    out.was_in_flight_or_parked = state != info.end() && (*state == "in_flight" || *state == "parked");
+    out.becomes_ready =
+        state != info.end() && (*state == "in_flight" || (*state == "parked" && !restores_info));
   });
   if (options.deliver_at && *options.deliver_at > std::chrono::system_clock::now() + limits::delay_max)
     throw BadExportValue{"\"deliver_at\" is more than 10 years ahead"};
@@ -120,6 +195,7 @@ ExportedGroup read_group(Fields& fields) {
   fields.optional("paused", out.paused);
   fields.optional("parked", out.parked);
   check_group_id(out.group_id);
+  if (out.group_id.empty()) throw BadExportValue{"\"group\" is empty"};
   return out;
 }
 
@@ -133,6 +209,8 @@ ExportedSchedule read_schedule(Fields& fields) {
   out.has_body = fields.optional("body", out.options.body);
   read_send_options(fields, out.options.message);
   fields.optional("time_to_live_ms", out.options.message.time_to_live);
+  if (const auto checked = detail::check_schedule_options(out.name, out.options); !checked)
+    throw BadExportValue{checked.error().detail};
   return out;
 }
 
@@ -149,8 +227,19 @@ Json message_info(const MessageSummary& message) {
            {"state", words_of(message.status).at(static_cast<std::size_t>(message.status))},
            {"sent_at", text_of(message.sent_at)},
            {"receive_count", message.receive_count}};
-  if (!message.failure.source.empty()) out["source"] = message.failure.source;
-  if (!message.failure.last_error.empty()) out["last_error"] = bytes_json(message.failure.last_error);
+  const peerq::Failure& failure = message.failure;
+  if (!failure.source.empty()) out["source"] = failure.source;
+  if (!failure.last_error.empty()) out["last_error"] = bytes_json(failure.last_error);
+  if (!failure.origin.empty()) out["origin"] = failure.origin;
+  if (failure.cause != FailureCause::none) out["cause"] = name_of(failure.cause);
+  if (failure.attempts != 0) out["attempts"] = failure.attempts;
+  for (const PastFailure& past : failure.history) {
+    out["failures"].push_back({{"queue", past.queue},
+                               {"cause", name_of(past.cause)},
+                               {"error", bytes_json(past.error)},
+                               {"attempts", past.attempts},
+                               {"at", text_of(past.at)}});
+  }
   return out;
 }
 
@@ -161,7 +250,12 @@ std::string export_count(std::uint64_t count, std::string_view noun) {
   return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
 }
 
-Json export_header() { return {{"type", exported::format_name}, {"version", exported::format_version}}; }
+/// Earlier versions ignore `restore_info` and the `info` of messages, so the version stays.
+Json export_header() {
+  Json header = exported::bare_header();
+  header["restore_info"] = true;
+  return header;
+}
 
 Json export_line(const QueueDescription& queue) {
   return {{"type", "queue"},
@@ -194,13 +288,24 @@ Json export_line(const std::string& queue, const MessageSummary& message) {
   return out;
 }
 
-Json export_line(const std::string& queue, const ScheduleSummary& schedule) {
-  return {{"type", "schedule"},
-          {"queue", queue},
-          {"name", schedule.name},
-          {"specification", exported::bytes_json(schedule.specification)},
-          {"zone", schedule.zone},
-          {"missed", exported::words_of(schedule.missed).at(static_cast<std::size_t>(schedule.missed))}};
+Json export_line(const std::string& queue, const ScheduleSummary& schedule,
+                 const std::optional<ScheduleOptions>& options) {
+  Json out{{"type", "schedule"},
+           {"queue", queue},
+           {"name", schedule.name},
+           {"specification", exported::bytes_json(schedule.specification)},
+           {"zone", schedule.zone},
+           {"missed", exported::words_of(schedule.missed).at(static_cast<std::size_t>(schedule.missed))}};
+  if (!options) return out;
+  const SendOptions& message = options->message;
+  out["body"] = exported::bytes_json(options->body);
+  if (!message.attributes.empty()) out["attributes"] = exported::pairs_json(message.attributes);
+  if (!message.group_id.empty()) out["group"] = exported::bytes_json(message.group_id);
+  out["priority"] = message.priority;
+  if (message.time_to_live) out["time_to_live_ms"] = message.time_to_live->count();
+  if (!message.reply_to.empty()) out["reply_to"] = exported::bytes_json(message.reply_to);
+  if (!message.correlation_id.empty()) out["correlation_id"] = exported::bytes_json(message.correlation_id);
+  return out;
 }
 
 Json export_end(std::uint64_t queues, std::uint64_t messages) {
@@ -216,7 +321,7 @@ ExportReader::ExportReader(int file, const std::string& name, std::function<void
   const auto text = next_text();
   if (!text) throw Failure{{errc::invalid_argument, name + " is empty"}};
   try {
-    exported::check_header(*text);
+    restores_info_ = exported::read_header(*text);
   } catch (const exported::BadExportValue& bad) {
     throw failure_at_line(line(), {errc::invalid_argument, bad.problem});
   }
@@ -252,10 +357,8 @@ std::optional<ExportRecord> ExportReader::parse(const std::string& text) {
   fields.required("type", type);
   std::optional<ExportRecord> record;
   if (type == "message") {
-    ExportedMessage message = exported::read_message(fields);
-    const auto queue = types_.find(message.queue);
-    if (queue != types_.end() && queue->second == QueueType::fifo && message.message.options.group_id.empty())
-      throw exported::BadExportValue{"\"group\" is missing, which a message of a FIFO queue needs"};
+    ExportedMessage message = exported::read_message(fields, restores_info_);
+    check_use(message.queue, &message.message.options, true);
     ++messages_;
     record = std::move(message);
   } else if (type == "queue") {
@@ -263,8 +366,11 @@ std::optional<ExportRecord> ExportReader::parse(const std::string& text) {
     check_queue(std::get<QueueDescription>(*record));
   } else if (type == "group") {
     record = exported::read_group(fields);
+    check_use(std::get<ExportedGroup>(*record).queue, nullptr, false);
   } else if (type == "schedule") {
     record = exported::read_schedule(fields);
+    const auto& schedule = std::get<ExportedSchedule>(*record);
+    if (schedule.has_body) check_use(schedule.queue, &schedule.options.message, false);
   } else if (type == "end") {
     exported::check_total(fields, "queues", queues());
     exported::check_total(fields, "messages", messages_);
@@ -285,7 +391,30 @@ void ExportReader::check_queue(const QueueDescription& queue) {
     throw exported::BadExportValue{
         fmt::format("dead-letter queue {} must come before the queues that use it", printable(queue.name))};
   }
-  if (!queue.options.dead_letter_queue.empty()) dead_letter_queues_.insert(queue.options.dead_letter_queue);
+  if (!queue.options.dead_letter_queue.empty())
+    dead_letter_queues_.emplace(queue.options.dead_letter_queue, queue.options.type);
+  try {
+    plan_.add(queue.name, queue.options);
+  } catch (const Failure& failure) {
+    throw failure_at_line(line(), failure.error);
+  }
+  definitions_.emplace_back(line(), queue);
+}
+
+void ExportReader::check_use(const std::string& queue, const SendOptions* message, bool is_sent) {
+  const bool lacks_group = message != nullptr && message->group_id.empty();
+  const auto& known = types_.contains(queue) ? types_ : dead_letter_queues_;
+  if (const auto type = known.find(queue); type != known.end()) {
+    if (type->second == QueueType::fifo && lacks_group)
+      throw exported::BadExportValue{"\"group\" is missing, which a message of a FIFO queue needs"};
+    return;
+  }
+  if (const Error error = engine::validate_any_name(queue); error != errc::ok)
+    throw exported::BadExportValue{"\"queue\" " + error.detail};
+  UndefinedQueue& undefined =
+      undefined_.try_emplace(queue, UndefinedQueue{.first_line = line()}).first->second;
+  undefined.gets_messages = undefined.gets_messages || is_sent;
+  if (lacks_group && undefined.first_line_without_group == 0) undefined.first_line_without_group = line();
 }
 
 }  // namespace peerq::tool

@@ -1,14 +1,16 @@
 #pragma once
-// The JSON Lines format of `peerq export` and `peerq import`. docs/operations.md describes it.
+// The JSON Lines format of `peerq export` and `peerq import`. docs/export.md describes it.
 
 #include <chrono>
 #include <cstdint>
 #include <map>
 #include <optional>
-#include <set>
 #include <string>
 #include <variant>
+#include <vector>
 
+#include "peerq/tool_support.hpp"
+#include "tools/peerq/commands/queue_plan.hpp"
 #include "tools/peerq/input/files.hpp"
 #include "tools/peerq/tool.hpp"
 
@@ -22,7 +24,9 @@ Json export_header();
 Json export_line(const QueueDescription& queue);
 Json export_line(const std::string& queue, const GroupSummary& group);
 Json export_line(const std::string& queue, const MessageSummary& message);
-Json export_line(const std::string& queue, const ScheduleSummary& schedule);
+/// `options` are unset if the server does not show the message.
+Json export_line(const std::string& queue, const ScheduleSummary& schedule,
+                 const std::optional<ScheduleOptions>& options);
 Json export_end(std::uint64_t queues, std::uint64_t messages);
 
 struct ExportedGroup {
@@ -38,18 +42,28 @@ struct ExportedMessage {
   /// Of the body and the attributes, as the limits of a queue count it.
   std::uint64_t size = 0;
   std::optional<std::chrono::system_clock::time_point> expires_at;
-  bool was_in_flight_or_parked = false;
+  /// It was in flight, or was parked and has no `past`.
+  bool becomes_ready = false;
+  detail::MessagePast past;
 };
 
 struct ExportedSchedule {
   std::string queue;
   std::string name;
   ScheduleOptions options;
-  /// The library does not reveal what a schedule sends, so the line has a body only if a user added one.
+  /// Earlier versions export no body.
   bool has_body = false;
 };
 
 using ExportRecord = std::variant<QueueDescription, ExportedGroup, ExportedMessage, ExportedSchedule>;
+
+/// A queue that lines of an export need, and that no earlier line defines.
+struct UndefinedQueue {
+  std::uint64_t first_line = 0;
+  bool gets_messages = false;
+  /// The first message or schedule without a group; 0 = none.
+  std::uint64_t first_line_without_group = 0;
+};
 
 /// Reads an export one line at a time. Any mistake throws a `Failure` that names the line.
 class ExportReader {
@@ -64,17 +78,31 @@ class ExportReader {
   std::uint64_t line() const noexcept { return lines_.number(); }
   std::uint64_t queues() const noexcept { return types_.size(); }
   std::uint64_t messages() const noexcept { return messages_; }
+  /// Whether messages have a `past`.
+  bool restores_info() const noexcept { return restores_info_; }
+  /// The definitions so far, each with its line.
+  const std::vector<std::pair<std::uint64_t, QueueDescription>>& definitions() const noexcept {
+    return definitions_;
+  }
+  const std::map<std::string, UndefinedQueue>& undefined() const noexcept { return undefined_; }
 
  private:
   std::optional<std::string> next_text();
   std::optional<ExportRecord> parse(const std::string& text);
   void check_queue(const QueueDescription& queue);
+  /// `message` is null for a group.
+  void check_use(const std::string& queue, const SendOptions* message, bool is_sent);
 
   LineReader lines_;
   std::function<void()> before_read_;
   std::map<std::string, QueueType> types_;
-  std::set<std::string> dead_letter_queues_;
+  /// With the type that each has if it is created for its source.
+  std::map<std::string, QueueType> dead_letter_queues_;
+  std::vector<std::pair<std::uint64_t, QueueDescription>> definitions_;
+  std::map<std::string, UndefinedQueue> undefined_;
+  QueuePlan plan_{nullptr};
   std::uint64_t messages_ = 0;
+  bool restores_info_ = false;
 };
 
 /// `error`, with "line N: " before its text.

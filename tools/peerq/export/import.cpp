@@ -7,12 +7,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <atomic>
 #include <cerrno>
 #include <csignal>
 #include <cstring>
 #include <filesystem>
 
+#include "tools/peerq/commands/queue_command.hpp"
 #include "tools/peerq/export/import_loader.hpp"
 #include "tools/peerq/input/options.hpp"
 
@@ -78,22 +80,58 @@ void check_export(ExportReader& reader) {
   }
 }
 
-/// Leaves a directory with other files alone, since its name is more likely a mistake.
-void create_if_new(const std::string& directory) {
-  std::error_code error;
-  if (std::filesystem::exists(directory, error) && !std::filesystem::is_empty(directory, error)) return;
-  need(need(Node::open({.data_dir = directory})).close());
+/// For an export that is to stand alone, because there are no other queues or they are not known.
+void refuse_undefined_queue(const ExportReader& whole, std::string_view advice) {
+  if (whole.undefined().empty()) return;
+  const auto first =
+      std::ranges::min_element(whole.undefined(), {}, [](const auto& one) { return one.second.first_line; });
+  throw failure_at_line(
+      first->second.first_line,
+      {errc::invalid_argument, fmt::format("no earlier line defines queue {}{}", first->first, advice)});
 }
 
-void print_import_result(const Common& common, const ImportTotals& totals) {
+bool names_new_directory(const Common& common) {
+  std::error_code error;
+  return !common.directory.empty() && !std::filesystem::exists(common.directory + "/FORMAT", error) && !error;
+}
+
+/// Only a server knows the queues that the export uses without defining them.
+void check_only(const Common& common, const ImportInput& input) {
+  ExportReader reader = input.read_from_start();
+  check_export(reader);
+  end_progress();
+  if (names_new_directory(common)) {
+    refuse_undefined_queue(reader, "");
+  } else if (!reader.undefined().empty() && (!common.directory.empty() || !common.servers.empty())) {
+    Reached service = reach(common);
+    check_undefined_queues(service, reader);
+  } else if (reader.queues() != 0) {
+    refuse_undefined_queue(reader, "; if it exists already, name its server or directory too");
+  } else if (!reader.undefined().empty()) {
+    warn(common, "the export defines no queue; name a server or directory to check that its queues exist");
+  }
+  say(common,
+      fmt::format("the export is complete: {} and {}", export_count(reader.queues(), "queue"),
+                  export_count(reader.messages(), "message")),
+      {{"queues", reader.queues()}, {"messages", reader.messages()}});
+}
+
+void print_import_result(const Common& common, const ImportTotals& totals, bool restores_pasts) {
   if (!totals.skipped_schedules.empty()) {
     warn(common, fmt::format("these schedules have no \"body\" and were not set; use peerq schedule set: {}",
                              fmt::join(totals.skipped_schedules, ", ")));
   }
+  if (totals.lost_pasts > 0) {
+    warn(common, fmt::format("parking, sources and errors were not restored for {}: {}",
+                             export_count(totals.lost_pasts, "message"), totals.why_pasts_were_lost));
+  }
   std::string text = fmt::format("imported {} and {}", export_count(totals.queues, "queue"),
                                  export_count(totals.messages, "message"));
   if (totals.schedules > 0) text += "; set " + export_count(totals.schedules, "schedule");
-  if (totals.made_ready > 0) text += fmt::format("; {} in flight or parked became ready", totals.made_ready);
+  if (totals.made_ready > 0) {
+    const bool has_parked = !restores_pasts || totals.lost_pasts > 0;
+    text += fmt::format("; {} in flight{} became ready", totals.made_ready, has_parked ? " or parked" : "");
+  }
   if (totals.expired > 0) text += fmt::format("; {} past their time-to-live expired at once", totals.expired);
   say(common, text,
       {{"queues", totals.queues},
@@ -101,20 +139,26 @@ void print_import_result(const Common& common, const ImportTotals& totals) {
        {"schedules", totals.schedules},
        {"skipped_schedules", totals.skipped_schedules.size()},
        {"made_ready", totals.made_ready},
-       {"expired", totals.expired}});
+       {"expired", totals.expired},
+       {"lost_pasts", totals.lost_pasts}});
 }
 
 /// Sets `state` to what was imported if it fails after that may have changed.
 void load_export(const Common& common, const ImportCommand& wanted, const ImportInput& input,
                  std::string& state) {
+  std::optional<ExportReader> whole;
   if (input.can_be_read_twice()) {
-    ExportReader first_pass = input.read_from_start();
-    check_export(first_pass);
+    check_export(whole.emplace(input.read_from_start()));
+    if (names_new_directory(common)) refuse_undefined_queue(*whole, "");
   }
   ExportReader reader = input.read_from_start();
-  if (!common.directory.empty() && wanted.options.from_line <= 1) create_if_new(common.directory);
+  if (wanted.options.from_line <= 1) create_directory_if_new(common);
   Reached service = reach(common);
-  ImportLoader loader(service, wanted.options);
+  ImportOptions options = wanted.options;
+  options.restores_pasts = reader.restores_info();
+  ImportLoader loader(service, options);
+  if (whole) loader.check_first(*whole);
+  whole.reset();
   catch_import_interrupts();
   try {
     while (auto record = reader.next()) {
@@ -132,7 +176,7 @@ void load_export(const Common& common, const ImportCommand& wanted, const Import
   state = "every line was imported, but closing failed, so interval queues may lack their last messages";
   need(service.close());
   end_progress();
-  print_import_result(common, loader.totals());
+  print_import_result(common, loader.totals(), options.restores_pasts);
 }
 
 void import_queues(const Common& common, const ImportCommand& wanted) {
@@ -141,15 +185,7 @@ void import_queues(const Common& common, const ImportCommand& wanted) {
   if (wanted.path == "-" && common.password_file == "-")
     refuse_usage("the export and the password cannot both come from standard input");
   const ImportInput input(wanted.path);
-  if (wanted.check) {
-    ExportReader reader = input.read_from_start();
-    check_export(reader);
-    end_progress();
-    return say(common,
-               fmt::format("the export is complete: {} and {}", export_count(reader.queues(), "queue"),
-                           export_count(reader.messages(), "message")),
-               {{"queues", reader.queues()}, {"messages", reader.messages()}});
-  }
+  if (wanted.check) return check_only(common, input);
   std::string state = "nothing was imported";
   try {
     load_export(common, wanted, input, state);
@@ -174,7 +210,9 @@ void add_import(CLI::App& app, const Common& common) {
   take_number(command->add_option("--from-line", wanted->options.from_line,
                                   "Continue a failed import at the line that its error names"),
               1, std::numeric_limits<std::int64_t>::max());
-  command->add_flag("--check,--dry-run", wanted->check, "Only verify the file; needs no server");
+  command->add_flag(
+      "--check,--dry-run", wanted->check,
+      "Only verify the file. A server is asked only about the queues that the file does not define");
   examples(command, {"peerq import queues.jsonl", "peerq --dir new.peerq import queues.jsonl",
                      "peerq import --check queues.jsonl"});
   command->callback([wanted, &common] { import_queues(common, *wanted); });

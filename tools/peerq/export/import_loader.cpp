@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <random>
+#include <thread>
 
 #include "tools/peerq/export/values.hpp"
 
@@ -45,10 +46,46 @@ std::string import_lines_text(std::uint64_t first, std::uint64_t last) {
 
 }  // namespace
 
+void check_undefined_queues(QueueService& service, const ExportReader& whole) {
+  for (const auto& [name, use] : whole.undefined()) {
+    const auto found = service.describe_queue(name);
+    if (!found && found.error() == errc::queue_not_found) {
+      throw failure_at_line(use.first_line,
+                            {errc::queue_not_found,
+                             fmt::format("queue {} does not exist, and no earlier line defines it", name)});
+    }
+    if (!found) throw failure_at_line(use.first_line, found.error());
+    if (found->options.type == QueueType::fifo && use.first_line_without_group != 0)
+      throw failure_at_line(use.first_line_without_group,
+                            {errc::invalid_argument, "\"group\" is missing, which a FIFO queue needs"});
+  }
+}
+
 ImportLoader::ImportLoader(QueueService& service, const ImportOptions& options)
     : service_(service), options_(options), imported_line_(options.from_line - 1) {
   std::random_device random;
   run_id_ = fmt::format("import-{:08x}{:08x}", random(), random());
+}
+
+void ImportLoader::check_first(const ExportReader& whole) {
+  check_undefined_queues(service_, whole);
+  QueuePlan plan(&service_);
+  for (const auto& entry : whole.definitions()) {
+    if (entry.first < options_.from_line) continue;
+    const QueueDescription& wanted = entry.second;
+    import_line(entry.first, [&] {
+      if (plan.find(wanted.name) == nullptr) return plan.add(wanted.name, wanted.options);
+      if (!options_.append) check_existing(wanted);
+    });
+  }
+  if (options_.append || options_.from_line > 1) return;
+  for (const auto& entry : whole.undefined()) {
+    if (!entry.second.gets_messages) continue;
+    import_line(entry.second.first_line, [&] {
+      const Queue queue = need(service_.open_queue(entry.first));
+      check_unused(queue, need(queue.statistics()));
+    });
+  }
 }
 
 void ImportLoader::add(std::uint64_t line, ExportRecord record) {
@@ -187,11 +224,12 @@ void ImportLoader::add_message(std::uint64_t line, ExportedMessage message) {
   }
   // Otherwise the second of two equal bodies would be dropped.
   if (queue.content_based_deduplication) send.deduplication_id = fmt::format("{}-{}", run_id_, line);
-  if (message.was_in_flight_or_parked) ++totals_.made_ready;
+  if (message.becomes_ready) ++totals_.made_ready;
   ++target_->messages;
   target_->bytes += message.size;
   batch_.bytes += message.size;
   batch_.lines.push_back(line);
+  batch_.pasts.push_back(std::move(message.past));
   batch_.messages.push_back(std::move(message.message));
 }
 
@@ -207,7 +245,15 @@ void ImportLoader::add_setting(const ExportRecord& record) {
     totals_.skipped_schedules.push_back(schedule.queue + "/" + schedule.name);
     return;
   }
-  need(need(service_.open_queue(schedule.queue)).put_schedule(schedule.name, schedule.options));
+  const Queue queue = need(service_.open_queue(schedule.queue));
+  auto put = queue.put_schedule(schedule.name, schedule.options);
+  if (!put && put.error() == errc::message_too_large && !options_.append) {  // the limit was lowered later
+    close_target();
+    open_target(schedule.queue);
+    lift_limits();
+    put = queue.put_schedule(schedule.name, schedule.options);
+  }
+  need(std::move(put));
   ++totals_.schedules;
 }
 
@@ -218,7 +264,8 @@ void ImportLoader::open_target(const std::string& name) {
   target_ = Target{.queue = queue,
                    .options = need(queue.options()),
                    .messages = now.ready + now.delayed + now.in_flight + now.parked + now.moving,
-                   .bytes = now.bytes};
+                   .bytes = now.bytes,
+                   .takes_pasts = options_.restores_pasts};
 }
 
 void ImportLoader::close_target() {
@@ -236,15 +283,16 @@ bool ImportLoader::has_room(const ExportedMessage& message) const {
          (!queue.max_bytes || target_->bytes + message.size <= *queue.max_bytes / shares);
 }
 
+void ImportLoader::lift_limits() {
+  target_->lifted = true;  // also if the outcome is unknown
+  need(service_.update_queue(target_->queue.name(), without_limits(target_->options)));
+}
+
 /// The queue's overflow policy must not decide: it could drop older messages, or block until timeout.
 void ImportLoader::make_room(const ExportedMessage& message) {
   Target& target = *target_;
   const QueueOptions& queue = target.options;
-  if (!options_.append) {
-    target.lifted = true;  // also if the outcome is unknown
-    need(service_.update_queue(message.queue, without_limits(queue)));
-    return;
-  }
+  if (!options_.append) return lift_limits();
   if (message.size > queue.max_message_size) {
     throw Failure{{errc::message_too_large,
                    fmt::format("the message has {} bytes, but queue {} has --max-message-size {}",
@@ -284,7 +332,8 @@ void ImportLoader::flush() {
   std::size_t count = messages.size();
   std::uint64_t refusals = 0;
   while (!messages.empty()) {
-    const auto results = target_->queue.send(messages.first(count), {.atomic = is_atomic});
+    const auto results =
+        send(messages.first(count), std::span(batch.pasts).last(messages.size()).first(count), is_atomic);
     if (may_retry && results.error() == errc::queue_full && ++refusals < refusals_max) {
       count = (count + 1) / 2;
       continue;
@@ -294,6 +343,58 @@ void ImportLoader::flush() {
     count = std::min(2 * count, messages.size());
     refusals = 0;
   }
+}
+
+/// Sends the messages with their pasts, or without them if the server is too old or the user may not manage
+/// the queue. A new leader needs a moment to learn that its peers are not too old, and may lead only some
+/// parts.
+Result<std::vector<Result<Sent>>> ImportLoader::send(std::span<const Message> messages,
+                                                     std::span<const detail::MessagePast> pasts,
+                                                     bool is_atomic) {
+  constexpr unsigned version_retries_max = 50;
+  const auto refuses_pasts = [](const Error& error) {
+    return error == errc::not_supported || error == errc::permission_denied;
+  };
+  const Queue& queue = target_->queue;
+  if (!target_->takes_pasts) {
+    auto sent = queue.send(messages, {.atomic = is_atomic});
+    for (std::size_t i = 0; sent && i < pasts.size(); ++i) {
+      const peerq::Failure& failure = pasts[i].failure;
+      if (!(*sent)[i]) continue;
+      if (pasts[i].parked) ++totals_.made_ready;
+      if (pasts[i].parked || !failure.source.empty() || !failure.last_error.empty()) ++totals_.lost_pasts;
+    }
+    return sent;
+  }
+  auto sent = detail::send_with_pasts(queue, messages, pasts, {.atomic = is_atomic});
+  Error refusal;
+  std::vector<std::size_t> refused;
+  for (std::size_t i = 0; i < messages.size(); ++i) {
+    const Error error = sent ? (*sent)[i].error() : sent.error();
+    if (!refuses_pasts(error)) continue;
+    refusal = error;
+    refused.push_back(i);
+  }
+  if (refused.empty()) {
+    version_retries_ = 0;
+    return sent;
+  }
+  if (refusal == errc::not_supported && ++version_retries_ <= version_retries_max) {
+    std::this_thread::sleep_for(Milliseconds(100));
+  } else {
+    target_->takes_pasts = false;
+    totals_.why_pasts_were_lost = refusal.detail;
+  }
+  if (!sent) return send(messages, pasts, is_atomic);
+  Batch again;
+  for (const std::size_t i : refused) {
+    again.messages.push_back(messages[i]);
+    again.pasts.push_back(pasts[i]);
+  }
+  const auto resent = send(again.messages, again.pasts, is_atomic);
+  for (std::size_t i = 0; i < refused.size(); ++i)
+    (*sent)[refused[i]] = resent ? (*resent)[i] : resent.error();
+  return sent;
 }
 
 /// Notes which of the lines were imported, and throws the first error.

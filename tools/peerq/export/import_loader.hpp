@@ -18,14 +18,19 @@ struct ImportOptions {
   bool append = false;
   /// The lines before this one were imported by an earlier run.
   std::uint64_t from_line = 1;
+  /// See `ExportReader::restores_info`.
+  bool restores_pasts = false;
 };
 
 struct ImportTotals {
   std::uint64_t queues = 0;
   std::uint64_t messages = 0;
   std::uint64_t schedules = 0;
-  /// Messages that were in flight or parked, and are ready now.
+  /// Messages that were in flight, or could not be parked again, and are ready now.
   std::uint64_t made_ready = 0;
+  /// Messages that had failed and were stored without their past, and the last reason for that.
+  std::uint64_t lost_pasts = 0;
+  std::string why_pasts_were_lost;
   /// Messages whose time-to-live had ended. They expire at once, by the rules of their queue.
   std::uint64_t expired = 0;
   /// "queue/name" of each schedule that was not set because it has no body.
@@ -38,6 +43,8 @@ class ImportLoader {
  public:
   ImportLoader(QueueService& service, const ImportOptions& options);
 
+  /// Checks a whole export against the queues that exist, and changes nothing.
+  void check_first(const ExportReader& whole);
   void add(std::uint64_t line, ExportRecord record);
   void finish();
   /// Stores the messages that were added, if it can. Returns a sentence that says what was imported.
@@ -53,9 +60,11 @@ class ImportLoader {
     std::uint64_t messages = 0;  ///< its depth, including the batch
     std::uint64_t bytes = 0;
     bool lifted = false;  ///< its limits are removed until its messages are loaded
+    bool takes_pasts = true;
   };
   struct Batch {
     std::vector<Message> messages;
+    std::vector<detail::MessagePast> pasts;
     std::vector<std::uint64_t> lines;
     std::uint64_t bytes = 0;
   };
@@ -69,8 +78,11 @@ class ImportLoader {
   void open_target(const std::string& name);
   void close_target();
   bool has_room(const ExportedMessage& message) const;
+  void lift_limits();
   void make_room(const ExportedMessage& message);
   void flush();
+  Result<std::vector<Result<Sent>>> send(std::span<const Message> messages,
+                                         std::span<const detail::MessagePast> pasts, bool is_atomic);
   void record_results(std::span<const std::uint64_t> lines, const Result<std::vector<Result<Sent>>>& results);
 
   QueueService& service_;
@@ -89,6 +101,11 @@ class ImportLoader {
   std::string exceptions_;
   /// Makes deduplication ids differ from those of other runs.
   std::string run_id_;
+  /// How often a send has been repeated because the peers were not known to take pasts.
+  unsigned version_retries_ = 0;
 };
+
+/// Throws unless the queues exist that the export uses without defining them, and can take their lines.
+void check_undefined_queues(QueueService& service, const ExportReader& whole);
 
 }  // namespace peerq::tool

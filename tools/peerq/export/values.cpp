@@ -279,6 +279,11 @@ void read_value(const Json& value, MissedRuns& out) {
   out = static_cast<MissedRuns>(read_choice(value, words_of(out)));
 }
 
+void read_value(const Json& value, FailureCause& out) {
+  out = static_cast<FailureCause>(
+      read_choice(value, {"none", "attempts", "rejected", "time_to_live", "retention", "overflow"}));
+}
+
 void read_value(const Json& value, QueueOptions& out) {
   Fields fields(value);
   visit_options(out, [&fields](const char* key, auto&& field) {

@@ -51,6 +51,7 @@ void read_value(const Json& value, Milliseconds& out);
 void read_value(const Json& value, std::chrono::system_clock::time_point& out);
 void read_value(const Json& value, Attributes& out);
 void read_value(const Json& value, MissedRuns& out);
+void read_value(const Json& value, FailureCause& out);
 /// Options that are left out have their defaults.
 void read_value(const Json& value, QueueOptions& out);
 

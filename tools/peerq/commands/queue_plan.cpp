@@ -1,0 +1,139 @@
+#include "tools/peerq/commands/queue_plan.hpp"
+
+#include <fmt/format.h>
+
+#include "peerq/engine/commands/validate.hpp"
+#include "peerq/tool_support.hpp"
+
+namespace peerq::tool {
+
+namespace {
+
+[[noreturn]] void refuse_plan(std::string text) { throw Failure{{errc::invalid_argument, std::move(text)}}; }
+
+bool can_be_split(const QueueOptions& options) {
+  return options.type != QueueType::fifo || options.deduplication_scope == DeduplicationScope::group;
+}
+
+bool is_on_several_shards(const QueueOptions& options) {
+  return options.placement == QueuePlacement::spread && options.partitions > 1 && can_be_split(options);
+}
+
+}  // namespace
+
+const QueuePlan::Planned* QueuePlan::find_planned(const std::string& name) {
+  auto known = queues_.find(name);
+  if (known == queues_.end()) {
+    std::optional<Planned> queue;
+    auto found = service_ != nullptr ? service_->describe_queue(name) : errc::queue_not_found;
+    if (found || found.error() != errc::queue_not_found) {
+      const QueueDescription there = need(std::move(found));
+      queue = Planned{there.options, fmt::format("#{}", there.family), there.spreading.has_value()};
+      if (there.options.placement == QueuePlacement::unset && there.options.durability == Durability::sync)
+        queue->options.placement = QueuePlacement::shared;
+    }
+    known = queues_.emplace(name, std::move(queue)).first;
+  }
+  return known->second ? &*known->second : nullptr;
+}
+
+const QueueOptions* QueuePlan::find(const std::string& name) {
+  const Planned* const queue = find_planned(name);
+  return queue != nullptr ? &queue->options : nullptr;
+}
+
+QueueOptions QueuePlan::as_update(const std::string& name, QueueOptions wanted) {
+  const Planned* const now = find_planned(name);
+  if (now == nullptr) return wanted;
+  if (now->is_spread_later) {
+    wanted.partitions = now->options.partitions;
+    wanted.deduplication_scope = now->options.deduplication_scope;
+    wanted.placement = now->options.placement;
+  }
+  if (wanted.home == 0) wanted.home = now->options.home;
+  wanted.beside.clear();
+  return wanted;
+}
+
+void QueuePlan::add(const std::string& name, QueueOptions wanted) {
+  need(detail::check_queue_options(name, wanted));
+  const Planned* const now = find_planned(name);
+  Planned queue = now != nullptr ? *now : Planned{.options = {}, .family = name};
+  const bool has_new_link = now == nullptr || now->options.dead_letter_queue != wanted.dead_letter_queue;
+  if (now != nullptr) check_update(*now, wanted);
+  queue.options = std::move(wanted);
+  if (now == nullptr) place(queue);
+  if (has_new_link && !queue.options.dead_letter_queue.empty()) check_dead_letter_queue(name, queue);
+  queues_[name] = std::move(queue);
+}
+
+void QueuePlan::check_update(const Planned& now, const QueueOptions& wanted) const {
+  QueueOptions fixed = now.options;
+  fixed.type = wanted.type;
+  fixed.durability = wanted.durability;
+  fixed.home = wanted.home;
+  fixed.partitions = wanted.partitions;
+  fixed.deduplication_scope = wanted.deduplication_scope;
+  if (is_on_several_shards(now.options))
+    fixed.content_based_deduplication = wanted.content_based_deduplication;
+  if (const std::string difference = engine::first_difference(now.options, fixed); !difference.empty())
+    refuse_plan(difference + ", and cannot be changed after the queue is created");
+  if (wanted.placement == now.options.placement || now.options.placement == QueuePlacement::unset) return;
+  refuse_plan(wanted.placement == QueuePlacement::spread
+                  ? "placement is shared, not spread; peerq queue spread changes that"
+                  : "placement is spread, not shared, and cannot be changed after the queue is created");
+}
+
+void QueuePlan::place(Planned& queue) {
+  QueueOptions& options = queue.options;
+  if (options.beside.empty()) {
+    if (options.placement == QueuePlacement::spread && options.partitions > 1 && !can_be_split(options))
+      refuse_plan("a spread FIFO queue with several partitions needs deduplication_scope group");
+    return;
+  }
+  const auto refuse = [&options](const std::string& why) {
+    refuse_plan(fmt::format("beside is queue {}, which {}", options.beside, why));
+  };
+  const Planned* const other = find_planned(options.beside);
+  if (other == nullptr) return service_ != nullptr ? refuse("does not exist") : void();
+  const QueuePlacement placement = other->options.placement;
+  if (other->options.durability != Durability::sync) refuse("does not have durability sync");
+  if (options.placement != QueuePlacement::unset && placement != QueuePlacement::unset &&
+      options.placement != placement)
+    refuse("has another placement");
+  if (other->is_spread_later) refuse("was spread after its creation, and can have no queue beside it");
+  if (placement == QueuePlacement::spread && other->options.partitions != options.partitions)
+    refuse(
+        fmt::format("has {} partitions; both queues must have the same number", other->options.partitions));
+  if (is_on_several_shards(other->options) && !can_be_split(options))
+    refuse("is on several shards; a FIFO queue needs deduplication_scope group");
+  options.placement = placement;
+  queue.family = other->family;
+}
+
+void QueuePlan::check_dead_letter_queue(const std::string& name, const Planned& queue) {
+  const QueueOptions& source = queue.options;
+  const auto refuse = [&source](const char* why) {
+    refuse_plan(fmt::format("dead_letter_queue \"{}\" {}", source.dead_letter_queue, why));
+  };
+  if (source.dead_letter_queue == name) refuse("must not be the queue itself");
+  const Planned* const target = find_planned(source.dead_letter_queue);
+  if (target == nullptr) {
+    const QueueOptions created{.type = source.type, .durability = source.durability, .home = source.home};
+    if (service_ != nullptr) queues_[source.dead_letter_queue] = Planned{created, queue.family};
+    return;
+  }
+  if (target->options.type != source.type) refuse("must have the same type as its source");
+  if (target->options.durability > source.durability) refuse("is less durable than its source");
+  if (is_on_several_shards(target->options) && target->family != queue.family)
+    refuse("is on several shards; create the queue beside it, or use one with a single partition");
+  std::size_t hops = 1;
+  for (const Planned* at = target; at != nullptr && !at->options.dead_letter_queue.empty();
+       at = find_planned(at->options.dead_letter_queue)) {
+    if (at->options.dead_letter_queue == name) refuse("would make a cycle of dead-letter queues");
+    if (++hops > limits::dead_letter_chain_max)
+      refuse("would make a chain of more than 8 dead-letter queues");
+  }
+}
+
+}  // namespace peerq::tool

@@ -1,0 +1,44 @@
+#pragma once
+// Checks a series of queue changes before the first is made, by the rules that the catalog will apply. What
+// only the catalog knows, such as the room for shards, can still refuse one later.
+
+#include <map>
+#include <optional>
+#include <string>
+
+#include "tools/peerq/tool.hpp"
+
+namespace peerq::tool {
+
+/// Its calls throw a `Failure`: that of the service, or the one that the change would get.
+class QueuePlan {
+ public:
+  /// Without a service, nothing is assumed about the queues that were not planned.
+  explicit QueuePlan(QueueService* service) noexcept : service_(service) {}
+
+  /// The queue's options after the changes so far; null if it will not exist.
+  const QueueOptions* find(const std::string& name);
+  /// Plans to create the queue or to change its options.
+  void add(const std::string& name, QueueOptions wanted);
+  /// `wanted`, with the existing values of the options that only say how to create the queue.
+  QueueOptions as_update(const std::string& name, QueueOptions wanted);
+
+ private:
+  struct Planned {
+    QueueOptions options;
+    /// Equal for spread queues that are beside each other.
+    std::string family;
+    /// It has been spread since its creation.
+    bool is_spread_later = false;
+  };
+
+  const Planned* find_planned(const std::string& name);
+  void check_update(const Planned& now, const QueueOptions& wanted) const;
+  void place(Planned& queue);
+  void check_dead_letter_queue(const std::string& name, const Planned& queue);
+
+  QueueService* service_;
+  std::map<std::string, std::optional<Planned>> queues_;
+};
+
+}  // namespace peerq::tool
