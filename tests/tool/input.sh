@@ -113,8 +113,8 @@ saved_secrets() {
   expect 0 'bob' $remote --user ann --key-file login user list
   expect 0 'ann' $remote --user bob --password-file crlf user list
   expect 4 'auth_failed' $remote --user bob --password-file plain user list
-  chmod 444 plain
-  expect 4 'mode 0444' $remote --user ann --password-file plain user list
+  chmod 644 plain
+  expect 4 'mode 0644' $remote --user ann --password-file plain user list
 }
 
 typed_password() {

@@ -107,6 +107,7 @@ Exit run(int argc, char** argv) {
   add_commands(app, common);
   app.footer(std::string(footer));  // after the commands, which would inherit it
   take_all_numbers(app);
+  take_all_paths(app);
   restore_arguments(app);
   store_options_first(app);
   app.parse_complete_callback([&] {

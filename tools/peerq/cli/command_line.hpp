@@ -1,5 +1,5 @@
 #pragma once
-// The framework around the commands: global options, help, the configuration file and error reports.
+// The framework around the commands: global options, help and error reports.
 
 #include <string>
 #include <string_view>
@@ -40,9 +40,6 @@ void print_version(const Common& common);
 void add_global_options(CLI::App& app, Common& common);
 /// Refuses global options that the chosen command would ignore, and fills in those from the environment.
 void resolve_global_options(const CLI::App& app, Common& common);
-
-/// Sets the options of `command` from lines of `key = value`, unless the command line has set them.
-void apply_config_file(CLI::App& command, const std::string& path);
 
 /// Says in one line what is wrong with the command line, with a suggestion if there is a similar name.
 std::string describe_usage_error(const CLI::App& app, const CLI::ParseError& error);

@@ -1,15 +1,16 @@
-// The configuration file of peerq serve. CLI11's own reader cannot name the line of an error, and silently
-// drops repeated keys.
+// CLI11's own reader cannot name the line of an error, and silently drops repeated keys.
+
+#include "tools/peerq/cli/config_file.hpp"
 
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <cctype>
 #include <cerrno>
 #include <cstring>
 #include <map>
-#include <set>
 
 #include "tools/peerq/cli/command_line.hpp"
 
@@ -17,59 +18,72 @@ namespace peerq::tool {
 
 namespace {
 
-struct ConfigSetting {
-  std::string key;
-  std::string value;
-  bool quoted = false;
-};
-
 /// Removes a comment, which starts with `#` at the beginning or after a blank.
 std::string without_config_comment(const std::string& text) {
   const std::string padded = " " + text;
   return CLI::detail::trim_copy(padded.substr(0, std::min(padded.find(" #"), padded.find("\t#"))));
 }
 
-ConfigSetting parse_config_setting(const std::string& line) {
+ConfigSetting parse_config_setting(const std::string& line, std::uint64_t number) {
   const std::size_t equals = without_config_comment(line).find('=');
   if (equals == std::string::npos || equals == 0) refuse_usage("expected key = value, not " + line);
   std::string key = CLI::detail::to_lower(CLI::detail::trim_copy(line.substr(0, equals)));
   std::replace(key.begin(), key.end(), '_', '-');
   if (key.starts_with("--")) key.erase(0, 2);
   const std::string value = CLI::detail::trim_copy(line.substr(equals + 1));
-  if (!value.starts_with('"') && !value.starts_with('\'')) return {key, without_config_comment(value)};
+  if (!value.starts_with('"') && !value.starts_with('\''))
+    return {key, without_config_comment(value), false, number};
   const std::size_t end = value.find(value.front(), 1);
   if (end == std::string::npos) refuse_usage("the value of " + key + " has no closing quote");
   if (!without_config_comment(value.substr(end + 1)).empty())
     refuse_usage("there is text after the quoted value of " + key + "; give each value its own line");
-  return {key, value.substr(1, end - 1), true};
+  return {key, value.substr(1, end - 1), true, number};
+}
+
+/// The name in `[queue NAME]`, `[queue "NAME"]` or `[queue.NAME]`.
+std::string parse_config_heading(const std::string& line) {
+  const std::string heading = without_config_comment(line);
+  const std::string inside = CLI::detail::trim_copy(heading.substr(1, heading.size() - 2));
+  const std::size_t end = std::min(inside.find_first_of(" \t.:\""), inside.size());
+  const std::string kind = CLI::detail::to_lower(inside.substr(0, end));
+  const std::string name = CLI::detail::trim_copy(inside.substr(std::min(end + 1, inside.size())), " \t\"'");
+  if (!heading.ends_with(']') || (kind != "queue" && kind != "queues") || name.empty())
+    refuse_usage("expected key = value or [queue NAME], not " + line);
+  return name;
+}
+
+std::map<std::string, CLI::Option*> options_by_key(CLI::App& command) {
+  std::map<std::string, CLI::Option*> options;
+  for (CLI::Option* option : options_of(command)) {
+    for (const std::string& name : option->get_lnames()) options[name] = option;
+  }
+  options.erase("help");
+  options.erase("config");
+  if (command.get_parent() == nullptr) return options;
+  for (const std::string name : {"dir", "insecure", "json"})
+    options[name] = command.get_parent()->get_option("--" + name);
+  return options;
 }
 
 class ConfigReader {
  public:
-  explicit ConfigReader(CLI::App& command) {
-    for (CLI::Option* option : options_of(command)) {
-      for (const std::string& name : option->get_lnames()) options_[name] = option;
-    }
-    options_.erase("help");
-    options_.erase("config");
-    for (const std::string name : {"dir", "insecure", "json"})
-      options_[name] = command.get_parent()->get_option("--" + name);
-    for (const auto& [name, option] : options_) {
-      if (option->count() != 0) on_command_line_.insert(option);
-    }
-  }
+  ConfigReader(CLI::App& command, const ConfigSection& section, const ConfigKeys& overridden)
+      : options_(options_by_key(command)), queue_(section.queue), overridden_(overridden) {}
 
-  void apply(const ConfigSetting& setting, std::size_t line) {
+  void apply(const ConfigSetting& setting) {
     CLI::Option* option = find(setting.key);
     if (setting.value.empty()) refuse_usage(setting.key + " has no value");
     const bool is_list = option->get_expected_max() > 1;
-    const auto [first, is_new] = first_lines_.emplace(option, line);
+    const auto [first, is_new] = first_lines_.emplace(option, setting.line);
     if (!is_new && !is_list)
       refuse_usage(fmt::format("{} is already set on line {}", setting.key, first->second));
-    if (on_command_line_.contains(option)) return;
+    if (overridden_.contains(setting.key)) return;
+    if (queue_.empty() && (setting.value.starts_with('$') || setting.value.find("${") != std::string::npos))
+      refuse_usage(
+          fmt::format("variables are not expanded in this file; write the value of {} out", setting.key));
     if (option->get_expected_max() == 0) {
-      option->add_result(truth_of(setting));
-    } else if (is_list && !setting.quoted) {
+      option->add_result(option->get_flag_value(setting.key, truth_of(setting)));
+    } else if (is_list && !setting.quoted && queue_.empty()) {  // a window or a tag may contain commas
       for (const std::string& item : CLI::detail::split(setting.value, ','))
         option->add_result(CLI::detail::trim_copy(item));
     } else {
@@ -80,8 +94,7 @@ class ConfigReader {
     } catch (const CLI::ConversionError&) {
       refuse_usage(fmt::format("\"{}\" is not a valid value for {}", setting.value, setting.key));
     } catch (const CLI::ParseError& error) {
-      const std::string_view text = error.what();
-      refuse_usage(std::string(text.substr(text.starts_with("--") ? 2 : 0)));
+      refuse_usage(error.what());
     }
   }
 
@@ -90,9 +103,14 @@ class ConfigReader {
     if (const auto found = options_.find(key); found != options_.end()) return found->second;
     std::vector<std::string> keys;
     for (const auto& [name, option] : options_) keys.push_back(name);
-    const std::string closest = key.starts_with("dir") || key == "data-dir" ? "dir" : closest_word(key, keys);
-    refuse_usage(fmt::format("unknown key \"{}\"; {}", key,
-                             closest.empty() ? "see peerq help serve" : "did you mean \"" + closest + "\"?"));
+    const bool means_dir = queue_.empty() && (key.starts_with("dir") || key == "data-dir");
+    const std::string closest = means_dir ? "dir" : closest_word(key, keys);
+    const std::string unknown =
+        fmt::format("unknown key \"{}\"", key) + (queue_.empty() ? "" : " for a queue");
+    if (!closest.empty()) refuse_usage(fmt::format("{}; did you mean \"{}\"?", unknown, closest));
+    if (queue_.empty()) refuse_usage(unknown + "; see peerq help serve");
+    refuse_usage(unknown +
+                 "; see peerq help queue create. The server's settings come before the first queue");
   }
 
   static std::string truth_of(const ConfigSetting& setting) {
@@ -102,31 +120,103 @@ class ConfigReader {
     refuse_usage(fmt::format("{} must be true or false, not \"{}\"", setting.key, setting.value));
   }
 
-  std::map<std::string, CLI::Option*> options_;
-  std::set<const CLI::Option*> on_command_line_;
-  std::map<const CLI::Option*, std::size_t> first_lines_;
+  const std::map<std::string, CLI::Option*> options_;
+  const std::string& queue_;
+  const ConfigKeys& overridden_;
+  std::map<const CLI::Option*, std::uint64_t> first_lines_;
+};
+
+/// Where `word` occurs in `text` other than as a part of a longer word, or npos.
+std::size_t find_whole_word(std::string_view text, std::string_view word) {
+  const auto is_inner = [text](std::size_t at) {
+    return at < text.size() && (std::isalnum(static_cast<unsigned char>(text[at])) != 0 || text[at] == '-');
+  };
+  std::size_t at = text.find(word);
+  while (at != text.npos && (is_inner(at - 1) || is_inner(at + word.size()))) at = text.find(word, at + 1);
+  return at;
+}
+
+struct OpenConfigFile {
+  int number = -1;
+  ~OpenConfigFile() {
+    if (number >= 0) ::close(number);
+  }
 };
 
 }  // namespace
 
-void apply_config_file(CLI::App& command, const std::string& path) {
-  const int file = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  if (file < 0) refuse_usage(fmt::format("cannot read --config {}: {}", path, std::strerror(errno)));
-  ConfigReader reader(command);
-  LineReader lines(file, path, std::size_t{64} << 10);
+Failure config_failure(const std::string& path, std::uint64_t line, std::string_view text, errc code) {
+  if (text.starts_with("--")) text.remove_prefix(2);
+  return {.error = {code, fmt::format("{}:{}: {}", path, line, text)}, .detail_only = true};
+}
+
+ConfigFile read_config_file(const std::string& path) {
+  const OpenConfigFile file{::open(path.c_str(), O_RDONLY | O_CLOEXEC)};
+  if (file.number < 0) refuse_usage(fmt::format("cannot read --config {}: {}", path, std::strerror(errno)));
+  ConfigFile out{.path = path, .server = {}, .queues = {}};
+  std::map<std::string, std::uint64_t> headings;
+  LineReader lines(file.number, path, std::size_t{64} << 10);
   for (;;) {
     auto next = lines.next();
     if (!next) refuse_usage(next.error().detail);
-    if (!next->has_value()) break;
+    if (!next->has_value()) return out;
     const std::string line = CLI::detail::trim_copy(**next);
     if (line.empty() || line.starts_with('#') || line.starts_with(';')) continue;
     try {
-      reader.apply(parse_config_setting(line), lines.number());
+      if (!line.starts_with('[')) {
+        ConfigSection& section = out.queues.empty() ? out.server : out.queues.back();
+        section.settings.push_back(parse_config_setting(line, lines.number()));
+        continue;
+      }
+      const auto [first, is_new] = headings.emplace(parse_config_heading(line), lines.number());
+      if (!is_new)
+        refuse_usage(fmt::format("queue {} is already declared on line {}", first->first, first->second));
+      out.queues.push_back({first->first, lines.number(), {}});
     } catch (const Failure& failure) {
-      refuse_usage(fmt::format("{}:{}: {}", path, lines.number(), failure.error.detail));
+      throw config_failure(path, lines.number(), failure.error.detail);
     }
   }
-  ::close(file);
+}
+
+ConfigKeys keys_on_command_line(CLI::App& serve) {
+  ConfigKeys keys;
+  for (const auto& [key, option] : options_by_key(serve)) {
+    if (option->count() != 0) keys.insert(key);
+  }
+  return keys;
+}
+
+void apply_settings(CLI::App& command, const std::string& path, const ConfigSection& section,
+                    const ConfigKeys& overridden) {
+  ConfigReader reader(command, section, overridden);
+  for (const ConfigSetting& setting : section.settings) {
+    try {
+      reader.apply(setting);
+    } catch (const Failure& failure) {
+      throw config_failure(path, setting.line, failure.error.detail);
+    }
+  }
+}
+
+/// A setting whose option and value are both named comes first, then an address, path or zone, then the first
+/// option.
+std::uint64_t line_named_by(std::string_view text, const ConfigSection& section) {
+  std::uint64_t line = section.line;
+  std::pair<int, std::size_t> best(0, 0);
+  for (const ConfigSetting& setting : section.settings) {
+    const std::size_t at = find_whole_word(text, "--" + setting.key);
+    std::string words = setting.value;
+    std::ranges::replace(words, ',', ' ');
+    const bool has_value = std::ranges::any_of(CLI::detail::split(words, ' '), [&](const std::string& value) {
+      const bool is_distinct = at != text.npos || value.find_first_of("/:.") != std::string::npos;
+      return is_distinct && !value.empty() && find_whole_word(text, value) != text.npos;
+    });
+    const std::pair<int, std::size_t> rank((has_value ? 2 : 0) + (at != text.npos ? 1 : 0), text.npos - at);
+    if (rank <= best) continue;
+    best = rank;
+    line = setting.line;
+  }
+  return line;
 }
 
 }  // namespace peerq::tool

@@ -6,6 +6,7 @@
 #include <cstdlib>
 #include <set>
 
+#include "peerq/base/secret_file.hpp"
 #include "tools/peerq/cli/command_line.hpp"
 
 namespace peerq::tool {
@@ -75,8 +76,9 @@ void add_connection_options(CLI::App& app, Common& common) {
                                "servers of a cluster with commas. Default: $PEERQ_SERVER"))
       ->delimiter(',')
       ->type_name("ADDRESS");
-  app.add_option("-d,--dir", common.directory,
-                 "Open this data directory instead of connecting. No server may have it open")
+  app.add_option(
+         "-d,--dir", common.directory,
+         "Use this data directory instead of a server, also while peerq serve or an application has it open")
       ->type_name("DIR");
   app.add_option("-u,--user", common.user, "Log in as this user. Default: $PEERQ_USER")->type_name("NAME");
   const auto add_file = [&app](const char* name, std::string& path, const char* description) {
@@ -130,6 +132,9 @@ void resolve_global_options(const CLI::App& app, Common& common) {
     common.servers = CLI::detail::split(environment_variable("PEERQ_SERVER"), ',');
   for (std::string& address : common.servers) CLI::detail::trim(address);
   std::erase(common.servers, "");
+  for (const std::string* file : {&common.password_file, &common.key_file, &common.certificate_key_file}) {
+    if (const std::string text = secret_file_warning(*file); !text.empty()) warn(common, text);
+  }
   // `cluster replace` also connects to the peer's own address.
   if (path != "peerq cluster replace") warn_of_other_transports(app, common);
 }

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "peerq/tool_support.hpp"
 #include "tools/peerq/cli/command_line.hpp"
 #include "tools/peerq/commands/parameters.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
@@ -50,6 +51,11 @@ void warn_about_flags(const Common& common, const CLI::App& command, const std::
 
 /// The library ignores `placement` and `beside` if the queue exists.
 void create_queue(const Common& common, const std::string& name, const QueueOptions& wanted) {
+  if (!common.directory.empty()) {
+    QueueOptions checked = wanted;
+    need(detail::check_queue_options(name, checked));  // a mistake leaves no new directory
+    create_directory_if_new(common);
+  }
   Reached service = reach(common);
   if (!wanted.beside.empty()) refuse_beside_if_exists(service, name, wanted.beside);
   need(service.create_queue(name, wanted));
@@ -132,6 +138,7 @@ void add_queue_changes(CLI::App& parent, const Common& common) {
     const QueueOptions options = edited({}, *edits);
     create_queue(common, *name, options);
     warn_about_flags(common, *create, *name, options);
+    if (const std::string text = name_warning(*name, options); !text.empty()) warn(common, text);
   });
   examples(create, {"peerq queue create orders", "peerq queue create payments --type fifo",
                     "peerq queue create orders --max-receives 5 --dead-letter-queue failed",

@@ -19,14 +19,18 @@ namespace peerq::tool {
 
 namespace {
 
+constexpr std::string_view zero_visibility_warning =
+    "--visibility-timeout must be at least 1ms, so the queue's applies; peerq peek shows messages without "
+    "hiding them";
+
 struct ReceiveArguments {
   /// Unset: one message. With --follow it limits each batch, not the total.
   std::optional<std::uint64_t> count;
   bool follow = false;
   bool keep = false;
   std::int64_t wait_ms = 0;
-  /// 0 means the queue's default.
-  std::int64_t visibility_ms = 0;
+  /// Unset or 0: the queue's.
+  std::optional<std::int64_t> visibility_ms;
   std::string directory;
 };
 
@@ -139,7 +143,8 @@ class MessagePrinter {
     std::uint64_t count = std::min(batch_size_, limit_ - written_);
     if (wanted_.count && *wanted_.count != 0) count = std::min(count, *wanted_.count);
     ReceiveOptions options{.max_messages = static_cast<std::uint32_t>(count)};
-    if (wanted_.visibility_ms != 0) options.visibility_timeout = Milliseconds(wanted_.visibility_ms);
+    if (wanted_.visibility_ms.value_or(0) != 0)
+      options.visibility_timeout = Milliseconds(*wanted_.visibility_ms);
     const Milliseconds slice = output_.can_close() ? std::chrono::seconds(1) : std::chrono::hours(1);
     for (Milliseconds left(wanted_.wait_ms);; left -= wanted_.follow ? Milliseconds(0) : options.wait) {
       closed_ = output_.is_closed();
@@ -236,6 +241,7 @@ void add_receive(CLI::App& app, const Common& common) {
   auto* command =
       add_queue_command(app, "receive", "Print messages and delete them once they are written out", common,
                         [wanted, &common](const Queue& queue) {
+                          if (wanted->visibility_ms == 0) warn(common, zero_visibility_warning);
                           MessagePrinter(*wanted, common, queue).run();
                           end_progress();
                         });

@@ -17,10 +17,12 @@
 #include <mutex>
 #include <optional>
 
+#include "peerq/base/secret_file.hpp"
 #include "peerq/http.hpp"
 #include "peerq/server.hpp"
 #include "peerq/version.hpp"
 #include "tools/peerq/cli/command_line.hpp"
+#include "tools/peerq/commands/declared_queues.hpp"
 #include "tools/peerq/commands/systemd.hpp"
 
 namespace peerq::tool {
@@ -31,6 +33,7 @@ struct ServeHttp {
   std::vector<std::string> addresses;
   std::string public_url;
   bool plain_http = false;
+  bool sqs_accept_unenforced = false;
 };
 
 struct Serve {
@@ -57,19 +60,34 @@ struct Serve {
   bool auto_join = false;
 };
 
+/// The configuration file as it was at the start. Its path is empty if there is none.
+struct StartConfig {
+  ConfigFile file;
+  /// The keys for which the command line counts.
+  ConfigKeys overridden;
+  DeclaredQueues queues;
+  bool is_peer = false;
+};
+
 /// Writes the server's log. Stops the process when the node fails, so that a supervisor can restart it.
 class ServerLog final : public Observer {
  public:
   ServerLog(const Common& common, const CLI::App& command, const std::string& level)
-      : common_(common),
-        command_(command),
-        least_(level == "error"     ? LogLevel::error
-               : level == "warning" ? LogLevel::warning
-                                    : LogLevel::info) {}
+      : common_(common), command_(command) {
+    set_level(level);
+  }
 
+  void set_level(const std::string& level) {
+    const std::lock_guard lock(mutex_);
+    least_ = level == "error" ? LogLevel::error : level == "warning" ? LogLevel::warning : LogLevel::info;
+  }
+
+  /// An audit line names no option, and the names in it must stay as they are.
   void log(LogLevel level, std::string_view line) noexcept override {
     const std::lock_guard lock(mutex_);
-    if (level >= least_ && !detached_) write_log_line(common_, level, with_flag_names(line, command_));
+    if (level < least_ || detached_) return;
+    write_log_line(common_, level,
+                   line.starts_with("audit: ") ? std::string(line) : with_flag_names(line, command_));
   }
 
   /// The library reports these events without a log line.
@@ -101,8 +119,8 @@ class ServerLog final : public Observer {
  private:
   const Common& common_;
   const CLI::App& command_;
-  const LogLevel least_;
   std::mutex mutex_;
+  LogLevel least_ = LogLevel::info;
   bool detached_ = false;
   std::atomic<bool> node_failed_ = false;
 };
@@ -120,7 +138,8 @@ HttpOptions http_options_of(const Serve& wanted, const Common& common) {
   return {.tls = wanted.tls,
           .plain_http = wanted.http.plain_http,
           .insecure = common.insecure,
-          .public_url = wanted.http.public_url};
+          .public_url = wanted.http.public_url,
+          .sqs_accept_unenforced = wanted.http.sqs_accept_unenforced};
 }
 #endif
 
@@ -137,8 +156,11 @@ std::optional<ClusterOptions> cluster_of(const Serve& wanted, const Common& comm
   if (wanted.peers.empty()) return std::nullopt;
   const std::string& listen = wanted.addresses.front();
   std::map<std::string, std::string> local_addresses;
-  for (const std::string& text : wanted.local_addresses)
-    local_addresses.insert(pair_of(text, "--local must be ADDRESS=LOCAL"));
+  for (const std::string& text : wanted.local_addresses) {
+    const auto [first, is_new] = local_addresses.insert(pair_of(text, "--local must be ADDRESS=LOCAL"));
+    if (!is_new)
+      warn(common, fmt::format("--local {} is given twice; the first value is used", first->first));
+  }
   return ClusterOptions{.address = wanted.address.empty() ? listen : wanted.address,
                         .listen = wanted.address.empty() ? std::string() : listen,
                         .peers = wanted.peers,
@@ -227,19 +249,69 @@ void start_listening(Servers& servers, const Node& node, const Serve& wanted, co
   if (const auto told = notify_systemd("READY=1"); !told) log.log(LogLevel::warning, told.error().detail);
 }
 
-void serve(const Serve& wanted, const Common& common, const CLI::App& command) {
-  // Only this thread takes the signals, so they are blocked before other threads start.
+void add_serve_options(CLI::App& command, Serve& wanted);
+
+/// The keys whose values differ and take effect only at the next start.
+std::vector<std::string> keys_needing_restart(const StartConfig& start, const ConfigSection& now) {
+  std::map<std::string, std::pair<std::string, std::string>> values;
+  for (const ConfigSetting& setting : start.file.server.settings)
+    values[setting.key].first += setting.value + ',';
+  for (const ConfigSetting& setting : now.settings) values[setting.key].second += setting.value + ',';
+  std::vector<std::string> keys;
+  for (const auto& [key, both] : values) {
+    if (both.first != both.second && key != "log-level" && !start.overridden.contains(key))
+      keys.push_back(key);
+  }
+  return keys;
+}
+
+/// Reads the configuration file again. It parses into new options, because other threads read `command`.
+void reload(const StartConfig& start, const CLI::App& command, ServerLog& log, QueueDeclarer& declarer) {
+  const std::string& path = start.file.path;
+  if (path.empty()) return log.log(LogLevel::info, "SIGHUP: there is no --config file to reload");
+  try {
+    Common common;
+    Serve wanted;
+    CLI::App program;
+    add_global_options(program, common);
+    CLI::App& options = *program.add_subcommand("serve");
+    add_serve_options(options, wanted);
+    take_all_numbers(program);
+    take_all_paths(program);
+    const ConfigFile file = read_config_file(path);
+    apply_settings(options, path, file.server, start.overridden);
+    DeclaredQueues queues = read_declared_queues(file, command);
+    const std::vector<std::string> keys = keys_needing_restart(start, file.server);
+    start.is_peer ? declarer.apply_later(std::move(queues)) : declarer.apply_now(std::move(queues));
+    if (!start.overridden.contains("log-level")) log.set_level(wanted.log_level);
+    if (!keys.empty())
+      log.log(LogLevel::warning,
+              fmt::format("{}: restart the server to apply the change of {}", path, fmt::join(keys, ", ")));
+    log.log(LogLevel::info, "reloaded " + path);
+  } catch (const Failure& failure) {
+    log.log(LogLevel::error, failure.error.detail + "; the file was not reloaded");
+  }
+}
+
+void serve(const Serve& wanted, const StartConfig& config, const Common& common, const CLI::App& command) {
+  // Only this thread takes the signals, so they are blocked before other threads start. A SIGHUP stays
+  // pending until the server is ready.
   sigset_t stop_signals;
   sigemptyset(&stop_signals);
   sigaddset(&stop_signals, SIGINT);
   sigaddset(&stop_signals, SIGTERM);
-  pthread_sigmask(SIG_BLOCK, &stop_signals, nullptr);
+  sigset_t all_signals = stop_signals;
+  sigaddset(&all_signals, SIGHUP);
+  pthread_sigmask(SIG_BLOCK, &all_signals, nullptr);
   ::signal(SIGPIPE, SIG_IGN);  // the server outlives the reader of its log
   if (!wanted.http.addresses.empty()) raise_descriptor_limit();
 
   const auto log = std::make_shared<ServerLog>(common, command, wanted.log_level);
   const std::unique_ptr<ServerLog, void (*)(ServerLog*)> detach_at_end(log.get(),
                                                                        [](ServerLog* of) { of->detach(); });
+  for (const std::string& file : {wanted.tls.key_file, wanted.cluster_key_file}) {
+    if (const std::string text = secret_file_warning(file); !text.empty()) log->log(LogLevel::warning, text);
+  }
   std::optional<Node> node;
   std::optional<Servers> servers = Servers();
 #ifndef PEERQ_WITHOUT_HTTP
@@ -256,9 +328,13 @@ void serve(const Serve& wanted, const Common& common, const CLI::App& command) {
                               .trim_heap = true,
                               .compact_files = !wanted.no_compact},
                              stop_signals, *log);
+  // A single server has its queues before its first client. A peer may have to wait for a quorum.
+  QueueDeclarer declarer(*node, *log, command);
+  if (!config.is_peer) declarer.apply_now(config.queues);
   start_listening(*servers, *node, wanted, common, *log);
+  if (config.is_peer) declarer.apply_later(config.queues);
   int signal = 0;
-  sigwait(&stop_signals, &signal);
+  while (sigwait(&all_signals, &signal) == 0 && signal == SIGHUP) reload(config, command, *log, declarer);
   (void)notify_systemd("STOPPING=1");
   if (!log->node_failed())
     log->log(LogLevel::info, signal == SIGINT ? "stopping on SIGINT" : "stopping on SIGTERM");
@@ -279,15 +355,46 @@ void check_http_options(const ServeHttp& http) {
 #endif
   if (http.addresses.empty() && (http.plain_http || !http.public_url.empty()))
     refuse_usage("--plain-http and --http-public-url apply only to an HTTP listener; add --http");
+  if (http.addresses.empty() && http.sqs_accept_unenforced)
+    refuse_usage("--sqs-accept-unenforced applies only to an HTTP listener; add --http");
 }
 
-/// Adds the configuration file to the command line, and checks what neither can require alone.
-void complete_serve_options(Serve& wanted, const Common& common, CLI::App& command) {
+/// Adds the configuration file to the command line.
+StartConfig read_start_config(Serve& wanted, const Common& common, CLI::App& command) {
   if (!wanted.directory.empty() && !common.directory.empty() && wanted.directory != common.directory)
     refuse_usage(
         fmt::format("two data directories were given: {} and --dir {}", wanted.directory, common.directory));
-  if (command.count("--config") != 0) apply_config_file(command, wanted.config_file);
+  StartConfig config;
+  if (command.count("--config") != 0) {
+    config.file = read_config_file(wanted.config_file);
+    config.overridden = keys_on_command_line(command);
+    if (!wanted.directory.empty()) config.overridden.insert("dir");
+    apply_settings(command, config.file.path, config.file.server, config.overridden);
+    config.queues = read_declared_queues(config.file, command);
+  }
   if (wanted.directory.empty()) wanted.directory = common.directory;
+  config.is_peer = !wanted.peers.empty();
+  return config;
+}
+
+/// Begins an error about a value of the configuration file with its line.
+Failure with_config_line(const Failure& failure, const StartConfig& config, const CLI::App& command) {
+  const Error& error = failure.error;
+  const bool is_usage = error == errc::invalid_argument || error == errc::invalid_name;
+  const bool is_about_value =
+      is_usage || error == errc::config_insecure || error == errc::not_supported || error == errc::in_use;
+  if (!is_about_value || error.detail.starts_with(config.file.path + ":")) return failure;
+  ConfigSection in_effect = config.file.server;
+  std::erase_if(in_effect.settings,
+                [&](const ConfigSetting& one) { return config.overridden.contains(one.key); });
+  std::string text = failure.detail_only ? error.detail : with_flag_names(error.text(), command);
+  if (is_usage && !failure.detail_only) text.erase(0, text.find(": ") + 2);
+  const std::uint64_t line = line_named_by(text, in_effect);
+  return line != 0 ? config_failure(config.file.path, line, text, error.code) : failure;
+}
+
+/// Checks what neither the command line nor the configuration file can require alone.
+void check_serve_options(const Serve& wanted, const Common& common, const CLI::App& command) {
   const auto or_key = [&wanted](const char* line) {
     return wanted.config_file.empty() ? "" : fmt::format(", or \"{}\" in {}", line, wanted.config_file);
   };
@@ -296,7 +403,7 @@ void complete_serve_options(Serve& wanted, const Common& common, CLI::App& comma
   check_http_options(wanted.http);
   for (const std::string& address : wanted.addresses) {
     if (address.starts_with("http://") || address.starts_with("https://"))
-      refuse_usage("--listen is for peerq's own protocol; use --http for an HTTP address");
+      refuse_usage("--listen is for peerq's own protocol; use --http for an HTTP address such as " + address);
   }
   if (wanted.addresses.empty() && (wanted.http.addresses.empty() || !wanted.peers.empty()))
     refuse_usage("--listen is required, as in --listen shm:///tmp/peerq.sock" + or_key("listen = ADDRESS"));
@@ -377,6 +484,29 @@ void add_http_options(CLI::App& command, ServeHttp& http) {
       ->type_name("URL");
   command.add_flag("--plain-http", http.plain_http,
                    "Allow unencrypted http:// beyond this machine. Credentials are still checked");
+  command.add_flag("--sqs-accept-unenforced", http.sqs_accept_unenforced,
+                   "Let SQS clients set policies and encryption, which peerq stores but does not enforce");
+}
+
+void add_serve_options(CLI::App& command, Serve& wanted) {
+  command.add_option("directory", wanted.directory, "The data directory, created if missing; or use --dir")
+      ->type_name("DIR");
+  command
+      .add_option("-c,--config", wanted.config_file,
+                  "Read options from lines such as \"max-disk = 10GB\". The keys are the options below, and "
+                  "dir, insecure and json. The command line overrides the file. A section [queue NAME] "
+                  "declares a queue, with the options of peerq queue create. SIGHUP reloads the file")
+      ->type_name("FILE");
+  add_listener_options(command, wanted);
+  add_http_options(command, wanted.http);
+  take_size(command.add_option("--max-disk", wanted.max_disk_bytes,
+                               "Limit the size of the data files; 0 means the whole disk"));
+  take_size(command.add_option("--memory", wanted.memory_budget, "Memory for state not yet checkpointed"));
+  take_size(command.add_option("--max-waiting", wanted.max_waiting_bytes, "Memory for pending sends"));
+  command.add_flag("--no-compact", wanted.no_compact, "Do not compact the data files after a backlog");
+  take_word(command.add_option("--log-level", wanted.log_level, "Log nothing less severe than this"),
+            {"info", "warning", "error"});
+  add_cluster_options(command, wanted);
 }
 
 }  // namespace
@@ -386,30 +516,20 @@ void add_serve(CLI::App& app, const Common& common) {
       "serve",
       "Run a server or a peer of a cluster. It stops on SIGINT or SIGTERM, and logs to standard error");
   auto wanted = std::make_shared<Serve>();
-  command->add_option("directory", wanted->directory, "The data directory, created if missing; or use --dir");
-  command
-      ->add_option("-c,--config", wanted->config_file,
-                   "Read options from lines such as \"max-disk = 10GB\". The keys are the options below, and "
-                   "dir, insecure and json. The command line overrides the file")
-      ->type_name("FILE");
-  add_listener_options(*command, *wanted);
-  add_http_options(*command, wanted->http);
-  take_size(command->add_option("--max-disk", wanted->max_disk_bytes,
-                                "Limit the size of the data files; 0 means the whole disk"));
-  take_size(command->add_option("--memory", wanted->memory_budget, "Memory for state not yet checkpointed"));
-  take_size(command->add_option("--max-waiting", wanted->max_waiting_bytes, "Memory for pending sends"));
-  command->add_flag("--no-compact", wanted->no_compact, "Do not compact the data files after a backlog");
-  take_word(command->add_option("--log-level", wanted->log_level, "Log nothing less severe than this"),
-            {"info", "warning", "error"});
-  add_cluster_options(*command, *wanted);
+  add_serve_options(*command, *wanted);
   examples(command,
            {"peerq serve data --listen shm:///tmp/peerq.sock", "peerq serve --config /etc/peerq/peerq.conf",
             "peerq serve data -l tls://0.0.0.0:7401 --cert-file a.crt --cert-key-file a.key",
             "peerq serve data --http http://127.0.0.1:9324 --insecure",
             "peerq serve data.a -l shm:///tmp/a --peer shm:///tmp/a,shm:///tmp/b,shm:///tmp/c"});
   command->callback([wanted, &common, command] {
-    complete_serve_options(*wanted, common, *command);
-    serve(*wanted, common, *command);
+    const StartConfig config = read_start_config(*wanted, common, *command);
+    try {
+      check_serve_options(*wanted, common, *command);
+      serve(*wanted, config, common, *command);
+    } catch (const Failure& failure) {
+      throw with_config_line(failure, config, *command);
+    }
   });
 }
 

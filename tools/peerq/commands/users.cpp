@@ -34,14 +34,15 @@ struct UserArguments {
   std::string secret_file;
 };
 
-constexpr std::array every_right{Right::send, Right::receive, Right::manage, Right::look};
+constexpr std::array every_right{Right::send, Right::receive, Right::manage, Right::look, Right::monitor};
 
 Rights rights_named(const std::vector<std::string>& names) {
   Rights out;
   for (const std::string& name : names) {
     for (const Right right : every_right) {
-      if (name == peerq::name_of(right) || name == "all") out = out | right;
+      if (name == peerq::name_of(right)) out = out | right;
     }
+    if (name == "all") out = out | Rights::all();
   }
   return out;
 }
@@ -99,16 +100,16 @@ void show_user(const Common& common, const UserArguments& wanted) {
 }
 
 /// Empty if no password is to be set.
-std::string read_new_password(const UserArguments& wanted) {
+std::string read_new_password(const Common& common, const UserArguments& wanted) {
   const std::string& path = wanted.new_password_file;
-  std::string password = path.empty() ? "" : secret_of(path);
-  if (wanted.ask_twice && secret_of(path, "Repeat the new password: ") != password)
+  std::string password = path.empty() ? "" : secret_of(common, path);
+  if (wanted.ask_twice && secret_of(common, path, "Repeat the new password: ") != password)
     refuse_usage("the two passwords differ; nothing was changed");
   return password;
 }
 
 void add_new_user(const Common& common, const UserArguments& wanted) {
-  const std::string password = read_new_password(wanted);
+  const std::string password = read_new_password(common, wanted);
   Reached service = reach(common);
   need(service.add_user(wanted.name,
                         {.password = password, .keys = wanted.keys, .administrator = wanted.administrator}));
@@ -134,7 +135,7 @@ std::optional<std::vector<std::string>> changed_keys(Reached& service, const Use
 void change_user(const Common& common, const UserArguments& wanted) {
   Reached service = reach(common);
   UserChanges changes{.keys = changed_keys(service, wanted)};
-  const std::string password = read_new_password(wanted);
+  const std::string password = read_new_password(common, wanted);
   if (!password.empty() || wanted.no_password) changes.password = password;
   if (wanted.administrator || wanted.no_administrator) changes.administrator = wanted.administrator;
   if (!changes.password && !changes.keys && !changes.administrator)
@@ -145,6 +146,8 @@ void change_user(const Common& common, const UserArguments& wanted) {
 
 void change_password(const Common& common, const UserArguments& wanted) {
   UserArguments change = wanted;
+  if (change.name.empty()) change.name = common.user;
+  if (change.name.empty()) refuse_usage("name the user, or log in with --user to change your own password");
   if (change.new_password_file.empty()) change.new_password_file = "-";
   change.ask_twice = change.new_password_file == "-" && ::isatty(STDIN_FILENO) == 1;
   change_user(common, change);
@@ -156,22 +159,44 @@ void remove_named_user(const Common& common, const UserArguments& wanted) {
   say(common, "removed " + wanted.name, {{"removed", wanted.name}});
 }
 
-void report_rights(const Common& common, const UserArguments& wanted, const char* action) {
-  const std::string rights = to_string(rights_named(wanted.rights));
-  say(common, fmt::format("{}: {}: {}", wanted.name, wanted.pattern, rights),
-      {{"user", wanted.name}, {"queues", wanted.pattern}, {action, rights}});
-}
-
 void grant_rights(const Common& common, const UserArguments& wanted) {
   Reached service = reach(common);
-  need(service.grant(wanted.name, wanted.pattern, rights_named(wanted.rights)));
-  report_rights(common, wanted, "grant");
+  const Rights rights = rights_named(wanted.rights);
+  need(service.grant(wanted.name, wanted.pattern, rights));
+  say(common, fmt::format("granted to {}: {}: {}", wanted.name, wanted.pattern, to_string(rights)),
+      {{"user", wanted.name}, {"queues", wanted.pattern}, {"grant", to_string(rights)}});
+}
+
+/// Warns if the user can still do on some of these queues what was revoked.
+void warn_of_other_grants(const Common& common, const UserDescription& user, const std::string& pattern,
+                          Rights revoked) {
+  const auto covers = [](std::string_view wide, std::string_view narrow) {
+    return wide.ends_with('*') && narrow.starts_with(wide.substr(0, wide.size() - 1));
+  };
+  if (user.administrator) return warn(common, user.name + " is an administrator, and still has every right");
+  for (const auto& [other, rights] : user.rights) {
+    if ((rights & revoked).empty() || other == pattern || !(covers(other, pattern) || covers(pattern, other)))
+      continue;
+    return warn(common, fmt::format("{} still has {} on {}", user.name, to_string(rights & revoked), other));
+  }
 }
 
 void revoke_rights(const Common& common, const UserArguments& wanted) {
   Reached service = reach(common);
-  need(service.revoke(wanted.name, wanted.pattern, rights_named(wanted.rights)));
-  report_rights(common, wanted, "revoke");
+  const Rights rights = rights_named(wanted.rights);
+  UserDescription before = find_user(service, wanted.name);
+  need(service.revoke(wanted.name, wanted.pattern, rights));
+  const Rights had = before.rights[wanted.pattern];
+  const Rights revoked = rights == Rights::all() ? had : had & rights;
+  const Rights left = had.without(revoked);
+  say(common,
+      fmt::format("revoked from {}: {}: {}{}", wanted.name, wanted.pattern, to_string(revoked),
+                  left.empty() ? "" : "; left: " + to_string(left)),
+      {{"user", wanted.name},
+       {"queues", wanted.pattern},
+       {"revoke", to_string(rights)},
+       {"left", to_string(left)}});
+  warn_of_other_grants(common, before, wanted.pattern, revoked);
 }
 
 void make_login_key(const Common& common, const UserArguments& wanted) {
@@ -181,7 +206,8 @@ void make_login_key(const Common& common, const UserArguments& wanted) {
 
 /// Prints the secret only if it was generated.
 void add_access_key(const Common& common, const UserArguments& wanted) {
-  const std::string secret = wanted.secret_file.empty() ? "" : secret_of(wanted.secret_file, "Secret: ");
+  const std::string secret =
+      wanted.secret_file.empty() ? "" : secret_of(common, wanted.secret_file, "Secret: ");
   Reached service = reach(common);
   const AccessKey key =
       need(service.add_access_key(wanted.name, {.id = wanted.access_key_id, .secret = secret}));
@@ -210,8 +236,10 @@ void remove_access_key(const Common& common, const UserArguments& wanted) {
 }
 
 CLI::Option* add_new_password_option(CLI::App& command, UserArguments& wanted) {
-  return command.add_option("--new-password-file", wanted.new_password_file,
-                            "File with the new password; - reads standard input, or prompts on a terminal");
+  return command
+      .add_option("--new-password-file", wanted.new_password_file,
+                  "File with the new password; - reads standard input, or prompts on a terminal")
+      ->type_name("FILE");
 }
 
 void add_user_update_options(CLI::App& command, UserArguments& wanted) {
@@ -239,7 +267,7 @@ void add_rights_arguments(CLI::App& command, UserArguments& wanted) {
                 ->delimiter(',')
                 ->default_str("")
                 ->required(),
-            {"send", "receive", "manage", "look", "all"});
+            {"send", "receive", "manage", "look", "monitor", "all"});
 }
 
 void add_access_key_commands(CLI::App& user, const Common& common,
@@ -254,8 +282,10 @@ void add_access_key_commands(CLI::App& user, const Common& common,
   command->callback([&common, wanted] { add_access_key(common, *wanted); });
   command->add_option("name", wanted->name, "Name of the user")->required();
   command->add_option("--id", wanted->access_key_id, "Use this id instead of generating one");
-  command->add_option("--secret-file", wanted->secret_file,
-                      "File with the secret to use; - reads standard input, or prompts on a terminal");
+  command
+      ->add_option("--secret-file", wanted->secret_file,
+                   "File with the secret to use; - reads standard input, or prompts on a terminal")
+      ->type_name("FILE");
   examples(command, {"peerq user access-key add shop",
                      "peerq user access-key add shop --id shop-1 --secret-file shop.secret"});
 
@@ -304,10 +334,11 @@ void add_user_commands(CLI::App& app, const Common& common) {
             "peerq user update ann --no-administrator"});
 
   command =
-      with_name(add("passwd", "Change a user's password; prompts for it on a terminal", change_password));
+      add("passwd", "Change a user's password, or your own; prompts for it on a terminal", change_password);
+  command->add_option("name", wanted->name, "Name of the user; yourself if omitted")->default_str("");
   add_new_password_option(*command, *wanted);
   examples(command->alias("password"),
-           {"peerq user passwd ann", "peerq user passwd ann --new-password-file ann.password"});
+           {"peerq user passwd --user ann", "peerq user passwd ann --new-password-file ann.password"});
 
   command = with_name(add("remove", "Remove a user, whose further requests are refused", remove_named_user));
   examples(command->alias("delete"), {"peerq user remove ann"});
@@ -317,7 +348,7 @@ void add_user_commands(CLI::App& app, const Common& common) {
 
   command = with_name(add("grant", "Give a user rights on queues", grant_rights));
   add_rights_arguments(*command, *wanted);
-  examples(command, {"peerq user grant ann orders send receive", "peerq user grant ann 'orders.*' look"});
+  examples(command, {"peerq user grant ann orders send receive", "peerq user grant prometheus '*' monitor"});
 
   command = with_name(
       add("revoke", "Take away rights that were granted for exactly this name or prefix", revoke_rights));

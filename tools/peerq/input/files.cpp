@@ -6,6 +6,7 @@
 #include <termios.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <csignal>
@@ -13,6 +14,7 @@
 #include <cstring>
 #include <utility>
 
+#include "peerq/base/secret_file.hpp"
 #include "tools/peerq/input/values.hpp"
 
 namespace peerq::tool {
@@ -87,7 +89,7 @@ Result<void> check_secret_file(const std::string& path, int file) {
     return Error(errc::config_insecure,
                  fmt::format("{} belongs to user {}; it must belong to you or to root", path, status.st_uid));
   }
-  if (is_private_mode(status.st_mode, own)) return {};
+  if (is_private_mode(status.st_mode, own) || is_mounted_secret(path)) return {};
   return Error(
       errc::config_insecure,
       fmt::format("{} has mode {:04o}, so other users have access; run chmod 600 on it, or chmod 440 "
@@ -125,7 +127,16 @@ Result<Secret> read_open_secret(int file, const std::string& path, std::string_v
   }
   if (path == "-") return read_secret_line(file, name, false);
   if (auto checked = check_secret_file(path, file); !checked) return checked.error();
-  return read_secret_line(file, name, true);
+  auto secret = read_secret_line(file, name, true);
+  // A password may begin like a comment, but then nothing follows it.
+  const auto is_comment = [](std::string_view line) {
+    line.remove_prefix(std::min(line.find_first_not_of(" \t"), line.size()));
+    return line.starts_with('#') || line.starts_with(';') || line.starts_with("//");
+  };
+  if (secret && is_comment(secret->text) && read_secret_line(file, name, true))
+    return Error(errc::invalid_argument,
+                 name + " begins with a comment; its first line must be the password");
+  return secret;
 }
 
 }  // namespace

@@ -59,8 +59,9 @@ struct Secret {
 
 /// Reads a password from a file. `-` reads one line of standard input and leaves the rest unread. A terminal
 /// shows `prompt` and does not echo.
-/// **Errors** `invalid_argument` if there is no password. `config_insecure` unless the file belongs to this
-/// user or to root and is closed to other users; its group may read a file that this user cannot write.
+/// **Errors** `invalid_argument` if there is no password, or a comment comes before it. `config_insecure`
+/// unless the file belongs to this user or to root, and is closed to other users or read-only
+/// (`is_mounted_secret`).
 Result<Secret> read_secret(const std::string& path, std::string_view prompt = "Password: ");
 
 /// Whether `text` begins with the byte-order mark of UTF-16.

@@ -2,10 +2,14 @@
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
+#include <unistd.h>
 
 #include <cmath>
+#include <cstdlib>
+#include <filesystem>
 #include <limits>
 
+#include "peerq/base/secret_file.hpp"
 #include "tools/peerq/cli/command_line.hpp"
 #include "tools/peerq/tool.hpp"
 
@@ -38,6 +42,18 @@ Result<std::string> plain_number(const Result<T>& value) {
 std::string variable_type(const CLI::Option& option) {
   const std::string name = option.get_type_name();
   return name.substr(0, name.find(':'));
+}
+
+/// A path that exists as it is written is kept, because earlier versions have stored data there.
+Result<std::string> with_home_directory(const std::string& path) {
+  std::error_code unused;
+  if (!path.starts_with('~') || std::filesystem::exists(path, unused)) return path;
+  if (path != "~" && !path.starts_with("~/"))
+    return unreadable(path, "names another user's home directory; write the full path");
+  const char* const home = std::getenv("HOME");
+  if (home == nullptr || *home == '\0')
+    return unreadable(path, "needs HOME, which is not set; write the full path");
+  return home + path.substr(1);
 }
 
 }  // namespace
@@ -95,10 +111,25 @@ void take_all_numbers(CLI::App& app) {
   for (CLI::App* command : app.get_subcommands([](CLI::App*) { return true; })) take_all_numbers(*command);
 }
 
-std::string secret_of(const std::string& path, std::string_view prompt) {
+void take_all_paths(CLI::App& app) {
+  for (CLI::Option* option : options_of(app)) {
+    if (const std::string type = variable_type(*option); type == "FILE" || type == "DIR")
+      take_with(option, type, with_home_directory);
+  }
+  for (CLI::App* command : app.get_subcommands([](CLI::App*) { return true; })) take_all_paths(*command);
+}
+
+std::string secret_of(const Common& common, const std::string& path, std::string_view prompt) {
   Secret secret = need(read_secret(path, prompt));
+  const std::string name = path == "-" ? "standard input" : path;
   if (is_utf16(secret.text))
-    throw Failure{{errc::invalid_argument, path + " is UTF-16 text; save it as UTF-8"}};
+    throw Failure{{errc::invalid_argument, name + " is UTF-16 text; save it as UTF-8"}};
+  if (secret.text.starts_with("# ") && (path != "-" || ::isatty(STDIN_FILENO) != 1))
+    throw Failure{
+        {errc::invalid_argument, name + " begins with a comment; its first line must be the password"}};
+  if (secret.text == "peerq key 1" || secret.text.starts_with("-----BEGIN "))
+    throw Failure{{errc::invalid_argument, name + " is a key or a certificate, not a password"}};
+  if (const std::string text = secret_file_warning(path); !text.empty()) warn(common, text);
   return std::move(secret.text);
 }
 

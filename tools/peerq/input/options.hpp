@@ -32,7 +32,13 @@ CLI::Option* take_word(CLI::Option* option, const std::vector<std::string>& word
 /// reads 010 as 8, -1 as 2^64-1 and an empty text as 0. Call it after all options are added.
 void take_all_numbers(CLI::App& app);
 
+/// Makes every option of the type FILE or DIR read `~/` as the home directory. A shell does not expand it in
+/// `--dir=~/data`, and nothing does in a configuration file. Call it after all options are added.
+void take_all_paths(CLI::App& app);
+
+struct Common;
 /// The text of `read_secret`, for a password that is about to be stored. Throws `Failure`.
-std::string secret_of(const std::string& path, std::string_view prompt = "New password: ");
+std::string secret_of(const Common& common, const std::string& path,
+                      std::string_view prompt = "New password: ");
 
 }  // namespace peerq::tool

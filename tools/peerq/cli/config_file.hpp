@@ -1,0 +1,54 @@
+#pragma once
+// The configuration file of peerq serve: lines of `key = value` for the server, and then a section for each
+// declared queue. Every mistake throws a `Failure` that begins with the file and the line.
+
+#include <cstdint>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "tools/peerq/tool.hpp"
+
+namespace peerq::tool {
+
+struct ConfigSetting {
+  /// In lower case, with `-` for `_`.
+  std::string key;
+  std::string value;
+  bool quoted = false;
+  std::uint64_t line = 0;
+};
+
+struct ConfigSection {
+  /// Empty, and 0, for the server's settings.
+  std::string queue;
+  std::uint64_t line = 0;
+  std::vector<ConfigSetting> settings;
+};
+
+struct ConfigFile {
+  std::string path;
+  ConfigSection server;
+  std::vector<ConfigSection> queues;
+};
+
+using ConfigKeys = std::set<std::string, std::less<>>;
+
+ConfigFile read_config_file(const std::string& path);
+
+/// The keys that the command line has set. Call it before `apply_settings`.
+ConfigKeys keys_on_command_line(CLI::App& serve);
+
+/// Sets the options of `command` from one section of the file at `path`, except those in `overridden`.
+void apply_settings(CLI::App& command, const std::string& path, const ConfigSection& section,
+                    const ConfigKeys& overridden = {});
+
+/// The line of the setting whose option or value an error's `text` names; otherwise that of the section.
+std::uint64_t line_named_by(std::string_view text, const ConfigSection& section);
+
+/// "PATH:LINE: TEXT".
+Failure config_failure(const std::string& path, std::uint64_t line, std::string_view text,
+                       errc code = errc::invalid_argument);
+
+}  // namespace peerq::tool

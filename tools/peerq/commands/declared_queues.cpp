@@ -1,0 +1,178 @@
+#include "tools/peerq/commands/declared_queues.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <map>
+#include <new>
+#include <utility>
+
+#include "peerq/engine/commands/validate.hpp"
+#include "peerq/tool_support.hpp"
+#include "tools/peerq/cli/command_line.hpp"
+#include "tools/peerq/commands/queue_command.hpp"
+#include "tools/peerq/commands/queue_plan.hpp"
+
+namespace peerq::tool {
+
+namespace {
+
+/// Whether only another file can help. Other errors pass, or an operator can remove their cause.
+bool is_fault_of_file(const Error& error) {
+  return error == errc::invalid_argument || error == errc::invalid_name;
+}
+
+/// Runs `step`, and names the line in its error.
+void at_declaration(const DeclaredQueues& declared, const DeclaredQueue& queue, const CLI::App& command,
+                    const std::function<void()>& step) {
+  try {
+    step();
+  } catch (const Failure& failure) {
+    constexpr std::string_view prefix =
+        "invalid_argument: ";  // with which the first word counts as an option
+    const std::string text =
+        with_flag_names(std::string(prefix) + cause_of_error(failure.error), command).substr(prefix.size());
+    throw config_failure(declared.path, line_named_by(text, queue.section),
+                         fmt::format("queue {}: {}", queue.section.queue, text), failure.error.code);
+  }
+}
+
+/// Appends a queue of `rest` to `order`, after those that it names.
+void order_declared(const std::string& name, std::map<std::string, DeclaredQueue>& rest,
+                    std::vector<DeclaredQueue>& order) {
+  auto queue = rest.extract(name);
+  if (queue.empty()) return;
+  const QueueOptions options = edited({}, queue.mapped().edits);
+  order_declared(options.dead_letter_queue, rest, order);
+  order_declared(options.beside, rest, order);
+  order.push_back(std::move(queue.mapped()));
+}
+
+struct DeclaredChange {
+  const DeclaredQueue* queue = nullptr;
+  bool creates = false;
+};
+
+/// The changes that are needed, once all are known to be valid.
+std::vector<DeclaredChange> plan_declared(QueuePlan& plan, const DeclaredQueues& declared,
+                                          const CLI::App& command) {
+  std::vector<DeclaredChange> changes;
+  for (const DeclaredQueue& queue : declared.queues) {
+    at_declaration(declared, queue, command, [&] {
+      const std::string& name = queue.section.queue;
+      const QueueOptions* const now = plan.find(name);
+      QueueOptions wanted = plan.as_update(name, edited(now != nullptr ? *now : QueueOptions(), queue.edits));
+      need(detail::check_queue_options(name, wanted));
+      if (now == nullptr || wanted != *now) changes.push_back({&queue, now == nullptr});
+      plan.add(name, std::move(wanted));
+    });
+  }
+  return changes;
+}
+
+}  // namespace
+
+DeclaredQueues read_declared_queues(const ConfigFile& file, const CLI::App& command) {
+  DeclaredQueues declared{file.path, {}};
+  std::map<std::string, DeclaredQueue> rest;
+  for (const ConfigSection& section : file.queues) {
+    CLI::App options;
+    const std::shared_ptr<Edits> edits = add_parameters(options, true);
+    apply_settings(options, file.path, section);
+    const DeclaredQueue queue{section, *edits};
+    at_declaration(declared, queue, command, [&] {
+      if (Error error = engine::validate_name(section.queue); error.code != errc::ok) throw Failure{error};
+      (void)edited({}, queue.edits);  // a tag is read only now
+    });
+    rest.emplace(section.queue, queue);
+  }
+  for (const ConfigSection& section : file.queues) order_declared(section.queue, rest, declared.queues);
+  return declared;
+}
+
+QueueDeclarer::QueueDeclarer(QueueService& service, Observer& log, const CLI::App& command)
+    : service_(service), log_(log), command_(command) {}
+
+QueueDeclarer::~QueueDeclarer() {
+  {
+    const std::lock_guard lock(mutex_);
+    is_stopped_ = true;
+  }
+  changed_.notify_one();
+  if (thread_.joinable()) thread_.join();
+}
+
+void QueueDeclarer::apply_now(DeclaredQueues declared) {
+  const std::lock_guard attempting(attempt_mutex_);
+  const bool is_done = declared.queues.empty() || attempt(declared);
+  pending_.reset();
+  apply_later(is_done ? DeclaredQueues() : std::move(declared));
+}
+
+void QueueDeclarer::apply_later(DeclaredQueues declared) {
+  if (declared.queues.empty() && !thread_.joinable()) return;
+  const std::lock_guard lock(mutex_);
+  next_ = std::move(declared);
+  if (!thread_.joinable()) thread_ = std::thread([this] { run(); });
+  changed_.notify_one();
+}
+
+bool QueueDeclarer::attempt(const DeclaredQueues& declared) {
+  try {
+    QueuePlan plan(&service_);
+    const std::vector<DeclaredChange> changes = plan_declared(plan, declared, command_);
+    for (const DeclaredChange& change : changes) {
+      const DeclaredQueue& queue = *change.queue;
+      const std::string& name = queue.section.queue;
+      const auto edit = [&](QueueOptions& options) {
+        options = plan.as_update(name, edited(options, queue.edits));
+      };
+      at_declaration(declared, queue, command_, [&] {
+        if (!change.creates) return need(service_.edit_queue(name, edit));
+        const QueueOptions options = edited({}, queue.edits);
+        need(service_.create_queue(name, options));
+        if (const std::string text = name_warning(name, options); !text.empty())
+          log_.log(LogLevel::warning, text);
+      });
+    }
+    const auto created =
+        static_cast<std::size_t>(std::ranges::count(changes, true, &DeclaredChange::creates));
+    log_.log(LogLevel::info, fmt::format("{} declares {}: {} created, {} updated", declared.path,
+                                         count_with_noun(declared.queues.size(), "queue"), created,
+                                         changes.size() - created));
+    obstacle_ = errc::ok;
+    return true;
+  } catch (const Failure& failure) {
+    const Error& error = failure.error;
+    if (is_fault_of_file(error)) throw;
+    if (error != errc::closed && std::exchange(obstacle_, error.code) != error.code)
+      log_.log(LogLevel::warning, error.detail + "; the server keeps trying to apply the declared queues");
+    return false;
+  }
+}
+
+void QueueDeclarer::run() {
+  constexpr auto retry_interval = std::chrono::seconds(1);
+  const auto has_news = [this] { return is_stopped_ || next_.has_value(); };
+  for (bool retries = false;;) {
+    std::unique_lock lock(mutex_);
+    retries ? void(changed_.wait_for(lock, retry_interval, has_news)) : changed_.wait(lock, has_news);
+    if (is_stopped_) return;
+    lock.unlock();
+    const std::lock_guard attempting(attempt_mutex_);
+    lock.lock();
+    if (next_) pending_ = std::exchange(next_, std::nullopt);
+    lock.unlock();
+    try {
+      if (pending_ && (pending_->queues.empty() || attempt(*pending_))) pending_.reset();
+    } catch (const Failure& failure) {
+      log_.log(LogLevel::error, failure.error.detail);
+      pending_.reset();
+    } catch (const std::bad_alloc&) {
+      log_.log(LogLevel::warning, "there is no memory to apply the declared queues; the server keeps trying");
+    }
+    retries = pending_.has_value();
+  }
+}
+
+}  // namespace peerq::tool
