@@ -90,6 +90,8 @@ struct Send {
   countedBytes @2 :List(UInt32);
   # A RelayedExtras if a message is known to be a duplicate.
   extras @3 :Extras;
+  # Applies to every message.
+  sqsRules @4 :Bool;
 
   struct Extras {
     priorities @0 :List(UInt8);
@@ -163,6 +165,8 @@ struct Settle {
   valuesMs @2 :List(Int64);
   reasons @3 :List(Data);
   results @4 :List(Data);
+  # Applies to every lease.
+  sqsRules @5 :Bool;
 
   struct Lease {
     sequence @0 :UInt64;

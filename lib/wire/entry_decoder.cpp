@@ -437,6 +437,7 @@ engine::Send Decoder::read_send(QueueId queue, schema::Send::Reader send) {
     item.payload = from_data(payloads[i]);
     item.own = share_of(item.payload);
     item.counted_bytes = sizes[i];
+    item.sqs_rules = send.getSqsRules();
   }
   if (send.hasExtras()) read_extras(send.getExtras(), items);
   return {.queue = queue, .atomic = send.getAtomic(), .items = items};
@@ -452,6 +453,7 @@ engine::Settle Decoder::read_settle(QueueId queue, schema::Settle::Reader settle
     const auto lease = leases[i];
     auto& item = items[i] = SettleItem{};
     item.lease = {{lease.getSequence()}, lease.getAttempt()};
+    item.sqs_rules = settle.getSqsRules();
   }
   read_column(settle.getValuesMs(), items, [](auto& item, auto ms) { item.value_ms = ms; });
   read_column(settle.getReasons(), items, [](auto& item, auto reason) { item.reason = from_data(reason); });

@@ -349,6 +349,7 @@ class Writer {
   void write_send(schema::Send::Builder out, const engine::Send& send) {
     out.setAtomic(send.atomic);
     if (send.items.empty()) return;
+    out.setSqsRules(send.items[0].sqs_rules);
     const auto count = list_size(send.items);
     out.initPayloads(count);
     payloads_->write(out, send.items);
@@ -365,6 +366,7 @@ class Writer {
     out.setVerb(static_cast<std::uint8_t>(settle.verb));
     const auto items = settle.items;
     if (items.empty()) return;
+    out.setSqsRules(items[0].sqs_rules);
     const SettleColumns columns(items);
     const auto count = list_size(items);
     auto leases = out.initLeases(count);

@@ -204,7 +204,7 @@ struct ShowCommand {
     return out;
   }
   static std::string list(std::span<const engine::SendItem> items) {
-    std::string out;
+    std::string out = !items.empty() && items[0].sqs_rules ? " as SQS" : "";
     for (const auto& item : items) {
       out += fmt::format(
           " ({} bytes {}{} due {} ttl {}{}{}{})", text(item.payload), item.counted_bytes,
@@ -217,7 +217,7 @@ struct ShowCommand {
     return out;
   }
   static std::string list(std::span<const engine::SettleItem> items) {
-    std::string out;
+    std::string out = !items.empty() && items[0].sqs_rules ? " as SQS" : "";
     for (const auto& item : items)
       out += fmt::format(" ({} value {} reason '{}' result '{}')", show(item.lease), item.value_ms,
                          text(item.reason), text(item.result));

@@ -127,6 +127,7 @@ void LogMaker::draw_kind(Dice& dice) {
   with_shards_ = dice.chance(30);
   with_schedules_ = dice.chance(25);
   with_requests_ = dice.chance(30);
+  with_sqs_rules_ = dice.chance(30);
   const std::size_t fifo = with_groups_ ? dice.below(name_count + 1) : 0;
   with_retention_ = dice.chance(50);
   for (std::size_t i = 0; i < name_count; ++i) {
@@ -261,8 +262,10 @@ void LogMaker::add_send(Dice& dice) {
   auto& items = sends_.emplace_back();
   const std::size_t n = dice.chance(1) ? 0 : dice.chance(60) ? 1 : 1 + dice.below(5);
   const bool one_group = dice.chance(60);
+  const bool sqs_rules = with_sqs_rules_ && dice.chance(70);
   for (std::size_t i = 0; i < n; ++i) {
     items.push_back(send_item(dice, queue));
+    items.back().sqs_rules = sqs_rules;
     if (one_group) items.back().group_id = items.front().group_id;
   }
   const bool atomic = dice.chance(20);
@@ -354,9 +357,11 @@ void LogMaker::add_settle(Dice& dice) {
   const QueueId queue = !dice.chance(98) ? some_queue(dice) : newest_receipt(dice).queue;
   auto& items = settles_.emplace_back();
   const std::size_t n = dice.chance(1) ? 0 : dice.chance(70) ? 1 : 1 + dice.below(5);
+  const bool sqs_rules = with_sqs_rules_ && dice.chance(70);
   for (std::size_t i = 0; i < n; ++i) {
     const bool repeated = i > 0 && dice.chance(25);
     items.push_back(settle_item(dice, verb, queue));
+    items.back().sqs_rules = sqs_rules;
     if (repeated) items.back().lease = items[dice.below(i)].lease;
   }
   push(dice, engine::Settle{queue, verb, items});

@@ -108,6 +108,7 @@ class LogMaker {
   bool with_shards_ = false;
   bool with_schedules_ = false;
   bool with_requests_ = false;
+  bool with_sqs_rules_ = false;
   bool drawn_ = false;
   std::vector<QueueId> removed_;
   std::uint64_t next_queue_;

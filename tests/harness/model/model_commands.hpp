@@ -92,7 +92,9 @@ struct ModelCommands : ModelShard {
   /// S17: the message of which this is a duplicate.
   const MessageId* first_of(const ModelQueue& queue, const SendItem& i) const {
     const auto known = queue.firsts.find(once(queue, i));
-    return known != queue.firsts.end() && known->second.second > now.wall ? &known->second.first : nullptr;
+    if (known == queue.firsts.end() || known->second.second <= now.wall) return nullptr;
+    const Sequence at = known->second.first.sequence;
+    return as_sqs(i) && at.number() <= queue.last_purged[at.lane()] ? nullptr : &known->second.first;
   }
 
   /// Whether `more` fits in the queue (S15).
@@ -158,7 +160,10 @@ struct ModelCommands : ModelShard {
     if (makes_room) drop(in_the_way(queue, {&i, 1}));
     ModelMessage m = message_of(i);
     m.arrived = m.first_sent = now.wall;
-    const WallTime due = when(i.due.ms == 0 ? WallTime{-queue.options.delay.count()} : i.due);
+    WallTime due = when(i.due.ms == 0 ? WallTime{-queue.options.delay.count()} : i.due);
+    const bool in_order = queue.fifo() && as_sqs(i);
+    if (in_order && queue.groups.contains(m.group_id) && queue.group(m.group_id).live > 0)
+      due = std::max(due, queue.groups.at(m.group_id).last_due);
     if (due > now.wall) std::tie(m.state, m.due) = std::tuple(MessageState::delayed, due);
     m.time_to_live_ms = std::max<std::int64_t>(0, i.time_to_live_ms);
     if (i.time_to_live_ms == 0)
@@ -168,6 +173,7 @@ struct ModelCommands : ModelShard {
     if (until > now.wall && m.expires > until) m.expires = until;  // S77: useless after the wait
     ++queue.totals.sent;
     const MessageId id = put(queue, std::move(m)).id;
+    if (in_order) queue.groups.at(std::string(as_text(i.group_id))).last_due = due;
     if (until > now.wall) outcomes[id].until = until;
     const std::string name = once(queue, i);
     if (!name.empty()) queue.firsts[name] = {id, now.wall + queue.options.deduplication_window};
@@ -301,14 +307,17 @@ struct ModelCommands : ModelShard {
     const auto& options = queue.options;
     if (queue.bucket.ready(options.rate) > now.lease) return nullptr;
     std::set<std::string> seen;
+    std::set<std::string> held;  // groups with a message that an earlier receive still holds (S87)
     std::map<int, std::pair<std::uint64_t, ModelMessage*>> levels;  // of each the front of its ring
     for (auto& [position, m] : queue.messages) {
+      if (m.state == MessageState::in_flight && m.leased != receives) held.insert(m.group_id);
       if (m.state != MessageState::ready || (!seen.insert(m.group_id).second && queue.fifo())) continue;
       std::optional<std::uint64_t> place = queue.plain_places[m.priority];
       if (!m.group_id.empty()) {
         const auto& group = queue.groups.at(m.group_id);
         const bool filled = group.bucket.ready(options.group_rate) <= now.lease;
-        if (m.group_id == goes_on && filled && !queue.full(queue.group(goes_on))) return &m;
+        if (m.group_id == goes_on && filled && !held.contains(goes_on) && !queue.full(queue.group(goes_on)))
+          return &m;
         place = group.place;
       }
       if (!place) continue;
@@ -364,6 +373,7 @@ struct ModelCommands : ModelShard {
     require(m != nullptr || (removes && !only_check), errc::message_not_found);
     if (m == nullptr) return {.already_gone = true};  // S34
     require(i.lease.attempt <= m->attempt, errc::invalid_receipt);
+    if (as_sqs(i) && (verb == Verb::erase || verb == Verb::extend)) return settle_as_sqs(queue, *m, verb, i);
     // S33; 0 stands for a receipt of an older epoch (S58).
     require(i.lease.attempt == m->attempt && i.lease.attempt != 0, errc::stale_receipt);
     const bool ended = m->state != MessageState::in_flight;
@@ -373,6 +383,27 @@ struct ModelCommands : ModelShard {
     if (only_check) return {};
     if (ended && !removes) return {.already_returned = true};  // S36
     return settle_latest(queue, *m, verb, i);
+  }
+
+  /// S87.
+  ItemReply settle_as_sqs(ModelQueue& queue, ModelMessage& m, Verb verb, const SettleItem& i) {
+    const bool flies = m.state == MessageState::in_flight;
+    require(i.lease.attempt != 0 && (!queue.fifo() || i.lease.attempt == m.attempt), errc::stale_receipt);
+    require(flies || !queue.fifo(), errc::lease_expired);
+    if (verb == Verb::extend && queue.fifo()) {
+      queue.groups.at(m.group_id).separate = true;
+      look(queue, m.group_id);
+    }
+    if (verb == Verb::erase || flies) return settle_latest(queue, m, verb, i);
+    require(m.state == MessageState::ready, errc::lease_expired);
+    if (i.value_ms == 0) return {};
+    require(!queue.at_cap() && (m.group_id.empty() || !queue.full(queue.group(m.group_id))) &&
+                m.attempt < UINT32_MAX,
+            errc::lease_expired);
+    ++m.attempt;
+    m.latest = now.lease + queue.options.max_lease_time;
+    change(m, MessageState::in_flight);
+    return extend(queue, m, i.value_ms);
   }
 
   /// Settles the latest attempt: its lease is live, or has ended and the verb allows that (S32).
@@ -398,7 +429,8 @@ struct ModelCommands : ModelShard {
     const std::int64_t longest_us = (message.latest - now.lease).count();
     const std::int64_t granted_us = duration_ms > longest_us / 1000 ? longest_us : duration_ms * 1000;
     for (auto& [position, m] : queue.messages) {  // S44
-      const bool same = queue.fifo() && m.state == MessageState::in_flight && m.group_id == message.group_id;
+      const bool same = queue.shares_leases(message.group_id) && m.state == MessageState::in_flight &&
+                        m.group_id == message.group_id;
       if (same || &m == &message) m.deadline = now.lease + Microseconds(granted_us);
     }
     return {.granted_ms = granted_us / 1000};
@@ -481,8 +513,10 @@ struct ModelCommands : ModelShard {
     auto& queue = need(purge.queue);
     queue.totals.purged += reply.count = queue.messages.size();
     clear(queue);
+    queue.last_purged = queue.last;
     for (auto& [name, group] : queue.groups) {
       group.parked = false;
+      group.last_due = {};
       look(queue, name);
     }
     forget_groups(queue);  // later sends start new groups

@@ -17,9 +17,12 @@ struct ModelShard {
   std::uint64_t schedule_versions = 0;
   std::uint64_t receives = 0;
   Stamps now;
+  std::uint16_t version = 0;       // of the entry that is being applied
   bool halted = false;             // S64
   std::uint64_t number_floor = 1;  // S58
   Effects effects;                 // of the last entry
+
+  bool as_sqs(const auto& item) const { return item.sqs_rules && version >= 7; }  // S87
 
   /// When a time-to-live or a retention ends (S16, S38).
   WallTime end(const ModelMessage& m, Cause cause) const {
@@ -55,7 +58,9 @@ struct ModelShard {
   /// Updates the group's position in the ring after a change.
   void look(ModelQueue& queue, const std::string& name) const {
     if (!queue.groups.contains(name)) return;  // the message has no group
-    auto& place = queue.groups.at(name).place;
+    auto& group = queue.groups.at(name);
+    group.separate = group.separate && queue.group(name).in_flight > 0;
+    auto& place = group.place;
     const bool open = queue.opens(name) <= now.lease;
     if (!open) place.reset();
     if (open && !place) place = ++queue.turn;
@@ -125,7 +130,8 @@ struct ModelShard {
     std::vector<ModelMessage*> later;
     for (auto& [position, other] : queues.at(m.queue).messages) {
       const bool leased = other.state == MessageState::in_flight && other.group_id == m.group_id;
-      if (leased && queues.at(m.queue).fifo() && position > m.sequence) later.push_back(&other);
+      if (leased && queues.at(m.queue).shares_leases(m.group_id) && position > m.sequence)
+        later.push_back(&other);
     }
     end_attempt(m, counts, delay);
     for (auto* other : later) end_attempt(*other, false, {});
@@ -134,7 +140,7 @@ struct ModelShard {
   void end_attempt(ModelMessage& m, bool counts, Milliseconds delay) {
     auto& queue = queues.at(m.queue);
     give_back(m);
-    m.receive_count -= counts ? 0 : 1;
+    m.receive_count -= counts || m.receive_count == 0 ? 0 : 1;
     const std::uint32_t most = queue.options.max_receives;
     if (counts && most > 0 && m.receive_count >= most) {  // S37, S40
       if (!queue.fifo() || queue.options.poison == Poison::block) return dead_letter(m, Cause::attempts);

@@ -60,6 +60,8 @@ struct ModelGroup {
   bool parked = false;
   ModelBucket bucket;
   std::uint64_t leased = 0;  // the last receive that delivered from it (S32)
+  bool separate = false;     // FIFO: its leases end one by one (S87)
+  WallTime last_due;         // FIFO: of its last message that was sent under S87
 };
 
 /// S18.
@@ -93,6 +95,7 @@ struct ModelQueue : QueueConfig {
   std::map<Sequence, ModelMessage> messages;
   QueueRow totals;  // what counts since creation; the numbers by state are counted when asked for
   std::array<std::uint64_t, limits::lane_count> last{};  // number given in each lane
+  std::array<std::uint64_t, limits::lane_count> last_purged{};
   std::map<std::string, ModelGroup> groups;
   std::map<std::string, std::pair<MessageId, WallTime>> firsts;  // S17: of a deduplication id, and until when
   std::map<std::string, std::vector<Grant>> attempts;            // S21: what each attempt id got
@@ -108,6 +111,7 @@ struct ModelQueue : QueueConfig {
   std::map<QueueId, std::uint64_t> came;  // the last number that came from a queue of another shard
 
   bool fifo() const { return options.type == QueueType::fifo; }
+  bool shares_leases(const std::string& group_id) const { return fifo() && !groups.at(group_id).separate; }
   bool closed() const { return !options.windows.empty() && !open; }
 
   QueueRow counters() const {
@@ -160,10 +164,20 @@ struct ModelQueue : QueueConfig {
     return options.max_in_flight_per_group > 0 && group.in_flight >= options.max_in_flight_per_group;
   }
 
+  /// Whether a lease keeps the first ready message of a FIFO group from being delivered (S43, S87).
+  bool is_behind_lease(const std::string& group_id) const {
+    for (const auto& [position, m] : messages) {
+      if (m.group_id != group_id) continue;
+      if (m.state == MessageState::in_flight) return true;
+      if (m.state == MessageState::ready && !shares_leases(group_id)) return false;
+    }
+    return false;
+  }
+
   /// When a group has a token, if nothing else keeps it closed (Additions: groups, levels, rates).
   LeaseTime opens(const std::string& group_id) const {
     const auto its = group(group_id);
-    const bool leased = full(its) || (fifo() && its.in_flight > 0);
+    const bool leased = full(its) || (fifo() && is_behind_lease(group_id));
     const bool closed = leased || its.ready == 0 || its.paused || its.parked || its.held_until.ms != 0;
     return closed ? LeaseTime::never() : groups.at(group_id).bucket.ready(options.group_rate);
   }

@@ -9,9 +9,6 @@ namespace peerq::model {
 struct ModelTasks : ModelCommands {
   using ModelCommands::run;
 
-  /// Of the entry that is being applied.
-  std::uint16_t version = 0;
-
   // Between shards (S41), and back (S39, S72-S74).
 
   void run(const Moved& moved) {

@@ -193,8 +193,10 @@ struct ReferenceModel : ModelTasks {
     const auto first = [&](MessageState state) {
       return queue.first([&](const auto& o) { return o.group_id == m.group_id && o.state == state; });
     };
-    if (const auto* other = first(MessageState::in_flight))
-      hold(true, group_leased, {}, other->deadline, {other->sequence, other->attempt});
+    if (const auto* other = first(MessageState::in_flight)) {
+      hold(queue.shares_leases(m.group_id) || other->sequence < m.sequence, group_leased, {}, other->deadline,
+           {other->sequence, other->attempt});
+    }
     if (const auto* other = first(MessageState::ready))
       hold(other->sequence < m.sequence, group_order, {}, {}, {other->sequence, 0});
     return out;

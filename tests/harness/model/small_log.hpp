@@ -101,6 +101,9 @@ class SmallLog {
     return numbers;
   }
 
+  /// Sets the version of the following entries.
+  void use_version(std::uint16_t version) { header_.version = version; }
+
   /// Sets whether the wall clock is suspect, from the next entry on.
   void halt(bool halted) { header_.expiry_halted = halted; }
 

@@ -46,6 +46,9 @@ inline constexpr std::uint16_t entry_version_spreading = 7;
 /// From this version on, a session's settlement can take several entries too (S44). The leader asks for it
 /// when a queue has many leases.
 inline constexpr std::uint16_t entry_version_paced_settles = 7;
+/// From this version on, sends and settlements can follow the rules of SQS (S87). In an older entry the
+/// request for them is ignored, as older releases ignore it.
+inline constexpr std::uint16_t entry_version_sqs_rules = 7;
 
 /// The entry versions that the peers of a cluster can read. The leader writes no version that a peer cannot
 /// read.
@@ -98,6 +101,8 @@ struct SendItem {
   /// Body and attributes, as counted against the limits.
   std::uint32_t counted_bytes = 0;
   std::uint8_t priority = limits::priority_default;
+  /// Follows S87. All items of a command have the same value.
+  bool sqs_rules = false;
   /// When the message becomes ready. Positive: at this time, or now if it has passed. Negative: that many ms
   /// after the entry's wall time. 0: after the queue's delay. An explicit delay of 0 is therefore written as
   /// 1, a time long past.
@@ -173,6 +178,8 @@ struct SettleItem {
   Bytes reason = {};
   /// erase: the result for a waiting requester (S77), as an encoded message; may be empty.
   Bytes result = {};
+  /// erase, extend: follows S87. All items of a command have the same value.
+  bool sqs_rules = false;
 };
 
 struct Settle {
@@ -417,10 +424,23 @@ inline bool concerns_spreading(const CommandBody& body) noexcept {
          std::holds_alternative<AwaitGroups>(body);
 }
 
+inline bool asks_for_sqs_rules(const CommandBody& body) noexcept {
+  const auto asks = [](const auto& items) { return !items.empty() && items[0].sqs_rules; };
+  if (const auto* send = std::get_if<Send>(&body)) return asks(send->items);
+  if (const auto* settle = std::get_if<Settle>(&body)) return asks(settle->items);
+  if (const auto* transact = std::get_if<Transact>(&body)) {
+    for (const Transact::Part& part : transact->parts) {
+      if (asks(part.sends)) return true;
+    }
+  }
+  return false;
+}
+
 /// The lowest entry version under which these commands follow the current rules.
 inline std::uint16_t version_needed(std::span<const Command> commands) noexcept {
   std::uint16_t version = entry_version_base;
   for (const Command& command : commands) {
+    if (asks_for_sqs_rules(command.body)) return entry_version_sqs_rules;
     if (is_shard_recovery(command.body)) return entry_version_shard_recovery;
     if (concerns_zones(command.body)) return entry_version_zones;
     if (concerns_spreading(command.body)) return entry_version_spreading;

@@ -1,7 +1,7 @@
 #pragma once
 // Validates queue names and options, and compares two sets of options. The node checks a request before it
 // proposes an entry, and the catalog checks again when it applies it.
-// **Source** docs/reference.md, QueueOptions; S5, S6, S9.
+// **Source** `QueueOptions`; S5, S6, S9.
 #include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
@@ -85,7 +85,7 @@ ShownValue shown(const Enum& value) {
 }
 
 /// Calls `visit(name, value of a, value of b)` for every option except tags and placement, until it returns
-/// false. The order is that of the table in docs/reference.md.
+/// false. The first that differs is reported (S6).
 template <class Visit>
 void visit_pairs(const QueueOptions& a, const QueueOptions& b, Visit visit) {
 #define PEERQ_FIELD(name, field) \

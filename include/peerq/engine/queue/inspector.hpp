@@ -177,7 +177,8 @@ class Inspector {
     if (!fifo || row.state == MessageState::in_flight) return;
     if (group->parked) hold(HoldKind::group_parked);
     if (group->held_until.ms != 0) hold(HoldKind::group_delayed, group->held_until);
-    if (const auto flight = groups_.first_in_flight(queue, row.group, Sequence{0})) {
+    const auto flight = groups_.first_in_flight(queue, row.group, Sequence{0});
+    if (flight && (!group->separate_leases || *flight < key.sequence)) {
       const MessageRow leased = require_message(tables_, {queue.id, *flight});
       out.holds.push_back(
           {HoldKind::group_leased, {}, lease_left_ms(leased, now), {*flight, leased.attempt}});

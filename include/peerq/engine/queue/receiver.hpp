@@ -120,6 +120,8 @@ class Receiver {
     SessionId session{0};
     /// The FIFO group of the last delivery; 0 = none.
     std::uint64_t following = 0;
+    /// That group's first message that an earlier receive still holds. Those behind it must wait (S87).
+    std::optional<Sequence> first_held = {};
     /// Bit n is set while level n may still have a message.
     std::uint16_t levels = (1U << limits::priority_count) - 1;
 
@@ -240,7 +242,12 @@ class Receiver {
     auto& found = candidate.found;
     const std::uint64_t group = found.row.group;
     if (!reserve(found.row, batch)) return false;
-    if (group != 0 && queue.is_fifo()) ++groups_.require(queue, group).row.lease;
+    if (group != 0 && queue.is_fifo()) {
+      GroupRow& row = groups_.require(queue, group).row;
+      ++row.lease;
+      batch.first_held =
+          row.separate_leases ? groups_.first_in_flight(queue, group, Sequence{0}) : std::nullopt;
+    }
     grant_message(queue, found, batch);
     take_credit(queue, candidate.level);
     if (group == 0) {
@@ -264,7 +271,7 @@ class Receiver {
       if (options.max_in_flight_per_group != 0 && group.in_flight >= options.max_in_flight_per_group) break;
       if (available_tokens(options.group_rate, group.bucket, entry_.lease_now()) == 0) break;
       const auto next = groups_.head_of(queue, number, group.levels);
-      if (!next) break;
+      if (!next || (batch.first_held && *batch.first_held < next->key.sequence)) break;
       const MessageKey key{queue.id, next->key.sequence};
       Found<MessageRow> found{key, require_message(tables_, key)};
       if (!screen(queue, found, batch)) continue;
@@ -373,7 +380,7 @@ class Receiver {
       const auto rank = groups_.next_in_ring(queue, level);
       if (!rank || (single && queue.lanes[level].row.turn <= rank->turn)) break;
       GroupRow& group = groups_.require(queue, rank->group).row;
-      if (!groups_.is_open(queue, group)) {  // its rate or cap was lowered since it was placed
+      if (!groups_.is_open(queue, rank->group, group)) {  // its rate or cap was lowered since it was placed
         groups_.place(queue, rank->group, group);
         --batch.budget;
         continue;

@@ -162,6 +162,15 @@ class Sender {
     return {};
   }
 
+  /// Delays a new FIFO message until the earlier ones of its group are due (S87).
+  void keep_group_order(QueueContext& queue, MessageRow& row) {
+    GroupRow& group = groups_.require(queue, row.group).row;
+    // If the sweep is behind, an earlier message may still be delayed although it is due.
+    const bool may_be_delayed = group.live > 1 && (group.last_due > entry_.wall() || entry_.due_budget == 0);
+    if (may_be_delayed) row.due = std::max(row.due, group.last_due);
+    group.last_due = row.due;
+  }
+
   /// Adds a message at the end of its lane.
   MessageId append(QueueContext& queue, const SendItem& item) {
     const bool grouped = !item.group_id.empty();
@@ -181,6 +190,7 @@ class Sender {
     WallTime due = item.due;
     if (due.ms <= 0) due = wall + (due.ms == 0 ? options.delay : Milliseconds(-due.ms));
     if (due > wall) row.due = due;
+    if (queue.is_fifo() && entry_.follows_sqs_rules(item)) keep_group_order(queue, row);
     std::int64_t time_to_live = item.time_to_live_ms;
     if (time_to_live == 0 && options.time_to_live) time_to_live = options.time_to_live->count();
     if (time_to_live > 0) {

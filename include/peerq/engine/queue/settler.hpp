@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <limits>
 
 #include "peerq/base/limits.hpp"
 #include "peerq/base/plant.hpp"
@@ -92,10 +93,51 @@ class Settler {
     if (!row) return reply_if_gone(verb);
     if (item.lease.attempt == 0) return {.code = errc::stale_receipt};  // from an earlier receipt epoch (S58)
     if (item.lease.attempt > row->attempt) return {.code = errc::invalid_receipt};
+    if (entry_.follows_sqs_rules(item) && (verb == Verb::erase || verb == Verb::extend)) {
+      return queue.is_fifo() ? settle_sqs_fifo(queue, verb, item, key, *row)
+                             : settle_sqs_standard(queue, verb, item, key, *row);
+    }
     const bool planted = PEERQ_PLANTED(stale_receipt_accepted) && verb == Verb::erase;
     if (item.lease.attempt < row->attempt && !planted) return {.code = errc::stale_receipt};
     if (row->state != MessageState::in_flight) return settle_ended(queue, verb, item, key, *row);
     return settle_live(queue, verb, item, key, *row);
+  }
+
+  /// The receipt of any attempt deletes or extends (S87).
+  ItemReply settle_sqs_standard(QueueContext& queue, Verb verb, const SettleItem& item, const MessageKey& key,
+                                MessageRow& row) {
+    if (verb == Verb::erase) return erase_message(queue, item, key, row);
+    if (row.state == MessageState::in_flight) return extend(queue, item, key, row);
+    if (row.state != MessageState::ready && row.state != MessageState::fresh)
+      return {.code = errc::lease_expired};
+    if (item.value_ms == 0) return {};
+    if (!can_lease_again(queue, row)) return {.code = errc::lease_expired};
+    // A new attempt, so that no repeated receive returns this lease. It does not count as a receive.
+    messages_.take_out(queue, key, row);
+    ++row.attempt;
+    row.latest_deadline = entry_.lease_now() + queue.config.options.max_lease_time;
+    row.deadline = extended_deadline(item, row);
+    messages_.enter_flight(queue, key, row);
+    return granted_until(row.deadline);
+  }
+
+  bool can_lease_again(QueueContext& queue, const MessageRow& row) {
+    if (queue.in_flight_capacity() == 0 || row.attempt == std::numeric_limits<std::uint32_t>::max())
+      return false;
+    const std::uint64_t cap = queue.config.options.max_in_flight_per_group;
+    return row.group == 0 || cap == 0 || groups_.require(queue, row.group).row.in_flight < cap;
+  }
+
+  /// Only a live lease counts, and an extension does not affect the group's other leases (S87).
+  ItemReply settle_sqs_fifo(QueueContext& queue, Verb verb, const SettleItem& item, const MessageKey& key,
+                            MessageRow& row) {
+    if (item.lease.attempt < row.attempt) return {.code = errc::stale_receipt};
+    if (row.state != MessageState::in_flight) return {.code = errc::lease_expired};
+    if (verb == Verb::erase) return erase_message(queue, item, key, row);
+    GroupRow& group = groups_.require(queue, row.group).row;
+    group.separate_leases = true;
+    groups_.place(queue, row.group, group);
+    return extend(queue, item, key, row);
   }
 
   /// An extension must not be negative. A nack delay is -1 (use the retry policy) to 10 years.
@@ -146,11 +188,11 @@ class Settler {
   /// Sets the deadline relative to now, limited by the `max_lease_time` in force when the lease began (S9).
   ItemReply extend(QueueContext& queue, const SettleItem& item, const MessageKey& key, MessageRow& row) {
     if (item.value_ms == 0) return nack(queue, 0, item, key, row);
-    const LeaseTime now = entry_.lease_now();
-    const LeaseTime wanted = now + std::min(Milliseconds(item.value_ms), limits::max_lease_time_max);
-    const LeaseTime deadline = std::min(wanted, row.latest_deadline);
-    if (deadline != row.deadline && !queue.is_fifo()) messages_.move_deadline(key, row, deadline);
-    if (deadline != row.deadline && queue.is_fifo()) {
+    const LeaseTime deadline = extended_deadline(item, row);
+    if (deadline == row.deadline) return granted_until(deadline);
+    if (!lifecycle_.shares_leases(queue, row.group)) {
+      messages_.move_deadline(key, row, deadline);
+    } else {
       // Extending one lease of a FIFO group extends all of them (S44).
       for (auto at = groups_.first_in_flight(queue, row.group, Sequence{0}); at;
            at = groups_.first_in_flight(queue, row.group, at->next())) {
@@ -160,7 +202,16 @@ class Settler {
         if (entry_.followers_left > 0) --entry_.followers_left;
       }
     }
-    return {.granted_ms = (deadline - now).count() / 1000};
+    return granted_until(deadline);
+  }
+
+  LeaseTime extended_deadline(const SettleItem& item, const MessageRow& row) const {
+    const Milliseconds wanted = std::min(Milliseconds(item.value_ms), limits::max_lease_time_max);
+    return std::min(entry_.lease_now() + wanted, row.latest_deadline);
+  }
+
+  ItemReply granted_until(LeaseTime deadline) const {
+    return {.granted_ms = (deadline - entry_.lease_now()).count() / 1000};
   }
 
   ItemReply reject(QueueContext& queue, const SettleItem& item, const MessageKey& key, MessageRow& row) {

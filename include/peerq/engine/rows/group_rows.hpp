@@ -102,6 +102,10 @@ struct GroupRow {
   bool droppable = false;
   /// The part that had the group before still has messages of it, or has paused it (S86).
   bool waits = false;
+  /// Each lease of this FIFO group ends on its own (S87). Never set while nothing is in flight.
+  bool separate_leases = false;
+  /// The latest due time of the messages that were sent to this FIFO group under S87; 0 = none.
+  WallTime last_due = {};
 
   friend bool operator==(const GroupRow&, const GroupRow&) = default;
   static void layout(auto& archive, auto& row) {
@@ -117,8 +121,12 @@ struct GroupRow {
     archive.field(row.held_until);
     TokenBucket::layout(archive, row.bucket);
     archive.field(row.timer);
-    if (archive.more(row.droppable || row.waits)) archive.field(row.droppable);
-    if (archive.more(row.waits)) archive.field(row.waits);
+    const bool has_sqs_state = row.separate_leases || row.last_due.ms != 0;
+    if (archive.more(row.droppable || row.waits || has_sqs_state)) archive.field(row.droppable);
+    if (archive.more(row.waits || has_sqs_state)) archive.field(row.waits);
+    if (!archive.more(has_sqs_state)) return;
+    archive.field(row.separate_leases);
+    archive.field(row.last_due);
   }
 };
 

@@ -46,7 +46,8 @@ class Deduplication {
     key_.queue = queue.id;
     write_stored_id(queue, item, key_.id);
     const auto known = tables_.template find<DeduplicationRow>(key_);
-    found_expired_ = known && known->until <= entry_.wall();
+    found_expired_ = known && (known->until <= entry_.wall() ||
+                               (entry_.follows_sqs_rules(item) && was_purged(queue, *known)));
     if (!known || found_expired_) return std::nullopt;
     return known->message;
   }
@@ -57,7 +58,7 @@ class Deduplication {
     const QueueContext* queue = queues_.find(id);
     if (queue == nullptr || queue->removed || !applies_to(*queue, item)) return std::nullopt;
     const auto known = tables_.template find<DeduplicationRow>({id, stored_id(*queue, item)});
-    if (!known || known->until <= now) return std::nullopt;
+    if (!known || known->until <= now || (item.sqs_rules && was_purged(*queue, *known))) return std::nullopt;
     return known->message;
   }
 
@@ -111,6 +112,11 @@ class Deduplication {
   }
 
  private:
+  /// Whether the queue has been purged since the id was stored, which ends its window under S87.
+  static bool was_purged(const QueueContext& queue, const DeduplicationRow& known) noexcept {
+    return !queue.contains(known.message.sequence);
+  }
+
   static void write_stored_id(const QueueContext& queue, const SendItem& item, std::string& out) {
     out.clear();
     if (queue.config.options.deduplication_scope == DeduplicationScope::group) {

@@ -47,6 +47,11 @@ struct EntryContext {
 
   bool paces_settles() const noexcept { return header.version >= entry_version_paced_settles; }
 
+  /// Whether S87 applies to a `SendItem` or a `SettleItem`.
+  bool follows_sqs_rules(const auto& item) const noexcept {
+    return item.sqs_rules && header.version >= entry_version_sqs_rules;
+  }
+
   WallTime wall() const noexcept { return header.stamps.wall; }
 
   /// The time for leases, rates and sessions, which jumps of the wall clock do not affect (S1).

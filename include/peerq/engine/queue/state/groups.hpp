@@ -95,15 +95,17 @@ class Groups {
     row.levels = 0;
     row.droppable = false;
     row.parked = false;
+    row.separate_leases = false;
+    row.last_due = WallTime{};
     row.purges = queue.row.purges;
   }
 
   /// Returns whether the group can deliver a message now.
-  bool is_open(QueueContext& queue, GroupRow& row) {
+  bool is_open(QueueContext& queue, std::uint64_t number, GroupRow& row) {
     const QueueOptions& options = queue.config.options;
     const bool held = row.held_until.ms != 0 && !PEERQ_PLANTED(retry_delay_not_holding_the_group);
     if (row.ready == 0 || row.paused || row.parked || held || queue.awaits_parent(row)) return false;
-    const bool leased = queue.is_fifo() && row.in_flight > 0;
+    const bool leased = queue.is_fifo() && row.in_flight > 0 && !is_head_before_leases(queue, number, row);
     if (leased && !PEERQ_PLANTED(fifo_group_not_closed_by_lease)) return false;
     const std::uint64_t cap = options.max_in_flight_per_group;
     if (cap != 0 && row.in_flight >= cap) return false;
@@ -328,6 +330,14 @@ class Groups {
   /// Greater than the sequence of every message that has a group.
   static constexpr Sequence lane_end = Sequence::make(limits::group_lane + 1, 0);
 
+  /// Whether a FIFO group with separate leases can deliver although some of its messages are in flight (S87).
+  bool is_head_before_leases(const QueueContext& queue, std::uint64_t number, const GroupRow& row) const {
+    if (!row.separate_leases) return false;
+    const auto head = head_of(queue, number, row.levels);
+    const auto leased = first_in_flight(queue, number, Sequence{0});
+    return head && leased && head->key.sequence < *leased;
+  }
+
   /// Erases a group that a purge emptied, unless it is paused, parked, waiting or still rate-limited. Its
   /// name then starts a new group. Returns whether it was erased.
   bool erase_if_purged(QueueContext& queue, std::uint64_t number) {
@@ -350,7 +360,7 @@ class Groups {
   /// The levels in whose rings the group belongs. A FIFO group has one: the priority of its first message
   /// (S47).
   std::uint16_t wanted_rings(QueueContext& queue, std::uint64_t number, GroupRow& row, unsigned head_ring) {
-    if (!is_open(queue, row)) return 0;
+    if (!is_open(queue, number, row)) return 0;
     if (!queue.is_fifo()) return row.levels;
     if (head_ring != 0) return static_cast<std::uint16_t>(head_ring);
     const auto first = head_of(queue, number, row.levels);

@@ -47,7 +47,7 @@ class Lifecycle {
   bool catch_up_to(WallTime wall, QueueContext& queue, const MessageKey& key, MessageRow& row) {
     if (row.state == MessageState::in_flight) {
       if (row.deadline > entry_.lease_now()) return true;
-      if (queue.is_fifo()) return expire_group_lease(queue, key, row);
+      if (shares_leases(queue, row.group)) return expire_group_lease(queue, key, row);
       queue.count(EventKind::lease_lapsed);
       return end_attempt(queue, key, row, 0);
     }
@@ -100,8 +100,14 @@ class Lifecycle {
     return requeue(queue, key, row, delay_ms);
   }
 
+  /// Whether the group's leases end and are extended together (S44, S87).
+  bool shares_leases(QueueContext& queue, std::uint64_t group) {
+    return queue.is_fifo() && !groups_.require(queue, group).row.separate_leases;
+  }
+
   /// Requeues the in-flight messages of a FIFO group behind `after`, without counting their attempt (S44).
   void requeue_followers(QueueContext& queue, std::uint64_t number, Sequence after) {
+    if (!shares_leases(queue, number)) return;
     while (const auto follower = groups_.first_in_flight(queue, number, after.next())) {
       after = *follower;
       const MessageKey key{queue.id, after};

@@ -46,7 +46,7 @@ class Messages {
       if (queue.config.options.max_in_flight != 0) queue.announce();
       if (row.group != 0) {
         GroupContext& group = groups_.require(queue, row.group);
-        --group.row.in_flight;
+        if (--group.row.in_flight == 0) group.row.separate_leases = false;
         groups_.place(queue, row.group, group.row);
       }
     }
