@@ -69,6 +69,7 @@ void add_message(const QueueHandle& queue, std::string_view body, const SendOpti
                       .own = &own,
                       .counted_bytes = static_cast<std::uint32_t>(counted_size(parts)),
                       .priority = options.priority,
+                      .sqs_rules = queue.sqs_rules,
                       .due = due_of(options),
                       .time_to_live_ms = options.time_to_live ? options.time_to_live->count() : 0,
                       .group_id = kept(options.group_id, to),

@@ -66,9 +66,12 @@ std::shared_ptr<SettleRequest> settle_request(const QueueHandle& queue, const Se
 }
 
 /// `held` is the state of a delivery, or the parts of a receipt.
-void add_lease(SettleRequest& request, const SettleAction& action, const auto& held) {
-  request.items.push_back(
-      {.lease = held.lease, .value_ms = action.value_ms, .reason = as_bytes(request.reason)});
+void add_lease(const QueueHandle& queue, SettleRequest& request, const SettleAction& action,
+               const auto& held) {
+  request.items.push_back({.lease = held.lease,
+                           .value_ms = action.value_ms,
+                           .reason = as_bytes(request.reason),
+                           .sqs_rules = queue.sqs_rules});
   request.epochs.push_back(held.epoch);
   request.seals.push_back(held.seal);
 }
@@ -76,7 +79,7 @@ void add_lease(SettleRequest& request, const SettleAction& action, const auto& h
 std::shared_ptr<SettleRequest> lease_request(const QueueHandle& queue, const auto& held,
                                              const SettleAction& action) {
   auto request = settle_request(queue, action);
-  add_lease(*request, action, held);
+  add_lease(queue, *request, action, held);
   return request;
 }
 
@@ -120,7 +123,7 @@ MadeSettle batch_request(const QueueHandle& queue, std::span<const Delivery> del
     const DeliveryState& state = *Access::state(delivery);
     if (state.queue->id != queue.id)
       return Error(errc::invalid_receipt, "the batch contains a delivery from another queue");
-    add_lease(*request, action, state);
+    add_lease(queue, *request, action, state);
   }
   return request;
 }
@@ -265,7 +268,7 @@ class ReceiptBatch {
 
   void add(std::string_view receipt, const SettleAction& action) {
     auto parts = open_receipt(*queue_, receipt, action);
-    if (parts) add_lease(*request_, action, *parts);
+    if (parts) add_lease(*queue_, *request_, action, *parts);
     results_.push_back(parts ? Result<T>(T{}) : Result<T>(std::move(parts).error()));
   }
 

@@ -1,0 +1,27 @@
+#pragma once
+// For servers that offer the API of Amazon SQS on a node, as `peerq::http` does.
+#include "peerq/base/header_begin.ipp"
+
+#include <string>
+
+#include "peerq/base/export.hpp"
+#include "peerq/message.hpp"
+#include "peerq/queue.hpp"
+
+namespace peerq {
+
+/// Returns a handle whose sends, deletes and extensions follow SQS where its rules differ (S87). Other
+/// handles keep peerq's rules, and so does this one until all peers of a cluster are upgraded.
+/// - In a standard queue, the receipt of any earlier receive deletes the message or sets its visibility.
+/// - In a FIFO queue, a delete needs a live lease, and an extension affects only its own message.
+/// - A FIFO message never becomes due before an earlier one of its group.
+/// - A message is no duplicate of one that was sent before a purge.
+PEERQ_API Queue with_sqs_rules(const Queue& queue);
+
+/// Formats the id as a version 4 UUID, which `parse_message_id` accepts. The rare id that does not fit one
+/// keeps its 32 digits, and only gets the hyphens.
+PEERQ_API std::string to_uuid(const MessageId& id);
+
+}  // namespace peerq
+
+#include "peerq/base/header_end.ipp"
