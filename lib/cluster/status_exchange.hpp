@@ -1,7 +1,7 @@
 #pragma once
 // The status reports that a leader sends with its heartbeats and that followers answer: whether the peer can
-// lead, which entry versions it reads, the digest of its state, and its wall clock (docs/cluster.md,
-// upgrades).
+// lead, which entry versions it reads, the digest of its state, and its wall clock (docs/upgrading.md,
+// new features).
 //
 // A peer that has lost one shard serves none and is not asked to lead. It still votes and keeps its other
 // shard, without which there may be no majority.
