@@ -8,7 +8,9 @@
 namespace peerq::http::dashboard {
 
 /// Whether these rights allow a queue's counts and history. Its messages and groups need `look`.
-inline bool may_see_figures(Rights rights) noexcept { return rights.has(Right::look); }
+inline bool may_see_figures(Rights rights) noexcept {
+  return rights.has(Right::look) || rights.has(Right::monitor);
+}
 
 /// One user's rights, for the duration of a call.
 class QueueRights {

@@ -367,6 +367,23 @@ TEST_CASE("dashboard: totals, order and history reveal only what the user may se
   CHECK(browser.post("cancel", letter).status == 404);
 }
 
+TEST_CASE("dashboard: the monitor right shows figures, but no messages") {
+  ServedNode served;
+  const Arguments letter{{"queue", "failed"}, {"id", make_dead_letter(served.node)}};
+  served.node.add_user("ann", {.password = "secret"}).value();
+  served.node.grant("ann", "*", Right::monitor).value();
+  Browser browser{served};
+  browser.log_in();
+
+  browser.await("overview", {}, [](Json& reply) { return reply["totals"]["dead_letters"] == "1"; });
+  CHECK(browser.call("activity", letter)["holds_dead_letters"] == true);
+  Json queue = browser.call("queue", letter);
+  CHECK(queue["statistics"]["ready"] == "1");
+  CHECK(queue["may_look"] == false);
+  for (const char* name : {"messages", "message", "groups", "schedules", "retry", "cancel"})
+    CHECK(browser.post(name, letter).status == 403);
+}
+
 TEST_CASE("dashboard: a parked message and a group with a binary id can be released") {
   ServedNode served({.insecure = true});
   const Queue queue = served.node.create_queue("jobs", {.type = QueueType::fifo}).value();
