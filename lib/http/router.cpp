@@ -4,6 +4,7 @@
 
 #include "http/dashboard/dashboard_handler.hpp"
 #include "http/monitoring/monitoring_handler.hpp"
+#include "http/public_path.hpp"
 #include "http/sqs/sqs_handler.hpp"
 
 namespace peerq::http {
@@ -11,21 +12,26 @@ namespace peerq::http {
 namespace {
 
 /// Someone has opened the server's address in a browser.
-bool asks_for_home_page(const Request& request) {
-  return request.path == "/" && (request.method == "GET" || request.method == "HEAD") &&
-         request.query.empty() && request.header("authorization").empty();
+bool asks_for_home_page(const Request& request, std::string_view path) {
+  if (request.method != "GET" && request.method != "HEAD") return false;
+  return path == "/ui" || (path == "/" && request.query.empty() && request.header("authorization").empty());
 }
 
 class Router final : public Handler {
  public:
   explicit Router(const Context& context)
-      : sqs_(make_sqs_handler(context)),
+      : public_path_(public_path_of(context.options.public_url)),
+        sqs_(make_sqs_handler(context)),
         monitoring_(make_monitoring_handler(context)),
         dashboard_(make_dashboard_handler(context)) {}
 
   void handle(Request request, Respond respond) override {
-    if (asks_for_home_page(request)) return respond({.status = 302, .headers = {{"Location", "/ui/"}}});
-    Handler& handler = handler_for(request.path);
+    const std::string_view path = without_prefix(request.path, public_path_);
+    if (asks_for_home_page(request, path))
+      return respond({.status = 302, .headers = {{"Location", public_path_ + "/ui/"}}});
+    Handler& handler = handler_for(path);
+    // A signature covers the path as it was sent.
+    if (&handler != sqs_.get()) request.path = std::string(path);
     handler.handle(std::move(request), std::move(respond));
   }
 
@@ -36,6 +42,7 @@ class Router final : public Handler {
     return *sqs_;
   }
 
+  const std::string public_path_;
   const std::unique_ptr<Handler> sqs_;
   const std::unique_ptr<Handler> monitoring_;
   const std::unique_ptr<Handler> dashboard_;

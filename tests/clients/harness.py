@@ -263,11 +263,11 @@ class Server:
             "AWS_ENDPOINT_URL": endpoint or self.endpoint,
         }
 
-    def boto3(self, key=None, endpoint=None, **config):
+    def boto3(self, key=None, endpoint=None, service="sqs", **config):
         """A boto3 client, which speaks the Query protocol and does not retry. `config` is botocore's."""
         key = key or self.key
         config = {"retries": {"total_max_attempts": 1}, "read_timeout": PATIENCE} | config
-        client = boto3.client("sqs", endpoint_url=endpoint or self.endpoint, region_name=REGION,
+        client = boto3.client(service, endpoint_url=endpoint or self.endpoint, region_name=REGION,
                               aws_access_key_id=key.id, aws_secret_access_key=key.secret,
                               verify=self.ca_file and str(self.ca_file),
                               config=botocore.config.Config(**config))
@@ -287,11 +287,11 @@ class Server:
             response = connection.getresponse()
             return Response(response.status, response.headers, response.read())
 
-    def sign(self, method, path, body=b"", headers=None, key=None, endpoint=None):
+    def sign(self, method, path, body=b"", headers=None, key=None, endpoint=None, service="sqs"):
         """Returns `headers` with botocore's Signature V4 of the request added."""
         request = botocore.awsrequest.AWSRequest(method, (endpoint or self.endpoint) + path, headers, body)
         credentials = botocore.credentials.Credentials(*(key or self.key))
-        botocore.auth.SigV4Auth(credentials, "sqs", REGION).add_auth(request)
+        botocore.auth.SigV4Auth(credentials, service, REGION).add_auth(request)
         return dict(request.headers)
 
     def call(self, action, parameters=None, key=None, endpoint=None):

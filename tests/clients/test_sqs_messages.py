@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import hashlib
+import json
 import struct
 import uuid
 
@@ -42,7 +43,7 @@ class Messages(ActionTest):
         url = self.queue()
         body = "<a>&\r\n\tü😀"
         sent = self.send(url, body)
-        self.assertEqual(str(uuid.UUID(sent["MessageId"])), sent["MessageId"])
+        self.assertEqual(str(uuid.UUID(sent["MessageId"], version=4)), sent["MessageId"])
         self.assertEqual(sent["MD5OfMessageBody"], md5(body))
         self.assertNotIn("MD5OfMessageAttributes", sent)
         message, = self.receive(url, VisibilityTimeout=3600)
@@ -76,7 +77,7 @@ class Messages(ActionTest):
         url = self.queue()
         self.send(url, MessageAttributes={f"a{i}": text("9" * 38, "Number") for i in range(10)})
         bad = [{name: text("v")} for name in ("n" * 257, "AWS.x", "amazon.x", ".a", "a.", "a..b", "a b",
-                                              "peerq.sqs", "peerq.body")]
+                                              "a§", "a→", "peerq.sqs", "peerq.body")]
         bad += [{"a": value} for value in (text(""), text("\0"), text("v", "Text"), text("v", "String."),
                                            text("v", "Binary"), text("1x", "Number"),
                                            text("9" * 39, "Number"), text("v", "String." + "t" * 250))]
@@ -124,6 +125,17 @@ class Messages(ActionTest):
                              MessageSystemAttributeNames=["SentTimestamp"])["Messages"]
         self.assertEqual(set(message["Attributes"]), {"SenderId", "SentTimestamp"})
 
+    def test_the_trace_header_of_a_request_is_the_default_of_its_messages(self):
+        url = self.queue()
+        own = {"MessageSystemAttributes": {"AWSTraceHeader": text("Root=own")}}
+        body = json.dumps({"QueueUrl": url, "Entries": [{"Id": "a", "MessageBody": "a"},
+                                                        {"Id": "b", "MessageBody": "b"} | own]}).encode()
+        headers = self.server.sign("POST", "/", body, harness.json_headers("SendMessageBatch"))
+        sent = self.server.request("POST", "/", body, headers | {"X-Amzn-Trace-Id": "Root=1-2-3"}).json()
+        self.assertNotIn("MD5OfMessageSystemAttributes", sent["Successful"][0])
+        self.assertEqual([self.take(url)["Attributes"]["AWSTraceHeader"] for _ in "ab"],
+                         ["Root=1-2-3", "Root=own"])
+
     def test_receive_limits(self):
         url = self.queue()
         for name, values in [("MaxNumberOfMessages", (0, 11)), ("WaitTimeSeconds", (-1, 21)),
@@ -161,13 +173,16 @@ class Messages(ActionTest):
         with self.refused(INVALID):
             self.change(url, old, 43201)
         self.change(url, old, 0)
-        with self.refused("AWS.SimpleQueueService.MessageNotInflight"):
-            self.change(url, old, 600)
+        self.change(url, old, 600)
+        self.assertEqual(self.counts(url), (0, 1, 0))
+        self.change(url, old, 0)
+        self.assertEqual(self.take(url)["Attributes"]["ApproximateReceiveCount"], "2")
+        self.change(url, old, 0)
         self.take(url)
+        self.sqs.delete_message(QueueUrl=url, ReceiptHandle=old["ReceiptHandle"])
+        self.assertEqual(self.counts(url), (0, 0, 0))
         with self.refused(INVALID):
             self.change(url, old, 600)
-        self.sqs.delete_message(QueueUrl=url, ReceiptHandle=old["ReceiptHandle"])
-        self.assertEqual(self.counts(url), (0, 1, 0))
         with self.refused("ReceiptHandleIsInvalid"):
             self.change(self.queue(), old, 1)
         with self.refused("ReceiptHandleIsInvalid"):
@@ -238,6 +253,44 @@ class Messages(ActionTest):
         self.assertEqual(outcomes(self.sqs.send_message_batch(QueueUrl=url, Entries=entries)),
                          {"a1": None, "a2": "InvalidMessageContents", "a3": INVALID, "b1": None})
         self.assertEqual([m["Body"] for m in self.receive(url, MaxNumberOfMessages=10)], ["a1", "b1"])
+
+    def test_a_fifo_batch_with_a_missing_id_is_refused_as_a_whole(self):
+        url = self.queue(FifoQueue="true")
+        good = {"Id": "a", "MessageBody": "x", "MessageGroupId": "g", "MessageDeduplicationId": "d"}
+        for missing in ("MessageGroupId", "MessageDeduplicationId"):
+            bad = {key: value for key, value in good.items() if key != missing} | {"Id": "b"}
+            with self.refused(INVALID):
+                self.sqs.send_message_batch(QueueUrl=url, Entries=[good, bad])
+        self.assertEqual(self.counts(url), (0, 0, 0))
+
+    def test_a_purged_message_can_be_sent_again(self):
+        url = self.queue(FifoQueue="true", ContentBasedDeduplication="true")
+        self.send(url, MessageGroupId="g")
+        self.sqs.purge_queue(QueueUrl=url)
+        for _ in range(2):
+            self.send(url, MessageGroupId="g")
+        self.assertEqual(self.counts(url), (1, 0, 0))
+
+    def test_a_shorter_delay_does_not_reorder_a_group(self):
+        url = self.queue(FifoQueue="true", ContentBasedDeduplication="true", DelaySeconds=900)
+        self.send(url, "a", MessageGroupId="g")
+        self.set(url, DelaySeconds=0)
+        self.send(url, "b", MessageGroupId="g")
+        self.send(url, "c", MessageGroupId="other")
+        self.assertEqual([message["Body"] for message in self.receive(url, MaxNumberOfMessages=10)], ["c"])
+
+    def test_each_fifo_message_keeps_its_own_lease(self):
+        url = self.queue(FifoQueue="true", ContentBasedDeduplication="true", VisibilityTimeout=3600)
+        for body in "abc":
+            self.send(url, body, MessageGroupId="g")
+        a, _, c = self.receive(url, MaxNumberOfMessages=10)
+        self.change(url, c, 1)
+        harness.wait_until(lambda: self.counts(url)[0] > 0, "the end of the lease")
+        self.assertEqual((self.counts(url), self.receive(url)), ((1, 2, 0), []))
+        with self.refused(INVALID):
+            self.sqs.delete_message(QueueUrl=url, ReceiptHandle=c["ReceiptHandle"])
+        self.change(url, a, 0)
+        self.assertEqual([message["Body"] for message in self.receive(url, MaxNumberOfMessages=10)], ["a"])
 
     def test_fifo_receipts(self):
         url = self.queue(FifoQueue="true", ContentBasedDeduplication="true", VisibilityTimeout=3600)

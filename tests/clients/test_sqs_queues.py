@@ -4,7 +4,7 @@ import concurrent.futures
 import json
 
 import harness
-from sqs_support import INVALID, NO_QUEUE, UNSUPPORTED, ActionTest, arn_of, name_of, redrive_policy
+from sqs_support import INVALID, NO_QUEUE, ActionTest, arn_of, name_of, redrive_policy
 
 
 class Queues(ActionTest):
@@ -60,23 +60,8 @@ class Queues(ActionTest):
                 self.set(url, **fixed)
         with self.refused("InvalidAttributeName"):
             self.queue(ContentBasedDeduplication="true")
-
-    def test_what_is_not_supported_is_refused_unless_it_is_off(self):
-        url = self.queue(Policy="", KmsMasterKeyId="", KmsDataKeyReusePeriodSeconds=300, RedrivePolicy="",
-                         SqsManagedSseEnabled="false", RedriveAllowPolicy='{"redrivePermission": "allowAll"}')
-        self.assertEqual(json.loads(self.attributes(url)["RedriveAllowPolicy"]),
-                         {"redrivePermission": "allowAll"})
-        for name, value in [("Policy", '{"Statement":[]}'), ("KmsMasterKeyId", "alias/key"),
-                            ("KmsDataKeyReusePeriodSeconds", 60), ("SqsManagedSseEnabled", "true"),
-                            ("RedriveAllowPolicy", '{"redrivePermission":"denyAll"}')]:
-            with self.subTest(name), self.refused(UNSUPPORTED):
-                self.set(url, **{name: value})
-            with self.subTest(name), self.refused(UNSUPPORTED):
-                self.queue(**{name: value})
-        with self.refused(UNSUPPORTED):
-            self.sqs.add_permission(QueueUrl=url, Label="a", AWSAccountIds=["1"], Actions=["*"])
-        with self.refused(UNSUPPORTED):
-            self.sqs.remove_permission(QueueUrl=url, Label="a")
+        with self.refused("InvalidAttributeName"):
+            self.set(self.queue(), FifoQueue="true")
 
     def test_names(self):
         self.queue("n" * 80)
@@ -140,6 +125,8 @@ class Queues(ActionTest):
             self.sqs.tag_queue(QueueUrl=url, Tags={"peerq.sqs": "{}"})
         with self.refused(INVALID):
             self.sqs.untag_queue(QueueUrl=url, TagKeys=["peerq.sqs"])
+        self.assertEqual(self.error_of("TagQueue", QueueUrl=url, Tags={}), "MissingParameter")
+        self.assertEqual(self.error_of("UntagQueue", QueueUrl=url, TagKeys=[]), INVALID)
         self.assertEqual(self.sqs.list_queue_tags(QueueUrl=url)["Tags"], {"a": "1", "c": "ü"})
         self.assertEqual(self.attributes(url)["ReceiveMessageWaitTimeSeconds"], "7")
 
@@ -191,7 +178,7 @@ class DeadLetters(ActionTest):
         self.set(sources[0], RedrivePolicy="")
         self.assertNotIn("RedrivePolicy", self.attributes(sources[0]))
         for policy in ("[", redrive_policy(dead, 0), redrive_policy(dead, 1001), '{"maxReceiveCount":1}'):
-            with self.subTest(policy), self.refused("InvalidAttributeValue"):
+            with self.subTest(policy), self.refused(INVALID):
                 self.set(sources[0], RedrivePolicy=policy)
         for target in ("/misspelled", self.queue(FifoQueue="true")):
             with self.refused(INVALID):
@@ -241,12 +228,11 @@ class DeadLetters(ActionTest):
         self.assertEqual(self.finished_task(dead)["Status"], "CANCELLED")
         self.assertEqual(self.counts(dead)[0], 150 - moved)
         self.call("StartMessageMoveTask", **start)
-        for old in (handle, "nonsense"):
-            self.assertEqual(self.error_of("CancelMessageMoveTask", TaskHandle=old),
-                             "ResourceNotFoundException")
+        for old, code in [(handle, "ResourceNotFoundException"), ("nonsense", INVALID)]:
+            self.assertEqual(self.error_of("CancelMessageMoveTask", TaskHandle=old), code)
 
     def test_tasks_that_fail(self):
-        dead = self.queue()
+        source, dead = self.dead_letters(0)
         self.send(dead)
         self.call("StartMessageMoveTask", SourceArn=arn_of(dead))
         task = self.finished_task(dead)
@@ -254,7 +240,7 @@ class DeadLetters(ActionTest):
         self.assertEqual(task["FailureReason"], "CouldNotDetermineMessageSource")
         for code, parameters in [("ResourceNotFoundException", {"SourceArn": arn_of("/missing")}),
                                  ("ResourceNotFoundException", {"DestinationArn": arn_of("/missing")}),
-                                 (INVALID, {"SourceArn": "dead"}),
+                                 (INVALID, {"SourceArn": "dead"}), (INVALID, {"SourceArn": arn_of(source)}),
                                  (INVALID, {"MaxNumberOfMessagesPerSecond": 501})]:
             parameters = {"SourceArn": arn_of(dead)} | parameters
             self.assertEqual(self.error_of("StartMessageMoveTask", **parameters), code)
@@ -263,7 +249,7 @@ class DeadLetters(ActionTest):
 class Rights(ActionTest):
     def test_each_action_needs_its_right(self):
         url = self.queue("shared")
-        other = self.queue("other")
+        other = self.queue("other", RedrivePolicy=redrive_policy(url, 1))
         actions = [
             ("send", "SendMessage", {"QueueUrl": url, "MessageBody": "x"}),
             ("receive", "ReceiveMessage", {"QueueUrl": url}),

@@ -14,7 +14,7 @@
 
 namespace peerq::http::sqs {
 
-/// An authenticated request for one of the 23 actions.
+/// An authenticated request for one of the 23 actions of SQS, or for GetCallerIdentity of STS.
 struct Call {
   /// Such as `SendMessage`.
   std::string action = {};
@@ -27,6 +27,8 @@ struct Call {
   std::string base_url = {};
   /// From the signature, or `us-east-1`. It has only letters, digits, `-` and `_`.
   std::string region = {};
+  /// The header `X-Amzn-Trace-Id`, unchecked.
+  std::string trace_header = {};
   /// Stopped when the client disconnects or the server closes.
   std::stop_token stop = {};
   PostTask post = {};
@@ -77,6 +79,7 @@ enum class ErrorCode {
   serialization,
   service_unavailable,
   signature_does_not_match,
+  unknown_operation,
 };
 
 struct SqsError {

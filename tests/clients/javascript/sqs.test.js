@@ -178,8 +178,8 @@ test("errors arrive as the SDK's classes, with their Query codes", async () => {
     aws.BatchEntryIdsNotDistinct, legacy("BatchEntryIdsNotDistinct"));
   await fails(sqs.sendMessageBatch({ QueueUrl, Entries: range(11).map((number) => entry(`${number}`)) }),
     aws.TooManyEntriesInBatchRequest, legacy("TooManyEntriesInBatchRequest"));
-  await fails(sqs.removePermission({ QueueUrl, Label: "label" }), aws.UnsupportedOperation,
-    legacy("UnsupportedOperation"));
+  await fails(sqs.setQueueAttributes({ QueueUrl, Attributes: { SqsManagedSseEnabled: "true" } }),
+    aws.UnsupportedOperation, legacy("UnsupportedOperation"));
 
   const credentials = { accessKeyId: process.env.AWS_ACCESS_KEY_ID, secretAccessKey: "wrong" };
   await fails(new aws.SQS({ endpoint, credentials, maxAttempts: 1 }).listQueues({}), aws.SQSServiceException,

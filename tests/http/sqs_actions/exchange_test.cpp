@@ -11,6 +11,7 @@
 #include "http/support/served_node.hpp"
 #include "integration/spread/spread.hpp"
 #include "integration/support/eventually.hpp"
+#include "peerq/sqs_rules.hpp"
 
 namespace peerq::test::sqs_actions {
 namespace {
@@ -198,6 +199,34 @@ TEST_CASE("a message id of the SQS API finds the message in C++", "[sqs]") {
   const SharedQueue shared;
   const std::string id = shared.call("SendMessage", R"("MessageBody":"x")").at("MessageId");
   CHECK(shared.queue.get(parse_message_id(id).value()).value().body == "x");
+}
+
+TEST_CASE("a message id is shown as a version 4 UUID, and its earlier forms are still read", "[sqs]") {
+  const auto with_hyphens = [](std::string digits) {
+    for (const std::size_t position : {20U, 16U, 12U, 8U}) digits.insert(position, 1, '-');
+    return digits;
+  };
+  for (std::uint8_t lane = 0; lane < limits::lane_count; ++lane) {
+    for (const std::uint64_t queue : {1ULL, 0x4000ULL, 0x8000'f040ULL, 0xffff'ffff'81ff'ffffULL}) {
+      const MessageId id{QueueId(queue), Sequence::make(lane, queue & ((1ULL << 58U) - 1))};
+      const std::string uuid = to_uuid(id);
+      CHECK((uuid.size() == 36 && uuid[14] == '4' && uuid[19] == 'b'));
+      for (const std::string& text : {uuid, to_string(id), with_hyphens(to_string(id))})
+        CHECK(parse_message_id(text).value() == id);
+    }
+  }
+  const MessageId too_large{QueueId(1ULL << 25U), Sequence::make(4, 1)};
+  CHECK(to_uuid(too_large) == with_hyphens(to_string(too_large)));
+}
+
+TEST_CASE("an older receipt deletes through SQS, and stays stale in C++ (S87)", "[sqs]") {
+  const SharedQueue shared(spread_over(4));
+  shared.queue.send("x").value();
+  const std::string old = shared.take(R"("VisibilityTimeout":0)").at("ReceiptHandle");
+  shared.take(R"("VisibilityTimeout":600)");
+  CHECK(shared.queue.erase(old).error() == errc::stale_receipt);
+  shared.call("DeleteMessage", R"("ReceiptHandle":)" + Json(old).dump());
+  CHECK(shared.queue.statistics().value().deleted == 1);
 }
 
 TEST_CASE("a visibility timeout beyond the queue's max_lease_time is refused", "[sqs]") {

@@ -101,6 +101,48 @@ TEST_CASE("the Query protocol accepts the variants that clients send", "[sqs]") 
   }
 }
 
+TEST_CASE("unknown SQS parameters are skipped, within a depth limit", "[sqs]") {
+  Fixture fixture;
+  const std::string document = R"({"Entries":[{"Id":"a","ReceiptHandle":"r"}],"QueueUrl":"u"})";
+  REQUIRE(fixture.json(
+              "DeleteMessageBatch",
+              R"({"a":1.5,"b":{"QueueUrl":[null,true,{"c":"d"}],"e":1},"QueueUrl":"u","f":null,"Entries":)"
+              R"([{"g":[],"Id":"a","h":"i","ReceiptHandle":"r","j":{}}],"k":7})") == "ok");
+  CHECK(fixture.call->input.dump() == document);
+  REQUIRE(fixture.query("Action=DeleteMessageBatch&QueueUrl=u&Colour.1=red&Entries.1.Id=a&Entries.1.Size=2&"
+                        "Entries.1.ReceiptHandle=r") == "ok");
+  CHECK(fixture.call->input.dump() == document);
+  for (const std::size_t excess : {0U, 1U, 100'000U}) {
+    const std::size_t depth = protocol::max_skipped_depth + excess;
+    CHECK(fixture.json("ListQueues", R"({"a":)" + std::string(depth, '[') + std::string(depth, ']') + "}") ==
+          (excess == 0 ? "ok" : "InvalidParameterValue"));
+  }
+}
+
+TEST_CASE("a form is read as one although it has X-Amz-Target, unless it holds JSON", "[sqs]") {
+  Fixture fixture;
+  for (const auto& [body, type] : http::Headers{{"Action=GetQueueUrl&QueueName=a", "text/xml"},
+                                                {R"({"QueueName":"a"})", "application/x-amz-json-1.0"}}) {
+    REQUIRE(fixture.handle({.method = "POST",
+                            .path = "/",
+                            .headers = {{"host", "localhost"},
+                                        {"content-type", "application/x-www-form-urlencoded; charset=utf-8"},
+                                        {"x-amz-target", "AmazonSQS.GetQueueUrl"}},
+                            .body = body}) == "ok");
+    CHECK(fixture.call->input.dump() == R"({"QueueName":"a"})");
+    CHECK(fixture.response.content_type == type);
+  }
+}
+
+TEST_CASE("a queue's URL serves only the actions of a queue", "[sqs]") {
+  Fixture fixture;
+  CHECK(fixture.query("Action=ListQueues", "/000000000000/q") == "InvalidAction");
+  CHECK(fixture.query("Action=ListQueues", "/000000000000/") == "ok");
+  (void)fixture.query("", "/000000000000/q");
+  CHECK(fixture.response.status == 404);
+  CHECK(fixture.response.body == "<UnknownOperationException/>");
+}
+
 TEST_CASE("a malformed Query request is refused", "[sqs]") {
   Fixture fixture;
   for (const auto& [form, code] :
@@ -109,7 +151,6 @@ TEST_CASE("a malformed Query request is refused", "[sqs]") {
                      {"Action=PurgeQueue", "MissingParameter"},
                      {"Action=ListQueues&NextToken=%4", "MalformedQueryString"},
                      {"Action=ListQueues&Action=PurgeQueue", "InvalidParameterValue"},
-                     {"Action=ListQueues&Colour=red", "InvalidParameterValue"},
                      {"Action=ListQueues&NextToken.1=a", "InvalidParameterValue"},
                      {"Action=ListQueues&NextToken=a&NextToken=b", "InvalidParameterValue"},
                      {"Action=ListQueues&NextToken=%ff", "InvalidParameterValue"},
@@ -134,7 +175,7 @@ TEST_CASE("a malformed JSON request is refused", "[sqs]") {
            {R"("DelaySeconds":1)", "ok"},
            {R"("DelaySeconds":"1")", "InvalidParameterValue"},
            {R"("DelaySeconds":1.5)", "InvalidParameterValue"},
-           {R"("Colour":1)", "InvalidParameterValue"},
+           {R"("Colour":[1,])", "MalformedInput"},
            {R"("MessageBody":"again")", "InvalidParameterValue"},
            {R"("MessageAttributes":[])", "InvalidParameterValue"},
            {R"("MessageAttributes":{"a":null})", "InvalidParameterValue"},
@@ -275,7 +316,8 @@ TEST_CASE("SQS results in XML have flattened names and escaped text", "[sqs]") {
       R"({"Messages":[{"Body":"<é&\r\n\u0000]]>","MessageAttributes":{"k":{"DataType":"String"}}}]})",
       "<Message><Body>&lt;é&amp;&#xD;\n\xef\xbf\xbd]]&gt;</Body><MessageAttribute><Name>k</Name>"
       "<Value><DataType>String</DataType></Value></MessageAttribute></Message>"));
-  CHECK(has_result("ReceiveMessage", "null", ""));
+  REQUIRE(fixture.query("Action=ReceiveMessage&QueueUrl=u") == "ok");
+  CHECK(body_has(fixture, "<ReceiveMessageResult/>"));
   CHECK(has_result("ListQueueTags", R"({"Tags":{"<":"v"}})", "<Tag><Key>&lt;</Key><Value>v</Value></Tag>"));
   CHECK(has_result("ListDeadLetterSourceQueues", R"({"queueUrls":["a"]})", "<QueueUrl>a</QueueUrl>"));
   CHECK(has_result("DeleteMessageBatch", R"({"Failed":[{"SenderFault":true}],"Successful":[{"Id":"a"}]})",

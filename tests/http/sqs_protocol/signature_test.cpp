@@ -178,13 +178,17 @@ TEST_CASE("insecure mode accepts any credentials, except from a web page", "[sqs
        http::Headers{{"origin", "null"}, {"sec-fetch-site", "cross-site"}, {"user-agent", "Mozilla/5.0"}}) {
     http::Request request = wrong;
     request.headers.push_back(header);
+    // Celery claims to be Mozilla, but no page can send a signature header without `Origin`.
+    const bool may_be_celery = header.first == "user-agent";
+    CHECK(fixture.handle(request) == (may_be_celery ? "ok" : "AccessDenied"));
+    request.headers.front().second = "Basic YTpi";
     CHECK(fixture.handle(request) == "AccessDenied");
     request.headers.erase(request.headers.begin());
     CHECK(fixture.handle(request) == "AccessDenied");
     request = signed_post();
     request.headers.push_back(header);
     REQUIRE(fixture.handle(request) == "ok");
-    CHECK(fixture.call->user.id == 7);
+    CHECK(fixture.call->user.id == (may_be_celery ? 0 : 7));
   }
 }
 

@@ -1,10 +1,13 @@
 #include "http/sqs/actions/actions.hpp"
 
+#include <fmt/format.h>
+
 #include <array>
 
 #include "http/sqs/actions/management.hpp"
 #include "http/sqs/actions/message_call.hpp"
 #include "http/sqs/actions/parameters.hpp"
+#include "http/sqs/actions/quorum_gate.hpp"
 
 namespace peerq::http::sqs {
 
@@ -43,18 +46,46 @@ constexpr std::array<ManagementAction, 16> management_actions{{
     {"TagQueue", tag_queue},
     {"UntagQueue", untag_queue},
     {"ListQueueTags", list_queue_tags},
-    {"AddPermission", refuse_permission_change},
-    {"RemovePermission", refuse_permission_change},
+    {"AddPermission", add_permission},
+    {"RemovePermission", remove_permission},
     {"StartMessageMoveTask", start_message_move_task},
     {"CancelMessageMoveTask", cancel_message_move_task},
     {"ListMessageMoveTasks", list_message_move_tasks},
 }};
 
+Outcome caller_identity(const Call& call) {
+  const bool is_owner = call.user.name.empty();
+  nlohmann::json output;
+  output["Account"] = account_id;
+  output["UserId"] = is_owner ? std::string(account_id) : call.user.name;
+  output["Arn"] = fmt::format("arn:{}:iam::{}:{}", partition_of(call.region), account_id,
+                              is_owner ? "root" : "user/" + call.user.name);
+  return success(std::move(output));
+}
+
+Outcome no_quorum_outcome() {
+  return failure(Error(errc::no_quorum, "no quorum: this peer is not in contact with a leader"));
+}
+
 class NodeActions final : public Actions {
  public:
-  explicit NodeActions(const Context& context) : state_(context) {}
+  explicit NodeActions(const Context& context) : state_(context), quorum_(context.node) {}
 
   void run(Call call, Finish finish) override {
+    if (call.action == "GetCallerIdentity") return finish(caller_identity(call));
+    switch (quorum_.state()) {
+      case QuorumGate::State::open: return dispatch(std::move(call), std::move(finish));
+      case QuorumGate::State::closed: return finish(no_quorum_outcome());
+      case QuorumGate::State::electing: break;
+    }
+    state_.context.workers.post([this, call = std::move(call), finish = std::move(finish)]() mutable {
+      if (!quorum_.await_election()) return finish(no_quorum_outcome());
+      dispatch(std::move(call), std::move(finish));
+    });
+  }
+
+ private:
+  void dispatch(Call call, Finish finish) {
     std::string queue_name;
     if (call.input.contains("QueueUrl")) {
       auto name = queue_name_of(call);
@@ -72,7 +103,6 @@ class NodeActions final : public Actions {
     finish(failure(SqsError{ErrorCode::invalid_action, "unknown action " + quoted_input(call.action)}));
   }
 
- private:
   void start(const MessageAction& action, Call call, std::string queue_name, Finish finish) {
     if (action.is_batch) {
       if (MaybeError error = check_batch_entries(member_of(call.input, "Entries")))
@@ -87,12 +117,15 @@ class NodeActions final : public Actions {
                                  finish = std::move(finish)]() mutable {
       if (call.is_abandoned()) return finish(failure(Error(errc::cancelled)));
       const NodeAccess& node = state_.context.node;
+      const HttpOptions& options = state_.context.options;
       ManagementCall management{call, std::move(queue_name), node.as(call.user), node, state_.queues};
+      management.accepts_unenforced = options.insecure || options.sqs_accept_unenforced;
       finish(action.run(management));
     });
   }
 
   ActionState state_;
+  QuorumGate quorum_;
 };
 
 }  // namespace

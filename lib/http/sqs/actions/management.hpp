@@ -16,6 +16,8 @@ struct ManagementCall {
   UserHandle service;
   const NodeAccess& node;
   QueueCache& queues;
+  /// See `HttpOptions::sqs_accept_unenforced`.
+  bool accepts_unenforced = false;
 };
 
 Outcome create_queue(ManagementCall& call);
@@ -29,7 +31,11 @@ Outcome set_queue_attributes(ManagementCall& call);
 Outcome tag_queue(ManagementCall& call);
 Outcome untag_queue(ManagementCall& call);
 Outcome list_queue_tags(ManagementCall& call);
-Outcome refuse_permission_change(ManagementCall& call);
+Outcome add_permission(ManagementCall& call);
+Outcome remove_permission(ManagementCall& call);
+
+/// Whether any queue, including those that the caller cannot see, has this one as its dead-letter queue.
+Result<bool> is_dead_letter_queue(const ManagementCall& call, std::string_view name);
 
 Outcome start_message_move_task(ManagementCall& call);
 Outcome cancel_message_move_task(ManagementCall& call);

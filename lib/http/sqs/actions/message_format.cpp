@@ -36,6 +36,18 @@ bool is_attribute_name(std::string_view name) {
          !name.ends_with('.') && name.find("..") == std::string_view::npos && !has_reserved_prefix(name);
 }
 
+/// Whether the text has punctuation or symbols of Latin-1 or of U+2000 to U+2BFF. SQS allows only letters
+/// beyond ASCII, but stored names may have these.
+bool has_symbols(std::string_view utf8) noexcept {
+  for (std::size_t i = 0; i + 1 < utf8.size(); ++i) {
+    const auto lead = static_cast<unsigned char>(utf8[i]);
+    const auto next = static_cast<unsigned char>(utf8[i + 1]);
+    if (lead == 0xc2 && next != 0xaa && next != 0xb5 && next != 0xba) return true;  // those three are letters
+    if ((lead == 0xc3 && (next == 0x97 || next == 0xb7)) || (lead == 0xe2 && next < 0xb0)) return true;
+  }
+  return false;
+}
+
 bool is_attribute_type(std::string_view type) noexcept {
   const std::string_view base = type.substr(0, type.find('.'));
   return (base == "String" || base == "Number" || base == "Binary") && type.size() != base.size() + 1 &&
@@ -97,7 +109,7 @@ MaybeError read_message_attributes(const nlohmann::json& given, SqsMessage& mess
                                          message_attributes_max));
   }
   for (auto attribute = given.begin(); attribute != given.end(); ++attribute) {
-    if (!is_attribute_name(attribute.key())) {
+    if (!is_attribute_name(attribute.key()) || has_symbols(attribute.key())) {
       return invalid_parameter(
           fmt::format("the message attribute name {} must have 1 to {} letters, digits, hyphens, underscores "
                       "or single inner dots, and must not start with \"AWS.\", \"Amazon.\" or \"{}\"",

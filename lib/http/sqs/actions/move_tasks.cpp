@@ -10,9 +10,15 @@ namespace peerq::http::sqs {
 
 namespace {
 
-/// A queue has one redrive at a time, so its name and the start time identify the task on every peer.
-std::string task_handle(std::string_view queue, const RedriveStatus& status) {
-  return base64_encode(fmt::format("{}:{}", queue, epoch_milliseconds(status.started)));
+/// A queue has one redrive at a time, so the start time identifies its task on every peer.
+std::string task_id(const RedriveStatus& status) {
+  return fmt::format("00000000-0000-4000-8000-{:012x}", epoch_milliseconds(status.started));
+}
+
+/// It has the form that SQS gives it, which some tools decode.
+std::string task_handle(const Call& request, std::string_view queue, const RedriveStatus& status) {
+  return base64_encode(fmt::format(R"({{"taskId":"{}","sourceArn":"{}"}})", task_id(status),
+                                   queue_arn(request.region, queue)));
 }
 
 /// The move actions report a missing queue differently from all others.
@@ -33,6 +39,16 @@ Result<std::optional<RedriveStatus>> read_redrive(UserHandle service, const std:
   const auto queue = service.open_queue(name);
   if (!queue) return queue.error();
   return queue->redrive_status();
+}
+
+/// The answer depends on queues that the user may not see, so only a user who may start the task gets it.
+MaybeError check_move_source(const ManagementCall& call, const std::string& name) {
+  if (!call.node.rights(call.request.user, name).has(Right::manage))
+    return std::nullopt;  // `redrive` refuses
+  const auto has_sources = is_dead_letter_queue(call, name);
+  if (!has_sources) return to_sqs_error(has_sources.error());
+  if (*has_sources) return std::nullopt;
+  return invalid_parameter(fmt::format("queue \"{}\" is not the dead-letter queue of any queue", name));
 }
 
 /// A user who may start and cancel a task also learns its handle and progress, even without the `look` right.
@@ -60,7 +76,7 @@ nlohmann::json task_json(const Call& request, const std::string& source, const R
   if (!status.target.empty()) task["DestinationArn"] = queue_arn(request.region, status.target);
   if (status.rate != 0) task["MaxNumberOfMessagesPerSecond"] = status.rate;
   if (!status.finished) {
-    task["TaskHandle"] = task_handle(source, status);
+    task["TaskHandle"] = task_handle(request, source, status);
   } else if (!status.stopped && status.failed > 0) {
     task["FailureReason"] =
         fmt::format("{} of the messages stayed: {}", status.failed, text_of(status.last_error));
@@ -87,26 +103,29 @@ Outcome start_message_move_task(ManagementCall& call) {
   }
   const auto queue = call.service.open_queue(*source);
   if (!queue) return failure(move_error(queue.error()));
+  if (MaybeError error = check_move_source(call, *source)) return failure(std::move(*error));
   if (const auto started = queue->redrive(options); !started) return failure(move_error(started.error()));
   const auto status = read_managed_redrive(call, *source);
   if (!status) return failure(move_error(status.error()));
   if (!*status) return failure(move_error(errc::queue_deleted));
   nlohmann::json output;
-  output["TaskHandle"] = task_handle(*source, **status);
+  output["TaskHandle"] = task_handle(call.request, *source, **status);
   return success(std::move(output));
 }
 
 Outcome cancel_message_move_task(ManagementCall& call) {
   const SqsError not_running{ErrorCode::resource_not_found, "no running task has this TaskHandle"};
-  const std::string_view handle = string_of(call.request.input, "TaskHandle");
-  const std::string decoded = base64_decode(handle).value_or("");
-  const std::string source = decoded.substr(0, decoded.find(':'));
-  if (!is_visible_queue(source)) return failure(not_running);
+  const nlohmann::json handle = nlohmann::json::parse(
+      base64_decode(string_of(call.request.input, "TaskHandle").substr(0, task_handle_size_max)).value_or(""),
+      nullptr, false);
+  const std::string source = queue_name_in_arn(string_of(handle, "sourceArn")).value_or("");
+  if (source.empty()) return failure(invalid_parameter("TaskHandle is not the handle of a move task"));
   const auto queue = call.service.open_queue(source);
   if (!queue) return failure(move_error(queue.error()));
   const auto before = read_managed_redrive(call, source);
   if (!before) return failure(move_error(before.error()));
-  if (!*before || (*before)->finished || task_handle(source, **before) != handle) return failure(not_running);
+  if (!*before || (*before)->finished || task_id(**before) != string_of(handle, "taskId"))
+    return failure(not_running);
   if (const auto stopped = queue->stop_redrive(); !stopped) return failure(move_error(stopped.error()));
   const auto after = read_managed_redrive(call, source).value_or(std::nullopt);
   nlohmann::json output;

@@ -121,13 +121,16 @@ std::string queue_url(const Call& call, std::string_view name) {
 }
 
 std::string queue_arn(std::string_view region, std::string_view name) {
-  return fmt::format("arn:aws:sqs:{}:{}:{}", region, account_id, name);
+  return fmt::format("arn:{}:sqs:{}:{}:{}", partition_of(region), region, account_id, name);
 }
 
-std::string message_id_text(const MessageId& id) {
-  std::string text = to_string(id);
-  for (const std::size_t position : {20U, 16U, 12U, 8U}) text.insert(position, 1, '-');
-  return text;
+std::string_view partition_of(std::string_view region) noexcept {
+  if (region.starts_with("cn-")) return "aws-cn";
+  return region.starts_with("us-gov-") ? "aws-us-gov" : "aws";
+}
+
+bool is_account_id(std::string_view text) noexcept {
+  return text.size() == account_id.size() && text.find_first_not_of("0123456789") == std::string_view::npos;
 }
 
 std::int64_t epoch_milliseconds(std::chrono::system_clock::time_point time) noexcept {

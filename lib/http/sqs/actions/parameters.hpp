@@ -46,9 +46,10 @@ SqsResult<std::string> queue_name_of(const Call& call);
 std::optional<std::string> queue_name_in_arn(std::string_view arn);
 std::string queue_url(const Call& call, std::string_view name);
 std::string queue_arn(std::string_view region, std::string_view name);
+/// Returns the second part of the region's ARNs, such as `aws`.
+std::string_view partition_of(std::string_view region) noexcept;
+bool is_account_id(std::string_view text) noexcept;
 
-/// Formats the id like a UUID, which some clients expect.
-std::string message_id_text(const MessageId& id);
 std::int64_t epoch_milliseconds(std::chrono::system_clock::time_point time) noexcept;
 
 }  // namespace peerq::http::sqs

@@ -7,25 +7,18 @@
 
 #include "http/encoding.hpp"
 #include "http/sqs/actions/parameters.hpp"
+#include "http/sqs/actions/policies.hpp"
 
 namespace peerq::http::sqs {
 
 namespace {
 
-/// One member of the JSON object in the reserved tag. The keys are stored: never change one.
-struct StoredSetting {
-  std::string_view key;
-  std::int64_t QueueSettings::*field;
-  IntegerRange range;
-};
+constexpr std::string_view allow_all_policy = R"({"redrivePermission":"allowAll"})";
 
-constexpr std::array<StoredSetting, 5> stored_settings{{
-    {"wait", &QueueSettings::wait, wait_seconds},
-    {"size", &QueueSettings::size, message_size_bytes},
-    {"throughput_per_group", &QueueSettings::throughput_per_group, {0, 1}},
-    {"allow_all", &QueueSettings::allow_all, {0, 1}},
-    {"modified", &QueueSettings::modified, {0, INT64_MAX}},
-}};
+bool reports_group_scope(const QueueOptions& options, const QueueSettings& settings) noexcept {
+  if (settings.reported_scope != 0) return settings.reported_scope == 2;
+  return options.deduplication_scope == DeduplicationScope::group;
+}
 
 std::int64_t seconds_rounded_up(Milliseconds time) {
   return std::chrono::ceil<std::chrono::seconds>(time).count();
@@ -37,14 +30,16 @@ struct AttributeChange {
   std::string_view value;
   QueueOptions& options;
   QueueSettings& settings;
+  std::string_view region = {};
+  /// The call is CreateQueue, so it may choose what is fixed afterwards.
+  bool is_creation = false;
 
   SqsError invalid(std::string_view rule) const {
     return {ErrorCode::invalid_attribute_value,
             fmt::format("{} is {}, but {}", name, quoted_input(value), rule)};
   }
-  SqsError unsupported(std::string_view reason) const {
-    return {ErrorCode::unsupported_operation, fmt::format("{} is not supported: {}", name, reason)};
-  }
+  /// SQS reports a bad redrive policy with another code than other bad values.
+  SqsError invalid_redrive(std::string_view rule) const { return invalid_parameter(invalid(rule).message); }
   MaybeError require_fifo() const {
     if (options.type == QueueType::fifo) return std::nullopt;
     return SqsError{ErrorCode::invalid_attribute_name, fmt::format("{} applies only to FIFO queues", name)};
@@ -103,35 +98,32 @@ MaybeError set_visibility(const AttributeChange& change) {
   return std::nullopt;
 }
 
-/// Returns the object that a policy's text holds; empty text is an empty object.
-std::optional<nlohmann::json> parse_policy(std::string_view text) {
-  constexpr std::size_t size_max = 4'096;
-  if (text.size() > size_max) return std::nullopt;
-  nlohmann::json policy = nlohmann::json::parse(text.empty() ? "{}" : text, nullptr, false);
-  if (!policy.is_object()) return std::nullopt;
-  return std::make_optional(std::move(policy));
-}
-
 MaybeError set_redrive_policy(const AttributeChange& change) {
-  const auto policy = parse_policy(change.value);
-  if (!policy) return change.invalid("must be a JSON object");
+  const auto document = parse_policy(change.value);
+  if (!document) return change.invalid_redrive("must be a JSON object");
+  const nlohmann::json& policy = document->object;
   QueueOptions& options = change.options;
-  if (policy->empty()) {
+  change.settings.dead_letter_arn.clear();
+  if (policy.empty()) {
     // A limit without a dead-letter queue, or the reverse, is the application's and is not shown as a policy.
     if (options.dead_letter_queue.empty() || options.max_receives == 0) return std::nullopt;
     options.dead_letter_queue.clear();
     options.max_receives = 0;
     return std::nullopt;
   }
-  auto target = queue_name_in_arn(string_of(*policy, "deadLetterTargetArn"));
-  if (!target) return change.invalid("deadLetterTargetArn must be the ARN of a queue");
-  auto count = integer_of(*policy, "maxReceiveCount");
-  if (!count) count = parse_decimal(string_of(*policy, "maxReceiveCount"));
+  const std::string_view arn = string_of(policy, "deadLetterTargetArn");
+  auto target = queue_name_in_arn(arn);
+  if (!target || !is_xml_text(arn))
+    return change.invalid_redrive("deadLetterTargetArn must be the ARN of a queue");
+  auto count = integer_of(policy, "maxReceiveCount");
+  if (!count) count = parse_decimal(string_of(policy, "maxReceiveCount"));
   if (!count || *count < max_receive_counts.min || *count > max_receive_counts.max) {
-    return change.invalid(fmt::format("maxReceiveCount must be between {} and {}", max_receive_counts.min,
-                                      max_receive_counts.max));
+    return change.invalid_redrive(fmt::format("maxReceiveCount must be between {} and {}",
+                                              max_receive_counts.min, max_receive_counts.max));
   }
-  if (policy->size() != 2) return change.invalid("may have only deadLetterTargetArn and maxReceiveCount");
+  if (policy.size() != 2)
+    return change.invalid_redrive("may have only deadLetterTargetArn and maxReceiveCount");
+  if (arn != queue_arn(change.region, *target)) change.settings.dead_letter_arn = arn;
   options.dead_letter_queue = std::move(*target);
   options.max_receives = static_cast<std::uint32_t>(*count);
   return std::nullopt;
@@ -139,17 +131,22 @@ MaybeError set_redrive_policy(const AttributeChange& change) {
 
 MaybeError set_redrive_allow_policy(const AttributeChange& change) {
   const auto policy = parse_policy(change.value);
-  if (!policy) return change.invalid("must be a JSON object");
-  const bool allows_all = policy->size() == 1 && string_of(*policy, "redrivePermission") == "allowAll";
-  if (!policy->empty() && !allows_all)
-    return change.unsupported("any user who may manage a queue can use it as a dead-letter queue");
+  if (!policy) return change.invalid_redrive("must be a JSON object");
+  if (!policy->compact.empty()) {
+    const std::string fault = redrive_allow_policy_fault(policy->object);
+    if (!fault.empty()) return change.invalid_redrive(fault);
+  }
+  const bool allows_all = policy->compact == allow_all_policy;
   change.settings.allow_all = allows_all ? 1 : 0;
+  change.settings.allow_policy = allows_all ? std::string() : policy->compact;
   return std::nullopt;
 }
 
 MaybeError set_fifo(const AttributeChange& change) {
+  if (MaybeError error = change.require_fifo(); error && !change.is_creation) return error;
   const auto fifo = change.boolean();
   if (!fifo) return fifo.error();
+  if (!change.is_creation && !*fifo) return change.invalid("the type of a queue cannot be changed");
   change.options.type = *fifo ? QueueType::fifo : QueueType::standard;
   return std::nullopt;
 }
@@ -166,7 +163,9 @@ MaybeError set_deduplication_scope(const AttributeChange& change) {
   if (MaybeError error = change.require_fifo()) return error;
   const auto by_group = change.choice("queue", "messageGroup");
   if (!by_group) return by_group.error();
-  change.options.deduplication_scope = *by_group ? DeduplicationScope::group : DeduplicationScope::queue;
+  const DeduplicationScope scope = *by_group ? DeduplicationScope::group : DeduplicationScope::queue;
+  if (change.is_creation) change.options.deduplication_scope = scope;
+  change.settings.reported_scope = scope == change.options.deduplication_scope ? 0 : *by_group ? 2 : 1;
   return std::nullopt;
 }
 
@@ -174,34 +173,40 @@ MaybeError set_throughput_limit(const AttributeChange& change) {
   if (MaybeError error = change.require_fifo()) return error;
   const auto by_group = change.choice("perQueue", "perMessageGroupId");
   if (!by_group) return by_group.error();
-  if (*by_group && change.options.deduplication_scope != DeduplicationScope::group)
-    return change.invalid("that needs the DeduplicationScope messageGroup");
   change.settings.throughput_per_group = *by_group ? 1 : 0;
   return std::nullopt;
 }
 
-MaybeError refuse_policy(const AttributeChange& change) {
-  if (change.value.empty()) return std::nullopt;
-  return change.unsupported("give users their rights with `peerq user grant`");
+MaybeError set_policy(const AttributeChange& change) {
+  auto policy = parse_policy(change.value);
+  if (!policy)
+    return change.invalid(fmt::format("must be a JSON object of at most {} bytes", policy_size_max));
+  change.settings.policy = std::move(policy->compact);
+  return std::nullopt;
 }
 
-constexpr std::string_view no_encryption = "peerq does not encrypt stored messages";
+// A queue has one kind of encryption at a time.
 
-MaybeError refuse_kms_key(const AttributeChange& change) {
-  if (change.value.empty()) return std::nullopt;
-  return change.unsupported(no_encryption);
+MaybeError set_kms_key(const AttributeChange& change) {
+  if (change.value.size() > kms_key_size_max || !is_xml_text(change.value))
+    return change.invalid(fmt::format("must be text of at most {} bytes", kms_key_size_max));
+  change.settings.kms_key = change.value;
+  if (!change.value.empty()) change.settings.managed_encryption = 0;
+  return std::nullopt;
 }
 
-/// Terraform sends the default period even for a queue without a key.
-MaybeError refuse_kms_period(const AttributeChange& change) {
-  if (change.value.empty() || change.value == "300") return std::nullopt;
-  return change.unsupported(no_encryption);
+MaybeError set_kms_period(const AttributeChange& change) {
+  const auto seconds = change.value.empty() ? kms_period_default : change.integer(kms_period_seconds);
+  if (!seconds) return seconds.error();
+  change.settings.kms_period = *seconds == kms_period_default ? 0 : *seconds;
+  return std::nullopt;
 }
 
-MaybeError refuse_managed_encryption(const AttributeChange& change) {
+MaybeError set_managed_encryption(const AttributeChange& change) {
   const auto enabled = change.boolean();
   if (!enabled) return enabled.error();
-  if (*enabled) return change.unsupported(no_encryption);
+  change.settings.managed_encryption = *enabled ? 1 : 0;
+  if (*enabled) change.settings.kms_key.clear();
   return std::nullopt;
 }
 
@@ -210,7 +215,7 @@ struct SettableAttribute {
   MaybeError (*set)(const AttributeChange&);
 };
 
-/// In the order in which they are applied: some depend on the queue's type or its deduplication scope.
+/// In the order in which they are applied: some depend on the queue's type.
 constexpr std::array<SettableAttribute, 15> settable_attributes{{
     {"FifoQueue", set_fifo},
     {"ContentBasedDeduplication", set_content_based},
@@ -223,50 +228,52 @@ constexpr std::array<SettableAttribute, 15> settable_attributes{{
     {"VisibilityTimeout", set_visibility},
     {"RedrivePolicy", set_redrive_policy},
     {"RedriveAllowPolicy", set_redrive_allow_policy},
-    {"Policy", refuse_policy},
-    {"KmsMasterKeyId", refuse_kms_key},
-    {"KmsDataKeyReusePeriodSeconds", refuse_kms_period},
-    {"SqsManagedSseEnabled", refuse_managed_encryption},
+    {"Policy", set_policy},
+    {"KmsMasterKeyId", set_kms_key},
+    {"KmsDataKeyReusePeriodSeconds", set_kms_period},
+    {"SqsManagedSseEnabled", set_managed_encryption},
 }};
 
 MaybeError check_tag_key(std::string_view key) {
-  if (key == settings_tag) return invalid_parameter(fmt::format("the tag \"{}\" is reserved", key));
+  if (is_reserved_tag(key))
+    return invalid_parameter(fmt::format("the tag {} is reserved", quoted_input(key)));
   if (key.empty()) return invalid_parameter("the key of a tag must not be empty");
   return std::nullopt;
 }
 
+/// Like SQS emulators, it allows spaces after a name.
+SqsResult<AttributeValues> given_attributes(const nlohmann::json& attributes) {
+  AttributeValues values;
+  for (auto given = attributes.begin(); given != attributes.end(); ++given) {
+    const std::string name = given.key().substr(0, given.key().find_last_not_of(' ') + 1);
+    if (!is_settable_attribute(name)) {
+      return SqsError{ErrorCode::invalid_attribute_name,
+                      quoted_input(given.key()) + " is not an attribute that can be set"};
+    }
+    values[name] = given->get_ref<const std::string&>();
+  }
+  const auto key = values.find("KmsMasterKeyId");
+  const auto managed = values.find("SqsManagedSseEnabled");
+  if (key != values.end() && !key->second.empty() && managed != values.end() &&
+      (managed->second == "true" || managed->second == "True")) {
+    return SqsError{ErrorCode::invalid_attribute_name,
+                    "a queue cannot have both a KmsMasterKeyId and SqsManagedSseEnabled"};
+  }
+  return values;
+}
+
+std::string redrive_policy_text(const QueueOptions& options, const QueueSettings& settings,
+                                std::string_view region) {
+  nlohmann::json policy;
+  // The application may have chosen another dead-letter queue since the ARN was given.
+  const bool is_current = queue_name_in_arn(settings.dead_letter_arn) == options.dead_letter_queue;
+  policy["deadLetterTargetArn"] =
+      is_current ? settings.dead_letter_arn : queue_arn(region, options.dead_letter_queue);
+  policy["maxReceiveCount"] = options.max_receives;
+  return policy.dump();
+}
+
 }  // namespace
-
-QueueSettings settings_of(const QueueOptions& options) {
-  QueueSettings settings;
-  const auto tag = options.tags.find(std::string(settings_tag));
-  if (tag == options.tags.end()) return settings;
-  const nlohmann::json stored = nlohmann::json::parse(tag->second, nullptr, false);
-  for (const auto& [key, field, range] : stored_settings) {
-    const auto value = integer_of(stored, key);
-    if (value && *value >= range.min && *value <= range.max) settings.*field = *value;
-  }
-  // The application has changed the limit since.
-  if (options.max_message_size != static_cast<std::uint64_t>(settings.size) + metadata_bytes_max)
-    settings.size = 0;
-  return settings;
-}
-
-MaybeError store_settings(const QueueSettings& settings, QueueOptions& options) {
-  nlohmann::json stored;
-  for (const StoredSetting& setting : stored_settings) {
-    if (settings.*setting.field != 0) stored[std::string(setting.key)] = settings.*setting.field;
-  }
-  options.tags.erase(std::string(settings_tag));
-  const bool is_needed = stored.size() > (settings.modified != 0 ? 1U : 0U);
-  if (options.tags.size() + (is_needed ? 1U : 0U) > limits::tags_max) {
-    return invalid_parameter(fmt::format("a queue can have at most {} tags{}", limits::tags_max,
-                                         is_needed ? ", and this queue's attributes need one of them" : ""));
-  }
-  if (!stored.empty() && options.tags.size() < limits::tags_max)
-    options.tags.emplace(settings_tag, stored.dump());
-  return std::nullopt;
-}
 
 std::uint64_t maximum_message_size(const QueueOptions& options) {
   if (const std::int64_t size = settings_of(options).size; size != 0) return static_cast<std::uint64_t>(size);
@@ -295,17 +302,21 @@ AttributeValues read_attributes(const QueueOptions& options, std::string_view re
   values["ReceiveMessageWaitTimeSeconds"] = std::to_string(settings.wait);
   values["VisibilityTimeout"] =
       std::to_string(has_zero_visibility(options) ? 0 : seconds_rounded_up(options.visibility_timeout));
-  values["SqsManagedSseEnabled"] = "false";
-  if (!options.dead_letter_queue.empty() && options.max_receives != 0) {
-    values["RedrivePolicy"] = fmt::format(R"({{"deadLetterTargetArn":"{}","maxReceiveCount":{}}})",
-                                          queue_arn(region, options.dead_letter_queue), options.max_receives);
+  values["SqsManagedSseEnabled"] = settings.managed_encryption != 0 ? "true" : "false";
+  if (!settings.kms_key.empty()) values["KmsMasterKeyId"] = settings.kms_key;
+  if (!settings.kms_key.empty() || settings.kms_period != 0) {
+    values["KmsDataKeyReusePeriodSeconds"] =
+        std::to_string(settings.kms_period != 0 ? settings.kms_period : kms_period_default);
   }
-  if (settings.allow_all != 0) values["RedriveAllowPolicy"] = R"({"redrivePermission":"allowAll"})";
+  if (!settings.policy.empty()) values["Policy"] = settings.policy;
+  if (!options.dead_letter_queue.empty() && options.max_receives != 0)
+    values["RedrivePolicy"] = redrive_policy_text(options, settings, region);
+  if (settings.allow_all != 0) values["RedriveAllowPolicy"] = allow_all_policy;
+  if (!settings.allow_policy.empty()) values["RedriveAllowPolicy"] = settings.allow_policy;
   if (options.type != QueueType::fifo) return values;
   values["FifoQueue"] = "true";
   values["ContentBasedDeduplication"] = options.content_based_deduplication ? "true" : "false";
-  values["DeduplicationScope"] =
-      options.deduplication_scope == DeduplicationScope::group ? "messageGroup" : "queue";
+  values["DeduplicationScope"] = reports_group_scope(options, settings) ? "messageGroup" : "queue";
   values["FifoThroughputLimit"] = settings.throughput_per_group != 0 ? "perMessageGroupId" : "perQueue";
   return values;
 }
@@ -315,23 +326,49 @@ bool is_settable_attribute(std::string_view name) noexcept {
                      [name](const SettableAttribute& attribute) { return attribute.name == name; });
 }
 
-MaybeError apply_attributes(const nlohmann::json& attributes, QueueOptions& options) {
-  for (auto given = attributes.begin(); given != attributes.end(); ++given) {
-    if (!is_settable_attribute(given.key())) {
-      return SqsError{ErrorCode::invalid_attribute_name,
-                      quoted_input(given.key()) + " is not an attribute that can be set"};
-    }
-  }
-  const AttributeValues current = read_attributes(options, "");
+MaybeError apply_attributes(const Call& call, QueueOptions& options) {
+  const auto given = given_attributes(member_of(call.input, "Attributes"));
+  if (!given) return given.error();
+  const AttributeValues current = read_attributes(options, call.region);
   QueueSettings settings = settings_of(options);
   for (const auto& [name, set] : settable_attributes) {
-    if (member_of(attributes, name).is_null()) continue;
-    const std::string_view value = string_of(attributes, name);
+    const auto found = given->find(name);
+    if (found == given->end()) continue;
+    const std::string_view value = found->second;
     // Writing back what was read must not round or clamp an option that the application has set.
     if (const auto old = current.find(name); old != current.end() && old->second == value) continue;
-    if (MaybeError error = set({name, value, options, settings})) return error;
+    if (MaybeError error = set({name, value, options, settings, call.region, call.action == "CreateQueue"}))
+      return error;
+  }
+  if (settings.throughput_per_group != 0 && !reports_group_scope(options, settings)) {
+    return SqsError{ErrorCode::invalid_attribute_value,
+                    "the FifoThroughputLimit perMessageGroupId needs the DeduplicationScope messageGroup"};
   }
   return store_settings(settings, options);
+}
+
+MaybeError apply_policy(std::string_view policy, QueueOptions& options) {
+  QueueSettings settings = settings_of(options);
+  if (MaybeError error = set_policy({"Policy", policy, options, settings})) return error;
+  return store_settings(settings, options);
+}
+
+std::vector<UnenforcedAttribute> newly_unenforced(const QueueOptions& before, const QueueOptions& after) {
+  constexpr std::string_view no_encryption = "peerq does not encrypt stored messages";
+  const QueueSettings was = settings_of(before);
+  const QueueSettings now = settings_of(after);
+  std::vector<UnenforcedAttribute> found;
+  const auto check = [&](auto field, std::string_view name, std::string_view reason) {
+    if (now.*field != was.*field && now.*field != QueueSettings().*field) found.push_back({name, reason});
+  };
+  check(&QueueSettings::policy, "Policy",
+        "only the rights from `peerq user grant` decide who may use a queue");
+  check(&QueueSettings::kms_key, "KmsMasterKeyId", no_encryption);
+  check(&QueueSettings::kms_period, "KmsDataKeyReusePeriodSeconds", no_encryption);
+  check(&QueueSettings::managed_encryption, "SqsManagedSseEnabled", no_encryption);
+  check(&QueueSettings::reported_scope, "DeduplicationScope",
+        "a queue keeps the scope that it was created with");
+  return found;
 }
 
 MaybeError add_tags(const nlohmann::json& tags, QueueOptions& options) {

@@ -5,33 +5,13 @@
 #include <map>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "http/sqs/actions/errors.hpp"
+#include "http/sqs/actions/queue_settings.hpp"
 #include "peerq/base/queue_options.hpp"
 
 namespace peerq::http::sqs {
-
-/// The tag that stores `QueueSettings`. SQS clients can neither see nor change it.
-inline constexpr std::string_view settings_tag = "peerq.sqs";
-
-/// The attributes for which `QueueOptions` has no field. 0 is the default of each, and is not stored.
-struct QueueSettings {
-  /// ReceiveMessageWaitTimeSeconds.
-  std::int64_t wait = 0;
-  /// MaximumMessageSize, if it is below the limit of SQS.
-  std::int64_t size = 0;
-  /// 1 if FifoThroughputLimit is `perMessageGroupId`. The node has no quota that this would lift.
-  std::int64_t throughput_per_group = 0;
-  /// 1 if RedriveAllowPolicy was set to `allowAll`.
-  std::int64_t allow_all = 0;
-  /// LastModifiedTimestamp. It is dropped if it would take the place of a user's tag.
-  std::int64_t modified = 0;
-};
-
-/// Values that are malformed or out of range read as their default.
-QueueSettings settings_of(const QueueOptions& options);
-/// Writes or removes the reserved tag. It fails if the queue then has too many tags.
-MaybeError store_settings(const QueueSettings& settings, QueueOptions& options);
 
 /// Returns the largest message that SQS clients may send, in bytes as SQS counts them.
 std::uint64_t maximum_message_size(const QueueOptions& options);
@@ -47,8 +27,19 @@ using AttributeValues = std::map<std::string, std::string, std::less<>>;
 AttributeValues read_attributes(const QueueOptions& options, std::string_view region);
 /// Whether a client can set an attribute of this name.
 bool is_settable_attribute(std::string_view name) noexcept;
-/// Changes only the options whose attributes get a new value. After an error, `options` is partly changed.
-MaybeError apply_attributes(const nlohmann::json& attributes, QueueOptions& options);
+/// Applies the `Attributes` of a CreateQueue or SetQueueAttributes call. It changes only the options whose
+/// attributes get a new value. After an error, `options` is partly changed.
+MaybeError apply_attributes(const Call& call, QueueOptions& options);
+/// The same for one Policy.
+MaybeError apply_policy(std::string_view policy, QueueOptions& options);
+
+struct UnenforcedAttribute {
+  std::string_view name;
+  std::string_view reason;
+};
+
+/// Returns the attributes that have a new value in `after`, and no effect.
+std::vector<UnenforcedAttribute> newly_unenforced(const QueueOptions& before, const QueueOptions& after);
 
 // After an error, `options` is partly changed.
 MaybeError add_tags(const nlohmann::json& tags, QueueOptions& options);

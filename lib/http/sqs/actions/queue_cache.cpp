@@ -1,6 +1,7 @@
 #include "http/sqs/actions/queue_cache.hpp"
 
 #include "http/sqs/actions/queue_attributes.hpp"
+#include "peerq/sqs_rules.hpp"
 
 namespace peerq::http::sqs {
 
@@ -51,7 +52,7 @@ QueueCache::Found QueueCache::open(const UserIdentity& user, const std::string& 
   if (!options) return options.error();
   return std::make_shared<const CachedQueue>(
       CachedQueue{.service = std::move(service),
-                  .handle = std::move(*handle),
+                  .handle = with_sqs_rules(*handle),
                   .fifo = options->type == QueueType::fifo,
                   .content_based_deduplication = options->content_based_deduplication,
                   .zero_visibility = has_zero_visibility(*options),

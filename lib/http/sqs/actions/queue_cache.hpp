@@ -17,7 +17,8 @@ namespace peerq::http::sqs {
 /// A queue as one user has opened it, and the options that message actions need.
 struct CachedQueue {
   UserHandle service;
-  /// The node checks the user's rights on every call, so caching the handle does not prolong them.
+  /// Follows the rules of SQS (S87). The node checks the user's rights on every call, so caching the handle
+  /// does not prolong them.
   Queue handle;
   bool fifo = false;
   bool content_based_deduplication = false;

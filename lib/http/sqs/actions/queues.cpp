@@ -9,6 +9,7 @@
 #include "http/encoding.hpp"
 #include "http/sqs/actions/management.hpp"
 #include "http/sqs/actions/parameters.hpp"
+#include "http/sqs/actions/policies.hpp"
 #include "http/sqs/actions/queue_attributes.hpp"
 
 namespace peerq::http::sqs {
@@ -36,20 +37,41 @@ SqsError invalid_queue_name(std::string_view name) {
       quoted_input(name), limits::queue_name_size_max, fifo_suffix));
 }
 
-/// The node would create a missing dead-letter queue (S11), which would hide a misspelled name.
-MaybeError check_dead_letter_queue(ManagementCall& call, const std::string& name) {
+/// Checks that queue `source` may have this dead-letter queue. The node would create a missing one (S11),
+/// which would hide a misspelled name.
+MaybeError check_dead_letter_queue(ManagementCall& call, std::string_view source, const std::string& name) {
   if (name.empty()) return std::nullopt;
-  const auto found = call.service.open_queue(name);
-  if (found) return std::nullopt;
-  if (found.error() != errc::queue_not_found) return to_sqs_error(found.error());
-  return invalid_parameter(fmt::format("the dead-letter queue \"{}\" does not exist", name));
+  const auto found = call.service.describe_queue(name);
+  if (found.error() == errc::queue_not_found)
+    return invalid_parameter(fmt::format("the dead-letter queue \"{}\" does not exist", name));
+  if (!found) return to_sqs_error(found.error());
+  if (allows_redrive_from(settings_of(found->options).allow_policy, source)) return std::nullopt;
+  return invalid_parameter(
+      fmt::format(R"(the RedriveAllowPolicy of queue "{}" does not allow queue "{}")", name, source));
+}
+
+MaybeError check_enforced(const ManagementCall& call, const QueueOptions& before, const QueueOptions& after) {
+  if (call.accepts_unenforced) return std::nullopt;
+  const auto unenforced = newly_unenforced(before, after);
+  if (unenforced.empty()) return std::nullopt;
+  return SqsError{ErrorCode::unsupported_operation,
+                  fmt::format("{} would have no effect: {}. To store it all the same, start the server with "
+                              "--sqs-accept-unenforced (HttpOptions::sqs_accept_unenforced)",
+                              unenforced.front().name, unenforced.front().reason)};
+}
+
+void log_unenforced(const ManagementCall& call, std::string_view queue,
+                    const std::vector<UnenforcedAttribute>& unenforced) {
+  for (const auto& [name, reason] : unenforced) {
+    call.node.log(LogLevel::warning, fmt::format("SQS: {} of queue \"{}\" is stored, but has no effect: {}",
+                                                 name, queue, reason));
+  }
 }
 
 /// Answers CreateQueue for an existing queue. Only the attributes and tags that were given must match.
 Outcome match_existing_queue(const Call& request, const QueueDescription& existing) {
   QueueOptions wanted = existing.options;
-  if (MaybeError error = apply_attributes(member_of(request.input, "Attributes"), wanted))
-    return failure(std::move(*error));
+  if (MaybeError error = apply_attributes(request, wanted)) return failure(std::move(*error));
   const auto differs = [&](std::string_view what) {
     return failure(
         SqsError{ErrorCode::queue_name_exists,
@@ -68,14 +90,14 @@ Outcome match_existing_queue(const Call& request, const QueueDescription& existi
 
 SqsResult<QueueOptions> options_of_new_queue(ManagementCall& call, std::string_view name) {
   QueueOptions options = default_queue_options();
-  if (MaybeError error = apply_attributes(member_of(call.request.input, "Attributes"), options))
-    return *error;
+  if (MaybeError error = apply_attributes(call.request, options)) return *error;
   const bool has_suffix = name.ends_with(fifo_suffix);
   const std::string_view stem = name.substr(0, name.size() - (has_suffix ? fifo_suffix.size() : 0));
   if (has_suffix != (options.type == QueueType::fifo) || !is_identifier(stem, limits::queue_name_size_max))
     return invalid_queue_name(name);
   if (MaybeError error = add_tags(member_of(call.request.input, "tags"), options)) return *error;
-  if (MaybeError error = check_dead_letter_queue(call, options.dead_letter_queue)) return *error;
+  if (MaybeError error = check_enforced(call, {}, options)) return *error;
+  if (MaybeError error = check_dead_letter_queue(call, name, options.dead_letter_queue)) return *error;
   return options;
 }
 
@@ -164,30 +186,43 @@ MaybeError add_message_counts(ManagementCall& call, const std::set<std::string_v
 /// Changes the queue's options without losing concurrent changes. If `edit` fails, they stay as they are.
 Outcome edit_options(ManagementCall& call, UniqueFunction<MaybeError(QueueOptions&)> edit) {
   MaybeError refusal;
+  std::vector<UnenforcedAttribute> unenforced;
   const auto edited = call.service.edit_queue(call.queue_name, [&](QueueOptions& options) {
     QueueOptions changed = options;
     refusal = edit(changed);
-    if (!refusal) options = std::move(changed);
+    if (refusal) return;
+    unenforced = newly_unenforced(options, changed);
+    options = std::move(changed);
   });
   call.queues.invalidate(call.queue_name);
   if (!edited) return failure(edited.error());
-  return refusal ? failure(std::move(*refusal)) : success();
+  if (refusal) return failure(std::move(*refusal));
+  log_unenforced(call, call.queue_name, unenforced);
+  return success();
+}
+
+MaybeError note_modification(QueueOptions& options) {
+  QueueSettings settings = settings_of(options);
+  settings.modified = epoch_milliseconds(std::chrono::system_clock::now()) / 1'000;
+  return store_settings(settings, options);
 }
 
 MaybeError change_attributes(ManagementCall& call, QueueOptions& options) {
   const QueueOptions old = options;
-  if (MaybeError error = apply_attributes(member_of(call.request.input, "Attributes"), options)) return error;
+  if (MaybeError error = apply_attributes(call.request, options)) return error;
   if (options == old) return std::nullopt;
-  if (options.type != old.type || options.deduplication_scope != old.deduplication_scope) {
-    return SqsError{ErrorCode::invalid_attribute_value,
-                    "FifoQueue and DeduplicationScope cannot be changed after the queue is created"};
-  }
+  if (MaybeError error = check_enforced(call, old, options)) return error;
   if (options.dead_letter_queue != old.dead_letter_queue) {
-    if (MaybeError error = check_dead_letter_queue(call, options.dead_letter_queue)) return error;
+    if (MaybeError error = check_dead_letter_queue(call, call.queue_name, options.dead_letter_queue))
+      return error;
   }
-  QueueSettings settings = settings_of(options);
-  settings.modified = epoch_milliseconds(std::chrono::system_clock::now()) / 1'000;
-  return store_settings(settings, options);
+  return note_modification(options);
+}
+
+MaybeError change_policy(const SqsResult<std::string>& policy, QueueOptions& options) {
+  if (!policy) return policy.error();
+  if (MaybeError error = apply_policy(*policy, options)) return error;
+  return note_modification(options);
 }
 
 }  // namespace
@@ -202,7 +237,10 @@ Outcome create_queue(ManagementCall& call) {
     if (!options) return failure(options.error());
     const auto created = call.service.create_queue(name, *options);
     call.queues.invalidate(name);
-    if (created) return url_outcome(call.request, name);
+    if (created) {
+      log_unenforced(call, name, newly_unenforced({}, *options));
+      return url_outcome(call.request, name);
+    }
     if (created.error() != errc::queue_exists) return failure(created.error());
     existing = call.service.describe_queue(name);  // another caller was first
   }
@@ -267,11 +305,13 @@ Outcome set_queue_attributes(ManagementCall& call) {
 
 Outcome tag_queue(ManagementCall& call) {
   const nlohmann::json& tags = member_of(call.request.input, "Tags");
+  if (tags.empty()) return failure(SqsError{ErrorCode::missing_parameter, "Tags must not be empty"});
   return edit_options(call, [&tags](QueueOptions& options) { return add_tags(tags, options); });
 }
 
 Outcome untag_queue(ManagementCall& call) {
   const nlohmann::json& keys = member_of(call.request.input, "TagKeys");
+  if (keys.empty()) return failure(invalid_parameter("TagKeys must not be empty"));
   return edit_options(call, [&keys](QueueOptions& options) { return remove_tags(keys, options); });
 }
 
@@ -281,15 +321,31 @@ Outcome list_queue_tags(ManagementCall& call) {
   nlohmann::json output;
   for (const auto& [key, value] : queue->options.tags) {
     // The application's tags can hold bytes that no response can carry.
-    if (key != settings_tag && is_xml_text(key) && is_xml_text(value)) output["Tags"][key] = value;
+    if (!is_reserved_tag(key) && is_xml_text(key) && is_xml_text(value)) output["Tags"][key] = value;
   }
   return success(std::move(output));
 }
 
-Outcome refuse_permission_change(ManagementCall& call) {
-  return failure(
-      SqsError{ErrorCode::unsupported_operation,
-               call.request.action + " is not supported: use `peerq user grant` and `peerq user revoke`"});
+Outcome add_permission(ManagementCall& call) {
+  return edit_options(call, [&call](QueueOptions& options) {
+    const QueueOptions old = options;
+    const MaybeError error =
+        change_policy(with_permission(settings_of(old).policy, call.request, call.queue_name), options);
+    return error ? error : check_enforced(call, old, options);
+  });
+}
+
+Outcome remove_permission(ManagementCall& call) {
+  return edit_options(call, [&call](QueueOptions& options) {
+    return change_policy(without_permission(settings_of(options).policy, call.request), options);
+  });
+}
+
+Result<bool> is_dead_letter_queue(const ManagementCall& call, std::string_view name) {
+  UserHandle owner = call.node.as(UserIdentity());
+  const auto sources = find_queue_names(owner, {}, name, 1);
+  if (!sources) return sources.error();
+  return !sources->empty();
 }
 
 }  // namespace peerq::http::sqs

@@ -8,6 +8,7 @@
 #include "http/sqs/actions/message_call.hpp"
 #include "http/sqs/actions/message_format.hpp"
 #include "http/sqs/actions/parameters.hpp"
+#include "peerq/sqs_rules.hpp"
 
 namespace peerq::http::sqs {
 
@@ -65,7 +66,7 @@ nlohmann::json system_attributes_of(const MessageCall& call, const Delivery& del
 nlohmann::json received_message_json(const MessageCall& call, const Delivery& delivery) {
   SqsMessage message = from_stored_message(delivery.body(), delivery.attributes());
   nlohmann::json out;
-  out["MessageId"] = message_id_text(delivery.id());
+  out["MessageId"] = to_uuid(delivery.id());
   out["ReceiptHandle"] = delivery.receipt();
   out["MD5OfBody"] = md5_hex(message.body);
   if (nlohmann::json system = system_attributes_of(call, delivery, message); !system.empty())

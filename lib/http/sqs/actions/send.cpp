@@ -8,28 +8,32 @@
 #include "http/sqs/actions/message_call.hpp"
 #include "http/sqs/actions/message_format.hpp"
 #include "http/sqs/actions/parameters.hpp"
+#include "peerq/sqs_rules.hpp"
 
 namespace peerq::http::sqs {
 
 namespace {
 
+/// Checks that an entry has the ids that a FIFO queue needs.
+MaybeError check_fifo_ids(const CachedQueue& queue, const nlohmann::json& entry, bool is_batch) {
+  if (member_of(entry, "MessageGroupId").is_null()) {
+    return SqsError{is_batch ? ErrorCode::invalid_parameter_value : ErrorCode::missing_parameter,
+                    "a message for a FIFO queue needs a MessageGroupId"};
+  }
+  if (queue.content_based_deduplication || !member_of(entry, "MessageDeduplicationId").is_null())
+    return std::nullopt;
+  return invalid_parameter(
+      "a message for a FIFO queue needs a MessageDeduplicationId, unless the queue has "
+      "ContentBasedDeduplication");
+}
+
 /// Checks the parameters whose meaning depends on the type of the queue.
 MaybeError check_send_parameters(const CachedQueue& queue, const nlohmann::json& entry) {
   if (MaybeError error = check_integer(entry, "DelaySeconds", delay_seconds)) return error;
   if (MaybeError error = check_token(entry, "MessageGroupId")) return error;
-  const bool has_deduplication_id = !string_of(entry, "MessageDeduplicationId").empty();
-  if (!queue.fifo) {
-    if (has_deduplication_id) return invalid_parameter("MessageDeduplicationId applies only to FIFO queues");
-    return std::nullopt;
-  }
-  if (string_of(entry, "MessageGroupId").empty())
-    return SqsError{ErrorCode::missing_parameter, "a message for a FIFO queue needs a MessageGroupId"};
-  if (!has_deduplication_id && !queue.content_based_deduplication) {
-    return invalid_parameter(
-        "a message for a FIFO queue needs a MessageDeduplicationId, unless the queue has "
-        "ContentBasedDeduplication");
-  }
-  if (integer_of(entry, "DelaySeconds").value_or(0) != 0)
+  if (!queue.fifo && !string_of(entry, "MessageDeduplicationId").empty())
+    return invalid_parameter("MessageDeduplicationId applies only to FIFO queues");
+  if (queue.fifo && integer_of(entry, "DelaySeconds").value_or(0) != 0)
     return invalid_parameter("a FIFO queue allows DelaySeconds only as an attribute of the queue");
   return std::nullopt;
 }
@@ -48,7 +52,11 @@ nlohmann::json checksums_of(const SqsMessage& message) {
 /// Converts the entries of one call, in order.
 class OutgoingBatch {
  public:
-  explicit OutgoingBatch(const CachedQueue& queue) noexcept : queue_(queue) {}
+  /// Messages without an AWSTraceHeader get `trace_header`, if that is a valid one.
+  OutgoingBatch(const CachedQueue& queue, std::string_view trace_header) noexcept : queue_(queue) {
+    if (trace_header.size() <= trace_header_size_max && is_xml_text(trace_header))
+      trace_header_ = trace_header;
+  }
 
   /// Returns the entry's checksums if it was accepted. In a FIFO queue, a refused entry also fails the later
   /// ones of its group, which would otherwise overtake it when it is sent again (S14).
@@ -76,6 +84,7 @@ class OutgoingBatch {
                                            message->size(), queue_.max_message_size));
     }
     nlohmann::json checksums = checksums_of(*message);
+    if (message->trace_header.empty()) message->trace_header = trace_header_;
     std::string deduplication_id = message->deduplication_id;
     if (queue_.fifo && deduplication_id.empty()) deduplication_id = sha256_hex(message->body);
     SendOptions& options = messages_.emplace_back(to_stored_message(std::move(*message))).options;
@@ -88,6 +97,7 @@ class OutgoingBatch {
   }
 
   const CachedQueue& queue_;
+  std::string_view trace_header_;
   std::vector<Message> messages_;
   std::set<std::string_view> failed_groups_;
   std::uint64_t bytes_ = 0;
@@ -104,7 +114,7 @@ void add_send_results(const std::vector<Result<Sent>>& sent, bool fifo,
       result = to_message_error(one.error());
       continue;
     }
-    (*result)["MessageId"] = message_id_text(one->id);
+    (*result)["MessageId"] = to_uuid(one->id);
     if (fifo) (*result)["SequenceNumber"] = std::to_string(one->id.sequence.value);
   }
 }
@@ -113,7 +123,14 @@ void add_send_results(const std::vector<Result<Sent>>& sent, bool fifo,
 
 void send_messages(const MessageCallPointer& call) {
   const auto queue = call->queue;
-  OutgoingBatch batch(*queue);
+  if (queue->fifo) {
+    // As in SQS, one entry without its ids fails the whole batch.
+    for (const nlohmann::json& entry : call->entries()) {
+      if (MaybeError error = check_fifo_ids(*queue, entry, call->is_batch))
+        return call->finish(failure(std::move(*error)));
+    }
+  }
+  OutgoingBatch batch(*queue, call->request.trace_header);
   std::vector<SqsResult<nlohmann::json>> results;
   for (const nlohmann::json& entry : call->entries()) results.push_back(batch.add(entry));
   if (call->is_batch && batch.bytes() > batch_bytes_max) {

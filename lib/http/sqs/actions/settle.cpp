@@ -26,13 +26,19 @@ bool failed_or_retried(const MessageCallPointer& call, const Result<std::vector<
 }
 
 SqsResult<nlohmann::json> delete_result(const Result<Deleted>& deleted, bool fifo) {
-  // In a standard queue, SQS accepts the receipt of an earlier receive and may keep the message.
+  // In a standard queue a receipt is stale only after a restore or during an upgrade. SQS too may answer an
+  // old receipt with success and keep the message.
   if (deleted || (!fifo && deleted.error() == errc::stale_receipt)) return nlohmann::json();
+  if (deleted.error() == errc::lease_expired || deleted.error() == errc::stale_receipt) {
+    return invalid_parameter(
+        "the receipt handle has expired; in a FIFO queue, delete a message or change its visibility before "
+        "the visibility timeout ends");
+  }
   return to_message_error(deleted.error());
 }
 
 SqsResult<nlohmann::json> visibility_result(const Result<Extended>& extended, Milliseconds wanted) {
-  // The message is visible already, as when an earlier one of its FIFO group has taken it along (S44).
+  // The lease of a FIFO message has already ended, which is what the caller wants.
   if (wanted == Milliseconds(0) && extended.error() == errc::lease_expired) return nlohmann::json();
   if (!extended) return to_message_error(extended.error());
   if (extended->granted >= wanted) return nlohmann::json();

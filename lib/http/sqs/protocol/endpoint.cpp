@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "http/encoding.hpp"
+#include "http/public_path.hpp"
 #include "http/sqs/protocol/json_input.hpp"
 #include "http/sqs/protocol/limits.hpp"
 #include "http/sqs/protocol/query_input.hpp"
@@ -12,19 +13,33 @@
 namespace peerq::http::sqs::protocol {
 namespace {
 
+/// Some clients send `X-Amz-Target` with a form, and curl labels any body a form unless it is told otherwise.
 Protocol protocol_of(const Request& request) {
-  const bool json = !request.header("x-amz-target").empty() ||
-                    request.header("content-type").starts_with("application/x-amz-json");
-  return json ? Protocol::json : Protocol::query;
+  const std::string_view type = request.header("content-type");
+  if (type.starts_with("application/x-amz-json")) return Protocol::json;
+  if (request.header("x-amz-target").empty()) return Protocol::query;
+  const std::size_t start = request.body.find_first_not_of(" \t\r\n");
+  const bool is_form = type.starts_with("application/x-www-form-urlencoded") && start != std::string::npos &&
+                       request.body[start] != '{';
+  return is_form ? Protocol::query : Protocol::json;
 }
 
 /// Whether a web page may have caused the request. A browser sends `Sec-Fetch-Site` only to `https://` and
-/// loopback addresses, and no `Origin` with an image's GET; such a request shows only in its user agent.
+/// loopback addresses, and no `Origin` with an image's GET; such a request shows only in its user agent. But
+/// it cannot carry a signature header, unlike those of clients such as Celery that also claim to be Mozilla.
 bool may_come_from_web_page(const Request& request) {
   if (!request.header("origin").empty()) return true;
   const std::string_view site = request.header("sec-fetch-site");
   if (!site.empty()) return site != "none";
-  return request.header("user-agent").starts_with("Mozilla/");
+  return request.header("user-agent").starts_with("Mozilla/") &&
+         !request.header("authorization").starts_with("AWS4-");
+}
+
+/// Whether the path has the form `/ACCOUNT/QUEUE`.
+bool is_queue_path(std::string_view path) {
+  (void)take_until(path, '/');
+  const std::string_view account = take_until(path, '/');
+  return account.size() == 12 && parse_decimal<std::uint64_t>(account) && !path.empty();
 }
 
 Refusal read_json_request(const Request& request, const ActionShape*& action, nlohmann::json& input) {
@@ -39,24 +54,36 @@ Refusal read_json_request(const Request& request, const ActionShape*& action, nl
   return read_json_input(action->input, request.body, input);
 }
 
-Refusal read_query_request(const Request& request, Form form, const ActionShape*& action,
-                           nlohmann::json& input) {
+Refusal read_query_request(const Request& request, std::string_view path, Form form,
+                           const ActionShape*& action, nlohmann::json& input) {
   if (Refusal refusal = parse_form(request.body, form)) return refusal;
   const std::string* const name = find_parameter(form, "Action");
   if (name == nullptr) {
-    return refuse(ErrorCode::missing_action,
+    return refuse(is_queue_path(path) ? ErrorCode::unknown_operation : ErrorCode::missing_action,
                   {"The request needs an Action parameter or an X-Amz-Target header."});
   }
   action = find_action(*name);
   if (action == nullptr) return unknown_action(*name);
+  if ((*name == "CreateQueue" || *name == "ListQueues") && is_queue_path(path))
+    return refuse(ErrorCode::invalid_action, {*name, " must be sent to the endpoint, not to a queue's URL."});
   return read_query_input(action->input, std::move(form), input);
 }
 
 /// Some clients post to the queue's URL instead of sending `QueueUrl`.
-void fill_queue_url(const Request& request, const ActionShape& action, Call& call) {
+void fill_queue_url(const std::string& path, const ActionShape& action, Call& call) {
   if (call.input.contains("QueueUrl") || action.input.find("QueueUrl") == nullptr) return;
-  const std::string path = normalize_path(request.path);
   if (path != "/" && is_utf8(path)) call.input["QueueUrl"] = call.base_url + path;
+}
+
+/// Returns the last segment of the call's queue URL, or else its queue name.
+std::string queue_of_call(const Call& call) {
+  for (const char* parameter : {"QueueUrl", "QueueName"}) {
+    const auto found = call.input.find(parameter);
+    if (found == call.input.end()) continue;
+    const auto& text = found->get_ref<const std::string&>();
+    return text.substr(text.rfind('/') + 1, limits::queue_name_size_max);
+  }
+  return {};
 }
 
 class SqsEndpoint final : public Handler {
@@ -68,9 +95,10 @@ class SqsEndpoint final : public Handler {
 
   void handle(Request request, Respond respond) override {
     const Protocol protocol = protocol_of(request);
+    RequestSummary summary{.address = request.client_address};
     if (request.method != "POST" && request.method != "GET") {
-      Response response =
-          error_response(protocol, {ErrorCode::invalid_action, "The SQS API accepts only POST and GET."});
+      const SqsError error{ErrorCode::invalid_action, "The SQS API accepts only POST and GET."};
+      Response response = refusal_response(protocol, summary, error);
       response.status = 405;
       response.headers.emplace_back("Allow", "GET, POST");
       respond(std::move(response));
@@ -78,15 +106,19 @@ class SqsEndpoint final : public Handler {
     }
     Call call;
     const ActionShape* action = nullptr;
-    if (const Refusal refusal = read_call(request, protocol, action, call)) {
-      respond(error_response(protocol, *refusal));
-      return;
-    }
+    const Refusal refusal = read_call(request, protocol, action, call);
+    summary.user = call.user.name;
+    if (action != nullptr) summary.action = action->name;
+    if (refusal) return respond(refusal_response(protocol, summary, *refusal));
+    summary.queue = queue_of_call(call);
     call.action = action->name;
+    call.trace_header = request.header("x-amzn-trace-id");
     call.stop = std::move(request.stop);
     call.post = std::move(request.post);
-    actions_->run(std::move(call), [protocol, action, send = std::move(respond)](Outcome outcome) mutable {
-      Response response = outcome.error ? error_response(protocol, *outcome.error)
+    actions_->run(std::move(call), [this, protocol, action, known = std::move(summary),
+                                    send = std::move(respond)](Outcome outcome) mutable {
+      if (!outcome.error) report_failed_entries(known, outcome.output);
+      Response response = outcome.error ? refusal_response(protocol, known, *outcome.error)
                                         : result_response(protocol, *action, outcome.output);
       response.undelivered = std::move(outcome.undelivered);
       send(std::move(response));
@@ -94,22 +126,42 @@ class SqsEndpoint final : public Handler {
   }
 
  private:
+  Response refusal_response(Protocol protocol, const RequestSummary& request, const SqsError& error) const {
+    const ErrorDescription description = describe(error.code);
+    options_.on_refusal({request, description.query_code, error.message, description.status});
+    return error_response(protocol, error);
+  }
+
+  void report_failed_entries(const RequestSummary& request, const nlohmann::json& output) const {
+    const auto failed = output.find("Failed");
+    if (failed == output.end()) return;
+    for (const nlohmann::json& entry : *failed)
+      options_.on_refusal({request, entry.value("Code", ""), entry.value("Message", ""), 200, true});
+  }
+
   /// The body is parsed only after the request has been authenticated.
   Refusal read_call(const Request& request, Protocol protocol, const ActionShape*& action, Call& call) {
     Form query;
     if (Refusal refusal = parse_form(request.query, query)) return refusal;
-    if (Refusal refusal = authenticate(request, query, call)) return refusal;
+    bool is_only_for_sts = false;
+    if (Refusal refusal = authenticate(request, query, call, is_only_for_sts)) return refusal;
     if (Refusal refusal = read_base_url(request, call)) return refusal;
+    const std::string path =
+        normalize_path(without_prefix(request.path, public_path_of(options_.public_url)));
     Refusal refusal = protocol == Protocol::json
                           ? read_json_request(request, action, call.input)
-                          : read_query_request(request, std::move(query), action, call.input);
+                          : read_query_request(request, path, std::move(query), action, call.input);
     if (refusal) return refusal;
-    fill_queue_url(request, *action, call);
+    if (is_only_for_sts && !action->is_of_sts) {
+      return refuse(ErrorCode::signature_does_not_match,
+                    {"The credential is scoped to the service 'sts'; it must be 'sqs'."});
+    }
+    fill_queue_url(path, *action, call);
     return check_required(action->input, call.input);
   }
 
   /// Sets the call's user and region.
-  Refusal authenticate(const Request& request, const Form& query, Call& call) {
+  Refusal authenticate(const Request& request, const Form& query, Call& call, bool& is_only_for_sts) {
     Signature signature;
     Refusal refusal = parse_signature(request, query, signature);
     call.region = signature.region.empty() ? "us-east-1" : signature.region;
@@ -117,6 +169,7 @@ class SqsEndpoint final : public Handler {
       call.user = {.id = 0, .administrator = true};
       return {};
     }
+    is_only_for_sts = signature.service == "sts";
     if (!refusal) refusal = verify(request, query, signature, call.user);
     if (refusal && options_.insecure && describe(refusal->code).sender_fault) {
       return refuse(

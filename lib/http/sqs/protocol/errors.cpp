@@ -59,6 +59,7 @@ ErrorDescription describe(ErrorCode code) noexcept {
     case serialization: return row("SerializationException", "MalformedInput", 400);
     case service_unavailable: return row("ServiceUnavailable", "ServiceUnavailable", 503);
     case signature_does_not_match: return row("InvalidSignatureException", "SignatureDoesNotMatch", 403);
+    case unknown_operation: return row("UnknownOperationException", "UnknownOperationException", 404);
   }
   return row("InternalFailure", "InternalFailure", 500);
 }

@@ -11,7 +11,8 @@ namespace peerq::http::sqs::protocol {
 namespace {
 
 /// Builds the document from the parser's events, and stops the parser at the first value that does not fit
-/// the shape. A request therefore cannot make it build a deep or large document.
+/// the shape. A request therefore cannot make it build a deep or large document. Like SQS, it skips unknown
+/// members.
 class JsonInputBuilder {
  public:
   using Json = nlohmann::json;
@@ -21,36 +22,43 @@ class JsonInputBuilder {
 
   Refusal take_refusal() { return std::move(refusal_); }
 
-  bool null() { return (!open_.empty() && !in_container()) ? count_value() : mismatch(); }
+  bool null() { return skips_scalar() || ((!open_.empty() && !in_container()) ? count_value() : mismatch()); }
   /// No shape has a Boolean, a fraction, or an integer of more than 32 bits.
-  bool other_scalar() { return mismatch(); }
+  bool other_scalar() { return skips_scalar() || mismatch(); }
   bool integer(std::int32_t value) {
+    if (skips_scalar()) return true;
     return expects(ValueType::integer) ? add(value) != nullptr : mismatch();
   }
   bool string(std::string value) {
+    if (skips_scalar()) return true;
     const bool fits = expects(ValueType::string) || (expects(ValueType::blob) && is_base64(value));
     return fits ? add(std::move(value)) != nullptr : mismatch();
   }
 
   bool start_array() {
+    if (is_skipping_) return open_skipped();
     return expected_container() == Container::list ? open(Json::array(), true) : mismatch();
   }
   bool start_object() {
+    if (is_skipping_) return open_skipped();
     if (expected_container() == Container::map) return open(Json::object(), true);
     return expects(ValueType::structure) ? open(Json::object(), false) : mismatch();
   }
   bool key(std::string name) {
+    if (is_skipping_) return true;
     const OpenValue& parent = open_.back();
     if (!parent.is_container) {
       member_ = parent.member->structure->find(name);
-      if (member_ == nullptr) return fail(unknown_parameter(name));
+      is_skipping_ = member_ == nullptr;
+      if (is_skipping_) return true;
     }
     if (parent.value->contains(name)) return fail(repeated_parameter(name));
     key_ = std::move(name);
     return true;
   }
-  bool end_array() { return close(); }
+  bool end_array() { return is_skipping_ ? close_skipped() : close(); }
   bool end_object() {
+    if (is_skipping_) return close_skipped();
     if (open_.size() > 1 && !in_container()) {
       refusal_ = check_required(*open_.back().member->structure, *open_.back().value);
     }
@@ -84,6 +92,19 @@ class JsonInputBuilder {
                         member_->container == Container::list ? "a list." : "a map."}));
   }
 
+  /// Returns whether the scalar is, or is part of, the value of an unknown member.
+  bool skips_scalar() { return std::exchange(is_skipping_, skipped_depth_ > 0); }
+  bool open_skipped() {
+    return ++skipped_depth_ <= max_skipped_depth ||
+           fail(refuse(ErrorCode::invalid_parameter_value,
+                       {"An unknown parameter is nested more than ", std::to_string(max_skipped_depth),
+                        " levels deep."}));
+  }
+  bool close_skipped() {
+    is_skipping_ = --skipped_depth_ > 0;
+    return true;
+  }
+
   bool count_value() { return ++values_ <= max_parameters || fail(too_many_parameters()); }
 
   /// Returns the stored value, or null if there are too many.
@@ -113,6 +134,9 @@ class JsonInputBuilder {
   /// The member to which the next value belongs, and its key if the parent is an object.
   const Member* member_ = &body_;
   std::string key_;
+  /// The parser is in the value of an unknown member, and has opened so many of its arrays and objects.
+  bool is_skipping_ = false;
+  std::size_t skipped_depth_ = 0;
   std::size_t values_ = 0;
   Refusal refusal_;
 };

@@ -1,6 +1,5 @@
 #pragma once
-// Limits of the SQS protocols. Nesting needs none of its own: a value that the action's shape does not allow
-// is refused as soon as it begins.
+// Limits of the SQS protocols.
 
 #include <chrono>
 #include <cstddef>
@@ -9,6 +8,8 @@ namespace peerq::http::sqs::protocol {
 
 /// Parameters of a form, or values of a JSON document. The largest valid batch has about 500.
 inline constexpr std::size_t max_parameters = 2'000;
+/// The nesting of an unknown JSON member, which is skipped. The action's shape limits that of the others.
+inline constexpr std::size_t max_skipped_depth = 32;
 /// The largest `N` in a Query parameter such as `AttributeName.N`.
 inline constexpr std::size_t max_list_index = 2'000;
 /// A DNS name and a port.

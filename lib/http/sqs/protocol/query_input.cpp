@@ -1,7 +1,6 @@
 #include "http/sqs/protocol/query_input.hpp"
 
 #include <algorithm>
-#include <array>
 #include <cstdint>
 #include <span>
 #include <utility>
@@ -121,21 +120,14 @@ Refusal read_query_structure(const Structure& structure, Fields fields, nlohmann
     const auto found = std::ranges::find_if(structure.members, [part](const Member& member) {
       return member.name == part || (member.container != Container::none && member.element_name == part);
     });
-    if (found == structure.members.end()) return unknown_parameter(field.parameter->name);
     field.position = static_cast<std::size_t>(found - structure.members.begin());
   }
-  return for_each_position(fields, [&](Fields group) {
+  return for_each_position(fields, [&](Fields group) -> Refusal {
+    // As in SQS, unknown parameters are skipped. They include those of the protocol and the signature.
+    if (group[0].position == structure.members.size()) return {};
     const Member& member = structure.members[group[0].position];
     return read_query_member(member, group, object[std::string(member.name)]);
   });
-}
-
-/// Whether this parameter belongs to the protocol or the signature, not to the action.
-bool is_common_parameter(std::string_view name) {
-  constexpr std::array<std::string_view, 9> names = {"Action",          "Version",          "AWSAccessKeyId",
-                                                     "Expires",         "SecurityToken",    "Signature",
-                                                     "SignatureMethod", "SignatureVersion", "Timestamp"};
-  return name.starts_with("X-Amz-") || std::ranges::find(names, name) != names.end();
 }
 
 }  // namespace
@@ -171,7 +163,7 @@ Refusal read_query_input(const Structure& shape, Form form, nlohmann::json& inpu
   bool has_action = false;
   for (Parameter& parameter : form) {
     if (parameter.name == "Action" && std::exchange(has_action, true)) return repeated_parameter("Action");
-    if (!is_common_parameter(parameter.name)) fields.push_back({&parameter, parameter.name});
+    fields.push_back({&parameter, parameter.name});
   }
   if (Refusal refusal = read_query_structure(shape, fields, input)) return refusal;
   // Some SDKs send nothing for an empty list, and an empty batch has an error code of its own.

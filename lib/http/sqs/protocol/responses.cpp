@@ -10,10 +10,12 @@ namespace {
 class XmlWriter {
  public:
   /// `action` gives the entries of a batch result their name.
-  XmlWriter(std::string root, std::string_view action) : root_(std::move(root)), action_(action) {
+  XmlWriter(std::string root, std::string_view action, bool is_of_sts = false)
+      : root_(std::move(root)), action_(action) {
     xml_.reserve(1'024);
     xml_.append(R"(<?xml version="1.0" encoding="UTF-8"?><)").append(root_);
-    xml_.append(R"( xmlns="http://queue.amazonaws.com/doc/2012-11-05/">)");
+    xml_.append(is_of_sts ? R"( xmlns="https://sts.amazonaws.com/doc/2011-06-15/">)"
+                          : R"( xmlns="http://queue.amazonaws.com/doc/2012-11-05/">)");
   }
 
   void open(std::string_view name) { ((xml_ += '<') += name) += '>'; }
@@ -27,6 +29,10 @@ class XmlWriter {
 
   /// Writes a scalar, or a structure with its members.
   void element(std::string_view name, const nlohmann::json& value) {
+    if (value.is_null()) {
+      ((xml_ += '<') += name) += "/>";
+      return;
+    }
     open(name);
     if (value.is_string()) {
       escape(value.get_ref<const std::string&>());
@@ -188,7 +194,7 @@ Response result_response(Protocol protocol, const ActionShape& action, const nlo
     response.body = json_text(output);
     return response;
   }
-  XmlWriter xml(concatenate({action.name, "Response"}), action.name);
+  XmlWriter xml(concatenate({action.name, "Response"}), action.name, action.is_of_sts);
   if (action.has_result) xml.element(concatenate({action.name, "Result"}), output);
   xml.open("ResponseMetadata");
   xml.text_element("RequestId", request_id);
@@ -211,6 +217,10 @@ Response error_response(Protocol protocol, const SqsError& error) {
     body["message"] = error.message;
     response.body = json_text(body);
     response.headers.emplace_back("x-amzn-query-error", concatenate({description.query_code, ";", fault}));
+    return response;
+  }
+  if (error.code == ErrorCode::unknown_operation) {
+    response.body = "<UnknownOperationException/>";
     return response;
   }
   XmlWriter xml("ErrorResponse", {});

@@ -91,7 +91,7 @@ constexpr std::array start_move = {required(text("SourceArn")), text("Destinatio
 constexpr std::array tag = {url, required(map("Tags", "Tag"))};
 constexpr std::array untag = {url, required(list("TagKeys", "TagKey"))};
 
-constexpr std::array<ActionShape, 23> actions = {{
+constexpr std::array<ActionShape, 24> actions = {{
     {"AddPermission", {add_permission}, false},
     {"CancelMessageMoveTask", {cancel_move}, true},
     {"ChangeMessageVisibility", {change}, false},
@@ -100,6 +100,7 @@ constexpr std::array<ActionShape, 23> actions = {{
     {"DeleteMessage", {delete_one}, false},
     {"DeleteMessageBatch", {delete_batch}, true},
     {"DeleteQueue", {only_url}, false},
+    {"GetCallerIdentity", {}, true, true},
     {"GetQueueAttributes", {get_attributes}, true},
     {"GetQueueUrl", {get_url}, true},
     {"ListDeadLetterSourceQueues", {list_sources}, true},

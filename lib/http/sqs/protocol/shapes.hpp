@@ -1,5 +1,5 @@
 #pragma once
-// The parameters of the 23 actions.
+// The parameters of the actions.
 
 #include <span>
 #include <string_view>
@@ -38,9 +38,11 @@ struct ActionShape {
   Structure input;
   /// Whether the XML response has a result element.
   bool has_result = false;
+  /// Whether the action belongs to STS, which tools ask for their account before they use SQS.
+  bool is_of_sts = false;
 };
 
-/// Returns null if SQS has no action of this name.
+/// Returns null if there is no action of this name.
 const ActionShape* find_action(std::string_view name) noexcept;
 
 /// Refuses an object that lacks a required member. It does not check nested objects.

@@ -93,7 +93,8 @@ Refusal read_credential(std::string_view credential, Signature& signature) {
         {"The region ", excerpt(region), " is not valid; use a name such as us-east-1."});
   }
   signature.region = region;
-  if (service != "sqs") {
+  signature.service = service;
+  if (service != "sqs" && service != "sts") {
     return refuse(ErrorCode::signature_does_not_match,
                   {"The credential is scoped to the service ", excerpt(service), "; it must be 'sqs'."});
   }

@@ -16,9 +16,11 @@ namespace peerq::http::sqs::protocol {
 /// What a request states about its signature. The views point into the request and its parsed query.
 struct Signature {
   std::string_view key_id = {};
-  /// `DATE/REGION/sqs/aws4_request`
+  /// `DATE/REGION/SERVICE/aws4_request`
   std::string_view scope = {};
   std::string_view region = {};
+  /// `sqs` or `sts`.
+  std::string_view service = {};
   /// Lower-case names, separated by semicolons.
   std::string_view signed_headers = {};
   /// The HMAC in hexadecimal digits.

@@ -1,0 +1,94 @@
+"""What clients and operators see of the SQS API apart from its actions: STS, proxies, logs and metrics."""
+
+import json
+import re
+
+import harness
+from sqs_support import INVALID, NO_QUEUE, ActionTest, name_of
+
+FORM = "application/x-www-form-urlencoded; charset=utf-8"
+CELERY_AGENT = "Mozilla/5.0 (compatible; pycurl)"
+
+
+class Identity(ActionTest):
+    def test_sts_names_the_account_and_the_user(self):
+        identity = self.server.boto3(service="sts").get_caller_identity()
+        self.assertEqual((identity["Account"], identity["Arn"]),
+                         ("000000000000", "arn:aws:iam::000000000000:user/admin"))
+        with self.refused("InvalidClientTokenId"):
+            self.server.boto3(harness.DUMMY_KEY, service="sts").get_caller_identity()
+
+    def test_a_signature_for_sts_allows_nothing_else(self):
+        body = b"Action=ListQueues"
+        headers = self.server.sign("POST", "/", body, {"Content-Type": FORM}, service="sts")
+        response = self.server.request("POST", "/", body, headers)
+        self.assertIn("<Code>SignatureDoesNotMatch</Code>", response.text)
+
+
+class BehindProxy(ActionTest):
+    options = ["--insecure", "--http-public-url", "http://127.0.0.1:1/queues/"]
+
+    def refusals(self):
+        text = self.server.request("GET", "/metrics").text
+        return dict(re.findall(r'^peerq_sqs_refused_total\{code="(.*)"\} (\d+)$', text, re.MULTILINE))
+
+    def test_routes_are_served_below_the_public_path_and_without_it(self):
+        for prefix in ("/queues", ""):
+            for path in ("/healthz", "/readyz", "/metrics", "/ui/", "/ui/app.js"):
+                self.assertEqual(self.server.request("GET", prefix + path).status, 200, prefix + path)
+            for path in ("/", "/ui"):
+                self.assertEqual(self.server.request("GET", prefix + path).headers["Location"], "/queues/ui/")
+        below = self.server.boto3(endpoint=self.server.endpoint + "/queues")
+        url = below.create_queue(QueueName="a")["QueueUrl"]
+        self.assertEqual(url, "http://127.0.0.1:1/queues/000000000000/a")
+        sent = self.server.request("GET", "/queues/000000000000/a?Action=SendMessage&MessageBody=x")
+        self.assertEqual((sent.status, self.counts(url)), (200, (1, 0, 0)))
+
+    def test_the_receive_of_a_current_celery_worker(self):
+        url = self.queue()
+        self.send(url, "task")
+        body = json.dumps({"Action": "ReceiveMessage", "Version": "2012-11-05", "QueueUrl": url,
+                           "AttributeName.1": "ApproximateReceiveCount", "WaitTimeSeconds": 1}).encode()
+        headers = harness.json_headers("ReceiveMessage") | {"User-Agent": CELERY_AGENT}
+        self.assertEqual(self.server.request("POST", "/", body, headers).status, 403)
+        signed = self.server.sign("POST", "/", body, headers, harness.DUMMY_KEY)
+        self.assertEqual(self.server.request("POST", "/", body, signed | {"Origin": "null"}).status, 403)
+        self.assertEqual(self.server.request("POST", "/", body, signed).json()["Messages"][0]["Body"], "task")
+
+    def test_refusals_are_counted_and_logged_as_plain_text(self):
+        url = self.queue()
+        with self.refused(NO_QUEUE):
+            self.sqs.get_queue_url(QueueName="a\n\x1b[2J")
+        entry = {"Id": "a", "MessageBody": "x", "DelaySeconds": 901}
+        for _ in range(3):
+            self.sqs.send_message_batch(QueueUrl=url, Entries=[entry])
+        counts = self.refusals()
+        self.assertEqual((counts[NO_QUEUE], counts[INVALID]), ("1", "3"))
+        log = self.server.peers[0].process
+        log.wait_for_output(f'SQS: refused GetQueueUrl on queue "a\\x0a\\x1b[2J" from 127.0.0.1: {NO_QUEUE}')
+        log.wait_for_output(f'SQS: refused an entry of SendMessageBatch on queue "{name_of(url)}"')
+
+
+class WithoutQuorum(ActionTest):
+    peers = 3
+    options = ["--insecure"]
+
+    def test_calls_are_refused_without_waiting_for_their_timeout_until_the_quorum_returns(self):
+        url = self.queue()
+        self.send(url)
+        for peer in self.server.peers[1:]:
+            peer.kill()
+        harness.wait_until(lambda: self.server.request("GET", "/readyz").status == 503, "the lost quorum")
+        for action, parameters in [("SendMessage", {"MessageBody": "x"}), ("ReceiveMessage", {}),
+                                   ("PurgeQueue", {})]:
+            response = self.server.call(action, parameters | {"QueueUrl": url})
+            self.assertEqual((response.status, response.json()["message"]),
+                             (503, "no quorum: this peer is not in contact with a leader"))
+        self.server.peers[0].process.wait_for_output("SQS: refused SendMessage")
+        self.server.peers[1].start()
+        harness.wait_until(lambda: self.server.call("GetQueueUrl", {"QueueName": name_of(url)}).status == 200,
+                           "the quorum")
+
+
+if __name__ == "__main__":
+    harness.main()
