@@ -23,6 +23,7 @@ namespace peerq::detail {
 namespace {
 
 constexpr auto abandon_time = std::chrono::milliseconds(80);
+constexpr auto dropped_host_close_time = std::chrono::seconds(10);
 
 }  // namespace
 
@@ -188,7 +189,10 @@ Result<void> NodeState::close(std::chrono::milliseconds timeout) {
   auto closed = core().close(until);
   const bool is_late = closed.error() == errc::timeout;
   if (is_late) core().abandon();
-  if (closed && parts_.host != nullptr) closed = parts_.host->close(until - core().clock().steady());
+  if (parts_.host != nullptr) {
+    auto host_closed = parts_.host->close(until - core().clock().steady());
+    if (closed) closed = std::move(host_closed);
+  }
   const bool ended = end(std::max(until, core().clock().steady() + abandon_time));
   if (is_late) {
     return Error(errc::timeout,
@@ -272,6 +276,8 @@ void NodeState::abandon() noexcept {
   if (node_ != nullptr || forked() || ended_.exchange(true)) return;
   if (parts_.server != nullptr) parts_.server->close({});
   core().abandon();
+  // The node has other processes' `interval` sends to write, and this process may be about to exit.
+  if (parts_.host != nullptr) contain([this] { (void)parts_.host->close(dropped_host_close_time); });
   const SteadyTime until = core().clock().steady() + abandon_time;
   await_file_uses(until);
   end(until);

@@ -1,12 +1,14 @@
 #include "storage/open_store.hpp"
 
 #include <fmt/format.h>
+#include <pthread.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <filesystem>
 #include <mutex>
+#include <new>
 
 #include "storage/backup/backup_directory.hpp"
 #include "storage/backup/directory_copier.hpp"
@@ -364,6 +366,14 @@ Result<std::unique_ptr<DiskShare::Member>> join_share(std::shared_ptr<DiskShare>
                            options.directory, reserves / 1024));
 }
 
+/// A forked child gets a new mutex, because the thread that may hold this one does not exist there.
+std::mutex& limited_open_mutex() {
+  static std::mutex mutex;
+  [[maybe_unused]] static const int registered =
+      ::pthread_atfork(nullptr, nullptr, [] { new (&mutex) std::mutex; });
+  return mutex;
+}
+
 /// Only a node's own store warns of an untested LMDB, and not each of its replicas.
 ShrinkOptions supported_shrink(ShrinkOptions shrink, const port::StoreOptions& options, Observer& observer) {
   const auto tested = check_lmdb_compaction();
@@ -396,8 +406,7 @@ Result<std::unique_ptr<port::Store>> open_store(const port::StoreOptions& option
                          .other_nodes = count.others()};
   auto maps = plan_maps(sizes, bounds);
   // When address space is scarce, stores open one at a time, so that each sees what the others have mapped.
-  static std::mutex limited_open;
-  std::unique_lock open_lock(limited_open, std::defer_lock);
+  std::unique_lock open_lock(limited_open_mutex(), std::defer_lock);
   if (maps && maps->is_limited()) {
     open_lock.lock();
     maps = plan_maps(sizes, bounds);

@@ -25,6 +25,8 @@ constexpr auto exclusive_holder_wait = std::chrono::seconds(5);
 /// How long an opener that may not host waits for a host. One may be just taking over.
 constexpr auto other_user_wait = std::chrono::seconds(1);
 constexpr auto failed_host_pause = std::chrono::seconds(1);
+/// Even if the client has used up its deadline, the node gets this long to write what other processes sent.
+constexpr auto host_close_time_min = std::chrono::seconds(1);
 /// `Node::close` may take this much longer than its deadline.
 constexpr auto host_close_margin = std::chrono::milliseconds(100);
 
@@ -205,7 +207,8 @@ Error DirectoryHost::check(const node::Request& request) const {
 }
 
 Result<void> DirectoryHost::close(std::chrono::nanoseconds time) {
-  const auto deadline = Clock::now() + std::min<std::chrono::nanoseconds>(time, std::chrono::hours(24));
+  const auto deadline =
+      Clock::now() + std::clamp<std::chrono::nanoseconds>(time, host_close_time_min, std::chrono::hours(24));
   std::unique_lock lock(mutex_);
   is_stopping_ = true;
   close_by_ = deadline;

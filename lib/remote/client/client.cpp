@@ -197,10 +197,16 @@ void Client::on_answer(std::uint64_t link, port::Answer& answer) {
   std::shared_ptr<Request> abandoned;
   std::vector<std::shared_ptr<node::SettleRequest>> releases;
   {
-    const std::lock_guard lock(mutex_);
+    std::unique_lock lock(mutex_);
     const ClientLink& current = connections_.connector().link();
     PendingCall* const call = dispatcher_.find(answer.number);
     if (link != current.id || call == nullptr) return;
+    // A failed host is about to unlock, and the next one gets the calls. A backup can fail without its node.
+    if (config_.directory != nullptr && answer.error == errc::node_failed &&
+        !node::asks(*call->request, port::Question::backup)) {
+      lock.unlock();
+      return on_end(link, answer.error);
+    }
     if (call->is_abandoned) abandoned = call->request;
     const bool is_in_burst = link == burst_link_;
     // For answers that finish their calls, once at the end of the burst is enough.

@@ -112,7 +112,8 @@ std::shared_ptr<port::Connection> Connector::lost(Error why, SteadyTime now) {
 /// The next dial starts at once while an address is untried, and then after a growing pause. The pause is
 /// random, so that the clients of a restarted server do not all return together.
 std::chrono::nanoseconds Connector::redial_pause(bool was_ready, bool was_reached) {
-  if (is_local_) return std::min(Milliseconds(failures_) + Milliseconds(1), local_pause_max);
+  if (is_local_)
+    return std::min(Milliseconds(std::int64_t{1} + failures_ + unanswered_logins_), local_pause_max);
   std::chrono::nanoseconds longest =
       last_error_.code == errc::unreachable ? unreachable_pause_max : pause_max;
   const bool is_unwanted = last_error_.code == errc::peer_rejected && failures_ > peer_refusals_max;

@@ -167,7 +167,12 @@ TEST_CASE("shared directory: the host's exit or death is only a delay (S88)", "[
   const Queue ordered = client.declare_queue("ordered", {.type = QueueType::fifo}).value();
   REQUIRE(jobs.send("leased"));
   const Delivery leased = jobs.receive({.visibility_timeout = 1h}).value().at(0);
-  auto long_poll = std::async(std::launch::async, [&] { return polled.receive({.wait = 20s}); });
+  auto long_poll = std::async(std::launch::async, [&] {
+    auto received = polled.receive({.wait = 20s});
+    for (int polls = 1; polls < 10 && received && received->empty(); ++polls)
+      received = polled.receive({.wait = 20s});
+    return received;
+  });
   std::atomic<int> handled = 0;
   Consumer consumer(consumed, [&](const Delivery&) { ++handled; });
   REQUIRE(scene.host() == host.id());
@@ -248,7 +253,7 @@ TEST_CASE("shared directory: a stopped host keeps the lock, and timeouts name it
 
   const auto names_host = ContainsSubstring("process " + std::to_string(host.id()));
   const Error unsent = jobs.within(200ms).send("too late").error();
-  CHECK(unsent == errc::outcome_unknown);
+  CHECK((unsent == errc::outcome_unknown || unsent == errc::timeout));  // the latter if it never left
   CHECK_THAT(unsent.detail, names_host);
   const Error unopened = Client::open({.data_dir = scene.path, .call_timeout = 1s}).error();
   CHECK(unopened == errc::timeout);
@@ -396,18 +401,67 @@ TEST_CASE("shared directory: a host whose node fails unlocks it (S88)", "[proces
     std::signal(SIGXFSZ, SIG_IGN);
     const rlimit no_writes{0, 0};
     if (::setrlimit(RLIMIT_FSIZE, &no_writes) != 0) throw std::runtime_error("setrlimit failed");
-    (void)jobs.send("fails the node");
+    jobs.send("fails the node").value();
     scene.await_step(3);
     jobs.send("through the next host").value();
   });
   scene.await_step(1);
   Client client = scene.open();
   const Queue jobs = client.open_queue("jobs").value();
+  const Queue consumed = client.declare_queue("consumed").value();
+  std::atomic<int> handled = 0;
+  Consumer consumer(consumed, [&](const Delivery&) { ++handled; });
+  REQUIRE(consumed.send("before"));
+  await([&] { return consumed.statistics().value().deleted == 1; });
   *scene.step = 2;
   await([&] { return scene.host() == ::getpid(); });
+  REQUIRE(consumed.send("after"));
+  await([&] { return handled == 2 || !consumer.status(); });
+  CHECK(consumer.status());
   *scene.step = 3;
   CHECK(host.succeeds());
-  CHECK(drain_bodies(jobs).back() == "through the next host");
+  CHECK(drain_bodies(jobs) == std::vector<std::string>{"fails the node", "through the next host"});
+  CHECK(client.close());
+}
+
+TEST_CASE("shared directory: a host that exits without close keeps the interval sends of others",
+          "[process]") {
+  const Scene scene;
+  ForkedProcess host([&] {
+    const Client client = scene.open();
+    *scene.step = 1;
+    scene.await_step(2);
+  });
+  scene.await_step(1);
+  Client client = scene.open();
+  const Queue jobs = client
+                         .create_queue("jobs", {.durability = Durability::interval,
+                                                .sync_interval = limits::sync_interval_max})
+                         .value();
+  for (const std::string& number : numbers_below(3)) REQUIRE(jobs.send(number));
+  *scene.step = 2;
+  REQUIRE(host.succeeds());
+  CHECK(drain_bodies(jobs) == numbers_below(3));
+  CHECK(client.close());
+}
+
+TEST_CASE("shared directory: the host's options apply", "[process]") {
+  const Scene scene;
+  ForkedProcess host([&] {
+    const Client client = Client::open({.data_dir = scene.path, .max_disk_bytes = 4 << 20}).value();
+    *scene.step = 1;
+    scene.await_step(2);
+  });
+  scene.await_step(1);
+  Client client = scene.open();
+  const Queue jobs = client.declare_queue("jobs").value();
+  const std::string body(200'000, 'x');
+  Result<Sent> sent = jobs.send(body);
+  for (int sends = 1; sends < 40 && sent; ++sends) sent = jobs.send(body);
+  CHECK(sent.error() == errc::storage_full);
+  host.kill();
+  await([&] { return scene.host() == ::getpid(); });
+  for (int sends = 0; sends < 25; ++sends) CHECK(jobs.send(body));
   CHECK(client.close());
 }
 
@@ -465,7 +519,7 @@ TEST_CASE("shared directory: a removed directory is not created again", "[proces
   scene.await_step(1);
   Client client = scene.open();
   const Queue jobs = client.open_queue("jobs").value().within(100ms);
-  std::filesystem::remove_all(scene.path);
+  std::filesystem::rename(scene.path, scene.parent.inside("trash"));
   host.kill();
   await([&] { return jobs.statistics().error().detail.ends_with("was removed while it was in use"); });
   CHECK_FALSE(std::filesystem::exists(scene.path));
