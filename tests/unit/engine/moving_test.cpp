@@ -270,6 +270,28 @@ TEST_CASE("S41 S74 a message that comes back by way of a third queue before that
   CHECK(shards.here.tables.payloads().empty());
 }
 
+TEST_CASE("S41 a refused message that is not yet due does not hide the age of later ones") {
+  const QueueId queue{3};
+  Shard shard;
+  shard.make(queue.value, {.type = QueueType::fifo});
+  const auto send_to_group = [&](std::string_view group) {
+    SendItem item = shard.item("x");
+    item.group_id = as_bytes(group);
+    REQUIRE(shard.send_batch(queue, {item}).code == errc::ok);
+  };
+  send_to_group("a");
+  shard.nack(queue, shard.receive_one(queue).lease, 20s);
+  REQUIRE(shard.apply(StartRedrive{.queue = queue, .target = orders}).code == errc::ok);
+  shard.tick();
+  const auto moving = shard.engine().moving(queue, 1).at(0);
+  shard.apply(Moved{queue, orders, moving.key.transfer, errc::not_supported});
+  shard.pass(1s);
+  send_to_group("b");
+  const auto facts = shard.engine().facts(queue, shard.now).value();
+  CHECK(facts.counters.ready == 2);
+  CHECK(facts.oldest == shard.now.wall);
+}
+
 TEST_CASE("S73 a redrive whose source is gone leaves the message in the dead-letter queue") {
   TwoShards shards;
   shards.here.send(orders, "a");

@@ -134,7 +134,7 @@ class Inspector {
       if (!found) break;
       if (found->row.state == MessageState::fresh || (grouped && found->row.state == MessageState::ready)) {
         keep_earliest(out, found->row.retention_base());
-        if (found->row.due.ms == 0) break;  // never delayed, so the messages behind it became due later
+        if (found->row.state == MessageState::fresh) break;  // the messages behind it became due later
       }
       key.sequence = found->key.sequence.next();
     }
