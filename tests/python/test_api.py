@@ -64,6 +64,27 @@ class Binding(Case):
         del jobs
         wait_until(lambda: descriptors() <= before, "the descriptors to be closed")
 
+    def test_finalizers_in_a_reference_cycle_find_no_freed_handle(self):
+        output = self.python("""
+            import gc, peerq
+            gc.disable()
+            service = peerq.open("data")
+            service.queue("jobs").send("job")
+
+            class Owner:
+                def __del__(self):
+                    print(self.message._handle.address, self.service._handle.existing().address)
+                    self.message.lease_left
+                    self.service.close()
+
+            message = service.queue("jobs").receive()
+            owner = Owner()  # The collector finalizes the older objects first.
+            owner.service, owner.message, owner.cycle = service, message, owner
+            del service, message, owner
+            gc.collect()
+        """).finish()
+        self.assertEqual(output, "None None\n")
+
 
 class Sending(QueueCase):
     def test_bodies_arrive_unchanged(self):
@@ -235,6 +256,27 @@ class Settling(QueueCase):
         process(["a"])
         self.assertEqual((self.counts(), bodies_in(results)), ((0, 0, 1), ["a"]))
 
+    def test_a_block_inside_a_transaction_leaves_its_message_to_the_commit(self):
+        results = self.service.queue("results", max_messages=1)
+        self.jobs.send_batch(["job", "other"])
+
+        def process(outputs, error=None):
+            with self.service.transaction() as transaction:
+                with self.jobs.receive(wait=PATIENCE, keep_alive=True) as message:
+                    transaction.ack(message)
+                    for output in outputs:
+                        transaction.send(results, output)
+                if error:
+                    raise error
+
+        self.assertRaises(KeyError, process, ["a"], KeyError)
+        self.assertRaises(peerq.QueueFull, process, ["a", "b"])
+        wait_until(lambda: self.counts() == (2, 0, 0), "the messages to return")
+        with self.service.transaction() as transaction, self.jobs.receive_batch(2) as batch:
+            transaction.ack(batch[0])
+            transaction.send(results, "a")
+        self.assertEqual((self.counts(), bodies_in(results)), ((0, 0, 2), ["a"]))
+
     def test_a_transaction_commits_once(self):
         with self.service.transaction() as transaction:
             transaction.send(self.jobs, "once")
@@ -260,6 +302,25 @@ class Consuming(QueueCase):
         self.jobs.send("dropped")
         next(self.jobs.consume(visibility_timeout=0.2))
         self.assertEqual(self.jobs.receive(wait=PATIENCE).receive_count, 2)
+
+    def test_a_loop_that_does_not_settle_is_warned_once(self):
+        for count in (1, 5):
+            self.jobs.send_batch(["job"] * count)
+            with self.assertLogs("peerq", "WARNING") as log:
+                for message in self.jobs.consume(idle_timeout=0):
+                    pass
+            self.assertEqual(len(log.output), 1)
+            self.assertIn("without settling", log.output[0])
+        self.jobs.send_batch(["with", "ack", "receipt"])
+        with self.assertNoLogs("peerq"):
+            for message in self.jobs.consume(idle_timeout=0):
+                if message.text == "with":
+                    with message:
+                        pass
+                elif message.text == "ack":
+                    message.ack()
+                else:
+                    self.jobs.settle(message.receipt, "ack")
 
     def test_threads_share_a_consumer_until_it_is_stopped_or_closed(self):
         def work(consumer):

@@ -78,18 +78,32 @@ class Asyncio(Case, unittest.IsolatedAsyncioTestCase):
         with self.assertRaises(peerq.Closed):
             await waiting
 
-    def test_more_tasks_than_descriptors_can_send(self):
+    def test_more_tasks_than_descriptors_can_send_consume_and_commit(self):
         self.python("""
             import asyncio, resource, peerq
             resource.setrlimit(resource.RLIMIT_NOFILE, (256, 256))
-            jobs = peerq.open("data").queue("jobs")
+            service = peerq.open("data")
+            inbox, jobs = service.queue("inbox", visibility_timeout="1h"), service.queue("jobs")
+
+            async def forward(message):
+                async with service.transaction() as transaction:
+                    transaction.send(jobs, message.body)
+
+            async def settle(message):
+                async with message:
+                    pass
 
             async def main():
-                await asyncio.gather(*(jobs.send_async(str(number)) for number in range(600)))
+                await asyncio.gather(*(inbox.send_async(str(number)) for number in range(400)))
+                consumer = inbox.consume()
+                messages = await asyncio.gather(*(anext(consumer) for _ in range(400)))
+                await asyncio.gather(*map(forward, messages))
+                await asyncio.gather(*map(settle, messages))
+                assert inbox.statistics().deleted == 400
 
             asyncio.run(main())
         """).finish()
-        self.assertEqual(sorted(map(int, bodies_in(self.jobs))), list(range(600)))
+        self.assertEqual(sorted(map(int, bodies_in(self.jobs))), list(range(400)))
 
 
 if __name__ == "__main__":

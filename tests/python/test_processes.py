@@ -60,6 +60,28 @@ class Fork(Case):
         """).finish()
         self.assertEqual(output, "forked job\nin flight 1\ndeleted 1\nclosed\n")
 
+    def test_a_child_of_multiprocessing_closes_after_its_threads(self):
+        self.python("""
+            import multiprocessing, threading, peerq
+
+            def send_and_exit():
+                global jobs
+                jobs = peerq.open("data").queue("jobs", durability="interval", sync_interval="10s")
+                jobs.send("written by the close")
+
+            def leave_a_thread():
+                late = peerq.open("data").queue("late")
+                threading.Thread(target=lambda: (threading.main_thread().join(), late.send("late"))).start()
+
+            for target in (send_and_exit, leave_a_thread):
+                child = multiprocessing.get_context("fork").Process(target=target)
+                child.start()
+                child.join()
+        """).finish()
+        service = self.open()
+        self.assertEqual(bodies_in(service.open_queue("jobs")), ["written by the close"])
+        self.assertEqual(bodies_in(service.open_queue("late")), ["late"])
+
     def test_a_child_continues_after_its_parent_is_killed(self):
         parent = self.python("""
             import os, signal, sys, peerq
@@ -130,6 +152,31 @@ class Signals(Case):
                 """)
                 self.interrupt(program)
                 self.assertTrue(program.finish(-signal.SIGINT).endswith("KeyboardInterrupt\n"))
+
+    def test_ctrl_c_ends_a_close_that_waits_for_a_stopped_host(self):
+        host = self.python("import peerq; service = peerq.open('data'); print('open'); input()")
+        host.wait_for("open")
+        self.python("""
+            import os, signal, sys, threading, time, peerq
+            host = int(sys.argv[1])
+            signal.signal(signal.SIGALRM, signal.default_int_handler)
+
+            def is_interrupted_while_closing():
+                service = peerq.open("data")
+                service.queue("jobs").send("job")
+                os.kill(host, signal.SIGSTOP)
+                try:
+                    signal.setitimer(signal.ITIMER_REAL, 0.1)
+                    service.close()
+                    time.sleep(60)
+                except KeyboardInterrupt:
+                    return threading.active_count() > 1
+                finally:
+                    os.kill(host, signal.SIGCONT)
+
+            # The close gives up by itself, on an overloaded machine possibly before the signal arrives.
+            assert any(is_interrupted_while_closing() for _ in range(10))
+        """, str(host.pid)).finish()
 
     def test_no_interrupt_of_a_busy_loop_is_lost(self):
         output = self.python("""

@@ -7,9 +7,11 @@ from __future__ import annotations
 
 import functools
 import select
+import sys
 import threading
 import weakref
 from collections.abc import Callable, Coroutine
+from contextlib import AbstractAsyncContextManager
 from typing import Any, Generic, ParamSpec, TypeVar
 
 from ._errors import Error
@@ -21,7 +23,7 @@ T = TypeVar("T")
 # Each running call has a descriptor, and a process often may have only 1,024. Further tasks wait for their
 # turn, separately for each method and queue, so that sends to a full queue hold up nothing else.
 _RUNNING_MAX = 128
-_turns: weakref.WeakValueDictionary[object, Any] = weakref.WeakValueDictionary()
+_turns: weakref.WeakValueDictionary[object, AbstractAsyncContextManager[None]] = weakref.WeakValueDictionary()
 
 
 class Call(Generic[T]):
@@ -30,6 +32,7 @@ class Call(Generic[T]):
     def __init__(self, read: Callable[[Handle], T], handle: Handle | None) -> None:
         self._read = read
         self._handle = handle
+        self.on_failure: Callable[[BaseException], None] | None = None
 
     @staticmethod
     def start(read: Callable[[Handle], T], function: Callable[..., int], *arguments: object) -> Call[T]:
@@ -51,8 +54,8 @@ class Call(Generic[T]):
                 poller.register(descriptor, select.POLLIN)
                 poller.poll()
             return self._finish()
-        except BaseException:
-            self.cancel()  # A traceback can keep this object alive, and with it a waiting receive.
+        except BaseException as exception:
+            self._fail(exception)
             raise
 
     async def wait_async(self) -> T:
@@ -68,9 +71,14 @@ class Call(Generic[T]):
                 finally:
                     loop.remove_reader(descriptor)
             return self._finish()
-        except BaseException:
-            self.cancel()
+        except BaseException as exception:
+            self._fail(exception)
             raise
+
+    def _fail(self, exception: BaseException) -> None:
+        self.cancel()  # A traceback can keep this object alive, and with it a waiting receive.
+        if self.on_failure is not None:
+            self.on_failure(exception)
 
     def _finish(self) -> T:
         results = Handle(library.peerq_results_free)
@@ -86,6 +94,13 @@ class Call(Generic[T]):
 def item_error(results: Handle, index: int) -> Error | None:
     pointer = library.peerq_results_error(results, index)
     return error_from(pointer) if pointer else None
+
+
+def turn(*kind: object) -> AbstractAsyncContextManager[None]:
+    """Waits until the running event loop has few enough calls of this kind."""
+    import asyncio
+
+    return _turns.setdefault((asyncio.get_running_loop(), kind), asyncio.Semaphore(_RUNNING_MAX))
 
 
 def _name_like(wrapper: Callable[..., object], start: Callable[..., object], suffix: str) -> None:
@@ -110,10 +125,7 @@ def blocking(start: Callable[P, Call[T]]) -> Callable[P, T]:
 def awaitable(start: Callable[P, Call[T]]) -> Callable[P, Coroutine[Any, Any, T]]:
     """Makes the method `name_async` from `_name`."""
     async def method(*arguments: P.args, **keywords: P.kwargs) -> T:
-        import asyncio
-
-        key = asyncio.get_running_loop(), start, getattr(arguments[0], "name", None)
-        async with _turns.setdefault(key, asyncio.Semaphore(_RUNNING_MAX)):
+        async with turn(start, getattr(arguments[0], "name", None)):
             return await start(*arguments, **keywords).wait_async()
 
     _name_like(method, start, "_async")
@@ -122,7 +134,7 @@ def awaitable(start: Callable[P, Call[T]]) -> Callable[P, Coroutine[Any, Any, T]
 
 def interruptibly(function: Callable[..., T], *arguments: object) -> T:
     """Calls a function that has only a blocking form. After an interrupt it continues in the background."""
-    if threading.current_thread() is not threading.main_thread():
+    if sys.is_finalizing() or threading.current_thread() is not threading.main_thread():
         return function(*arguments)
     values: list[T] = []
     errors: list[BaseException] = []

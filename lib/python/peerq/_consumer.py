@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import collections
 import contextlib
 import logging
 import time
+import weakref
 from collections.abc import Callable, Iterator
 
-from ._call import Call
+from ._call import Call, turn
 from ._errors import Cancelled, Closed, Error
 from ._message import Message
 from ._options import Duration
@@ -31,6 +33,9 @@ class Consumer:
         self._idle_timeout = idle_timeout
         self._stopped = False
         self._waiting: set[Call[Message | None]] = set()
+        # `Message._unattended` of the last messages.
+        self._recent: collections.deque[list[weakref.ref[Message]]] = collections.deque(maxlen=4)
+        self._has_warned = False
 
     def stop(self) -> None:
         """Ends the loop before its next message. Other threads and signal handlers may call it."""
@@ -45,8 +50,10 @@ class Consumer:
         while not self._stopped:
             try:
                 with self._receiving() as call:
-                    if (message := call.wait()) is not None:
-                        return message
+                    message = call.wait()
+                self._watch(message)
+                if message is not None:
+                    return message
                 if self._idle_timeout is not None:
                     break
             except Error as error:
@@ -62,9 +69,12 @@ class Consumer:
 
         while not self._stopped:
             try:
-                with self._receiving() as call:
-                    if (message := await call.wait_async()) is not None:
-                        return message
+                async with turn(self):
+                    with self._receiving() as call:
+                        message = await call.wait_async()
+                self._watch(message)
+                if message is not None:
+                    return message
                 if self._idle_timeout is not None:
                     break
             except Error as error:
@@ -82,6 +92,19 @@ class Consumer:
             yield call
         finally:
             self._waiting.discard(call)
+
+    def _watch(self, received: Message | None) -> None:
+        """Warns once of a message that was dropped unsettled, or that is still ignored when the loop is idle.
+
+        It cannot settle it, because the program may have passed it to another thread.
+        """
+        ignored = [reference for watched in self._recent.copy() for reference in watched]
+        if not self._has_warned and any(received is None or reference() is None for reference in ignored):
+            self._has_warned = True
+            _log.warning("a consume() loop moved on without settling a message, which is therefore not "
+                         "deleted; use `with message:`, or call ack, nack, release or reject")
+        if received is not None:
+            self._recent.append(received._unattended)
 
     def _survive(self, error: Error) -> bool:
         """Returns True to try again, or False if the loop was asked to end. Raises any other error."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Sequence
 from typing import Any
 
@@ -31,6 +32,11 @@ def make_error(code: str, text: str, may_have_happened: bool) -> Error:
     error.code = code
     error.may_have_happened = may_have_happened
     return error
+
+
+def not_hiding(exception: BaseException | None) -> contextlib.suppress:
+    """For cleaning up after a block: if it raised `exception`, that matters more than a further Error."""
+    return contextlib.suppress() if exception is None else contextlib.suppress(Error)
 
 
 class BatchError(Error):

@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import os
+import sys
+import threading
+import weakref
 from collections.abc import Callable
 
-from ._native import Handle, NotCopyable
+from ._native import Handle, NotCopyable, library
 
 _generation = 0
 
@@ -39,4 +42,19 @@ class PerProcess(NotCopyable):
         return self._handles.get(_this_process())
 
     def get(self) -> Handle:
-        return self.existing() or self._handles.setdefault(_this_process(), self._reopen())
+        handle = self.existing()
+        return self._handles.setdefault(_this_process(), self._reopen()) if handle is None else handle
+
+
+def close_when_worker_exits(service: Handle) -> None:
+    """A forked child of multiprocessing leaves through os._exit, which skips the library's exit handler."""
+    if "multiprocessing.util" not in sys.modules or sys.modules["multiprocessing"].parent_process() is None:
+        return
+    reference = weakref.ref(service)
+
+    def close() -> None:
+        # Other threads are joined only after this, and may still use the service.
+        if threading.active_count() == 1:
+            library.peerq_close(reference(), None)
+
+    sys.modules["multiprocessing.util"].Finalize(service, close, exitpriority=-100)

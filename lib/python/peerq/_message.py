@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import abc
 import contextlib
-from collections.abc import Iterable, Iterator, Sequence
+import weakref
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from ctypes import c_void_p
 from datetime import datetime, timedelta, timezone
 from typing import TypeVar, overload
 
 from ._call import Call, awaitable, blocking, item_error
-from ._errors import Error, check_batch
+from ._errors import Error, check_batch, not_hiding
 from ._native import Handle, decode, library, read_bytes, record_items
 from ._options import Duration, make_options
 
@@ -26,6 +27,10 @@ def _describe(exception: BaseException) -> str:
     return text.encode(errors="backslashreplace").decode()
 
 
+def _no_transaction() -> None:
+    return None
+
+
 class Leased(abc.ABC):
     """The calls that Message and Batch share. Each returns when its change is durable."""
 
@@ -38,9 +43,13 @@ class Leased(abc.ABC):
         """Raises if the call failed for a message."""
 
     def _settle(self, action: str, **options: object) -> Call[None]:
-        messages = self._messages()
+        return self._settle_only(self._messages(), action, options)
+
+    def _settle_only(self, messages: list[Message], action: str, options: dict[str, object]) -> Call[None]:
         if not messages:
             return Call.finished(None)
+        for message in messages:
+            message._unattended.clear()
 
         def read(results: Handle) -> None:
             errors = [item_error(results, index) for index in range(len(messages))]
@@ -85,28 +94,33 @@ class Leased(abc.ABC):
     extend_async = awaitable(_extend)
 
     def _leave(self, exception: BaseException | None) -> Call[None]:
-        if all(message._settled for message in self._messages()):
-            return Call.finished(None)
+        messages = [message for message in self._messages() if not message._settled]
         if exception is None:
-            return self._ack()
+            for message in messages:
+                message._left_to_transaction = message._transaction() is not None
+            return self._settle_only([each for each in messages if not each._left_to_transaction], "ack", {})
         if isinstance(exception, Exception):
-            return self._nack(reason=_describe(exception))
-        return self._release()  # Ctrl-C, an exit or a cancelled task is no fault of the message.
+            return self._settle_only(messages, "nack", {"reason": _describe(exception)})
+        # Ctrl-C, an exit or a cancelled task is no fault of the message.
+        return self._settle_only(messages, "release", {})
+
+    _leave_async = awaitable(_leave)
 
     def __enter__(self: Self) -> Self:
+        for message in self._messages():
+            message._unattended.clear()
         return self
 
     def __exit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
-        # The block's own exception matters more. A message that was not returned comes back by itself.
-        with contextlib.suppress(*([] if exception is None else [Error])):
+        with not_hiding(exception):  # A message that was not returned comes back when its lease ends.
             self._leave(exception).wait()
 
     async def __aenter__(self: Self) -> Self:
-        return self
+        return self.__enter__()
 
     async def __aexit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
-        with contextlib.suppress(*([] if exception is None else [Error])):
-            await self._leave(exception).wait_async()
+        with not_hiding(exception):
+            await self._leave_async(exception)
 
 
 class Message(Leased):
@@ -119,7 +133,23 @@ class Message(Leased):
     def __init__(self, handle: Handle) -> None:
         self._handle = handle
         self._settled = False
+        # For the consumer's warning: it holds a reference until the program begins to settle the message.
+        self._unattended = [weakref.ref(self)]
+        # Returns the open transaction that will ack the message, or None.
+        self._transaction: Callable[[], object] = _no_transaction
+        # Its `with` block has ended, so that transaction must return it if it fails.
+        self._left_to_transaction = False
         self.body: bytes = read_bytes(library.peerq_message_body, handle)
+
+    def _join(self, transaction: object) -> None:
+        self._unattended.clear()
+        self._transaction = weakref.ref(transaction)
+
+    def _transaction_failed(self, exception: BaseException) -> None:
+        self._transaction = _no_transaction
+        if self._left_to_transaction:
+            with not_hiding(exception):
+                self._leave(exception)  # Nobody waits for it. At worst, the lease ends.
 
     def _messages(self) -> list[Message]:
         return [self]
@@ -155,6 +185,7 @@ class Message(Leased):
     @property
     def receipt(self) -> str:
         """A token for `Queue.settle`, which works later or in another process."""
+        self._unattended.clear()
         return self._field(b"receipt")
 
     @property

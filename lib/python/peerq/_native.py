@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import ctypes
-import functools
 import operator
 import os
 from collections.abc import Callable, Iterator
@@ -70,11 +69,14 @@ class NotCopyable:
 class Handle(NotCopyable):
     """Owns a pointer, which starts as null. It is freed with this object, so never during a call on it."""
 
-    __slots__ = ("_as_parameter_", "_free")
+    __slots__ = ("_as_parameter_", "_free", "__weakref__")
 
     def __init__(self, free: Callable[[c_void_p], None]) -> None:
         self._as_parameter_ = c_void_p()
-        self._free = functools.partial(free, self._as_parameter_)
+        # `pointer.value = free(pointer)`, which is None. In a reference cycle, other finalizers can still use
+        # this object afterwards, and the library refuses a null handle.
+        pointer = (self._as_parameter_,)
+        self._free = map(setattr, pointer, ("value",), map(free, pointer)).__next__
 
     # Python discards an exception that leaves __del__, including the KeyboardInterrupt of a Ctrl-C that
     # arrives then. This finalizer runs no Python code, so signal handlers wait until it is over.

@@ -7,8 +7,8 @@ import threading
 from collections.abc import Callable, Iterable, Mapping
 
 from ._call import interruptibly
-from ._errors import Closed, Forked, InvalidArgument
-from ._fork import PerProcess
+from ._errors import Closed, Forked, InvalidArgument, not_hiding
+from ._fork import PerProcess, close_when_worker_exits
 from ._native import Handle, c_text, create, invoke, library, record_items
 from ._options import Option, Path, make_options
 from ._queue import Queue
@@ -81,21 +81,23 @@ class Service:
         """Closes the service in this process. Consumer loops end, and other calls raise Closed."""
         self._closed.set()
         if handle := self._handle.existing():
-            invoke(library.peerq_close, handle)
+            interruptibly(invoke, library.peerq_close, handle)
 
     def __enter__(self) -> Service:
         return self
 
-    def __exit__(self, *exception: object) -> None:
-        self.close()
+    def __exit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
+        with not_hiding(exception):
+            self.close()
 
     async def __aenter__(self) -> Service:
         return self
 
-    async def __aexit__(self, *exception: object) -> None:
+    async def __aexit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
         import asyncio
 
-        await asyncio.to_thread(self.close)
+        with not_hiding(exception):
+            await asyncio.to_thread(self.close)
 
 
 def _absolute(path: Path, what: str) -> str:
@@ -112,7 +114,13 @@ def _opener(function: Callable[..., int], target: bytes,
     for name in _FILE_OPTIONS:
         if isinstance(path := values.get(name), (str, os.PathLike)):
             values[name] = os.fsencode(_absolute(path, name))
-    return lambda: interruptibly(create, function, library.peerq_service_free, target, make_options(values))
+
+    def opener() -> Handle:
+        handle = interruptibly(create, function, library.peerq_service_free, target, make_options(values))
+        close_when_worker_exits(handle)
+        return handle
+
+    return opener
 
 
 def open(directory: Path, **options: Option) -> Service:

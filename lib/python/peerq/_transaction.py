@@ -2,12 +2,19 @@
 
 from __future__ import annotations
 
+import functools
+
 from ._call import Call, awaitable, blocking
-from ._errors import InvalidArgument
+from ._errors import Error, InvalidArgument
 from ._message import Message
 from ._native import Handle, invoke, library
 from ._options import Body, Duration, Option, make_options, to_bytes
 from ._queue import Queue, Sent, read_all_sent
+
+
+def _give_back(messages: list[Message], exception: BaseException) -> None:
+    for message in messages:
+        message._transaction_failed(exception)
 
 
 class Transaction:
@@ -27,12 +34,16 @@ class Transaction:
             raise InvalidArgument("the transaction is over; begin a new one with Service.transaction")
 
     def ack(self, message: Message) -> None:
-        """Adds the deletion of a message. Its lease must still be live at the commit."""
+        """Adds the deletion of a message. Its lease must still be live at the commit.
+
+        The message's own `with` block then leaves it to this transaction, whichever of the two ends first.
+        """
         self._check_open()
         if not isinstance(message, Message):
             raise TypeError(f"ack takes a Message, not {type(message).__name__}")
         invoke(library.peerq_transaction_ack, self._handle, message._handle)
         self._acked.append(message)
+        message._join(self)
         self._is_empty = False
 
     def send(self, queue: Queue, body: Body, **options: Option) -> None:
@@ -54,27 +65,35 @@ class Transaction:
             return sent
 
         self._check_open()
-        handle, acked = self._handle, self._acked
         options = make_options({"timeout": timeout})
-        self._end()
+        handle, acked = self._end()
         if self._is_empty:
             return Call.finished([])
-        return Call.start(read, library.peerq_transaction_start, handle, options)
+        try:
+            call = Call.start(read, library.peerq_transaction_start, handle, options)
+        except Error as error:
+            _give_back(acked, error)
+            raise
+        call.on_failure = functools.partial(_give_back, acked)
+        return call
 
     commit = blocking(_commit)
     commit_async = awaitable(_commit)
 
-    def _end(self) -> None:
+    def _end(self) -> tuple[Handle, list[Message]]:
         """Lets go of the messages, whose leases would otherwise be kept alive as long as this object."""
+        held = self._handle, self._acked
         self._is_over = True
         self._handle = Handle(library.peerq_transaction_free)
         self._acked = []
+        return held
 
     def _leave(self, exception: BaseException | None) -> Call[list[Sent]]:
-        if exception is None and not self._is_over:
-            return self._commit()
-        self._end()
-        return Call.finished([])
+        if exception is not None:
+            _give_back(self._end()[1], exception)
+        return Call.finished([]) if self._is_over else self._commit()
+
+    _leave_async = awaitable(_leave)
 
     def __enter__(self) -> Transaction:
         return self
@@ -86,4 +105,4 @@ class Transaction:
         return self
 
     async def __aexit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
-        await self._leave(exception).wait_async()
+        await self._leave_async(exception)
