@@ -424,6 +424,33 @@ TEST_CASE("shared directory: a host whose node fails unlocks it (S88)", "[proces
   CHECK(client.close());
 }
 
+TEST_CASE("shared directory: calls wait for the next host while a failed node keeps the lock", "[process]") {
+  const Scene scene;
+  ForkedProcess host([&] {
+    Node node = Node::open({.data_dir = scene.path, .shared = true}).value();
+    const Queue jobs = node.declare_queue("jobs").value();
+    *scene.step = 1;
+    scene.await_step(2);
+    std::signal(SIGXFSZ, SIG_IGN);
+    const rlimit no_writes{0, 0};
+    if (::setrlimit(RLIMIT_FSIZE, &no_writes) != 0 || jobs.send("lost"))
+      throw std::runtime_error("no failure");
+    *scene.step = 3;
+    scene.await_step(4);
+  });
+  scene.await_step(1);
+  Client client = scene.open();
+  const Queue jobs = client.open_queue("jobs").value();
+  *scene.step = 2;
+  scene.await_step(3);
+  auto sending = std::async(std::launch::async, [&] { return jobs.send("delayed"); });
+  CHECK(sending.wait_for(300ms) == std::future_status::timeout);
+  host.kill();
+  CHECK(sending.get());
+  CHECK(drain_bodies(jobs) == std::vector<std::string>{"delayed"});
+  CHECK(client.close());
+}
+
 TEST_CASE("shared directory: a host that exits without close keeps the interval sends of others",
           "[process]") {
   const Scene scene;
