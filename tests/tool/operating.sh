@@ -347,6 +347,11 @@ traps() {
   expect 0 'warning: queue o.fifo is a standard queue.*--type fifo' here queue create o.fifo
   expect 0 'created p.fifo' here queue create p.fifo --type fifo
   [ ! -s errors ] || fail "a warning: $(cat errors)"
+  for name in a b c d; do
+    "$tool" --dir together queue create $name >/dev/null 2>>together.errors &
+  done
+  wait
+  ! grep -v 'is locked by' together.errors || fail "a command was refused while another created the directory"
   mkdir documents && touch documents/letter
   expect 2 'there is no data directory at' "$tool" --dir documents queue create q
 

@@ -6,6 +6,7 @@
 #include <array>
 #include <filesystem>
 #include <iostream>
+#include <thread>
 
 namespace peerq::tool {
 
@@ -41,14 +42,21 @@ CLI::App* add_queue_command(CLI::App& parent, const char* name, const char* desc
 }
 
 void create_directory_if_new(const Common& common) {
-  const std::string& directory = common.directory;
-  std::error_code error;
-  if (directory.empty() ||
-      (std::filesystem::exists(directory, error) && !std::filesystem::is_empty(directory, error)))
-    return;
-  auto node = Node::open({.data_dir = directory});
-  if (!node && node.error() == errc::data_dir_locked) return;  // another process is creating it
-  need(need(std::move(node)).close());
+  namespace fs = std::filesystem;
+  const fs::path directory = common.directory;
+  // Another process may be creating it. Its first file is the lock.
+  const auto is_new = [&directory] {
+    std::error_code error;
+    return !fs::exists(directory, error) || fs::is_empty(directory, error) ||
+           (fs::exists(directory / "LOCK", error) && !fs::exists(directory / "FORMAT", error));
+  };
+  const auto deadline = std::chrono::steady_clock::now() + common.timeout.value_or(limits::timeout_default);
+  while (!directory.empty() && is_new()) {
+    auto node = Node::open({.data_dir = common.directory});
+    if (node.error() != errc::data_dir_locked || std::chrono::steady_clock::now() >= deadline)
+      return need(need(std::move(node)).close());
+    std::this_thread::sleep_for(Milliseconds(20));
+  }
 }
 
 std::string name_warning(const std::string& name, const QueueOptions& options) {
