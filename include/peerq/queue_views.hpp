@@ -45,6 +45,8 @@ struct MessageSummary {
   /// As set in `SendOptions`. Like the attributes, both are empty unless the body was requested.
   std::string reply_to = {};
   std::string correlation_id = {};
+  /// It was dead-lettered into this queue. A message that a redrive has moved here is not a dead letter.
+  bool is_dead_letter = false;
 };
 
 struct PeekOptions {

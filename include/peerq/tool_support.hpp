@@ -19,8 +19,9 @@ struct MessagePast {
   std::optional<std::chrono::system_clock::time_point> sent_at = {};
   std::uint32_t receive_count = 0;
   bool parked = false;
-  /// If `source` names another queue, the message is a dead letter. A redrive can return it there if that
-  /// queue exists and the caller may send to it.
+  /// A redrive can return a dead letter to `failure.source` if that queue exists and the caller may send to
+  /// it.
+  bool is_dead_letter = false;
   Failure failure = {};
 };
 
