@@ -178,7 +178,7 @@ TEST_CASE("insecure mode accepts any credentials, except from a web page", "[sqs
        http::Headers{{"origin", "null"}, {"sec-fetch-site", "cross-site"}, {"user-agent", "Mozilla/5.0"}}) {
     http::Request request = wrong;
     request.headers.push_back(header);
-    // Celery claims to be Mozilla, but no page can send a signature header without `Origin`.
+    // Celery claims to be Mozilla, but no page can send a POST without `Origin`.
     const bool may_be_celery = header.first == "user-agent";
     CHECK(fixture.handle(request) == (may_be_celery ? "ok" : "AccessDenied"));
     request.headers.front().second = "Basic YTpi";
@@ -190,6 +190,19 @@ TEST_CASE("insecure mode accepts any credentials, except from a web page", "[sqs
     REQUIRE(fixture.handle(request) == "ok");
     CHECK(fixture.call->user.id == (may_be_celery ? 0 : 7));
   }
+}
+
+TEST_CASE("insecure mode checks the signature of a browser's GET, which has no Origin", "[sqs]") {
+  Fixture fixture(true);
+  http::Request request = altered(signed_post(), "TESTKEY", "OTHER");
+  request.method = "GET";
+  CHECK(fixture.handle(request) == "ok");
+  request.headers.emplace_back("user-agent", "Mozilla/5.0");
+  CHECK(fixture.handle(request) == "AccessDenied");
+  request = presigned_get();
+  request.headers.emplace_back("user-agent", "Mozilla/5.0");
+  REQUIRE(fixture.handle(request) == "ok");
+  CHECK(fixture.call->user.id == 7);
 }
 
 }  // namespace peerq::test::sqs_protocol
