@@ -1,5 +1,6 @@
 """The SQS actions that manage queues, and the rights that actions need."""
 
+import base64
 import concurrent.futures
 import json
 
@@ -130,6 +131,16 @@ class Queues(ActionTest):
         self.assertEqual(self.sqs.list_queue_tags(QueueUrl=url)["Tags"], {"a": "1", "c": "ü"})
         self.assertEqual(self.attributes(url)["ReceiveMessageWaitTimeSeconds"], "7")
 
+    def test_tags_that_only_resemble_the_reserved_ones_belong_to_the_user(self):
+        url = self.queue()
+        tags = {"peerq.sqs.owner": "a", "peerq.sqs.owner.0": "b", "peerq.sqs.Policy": "c",
+                "peerq.sqs.Policy.00": "d"}
+        self.sqs.tag_queue(QueueUrl=url, Tags=tags)
+        self.set(url, ReceiveMessageWaitTimeSeconds=1)
+        with self.refused(INVALID):
+            self.sqs.tag_queue(QueueUrl=url, Tags={"peerq.sqs.RedriveAllowPolicy.11": "{}"})
+        self.assertEqual(self.sqs.list_queue_tags(QueueUrl=url)["Tags"], tags)
+
     def test_the_time_of_a_change_does_not_cost_a_tag(self):
         url = self.queue()
         self.set(url, DelaySeconds=1)
@@ -230,6 +241,17 @@ class DeadLetters(ActionTest):
         self.call("StartMessageMoveTask", **start)
         for old, code in [(handle, "ResourceNotFoundException"), ("nonsense", INVALID)]:
             self.assertEqual(self.error_of("CancelMessageMoveTask", TaskHandle=old), code)
+
+    def test_a_task_is_cancelled_by_the_handle_that_an_earlier_release_gave_it(self):
+        _, dead = self.dead_letters(150)
+        self.call("StartMessageMoveTask", SourceArn=arn_of(dead), MaxNumberOfMessagesPerSecond=1)
+        task, = self.call("ListMessageMoveTasks", SourceArn=arn_of(dead))["Results"]
+        other, own = (base64.b64encode(f"{name_of(dead)}:{task['StartedTimestamp'] - age}".encode()).decode()
+                      for age in (1, 0))
+        self.assertEqual(self.error_of("CancelMessageMoveTask", TaskHandle=other),
+                         "ResourceNotFoundException")
+        self.call("CancelMessageMoveTask", TaskHandle=own)
+        self.assertEqual(self.finished_task(dead)["Status"], "CANCELLED")
 
     def test_tasks_that_fail(self):
         source, dead = self.dead_letters(0)

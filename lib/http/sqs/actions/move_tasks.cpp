@@ -11,14 +11,35 @@ namespace peerq::http::sqs {
 namespace {
 
 /// A queue has one redrive at a time, so the start time identifies its task on every peer.
-std::string task_id(const RedriveStatus& status) {
-  return fmt::format("00000000-0000-4000-8000-{:012x}", epoch_milliseconds(status.started));
+std::string task_id(std::int64_t started_ms) {
+  return fmt::format("00000000-0000-4000-8000-{:012x}", started_ms);
 }
+
+std::string task_id(const RedriveStatus& status) { return task_id(epoch_milliseconds(status.started)); }
 
 /// It has the form that SQS gives it, which some tools decode.
 std::string task_handle(const Call& request, std::string_view queue, const RedriveStatus& status) {
   return base64_encode(fmt::format(R"({{"taskId":"{}","sourceArn":"{}"}})", task_id(status),
                                    queue_arn(request.region, queue)));
+}
+
+struct MoveTaskName {
+  std::string source;
+  std::string id;
+};
+
+/// Also accepts `QUEUE:MILLISECONDS`, the handle that earlier releases give: a task outlasts an upgrade.
+std::optional<MoveTaskName> parse_task_handle(std::string_view handle) {
+  const std::string text = base64_decode(handle.substr(0, task_handle_size_max)).value_or("");
+  const nlohmann::json members = nlohmann::json::parse(text, nullptr, false);
+  if (auto source = queue_name_in_arn(string_of(members, "sourceArn")))
+    return MoveTaskName{std::move(*source), std::string(string_of(members, "taskId"))};
+  const std::size_t colon = text.find(':');
+  if (colon == std::string::npos) return std::nullopt;
+  const std::string_view name = std::string_view(text).substr(0, colon);
+  const auto started_ms = parse_decimal(std::string_view(text).substr(colon + 1));
+  if (!started_ms || !is_visible_queue(name)) return std::nullopt;
+  return MoveTaskName{std::string(name), task_id(*started_ms)};
 }
 
 /// The move actions report a missing queue differently from all others.
@@ -115,17 +136,14 @@ Outcome start_message_move_task(ManagementCall& call) {
 
 Outcome cancel_message_move_task(ManagementCall& call) {
   const SqsError not_running{ErrorCode::resource_not_found, "no running task has this TaskHandle"};
-  const nlohmann::json handle = nlohmann::json::parse(
-      base64_decode(string_of(call.request.input, "TaskHandle").substr(0, task_handle_size_max)).value_or(""),
-      nullptr, false);
-  const std::string source = queue_name_in_arn(string_of(handle, "sourceArn")).value_or("");
-  if (source.empty()) return failure(invalid_parameter("TaskHandle is not the handle of a move task"));
+  const auto task = parse_task_handle(string_of(call.request.input, "TaskHandle"));
+  if (!task) return failure(invalid_parameter("TaskHandle is not the handle of a move task"));
+  const std::string& source = task->source;
   const auto queue = call.service.open_queue(source);
   if (!queue) return failure(move_error(queue.error()));
   const auto before = read_managed_redrive(call, source);
   if (!before) return failure(move_error(before.error()));
-  if (!*before || (*before)->finished || task_id(**before) != string_of(handle, "taskId"))
-    return failure(not_running);
+  if (!*before || (*before)->finished || task_id(**before) != task->id) return failure(not_running);
   if (const auto stopped = queue->stop_redrive(); !stopped) return failure(move_error(stopped.error()));
   const auto after = read_managed_redrive(call, source).value_or(std::nullopt);
   nlohmann::json output;

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <array>
 
 #include "http/encoding.hpp"
@@ -69,8 +70,14 @@ void write_stored_text(std::string_view key, std::string_view utf8, QueueOptions
 
 }  // namespace
 
-bool is_reserved_tag(std::string_view key) noexcept {
-  return key.starts_with(settings_tag) && (key == settings_tag || key[settings_tag.size()] == '.');
+bool is_reserved_tag(std::string_view key) {
+  if (!key.starts_with(settings_tag)) return false;
+  if (key == settings_tag) return true;
+  for (std::size_t part = 0; part < limits::tags_max; ++part) {
+    const auto has_key = [&](const StoredText& text) { return key == tag_of_part(text.key, part); };
+    if (std::ranges::any_of(stored_texts, has_key)) return true;
+  }
+  return false;
 }
 
 QueueSettings settings_of(const QueueOptions& options) {

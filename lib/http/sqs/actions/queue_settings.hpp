@@ -43,8 +43,8 @@ struct QueueSettings {
   std::int64_t reported_scope = 0;
 };
 
-/// SQS clients can neither see nor change these tags.
-bool is_reserved_tag(std::string_view key) noexcept;
+/// Whether settings can be stored under this key. SQS clients can neither see nor change these tags.
+bool is_reserved_tag(std::string_view key);
 
 /// Numbers that are malformed or out of range, and texts that no response can carry, read as their default.
 QueueSettings settings_of(const QueueOptions& options);
