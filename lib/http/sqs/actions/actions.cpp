@@ -69,7 +69,8 @@ Outcome no_quorum_outcome() {
 
 class NodeActions final : public Actions {
  public:
-  explicit NodeActions(const Context& context) : state_(context), quorum_(context.node) {}
+  explicit NodeActions(const Context& context)
+      : state_(context), quorum_([node = context.node] { return node.readiness(); }) {}
 
   void run(Call call, Finish finish) override {
     if (call.action == "GetCallerIdentity") return finish(caller_identity(call));

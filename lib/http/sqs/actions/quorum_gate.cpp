@@ -8,21 +8,24 @@ namespace {
 
 constexpr std::chrono::milliseconds quorum_check_interval{50};
 constexpr std::chrono::seconds election_patience{3};
+/// Only calls make the gate check. In a longer pause, the quorum may have come back and been lost again.
+constexpr std::chrono::seconds unobserved_outage_max{1};
 
 }  // namespace
 
-QuorumGate::State QuorumGate::state() {
-  const TimePoint now = std::chrono::steady_clock::now();
+QuorumGate::State QuorumGate::state(TimePoint now) {
   if (now < open_until_.load()) return State::open;
-  // A peer that is not ready for another reason, such as a full disk, still serves most calls.
-  if (!node_.readiness().reason.starts_with("no quorum")) {
-    closes_at_ = TimePoint::max();
+  // A peer that is not ready only for another reason, such as a full disk, still serves most calls.
+  const bool has_quorum = readiness_().reason.find("no quorum") == std::string::npos;
+  const std::lock_guard lock(mutex_);
+  if (has_quorum) {
+    same_outage_until_ = TimePoint::min();
     open_until_ = now + quorum_check_interval;
     return State::open;
   }
-  TimePoint closes_at = TimePoint::max();
-  if (closes_at_.compare_exchange_strong(closes_at, now + election_patience)) return State::electing;
-  return now < closes_at ? State::electing : State::closed;
+  if (now >= same_outage_until_) closes_at_ = now + election_patience;
+  same_outage_until_ = now + unobserved_outage_max;
+  return now < closes_at_ ? State::electing : State::closed;
 }
 
 bool QuorumGate::await_election() {

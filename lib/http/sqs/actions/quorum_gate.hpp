@@ -4,15 +4,20 @@
 
 #include <atomic>
 #include <chrono>
+#include <functional>
+#include <mutex>
+#include <utility>
 
-#include "peerq/node_access.hpp"
+#include "peerq/metrics.hpp"
 
 namespace peerq::http::sqs {
 
 /// **Thread** any.
 class QuorumGate {
  public:
-  explicit QuorumGate(const NodeAccess& node) noexcept : node_(node) {}
+  using TimePoint = std::chrono::steady_clock::time_point;
+
+  explicit QuorumGate(std::function<Readiness()> readiness) : readiness_(std::move(readiness)) {}
 
   enum class State {
     open,
@@ -23,18 +28,20 @@ class QuorumGate {
   };
 
   /// Never blocks.
-  State state();
+  State state(TimePoint now = std::chrono::steady_clock::now());
   /// Blocks while the state is `electing`, and returns whether the gate is then open.
   bool await_election();
 
  private:
-  using TimePoint = std::chrono::steady_clock::time_point;
-
-  const NodeAccess& node_;
+  const std::function<Readiness()> readiness_;
   /// Until then the node is not asked again.
   std::atomic<TimePoint> open_until_{TimePoint::min()};
-  /// `max` unless the last check found no quorum.
-  std::atomic<TimePoint> closes_at_{TimePoint::max()};
+  /// Guards the next two fields.
+  std::mutex mutex_;
+  /// A check that finds no quorum before then belongs to the same outage as the last check.
+  TimePoint same_outage_until_ = TimePoint::min();
+  /// When the gate closes in that outage.
+  TimePoint closes_at_;
 };
 
 }  // namespace peerq::http::sqs
