@@ -114,7 +114,8 @@ bool is_plain(const port::Call& call, const engine::Send& send) noexcept {
   return call.in_order && !call.repeated && call.wait_ms == 0 && call.expected_version == 0 &&
          call.avoided_parts == 0 && call.generation == 0 && !call.may_relay &&
          call.first_sent_at == SteadyTime() && call.proofs.empty() && !send.atomic &&
-         send.items.size() == 1 && !SendColumns(send.items).any() && !send.items[0].payload.empty();
+         send.items.size() == 1 && !SendColumns(send.items).any() && !send.items[0].payload.empty() &&
+         !send.items[0].sqs_rules;
 }
 
 bool is_plain(const port::Answer& answer) noexcept {

@@ -105,5 +105,24 @@ TEST_CASE("plain frames: any option or further result takes the general encoder"
   CHECK_FALSE(is_plain_after([](PlainSamples& s) { s.answer.reply.items[0].deduplicated = true; }));
 }
 
+TEST_CASE("plain frames: a single send and a settlement keep their request for the rules of SQS (S87)") {
+  const auto arrives_with_flag = [](const port::Call& call) {
+    const auto decoder = make_frame_decoder();
+    const auto decoded = decoder->decode(test::joined(make_protocol_codec()->encode(call)));
+    REQUIRE(decoded);
+    const auto& arrived = std::get<port::Call>(*decoded->message);
+    return engine::asks_for_sqs_rules(std::get<engine::Command>(arrived.body).body);
+  };
+  for (const bool flag : {false, true}) {
+    PlainSamples samples;
+    samples.item.sqs_rules = flag;
+    CHECK(arrives_with_flag(samples.call) == flag);
+    const engine::SettleItem item{.lease = {Sequence{1}, 1}, .sqs_rules = flag};
+    std::get<engine::Command>(samples.call.body).body =
+        engine::Settle{QueueId(0x24), engine::Verb::erase, {&item, 1}};
+    CHECK(arrives_with_flag(samples.call) == flag);
+  }
+}
+
 }  // namespace
 }  // namespace peerq::wire
