@@ -1,7 +1,7 @@
 #!/bin/sh
 # Tests of export and import. See common.sh.
 # steps: export_round_trip import_mistakes import_limits export_volume
-# steps: failures_kept spread_sources import_rights refused_first long_lines
+# steps: failures_kept redriven_stay_live spread_sources import_rights refused_first long_lines
 # To measure a large transfer: PEERQ_EXPORT_MESSAGES=1000000 tests/tool/export.sh "$PWD/PEERQ" export_volume
 . "$(dirname "$0")/common.sh"
 
@@ -201,6 +201,25 @@ failures_kept() {
   sed '1s/,"restore_info":true//' first >earlier
   expect 0 '1 in flight or parked became ready' "$tool" --dir plain import earlier
   expect 0 '"ready":2,.*"parked":0' "$tool" --dir plain --json stats jobs
+}
+
+# A message that a redrive has moved to a third queue still names its source, but is no dead letter.
+redriven_stay_live() {
+  serve "shm://$work/socket"
+  fill_failures >/dev/null
+  expect 0 '' "$tool" queue create other
+  expect 0 '' "$tool" redrive failed --to other --from mails
+  soon 0 '"ready":1' "$tool" --json stats other
+  "$tool" export >first
+  expect 0 '"body":"orders 1".*"dead_letter":true,"source":"orders"' cat first
+  expect 0 '"body":"mails 1".*"receive_count":0,"source":"mails"' cat first
+  copy() { "$tool" --dir copy "$@"; }
+  expect 0 '4 messages' copy import first
+  copy export | without_ids >second
+  without_ids first | diff - second || fail "the copy differs"
+  id=$(copy export other | sed -n 's/.*"id":"\([0-9a-f]*\)".*/\1/p')
+  expect 2 'not a dead letter' copy retry other "$id"
+  expect 0 '^mails 1$' copy receive other
 }
 
 # A redrive must return each group to its own part, where it follows the group's other messages.

@@ -16,9 +16,7 @@ namespace {
 Result<MessageSummary> read_dead_letter(const Queue& queue, const MessageId& id) {
   auto letter = queue.get(id);
   if (!letter) return letter;
-  const auto is_one = is_dead_letter(queue, id);
-  if (!is_one) return is_one.error();
-  if (!*is_one) {
+  if (!letter->is_dead_letter) {
     return Error(errc::invalid_argument,
                  fmt::format("message {} of queue \"{}\" is not a dead letter", to_string(id), queue.name()));
   }

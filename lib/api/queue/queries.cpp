@@ -43,7 +43,8 @@ Result<MessageSummary> summary_of(const port::Codec& codec, const engine::Messag
                      .expires_at = {},
                      .lease_left = Milliseconds(info.lease_left_ms),
                      .failure = detail::failure_of(info.note),
-                     .applied = applied.value};
+                     .applied = applied.value,
+                     .is_dead_letter = info.dead_lettered && info.note.source.value != 0};
   if (info.state == engine::MessageState::delayed) out.due_at = detail::to_time_point(info.due);
   if (info.expires.ms != 0) out.expires_at = detail::to_time_point(info.expires);
   if (!with_body) return out;

@@ -154,7 +154,7 @@ Result<std::vector<Result<Sent>>> batch_result(const QueueHandle& queue, const S
 }
 
 /// The node turns `source` into the id of a part.
-std::string encoded_past(const detail::MessagePast& past, QueueId source, std::string_view queue) {
+std::string encoded_past(const detail::MessagePast& past, QueueId source) {
   const auto wall_time = [](std::chrono::system_clock::time_point time) {
     return WallTime{std::chrono::duration_cast<Milliseconds>(time.time_since_epoch()).count()};
   };
@@ -163,7 +163,7 @@ std::string encoded_past(const detail::MessagePast& past, QueueId source, std::s
   if (past.sent_at) out.first_sent = wall_time(*past.sent_at);
   out.receive_count = std::min(past.receive_count, limits::max_receives_max);
   out.parked = past.parked;
-  out.dead_lettered = !past.parked && !failure.source.empty() && failure.source != queue;
+  out.dead_lettered = past.is_dead_letter && !failure.source.empty();
   engine::NoteRow& note = out.note;
   note.cause = static_cast<engine::Cause>(failure.cause);
   note.last_error = failure.last_error.substr(0, limits::reason_size_max);
@@ -218,7 +218,7 @@ Result<std::vector<Result<Sent>>> detail::send_with_pasts(const Queue& queue,
   for (std::size_t i = 0; i < pasts.size(); ++i) {
     if (!batch->refused.empty() && batch->refused[i].code != errc::ok) continue;
     const QueueId source = sources->at(pasts[i].failure.source);
-    item->past = as_bytes(request.names.emplace_back(encoded_past(pasts[i], source, handle.name)));
+    item->past = as_bytes(request.names.emplace_back(encoded_past(pasts[i], source)));
     request.payload_bytes += (item++)->past.size();
   }
   handle.node->call(batch->request, options.timeout.value_or(handle.timeout));

@@ -134,6 +134,7 @@ void read_info(const Json& info, detail::MessagePast& out) {
   out.parked = state == "parked";
   fields.optional("sent_at", out.sent_at);
   read_count(fields, "receive_count", out.receive_count);
+  fields.optional("dead_letter", out.is_dead_letter);
   peerq::Failure& failure = out.failure;
   read_queue_name(fields, "source", failure.source);
   failure.origin = failure.source;
@@ -228,6 +229,7 @@ Json message_info(const MessageSummary& message) {
            {"sent_at", text_of(message.sent_at)},
            {"receive_count", message.receive_count}};
   const peerq::Failure& failure = message.failure;
+  if (message.is_dead_letter) out["dead_letter"] = true;
   if (!failure.source.empty()) out["source"] = failure.source;
   if (!failure.last_error.empty()) out["last_error"] = bytes_json(failure.last_error);
   if (!failure.origin.empty()) out["origin"] = failure.origin;
