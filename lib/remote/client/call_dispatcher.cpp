@@ -251,6 +251,10 @@ Error CallDispatcher::check_features(const PendingCall& call, const ClientLink& 
     if (const auto* send = request.as<node::SendRequest>();
         send != nullptr && engine::have_pasts(send->items))
       return {errc::not_supported, "importing the past of messages needs an upgrade of every peer"};
+    // An old follower would forward the question, and then reject the answer of an upgraded leader.
+    if (const auto* query = request.as<node::QueryRequest>();
+        query != nullptr && query->ask.question == port::Question::schedules && query->ask.max == 1)
+      return {errc::not_supported, "the server is too old to show a schedule's message"};
   }
   // It would choose another part than the server of the first attempt did.
   if (!takes_avoided_parts(link, request) && request.avoided_parts != 0 && call.sent_before)

@@ -4,6 +4,7 @@
 #include <chrono>
 
 #include "api/calls.hpp"
+#include "peerq/tool_support.hpp"
 #include "support/net/simulated_server.hpp"
 
 namespace peerq::test {
@@ -19,6 +20,17 @@ TEST_CASE("a server that is too old for a backup or for spread queues is reporte
         "the server is too old to send a backup; run peerq backup DIRECTORY TO on its machine instead");
   CHECK(served.client.create_queue("jobs", {.placement = QueuePlacement::spread}).error().detail ==
         "the server is too old for spread queues");
+}
+
+TEST_CASE("an old server is asked for the list of schedules, but not for their messages") {
+  SimulatedServer served;
+  const Queue queue = served.client.create_queue("jobs").value();
+  queue.put_schedule("yearly", {.specification = "@yearly", .body = "report"}).value();
+  CHECK(detail::read_schedule(queue, "yearly").value().value_or(ScheduleOptions()).body == "report");
+  // The server behind this link would still answer, as the upgraded leader of an old follower does.
+  use_server_without_features(served);
+  CHECK(detail::read_schedule(queue, "yearly").error() == errc::not_supported);
+  CHECK(queue.schedules().value().size() == 1);
 }
 
 }  // namespace peerq::test
