@@ -12,12 +12,14 @@ std::string LoginThrottle::key_of(std::string_view address, std::string_view use
 
 bool LoginThrottle::admit(const std::string& key, Instant now) {
   const std::lock_guard lock(mutex_);
-  if (windows_.size() >= keys_max && !windows_.contains(key))
-    windows_.erase(
-        std::ranges::min_element(windows_, {}, [](const auto& entry) { return entry.second.start; }));
+  if (windows_.size() >= keys_max && !windows_.contains(key)) {
+    windows_.erase(std::ranges::min_element(windows_, {}, [now](const auto& entry) {
+      return now - entry.second.start >= window ? std::size_t{0} : entry.second.attempts;
+    }));
+  }
   Window& current = windows_[key];
   if (current.attempts == 0 || now - current.start >= window) current = {now, 0};
-  if (current.attempts >= attempts_max) return false;
+  if (current.attempts >= limit_) return false;
   ++current.attempts;
   return true;
 }

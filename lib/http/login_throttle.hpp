@@ -10,17 +10,20 @@
 
 namespace peerq::http {
 
-/// Limits the failed logins of each user name at each client address, so that one user's mistakes do not lock
-/// out the others behind a proxy. An attempt counts from its start, so that parallel
-/// attempts cannot exceed the limit. **Thread** any.
+/// Limits the failed logins of each key. A login has two: its user name at its client address, so that one
+/// user's mistakes do not lock out the others behind a proxy, and the address alone, with a larger limit. An
+/// attempt counts from its start, so that parallel attempts cannot exceed the limit. **Thread** any.
 class LoginThrottle {
  public:
   using Instant = std::chrono::steady_clock::time_point;
 
   static constexpr std::size_t attempts_max = 10;
+  static constexpr std::size_t address_attempts_max = 30;
   static constexpr std::chrono::seconds window{60};
-  /// Beyond this, the key with the oldest window is forgotten.
+  /// Beyond this, a key is forgotten: one whose window has ended, or else the one with the fewest attempts.
   static constexpr std::size_t keys_max = 16'384;
+
+  explicit LoginThrottle(std::size_t limit = attempts_max) noexcept : limit_(limit) {}
 
   /// `user` is what the client has sent, and need not exist.
   static std::string key_of(std::string_view address, std::string_view user);
@@ -36,6 +39,7 @@ class LoginThrottle {
     std::size_t attempts = 0;
   };
 
+  const std::size_t limit_;
   std::mutex mutex_;
   std::map<std::string, Window> windows_;
 };

@@ -177,16 +177,29 @@ class DashboardHandler final : public Handler {
     auto name = text_argument(arguments, "user");
     auto password = text_argument(arguments, "password");
     if (!name || !password) return respond(error_response(name ? password.error() : name.error()));
-    const std::string attempt = LoginThrottle::key_of(request.client_address, *name);
-    if (!throttle_.admit(attempt, std::chrono::steady_clock::now())) {
+    const std::string address = request.client_address;
+    if (!admit_login(address, *name)) {
       Response refusal = error_response({errc::auth_busy, "too many failed logins; try again in a minute"});
       refusal.headers.emplace_back("Retry-After", std::to_string(LoginThrottle::window.count()));
       return respond(std::move(refusal));
     }
-    auto check = [this, login = std::move(request), user = std::move(*name), secret = std::move(*password)] {
+    auto check = [this, login = std::move(request), user = *name, secret = std::move(*password)] {
       return log_in(login, user, secret);
     };
-    if (!logins_.post(std::move(check), std::move(respond))) throttle_.refund(attempt);
+    if (!logins_.post(std::move(check), std::move(respond))) refund_login(address, *name);
+  }
+
+  bool admit_login(const std::string& address, std::string_view name) {
+    const auto now = std::chrono::steady_clock::now();
+    if (!address_throttle_.admit(address, now)) return false;
+    if (throttle_.admit(LoginThrottle::key_of(address, name), now)) return true;
+    address_throttle_.refund(address);
+    return false;
+  }
+
+  void refund_login(const std::string& address, std::string_view name) {
+    address_throttle_.refund(address);
+    throttle_.refund(LoginThrottle::key_of(address, name));
   }
 
   Response log_in(const Request& request, std::string_view name, std::string_view password) {
@@ -198,7 +211,7 @@ class DashboardHandler final : public Handler {
     }
     // Other errors count too: a peer that is behind answers a wrong password with no_quorum.
     if (!user) return error_response(user.error());
-    throttle_.refund(LoginThrottle::key_of(request.client_address, name));
+    refund_login(request.client_address, name);
     sessions_.close(session_token(request));
     const auto token = sessions_.open(user->id, std::chrono::steady_clock::now(), user->password_version);
     if (!token) return error_response(token.error());
@@ -218,6 +231,7 @@ class DashboardHandler final : public Handler {
   Sampler sampler_;
   Sessions sessions_;
   LoginThrottle throttle_;
+  LoginThrottle address_throttle_{LoginThrottle::address_attempts_max};
   Backlog calls_;
   Backlog logins_;
 };

@@ -64,18 +64,24 @@ void BasicLogin::check(const Request& request, Answer answer) {
     throttle_.refund(attempt);
     return answer(std::move(*user));
   }
+  // The user's attempt stays counted, because this refusal shows that the password is not a remembered one.
+  std::string address = request.client_address;
+  if (!address_throttle_.admit(address, std::chrono::steady_clock::now()))
+    return answer(Error(errc::limit_exceeded, "too many failed logins from this address; try again later"));
   if (waiting_checks_.fetch_add(1) >= waiting_checks_max) {
     --waiting_checks_;
+    address_throttle_.refund(address);
     throttle_.refund(attempt);
     return answer(Error(errc::auth_busy, "too many password checks are waiting; try again"));
   }
   context_.password_workers.post([this, name = std::move(name), password = std::move(password),
                                   digest = std::move(digest), attempt = std::move(attempt),
-                                  answer = std::move(answer)]() mutable {
+                                  address = std::move(address), answer = std::move(answer)]() mutable {
     auto user = context_.node.check_password(name, password);
     --waiting_checks_;
     if (user) {
       throttle_.refund(attempt);
+      address_throttle_.refund(address);
       remember(digest, *user);
     }
     answer(std::move(user));

@@ -45,6 +45,7 @@ class BasicLogin {
   /// Random; empty if the system provides no random numbers.
   std::string key_;
   LoginThrottle throttle_;
+  LoginThrottle address_throttle_{LoginThrottle::address_attempts_max};
   std::atomic<int> waiting_checks_{0};
   std::mutex mutex_;
   /// By the digest of name and password.

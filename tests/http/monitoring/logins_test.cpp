@@ -113,6 +113,22 @@ TEST_CASE("http logins: wrong passwords of one user do not lock out another at t
   CHECK(scrape_as(served, "bob:secret").status == 200);
 }
 
+TEST_CASE("http logins: an address that keeps changing the user name is throttled") {
+  ServedNode served;
+  served.node.add_user("bob", {.password = "secret"}).value();
+  // On a slow machine the window may end in between.
+  const auto fails_until_throttled = [](const auto& attempt) {
+    unsigned status = 401;
+    for (int i = 0; i < 200 && status == 401; ++i) status = attempt("user" + std::to_string(i)).status;
+    return status == 429;
+  };
+  CHECK(
+      fails_until_throttled([&](const std::string& name) { return dashboard_login(served, name, "wrong"); }));
+  REQUIRE(scrape_as(served, "bob:secret").status == 200);
+  CHECK(fails_until_throttled([&](const std::string& name) { return scrape_as(served, name + ":wrong"); }));
+  CHECK(scrape_as(served, "bob:secret").status == 200);  // it is remembered
+}
+
 TEST_CASE("http audit: changes through the dashboard and SQS are logged once") {
   using Lines = std::vector<std::string>;
   const auto audit = std::make_shared<AuditLines>();
