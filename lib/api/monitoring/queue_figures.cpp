@@ -90,7 +90,7 @@ class FiguresReader {
     return {node_.root(), shard, deadline};
   }
 
-  Result<void> read_local_parts(Page& page) const {
+  Result<void> read_local_parts(Page& page) {
     struct Batch {
       std::vector<QueueId> parts;
       std::vector<Entry*> entries;
@@ -110,7 +110,13 @@ class FiguresReader {
     for (auto& [shard, batch] : batches) {
       const ShardProbe probe = probe_of(shard);
       if (probe.host == nullptr) continue;
-      const auto readings = probe.read_queues(std::move(batch.parts));
+      Result<std::vector<std::optional<QueueReading>>> readings = errc::timeout;
+      if (!slow_.contains(shard)) readings = probe.read_queues(std::move(batch.parts));
+      if (readings.error() == errc::timeout) {
+        slow_.insert(shard);
+        for (const Entry* entry : batch.entries) silent_.insert({shard, home_of(*entry->config)});
+        continue;
+      }
       if (readings.error() == errc::closed) continue;  // the replica has moved to another peer
       if (!readings) return readings.error();
       for (std::size_t i = 0; i < readings->size(); ++i) {
@@ -178,6 +184,8 @@ class FiguresReader {
   const std::shared_ptr<NodeState> state_;
   const node::LocalNode& node_;
   std::set<Place> silent_;
+  /// The local shards that have not answered in time. Their queues are incomplete.
+  std::set<ShardId> slow_;
 };
 
 }  // namespace

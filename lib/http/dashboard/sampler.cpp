@@ -56,7 +56,8 @@ Result<std::shared_ptr<const Sample>> Sampler::latest() {
     const Instant seen = ended_at_;
     if (took_ < sample_wait_max) changed_.wait_for(lock, sample_wait_max, [&] { return ended_at_ != seen; });
   }
-  if (error_ != errc::ok) return error_;
+  const bool is_transient = error_ == errc::timeout || error_ == errc::limit_exceeded;
+  if (error_ != errc::ok && (sample_ == nullptr || !is_transient)) return error_;
   return sample_;
 }
 

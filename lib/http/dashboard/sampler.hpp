@@ -22,7 +22,8 @@ class Sampler {
   Sampler& operator=(const Sampler&) = delete;
 
   /// Returns the newest sample, or null while the first is being taken. Asks for a new one if that is due,
-  /// and waits at most half a second for it. **Errors** those of the last attempt.
+  /// and waits at most half a second for it. **Errors** those of the last attempt. After a timeout or
+  /// a lack of memory, it returns the earlier sample if there is one.
   Result<std::shared_ptr<const Sample>> latest();
 
   /// The sums of the queues whose figures the user may see.

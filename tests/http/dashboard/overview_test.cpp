@@ -1,7 +1,10 @@
 // The dashboard's order, history and banner, with given figures and times; and retrying one dead letter.
 
 #include <catch2/catch_test_macros.hpp>
+#include <future>
 
+#include "api/calls.hpp"
+#include "api/monitoring/monitor.hpp"
 #include "http/dashboard/health.hpp"
 #include "http/dashboard/overview.hpp"
 #include "http/support/served_node.hpp"
@@ -117,6 +120,39 @@ TEST_CASE("dashboard banner: it names peers, shards and the disk, severe problem
   CHECK_FALSE(problems[2].is_severe);
   CHECK(problems[3].text == "this server has room for only 9 MiB more of messages");
   CHECK(problems_of(cluster, disk, ready, false)[0].text == "peer 2 is unreachable");
+}
+
+TEST_CASE("dashboard: a shard that does not answer leaves only its own queue incomplete") {
+  ServedNode served;
+  served.node.create_queue("plain").value().send("one").value();
+  served.node.create_queue("wide", {.partitions = 1, .placement = QueuePlacement::spread})
+      .value()
+      .send("one")
+      .value();
+  const auto& state = detail::Access::state(served.node);
+  const ShardId shard = detail::find_queue(*state, "wide", 2min).value().shards.at(0);
+  const auto host = state->monitor()->local_node().find(shard).host;
+  REQUIRE(host != nullptr);
+
+  // The visitor occupies the shard until `release` is destroyed. It may run on the thread that posts it.
+  std::future<void> posting;
+  std::promise<void> entered;
+  const std::future<void> has_entered = entered.get_future();
+  std::promise<void> release;
+  auto visitor = [begun = std::move(entered), released = release.get_future()](node::ShardRunner&) mutable {
+    begun.set_value();
+    released.wait();
+  };
+  posting = std::async(std::launch::async, [host, block = std::move(visitor)]() mutable {
+    host->visit(data_shard, std::move(block));
+  });
+  has_entered.wait();
+
+  const auto figures = read_queue_figures(NodeAccess(served.node)).value();
+  REQUIRE(figures.size() == 2);
+  CHECK(figures[0].ready == 1);
+  CHECK_FALSE(figures[0].is_incomplete);
+  CHECK(figures[1].is_incomplete);
 }
 
 TEST_CASE("a retried dead letter keeps its content, and passes delay and deduplication") {
