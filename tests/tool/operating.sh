@@ -277,13 +277,15 @@ password_files() {
     expect 2 'file begins with a comment' "$tool" user add ann --new-password-file file
   done
   printf '# for ann\nsecret\n' >file
-  expect 2 'file begins with a comment' "$tool" -u ann --password-file file health
   expect 2 'file begins with a comment' "$tool" user access-key add ann --secret-file file
   "$tool" user key key >/dev/null
   expect 2 'key is a key or a certificate' "$tool" user add ann --new-password-file key
   expect 6 'no user ann' "$tool" user show ann
   printf '#secret\n\n' >file
   expect 0 'added ann' "$tool" user add ann --new-password-file file
+  expect 0 'true' "$tool" -u ann --password-file file health
+  # An earlier version has stored the first line of such a file.
+  printf '#secret\nanother line\n' >file
   expect 0 'true' "$tool" -u ann --password-file file health
 }
 

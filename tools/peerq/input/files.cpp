@@ -119,7 +119,7 @@ Result<Secret> read_secret_line(int file, const std::string& name, bool skips_em
   return secret;
 }
 
-Result<Secret> read_open_secret(int file, const std::string& path, std::string_view prompt) {
+Result<Secret> read_open_secret(int file, const std::string& path, std::string_view prompt, SecretUse use) {
   const std::string name = path == "-" ? "standard input" : path;
   if (::isatty(file) == 1) {
     const HiddenTyping hidden(file, prompt);
@@ -133,7 +133,7 @@ Result<Secret> read_open_secret(int file, const std::string& path, std::string_v
     line.remove_prefix(std::min(line.find_first_not_of(" \t"), line.size()));
     return line.starts_with('#') || line.starts_with(';') || line.starts_with("//");
   };
-  if (secret && is_comment(secret->text) && read_secret_line(file, name, true))
+  if (use == SecretUse::store && secret && is_comment(secret->text) && read_secret_line(file, name, true))
     return Error(errc::invalid_argument,
                  name + " begins with a comment; its first line must be the password");
   return secret;
@@ -183,11 +183,11 @@ Result<std::optional<std::string>> LineReader::next(const std::function<void()>&
   }
 }
 
-Result<Secret> read_secret(const std::string& path, std::string_view prompt) {
-  if (path == "-") return read_open_secret(STDIN_FILENO, path, prompt);
+Result<Secret> read_secret(const std::string& path, std::string_view prompt, SecretUse use) {
+  if (path == "-") return read_open_secret(STDIN_FILENO, path, prompt, use);
   const int file = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOCTTY);
   if (file < 0) return read_failure(path);
-  auto secret = read_open_secret(file, path, prompt);
+  auto secret = read_open_secret(file, path, prompt, use);
   ::close(file);
   return secret;
 }

@@ -57,12 +57,15 @@ struct Secret {
   std::string verbatim;
 };
 
+enum class SecretUse : std::uint8_t { log_in, store };
+
 /// Reads a password from a file. `-` reads one line of standard input and leaves the rest unread. A terminal
 /// shows `prompt` and does not echo.
-/// **Errors** `invalid_argument` if there is no password, or a comment comes before it. `config_insecure`
-/// unless the file belongs to this user or to root, and is closed to other users or read-only
-/// (`is_mounted_secret`).
-Result<Secret> read_secret(const std::string& path, std::string_view prompt = "Password: ");
+/// **Errors** `invalid_argument` if there is no password, or a comment comes before one that is to be stored.
+/// `config_insecure` unless the file belongs to this user or to root, and is closed to other users or
+/// read-only (`is_mounted_secret`).
+Result<Secret> read_secret(const std::string& path,
+                           std::string_view prompt = "Password: ", SecretUse use = SecretUse::log_in);
 
 /// Whether `text` begins with the byte-order mark of UTF-16.
 bool is_utf16(std::string_view text);

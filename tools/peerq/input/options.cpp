@@ -120,7 +120,7 @@ void take_all_paths(CLI::App& app) {
 }
 
 std::string secret_of(const Common& common, const std::string& path, std::string_view prompt) {
-  Secret secret = need(read_secret(path, prompt));
+  Secret secret = need(read_secret(path, prompt, SecretUse::store));
   const std::string name = path == "-" ? "standard input" : path;
   if (is_utf16(secret.text))
     throw Failure{{errc::invalid_argument, name + " is UTF-16 text; save it as UTF-8"}};
