@@ -97,6 +97,16 @@ declared_in_cluster() {
   for name in a b c; do soon 0 'conf declares 1 queue' cat $name.log; done
   expect 0 '"max_receives":5' at c --json queue show orders
   [ "$(cat a.log b.log c.log | grep -c ' error ')" = 0 ] || fail "errors: $(cat a.log b.log c.log)"
+  # Only the catalog shows that this file is bad. Its log level would hide the second "conf declares".
+  mv conf good
+  { echo 'log-level = error' && cat good && echo 'type = fifo'; } >conf
+  kill -HUP "$pid_b"
+  soon 0 'error .*queue orders: --type is standard, not fifo.*; the file was not reloaded' cat b.log
+  ! grep 'reloaded conf' b.log || fail "a bad file was reloaded"
+  mv good conf
+  kill -HUP "$pid_b"
+  soon 0 'info  *reloaded conf' cat b.log
+  expect 0 '^2$' grep -c 'conf declares 1 queue' b.log
   for name in a b c; do stop_peer KILL $name; done
   sed -i 's/= 5/= 6/' conf
   start_declaring a

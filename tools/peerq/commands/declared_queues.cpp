@@ -110,7 +110,7 @@ void QueueDeclarer::apply_now(DeclaredQueues declared) {
 }
 
 void QueueDeclarer::apply_later(DeclaredQueues declared) {
-  if (declared.queues.empty() && !thread_.joinable()) return;
+  if (declared.queues.empty() && !declared.finish_reload && !thread_.joinable()) return;
   const std::lock_guard lock(mutex_);
   next_ = std::move(declared);
   if (!thread_.joinable()) thread_ = std::thread([this] { run(); });
@@ -154,6 +154,7 @@ bool QueueDeclarer::attempt(const DeclaredQueues& declared) {
 void QueueDeclarer::run() {
   constexpr auto retry_interval = std::chrono::seconds(1);
   const auto has_news = [this] { return is_stopped_ || next_.has_value(); };
+  std::optional<DeclaredQueues> replaced;
   for (bool retries = false;;) {
     std::unique_lock lock(mutex_);
     retries ? void(changed_.wait_for(lock, retry_interval, has_news)) : changed_.wait(lock, has_news);
@@ -161,13 +162,17 @@ void QueueDeclarer::run() {
     lock.unlock();
     const std::lock_guard attempting(attempt_mutex_);
     lock.lock();
-    if (next_) pending_ = std::exchange(next_, std::nullopt);
+    if (next_) replaced = std::exchange(pending_, std::exchange(next_, std::nullopt));
     lock.unlock();
     try {
-      if (pending_ && (pending_->queues.empty() || attempt(*pending_))) pending_.reset();
+      if (pending_ && (pending_->queues.empty() || attempt(*pending_))) {
+        if (pending_->finish_reload) pending_->finish_reload();
+        pending_.reset();
+      }
     } catch (const Failure& failure) {
-      log_.log(LogLevel::error, failure.error.detail);
-      pending_.reset();
+      const bool is_reload = pending_ && pending_->finish_reload;
+      log_.log(LogLevel::error, failure.error.detail + (is_reload ? "; the file was not reloaded" : ""));
+      pending_ = std::exchange(replaced, std::nullopt);
     } catch (const std::bad_alloc&) {
       log_.log(LogLevel::warning, "there is no memory to apply the declared queues; the server keeps trying");
     }

@@ -3,6 +3,7 @@
 // and are never deleted.
 
 #include <condition_variable>
+#include <functional>
 #include <mutex>
 #include <optional>
 #include <string>
@@ -23,6 +24,8 @@ struct DeclaredQueues {
   std::string path;
   /// Each comes after its dead-letter queue and the queue that it is beside.
   std::vector<DeclaredQueue> queues;
+  /// For `apply_later`: the rest of a reload. It runs once the queues are applied, on the declarer's thread.
+  std::function<void()> finish_reload = nullptr;
 };
 
 /// Checks all that needs no node. `command` is `peerq serve`. Throws a `Failure` that names the line.
@@ -39,7 +42,7 @@ class QueueDeclarer {
   QueueDeclarer(const QueueDeclarer&) = delete;
   QueueDeclarer& operator=(const QueueDeclarer&) = delete;
 
-  // Both replace declarations that have not been applied yet.
+  // Both replace declarations that have not been applied yet, unless the new ones are refused.
 
   /// Makes the first attempt on this thread, and throws if the file is at fault.
   void apply_now(DeclaredQueues declared);

@@ -281,13 +281,21 @@ void reload(const StartConfig& start, const CLI::App& command, ServerLog& log, Q
     const ConfigFile file = read_config_file(path);
     apply_settings(options, path, file.server, start.overridden);
     DeclaredQueues queues = read_declared_queues(file, command);
-    const std::vector<std::string> keys = keys_needing_restart(start, file.server);
-    start.is_peer ? declarer.apply_later(std::move(queues)) : declarer.apply_now(std::move(queues));
-    if (!start.overridden.contains("log-level")) log.set_level(wanted.log_level);
-    if (!keys.empty())
-      log.log(LogLevel::warning,
-              fmt::format("{}: restart the server to apply the change of {}", path, fmt::join(keys, ", ")));
-    log.log(LogLevel::info, "reloaded " + path);
+    const auto finish = [&start, &log, level = wanted.log_level,
+                         keys = keys_needing_restart(start, file.server)] {
+      if (!start.overridden.contains("log-level")) log.set_level(level);
+      if (!keys.empty())
+        log.log(LogLevel::warning, fmt::format("{}: restart the server to apply the change of {}",
+                                               start.file.path, fmt::join(keys, ", ")));
+      log.log(LogLevel::info, "reloaded " + start.file.path);
+    };
+    if (start.is_peer) {  // it may have to wait for a quorum to learn whether the file is valid
+      queues.finish_reload = finish;
+      declarer.apply_later(std::move(queues));
+    } else {
+      declarer.apply_now(std::move(queues));
+      finish();
+    }
   } catch (const Failure& failure) {
     log.log(LogLevel::error, failure.error.detail + "; the file was not reloaded");
   }
