@@ -26,6 +26,11 @@ std::string audit_quoted(std::string_view text) {
   return out + (text.size() > shown_max ? "...\"" : "\"");
 }
 
+/// A client that retries a dead letter first cancels an id that no message has, to learn whether it may.
+bool is_check_of_rights(const engine::Cancel& command) {
+  return command.ids.size() == 1 && command.ids.front() == MessageId();
+}
+
 /// Says what a command asks for, without passwords, secrets or message bodies. Empty if it is not audited.
 class ChangeWording {
  public:
@@ -52,6 +57,7 @@ class ChangeWording {
     return fmt::format("kick {} of {}", which, queue(command.queue));
   }
   std::string operator()(const engine::Cancel& command) const {
+    if (is_check_of_rights(command)) return "cancel a message of " + queue(command.queue);
     return fmt::format("cancel {} of {}", messages(command.ids), queue(command.queue));
   }
   std::string operator()(const engine::ChangeGroup& command) const {
@@ -164,6 +170,8 @@ class AuditRecord {
   std::string line(const node::CommandRequest& request) const {
     const Error& error = request.error;
     if (error != errc::ok && error != errc::permission_denied && error.happened() == Happened::no) return {};
+    const auto* const cancel = std::get_if<engine::Cancel>(&request.body);
+    if (cancel != nullptr && is_check_of_rights(*cancel) && error != errc::permission_denied) return {};
     // Programs create their queues at every start.
     if (node::holds<engine::CreateQueue>(request) && error == errc::ok && request.reply.config &&
         before_->queues.find(request.reply.config->id) != nullptr)

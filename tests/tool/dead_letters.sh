@@ -65,6 +65,9 @@ rights() {
   expect 0 '"ready":0,' "$tool" --json stats orders
   "$tool" user grant ann failed manage >/dev/null
   expect 0 '^sent to orders' "$tool" --user ann --password-file password retry failed "$id"
+  printf '%s\n' 'cancel a message of queue "failed": denied' \
+    "cancel message $id of queue \"failed\": ok, 1 message" >wanted
+  sed -n 's/.* audit: user "ann": //p' log | diff wanted - >&2 || fail "another audit log"
 }
 
 source_queue() {

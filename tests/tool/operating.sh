@@ -123,6 +123,9 @@ reloading() {
   stop TERM
   configure 'log-level = warning' 'memory = 32MB'
   start
+  expect 0 '' "$tool" queue create audited
+  expect 0 'info  *audit: the owner: create queue "audited": ok' cat log
+  ! grep 'is serving' log || fail "log-level had no effect"
   configure 'log-level = info' 'memory = 48MB'
   reload 'info  *reloaded conf'
   expect 0 'warning conf: restart the server to apply the change of memory$' cat log

@@ -82,12 +82,12 @@ class ServerLog final : public Observer {
     least_ = level == "error" ? LogLevel::error : level == "warning" ? LogLevel::warning : LogLevel::info;
   }
 
-  /// An audit line names no option, and the names in it must stay as they are.
+  /// An audit line passes at every level. It names no option, and the names in it must stay as they are.
   void log(LogLevel level, std::string_view line) noexcept override {
     const std::lock_guard lock(mutex_);
-    if (level < least_ || detached_) return;
-    write_log_line(common_, level,
-                   line.starts_with("audit: ") ? std::string(line) : with_flag_names(line, command_));
+    const bool is_audit = line.starts_with("audit: ");
+    if ((level < least_ && !is_audit) || detached_) return;
+    write_log_line(common_, level, is_audit ? std::string(line) : with_flag_names(line, command_));
   }
 
   /// The library reports these events without a log line.
@@ -512,8 +512,9 @@ void add_serve_options(CLI::App& command, Serve& wanted) {
   take_size(command.add_option("--memory", wanted.memory_budget, "Memory for state not yet checkpointed"));
   take_size(command.add_option("--max-waiting", wanted.max_waiting_bytes, "Memory for pending sends"));
   command.add_flag("--no-compact", wanted.no_compact, "Do not compact the data files after a backlog");
-  take_word(command.add_option("--log-level", wanted.log_level, "Log nothing less severe than this"),
-            {"info", "warning", "error"});
+  take_word(
+      command.add_option("--log-level", wanted.log_level, "Log nothing less severe, except audit lines"),
+      {"info", "warning", "error"});
   add_cluster_options(command, wanted);
 }
 
