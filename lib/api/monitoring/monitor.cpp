@@ -73,20 +73,25 @@ Readiness readiness_of_node(const NodeState& state) {
   if (state.forked()) return {.reason = "the node belongs to the parent of this process"};
   if (state.has_failed() && !state.ended()) return {.reason = "the node has stopped after an exception"};
   const auto not_ready = [](const char* reason) { return Readiness{.alive = true, .reason = reason}; };
+  constexpr const char* no_quorum = "no quorum: this peer is not in contact with a leader";
+  // A problem of this peer must not hide the loss of the quorum, for which the SQS API refuses calls.
+  const auto impaired = [&](std::string reason) {
+    if (!state.core().reaches_leader()) reason.append("; ").append(no_quorum);
+    return Readiness{.alive = true, .reason = std::move(reason)};
+  };
   const Health health = state.ended() ? Health::closed : state.monitor()->health();
   switch (health) {
     case Health::closed: return {.reason = "the node is closed"};
     case Health::failed: return {.reason = "the node has stopped because a write to the disk failed"};
-    case Health::shard_stopped: return not_ready("a shard has stopped; the log says why");
-    case Health::disk_full: return not_ready("no disk space: the disk or max_disk_bytes is full");
-    case Health::disk_stalled: return not_ready("a write to the disk has taken more than 10 s");
+    case Health::shard_stopped: return impaired("a shard has stopped; the log says why");
+    case Health::disk_full: return impaired("no disk space: the disk or max_disk_bytes is full");
+    case Health::disk_stalled: return impaired("a write to the disk has taken more than 10 s");
     case Health::no_quorum:
     case Health::catching_up:
     case Health::good: break;
   }
   if (state.core().is_outsider()) return not_ready("this peer is not a member of the cluster");
-  if (health == Health::no_quorum || !state.core().reaches_leader())
-    return not_ready("no quorum: this peer is not in contact with a leader");
+  if (health == Health::no_quorum || !state.core().reaches_leader()) return not_ready(no_quorum);
   if (health == Health::catching_up)
     return not_ready("catching up: this peer is behind the leader of a shard");
   return {.alive = true, .ready = true};
