@@ -46,7 +46,7 @@ std::string parse_config_heading(const std::string& line) {
   const std::string inside = CLI::detail::trim_copy(heading.substr(1, heading.size() - 2));
   const std::size_t end = std::min(inside.find_first_of(" \t.:\""), inside.size());
   const std::string kind = CLI::detail::to_lower(inside.substr(0, end));
-  const std::string name = CLI::detail::trim_copy(inside.substr(std::min(end + 1, inside.size())), " \t\"'");
+  std::string name = CLI::detail::trim_copy(inside.substr(std::min(end + 1, inside.size())), " \t\"'");
   if (!heading.ends_with(']') || (kind != "queue" && kind != "queues") || name.empty())
     refuse_usage("expected key = value or [queue NAME], not " + line);
   return name;
