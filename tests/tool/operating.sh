@@ -69,7 +69,7 @@ bad_declarations() {
   refused 6 "unknown key \"listen\" for a queue.*before the first queue" 'listen = shm:///x'
   refused 6 'delay is already set on line 5' 'delay = 6s'
   refused 6 'visibility-timeout must be between 1ms and 12h' 'visibility-timeout = 13h'
-  refused 6 'queue old: --tag must be KEY=VALUE' 'tag = x'
+  refused 6 'tag must be KEY=VALUE or none, not x' 'tag = x'
   refused 6 'queue old: --type is standard, not fifo, and cannot be changed' 'type = fifo'
   refused 6 'queue old: --placement is shared, not spread' 'placement = spread'
   refused 6 'queue old: --dead-letter-queue "old.fifo" must have the same type' 'dead-letter-queue = old.fifo'

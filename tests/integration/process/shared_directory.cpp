@@ -74,9 +74,12 @@ struct Scene {
 std::vector<std::string> drain_bodies(const Queue& queue) {
   std::vector<std::string> bodies;
   for (;;) {
-    const auto deliveries = queue.receive_and_delete({.max_messages = 100}).value();
+    // `receive_and_delete` would not be repeated if the client has yet to notice that its host has gone.
+    const auto deliveries = queue.receive({.max_messages = 100}).value();
     if (deliveries.empty()) return bodies;
     for (const Delivery& delivery : deliveries) bodies.emplace_back(delivery.body());
+    const auto results = queue.erase(deliveries).value();
+    for (const auto& erased : results) (void)erased.value();
   }
 }
 

@@ -272,21 +272,26 @@ TEST_CASE("S41 S74 a message that comes back by way of a third queue before that
 
 TEST_CASE("S41 a refused message that is not yet due does not hide the age of later ones") {
   const QueueId queue{3};
-  Shard shard;
+  TwoShards shards;
+  Shard& shard = shards.there;
   shard.make(queue.value, {.type = QueueType::fifo});
-  const auto send_to_group = [&](std::string_view group) {
-    SendItem item = shard.item("x");
-    item.group_id = as_bytes(group);
-    REQUIRE(shard.send_batch(queue, {item}).code == errc::ok);
-  };
-  send_to_group("a");
+  shards.here.send(orders, "a");
+  shards.here.reject(orders, shards.here.receive_one(orders).lease);
+  const auto letter = shards.here.engine().moving(orders, 1).at(0);
+  std::string note;
+  Arrive arrive = TwoShards::arrival(letter, note);
+  arrive.queue = queue;
+  arrive.group_id = as_bytes(std::string_view("a"));
+  REQUIRE(shard.apply(arrive).code == errc::ok);
   shard.nack(queue, shard.receive_one(queue).lease, 20s);
-  REQUIRE(shard.apply(StartRedrive{.queue = queue, .target = orders}).code == errc::ok);
+  REQUIRE(shard.apply(StartRedrive{.queue = queue}).code == errc::ok);
   shard.tick();
   const auto moving = shard.engine().moving(queue, 1).at(0);
   shard.apply(Moved{queue, orders, moving.key.transfer, errc::not_supported});
   shard.pass(1s);
-  send_to_group("b");
+  SendItem later = shard.item("b");
+  later.group_id = as_bytes(std::string_view("b"));
+  REQUIRE(shard.send_batch(queue, {later}).code == errc::ok);
   const auto facts = shard.engine().facts(queue, shard.now).value();
   CHECK(facts.counters.ready == 2);
   CHECK(facts.oldest == shard.now.wall);
