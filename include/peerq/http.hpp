@@ -53,7 +53,7 @@ class PEERQ_API HttpServer {
  public:
   /// Starts listening on all of `addresses`, such as `http://127.0.0.1:9324` or `https://0.0.0.0:9443`.
   /// **Errors** invalid_argument; in_use: an address is taken; config_insecure: `http://` beyond this machine
-  /// without `plain_http`, or other users can read the TLS key.
+  /// without `plain_http`, or other users can read a TLS key that is not a read-only secret.
   static Result<HttpServer> start(const Node& node, const std::vector<std::string>& addresses,
                                   const HttpOptions& options = {});
 

@@ -15,7 +15,8 @@ static_assert((feature_restart_forwarding & port::features_supported) == 0);
 inline constexpr std::uint64_t feature_avoided_parts = 32;
 static_assert((feature_avoided_parts & port::features_supported) == 0);
 
-/// Feature bit: the server knows `engine::SpreadQueue`.
+/// Feature bit: the server knows `engine::SpreadQueue`, the `monitor` right, imported pasts, and the query
+/// for a schedule's message.
 inline constexpr std::uint64_t feature_spreading = 64;
 static_assert((feature_spreading & port::features_supported) == 0);
 

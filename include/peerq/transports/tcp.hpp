@@ -62,7 +62,7 @@ struct TcpOptions {
 /// A client gets `on_open` when its side of the handshake is done. If the server refuses its certificate,
 /// `peer_rejected` follows later.
 /// **Errors** from `listen`: config_insecure, if `tcp://` would listen beyond this machine without
-/// `insecure`, or other users can read the key.
+/// `insecure`, or other users can read a key that is not a read-only secret.
 PEERQ_API std::shared_ptr<port::Transport> make_tcp_transport(const TcpOptions& options = {});
 
 }  // namespace peerq

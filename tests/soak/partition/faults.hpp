@@ -1,5 +1,5 @@
 #pragma once
-// The faults of the partition soak; docs/internals/testing.md describes them.
+// The faults of the partition soak.
 
 #include <vector>
 
