@@ -1,5 +1,5 @@
 #pragma once
-// The checks of a send whose messages have a past (`import_messages`).
+// The checks of a send whose messages have a past (`send_with_pasts`).
 
 #include "shard/shard_runner.hpp"
 
