@@ -40,10 +40,11 @@ class Rights {
 
   /// Allows everything. It leaves out `monitor`, which adds nothing to `look`.
   static constexpr Rights all() noexcept { return of_bits(0x0f); }
-  /// Builds a set from a bit mask, ignoring unknown bits.
+  /// Builds a set from a bit mask, ignoring unknown bits. A mask that has any selects only rights of `all()`,
+  /// so `of_bits(0xff)` equals `all()` in every version.
   static constexpr Rights of_bits(std::uint8_t bits) noexcept {
     Rights out;
-    out.bits_ = bits & 0x1f;
+    out.bits_ = bits <= 0x1f ? bits : bits & 0x0f;
     return out;
   }
 

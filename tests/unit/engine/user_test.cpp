@@ -245,6 +245,14 @@ TEST_CASE("users: revoking fails unless a right was granted for that exact patte
   CHECK(catalog.tables.rows<UserRightRow>().empty());
 }
 
+TEST_CASE("users: a mask of all bits means all rights, and each set is rebuilt from its own bits") {
+  CHECK(Rights::of_bits(0xff) == Rights::all());
+  CHECK(Rights::of_bits(0xf1) == Right::send);
+  for (const Rights rights : {Rights(Right::monitor), Rights::all() | Right::monitor, Rights()})
+    CHECK(Rights::of_bits(rights.bits()) == rights);
+  CHECK(Rights::of_bits(0x10).has(Right::monitor));
+}
+
 TEST_CASE("users: removing a user removes only that user's rights") {
   UserCatalog catalog;
   for (const std::string_view name : {"ann", "bob", "eve"}) {
