@@ -60,7 +60,7 @@ enum class Question : std::uint8_t {
   explain,      ///< `id`
   groups,       ///< after `after`, up to `max`
   redrive_status,
-  schedules,
+  schedules,   ///< after `after`; or only the one called `name`, with its message
   outcome,     ///< `id`; waits for the message's outcome
   usage,       ///< the server's disk usage
   list_users,  ///< after `after`, up to `max`

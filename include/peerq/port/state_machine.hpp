@@ -152,6 +152,8 @@ class QueueMachine : public StateMachine {
   virtual Result<std::vector<engine::ScheduleInfo>> schedules(QueueId queue, std::string_view after,
                                                               std::size_t max) = 0;
   virtual Result<std::optional<engine::ScheduleRow>> schedule(const engine::ScheduleKey& key) = 0;
+  virtual Result<std::optional<engine::ScheduleInfo>> schedule_with_message(
+      const engine::ScheduleKey& key) = 0;
   /// The number of schedules in all queues of the shard.
   virtual std::uint64_t schedule_count() = 0;
   /// Every queue of the shard with its version. Recovery compares them with the catalog.

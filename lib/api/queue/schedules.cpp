@@ -81,16 +81,12 @@ Result<std::vector<ScheduleSummary>> Queue::schedules() const {
 
 Result<std::optional<ScheduleOptions>> detail::read_schedule(const Queue& queue, std::string_view name) {
   if (Error error = engine::validate_name(name); error.code != errc::ok) return error;
-  std::string just_before(name);
-  --just_before.back();
-  just_before.push_back('\x7f');
   const QueueHandle& handle = *Access::handle(queue);
-  auto answer = query(handle, {.question = port::Question::schedules, .after = just_before, .max = 1});
+  auto answer = query(handle, {.question = port::Question::schedules, .name = name});
   if (!answer) return std::move(answer).error();
-  if (answer->schedules.empty() || answer->schedules.front().name != name)
-    return std::optional<ScheduleOptions>();
+  if (answer->schedules.empty()) return std::optional<ScheduleOptions>();
   const engine::ScheduleInfo& info = answer->schedules.front();
-  if (info.payload.empty())
+  if (info.payload.empty())  // an old leader ignores the name and lists all schedules
     return Error(errc::not_supported, "the server is too old to show a schedule's message");
   const SharedBytes payload = SharedBytes::copy(as_bytes(info.payload));
   const auto view = handle.node->core().codec().read_message(payload);

@@ -128,6 +128,16 @@ Error check_overtaking(ShardRunner& shard, const TransactRequest& transact) {
   return {errc::queue_full, "queue \"" + *full + "\" is full, and earlier sends are waiting for room"};
 }
 
+Result<std::vector<engine::ScheduleInfo>> find_schedules(port::QueueMachine& machine,
+                                                         const QueryRequest& query) {
+  if (query.ask.name.empty()) return machine.schedules(query.queue, query.ask.after, limits::page_max);
+  auto named = machine.schedule_with_message({query.queue, std::string(query.ask.name)});
+  if (!named) return std::move(named).error();
+  std::vector<engine::ScheduleInfo> found;
+  if (*named) found.push_back(std::move(**named));
+  return found;
+}
+
 Error answer_from_state(const Replica& replica, QueryRequest& query) {
   port::QueueMachine& machine = *replica.queues;
   port::Ask& ask = query.ask;
@@ -152,9 +162,7 @@ Error answer_from_state(const Replica& replica, QueryRequest& query) {
     case port::Question::groups:
       return take(machine.groups(query.queue, ask.after, ask.max, ask.group_state), answer.groups);
     case port::Question::redrive_status: return take(machine.redrive(query.queue), answer.redrive);
-    case port::Question::schedules:
-      return take(machine.schedules(query.queue, ask.after, ask.max == 1 ? 1 : limits::page_max),
-                  answer.schedules);
+    case port::Question::schedules: return take(find_schedules(machine, query), answer.schedules);
     case port::Question::handover:
       return take(machine.handover(query.queue, ask.after, ask.max, now.wall), answer.handover);
     default: return errc::not_supported;

@@ -253,7 +253,7 @@ Error CallDispatcher::check_features(const PendingCall& call, const ClientLink& 
       return {errc::not_supported, "importing the past of messages needs an upgrade of every peer"};
     // An old follower would forward the question, and then reject the answer of an upgraded leader.
     if (const auto* query = request.as<node::QueryRequest>();
-        query != nullptr && query->ask.question == port::Question::schedules && query->ask.max == 1)
+        query != nullptr && query->ask.question == port::Question::schedules && !query->ask.name.empty())
       return {errc::not_supported, "the server is too old to show a schedule's message"};
   }
   // It would choose another part than the server of the first attempt did.

@@ -208,6 +208,9 @@ class QueueMachineOver final
   Result<std::optional<engine::ScheduleRow>> schedule(const engine::ScheduleKey& key) override {
     return this->guarded([&] { return Result(this->engine_.schedule(key)); });
   }
+  Result<std::optional<engine::ScheduleInfo>> schedule_with_message(const engine::ScheduleKey& key) override {
+    return this->guarded([&] { return this->engine_.schedule_with_message(key); });
+  }
   std::uint64_t schedule_count() override {
     return this->guarded_or(std::uint64_t{0}, [&] { return this->engine_.schedule_count(); });
   }

@@ -22,6 +22,21 @@ TEST_CASE("a server that is too old for a backup or for spread queues is reporte
         "the server is too old for spread queues");
 }
 
+TEST_CASE("only a query that names a schedule gets its message") {
+  SimulatedServer served;
+  const Queue queue = served.client.create_queue("jobs").value();
+  queue.put_schedule("a", {.specification = "@yearly", .body = "first"}).value();
+  queue.put_schedule("b", {.specification = "@yearly", .body = "second"}).value();
+  CHECK(detail::read_schedule(queue, "b").value().value_or(ScheduleOptions()).body == "second");
+  CHECK_FALSE(detail::read_schedule(queue, "aa").value().has_value());
+  // Released servers ignore `max` in this query, so a client may send any value.
+  const auto listed =
+      detail::query(*detail::Access::handle(queue), {.question = port::Question::schedules, .max = 1})
+          .value();
+  REQUIRE(listed.schedules.size() == 2);
+  CHECK(listed.schedules.front().payload.empty());
+}
+
 TEST_CASE("an old server is asked for the list of schedules, but not for their messages") {
   SimulatedServer served;
   const Queue queue = served.client.create_queue("jobs").value();

@@ -156,7 +156,7 @@ struct MovingMessage {
 struct ScheduleInfo {
   std::string name;
   ScheduleRow row;
-  /// The encoded message. It may be large, so it is empty unless just one schedule was asked for.
+  /// The encoded message. It may be large, so it is empty in a list of schedules.
   std::string payload = {};
 
   /// In an answer. The name is sent separately.

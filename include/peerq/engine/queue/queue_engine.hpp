@@ -126,6 +126,8 @@ class QueueEngine {
   /// Recurring schedules whose names follow `after`. **Errors** queue_not_found, queue_deleted.
   Result<std::vector<ScheduleInfo>> schedules(QueueId queue, std::string_view after, std::size_t max) const;
   std::optional<ScheduleRow> schedule(const ScheduleKey& key) const;
+  /// **Errors** queue_not_found, queue_deleted.
+  Result<std::optional<ScheduleInfo>> schedule_with_message(const ScheduleKey& key) const;
   std::uint64_t schedule_count() const;
   /// The queue's resolved delivery windows, unless they are missing or belong to an older configuration.
   std::optional<WindowRow> window(QueueId queue) const;
@@ -392,6 +394,11 @@ Result<std::vector<ScheduleInfo>> QueueEngine<T>::schedules(QueueId queue, std::
 template <Tables T>
 std::optional<ScheduleRow> QueueEngine<T>::schedule(const ScheduleKey& key) const {
   return schedules_.find(key);
+}
+
+template <Tables T>
+Result<std::optional<ScheduleInfo>> QueueEngine<T>::schedule_with_message(const ScheduleKey& key) const {
+  return schedules_.read_with_message(key);
 }
 
 template <Tables T>

@@ -147,10 +147,17 @@ class Schedules {
     while (out.size() < max) {
       const auto found = tables_.template first<ScheduleRow>(from, end);
       if (!found) break;
-      out.push_back({found->key.name, found->row, max == 1 ? require_body(found->key).payload : ""});
+      out.push_back({found->key.name, found->row});
       from.name = found->key.name;
       from.name.push_back('\0');
     }
+    return out;
+  }
+
+  Result<std::optional<ScheduleInfo>> read_with_message(const ScheduleKey& key) const {
+    if (Error error = check_live(queues_.inspect(key.queue)); error.code != errc::ok) return error;
+    std::optional<ScheduleInfo> out;
+    if (auto row = find(key)) out = ScheduleInfo{key.name, std::move(*row), require_body(key).payload};
     return out;
   }
 
