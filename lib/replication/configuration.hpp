@@ -1,7 +1,14 @@
 #pragma once
 // The body of a configuration entry (EntryType::change): the cluster's members. The bytes are those that
 // libraft 0.22 writes and reads for RAFT_CHANGE, so that a log of one peer can become a Raft peer's log as it
-// is. Format: docs/internals/wire_formats.md, configuration.
+// is.
+//
+//   | format 1 =1 | number of servers 8 | server ... | zeros up to a multiple of 8 |
+//   server  | id 8 | address, NUL | role 1 |
+//
+// The roles are 0 standby (learner), 1 voter and 2 spare. There is at least one server, ids are non-zero, and
+// ids and addresses are distinct. Only zero padding may follow. libraft does not check the bounds of its
+// input, so every configuration is validated first.
 
 #include <algorithm>
 #include <vector>

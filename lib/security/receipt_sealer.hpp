@@ -1,6 +1,12 @@
 #pragma once
-// The ReceiptSealer port on libsodium's SipHash-2-4, and for clients without its key. Format:
-// docs/internals/wire_formats.md, receipt.
+// The ReceiptSealer port on libsodium's SipHash-2-4, and for clients without its key. A receipt is these
+// bytes as base64url without padding, 55 characters; any other text is `invalid_receipt`.
+//
+//   | format 1 =1 | queue 8 | sequence 8 | attempt 4 | epoch 4 | principal 8 | MAC 8 |
+//
+// Numbers are little-endian. The MAC covers the preceding 33 bytes, with the directory's 16-byte key. The
+// principal is included so that another user's receipt (`permission_denied`) can be told from a forged one. A
+// client gets the MAC with each lease, as the number `seal`, and assembles the same text.
 
 #include <array>
 #include <cstddef>

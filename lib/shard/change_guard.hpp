@@ -8,6 +8,17 @@
 // A change whose condition does not hold, or cannot be decided because an earlier change of the same queue,
 // user or membership is not applied yet, is replaced by a tick. Once that entry is applied, the change is
 // refused or admitted again.
+//
+// A client gives an id to each creation of a queue and to each change that could undo another.
+// - If the leader's ids reach back to `first_sent_at` and do not include it, the change is a first attempt.
+// - If they include it, the change is applied only if it changes nothing, even without `repeated`: the first
+//   attempt may be arriving late.
+// - Otherwise `repeated` decides. With `expected_version`, only that condition counts.
+//
+// A server without `feature_guarded_calls` gets no call with `expected_version`: a first attempt ends with
+// `not_supported`, and a repeated one with `outcome_unknown`. It applies other repeated changes
+// unconditionally, as does any server for a client without that feature. After `in_use`, `edit_queue` reads
+// the queue again.
 
 #include <algorithm>
 #include <cstdint>

@@ -54,6 +54,7 @@ class RestartHorizon {
 };
 
 /// What a peer writes into the barrier that marks a clean close: no later entry was ever applied here.
+/// The barrier ends the `interval` log, and its body is these two indices, little-endian.
 struct CloseMark {
   LogIndex catalog;
   LogIndex data;

@@ -1,6 +1,7 @@
 #pragma once
 // The id of an initial cluster member whose data directory is not yet created. Other peers may know the id
 // already, so it is stored in `<directory>/FOUNDER` to survive a crash.
+// The file's text is "peerq founder 1 <id>" and a newline.
 
 #include <string>
 

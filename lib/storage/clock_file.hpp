@@ -1,5 +1,13 @@
 #pragma once
 // The CLOCK file of a data directory, which holds the clock records of the root and of all spread shards.
+//
+// A shard's record has 64 bytes and lies at 64 times its id. It consists of eight little-endian numbers:
+//
+//   machine id hash | boot id hash | uptime | lease time | plausible wall time | wall clock | term | checksum
+//
+// The uptime is in microseconds, without the offset of a time namespace. The checksum is XXH3-64 of the first
+// 56 bytes, seeded with the shard's id. A shard overwrites its record when it starts and when the wall clock
+// jumps, unless it has other voters. Slot 0 records the last `confirm_clock`.
 
 #include <memory>
 #include <string>

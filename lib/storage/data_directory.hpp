@@ -10,9 +10,14 @@
 //   <directory>/log/journal                      the write-ahead journal in front of it
 //   <directory>/state/data.mdb state/lock.mdb    the state environment
 //
-// Nothing is written until the directory has passed the checks. A crash during creation leaves no FORMAT; the
-// next open then starts again, unless the log already holds the directory's identity.
-// **Source** docs/internals/storage.md, log.
+// Nothing is written until the directory has passed the checks, and a newer format is refused before anything
+// else is read. A crash during creation leaves no FORMAT. If the log already holds the directory's identity,
+// the next open completes the directory; otherwise it replaces the contents, which may have at most 1 MiB.
+//
+// An upgrade reserves its space, requires all tables of the old format, and creates the new ones in one
+// commit. It then creates and syncs an empty journal, stores the journal's mark in one commit of the log, and
+// rewrites FORMAT. Only then is the journal used. After a crash, the missing steps are repeated.
+// **Source** docs/internals/storage.md, data directory.
 
 #include <cstdint>
 #include <string>

@@ -1,6 +1,19 @@
 # One entry of a shard's log: a header and a batch of commands. Layout and rules:
 # docs/internals/wire_formats.md. Bytes are forever: add fields at the end, never change or reuse a number;
 # new rules need a new version.
+#
+# A malformed entry is `corrupt`, which includes an unknown verb and a column of the wrong length.
+#
+#   version  adds
+#   2        Kinds 13 to 26; `results` of a settle, the outcome of a send, session binding of a receive.
+#   3        Kinds 27 to 31; session binding of `receiveSeveral`, deduplication scope, home, missed runs.
+#   4        A rule: a `moved` that refuses a redriven message refunds it to the redrive.
+#   5        `createPlacedQueue`, `changeShards`, and `holdsShards` of a member change.
+#   6        `addAccessKey` and `removeAccessKey`.
+#   7        Kinds 37 to 40; the verb `recover` of `changeShards`; the verbs `set_zone` and `pass_vote` of
+#            `changeMembers`, with `zone` and `reserve`; `duplicateOf` and `pasts` of a send; the right
+#            `monitor`; `sqsRules` (S87), which is ignored in an older entry. Two rules: `createPlacedQueue`
+#            leaves out shards without a majority, and a session's settlement can take several entries (S44).
 @0x85d25a62806e87d8;
 
 using Cxx = import "/capnp/c++.capnp";
@@ -9,13 +22,13 @@ $Cxx.namespace("peerq::wire::schema");
 struct Entry {
   # Read before anything else; a higher one than the reader's is refused.
   version @0 :UInt16;
-  expiryHalted @1 :Bool;
+  expiryHalted @1 :Bool;  # Time-to-live is suspended (S64).
   leaseUs @2 :Int64;
   wallMs @3 :Int64;
   proposer @4 :UInt64;
   commands @5 :List(Command);
-  storageFull @6 :Bool;
-  reclaimRests @7 :Bool;
+  storageFull @6 :Bool;  # The proposer's disk is full (S54).
+  reclaimRests @7 :Bool;  # Purged rows are not reclaimed yet.
 }
 
 struct Command {
@@ -24,6 +37,7 @@ struct Command {
   # Null: (0, 0, 0), the leader's own process.
   origin @1 :Origin;
 
+  # A command's *kind* is its position in this union, from 0 for `tick`.
   union {
     tick @2 :Void;
     send @3 :Send;
@@ -84,21 +98,27 @@ struct Origin {
 }
 
 # Columns: one element per message. An optional column is null when every message has its default.
+# A plain message thus costs its payload plus 12 bytes, and a delete 16.
 struct Send {
   atomic @0 :Bool;
-  payloads @1 :List(Data);
-  countedBytes @2 :List(UInt32);
+  payloads @1 :List(Data);  # Each is an encoded message (message.capnp).
+  countedBytes @2 :List(UInt32);  # Body and attributes, as counted against the limits (S13).
   # A RelayedExtras if a message is known to be a duplicate.
   extras @3 :Extras;
   # Applies to every message.
   sqsRules @4 :Bool;
 
   struct Extras {
+    # 0 to 9; 4 if the column is null.
     priorities @0 :List(UInt8);
+    # 0: the queue's delay. Negative: that many ms from now. Positive: a wall time in ms since 1970, so 1
+    # means no delay at all.
     dueMs @1 :List(Int64);
+    # From the due time. 0: the queue's; -1: none.
     timeToLiveMs @2 :List(Int64);
     groupIds @3 :List(Data);
     deduplicationIds @4 :List(Data);
+    # 0: nobody waits for the outcome. Otherwise minus the wait in ms, up to 7 days.
     outcomeUntilMs @5 :List(Int64);
   }
 
@@ -159,9 +179,10 @@ struct Part {
 
 # Columns, as in Send.
 struct Settle {
+  # 0 delete, 1 extend, 2 nack, 3 release, 4 reject.
   verb @0 :UInt8;
   leases @1 :List(Lease);
-  # Default -1.
+  # Default -1. extend: the lease's duration from now. nack: the delay, or -1 for the queue's retry policy.
   valuesMs @2 :List(Int64);
   reasons @3 :List(Data);
   results @4 :List(Data);
@@ -213,7 +234,7 @@ struct Cancel {
 }
 
 struct ChangeGroup {
-  # Of GroupVerb in engine/commands/command.hpp.
+  # 0 pause, 1 resume, 2 park, 3 unpark.
   verb @0 :UInt8;
   groupId @1 :Data;
 }
@@ -229,6 +250,8 @@ struct StartRedrive {
   target @0 :UInt64;
   unused @1 :UInt64;
   maxMessages @2 :UInt64;
+  # Bit n selects cause n; 0: all. The causes are 0 none, 1 attempts, 2 rejected, 3 time-to-live, 4 retention
+  # and 5 overflow.
   causes @3 :UInt32;
   rate @4 :UInt32;
   # A queue's name; empty: all.
@@ -264,7 +287,7 @@ struct PutSchedule {
   name @0 :Text;
   specification @1 :Text;
   zone @2 :Text;
-  missed @3 :UInt8;
+  missed @3 :UInt8;  # Missed runs: 0 one for all, 1 none, 2 all.
   priority @4 :UInt8;
   countedBytes @5 :UInt32;
   anchorMs @6 :Int64;
@@ -297,7 +320,7 @@ struct PutUser {
 }
 
 struct UserRights {
-  # Of Right in base/rights.hpp.
+  # The sum of 1 send, 2 receive, 4 manage, 8 look and 16 monitor.
   rights @0 :UInt8;
   user @1 :Text;
   pattern @2 :Text;
@@ -336,13 +359,15 @@ struct NamedQueue {
   options @2 :QueueOptions;
 }
 
-# Every parameter of a queue. Numbers of enumerations are those of base/queue_options.hpp.
+# Every parameter of a queue. There are no defaults on the wire: a client that creates a queue fills in every
+# field, using those of base/queue_options.hpp. Values are carried unchecked, including enumerations; the
+# engine validates them, identically on every peer.
 struct QueueOptions {
-  type @0 :UInt8;
-  durability @1 :UInt8;
-  overflow @2 :UInt8;
-  poison @3 :UInt8;
-  priorityMode @4 :UInt8;
+  type @0 :UInt8;  # 0 standard, 1 fifo.
+  durability @1 :UInt8;  # 0 sync, 1 interval, 2 memory.
+  overflow @2 :UInt8;  # 0 reject, 1 drop oldest, 2 block.
+  poison @3 :UInt8;  # 0 block, 1 park group.
+  priorityMode @4 :UInt8;  # 0 strict, 1 weighted.
   hasMaxMessages @5 :Bool;
   hasMaxBytes @6 :Bool;
   hasTimeToLive @7 :Bool;
@@ -377,11 +402,11 @@ struct QueueOptions {
   weights @35 :List(UInt16);
   tags @36 :List(Tag);
   windows @37 :List(Window);
-  # The upper halves of the rates.
+  # The upper 32 bits of the rates, in thousandths per second.
   rateHigh @38 :UInt32;
   groupRateHigh @39 :UInt32;
-  deduplicationScope @40 :UInt8;
-  # A peer's id.
+  deduplicationScope @40 :UInt8;  # 0 queue, 1 group.
+  # A peer's id. 0: the queue is replicated, or in a command, the peer that is asked.
   home @41 :UInt64;
   # Of QueuePlacement in base/queue_options.hpp.
   placement @42 :UInt8;
@@ -395,7 +420,7 @@ struct QueueOptions {
     zone @0 :Text;
     fromMinutes @1 :Int32;
     toMinutes @2 :Int32;
-    days @3 :UInt8;
+    days @3 :UInt8;  # Bit 0 Monday to bit 6 Sunday.
   }
 }
 

@@ -6,6 +6,15 @@
 //   +------+-------+--------+----------------+------------------+
 //   | kind | flags | words  | head           | rest             |      everything in whole words
 //   +------+-------+--------+----------------+------------------+
+//
+// A frame is `frame_invalid`, which ends the connection, unless all of this holds:
+// - It consists of whole, aligned words. `flags` is 0, and `words` is at least 1 and within the frame.
+// - The rest is empty unless the kind has one: exactly one command, or exactly the announced payloads.
+// - A call grows by at most 1 MiB when it is encoded again, which overlapping parts would exceed.
+// - Traversal takes at most twice the words of the head or entry plus 16, and nesting is at most 16.
+// - A list has no more elements than fit in the head, and a column is null or as long as its batch.
+// - Enumerations have known numbers, except errors and queue options.
+// - Kinds 12 to 14 come only from an authenticated peer.
 
 #include <algorithm>
 #include <array>

@@ -34,7 +34,7 @@ struct PeerWelcome {
 
   struct Peer {
     id @0 :UInt64;
-    # Of ServerRole in port/membership.hpp.
+    # 0 standby (learner), 1 voter, 2 spare.
     role @1 :UInt8;
     address @2 :Text;
   }
@@ -55,6 +55,10 @@ struct Forwarded {
   principal @0 :UInt64;
 }
 
+# Raft messages, snapshot offers, chunk requests, chunks and status reports. The bodies of records and the
+# bytes of chunks follow this head unchanged and in order, each padded with zeros to a word. Messages that are
+# sent together share a frame, up to about 1 MiB. The head may have at most 4 MiB, record types must be known,
+# and the rest must be exactly the announced bodies.
 struct PeerWords {
   words @0 :List(Word);
 }
@@ -95,7 +99,7 @@ struct Word {
   struct Record {
     term @0 :UInt64;
     bytes @1 :UInt32;
-    # Of EntryType in port/log.hpp.
+    # 1 command, 2 barrier, 3 configuration change.
     type @2 :UInt8;
   }
 
@@ -157,7 +161,8 @@ struct Word {
     full @6 :Bool;
     # Its calendar; 0: not said.
     wallMs @7 :Int64;
-    # Of the data shard; in a cluster, only the leader sends it.
+    # In the report of the data shard; it lists the peers only when the leader sends it. In a cluster that
+    # uses spread shards, the catalog's report has one too, without peers.
     view @8 :Protocol.Cluster;
     # Of PeerProblem in port/membership.hpp.
     problem @9 :UInt8;

@@ -1,5 +1,5 @@
 #pragma once
-// What peers say to each other, inside frames (docs/internals/wire_formats.md, peer messages).
+// What peers say to each other, inside frames (`PeerWords` in peer.capnp).
 
 #include <peer.capnp.h>
 

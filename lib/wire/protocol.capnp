@@ -1,5 +1,8 @@
 # Heads of the frames between a client and a server. Layout and rules: docs/internals/wire_formats.md.
 # Other versions read them: add fields at the end, never change or reuse a number.
+#
+# Some heads extend another with more fields, as GuardedCall does Call; an older reader sees the shorter one.
+# Time fields name their unit. A server's clock counts nanoseconds from an arbitrary origin.
 @0xaeac37c67bf641c1;
 
 using Cxx = import "/capnp/c++.capnp";
@@ -25,7 +28,7 @@ struct Greeting {
 }
 
 struct Login {
-  # Of LoginMethod in port/protocol.hpp.
+  # 0 none, 1 password, 2 key, 3 peer.
   method @0 :UInt16;
   user @1 :Text;
   proof @2 :Data;
@@ -38,7 +41,7 @@ struct Welcome {
 
 struct Refusal {
   # Numbers of errors are listed in docs/internals/wire_formats.md.
-  error @0 :UInt16;
+  error @0 :UInt16;  # Never 0.
   detail @1 :Text;
 }
 
@@ -47,7 +50,7 @@ struct Ping {
 }
 
 struct Pong {
-  number @0 :UInt64;
+  number @0 :UInt64;  # The ping's.
   nowNs @1 :Int64;
 }
 
@@ -78,10 +81,10 @@ struct CancelCall {
 
 struct Call {
   number @0 :UInt64;
-  timeoutMs @1 :Int64;
-  waitMs @2 :Int64;
+  timeoutMs @1 :Int64;  # How long the caller still waits; 0 = no limit.
+  waitMs @2 :Int64;  # How long a receive waits for its first message.
   shard @3 :UInt32;
-  # Of each lease that the command names, in order: columns of one length.
+  # The values granted with each lease that the command names, in order: columns of one length.
   seals @4 :List(UInt64);
   epochs @5 :List(UInt32);
 }
@@ -133,7 +136,24 @@ struct SteeredCall {
 struct Ask {
   # A SteeredCall if it has a generation.
   call @0 :Call;
-  # Of Question in port/protocol.hpp.
+  #   question          arguments                                     field of the answer
+  #   0 find queue      name                                          configs
+  #   1 list queues     name (a prefix), after, max                   configs
+  #   2 facts           queue                                         facts
+  #   3 page            page                                          page
+  #   4 get             queue, id                                     page, with one message
+  #   5 explain         queue, id                                     explanation
+  #   6 groups          queue, after, max, groupState                 groups
+  #   7 redrive status  queue                                         redrive
+  #   8 schedules       queue; max 1 adds messages (feature bit 6)    schedules
+  #   9 outcome         queue, id; waits for the outcome              outcome
+  #   10 usage          of the server's disk                          usage
+  #   11 list users     after, max                                    users
+  #   12 cluster        the peers, as this server sees them           cluster, shards
+  #   13 available      peers only: queue; waits up to max ms         count
+  #   14 shard          peers only: the shard that the call names     shards
+  #   15 backup         administrators only: see BackupAsk            backup
+  #   16 handover       peers only: the parent's groups; after, max   handover
   question @1 :UInt16;
   max @2 :UInt32;
   queue @3 :UInt64;
@@ -141,11 +161,12 @@ struct Ask {
   name @5 :Text;
   after @6 :Text;
   page @7 :PageRequest;
-  # 0 = of any state, else one more than in GroupState.
+  # 0 any, 1 parked, 2 paused.
   groupState @8 :UInt8;
-  # Whoever is asked answers by its own state, also when another peer serves.
+  # Any peer answers questions 0 to 8 from its own state, and `page.applied` gives its log position. An older
+  # server ignores this field.
   staleOk @9 :Bool;
-  # Unavailable parts of a spread queue may be left out.
+  # Unavailable parts of a spread queue may be left out of facts, pages and groups; see `missingShards`.
   allowsPartial @10 :Bool;
 }
 
@@ -156,7 +177,7 @@ struct PageRequest {
   deliverableOnly @3 :Bool;
   withoutPayload @4 :Bool;
   hasState @5 :Bool;
-  state @6 :UInt8;
+  state @6 :UInt8;  # As in MessageInfo.
 }
 
 struct Answer {
@@ -164,7 +185,7 @@ struct Answer {
   # By the server's clock, and by the shard's.
   stampedAtNs @1 :Int64;
   stampedLeaseUs @2 :Int64;
-  count @3 :UInt64;
+  count @3 :UInt64;  # If a transaction fails with queue_deleted: the index of that part, from 0.
   error @4 :UInt16;
   skipped @5 :Bool;
   detail @6 :Text;
@@ -173,7 +194,7 @@ struct Answer {
   # What was asked for, or changed in the catalog.
   shown @9 :Shown;
 
-  # Columns: one element per item. All but the first are null when every item has 0.
+  # Columns: one element per message sent or lease settled. All but the first are null when every item has 0.
   struct Items {
     errors @0 :List(UInt16);
     ids @1 :List(Log.Kick.Id);
@@ -195,28 +216,31 @@ struct Answer {
     priority @9 :UInt8;
     # Null: (queue, sequence).
     id @10 :Log.Kick.Id;
-    # Null for most.
+    # Null if there is no source, group or note.
     extras @11 :Extras;
   }
 
   struct Extras {
     source @0 :UInt64;
     groupId @1 :Data;
-    # A note's row, as the tables have it.
+    # An engine::NoteRow.
     note @2 :Data;
   }
 }
 
-# Each is null when it was not asked for. Rows are as the tables have them.
+# Each is null when it was not asked for. A row has the fields of its `layout` function in
+# include/peerq/engine/rows, little-endian and without gaps or checksum. A text is a 4-byte length and the
+# bytes. A time has 8 bytes: ms since 1970, or microseconds of lease time. A row may end at any `more`; the
+# missing fields then have their initial values.
 struct Shown {
   configs @0 :List(Config);
   facts @1 :Facts;
   page @2 :Page;
   explanation @3 :Explanation;
   groups @4 :Groups;
-  redrive @5 :Data;
+  redrive @5 :Data;  # An engine::RedriveRow.
   schedules @6 :List(Schedule);
-  outcome @7 :Data;
+  outcome @7 :Data;  # An engine::OutcomeRow.
   usage @8 :Usage;
   # A List(KeyedUser) if any of them has an access key, and otherwise a List(User).
   users @9 :AnyPointer;
@@ -255,7 +279,7 @@ struct Shown {
   }
 
   struct Facts {
-    # The queue's row.
+    # An engine::QueueRow.
     counters @0 :Data;
     oldestMs @1 :Int64;
     hasOldest @2 :Bool;
@@ -284,7 +308,7 @@ struct Shown {
     payloadBytes @8 :UInt32;
     attempt @9 :UInt32;
     receiveCount @10 :UInt32;
-    state @11 :UInt8;
+    state @11 :UInt8;  # 0 fresh (never received), 1 delayed, 2 ready again, 3 in flight, 4 parked, 5 moving.
     priority @12 :UInt8;
     deadLettered @13 :Bool;
     groupId @14 :Data;
@@ -293,7 +317,7 @@ struct Shown {
   }
 
   struct Explanation {
-    state @0 :UInt8;
+    state @0 :UInt8;  # As in MessageInfo.
     # Of the first hold that names a lease.
     epoch @1 :UInt32;
     seal @2 :UInt64;
@@ -302,7 +326,8 @@ struct Shown {
   }
 
   struct Hold {
-    # Of HoldKind in engine/commands/query.hpp.
+    # 0 queue paused, 1 window closed, 2 in-flight cap, 3 rate, 4 delayed, 5 in flight, 6 parked, 7 expired.
+    # Of its group: 8 leased, 9 delayed, 10 cap, 11 rate, 12 paused, 13 parked, 14 order.
     kind @0 :UInt8;
     attempt @1 :UInt32;
     sequence @2 :UInt64;
@@ -366,8 +391,8 @@ struct Shown {
   }
 }
 
-# An answer that tells of the cluster: its first fields are those of an answer, so that the bytes of others
-# stay what they were.
+# An answer that tells of the cluster. It starts with the fields of an answer, of which it sets only `number`,
+# as does a BackupAnswer.
 struct ClusterAnswer {
   number @0 :UInt64;
   stampedAtNs @1 :Int64;
@@ -483,8 +508,8 @@ struct BackupAsk {
   page @7 :PageRequest;
   groupState @8 :UInt8;
   staleOk @9 :Bool;
-  step @10 :UInt8;
-  file @11 :UInt8;
+  step @10 :UInt8;  # 0 pause, 1 pin, 2 resume, 3 read, 4 release the log, 5 poll, 6 end.
+  file @11 :UInt8;  # 0 log, 1 state, 2 journal.
   shard @12 :UInt32;
   ticket @13 :UInt64;
   offset @14 :UInt64;

@@ -1,5 +1,5 @@
 #pragma once
-// Answers inside frames (docs/internals/wire_formats.md, answer): by far the largest kind, so apart from the
+// Answers inside frames (docs/internals/wire_formats.md, frame): by far the largest kind, so apart from the
 // others.
 
 #include <protocol.capnp.h>

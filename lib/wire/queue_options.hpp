@@ -1,5 +1,5 @@
 #pragma once
-// A queue's parameters inside an entry (docs/internals/wire_formats.md, entry). Values are carried as they
+// A queue's parameters inside an entry (`QueueOptions` in entry.capnp). Values are carried as they
 // are: whether they make sense is the engine's to say, the same way on every peer.
 
 #include <entry.capnp.h>

@@ -20,7 +20,7 @@
 
 namespace peerq::port {
 
-/// A snapshot of a shard in chunks, to be sent to another peer (docs/internals/storage.md, snapshots).
+/// A snapshot of a shard in chunks, to be sent to another peer (lib/storage/snapshot/snapshot_chunk.hpp).
 class StateStream {
  public:
   virtual ~StateStream() = default;

@@ -4,6 +4,8 @@
 // A checkpoint freezes the delta (strand), writes it (checkpoint lane), and switches to it (strand). The log
 // is trimmed only after the state is durable. A checkpoint that finds no space is postponed: the shard goes
 // on with its changes in memory, so that deletes and purges can make the next attempt fit.
+// An open does the same, and so needs no checkpoint. Until one succeeds the log is not trimmed, and its last
+// quarter reserve is kept for purges: other requests are refused, and timers wait.
 
 #include <cstdint>
 #include <optional>

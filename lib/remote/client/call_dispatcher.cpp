@@ -167,6 +167,8 @@ bool CallDispatcher::cancel(Request& request, errc code, bool may_ask_again, nod
 /// As with Nagle's algorithm, a server that has much to do loses nothing by getting the next calls later. At
 /// most a third of the pending sends linger, so it never runs out of work. Other calls do not count, because
 /// an idle server may have any number of long polls.
+/// Lingering sends leave when they fill a batch or number half of the unanswered sends, with any other call,
+/// when an answer arrives, or after `linger_max`.
 bool CallDispatcher::may_linger(const Request& request) {
   const std::size_t unsent = unsent_count();
   const std::size_t in_flight = calls_.send_count() - std::min(unsent, calls_.send_count());

@@ -8,8 +8,8 @@
 // server that is merely slow loses nothing, and a client that has nowhere better to go stays where it is.
 //
 // A forwarding peer changes its server with each refusal and each new leader. It keeps the links that it
-// leaves
-// (`SpareLinks`), so that an election costs at most one connection to each replica, however long it takes.
+// leaves (`SpareLinks`), so that an election costs at most one connection to each replica, however long it
+// takes.
 
 #include <atomic>
 #include <cstdint>

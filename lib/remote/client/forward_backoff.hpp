@@ -1,5 +1,14 @@
 #pragma once
 // The retry policy of a peer that forwards calls, for when their target is not the active leader.
+//
+// After a refused send, the forwarder holds its calls, starts over, and resends everything in order. For a
+// spread shard it does so after any refusal, at the next replica if it knows no leader. With
+// `feature_restart_forwarding`, starting over needs no new connection:
+// 1. The forwarder waits until its calls in flight are answered. After 250 ms it closes the connection
+//    instead.
+// 2. It keeps the connection for 30 s (`SpareLinks`), as it does an idle one when the leader changes.
+// 3. To use it again, it sends a `CancelCall` with the number 0, which makes the server forget its refusals,
+//    and a ping. The calls follow the pong. Without a pong in 1 s it dials again.
 
 #include <algorithm>
 #include <cstdint>

@@ -5,6 +5,7 @@
 // stays in use. Once the new link has logged in, no new call is sent until all calls in flight are answered;
 // long polls are cancelled and resent to the leader (S81). So no call is applied twice, and no send overtakes
 // another. If the address is unreachable or leads to another peer, the client stays where it is.
+// The greeting must show the same cluster and the named peer before the client logs in.
 
 #include <cstdint>
 #include <memory>

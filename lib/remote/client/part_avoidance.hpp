@@ -7,6 +7,14 @@
 // client knows whether an attempt may have been applied, so only it changes them. A server suggests a change
 // by refusing a send that has `in_order`, before any shard has seen it. With a successful answer, it
 // suggests one for the next small sends.
+//
+// The refusal is `no_quorum` with `partsToAvoid`, for a send that would use a part without a leader. The
+// client resends it without `in_order`, and with those parts unless an earlier attempt may have been applied.
+// It also avoids them in new sends for 2 s. A retry with avoided parts is not sent to a server without the
+// feature, and ends with `outcome_unknown`.
+//
+// A successful answer may name all parts but the one on which the server gathers, if all other peers have the
+// feature. The client uses them for 2 s in new sends of up to 16 messages.
 
 #include <algorithm>
 #include <chrono>

@@ -12,6 +12,10 @@ namespace peerq::remote {
 /// The server read its clock after the request had left. An event at server time T therefore happened at
 /// local time T - (the server's reading) + (the time of the request), or later. The fastest exchange gives
 /// the best bound. Old samples are discarded, because the clocks drift apart.
+///
+/// A call's deadline relies on the server's monotonic clock running on while the server is frozen. That holds
+/// for a stopped process, but not for every paused virtual machine.
+///
 /// **Thread** one at a time.
 class ServerTime {
  public:

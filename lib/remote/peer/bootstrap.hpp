@@ -5,6 +5,17 @@
 // and their positions in the list as provisional ids. The first in address order creates the cluster once it
 // has reached all others and none of them belongs to a cluster already. The others adopt it from any peer
 // that has it. The creator's data directory is the decision: nobody is told before that is durable.
+//
+// 1. Each draws a random peer id and keeps it in the file FOUNDER.
+// 2. They dial each other and log in. The provisional cluster id is the first 16 bytes of the BLAKE2b-256 of
+//    "peerq founding 1" and all addresses in order, each after a zero byte. Positions count from 1. Over
+//    `tls://`, the certificate must name the id that its owner sends next.
+// 3. Both sides send a `founding` frame with their id. A peer that has a directory adds the cluster id, the
+//    receipt key, the first queue id and the members. On plain `tcp://` an eavesdropper learns the receipt
+//    key, like everything else.
+// 4. A peer adopts that data only if the members include its id. Otherwise the cluster was formed without it:
+//    a lost directory has lost its id, and must not vote as its former self. A peer whose log no longer has
+//    the initial members answers with none, which refuses everyone.
 
 #include <atomic>
 #include <cstdint>

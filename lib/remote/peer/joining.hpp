@@ -1,9 +1,26 @@
 #pragma once
-// How a new peer joins an existing cluster (docs/internals/protocol.md, joining).
+// How a new peer joins an existing cluster (docs/internals/protocol.md, bootstrap and joining).
 //
 // It knows the addresses of some members, and they know the address at which a peer was added. Both sides log
 // in as peers, with a special cluster id and with provisional ids derived from their addresses. A peer that
 // was admitted and returns with the same id before it has received anything is admitted again.
+//
+// 1. The provisional ids are hashes, so the joining peer must spell the member's address exactly as the
+//    member does. Over `tls://`, its certificate must name the added host and the id that it sends next.
+// 2. It sends `founding` with the id that it has drawn, and the member asks the leader to record that id in
+//    the catalog (`claim`). This is refused if another id has joined at that address, or this id is known to
+//    have had a log.
+// 3. Only then does it receive the cluster's initial data and members. It starts with an empty log.
+//
+// With `auto_join`, every login needs the cluster key, and an instance with an empty directory proceeds as
+// follows.
+// 1. If it is listed in `peers`, it begins to bootstrap. A listed peer stops answering that it has no cluster
+//    once a hello has named another one. An instance that finds a cluster formed without it draws a new id.
+// 2. It logs in at its own address, which proves that the address leads to it.
+// 3. It joins through the other listed peers, and states its `address` in its login.
+// 4. If the claim is refused, the member first adds the address as a reserve voter that holds shards, or
+//    replaces the predecessor. It refuses while it is still connected to the predecessor. These are the
+//    commands that an administrator would give. Each can be repeated, so all listed members act at once.
 
 #include <memory>
 #include <string>

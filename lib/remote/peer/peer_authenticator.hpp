@@ -1,5 +1,13 @@
 #pragma once
 // Mutual authentication of peers, before any other message is exchanged (docs/internals/protocol.md, peers).
+//
+// 1. The hello names the cluster. The dialler leaves if the greeting shows another cluster or peer than it
+//    wanted.
+// 2. The login has the method `peer` and names the dialler, which must be another member.
+// 3. Both sides give the proof that the transport requires. With a cluster key, each signs its
+//    `port::peer_text` with Ed25519.
+// 4. The welcome carries the listener's proof, its list of members and the log index of that list
+//    (`KnownPeers`).
 
 #include <cstdint>
 #include <memory>

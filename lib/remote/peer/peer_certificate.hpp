@@ -1,6 +1,10 @@
 #pragma once
 // A peer's certificate must name its id and the host of its address (docs/internals/protocol.md, peers).
 // Connections without certificates, which are local or unencrypted, pass these checks.
+//
+// A certificate has exactly one alternative name of the form `URI:urn:peerq:peer:<decimal id>`. The dialler's
+// must cover its host in the listener's member list, without wildcards, and the listener's the host that was
+// dialled. With `auto_join` the id is not checked, and a wildcard covers one label.
 
 #include <cstdint>
 #include <optional>

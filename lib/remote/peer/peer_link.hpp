@@ -1,5 +1,6 @@
 #pragma once
-// The outgoing connection to one other peer, redialled whenever it ends.
+// The outgoing connection to one other peer, redialled whenever it ends. It receives only the replies to its
+// login and signs of life.
 
 #include <atomic>
 #include <cstddef>

@@ -1,5 +1,5 @@
 #pragma once
-// How a member admits a joining peer (docs/internals/protocol.md, joining).
+// How a member admits a joining peer (remote/peer/joining.hpp).
 
 #include <memory>
 #include <string>

@@ -1,6 +1,5 @@
 #pragma once
 // The target directory of a backup or restore, and the manifest of a finished backup.
-// **Source** docs/internals/storage.md, backup.
 //
 //   <directory>/COPYING         created first; while it exists, the directory cannot be opened or restored
 //   <directory>/log/data.mdb    as in a data directory
@@ -8,6 +7,21 @@
 //   <directory>/state/data.mdb
 //   <directory>/shards/<shard>-<replica>/   the same three files for each spread shard
 //   <directory>/BACKUP          the manifest; renamed from COPYING once the backup is complete
+//
+// BACKUP is text, with decimal numbers and checksums of 16 hex digits. X(seed, bytes) is XXH3-64.
+//
+//   peerq backup 3                    its version; 2 without replicas, and 1 without a journal either
+//   format 5                          as in FORMAT
+//   made_ms 1797523200000             the wall clock at the start
+//   log 1048576 0123456789abcdef      size and checksum of log/data.mdb
+//   state 8388608 0123456789abcdef    the same for state/data.mdb
+//   journal 65536 0123456789abcdef    the same for log/journal
+//   replica 4 7 SIZE SUM SIZE SUM SIZE SUM    shard and replica, and the same for their three files
+//   sum 0123456789abcdef              X(0x706565727162616b, the lines before)
+//
+// A file's checksum is chained over blocks of 1 MiB as X(sum, block), starting from 0. Free pages are zeros
+// or holes. Both meta pages describe the same commit under adjacent transaction ids, so the copy passes as a
+// cleanly closed file. The journal's frames keep their offsets, and the rest of it is zeros.
 
 #include <array>
 #include <cstdint>

@@ -201,7 +201,8 @@ class DirectoryCopier final : public port::StoreCopier {
   }
 
   /// A reader cannot pin the journal, so its frames are copied at full speed into a temporary file, which is
-  /// not synced. Returns false if the node overwrote them first.
+  /// not synced. The copy ends at the first trim beyond the pinned state. Returns false if the mark has then
+  /// passed the last frame copied, because the node may have overwritten others. `inspect` does the same.
   Result<bool> stage_journal(FrozenStore& store, const std::string& path, InspectedStore& found) const {
     (void)::unlink(path.c_str());  // truncating an earlier attempt would make ext4 write it out
     Descriptor descriptor(os::open_file(path, O_WRONLY | O_CREAT | O_EXCL));

@@ -1,5 +1,8 @@
 #pragma once
 // Restores a backup into a new directory, which can be opened once it has been given its own identity.
+// A restore empties the journal, gives the directory a new cluster id and journal id, appends a `new epoch`
+// entry to each shard's log, and keeps COPYING until it has written FORMAT. In the catalog, the floor of that
+// entry is the lowest id for new queues.
 
 #include <cstdint>
 #include <memory>

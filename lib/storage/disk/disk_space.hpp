@@ -6,6 +6,12 @@
 //   new messages and other data   all of it
 //   notes on stored data          half
 //   leases and checkpoints        a quarter of the state's, whatever `max_disk_bytes` says
+//   a received snapshot           all of it, but its first half reserve is always tried
+//
+// Notes are reasons, rejects, held groups and redrives. The allowance is `message_rows_bytes` for each
+// message, less what the tables of message states take already, so a change of state leaves the sum about
+// unchanged. Leases and sessions are limited only if the allowance is not on the disk, and must then also
+// leave 128 bytes for each lease beyond 1,000.
 //
 // `max_disk_bytes` only decides what is admitted. It never fails a write, because that write may be a delete.
 //
@@ -78,7 +84,8 @@ class DiskSpace {
   /// From now on `max_bytes` is shared with the other members; null ends that. Call it while no other thread
   /// calls `claim_sends`.
   void set_share(std::unique_ptr<DiskShare::Member> member);
-  /// See port::Store::claim_room. On a disk that is nearly full, it also allocates their blocks.
+  /// See port::Store::claim_room. With less than 1 GiB free, it also allocates their blocks in both files if
+  /// they exceed an eighth of the log's reserve, because other stores and programs compete for the space.
   bool claim_sends(std::uint64_t bytes);
 
   /// Allocates blocks for `bytes` more in the file, and returns whether the disk and the file's own limit

@@ -71,6 +71,7 @@ struct MapBounds {
   /// The size of the file system; 0 if it is unknown.
   std::uint64_t disk_size = 0;
   /// The process may open dozens of such stores, so each gets smaller maps.
+  /// The state's is twice the disk, between 64 and 512 GiB, and the log's a quarter of that.
   bool is_one_of_many = false;
   /// See `OpenNodeCount`.
   std::uint64_t other_nodes = 0;

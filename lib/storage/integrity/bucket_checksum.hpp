@@ -7,7 +7,13 @@
 // rows is first used (bucket_verifier.hpp). The row checksums of that table add up to the *root checksum*,
 // which is compared with the last commit record at open. Payloads are not covered, because the payload under
 // an id never changes.
-// **Source** docs/internals/storage.md, bucket sums; docs/internals/rationale.md, integrity and backups.
+// A message without its payload is corruption.
+//
+//   key    | table 1 | prefix, of the length that `bucket_size` gives |
+//   value  | rows 8 | sum of their checksums, modulo 2^64, 8 | checksum 4 |
+//
+// An empty bucket has no row. A key that is shorter than the prefix is a bucket of its own.
+// **Source** docs/internals/rationale.md, integrity and backups.
 
 #include <cstdint>
 #include <map>

@@ -1,6 +1,14 @@
 #pragma once
 // The record that each commit stores to protect LMDB's table statistics, which have no checksum of their own.
-// **Source** docs/internals/storage.md, commit record.
+// Both environments have it, and it is verified at open.
+//
+//   | transaction 8 | tables 8 | contents 8 |
+//
+// - `transaction` is LMDB's id of the commit.
+// - `tables` is the XOR over all tables of the following, where X(seed, bytes) is XXH3-64:
+//   X(X(0, name), rows 8 | branch pages 8 | leaf pages 8 | overflow pages 8 | depth 4)
+// - `contents` is, in the log, the XOR of the checksums of all hard states, all snapshots and the identity.
+//   In the state, it is the sum of the row checksums of all bucket checksums, in both sets of tables.
 
 #include <cstdint>
 #include <string>

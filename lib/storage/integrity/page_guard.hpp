@@ -10,6 +10,11 @@
 //        in a branch, low, high and flags together are the number of the child page
 //   meta | page header 16 | magic 4 | version 4 | address 8 | map 8 | free tree 48 | main tree 48 |
 //        | last page 8 | id 8 |
+//
+// A value may occupy more overflow pages than it needs, because LMDB keeps them when it shortens a value
+// within a transaction, as it does with its free lists. That is accepted if the table's total of overflow
+// pages adds up and no page is used twice. The test "random LMDB workloads" runs every check after every
+// commit.
 
 #include <cstddef>
 #include <cstdint>
@@ -56,7 +61,9 @@ class PageGuard {
   ~PageGuard();
 
   /// Call it before LMDB opens the file. Checks the meta pages, the list of tables and the free lists. With
-  /// `whole` it also checks every table; otherwise `check_key` does that on demand.
+  /// `whole` it also checks every table; otherwise `check_key` does that on demand. The meta pages must have
+  /// adjacent transaction ids, the newest free list must be the last commit's, and used and free pages must
+  /// add up.
   Result<void> check_start(bool whole);
 
   /// The trees of all tables. `transaction` must be the id of the last commit.

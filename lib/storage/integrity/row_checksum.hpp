@@ -1,7 +1,10 @@
 #pragma once
 // The stored form of rows and keys: the engine's encoding, with a four-byte checksum after each row. The
 // checksum also covers the shard, table and key, so a misplaced row is detected like a modified one.
-// **Source** docs/internals/storage.md, state tables.
+//
+//   key       the fields of `Row::Key::layout`; a text comes last, without its length
+//   value     the fields of `Row::layout`; a text follows its length (4) | checksum (4)
+//   checksum  the low 32 bits of X(X(shard << 8 | table, key), fields), where X(seed, bytes) is XXH3-64
 
 #include <cstdint>
 #include <optional>

@@ -7,7 +7,12 @@
 //                snapshot size (4) | hard state | snapshot | records
 //
 // A frame is one commit and fills whole blocks. Records, hard states and snapshots are encoded as in the LMDB
-// log (log_record.hpp).
+// log (log_record.hpp). Absent fields are 0. A write is applied in this order: truncate, append, hard state,
+// trim.
+//
+// With X(seed, bytes) for XXH3-64, `checksum` is X(X(id, the frame's offset (8)), bytes 8 to 32). `contents`
+// starts at 0 and is chained, as X(contents, bytes), over each write up to its records and over the first 24
+// bytes of each record. Those include the record's checksum, so a body is hashed only once.
 
 #include <cstdint>
 #include <optional>

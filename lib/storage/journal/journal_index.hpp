@@ -1,7 +1,7 @@
 #pragma once
 // The log as the journal and the LMDB log hold it together. For each shard, the LMDB log has the older
 // records and the journal the newer ones. The index keeps the places of the latter in memory, but not their
-// bodies.
+// bodies: 40 bytes for each record.
 
 #include <algorithm>
 #include <array>

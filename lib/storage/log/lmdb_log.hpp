@@ -1,11 +1,16 @@
 #pragma once
 // The log environment: the records, terms, votes and snapshot metadata of all shards, and the directory's
 // identity. A commit is one synchronous LMDB transaction over all shards.
-// **Source** docs/internals/storage.md, log.
 //
 // Each shard has its own table, so records are appended at the end of a table and trimmed at its start, which
 // keeps free pages contiguous. Trimming is spread over later commits: a record that the snapshot covers
 // becomes invisible to readers at once, and its pages are freed a little later.
+//
+//   table            key         value (log_record.hpp)
+//   <shard>.records  index       record
+//   hard_states      shard       hard state
+//   snapshots        shard       snapshot
+//   identity         "identity"  identity
 
 #include <array>
 #include <atomic>
@@ -61,7 +66,8 @@ class LmdbLog final : public port::Log {
     /// The first and last visible record. If there is none, `last` is one less than `first`.
     LogIndex first{1};
     LogIndex last{0};
-    /// The generation in the shard's snapshot metadata. It never decreases.
+    /// The generation in the shard's snapshot metadata. It never decreases: writing a lower one, as each trim
+    /// does, keeps the stored value.
     std::uint64_t generation = 0;
   };
   using Tails = std::array<Tail, durable_shards>;

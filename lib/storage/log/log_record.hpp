@@ -1,5 +1,5 @@
 #pragma once
-// The encoding of the values in the log environment. **Source** docs/internals/storage.md, log.
+// The encoding of the values in the log environment.
 //
 //   record      checksum (8) | term (8) | type (1) | version (1) | 0 (2) | body size (4) | body
 //   hard state  checksum (8) | term (8) | vote (8)
@@ -7,9 +7,17 @@
 //               configuration
 //   identity    checksum (8) | format (4) | cluster (16) | peer (8) | receipt key (16) | first queue (8) |
 //               generation (8) | journal mark (40, since format 5)
+//   mark        journal id (8) | sequence (8) | offset (8) | durable end (8) | file size (8)
 //
 // Numbers are little-endian. A key is the index (8) or the shard (4), big-endian. Every checksum also covers
 // what the key stands for (shard, index), so a misplaced value is detected as corrupt.
+// With X(seed, bytes) for XXH3-64, and `rest` for the bytes after the checksum:
+//
+//   record      X(X(1 << 32 | shard, index), rest)
+//   the others  X(kind << 32 | shard, rest)    kind 2 hard state, 3 snapshot, 4 identity (with shard 0)
+//
+// A record has version 1, and its type is libraft's: 1 command, 2 barrier, 3 configuration change. Index 1 of
+// each shard is a configuration at term 1, which names this node alone or all initial members.
 
 #include <cstdint>
 #include <optional>

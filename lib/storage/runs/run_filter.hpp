@@ -7,6 +7,11 @@
 //
 //   filter   | line ... |
 //   line     | bits 60 | checksum 4 |
+//
+// A filter has one line per 40 keys. With X(seed, bytes) for XXH3-64 and h = X(0, key), a key belongs to line
+// `(h >> 32) * lines >> 32`. It sets seven bits there: each time, h is multiplied by 0x9e3779b97f4a7c15 and
+// the bit is `(h >> 32) * 480 >> 32`. A line's checksum is the low 32 bits of
+// `X((run << 40) + (segment << 12) + offset of the line, bits)`.
 
 #include <cstddef>
 #include <cstdint>

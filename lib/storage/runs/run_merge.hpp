@@ -4,6 +4,7 @@
 // A merge advances in key order, in steps of one transaction each. A step appends to the output, raises the
 // floor of the inputs and erases their blocks below it. A merge of any size therefore needs little memory and
 // disk space, and can pause after any step. Several merges of different runs may be unfinished at once.
+// A merge that includes the oldest run drops the tombstones.
 
 #include <cstdint>
 

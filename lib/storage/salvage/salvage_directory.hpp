@@ -1,6 +1,17 @@
 #pragma once
 // Reads what is intact in a corrupt data directory, without LMDB and without writing anything.
-// **Source** docs/internals/storage.md, salvage.
+// For the root and each replica, a salvage takes these steps:
+//
+// 1. It collects the intact records after each checkpoint, from the LMDB log and from every block of the
+//    journal that has a valid frame header. Each record has its own checksum, so a damaged frame keeps its
+//    other records.
+// 2. It applies them in memory, up to the first gap. If the state has any damage beyond payloads, it applies
+//    none.
+// 3. It reads the messages from the resulting tables. Payloads whose rows are lost follow.
+// 4. From the remaining records it takes only the sends and configurations.
+//
+// If one meta page of a file is unreadable, it uses the other. The caller sends the results to a new node,
+// whose directory is built in a folder of the target, beside COPYING, and then moved up.
 
 #include <cstdint>
 #include <optional>

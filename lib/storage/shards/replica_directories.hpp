@@ -1,5 +1,8 @@
 #pragma once
-// The replicas of spread shards in a data directory (docs/internals/storage.md, spread shards).
+// The replicas of spread shards in a data directory. A replica is added to REPLICAS, which has one line for
+// each, once its directory is complete, and takes part in Raft only after that. A listed replica without a
+// directory is therefore known to be lost, and is never created again. To delete a replica, its directory is
+// first renamed to NAME.removed.
 //
 //   <directory>/REPLICAS                    the names of all replicas that were ever created here
 //   <directory>/shards/<shard>-<replica>/   a data directory of its own

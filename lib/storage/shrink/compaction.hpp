@@ -5,6 +5,11 @@
 // Each commit drops the reusable pages at the end of the file. A freed page becomes reusable two commits
 // later, so there are three phases: one commit makes all free pages reusable, one pass over the tables moves
 // their pages to the start, and a few more commits drop what the pass has freed.
+//
+// A commit checks some pages near the end of the file and copies them, with their parents, to the lowest
+// reusable pages. It writes the main table and new free lists, checks that used and free pages add up, and
+// commits as page_transaction.hpp describes. Until the meta page is durable, only pages that nothing refers
+// to have changed.
 
 #include <cstdint>
 

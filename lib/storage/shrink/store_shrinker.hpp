@@ -1,6 +1,14 @@
 #pragma once
 // Estimates how much disk space a data directory could return, and returns it file by file.
 // **Source** docs/internals/storage.md, shrinking.
+//
+// A shrink has four steps:
+// 1. The state is compacted if that is worthwhile, and then truncated.
+// 2. The journal's records move to the LMDB log, a bypass empties it, and it is truncated to one block. Only
+//    this last part holds up commits.
+// 3. The LMDB log is compacted and truncated like the state.
+// 4. After a large surplus, the page buffers that LMDB keeps from its largest transaction are freed. With
+//    `trim_heap`, `malloc_trim` then returns the heap's free pages.
 
 #include <atomic>
 #include <cstdint>

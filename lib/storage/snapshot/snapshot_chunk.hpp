@@ -1,6 +1,12 @@
 #pragma once
 // A chunk of a snapshot in transit: rows with their keys, under one checksum.
-// **Source** docs/internals/storage.md, snapshots.
+//
+//   chunk  | format 2 =1 | shard 4 | applied 8 | number 8 | last 1 | rows ... | sum 8 |
+//   row    | table 1 | size 4 | key ... | size 4 | fields ... |
+//   sum    X(X(0x706565727163686b, the 23 bytes before the rows), rows), where X(seed, bytes) is XXH3-64
+//
+// Tables come one after another, in key order. Each row of `messages` or `moving` is followed by its payload
+// (table 6), and the `shard` row comes last.
 
 #include <cstddef>
 #include <cstdint>

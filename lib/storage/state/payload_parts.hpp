@@ -1,7 +1,7 @@
 #pragma once
 // The layout of a payload in the state tables. LMDB's allocator becomes very slow when multi-page values meet
 // a large, fragmented free list, so a payload larger than a page is stored as a chain of one-page values.
-// **Source** docs/internals/storage.md, payloads.
+// The key is the message id. The checksum (row_checksum.hpp) covers the whole payload under that key.
 //
 //   whole    key (16)            value  bytes | checksum (4)
 //   chain    key (16) | 0 (4)    value  checksum (4) | size (4) | bytes

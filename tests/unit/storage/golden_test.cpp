@@ -1,4 +1,4 @@
-// Bytes on disk are forever: the layouts of docs/internals/storage.md as numbers.
+// Bytes on disk are forever: the layouts that docs/internals/storage.md lists, as numbers.
 #include <catch2/catch_test_macros.hpp>
 #include <string>
 

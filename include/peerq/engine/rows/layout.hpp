@@ -2,6 +2,8 @@
 // The byte layouts of keys and rows. Each row lists its fields once, in `layout(archive, row)`, and the
 // archives here write and read them. Keys are big-endian, so that their bytes sort like the keys; values are
 // little-endian.
+// New fields go at the end of a row and are written only if one differs from its default (`more`), so a row
+// that uses nothing new keeps its old bytes.
 // **Source** docs/internals/storage.md, state tables.
 #include "peerq/base/header_begin.ipp"
 

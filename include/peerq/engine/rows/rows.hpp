@@ -1,6 +1,6 @@
 #pragma once
 // The rows of messages, and the ids and common keys of all tables. The rows are the engine's whole state:
-// what it caches between entries is derived from them. docs/internals/storage.md shows the layouts, and
+// what it caches between entries is derived from them. Each row's `layout` gives its bytes (layout.hpp), and
 // golden files pin them.
 //
 // The rows of a message, by state:
