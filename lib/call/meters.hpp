@@ -1,5 +1,9 @@
 #pragma once
 // The counters of a peer's traffic, which its root and its replicas of spread shards share.
+//
+// A request that enters through the API or from a client carries its user's `UserMeter`, and is counted when
+// it is completed. `NodeMonitor` reads all other figures on the strands of the local shards, without an
+// entry.
 
 #include <array>
 #include <atomic>

@@ -1,5 +1,7 @@
 #pragma once
 // The names of reply queues (S77). Each belongs to one session and is deleted when that ends.
+//
+// Apart from its reserved name, such a queue is an ordinary one, so it needs nothing new on disk.
 
 #include <optional>
 #include <string>

@@ -1,6 +1,10 @@
 #pragma once
 // Holds back the answer to a change of users until the other peers have applied it, because the leader of a
-// spread shard checks rights in its own peer's catalog (docs/internals/sharding.md, rights).
+// spread shard checks rights in its own peer's catalog.
+//
+// The catalog's status reports carry each peer's progress, so this takes one or two heartbeats, or up to four
+// with the learners of a large cluster. A change that still waits at its deadline, or when the leader
+// changes, gets `outcome_unknown`.
 
 #include <optional>
 #include <string>

@@ -2,6 +2,11 @@
 // Takes the queues that are being spread through their stages (S86; docs/internals/sharding.md, spreading a
 // live queue). Only the catalog's leader does. It keeps nothing that the next leader needs: every round can
 // be repeated, and the catalog ignores a step that comes late.
+//
+// Every new part has one parent and a shard that the queue has not used, so a batch still uses its session
+// number once on each shard. A parent's groups only become fewer, so any list of them is a safe one to wait
+// for. Groups can be marked as waiting only during `sealing`, so a former driver's late command holds up
+// nothing.
 
 #include <cstdint>
 #include <map>

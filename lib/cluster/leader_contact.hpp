@@ -1,10 +1,11 @@
 #pragma once
-// Keeps a follower from timing out while its leader's heartbeats are queued behind a large frame
-// (docs/internals/replication.md, slow links).
+// Keeps a follower from timing out while its leader's heartbeats are queued behind a large frame.
 //
 // The bytes of that frame prove that the leader is alive. While they arrive, the follower gives itself the
 // heartbeats that it is missing. That restarts its election timer, and its answers satisfy the leader's
 // quorum check. When the bytes stop, both timeouts run as usual.
+//
+// This adds nothing to the protocol, so it works with a leader of any version.
 
 #include <chrono>
 #include <optional>

@@ -1,6 +1,9 @@
 #pragma once
 // Decides which peer should lead, and transfers leadership to it. One peer leads all replicated shards,
 // because queues can be neither created nor found while two peers lead.
+//
+// Leadership is never transferred to a peer that would decline, because each attempt would pause sends for an
+// election timeout.
 
 #include <chrono>
 #include <cstdint>

@@ -2,6 +2,8 @@
 // Changes the membership (docs/internals/replication.md, membership). A change only writes the desired
 // members to the catalog. The leader then takes the logs there, one step per heartbeat, so that another
 // leader can continue.
+//
+// The desired members are keyed by address, because a peer draws its id only when it joins.
 
 #include <cstdint>
 #include <map>

@@ -1,5 +1,9 @@
 #pragma once
 // Finds out which peers are reachable and why one does not keep up, for the log and the cluster status.
+//
+// The leader's view travels with its heartbeats, so any peer answers at once. That costs about 80 bytes and
+// an address per pair of peers. The tool could not dial every peer instead: a local owner has no login
+// elsewhere, and a dead peer would make it wait.
 
 #include <cstdint>
 #include <map>

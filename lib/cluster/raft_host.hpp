@@ -1,6 +1,9 @@
 #pragma once
 // One replicated shard's part in the cluster: passes peer messages to its Raft group and to the components
 // for snapshots and status reports, and sends its heartbeats (docs/internals/replication.md).
+//
+// A leader passes an entry to its connections before it starts its own commit, and the frames for all
+// followers share the entry's buffer.
 
 #include <algorithm>
 #include <chrono>
@@ -18,7 +21,7 @@
 
 namespace peerq::node {
 
-/// Slows the timers of a spread shard that has no requests (docs/internals/sharding.md, idle shards). They
+/// Slows the timers of a spread shard that has no requests (docs/internals/sharding.md, replicas). They
 /// are never stopped, so a group that has lost its leader always recovers by itself.
 /// **Thread** the shard's strand.
 class IdleTimers {

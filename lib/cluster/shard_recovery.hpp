@@ -1,5 +1,15 @@
 #pragma once
-// The recovery of a spread shard that has lost its majority (docs/internals/sharding.md, a lost majority).
+// The recovery of a spread shard that has lost its majority.
+//
+// The catalog's step `recover` replaces all replicas of the shard by one with a new id, and records the
+// survivor as the shard's *origin*. It is admitted only if the shard may lack a reachable majority, in any
+// Raft configuration of a move in progress. Then:
+// - The survivor's peer stops the old replica, and `ReplicaStores::inherit` gives its store the new id, a
+//   Raft configuration of itself alone and a new epoch. A shard that is given up starts from an empty store.
+// - The catalog's leader configures the shard's queues again. Until then, the shard answers `no_quorum` for a
+//   queue that it lacks.
+// - The planner adds replicas. The former ones have left the map, so their peers delete them, and their
+//   messages are dropped (I19).
 
 #include <string>
 #include <vector>

@@ -185,7 +185,7 @@ void StatusExchange::poll_catch_up() {
 
 /// Within a term no acknowledged entry is ever removed. The peer may have forgotten votes too, so it stays
 /// silent until the others have committed an entry that is newer than the report
-/// (docs/internals/replication.md, old copies).
+/// (docs/internals/replication.md, corruption). No candidate that it may have voted for can win after that.
 bool StatusExchange::detect_old_copy(const port::StatusReport& report) {
   const port::Consensus& group = *replica_.group;
   Term term = report.term;

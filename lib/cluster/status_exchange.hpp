@@ -5,6 +5,10 @@
 //
 // A peer that has lost one shard serves none and is not asked to lead. It still votes and keeps its other
 // shard, without which there may be no majority.
+//
+// A replica has *caught up* when it leads, or when it has applied, and its leader has seen it acknowledge,
+// two entries: the leader's last one at its first report in the term, and the one that the leader had applied
+// at most a second ago. Readiness waits for this once in each run.
 
 #include <optional>
 

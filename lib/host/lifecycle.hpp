@@ -20,7 +20,7 @@ struct Lifecycle {
   void wake_all() noexcept { wants_steps.store(true, std::memory_order_release); }
 
   /// Stops every shard because a write to `file` failed. It is not retried: the kernel may now consider the
-  /// pages clean.
+  /// pages clean. A failed checkpoint counts too, because the log and the state share a disk.
   void fail(Observer& observer, const std::string& file, const Error& error) {
     std::call_once(failing_, [&] {
       failure = {errc::node_failed,

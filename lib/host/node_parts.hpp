@@ -53,6 +53,8 @@ struct NodeResources : Environment {
 };
 
 /// When a shard's entries become durable.
+/// Interval queues have their own shard, because in the data shard their early acknowledgements would be out
+/// of log order. The shortest `sync_interval` in use paces its commits.
 enum class Persistence : std::uint8_t {
   durable,   ///< Before they are acknowledged.
   interval,  ///< Within the queues' `sync_interval`.

@@ -9,6 +9,9 @@
 // The strands of one store form a group, which joins the scheduler when the store has recovered and leaves
 // when it is shut. A round stays within one group. When a store closes, each of its strands is surrendered to
 // its closing strand, which then runs all their steps.
+//
+// The thread that has committed also applies the entries. Passing them to another thread would keep the disk
+// busy, but on two cores the wake-up costs as much as that gains.
 
 #include <atomic>
 #include <cstdint>

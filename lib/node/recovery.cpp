@@ -109,6 +109,7 @@ void begin_epoch(ShardRunner& shard, const LastRecord& last, std::int64_t now_ms
   shard.intake.push(is_complete ? make_command(engine::Tick{}) : make_command(epoch), 64);
   if (!is_interval) return;
   // The mark of a clean close must not stay the last record of a run that acknowledges before it writes.
+  // After a later crash, ids and receipts would be issued twice.
   shard.batcher.propose();
   replica.opening = {replica.log.entries().back().index, last.close_mark.has_value()};
   shard.services.writer.hurry();

@@ -5,6 +5,10 @@
 // No entry is sent again because time has passed: on a slow link the first copy would still be on its way.
 // A heartbeat names the last entry that was sent and travels behind it, so the follower rejects the heartbeat
 // only if something was lost.
+//
+// A follower is in one of three states. While it is *replicating*, it gets entries until the window is full.
+// After a rejection, the leader *probes* with empty messages for the last matching entry. If that is trimmed,
+// the follower gets only heartbeats until it has installed a snapshot.
 
 #include <algorithm>
 #include <cstddef>

@@ -2,6 +2,10 @@
 // The leader's side of log replication: sends entries and heartbeats to followers and learners according to
 // their `FollowerProgress`. libraft's own AppendEntries are not sent, because it would repeat all
 // unacknowledged entries whenever a follower has not answered within one heartbeat interval (R17).
+//
+// Learners get a term's entries only after it has committed one (R21), which costs them a round trip per
+// election. Suppose A, B and C vote, and only A has learner D's promotion. B is elected, reaches only D, and
+// dies. Now A needs D's vote and C needs A's, both are denied, and D never campaigns.
 
 #include <algorithm>
 #include <cstddef>

@@ -1,6 +1,9 @@
 #pragma once
 // Chooses the leader's next step from the current members towards the desired ones (R19, R20, R22, R23). One
 // server changes at a time. The caller carries the step out.
+//
+// It measures a learner's catch-up itself. libraft's check finishes only when the log grows, so it would
+// never promote in an idle group.
 
 #include <algorithm>
 #include <cstdint>

@@ -269,7 +269,8 @@ int raft_engine_receive(RaftEngine* engine, uint64_t now, const RaftEngineMessag
 }
 
 int raft_engine_timeout(RaftEngine* engine, uint64_t now, RaftEngineUpdate* update) {
-  /* After a failed election the engine would raise the term again and again, without a pre-vote (R37). */
+  /* After a failed election the engine would raise the term again and again, without a pre-vote (R37).
+   * A transfer's target that reaches no majority could then keep the others from electing a leader. */
   if (engine->raft.state == RAFT_CANDIDATE && now >= raft_timeout(&engine->raft)) {
     engine->raft.candidate_state.in_pre_vote = true;
     engine->raft.candidate_state.disrupt_leader = false;

@@ -322,7 +322,8 @@ void RaftReplicator::send(const RaftEngineMessage& message, RaftUpdate& update) 
       break;
     case raft_message_vote_result:
       out.body = port::VoteResult{message.granted, message.is_pre_vote};
-      // A candidate with an older term must learn this one, or it keeps being rejected (R14).
+      // A candidate with an older term must learn this one, or it keeps being rejected (R14). Two live peers
+      // of three could then stay without a leader.
       if (message.is_pre_vote && !message.granted && !PEERQ_PLANTED(raft_denied_trial_in_old_term))
         out.term = std::max(out.term, term());
       break;
@@ -332,7 +333,7 @@ void RaftReplicator::send(const RaftEngineMessage& message, RaftUpdate& update) 
   writes_.send_when_durable(std::move(out), update);
 }
 
-/// Tells libraft how far the log is stable (R1).
+/// Tells libraft how far the log is stable (R1). A follower must not acknowledge what its next write removes.
 void RaftReplicator::report_stored(RaftUpdate& update) {
   const LogIndex stored = PEERQ_PLANTED(raft_stale_tail_acknowledged) ? writes_.durable() : writes_.stable();
   if (installing_ || stored <= raft_.stored()) return;
@@ -396,7 +397,7 @@ void RaftReplicator::handle(RaftEngineMessage& head, port::AppendEntries& append
   head.commit = append.committed.value;
 
   // The message is split before each configuration, because libraft would record it at the index of the first
-  // entry that it is given (R12).
+  // entry that it is given (R12). A follower could then keep an uncommitted one, or return to a replaced one.
   const bool whole = PEERQ_PLANTED(raft_change_among_others);
   std::span<const port::LogRecord> rest(append.records);
   do {
@@ -437,7 +438,8 @@ void RaftReplicator::handle(RaftEngineMessage& head, const port::AppendResult& r
   const bool is_current = Term(head.term) == term();
   const bool is_rejection = result.rejected > LogIndex(0);
   followers_.on_contact(peer);
-  // A late rejection of an entry that the follower has acknowledged since (R13).
+  // A late rejection of an entry that the follower has acknowledged since would stop replication to it for
+  // good (R13).
   const bool is_late = is_current && is_rejection && matched && result.rejected <= *matched;
   if (is_late && !PEERQ_PLANTED(raft_late_rejection_accepted)) return;
   // libraft never counts the replicas of an entry of an earlier term (R2).

@@ -1,5 +1,7 @@
 #pragma once
 // One log line for each administrative command, written by the peer that the caller has asked.
+//
+// The line is written before the caller is answered.
 
 #include <memory>
 

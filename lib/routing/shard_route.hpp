@@ -6,6 +6,13 @@
 //
 // A request belongs either to the local replica or to a client. It changes hands only in `take` and
 // `leader_changed`.
+//
+// When many shards start at once, TLS handshakes compete with their elections, so a peer should connect only
+// once for each shard. Until a new or restarted replica learns of a leader, for `first_leader_time` at most,
+// its peer forwards requests only to the preferred leader, or holds them if it is that peer.
+//
+// A follower refuses forwarded requests. If the forwarding peer comes back soon, it cannot reach the leader,
+// and a follower that can *relays* its requests for a while.
 
 #include <atomic>
 #include <cstdint>

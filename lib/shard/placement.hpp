@@ -2,6 +2,11 @@
 // Where queues are stored. In a cluster, a queue of durability `interval` or `memory` is stored on one peer,
 // its home (S82). The catalog names the home, and the other peers forward the queue's requests to it. On a
 // single node every queue is local.
+//
+// Each home configures its queues from its own copy of the catalog, so it need not be reachable for a change.
+// Calls go straight to it, because a route through the leader would add a hop and need a majority. Dead
+// letters and redrives cannot go from a home to replicated queues, which would need a retry protocol through
+// the leader.
 
 #include <cstdint>
 #include <string>

@@ -1,7 +1,15 @@
 #pragma once
 // The log does not record which of its entries are committed, so a restarted peer begins at its last
 // checkpoint and reapplies the rest when a leader confirms it. Until then its tables may lack changes that it
-// had already applied, and it must not answer from them (docs/internals/replication.md, restart).
+// had already applied, and it must not answer from them.
+//
+// It answers stale reads once it has applied every entry that it may have applied before, in both shards.
+// Logins and the requests of users wait only for the last such entry that changes users, rights or members.
+// The catalog gets a checkpoint after each change of those, so most crashes leave none in doubt.
+//
+// After a crash, any entry in the log may have been applied, until a leader truncates it. A clean close
+// records the real bound in the barrier that ends the interval shard's log, and the next run applies nothing
+// before it has written beyond that barrier.
 
 #include <algorithm>
 #include <cstdint>

@@ -4,6 +4,9 @@
 // A runner has its own strand. It reads other shards only through its `NodeView`, and acts on them only by
 // `tell`, `ask` and `call`. What it cannot finish by itself it hands back through `Results`. Each of its
 // requests is in exactly one place: pending, waiting, or in an unapplied entry.
+//
+// Messages configure a queue, transfer leadership or change the members, within the store. Calls move a
+// message, keep a session or configure a part, at the leader of any shard.
 
 #include <chrono>
 #include <cstdint>

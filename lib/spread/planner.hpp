@@ -1,6 +1,11 @@
 #pragma once
 // Decides where the replicas and leaders of the spread shards should be
 // (docs/internals/sharding.md, placement). It is a pure function.
+//
+// Leaders are balanced by the weight of their shards, not per queue. Queues share shards, so a transfer that
+// evens out one queue can skew another, while a single measure guarantees that balancing ends. A leader moves
+// only if two peers differ by more than 1.5 times the shard's weight, so two busy shards can stay with one
+// leader.
 
 #include <cstdint>
 #include <map>

@@ -3,6 +3,10 @@
 //
 // This peer's copy of the map may be old, which can only delay these steps: ids are never reused, and a
 // replica that has left the map never returns to it.
+//
+// A replica that has stopped and cannot be rebuilt is reported as lost after about 2 s, unless it only needs
+// an upgrade. Its files stay until it has left the Raft group. If it opens again before it is replaced, the
+// step `keep` takes the report back.
 
 #include <atomic>
 #include <cstdint>

@@ -1,4 +1,6 @@
 // Damage: flipped bits, zeroed, swapped and stale pages, cut files: detected, refused or harmless.
+//
+// The last frame of the journal is spared, because damage to it looks like a torn write.
 
 #include <fmt/format.h>
 

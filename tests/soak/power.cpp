@@ -1,4 +1,6 @@
 // Power loss: images of what a crash may leave of recorded workloads, each opened and checked.
+//
+// The workload must grow and recycle the journal, and the store shrinks between its sessions.
 
 #include <fmt/format.h>
 

@@ -4,6 +4,8 @@
 // situation that harness/sim/sometimes.hpp names. Further lives have their queues on spread shards, and
 // others have instances that join and leave by themselves. Every run begins with a scripted drill for a
 // situation that random faults hardly reach.
+//
+// `--seeds 0` runs that drill alone.
 
 #include <fmt/format.h>
 #include <unistd.h>

@@ -1,4 +1,6 @@
 // A new peer gets a state of some GiB, through a network that is cut on the way.
+//
+// The program measures the extra memory, and the delay of sends.
 
 #include "harness/crash/transfer.hpp"
 

@@ -1,5 +1,8 @@
 #pragma once
 // Where threads enter the `ExceptionGuard`: callers and peers, an executor's lanes, and a transport.
+//
+// A consumer's threads, the journal's moves and a host executor that refuses a task stay outside the guard,
+// and report their exceptions to it.
 
 #include <memory>
 #include <utility>

@@ -6,6 +6,9 @@
 // keeps its id, and neither votes nor acknowledges for the shard until it has a snapshot beyond all that it
 // ever stored. Then it continues as after a restart. Nothing is replaced before it has been copied to a
 // quarantine directory.
+//
+// Replacing the peer instead would take four membership changes in each group, copy the healthy shard too,
+// and need an administrator.
 
 #include <utility>
 

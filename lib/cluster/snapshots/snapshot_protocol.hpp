@@ -10,6 +10,10 @@
 // Nothing waits for an answer. A loss shows as silence: the leader then offers again, and the follower asks
 // for what it lacks. The leader keeps every chunk that the follower may still lack. Each side holds a few MiB
 // at most.
+//
+// Requesting each chunk bounds the memory, matches the follower's disk, and needs no timer on the follower. A
+// new term ends the transfer on both sides, and a restarted follower starts over. While the follower installs
+// the snapshot, its shard applies nothing and starts no checkpoint.
 
 #include <chrono>
 #include <cstdint>

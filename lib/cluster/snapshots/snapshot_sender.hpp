@@ -1,5 +1,9 @@
 #pragma once
 // The leader's side of a snapshot transfer; see snapshot_protocol.hpp.
+//
+// The snapshot is the last checkpoint. The log keeps the entries after it until the follower reaches the
+// newest checkpoint. If the log exceeds both 1 GiB and the snapshot's size, or the disk is short, it is
+// trimmed anyway and the follower gets another snapshot.
 
 #include <algorithm>
 #include <cstdint>

@@ -6,6 +6,10 @@
 // generation is stored here after that entry. The leader *relays* such a send instead: it submits a copy to
 // its own peer's router, which divides it among the successors. This part is the one place where all attempts
 // of the send meet the stored replies and the deduplication ids from before the seal.
+//
+// Sends take this detour until those ids have expired. The catalog then records each session's highest number
+// at the parents, and numbers up to this *mark* take the detour for good. Whatever else would add a message
+// to a group that was handed over passes it on as a transfer (S41).
 
 #include <map>
 #include <optional>

@@ -6,6 +6,9 @@
 // a spread shard changes, and its peer's copy of the root may be old, so it asks the root's leader first.
 // That can confirm only a session that has not ended. A home must work without a majority, and trusts its own
 // peer's copy of the root in both decisions, which only moves forward.
+//
+// If a home's copy of the root lacks a session, it waits a second and then reports the session as ended,
+// which is always safe.
 
 #include <cstdint>
 #include <deque>

@@ -2,6 +2,10 @@
 // Opens, keeps and closes the sessions (S18) of a shard. A request refreshes its session only on its own
 // shard, so the shards of a single node's root tell each other. Other shards have copies; see
 // `SessionCopier`.
+//
+// The limit on sessions does not grow with the cluster. Every peer stores every session and checks the limit
+// when it applies the entry, so peers with different limits would diverge. Raising it needs a new entry
+// version.
 
 #include <memory>
 

@@ -3,6 +3,10 @@
 //
 // A backup pauses the moves of all stores, pins each, and then resumes them. So a message that the copy of
 // its source no longer has is in the copy of its target, and one that is in both is known to be on its way.
+//
+// Each step is taken for all stores before the next. A paused store offers no message to another shard, and
+// confirms none that has arrived there. The pin and the resume each follow a durable log entry, which proves
+// the leadership.
 
 #include <cstdint>
 #include <map>

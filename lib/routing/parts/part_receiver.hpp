@@ -1,11 +1,13 @@
 #pragma once
-// Receives from queues on several shards (docs/internals/sharding.md, receiving). One answer comes from one
-// part.
+// Receives from queues on several shards (docs/internals/sharding.md, parts). One answer comes from one part.
 //
 // Receives wait here, not at the shards. They try in rotation the parts that may have messages. A part that
 // was found empty gets one *watch* from this peer, which ends when it has messages again. Before a receive is
 // answered empty, every part must have said during that receive that it has nothing. Only a long poll does
 // without the parts that are unavailable (S85).
+//
+// A retry first asks all parts which one remembers the earlier attempt. Only its caller knows whether a
+// session's receive is a retry, so each of those needs all parts.
 
 #include <cstdint>
 #include <deque>

@@ -1,6 +1,9 @@
 #pragma once
 // How a call for a spread queue is mapped to the queue's parts (docs/internals/sharding.md, parts). Each
 // function takes the request and sees to its end.
+//
+// A receipt names its part in the top six bits of its epoch. If a part of a split batch fails (S84), the
+// answer has no error, and its `detail` has one line per item.
 
 #include <chrono>
 #include <cstdint>

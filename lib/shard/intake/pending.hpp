@@ -5,6 +5,9 @@
 // *backlog*, and the unfinished settlements of a queue form another. Prompt requests go first, and the
 // backlogs take turns. A settlement or receive that must not overtake a backlog joins it. Any other such
 // request makes the backlog prompt, because later sends must not pass it.
+//
+// A delete never overtakes a send of its own caller: it may acknowledge the message whose result the send
+// carries, and a crash would lose both. `SendPacer` favours consumers without reordering anything.
 
 #include <cstddef>
 #include <cstdint>

@@ -3,6 +3,9 @@
 //
 // Lease time advances with the boot clock during a run, so one record at its start tells the next run how
 // much time has passed, however this one ends.
+//
+// That record is beside the log and not in it, because it means nothing to another peer or in a backup. It
+// needs no sync.
 
 #include <optional>
 

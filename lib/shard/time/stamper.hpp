@@ -6,6 +6,11 @@
 // - A clock that jumps more than a day ahead is suspect. Wall time follows the monotonic clock meanwhile.
 // - A clock that is behind by up to a day is awaited: wall time advances at half speed.
 // - A clock that is further behind is not awaited: wall time follows the monotonic clock, and stays ahead.
+//
+// A suspect clock is ignored and not just flagged, because one wrong stamp would expire messages. Wall time
+// is not rewound after a correction: that would strand the delays that were set under the fast clock, and if
+// the correction is the mistake, new messages would expire when it is undone. `ClockOffset` converts the
+// times of callers instead.
 
 #include <algorithm>
 #include <cstdint>

@@ -1,6 +1,9 @@
 #pragma once
 // Fuzz targets, used by the fuzzers (tests/fuzz), corpus replays and tests that corrupt valid input. Each
 // accepts any input and aborts the process on a failure.
+//
+// Every decoder of untrusted bytes needs a target. Those of the SQS parsers are in
+// tests/http/sqs_protocol/fuzz_targets.hpp, and the HTTP tests replay their inputs.
 
 #include <array>
 #include <cstddef>

@@ -2,6 +2,10 @@
 // The invariants of a queue, checked over a recorded history. Each checker reports the cases it examined,
 // those it could not decide, and violations. See sends.hpp for deduplication and failed sends (I7, I15), and
 // harness/sim and harness/raft for replication (I12, I13).
+//
+// A run also fails if too few operations succeeded, or if more than 5 % of the cases are undecided. The kill
+// soak allows a few undecided cases per kill if that is more. The checkers are themselves tested on fixed
+// good and bad histories (tests/sim/checkers).
 
 #include <cstdint>
 #include <map>

@@ -2,6 +2,8 @@
 // Where the semantics leave an entry's result unspecified, the model adopts the engine's answer if it is an
 // allowed one: the relative order of messages dead-lettered by one entry when deadlines are among the causes,
 // and the length of a retry delay with jitter.
+//
+// If even the engine's answer does not reveal the order, the random log ends there.
 
 #include <string>
 #include <vector>

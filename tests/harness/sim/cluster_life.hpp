@@ -5,6 +5,9 @@
 // Workload: cluster_clients, cluster_pipeliner, cluster_repeater, and cluster_operator for the rest of the
 // API. Faults: cluster_faults, cluster_drills, cluster_members. Checks while it runs: cluster_watch,
 // cluster_consensus, cluster_log. Checks at the end: cluster_checks.
+//
+// It also checks the order of pipelined sends around every fault, and the time to fail over and to catch up
+// on a slow link. Half of the runs exercise the administrative API.
 
 #include <cstdint>
 #include <deque>

@@ -1,4 +1,18 @@
 // Servers and clients in network namespaces, under network, process and disk faults.
+//
+// The namespaces have no connection to the machine's network, and end with the program. Each trial applies
+// one fault (faults.cpp, availability.cpp) to a new cluster of three or five servers, over tcp or tls, under
+// the load of three clients (workload.hpp). A seed fixes the clusters and the durations of the faults, but
+// not the timing of the processes.
+//
+// Besides a fault's own checks, these are violations. The trial's logs, histories and data are then kept.
+// - A message is lost, stored twice, altered, leased twice at once, delivered after its delete, or delivered
+//   out of call order. A send that failed must not be stored; one with an unknown outcome must be absent or
+//   in order.
+// - A stream has no acknowledged send for longer than `gap_limit`, during the fault or after it. It is
+//   excused until the repair only if its client can reach none of its shards (reachability.hpp).
+// - A process dies, a server does not catch up after the repair, or the servers' states differ.
+// - A replica is lost or rebuilt, or the shards do not settle with three reachable replicas each.
 
 #include <fmt/format.h>
 

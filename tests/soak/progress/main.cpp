@@ -1,5 +1,17 @@
 // Progress: the node keeps working, or says that it has failed, under a full disk, changing limits, failing
-// allocations, wrong clocks and very short process lives (docs/internals/testing.md).
+// allocations, wrong clocks and very short process lives.
+//
+// Each seed is a trial on a tmpfs of its own, which several processes use in turn through the public API.
+// `RunPlan` in trial.cpp has the faults. A seed repeats the choices, but not the timing. These are
+// violations:
+// - A call overruns its timeout, or the process crashes. Unless an allocation has failed, so is any
+//   `timeout`, `outcome_unknown` or `node_failed`.
+// - Opening, reading, receiving, deleting or purging is refused for lack of space.
+// - The node is ready before and after a send that fails.
+// - A lease ends early, or a message is altered, or is delivered after its delete or its refused send.
+// - Six hours later, with the disk and the limit unchanged, a queue cannot be drained or purged.
+// - After all faults have ended, an acknowledged message is missing, a session has not expired, or a new
+//   timer is not on time.
 
 #include <fmt/format.h>
 

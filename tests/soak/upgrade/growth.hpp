@@ -1,6 +1,8 @@
 #pragma once
 // A release fills a FIFO queue on a single node. This version takes the directory over, grows to six peers
 // over TLS, and spreads the queue while producers and consumers of both versions use it.
+//
+// Each message must arrive once, and in the order of its group. `--cycles 0` runs only this trial.
 
 #include <cstdint>
 

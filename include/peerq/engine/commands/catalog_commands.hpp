@@ -45,6 +45,9 @@ struct PauseQueue {
   bool paused = true;
 };
 
+/// Callers name the queue by id, at the cost of a round trip, because a retry by name could delete a queue
+/// that was created in between. Sessions in the catalog would solve this too, but need a new table and entry
+/// version. A queue that cannot be opened is still deleted by name.
 struct DeleteQueue {
   std::string_view name;
   QueueId queue;

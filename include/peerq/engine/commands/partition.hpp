@@ -1,5 +1,8 @@
 #pragma once
 // Assigns a message to a partition of its queue (S80).
+//
+// The partition is computed at admission. It promises the same in every queue, although only a spread queue
+// stores its partitions apart.
 #include "peerq/base/header_begin.ipp"
 
 #include <cstdint>

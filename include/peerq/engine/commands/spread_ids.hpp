@@ -1,6 +1,10 @@
 #pragma once
 // The ids of spread queues. A spread queue has one *part* on each of its shards, and each part is an ordinary
 // queue of the engine. The id alone tells that a queue is spread, and which part of which queue is meant.
+//
+// A queue's id is also its incarnation, in keys, message ids and receipts. A separate dense id would save
+// four bytes per key and cost an index. Each directory starts at a random multiple of 2^32, so the ids of two
+// directories do not collide.
 #include "peerq/base/header_begin.ipp"
 
 #include <cstdint>

@@ -1,5 +1,7 @@
 #pragma once
 // Queries that read messages without leasing them (S28).
+//
+// A listing without an index reads a row at a time, 1,000 in a step.
 #include "peerq/base/header_begin.ipp"
 
 #include <algorithm>

@@ -187,6 +187,7 @@ class Receiver {
                                  available_tokens(options.rate, queue.row.bucket, entry_.lease_now())});
     }
     batch.bytes_left = command.max_bytes;
+    // It is stored with the lease, because a change of `max_lease_time` applies only to new leases (S9).
     batch.latest_deadline = entry_.lease_now() + options.max_lease_time;
     batch.deadline = std::min(entry_.lease_now() + visibility, batch.latest_deadline);
     return batch;

@@ -1,5 +1,9 @@
 #pragma once
 // Erases the rows of purged messages and deleted queues in the background (S8, S75).
+//
+// Payloads are keyed by message id, so that dead-lettering and redrives change only small rows. That id may
+// name another queue than the one that holds the message, so reclaiming walks messages and never payload
+// ranges.
 #include "peerq/base/header_begin.ipp"
 
 #include <algorithm>

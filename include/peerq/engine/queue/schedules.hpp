@@ -1,5 +1,11 @@
 #pragma once
 // Recurring schedules (S79).
+//
+// A schedule's message has its own row, because it may have 16 MiB and the schedule's row is written at every
+// run. It is not a payload: a run copies it, and applying an entry never reads payloads.
+//
+// The proposer counts missed runs instead of logging each, or `every 1s` and a week's outage would take 9,450
+// entries. The engine accepts the count only if it would have reached the same one.
 #include "peerq/base/header_begin.ipp"
 
 #include <algorithm>

@@ -1,5 +1,9 @@
 #pragma once
 // Delete, extend, nack, release and reject (S31-S37).
+//
+// One entry returns or extends only so many FIFO messages (S44), because a batch could otherwise reach a
+// million and block its shard for seconds. A session stores the replies so far, so that any leader can
+// continue.
 #include "peerq/base/header_begin.ipp"
 
 #include <algorithm>

@@ -1,5 +1,9 @@
 #pragma once
 // Messages in transfer between shards (S41). rows/moving_rows.hpp explains how duplicates are detected.
+//
+// A message leaves its lane at once, so that purges, listings and retention can ignore it. Numbering the
+// transfers detects a repeat even after the message was consumed; a set of ids would need a bound. A deleted
+// target counts as another shard's, so that results do not depend on how far reclaiming has come.
 #include "peerq/base/header_begin.ipp"
 
 #include <cstddef>

@@ -4,6 +4,9 @@
 // A run is a series of episodes. In each, instances start, stop and are cut off at random, while some lose
 // their directories or leave, but never more than the cluster can survive. The faults then end, and the
 // cluster must come to rest. After the last episode any directory may be lost, and only the invariants count.
+//
+// At the end, every acknowledged message must arrive once. One case is left out: all listed instances lose
+// their directories while no other member reaches any of them, which they cannot tell from a first start.
 
 #include <cstddef>
 #include <cstdint>

@@ -5,6 +5,14 @@
 // The seed decides how many parts the queues have, where the dead-letter queue is, and whether the cluster
 // begins with the previous version. In three runs of five, the queues begin shared or on few shards, and are
 // spread while the clients work (`GrowthDrill`).
+//
+// Only one replica or peer is lost at a time. A run checks I1 to I6, I9, I10, I12, I18 to I22, one leader per
+// term, and the order of pipelined sends. Within 60 simulated seconds of the repair, every shard must have a
+// leader and all its replicas at the same entry, and no peer may keep any other replica. The logs are not
+// replayed through the reference model.
+//
+// A run that spreads a queue also checks I7, that a repeated request gets its first result, that no part
+// stores a send behind its seal, and that every queue reaches the last stage once it is empty.
 
 #include <cstdint>
 #include <deque>

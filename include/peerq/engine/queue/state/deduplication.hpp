@@ -1,5 +1,7 @@
 #pragma once
 // Deduplication of sends (S17).
+//
+// The expired ids of an unused queue stay on disk until it is used or deleted.
 #include "peerq/base/header_begin.ipp"
 
 #include <algorithm>

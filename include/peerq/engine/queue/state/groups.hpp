@@ -1,5 +1,9 @@
 #pragma once
 // Message groups (S29, S42-S47). rows/group_rows.hpp describes the rows and the round-robin rings.
+//
+// The table `group_order` is a B-tree and not a sorted run: it is searched by range from its erased end,
+// which in runs would step over every tombstone. The price is that, with hundreds of thousands of groups in a
+// backlog, a send to a random one rewrites a page.
 #include "peerq/base/header_begin.ipp"
 
 #include <algorithm>

@@ -1,5 +1,13 @@
 #pragma once
 // The rows and counters that go with each message state; rows/rows.hpp lists them.
+//
+// The numbers of a lane are dense. Its cursor separates the delivered or examined messages from the fresh
+// ones, which therefore need no index row, and a purge is one number per lane. A receive merges fresh and
+// ready messages by sequence.
+//
+// A delayed message ends the lane's run of fresh ones, and later messages get a `ReadyRow` until the cursor
+// catches up. Otherwise a million delayed messages would hide what was sent after them. A row per delayed run
+// would add a table, and would fragment as messages expire.
 #include "peerq/base/header_begin.ipp"
 
 #include <algorithm>

@@ -1,5 +1,7 @@
 #pragma once
 // The outcomes of messages whose sender waits for a result (S77).
+//
+// An outcome is kept until its deadline, not until it is read, because a requester may crash and ask again.
 #include "peerq/base/header_begin.ipp"
 
 #include <string_view>

@@ -1,5 +1,10 @@
 #pragma once
 // The timer tables: lease deadlines, rate timers, and wall-clock timers, both exact and in far buckets.
+//
+// Timers more than `limits::far_due_span` ahead wait in buckets, in message order. Exact keys would be
+// written at random, and LMDB keeps every dirty page in memory; a timer wheel would need memory for every
+// message. One cost is accepted: while the wall clock is suspect (S64), each new delay makes the next sweep
+// pass over all near times-to-live.
 #include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
