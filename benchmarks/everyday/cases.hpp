@@ -1,5 +1,5 @@
 #pragma once
-// The everyday suite: blocking calls, default options and busy neighbours. See ../README.md.
+// The everyday suite: blocking calls, default options and busy neighbours.
 
 #include "benchmarks/support/session.hpp"
 

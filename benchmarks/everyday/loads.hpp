@@ -26,7 +26,8 @@ Sample blocking_cycles(peers::PeerqContender& contender, const Shape& shape, dou
 Sample blocking_lifecycle(peers::BlockingContender& contender, std::size_t body_bytes, double seconds,
                           const NodeCounters* counters = nullptr);
 
-/// A `Consumer` works on a backlog. Its handler only counts the messages.
+/// A `Consumer` works on a backlog. Its handler only counts the messages. The time runs from its construction
+/// until `stop` returns.
 Sample consumer_on_backlog(peers::PeerqContender& contender, const Shape& shape, double seconds,
                            const NodeCounters* counters);
 

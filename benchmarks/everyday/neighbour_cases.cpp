@@ -16,7 +16,7 @@ namespace {
 constexpr std::size_t probe_bytes = 100;
 
 /// Times `probe` once each millisecond on another thread, while `activity` runs on this one. The probes that
-/// fall due during a slow one are skipped.
+/// fall due during a slow one are skipped, so a single long stall shows in the maximum and not in the p99.
 Latencies probe_during(const std::function<void()>& probe, const std::function<void()>& activity) {
   std::packaged_task<Latencies(const std::stop_token&)> task([&probe](const std::stop_token& stop) {
     Latencies latencies(1 << 14);
@@ -105,6 +105,9 @@ double write_at_rate(peers::SyncedFile& file, std::size_t piece_bytes, double by
   return written / seconds_since(begin);
 }
 
+/// The flooded queue has no consumer, and gets asynchronous sends from one thread. The floor is a bare write
+/// and sync each millisecond, while another thread writes and syncs a second file at the rate of the flood's
+/// bodies in that round.
 void run_flood_case(Session& session, const char* name, std::size_t body_bytes) {
   if (!session.begins(name)) return;
   constexpr std::size_t piece_bytes = 1 << 20;

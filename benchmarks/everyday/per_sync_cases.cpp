@@ -14,7 +14,8 @@ namespace peerq::bench::everyday {
 
 namespace {
 
-/// While one exists, every `fdatasync` of this process takes at least `duration`.
+/// While one exists, every `fdatasync` of this process takes at least `duration`. That includes the log, the
+/// checkpoints and the floor. Syncs of different threads may overlap.
 class SlowDisk {
  public:
   static constexpr std::chrono::milliseconds duration{2};
@@ -37,7 +38,9 @@ struct PerSyncCase {
   const char* name;
   Activity activity;
   Shape shape;
-  /// Messages per sync. The README derives those of `sizes/`.
+  /// Messages per sync. Other bodies and the slow disk keep the targets of 1 KiB. Those for 3 and 24 senders
+  /// are interpolated between those for 1, 8 and 64, on logarithmic scales. Handlers get three quarters of
+  /// the target for as many senders.
   double target;
   bool slow_disk = false;
 };

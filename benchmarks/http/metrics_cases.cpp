@@ -76,6 +76,8 @@ void scrape(const std::string& address, const std::stop_token& stop, Latencies& 
   }
 }
 
+/// The embedded durable life cycle with and without a request for /metrics each second. Both sides update the
+/// node's counters and histograms.
 void run_scraped_rate(Session& session) {
   const Case of{.suite = "http",
                 .name = "lifecycle/100B/scraped-every-second",
@@ -130,7 +132,9 @@ double counting_seconds(const Metrics& before, const Metrics& after) {
   });
 }
 
-/// Comparing rates cannot show what the counters cost, because a node always updates them.
+/// What metrics add to the processor time of a life cycle of single messages. `scraping` is one scrape a
+/// second. `counting` is an estimate, made on one thread without contention. Comparing rates cannot show what
+/// the counters cost, because a node always updates them.
 void run_processor_share(Session& session) {
   constexpr double limit_percent = 2;
   constexpr int scrapes_per_round = 20;
@@ -158,6 +162,7 @@ void run_processor_share(Session& session) {
   session.report(of, rounds, {{"counting", median(counting)}, {"scraping", median(scraping)}});
 }
 
+/// The lines of /metrics on a node with 100,000 empty queues, against one with 200.
 void run_series_bound(Session& session) {
   const std::size_t queues = session.settings().scaled(10'000, 100'000);
   const Case of{.suite = "http",

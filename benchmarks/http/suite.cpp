@@ -120,6 +120,8 @@ double cycle_rate(const ServedQueue& served, std::size_t body_bytes, std::size_t
   return static_cast<double>(messages) / seconds;
 }
 
+/// The SQS callers sign every request, but check no MD5 sums. Their bodies need no escaping, which is the
+/// best case for JSON.
 void run_sqs_lifecycle(Session& session, const std::string& size, std::size_t body_bytes) {
   const Case of{.suite = "http",
                 .name = fmt::format("sqs-lifecycle/{}/batch={}", size, sqs_batch),
@@ -153,6 +155,8 @@ void answer_polls(const Queue& queue, std::deque<HttpConnection>& polls) {
   require(bodies.size() == polls.size(), "a long poll did not get a message of its own");
 }
 
+/// The server's `VmRSS` while 10,000 connections each wait in a `ReceiveMessage`, in one round. Also reports
+/// the peak, and the time to answer all.
 void run_long_polls(Session& session) {
   constexpr std::size_t count = 10'000;
   constexpr double limit_mib = 200;

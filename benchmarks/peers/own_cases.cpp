@@ -34,6 +34,7 @@ struct SmallRun {
 };
 
 /// Uses a new node. The bytes include its close, so that work which a checkpoint would do later is counted.
+/// They are the growth of `write_bytes` in /proc/self/io.
 SmallRun run_small(const Settings& settings, const QueueOptions& options, const VaryMessage& vary) {
   const ScratchFolder folder(settings.data, "peerq");
   Node node = Node::open({.data_dir = (folder / "data").string()}).value();
@@ -62,6 +63,7 @@ void report_rate(Session& session, const char* name, double target, const std::v
       rounds, {{"bytes_per_message", median(bytes)}});
 }
 
+/// On tmpfs the kernel counts no written bytes, and the case is skipped.
 void report_bytes(Session& session, const char* name, double limit, const std::vector<SmallRun>& runs) {
   Rounds rounds(Kind::latency);
   for (const SmallRun& run : runs) rounds.add(run.bytes_per_message, limit);
@@ -80,6 +82,8 @@ void set_random_id_and_group(std::uint64_t number, SendOptions& options) {
   write_id(mixed(number) % 100'000, options.group_id);
 }
 
+/// One run without a consumer, so the checkpoints write every body. The disk's own percentiles show how much
+/// of the tail is the machine's.
 void run_tail_latency(Session& session) {
   const Case of{.suite = "peers",
                 .name = "embedded/tail-latency",

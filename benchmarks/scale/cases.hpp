@@ -1,5 +1,5 @@
 #pragma once
-// The cases of the scale suite, which README.md describes.
+// The cases of the scale suite. Each is described at its definition.
 
 #include <algorithm>
 #include <chrono>

@@ -116,6 +116,7 @@ std::vector<Queue> open_at_leaders(PeerGroup& group, const std::vector<std::stri
 
 }  // namespace
 
+/// Two FIFO queues of an embedded node on two shards, against the same on one shard.
 void run_cores(Session& session) {
   const ScratchFolder folder(session.settings().data, "scale");
   Node two = Node::open({.data_dir = (folder / "two").string()}).value();
@@ -132,7 +133,9 @@ void run_cores(Session& session) {
   one.close().value();
 }
 
-/// The client of the shared queues connects to their leader, where any client would move after a while.
+/// Six spread queues against six shared ones, on three peers. A third of the workers is at each peer; for
+/// `at-leaders`, each is at its queue's leader; for `at-peak`, each side gets its best number of workers. The
+/// client of the shared queues connects to their leader, where any client would move after a while.
 void run_no_regression(Session& session) {
   constexpr std::size_t queues = 6;
   constexpr std::size_t workers = 4 * queues;
@@ -161,7 +164,8 @@ void run_no_regression(Session& session) {
   compare("no-regression/6-shards-at-peak", everywhere, {1, 3, 6});
 }
 
-/// Two cores carry nine peers only at the lower rate.
+/// The busiest peer's processor time, log bytes and sent bytes per message, on nine peers against three. Two
+/// cores carry nine peers only at the lower rate.
 void run_real_cost(Session& session) {
   for (const std::size_t rate_per_peer : {500U, 100U}) compare_costs(session, rate_per_peer);
 }

@@ -156,6 +156,8 @@ Pauses pauses_after_kill(const Session& session, bool is_idle) {
   return {on_led.finish().cycle_ms, on_other.finish().cycle_ms};
 }
 
+/// Six shards on three peers have a worker each. The kill comes while the workers run or, with `is_idle`,
+/// just before they start on idle shards. Reports the median of three clusters (one in a quick run).
 void run_failure(Session& session, bool is_idle, double limit_ms) {
   Rounds led(Kind::latency);
   Rounds other(Kind::latency);
@@ -173,6 +175,8 @@ void run_failure(Session& session, bool is_idle, double limit_ms) {
 
 }  // namespace
 
+/// 1,000 consumers on nine peers wait for a queue of `wide_parts` parts. An early empty answer or a second
+/// lease fails the case. Then one peer is asked for single messages until it has served every part.
 void run_receive(Session& session) {
   PeerGroup group(session.settings().data, 9);
   const auto handles = group.open_everywhere(group.create_queues("q", 1, spread_queue(64)), 1'000);

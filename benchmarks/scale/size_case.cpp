@@ -210,6 +210,9 @@ double highest_root_percent(const std::vector<PeerCounts>& peers) {
 
 }  // namespace
 
+/// Reports the busiest peer's tasks and timers, the bytes that it receives from peers and clients, and those
+/// that it logs. What a transport does on receiving a frame is not a task. The root's executor also runs the
+/// timers of the connections. There is little group commit, because syncs take no time.
 void run_size(Session& session) {
   const auto few = counts_per_message(session, voters);
   const auto many = counts_per_message(session, 24);

@@ -61,12 +61,15 @@ Footprint footprint_of(const PeerGroup& group) {
 
 }  // namespace
 
+/// The bodies that nine peers store until all sends are refused for lack of space, against three peers.
 void run_capacity(Session& session) {
   const double three = capacity_of(session, voters);
   report_once(session, scale_case("capacity/9-peers", "MiB", "3 peers", 2.5), Kind::rate,
               capacity_of(session, 9), three);
 }
 
+/// The allocated blocks of an embedded node that was filled and drained, and then serves 100 messages a
+/// second.
 void run_node_shrinking(Session& session) {
   constexpr double limit_mib = 64;
   const ScratchFolder folder(session.settings().data, "scale");
@@ -89,6 +92,7 @@ void run_node_shrinking(Session& session) {
   node.close().value();
 }
 
+/// Fills nine peers, removes six, drains the queues, and measures the remaining peers after an idle period.
 void run_cluster_shrinking(Session& session) {
   PeerGroup group(session.settings().data, 9);
   const auto names = group.create_queues("q", 72, spread_queue());

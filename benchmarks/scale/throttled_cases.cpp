@@ -1,5 +1,7 @@
 // Rates of clusters in which each peer has a slow disk of its own. Without that, the peers of one machine
-// would share one bottleneck, and more of them could not be faster.
+// would share one bottleneck, and more of them could not be faster. The throttle (programs/meter.cpp) delays
+// each write to a log by its size, including padding and the zeros with which a journal grows. Checkpoints
+// and snapshots write to the state and are not throttled.
 
 #include <fmt/format.h>
 
@@ -70,6 +72,7 @@ Throughput throughput_of(const Session& session, std::size_t peers, const Layout
   return throughput_of(session, group, group.open_everywhere(names, workers), layout.groups);
 }
 
+/// Compares the rates of 6 and 9 peers with that of 3. `six` and `nine` are the targets.
 void run_curve(Session& session, const std::string& name, const Layout& layout, double six, double nine) {
   const Throughput base = throughput_of(session, voters, layout);
   for (const auto& [peers, target] : {std::pair(6U, six), std::pair(9U, nine)}) {
@@ -138,6 +141,7 @@ void run_queues(Session& session) {
   run_curve(session, "queues/spread", {.queues = many_queues, .options = spread_queue()}, 1.8, 2.6);
 }
 
+/// The control for `run_queues`: shared queues must not gain from more peers.
 void run_shared_control(Session& session) {
   // More workers on the one shard would raise its rate by larger commits, whatever the number of peers.
   const Layout layout{.queues = many_queues, .workers = voters * workers_per_peer};
@@ -160,6 +164,9 @@ void run_one_fifo_queue(Session& session) {
             1.7, 2.4);
 }
 
+/// Adds three peers to three, while the workers and queues stay the same. The rate is taken again when
+/// nothing has moved for `calm`, and at the latest so that it ends within `limit_seconds`. No replica or
+/// leader may move afterwards.
 void run_growth(Session& session) {
   constexpr std::chrono::seconds calm(3);
   constexpr double limit_seconds = 120;
@@ -190,6 +197,8 @@ void run_growth(Session& session) {
               watch.count());
 }
 
+/// Compares a FIFO queue that was spread with a backlog against one that was created spread on the same
+/// peers. The use of disks and cores is that of the last round.
 void run_spread_later(Session& session) {
   PeerGroup group(session.settings().data, 2 * voters, slow_disks);
   const std::size_t workers = group.size() * workers_per_peer;

@@ -55,6 +55,8 @@ double life_rate(const Session& session, std::uint64_t messages, std::vector<dou
   return static_cast<double>(messages) / (need(figures, "fill_seconds") + need(figures, "drain_seconds"));
 }
 
+/// `fill-drain/100B`: one thread fills and drains a deep queue, against a `shallow` one. With `small_budget`,
+/// both spill to disk.
 void run_depth(Session& session, std::uint64_t messages, std::size_t count) {
   const Case of = backlog_case(fmt::format("fill-drain/100B/N={}", short_number(messages)), "messages/s",
                                fmt::format("the same, N={}", short_number(shallow)), 0.6);
@@ -103,6 +105,8 @@ double state_bytes_per_message(const Filled& filled) {
          static_cast<double>(filled.messages);
 }
 
+/// `state-bytes`: the size of `state/` after a clean close, divided by the messages times (body + 48 B). Also
+/// reports preallocated blocks.
 void report_state_bytes(Session& session, const Filled& filled, std::uint64_t queues) {
   const double allocated = static_cast<double>(folder_size(filled.closed / "state").allocated);
   const double row = message_bytes + 48;
@@ -116,6 +120,7 @@ void report_state_bytes(Session& session, const Filled& filled, std::uint64_t qu
                              {"allocated_per_message", allocated / static_cast<double>(filled.messages)}}});
 }
 
+/// `open-to-first`: the time from `Node::open` to the first message, with a warm page cache.
 double first_ms(const fs::path& directory, bool kill) {
   return need(
       run_for_figures(self_with({"child", "first", directory.string(), kill ? "kill" : "close"}), kill),
@@ -151,7 +156,8 @@ void run_open_killed(Session& session, const Filled& deep, const Filled& flat) {
   session.report(of, rounds);
 }
 
-/// What one directory of a deep queue shows: memory, disk, opening.
+/// What one directory of a deep queue shows: memory, disk, opening. `memory-after-fill` is the growth of
+/// `RssAnon` with the default budget, and `log-size` the size of `log/` after the fill.
 void run_deep(Session& session, std::uint64_t messages) {
   if (!session.begins(fmt::format("one-queue/N={}", short_number(messages)))) return;
   const ScratchFolder deep_folder(session.settings().data, "backlog-deep");
@@ -181,7 +187,8 @@ void run_eight_queues(Session& session, std::uint64_t messages) {
   report_state_bytes(session, make_filled(folder.path(), messages, 8), 8);
 }
 
-/// Each file for itself: a small one that grows shows beside a large one that does not.
+/// `file-size`: the size after ten rounds of fill and drain, divided by that after the first. Each file is
+/// judged alone, so that a large one does not hide a small one's growth.
 void run_growth(Session& session) {
   constexpr std::uint64_t rounds = 10;
   const std::uint64_t messages = session.settings().scaled(200'000, 1'000'000);

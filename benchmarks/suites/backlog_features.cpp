@@ -59,7 +59,8 @@ struct DeepFeature {
   std::string name;
 };
 
-/// Filled and drained to the end.
+/// `fill-drain` with a feature and the default budget, against a standard queue of the same depth. A single
+/// FIFO group allows only one batch in flight.
 void run_life(Session& session, const DeepFeature& feature, std::uint64_t messages, std::size_t count) {
   const std::string name = fmt::format("{}/100B/N={}", feature.name, size_text(messages));
   if (!session.begins("features/" + name)) return;
@@ -106,7 +107,9 @@ void run_open(Session& session, const DeepFeature& feature, std::uint64_t messag
   session.report(of, rounds);
 }
 
-/// A FIFO queue in which every message has a live deduplication id, and every ten have a group.
+/// A FIFO queue in which every message has a live deduplication id, and every ten have a group. A new process
+/// opens it and repeats random sends. `open-to-duplicates` is the time until the first 100 are recognized,
+/// and `memory-after-open` the growth of `RssAnon` after 10,000.
 void run_live_ids(Session& session, std::uint64_t messages) {
   constexpr double open_limit_ms = 1'000;
   const std::string name = fmt::format("ids={}/groups={}", size_text(messages), size_text(messages / 10));
@@ -131,7 +134,8 @@ void run_live_ids(Session& session, std::uint64_t messages) {
   session.report(backlog_case("memory-after-open/" + name, "MiB", "limit", 1), open_memory);
 }
 
-/// Filled with what is due during a day; then a tenth of that comes due at once beside it and is drained.
+/// `send/delayed-over-a-day` fills a queue with random delays of 1 to 24 hours. For `due-at-once`, a tenth as
+/// many messages then fall due together in another queue, and are drained. The floors have no delays.
 void run_delayed(Session& session, std::uint64_t messages, std::size_t count) {
   const std::string name = fmt::format("delayed-over-a-day/100B/N={}", size_text(messages));
   if (!session.begins("features/" + name)) return;
@@ -154,6 +158,8 @@ void run_delayed(Session& session, std::uint64_t messages, std::size_t count) {
   report_memory(session, name, memory);
 }
 
+/// The longest gap between acknowledgements for a thread that sends, receives and deletes single messages
+/// while another queue is purged.
 void run_purge(Session& session, const DeepFeature& feature, std::uint64_t messages) {
   constexpr std::size_t count = 5;
   constexpr double longer_ms = 20;

@@ -31,6 +31,8 @@ double bare_seconds(const Settings& settings, const Commits& commits) {
   return BareCluster(folder.path(), keeps_in_lmdb).append(commits);
 }
 
+/// The median latency of blocking sends at the leader. The floor writes to LMDB, and is also reported with a
+/// plain file.
 void run_confirm(Session& session) {
   const Case of{.suite = "cluster",
                 .name = "send/1KiB/outstanding=1",
@@ -102,6 +104,7 @@ double gap_ms(ClusterMembers& members, std::size_t victim) {
   return gap.count();
 }
 
+/// The median of ten kills. The first limit is three default election timeouts.
 void run_kills(Session& session) {
   const Case of{.suite = "cluster",
                 .name = "kill-leader/longest-gap",

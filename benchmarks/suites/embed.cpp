@@ -56,6 +56,7 @@ void run_compile(Session& session) {
   session.report(of, rounds);
 }
 
+/// The size of programs/send_one.cpp, linked and stripped, without shared system libraries.
 void run_size(Session& session) {
   if (!session.begins("program-size")) return;
   const ScratchFolder folder(session.settings().data, "embed-size");
@@ -71,6 +72,8 @@ void run_size(Session& session) {
   session.report(make_case("program-size/stripped", "MiB", "limit"), rounds);
 }
 
+/// programs/idle_node.cpp opens a new directory, sends one message and waits. The threads include the main
+/// thread, and the memory is `VmRSS`.
 void run_idle(Session& session) {
   if (!session.begins("idle-node")) return;
   Rounds threads(Kind::latency);

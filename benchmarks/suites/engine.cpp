@@ -62,6 +62,8 @@ struct EngineCase {
   EngineLoad load = {};
 };
 
+/// `lifecycle`: batches pass through a standard queue, or round-robin through FIFO groups or priorities. The
+/// floor copies each body once.
 void run_case(Session& session, const EngineCase& of) {
   if (!session.begins(of.name)) return;
   const ScratchFolder folder(session.settings().data, "engine");

@@ -49,7 +49,7 @@ double rate_of(EngineLifecycle& lifecycle, double seconds) {
   return static_cast<double>(messages) / passed;
 }
 
-/// Both sides in a steady state.
+/// `features`: the life cycle with one feature, against a standard queue. Both are in a steady state.
 void run_feature(Session& session, const FeatureCase& feature, bool durable) {
   const Case of{.suite = "engine",
                 .name = fmt::format("features/{}/{}/100B/batch=32", name_of_tables(durable), feature.name),
@@ -110,6 +110,8 @@ Life live_deep(const FeatureCase& feature, bool durable, const std::filesystem::
   return out;
 }
 
+/// `fill-drain`: fills a new queue and then receives and deletes everything, against a standard queue of the
+/// same depth. Also reports each half and the checkpoints.
 void run_deep_feature(Session& session, const FeatureCase& feature, bool durable, std::size_t messages,
                       Milliseconds span) {
   const Case of{.suite = "engine",

@@ -29,6 +29,8 @@ Latencies send_singly_to_sqlite(SqliteQueue& queue, std::size_t messages, const 
   return out;
 }
 
+/// The median latency of blocking sends on one thread, against one LMDB transaction with the same value. Also
+/// reports one SQLite insert.
 void run_send_one(Session& session) {
   const Case of{.suite = "local",
                 .name = "send/durable/1KiB/outstanding=1",
@@ -91,6 +93,7 @@ class AgainstCommits {
   std::vector<double> bytes_;
 };
 
+/// Four threads each keep 64 `send_async` calls in flight, whose handlers run on any thread.
 void run_send_many(Session& session) {
   const Case of{.suite = "local",
                 .name = "send/durable/1KiB/outstanding=256",
@@ -116,6 +119,7 @@ void run_send_many(Session& session) {
   session.report(of, against.rounds(), against.beside());
 }
 
+/// Two producers and two consumers each keep four batches in flight. Every message is leased and deleted.
 void run_lifecycle_durable(Session& session) {
   const Case of{.suite = "local",
                 .name = "lifecycle/durable/1KiB/batch=32",

@@ -21,6 +21,8 @@ struct LocalFeature {
   VaryMessage vary = {};
 };
 
+/// The durable life cycle with round-robin groups or priorities, or with unique deduplication ids that are
+/// all remembered.
 void run_feature(Session& session, const LocalFeature& feature) {
   const Case of{.suite = "local",
                 .name = fmt::format("features/{}/durable/100B/batch=32", feature.name),

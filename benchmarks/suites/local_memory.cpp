@@ -137,6 +137,7 @@ Latencies hand_over(Handoff& handoff, std::size_t messages) {
 
 }  // namespace
 
+/// One producer and one consumer make blocking calls, with up to `bound` messages in a `memory` queue.
 void run_lifecycle_memory(Session& session) {
   const Case of{.suite = "local",
                 .name = "lifecycle/memory/100B/batch=32",
@@ -158,6 +159,7 @@ void run_lifecycle_memory(Session& session) {
   session.report(of, rounds);
 }
 
+/// The median time from the start of `send` until a waiting `receive` returns.
 void run_handoff_memory(Session& session) {
   const Case of{.suite = "local",
                 .name = "handoff/memory",

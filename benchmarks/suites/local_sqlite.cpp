@@ -63,6 +63,8 @@ double lifecycle_rate(SqliteFile& file, const Load& load) {
 
 }  // namespace
 
+/// SQLite gets a connection per thread and a transaction per batch. Its time index and its writers' mutex
+/// both make it faster.
 void run_lifecycle_against_sqlite(Session& session) {
   const Case of{.suite = "local",
                 .name = "lifecycle/durable/1KiB/batch=64/against-sqlite",

@@ -164,6 +164,9 @@ void compare(Session& session, const Case& of, const Comparison& sides) {
   session.report(of, rounds, figures);
 }
 
+/// The median latency with one frame in flight. The floor has one thread at each end; see baselines/ends.hpp.
+/// That of shm sleeps at once, and is also reported with `ring_patience`. Scheduling matters here: a round
+/// trip between two sleeping threads takes about 12 us on one processor and 70 us on two.
 void run_round_trip(Session& session, const Module& module) {
   const Case of{.suite = "transport",
                 .name = "round-trip/1KiB/" + module.scheme,
@@ -184,6 +187,7 @@ void run_round_trip(Session& session, const Module& module) {
   compare(session, of, sides);
 }
 
+/// A stream of frames with one reply at the end. For inproc and shm, a plain `memcpy` is also reported.
 void run_one_way(Session& session, const Module& module, std::size_t frame_bytes) {
   const Case of{.suite = "transport",
                 .name = fmt::format("one-way/{}KiB/{}", frame_bytes / 1024, module.scheme),
@@ -202,7 +206,8 @@ void run_one_way(Session& session, const Module& module, std::size_t frame_bytes
   compare(session, of, sides);
 }
 
-/// The value is another process's, the floor this one's: the same load into the same queue.
+/// A durable load of the local suite from another process, against the same load on the same queue in the
+/// server's process.
 void run_clients(Session& session, const std::string& load, const std::string& scheme, double target) {
   const Case of{.suite = "transport",
                 .name = fmt::format("client/{}/{}", load, scheme),
@@ -231,7 +236,8 @@ void run_clients(Session& session, const std::string& load, const std::string& s
   session.report(of, rounds, {{"p50_us", median(p50_us)}, {"p99_us", median(p99_us)}});
 }
 
-/// What many slow clients cost a quick one.
+/// The p99 of single sends to a `memory` queue while 10,000 logged-in connections each send a byte per
+/// second. There are fewer if descriptors are limited.
 void run_beside_crowd(Session& session) {
   const Case of{.suite = "transport",
                 .name = std::string("client/") + single_sends_load + "/tcp/beside-10k-that-drip",
