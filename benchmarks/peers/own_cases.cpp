@@ -34,7 +34,7 @@ struct SmallRun {
 };
 
 /// Uses a new node. The bytes include its close, so that work which a checkpoint would do later is counted.
-/// They are the growth of `write_bytes` in /proc/self/io.
+/// The figure is the growth of `write_bytes` in /proc/self/io.
 SmallRun run_small(const Settings& settings, const QueueOptions& options, const VaryMessage& vary) {
   const ScratchFolder folder(settings.data, "peerq");
   Node node = Node::open({.data_dir = (folder / "data").string()}).value();

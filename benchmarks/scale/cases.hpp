@@ -1,5 +1,5 @@
 #pragma once
-// The cases of the scale suite. Each is described at its definition.
+// The cases of the scale suite.
 
 #include <algorithm>
 #include <chrono>
