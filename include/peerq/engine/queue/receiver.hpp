@@ -74,7 +74,7 @@ class Receiver {
 
   /// Takes each message from the queue that has delivered the least relative to its weight; ties go to the
   /// first one listed (S27). A queue of weight 0 delivers only what those listed before it leave. Each queue
-  /// obeys its own pause, window, rate and caps.
+  /// obeys its own pause, window, rate and caps. The weights in the log are the shares planned for this call.
   void receive_several(const ReceiveSeveral& command, SessionId session, Reply& reply) {
     Receive plain;
     plain.max_messages = command.max_messages;
@@ -314,8 +314,8 @@ class Receiver {
     return std::nullopt;
   }
 
-  /// Chooses the level with the largest fraction of its weight left in this round. A round ends when no level
-  /// with messages has credit.
+  /// Chooses the level with the largest fraction of its weight left in this round, and on a tie the higher
+  /// one. A delivery costs its level one credit. A round ends when no level with messages has credit.
   std::optional<Candidate> next_weighted(QueueContext& queue, Batch& batch) {
     const auto& weights = queue.config.options.weights;
     const auto& credits = queue.row.credits;

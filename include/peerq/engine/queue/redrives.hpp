@@ -98,7 +98,7 @@ class Redrives {
   }
 
   /// Updates the redrive with this id, if it is still the queue's latest, after another shard refused one of
-  /// its messages.
+  /// its messages. The message was charged when it left, and is refunded up to the burst.
   void count_refusal(QueueContext& queue, std::uint64_t id, errc refused) {
     auto redrive = tables_.template find<RedriveRow>(QueueKey{queue.id});
     if (!redrive || redrive->id != id) return;
@@ -142,6 +142,8 @@ class Redrives {
   }
 
   /// Moves messages until the budget or the rate stops it, then finishes the redrive or sets its next timer.
+  /// A redrive that waits for room or for moving messages checks again at its next token, or after
+  /// `limits::redrive_pause`.
   void run_slice(QueueContext& queue) {
     auto row = tables_.template find<RedriveRow>(QueueKey{queue.id});
     if (!row) return;

@@ -36,8 +36,9 @@ class Sweeper {
         redrives_(redrives),
         sessions_(sessions) {}
 
-  /// Handles lease-time timers first, then wall-clock timers. Stops after `limits::due_rows_per_entry` rows
-  /// and leaves the rest to later entries.
+  /// Handles leases, groups reopened by their rate, sessions, wall-time events, schedules and redrives, in
+  /// this order. Timers of one kind fire by (deadline, queue, sequence). Stops after
+  /// `limits::due_rows_per_entry` rows and leaves the rest to later entries.
   void sweep() {
     entry_.due_budget = limits::due_rows_per_entry;
     while (sweep_one_lease()) {

@@ -100,7 +100,9 @@ class Capacity {
   }
 
  private:
-  /// The position of a scan over the ready messages of one priority level, oldest first.
+  /// The position of a scan over the ready messages of one priority level, oldest first. An index finds the
+  /// grouped ones, so the scan can skip any number of those. After a switch to `drop_oldest`, existing groups
+  /// enter it at `limits::reclaim_rows_per_entry` per entry.
   struct DropScan {
     std::uint8_t level = 0;
     /// Messages without a group: where to search for the next returned one and the next fresh one.
@@ -114,7 +116,7 @@ class Capacity {
   };
 
   /// Adds the ready messages of one level to `victims` in order of arrival. Returns true as soon as `fits()`
-  /// does.
+  /// does. On a tie, ungrouped messages go first, and otherwise the earlier send.
   template <class Fits>
   bool choose_at_level(QueueContext& queue, std::uint8_t level, std::vector<MessageKey>& victims,
                        std::uint64_t& freed, const Fits& fits) {

@@ -1,5 +1,10 @@
 #pragma once
 // Message groups (S29, S42-S47). rows/group_rows.hpp describes the rows and the round-robin rings.
+//
+// A group goes to the back of the rings of all its levels when it opens or, in a standard queue, is served.
+// It leaves a ring when it closes or has no message at that level. The ungrouped messages of a level stay in
+// front until they are first served after the queue has seen a group, and keep their turn while there are
+// none.
 #include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
