@@ -1,5 +1,5 @@
 #pragma once
-// The cases of the scale suite, which README.md describes.
+// The cases of the scale suite.
 
 #include <algorithm>
 #include <chrono>

@@ -4,6 +4,11 @@
 // The table `group_order` is a B-tree and not a sorted run: it is searched by range from its erased end,
 // which in runs would step over every tombstone. The price is that, with hundreds of thousands of groups in a
 // backlog, a send to a random one rewrites a page.
+//
+// A group goes to the back of the rings of all its levels when it opens or, in a standard queue, is served.
+// It leaves a ring when it closes or has no message at that level. The ungrouped messages of a level stay in
+// front until they are first served after the queue has seen a group, and keep their turn while there are
+// none.
 #include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
