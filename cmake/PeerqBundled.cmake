@@ -1,5 +1,13 @@
 # Compiles pinned releases of LMDB and libraft into the core library. Every external symbol gets the prefix
 # peerq_, so that a program can also link its own copy of either. <package> below is LMDB or Raft.
+# An installed peerq does not need the libraries that it bundles. One that uses the system's library shares
+# its symbols with the program.
+#
+# PEERQ_LMDB_SOURCE and PEERQ_RAFT_SOURCE default to the environment variables of those names, and relative
+# paths start at the top source folder. An archive or URL must have the hash below. A folder is checked only
+# for its version number, so it can hold patched sources. FETCHCONTENT_SOURCE_DIR_PEERQ_LMDB and
+# FETCHCONTENT_SOURCE_DIR_PEERQ_RAFT also name folders, and FETCHCONTENT_FULLY_DISCONNECTED acts like
+# PEERQ_DOWNLOAD=OFF: needing a download is then a configure error.
 include(FetchContent)
 include(PeerqVersions)
 

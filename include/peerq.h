@@ -177,7 +177,8 @@ int peerq_settle_receipt(peerq_queue* queue, const char* receipt, int action, co
 
 /** No zero byte follows it. */
 const void* peerq_message_body(const peerq_message* message, size_t* size);
-/** Both records belong to the message. The fields are id, receipt, receive_count, group_id and others. */
+/** Both records belong to the message. Fields: id, receipt, queue, attempt, receive_count, priority,
+ * sent_at_ms, group_id, reply_to, correlation_id, last_error; dead letters: failure_cause, source_queue. */
 const peerq_record* peerq_message_fields(const peerq_message* message);
 const peerq_record* peerq_message_attributes(const peerq_message* message);
 /** 0 once the lease has ended. */
@@ -210,7 +211,8 @@ peerq_message* peerq_results_take_message(peerq_results* results, size_t index);
 /** Releases the received messages that were not taken. */
 void peerq_results_free(peerq_results* results);
 
-/** A transaction collects acks and sends; committing applies all or none. It has a result for each send. */
+/** A transaction collects acks and sends; committing applies all or none. It has a result for each send.
+ * Committing does not empty it, so a commit that failed with PEERQ_HAPPENED_NO can be repeated. */
 int peerq_transaction_new(peerq_service* service, peerq_transaction** transaction, peerq_error** error);
 int peerq_transaction_ack(peerq_transaction* transaction, peerq_message* message, peerq_error** error);
 int peerq_transaction_send(peerq_transaction* transaction, peerq_queue* queue, const void* body, size_t size,

@@ -61,10 +61,12 @@ struct ClientOptions {
 /// and is never started after it.
 ///
 /// Any peer of a cluster accepts calls and forwards them. After a few seconds the client reconnects to the
-/// active leader if it can, at one of the given addresses or at the leader's own.
+/// peer that leads most of its calls, at one of the given addresses or at that peer's own, if it can reach it
+/// with the same scheme and user.
 ///
 /// Destroying a client without `close` ends all its calls with `closed`; the server keeps its session for 10
 /// minutes.
+/// If it is the host of a directory, it closes the node, and waits up to 10 s for that.
 /// **Thread** any.
 class PEERQ_API Client : public QueueService {
  public:
@@ -74,6 +76,7 @@ class PEERQ_API Client : public QueueService {
   ///
   /// The options for disk and memory apply while this process is the host. Its node always has threads of its
   /// own. Waiting for another host takes at most `call_timeout`, or 1 s if that is longer.
+  /// If the path of the directory's `SOCKET` has more than 107 bytes, `/proc` must be mounted.
   /// **Errors** as `Node::open`; data_dir_locked: for 5 s the lock was held by a process that does not share;
   /// timeout: the host does not answer; permission_denied: another system user owns the directory (root can
   /// use that user's host, but does not become one); not_supported: `cluster` is set.

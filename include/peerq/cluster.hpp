@@ -72,6 +72,12 @@ struct ClusterOptions {
   /// The failure domain of this peer, such as a rack or an availability zone: up to 63 printable ASCII
   /// characters without spaces. Replicas and voters are spread over the zones. A peer without one counts as
   /// a zone of its own. It may change at a restart.
+  /// - A voter in a crowded zone changes places with a learner in another zone. Only learners that hold
+  ///   shards are chosen, so a plain learner never votes unasked.
+  /// - Zones never block a repair. The replicas of a zone that stays away are rebuilt in the others, and move
+  ///   back when it returns.
+  /// - While a replica moves within a zone, its shard briefly has two of four voters there, and is
+  ///   unavailable if that zone fails just then.
   std::string zone = {};
   /// Lets all instances use the same options, apart from `address`. Set it on every peer; it needs
   /// `key_file`. An instance with an empty directory joins the cluster without `add_peer`, and replaces the

@@ -55,6 +55,7 @@ struct PeerStatus {
   std::optional<std::uint64_t> applied = {};
   std::optional<std::string> digest = {};
   /// Whether the leader (or, without one, the peer that was asked) can reach the peer now; empty if unknown.
+  /// It cannot if they are not connected, or the peer has been silent for three election timeouts.
   /// Unless this is true, `term`, `applied` and `digest` may be out of date.
   std::optional<bool> reachable = {};
   /// Always `none` for an unreachable peer.
@@ -64,7 +65,7 @@ struct PeerStatus {
   /// It has recently refused a request for lack of disk space, although smaller ones fit. It leaves the
   /// leadership to peers with more space.
   bool is_disk_low = false;
-  /// The peers that run, as this one does, but have had no connection with it for several seconds.
+  /// The peers that run, as this one does, but have had no connection with it for 3 s.
   std::vector<std::uint64_t> cut_off_from = {};
   /// The peer's `ClusterOptions::zone`. Empty if it has none, or the cluster has not recorded it yet.
   std::string zone = {};
@@ -83,6 +84,11 @@ struct ReplicaSummary {
   std::uint64_t peer = 0;
   ReplicaStage stage = ReplicaStage::member;
   /// Its files are missing or unreadable, or it has failed. A new replica takes its place.
+  ///
+  /// One that stops after a failed rebuild, read or write is replaced at most three times per shard until the
+  /// peer restarts. After a failed write, `peerq serve` exits instead, and opens the same replica when it is
+  /// restarted. If a replica cannot be opened for another reason, such as a full disk, the peer logs that and
+  /// tries again every 2 s.
   bool is_lost = false;
   /// The size of what it has yet to receive. This and the rest are empty while the shard has no leader.
   std::optional<std::uint64_t> lag_bytes = {};
@@ -100,7 +106,7 @@ struct ShardSummary {
   std::uint64_t queues = 0;
   /// The size of one replica's files.
   std::uint64_t bytes = 0;
-  /// The messages that were sent, received or settled per second, over the last seconds.
+  /// The messages that were sent, received or settled per second, over the last 2 to 4 s.
   std::uint64_t operations_per_second = 0;
   /// It has had no request for some seconds, and runs on slow timers.
   bool is_idle = false;
@@ -120,7 +126,8 @@ struct ClusterStatus {
   /// The last entry of the queues' log that this peer has applied.
   std::uint64_t applied = 0;
   /// A digest of this peer's queues as of `applied`, 32 hex digits. Peers with equal `applied` have equal
-  /// digests unless one is faulty. A peer that differs from the majority stops itself.
+  /// digests unless one is faulty. They are compared every second, and a peer that differs from the majority
+  /// stops itself.
   std::string digest = {};
   /// Empty for a single node.
   std::vector<PeerStatus> peers = {};
@@ -172,6 +179,17 @@ struct ZoneRisk {
 /// Returns the zones whose loss would stop something that works now, in the order of their names.
 PEERQ_API std::vector<ZoneRisk> zone_risks(const ClusterStatus& status);
 
+/// For `QueueService::recover_shard`.
+/// - Every peer must have reported its version since the cluster's leader last changed, except unreachable
+///   ones that were removed or replaced. Otherwise the call gets `not_supported`.
+/// - New peers join without waiting for the shard. A removed or replaced peer that the shard needs stays
+///   listed as a `leaving` learner, so that it can still return. It leaves when the shard is recovered, after
+///   10 minutes, or when its successor takes its address.
+/// - A lost peer that returns deletes its old replica once the recovered shard has had a leader, or is
+///   refused if it has left the cluster.
+/// - A shard whose queues have all been deleted is recovered automatically, once its missing peers have been
+///   removed or replaced, or have been unreachable for 10 minutes. The rule about versions applies here too;
+///   the leader logs a refusal once, and keeps trying.
 struct ShardRecoveryOptions {
   /// The peer from whose replica the shard continues. It may be 0 if only one has survived.
   std::uint64_t survivor = 0;

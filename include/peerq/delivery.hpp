@@ -27,6 +27,12 @@ struct Access;
 }  // namespace detail
 
 /// Options for receiving messages.
+///
+/// A receive that meets a corrupt body with no other replica fails once, and its other messages return to the
+/// queue uncounted. The corrupt one is parked, or dead-lettered if the dead-letter queue is on the same
+/// shard; with `poison` set to `park_group`, its FIFO group is parked instead. A `Consumer` passes the error
+/// to `on_error` and continues. `receive_and_delete` returns the intact messages, and only logs the corrupt
+/// one unless it was alone.
 struct ReceiveOptions {
   /// Most messages to return: 1 to 1,000.
   std::uint32_t max_messages = 1;

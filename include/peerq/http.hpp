@@ -27,14 +27,21 @@ struct HttpOptions {
   /// Anyone on the network can read, alter or replay the traffic. Credentials are still checked.
   bool plain_http = false;
   /// Like `plain_http`, but any credentials are accepted and have every right. For local development.
+  /// A loopback listener then answers only if the `Host` header is an IP address, a name without dots, a name
+  /// under `localhost` or the host of `public_url`. Other names get status 403, so a web site cannot reach it
+  /// by pointing its own name at 127.0.0.1.
   bool insecure = false;
   /// The address by which clients reach this server, such as `https://queues.example.com`. Queue URLs begin
   /// with it. If empty, they are built from each request's `Host` header.
   std::string public_url = {};
   /// Further connections are refused with status 503.
+  /// The server leaves a quarter of `ulimit -n`, at most 1,024 descriptors, to the rest of the process, and
+  /// logs it if that lowers this limit.
   std::size_t max_connections = 20'000;
   /// Time limit for a client to send a request's headers, or the next part of its body, or to accept the next
   /// part of a response. A part is 64 KiB, and a whole request may take six times as long.
+  /// A late request gets status 408. A connection that sends no first request in this time, or does not
+  /// accept a response, is closed without one.
   std::chrono::milliseconds client_timeout = std::chrono::seconds(10);
   /// A connection without a request for this long is closed.
   std::chrono::milliseconds idle_timeout = std::chrono::seconds(120);
@@ -48,6 +55,15 @@ struct HttpOptions {
 };
 
 /// Serves HTTP until it is closed or destroyed. The node keeps running, and must be closed after the server.
+///
+/// It speaks HTTP/1.1 and 1.0, with keep-alive, chunked request bodies and `Expect: 100-continue`. A long
+/// poll ends when its client disconnects or closes its sending side. These refusals are plain text and close
+/// the connection:
+/// - 431: the request line and headers exceed 32 KiB, or there are more than 100 headers.
+/// - 413: the body exceeds 8 MiB.
+/// - 503: all requests being read or handled would exceed 256 MiB, not counting the first 4 KiB of each, so
+///   small ones are still served. Or the request has only partly arrived when the server closes.
+///
 /// **Thread** any.
 class PEERQ_API HttpServer {
  public:

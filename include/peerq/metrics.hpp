@@ -17,7 +17,7 @@ namespace peerq {
 
 struct MetricsOptions {
   /// The most queues that are reported one by one. If the peer stores more, those with the most messages are
-  /// chosen. A chosen queue stays until another has twice its recent peak.
+  /// chosen. A chosen queue stays until another has twice its peak, which halves every five minutes.
   std::size_t max_queues = 200;
   /// The most users that are reported one by one: those with the most requests.
   std::size_t max_users = 200;
@@ -50,7 +50,7 @@ struct QueueTotals {
 /// Finished requests since the node was opened, over all protocols. A request counts at the peer that the
 /// caller talks to, wherever it is served.
 struct UsageMetrics {
-  /// A batch is one request.
+  /// A batch is one request. An SQS action can take several.
   std::uint64_t requests = 0;
   /// The encoded size of the messages in sends and transactions, and of those that were received.
   std::uint64_t bytes_in = 0;
@@ -164,6 +164,10 @@ struct Readiness {
   bool alive = false;
   /// It is alive, can commit requests, and has disk space for sends. A peer has also caught up with the
   /// leaders of all its shards since it was opened.
+  ///
+  /// A shard has caught up when it has all that its leader had committed a second ago. A peer that replaces
+  /// another also waits for that peer's replicas, and a spread shard without a leader delays readiness by at
+  /// most 10 s. Load, the move of a replica, and a slow or nearly full disk do not make a ready peer unready.
   bool ready = false;
   /// Why it is not ready.
   std::string reason = {};

@@ -23,16 +23,35 @@ namespace peerq {
 struct NodeOptions {
   /// The data directory; created if missing. Only one `Node` can have it open at a time; `Client::open` lets
   /// several processes share it.
+  ///
+  /// The parent of an existing directory needs only mode 0711. Network and shared file systems (NFS, SMB,
+  /// CephFS, 9P, Lustre, GFS2, OCFS2 and others) get `data_dir_unsupported`, because their locks and memory
+  /// maps are unreliable. FUSE and virtiofs get a warning, since their safety depends on the driver.
   std::string data_dir = {};
   /// Disk budget in bytes: at least 1 MiB, or 0 for no limit. Part of it is reserved for leases, deletes and
   /// checkpoints, so sends get `storage_full` before it is reached. It never refuses a delete.
+  /// It covers the data files, the journal and the reserve, and is read at open. A limit below 256 pages is
+  /// raised to that, with a warning. It can be exceeded by a follower whose limit is lower than its leader's,
+  /// by draining many FIFO groups or deduplication ids, and by dead letters that are received and not
+  /// deleted.
   std::uint64_t max_disk_bytes = 0;
   /// Bytes of memory for changes that are not yet checkpointed; at least 4 MiB, and 64 MiB by default. The
   /// rest is kept only on disk.
+  ///
+  /// The budget also covers the checkpoint, which starts at a quarter of it, at most 16 MiB, so a smaller
+  /// budget than the default means more writes. These come on top of it:
+  /// - up to 64 MiB of messages being written, 4 MiB for the journal's buffer, and 4 MiB of finished
+  ///   asynchronous sends that are kept for reuse;
+  /// - about 200 B for a queue (measured with 99,000 short names), 1 KiB for a waiting receiver, and 0.5 MiB
+  ///   for every 10 million deduplication ids and groups;
+  /// - in a busy cluster, 16 MiB of recent log entries for the shared queues, and as much for all spread
+  ///   shards together;
+  /// - for each replica of a spread shard, up to 1 MiB of messages being written, and LMDB's pages from its
+  ///   largest checkpoint until it returns disk space.
   std::size_t memory_budget = limits::memory_budget_default;
   /// Limit on the bytes of asynchronous sends that are waiting to be written or for space in a full queue; at
   /// least 1 MiB, and 256 MiB by default. Further sends get `limit_exceeded` until some of the pending ones
-  /// complete.
+  /// complete, while blocking calls wait. Sends from clients count too. A client buffers up to 256 MiB.
   std::uint64_t max_waiting_bytes = limits::max_waiting_bytes_default;
   /// Receives log lines, events and counters; may be null.
   std::shared_ptr<Observer> observer = {};
@@ -45,9 +64,16 @@ struct NodeOptions {
   std::optional<ClusterOptions> cluster = {};
   /// Calls `malloc_trim` after a backlog is drained, so that glibc returns free memory to the system. That
   /// affects the whole process: with a large, fragmented heap it can block every allocation for seconds.
+  /// `MALLOC_MMAP_THRESHOLD_=1048576` in the environment also makes glibc return that memory.
   bool trim_heap = false;
   /// Compacts the data files after a backlog is drained, for which peerq writes LMDB's pages itself. If
   /// false, the files reuse their free space but do not return it.
+  /// The same applies, with a warning, to an LMDB that is newer than the tested ones.
+  ///
+  /// Some space stays in use. Scattered messages of 1 KiB keep a page of 4 KiB each. While a member of the
+  /// cluster is down or behind, the others keep about 25 MiB more for it. Under a light load the journal
+  /// grows by 4 KiB per commit, and is truncated about once a minute. A backup or a snapshot transfer delays
+  /// shrinking until it has ended.
   bool compact_files = true;
   /// Lets other processes of the same system user, and root, use the directory through `Client::open` and
   /// `peerq --dir` while this node runs. If such a process is the host already, it hands the directory over
@@ -64,11 +90,38 @@ struct NodeOptions {
 /// Destroying a node without `close` is like a crash that loses no acknowledged data. The destructor returns
 /// within 100 ms, even in a completion handler. If a write or a handler is still running, the directory stays
 /// locked until it ends.
+///
+/// The effect of a failed allocation or another exception depends on where it is thrown:
+/// - In a call, before the node has the request or after it has answered: the call throws `std::bad_alloc`,
+///   and may have taken effect. An asynchronous call that throws never calls its handler; one that has no
+///   memory for its result answers `outcome_unknown`.
+/// - In `open`: it returns `limit_exceeded` or `node_failed`, and releases the directory.
+/// - In a consumer's handler, `on_error` or `executor`: only that `Consumer` is affected.
+/// - In the node or a consumer itself, a completion handler or the `HostExecutor`: the node stops with
+///   `node_failed`. A `Client` stops in the same way, and must be connected again.
+/// - In a transport, the HTTP server or a password check: the affected connections end; for `tcp://`,
+///   `tls://` and `shm://`, all of that transport. Clients reconnect and repeat their calls.
+/// - In an `Observer`: the process ends.
+///
+/// If no memory is left at all, completion handlers may run on any thread.
 /// **Thread** any.
 class PEERQ_API Node : public QueueService {
  public:
   /// Opens or creates the data directory and recovers its contents. Blocks on disk I/O; a peer of a new
   /// cluster also waits for all the other initial members.
+  ///
+  /// It replays the log since the last checkpoint: at most 64 MiB by default, but 1 GiB or more on a peer
+  /// that was sending a snapshot. It waits up to 5 s for a node of this process that is still finishing its
+  /// last write or handler in the directory.
+  ///
+  /// The memory maps take 2.5 times the size of the disk or of `max_disk_bytes` as address space; for a disk,
+  /// between 80 GiB and 1.25 TiB. Under `ulimit -v` or valgrind they take half of the free address space
+  /// (more if existing files need it), so the state can grow to about a sixth of it. The n-th node of a
+  /// process takes at most 1/(n + 1) of the free address space, which on x86-64 matters from about 40 nodes
+  /// on large disks. Each data file stays below `ulimit -f`.
+  ///
+  /// If descriptor 0, 1 or 2 is closed, it is filled with a placeholder that fails with `EBADF`; use `dup2`
+  /// to replace it.
   /// **Errors** invalid_argument, data_dir_unsupported, data_dir_locked, storage_full, corrupt,
   /// version_mismatch, node_failed, limit_exceeded; not_supported: `shared` is set, but no socket can be
   /// created in the directory. For a peer also in_use; config_insecure; timeout: the detail names the missing
@@ -99,6 +152,10 @@ class PEERQ_API Node : public QueueService {
   /// It contains everything acknowledged before the call, except in `memory` queues and in `interval` queues
   /// whose home is not the leader. Spread shards are read from their leaders, each as of its own moment.
   /// `restore` turns the backup into a data directory.
+  ///
+  /// A backup takes no lock and 1 MiB of memory. With spread shards it starts again, for five attempts in
+  /// all, if a leader changes or a shard is created or retired. Dead letters and redrives wait while the
+  /// shards are pinned, or for 60 s if the caller dies just then. Four such backups can run at once.
   /// **Errors** invalid_argument: `directory` is not empty; storage_full: the target has no space, or the
   /// node's own files grew too much during the backup; corrupt: the copied data is corrupt; not_supported:
   /// the cluster has no spread shards and this peer is not the active leader; no_quorum: a shard has no

@@ -20,6 +20,9 @@ namespace peerq {
 /// right can settle them, at any peer. Queues, deliveries and sessions that come from the handle act as the
 /// user too, and may outlive it. `close` gets `not_supported`; destroying the handle does not affect the
 /// node.
+///
+/// Unlike a `Client`, it has no session of its own, so a call in flight during a failover can end with
+/// `outcome_unknown`. A server's limit on open calls does not apply; enforce your own.
 /// **Thread** any.
 class PEERQ_API UserHandle : public QueueService {
  public:

@@ -84,7 +84,9 @@ class PEERQ_API QueueService {
   Result<void> edit_queue(std::string_view name, UniqueFunction<void(QueueOptions&)> edit);
   /// Gives a `sync` queue shards of its own, or more of them, while it is in use (S86). It returns when the
   /// new parts exist; `describe_queue` and `cluster_status` show the further progress. A repeat changes
-  /// nothing.
+  /// nothing. It needs the right to manage the queue and, if it is FIFO, to look at it. It is refused for a
+  /// dead-letter queue, a queue on several shards `beside` another, one that is still being spread, and a
+  /// FIFO queue with delayed messages.
   /// **Errors** queue_not_found, not_supported, storage_full, outcome_unknown; invalid_argument, in_use and
   /// limit_exceeded, which say why the queue cannot be spread. **Durable** on return.
   Result<void> spread_queue(std::string_view name, const SpreadOptions& options = {});
@@ -173,11 +175,18 @@ class PEERQ_API QueueService {
   // `cluster_status` shows the progress. **Durable** on return.
   // **Errors** not_supported: this is a single node; invalid_argument: there is no such peer; no_quorum,
   // timeout, outcome_unknown.
+  // A removal, promotion, drain or same-address replacement gets no_quorum if it would leave no reachable,
+  // undamaged majority. A failed peer counts as reachable for three more election timeouts. A drain or
+  // same-address replacement of a running peer also gets it if one of its spread shards would have no
+  // majority without it; a shard with one or two replicas needs all of them. A lost replica counts as down.
+  // After a few seconds so does one that is stopped or being rebuilt, unless its shard has no leader or it
+  // reports a disk problem instead.
 
   /// Adds the peer that is opened at this address, now or later, with existing members in its
   /// `ClusterOptions::peers`. The new peer first catches up. Repeating the call changes nothing.
-  /// **Errors** also limit_exceeded (64 peers); invalid_argument: the peers have no transport for the
-  /// address.
+  /// **Errors** also limit_exceeded (64 peers); invalid_argument: the leader cannot dial the address, which
+  /// has an unknown scheme or no port, or is `tcp://` without the cluster key or `tls://` without a
+  /// certificate.
   Result<void> add_peer(std::string_view address, const AddPeerOptions& options = {});
   void add_peer(detail::PointerPair, const AddPeerOptions& = {}) = delete;
   /// Makes a learner a voter, once it has caught up.
@@ -214,7 +223,8 @@ class PEERQ_API QueueService {
   /// writes all pending data and closes the directory (S56).
   /// **Errors** timeout: the node is closed anyway and the next open replays the log; the directory is
   /// unlocked when the running write or completion handler ends. invalid_argument: called from a completion
-  /// handler of this node, which would deadlock; the node stays open.
+  /// handler of this node, which would deadlock; the node stays open. storage_full: a full disk has blocked
+  /// the log for a second; the node is closed as by a crash.
   Result<void> close(std::chrono::milliseconds deadline = std::chrono::seconds(10));
 
  protected:

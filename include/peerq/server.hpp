@@ -40,12 +40,25 @@ struct ServerOptions {
 ///
 /// Clients in this process, or on `shm://` as this process's system user, have every right. All others log in
 /// and have the rights granted to their user (peerq/users.hpp).
+///
+/// A refused login is logged with the address, the user and the reason. After 20 refusals in 10 s, the rest
+/// are only counted.
+///
+/// A new peer, or one that crashed just after a change of users, admits only the owner until it has caught
+/// up; other users get `unreachable`. A peer without a leader also answers that instead of `auth_failed`,
+/// since the credentials may be newer than its copy.
+///
+/// The server stops reading from a connection that has too much work pending. The receives of one connection
+/// share 256 MiB, so each may return less than its `max_bytes`.
 /// **Thread** any.
 class PEERQ_API Server {
  public:
   /// Starts listening on all of `addresses`.
-  /// **Errors** invalid_argument: an address is malformed or has no transport; in_use: an address is taken;
-  /// config_insecure.
+  ///
+  /// Listeners leave the last eighth of `ulimit -n`, at most 128 descriptors, to the application and the
+  /// node's files. At that point they log "not accepting connections" and retry every 100 ms.
+  /// **Errors** invalid_argument: an address is malformed or has no transport, or the certificate and its key
+  /// are unusable; in_use: an address is taken; config_insecure.
   static Result<Server> start(const Node& node, const std::vector<std::string>& addresses,
                               ServerOptions options = {}) {
     if (options.transports.empty()) {

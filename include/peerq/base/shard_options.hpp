@@ -8,6 +8,9 @@
 
 namespace peerq {
 
+/// The cluster moves replicas by itself, and deletes a shard that has had no queue for 10 minutes. If a new
+/// replica still does not fit on its peer's disk after 30 s, the move is given up, and that peer gets no
+/// replica for 5 minutes. A move off a removed or unreachable peer keeps trying if there is no other target.
 struct ShardOptions {
   /// Whether a new `sync` queue whose `placement` is unset is spread.
   bool spread_by_default = false;

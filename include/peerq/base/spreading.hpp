@@ -16,7 +16,9 @@ struct SpreadOptions {
   bool deduplicate_by_group = false;
 };
 
-/// The stages, in order. The queue works in all of them. The values are stored on disk.
+/// The stages, in order. The queue works in all of them, and the first three take a few seconds. `draining`
+/// ends when no group waits for an old part, and each old part is within its new limits or, if it takes no
+/// more messages, has none ready or in flight. The values are stored on disk.
 enum class SpreadStage : std::uint8_t {
   creating = 0,    ///< The new parts are being created.
   announcing = 1,  ///< The peers learn of them.

@@ -83,7 +83,8 @@ class Observer {
   virtual void event(NodeEvent event, std::string_view subject, std::uint64_t count) noexcept {
     (void)event, (void)subject, (void)count;
   }
-  /// Reports that a counter increased by `by`. The names are listed in docs/operations.md.
+  /// Reports that a counter increased by `by`. The ratio of `log.bytes` and `log.commits` shows how well
+  /// writes are batched, and `disk.shrinks` counts how often the node has returned disk space.
   virtual void counter(std::string_view name, std::uint64_t by) noexcept { (void)name, (void)by; }
 };
 

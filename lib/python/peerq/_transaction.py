@@ -37,6 +37,7 @@ class Transaction:
         """Adds the deletion of a message. Its lease must still be live at the commit.
 
         The message's own `with` block then leaves it to this transaction, whichever of the two ends first.
+        If the commit fails, the message is retried.
         """
         self._check_open()
         if not isinstance(message, Message):
