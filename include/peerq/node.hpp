@@ -121,7 +121,8 @@ class PEERQ_API Node : public QueueService {
   /// on large disks. Each data file stays below `ulimit -f`.
   ///
   /// If descriptor 0, 1 or 2 is closed, it is filled with a placeholder that fails with `EBADF`; use `dup2`
-  /// to replace it.
+  /// to replace it. No descriptor survives `exec`, but a program that another thread starts during `open`,
+  /// `backup` or `restore` can inherit `data.mdb`.
   /// **Errors** invalid_argument, data_dir_unsupported, data_dir_locked, storage_full, corrupt,
   /// version_mismatch, node_failed, limit_exceeded; not_supported: `shared` is set, but no socket can be
   /// created in the directory. For a peer also in_use; config_insecure; timeout: the detail names the missing

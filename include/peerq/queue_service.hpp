@@ -67,7 +67,8 @@ class PEERQ_API QueueService {
   /// state are kept. **Errors** as `create_queue`, but never queue_exists; invalid_argument: an option that
   /// is fixed at creation differs. **Durable** on return.
   Result<Queue> create_or_update_queue(std::string_view name, const QueueOptions& options);
-  /// Opens an existing queue. **Errors** queue_not_found, invalid_name.
+  /// Opens an existing queue. **Errors** queue_not_found, invalid_name; storage_full: the creation of a
+  /// spread queue was interrupted, and there is no space for its shards. It can still be deleted.
   Result<Queue> open_queue(std::string_view name, const OpenQueueOptions& options = {});
   /// Describes a queue. Any right on it is enough. **Errors** queue_not_found, invalid_name.
   Result<QueueDescription> describe_queue(std::string_view name);
