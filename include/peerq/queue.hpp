@@ -108,7 +108,7 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
 
   /// Returns the queue's current counters.
   Result<QueueStatistics> statistics() const;
-  /// Returns ready messages: grouped ones in send order, even if held, then ungrouped ones in delivery order.
+  /// Returns ready messages: grouped ones in send order, even if held, then the others by falling priority.
   Result<std::vector<MessageSummary>> peek(std::size_t max_messages = 1) const;
   /// The same, in pages.
   Result<ListPage> peek(const PeekOptions& options) const;

@@ -145,7 +145,8 @@ struct Ask {
   #   5 explain         queue, id                                     explanation
   #   6 groups          queue, after, max, groupState                 groups
   #   7 redrive status  queue                                         redrive
-  #   8 schedules       queue; max 1 adds messages (feature bit 6)    schedules
+  #   8 schedules       queue, after; or queue, name for one with     schedules
+  #                     its message (feature bit 6)
   #   9 outcome         queue, id; waits for the outcome              outcome
   #   10 usage          of the server's disk                          usage
   #   11 list users     after, max                                    users
