@@ -162,7 +162,7 @@ void run_processor_share(Session& session) {
   session.report(of, rounds, {{"counting", median(counting)}, {"scraping", median(scraping)}});
 }
 
-/// The lines of /metrics on a node with 100,000 empty queues, against one with 200.
+/// The lines of /metrics on a node with 100,000 empty queues (10,000 in a quick run), against one with 200.
 void run_series_bound(Session& session) {
   const std::size_t queues = session.settings().scaled(10'000, 100'000);
   const Case of{.suite = "http",

@@ -165,8 +165,8 @@ void compare(Session& session, const Case& of, const Comparison& sides) {
 }
 
 /// The median latency with one frame in flight. The floor has one thread at each end; see baselines/ends.hpp.
-/// That of shm sleeps at once, and is also reported with `ring_patience`. Scheduling matters here: a round
-/// trip between two sleeping threads takes about 12 us on one processor and 70 us on two.
+/// The floor of shm sleeps at once, and is also reported when it first spins for `ring_patience`. Scheduling
+/// matters: a round trip between two sleeping threads takes about 12 us on one processor and 70 us on two.
 void run_round_trip(Session& session, const Module& module) {
   const Case of{.suite = "transport",
                 .name = "round-trip/1KiB/" + module.scheme,

@@ -1,5 +1,5 @@
 #pragma once
-// The changes of the desired members that the leader makes by itself (docs/cluster.md, zones and voters): it
+// The changes of the desired members that the leader makes by itself (docs/cluster.md, zones): it
 // records the zones that the peers report, and chooses the voters.
 
 #include <cstddef>

@@ -14,7 +14,7 @@ namespace {
 constexpr std::size_t extra_steps_max = 4;
 /// How many commits in a row a blocked caller makes while its own request is not finished.
 constexpr int caller_commits_max = 4;
-/// While a shard waits for a commit, only one in `sends_per_step` small asynchronous sends causes a step.
+/// While a shard waits for a commit, only one in `sends_per_step` sends of up to this size causes a step.
 constexpr std::size_t deferred_send_bytes_max = std::size_t{16} << 10;
 constexpr std::uint32_t sends_per_step = 16;
 

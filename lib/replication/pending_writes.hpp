@@ -2,7 +2,7 @@
 // The log writes that a replica has requested and that are not durable yet, and the messages that wait for
 // them (R1, R4, R5). Each write is applied to the `RaftLog` as soon as it is requested.
 //
-// A message waits for the term and vote, or a restarted peer could vote twice in a term.
+// A message waits for the term and vote, because a restarted peer could otherwise vote twice in a term.
 
 #include <algorithm>
 #include <cstdint>

@@ -1,7 +1,6 @@
 #pragma once
-// One log line for each administrative command, written by the peer that the caller has asked.
-//
-// The line is written before the caller is answered.
+// One log line for each administrative command, written by the peer that the caller has asked, before it
+// answers.
 
 #include <memory>
 

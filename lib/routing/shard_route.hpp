@@ -8,7 +8,7 @@
 // `leader_changed`.
 //
 // When many shards start at once, TLS handshakes compete with their elections, so a peer should connect only
-// once for each shard. Until a new or restarted replica learns of a leader, for `first_leader_time` at most,
+// once for each shard. Until a new or restarted replica learns of a leader, for 5 s at most,
 // its peer forwards requests only to the preferred leader, or holds them if it is that peer.
 //
 // A follower refuses forwarded requests. If the forwarding peer comes back soon, it cannot reach the leader,

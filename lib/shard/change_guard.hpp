@@ -2,23 +2,21 @@
 // Conditions on catalog changes. The leader checks them when it builds an entry, so they are not in the log
 // and peers of every version apply the same commands.
 //
-// A change that was applied before (`AppliedChanges`), or may have been, is proposed only if it changes
-// nothing: another caller may have reverted it since.
+// An update with `expected_version` has only that condition; after `in_use`, `edit_queue` reads the queue
+// again. Any other change that was applied before, or may have been, is proposed only if it changes nothing:
+// another caller may have reverted it since. The change's id (`AppliedChanges`) decides which these are:
+// - If the leader knows the id, the change was applied, even without `repeated`: the first attempt may be
+//   arriving late.
+// - If the leader's ids reach back to `first_sent_at` and do not include it, the change was not applied.
+// - Otherwise it may have been applied if it has `repeated`. The creation of a queue is then made anyway.
 //
 // A change whose condition does not hold, or cannot be decided because an earlier change of the same queue,
 // user or membership is not applied yet, is replaced by a tick. Once that entry is applied, the change is
 // refused or admitted again.
 //
-// A client gives an id to each creation of a queue and to each change that could undo another.
-// - If the leader's ids reach back to `first_sent_at` and do not include it, the change is a first attempt.
-// - If they include it, the change is applied only if it changes nothing, even without `repeated`: the first
-//   attempt may be arriving late.
-// - Otherwise `repeated` decides. With `expected_version`, only that condition counts.
-//
 // A server without `feature_guarded_calls` gets no call with `expected_version`: a first attempt ends with
 // `not_supported`, and a repeated one with `outcome_unknown`. It applies other repeated changes
-// unconditionally, as does any server for a client without that feature. After `in_use`, `edit_queue` reads
-// the queue again.
+// unconditionally, as does any server for a client without that feature.
 
 #include <algorithm>
 #include <cstdint>

@@ -62,7 +62,7 @@ class RestartHorizon {
 };
 
 /// What a peer writes into the barrier that marks a clean close: no later entry was ever applied here.
-/// The barrier ends the `interval` log, and its body is these two indices, little-endian.
+/// The body of the barrier is these two indices, of 8 little-endian bytes each.
 struct CloseMark {
   LogIndex catalog;
   LogIndex data;

@@ -5,8 +5,8 @@
 // `tell`, `ask` and `call`. What it cannot finish by itself it hands back through `Results`. Each of its
 // requests is in exactly one place: pending, waiting, or in an unapplied entry.
 //
-// Messages configure a queue, transfer leadership or change the members, within the store. Calls move a
-// message, keep a session or configure a part, at the leader of any shard.
+// `tell` and `ask` stay within the store: they configure a queue, transfer leadership or change the members.
+// `call` reaches the leader of any shard, to move a message, keep a session or configure a part.
 
 #include <chrono>
 #include <cstdint>

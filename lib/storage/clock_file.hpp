@@ -5,9 +5,11 @@
 //
 //   machine id hash | boot id hash | uptime | lease time | plausible wall time | wall clock | term | checksum
 //
-// The uptime is in microseconds, without the offset of a time namespace. The checksum is XXH3-64 of the first
-// 56 bytes, seeded with the shard's id. A shard overwrites its record when it starts and when the wall clock
-// jumps, unless it has other voters. Slot 0 records the last `confirm_clock`.
+// Uptime and lease time are in microseconds, and the two wall times in milliseconds. The uptime excludes the
+// offset of a time namespace. The checksum is XXH3-64 of the first 56 bytes, seeded with the shard's id.
+//
+// A shard overwrites its record when it starts and when the wall clock jumps, unless it has other voters.
+// Slot 0 records the last `confirm_clock`. A missing or corrupt record is ignored.
 
 #include <memory>
 #include <string>

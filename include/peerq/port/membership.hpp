@@ -63,7 +63,7 @@ enum class PeerProblem : std::uint8_t {
   shard_stopped = 5,         ///< A shard has stopped there, usually because of corruption.
   version_too_old = 6,       ///< It cannot read the entries that the cluster writes.
   receiving_snapshot = 7,    ///< It needs entries that the leader's log no longer has.
-  not_applying = 8           ///< It has applied no pending committed entry for 5 s, and reports no cause.
+  not_applying = 8           ///< It has not applied committed entries for over 5 s, and reports no cause.
 };
 
 /// A peer's progress on the data shard, as reported by that peer.

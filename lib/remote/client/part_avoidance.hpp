@@ -4,17 +4,15 @@
 //
 // The part of such a send must be the same for all its attempts, at any server, or a retry would be stored
 // twice. It is therefore a function of the call: its session, its number and its `avoided_parts`. Only the
-// client knows whether an attempt may have been applied, so only it changes them. A server suggests a change
-// by refusing a send that has `in_order`, before any shard has seen it. With a successful answer, it
-// suggests one for the next small sends.
+// client knows whether an attempt may have been applied, so only it changes them. A server with
+// `feature_avoided_parts` suggests `parts_to_avoid` in two ways:
+// - It refuses a send that has `in_order` and would use a part without a leader, with `no_quorum` and before
+//   any shard has seen it. The client resends it without `in_order`, and avoids those parts unless an earlier
+//   attempt may have been applied. New sends avoid them for 2 s.
+// - With a successful answer it names all parts but the one on which it gathers, provided that all other
+//   peers have the feature. New sends of up to 16 messages avoid those for 2 s.
 //
-// The refusal is `no_quorum` with `partsToAvoid`, for a send that would use a part without a leader. The
-// client resends it without `in_order`, and with those parts unless an earlier attempt may have been applied.
-// It also avoids them in new sends for 2 s. A retry with avoided parts is not sent to a server without the
-// feature, and ends with `outcome_unknown`.
-//
-// A successful answer may name all parts but the one on which the server gathers, if all other peers have the
-// feature. The client uses them for 2 s in new sends of up to 16 messages.
+// A retry with avoided parts is not sent to a server without the feature, and ends with `outcome_unknown`.
 
 #include <algorithm>
 #include <chrono>

@@ -16,11 +16,13 @@
 // follows.
 // 1. If it is listed in `peers`, it begins to bootstrap. A listed peer stops answering that it has no cluster
 //    once a hello has named another one. An instance that finds a cluster formed without it draws a new id.
-// 2. It logs in at its own address, which proves that the address leads to it.
+// 2. It logs in at its own address, under a random cluster id that only its own listener has. This proves
+//    that the address leads to it.
 // 3. It joins through the other listed peers, and states its `address` in its login.
-// 4. If the claim is refused, the member first adds the address as a reserve voter that holds shards, or
-//    replaces the predecessor. It refuses while it is still connected to the predecessor. These are the
-//    commands that an administrator would give. Each can be repeated, so all listed members act at once.
+// 4. If the claim is refused, the member first adds the address as a reserve that holds shards, or replaces
+//    the *predecessor*: the member that had the address when the hello arrived. It refuses while it is still
+//    connected to that one. These are the commands that an administrator would give. Each can be repeated, so
+//    all listed members act at once.
 
 #include <memory>
 #include <string>

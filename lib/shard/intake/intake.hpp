@@ -76,7 +76,8 @@ class Intake {
   RequestPointer take_next();
   /// An entry of a durable shard was applied `latency` after it was built, and has answered so many requests.
   void note_applied(std::chrono::nanoseconds latency, std::size_t answered) noexcept;
-  /// Whether a heavy queue is being held back for a light one. The disk should then be busy only briefly.
+  /// Whether a heavy queue is being held back for a light one. The disk should then be busy only briefly:
+  /// full checkpoints make a flood up to a quarter faster, but raise the light queue's p99 to about 40 ms.
   bool wants_small_checkpoints() const;
 
   Pending pending;

@@ -2,11 +2,12 @@
 // Gives a queue's consumers priority over its producers while the shard is too busy to keep up with both.
 //
 // A backlog that outgrows memory is written to the tables, read back and erased, which slows down both sides.
+// Pipelined life cycles would lose a fifth to a third of their rate.
 // So while a queue has a backlog, the completions of its sends wait for deliveries. The sends themselves are
 // not held back, because a delete on the same connection could not pass them (`Pending`).
 //
 // No more messages wait than the consumers have just taken in 5 ms, however they take them. Slow consumers
-// therefore hold no producer back. **Source** docs/operations.md, sharing a node.
+// therefore hold no producer back. **Source** docs/operations.md, consumers come first.
 
 #include <algorithm>
 #include <chrono>

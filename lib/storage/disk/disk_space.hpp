@@ -84,8 +84,8 @@ class DiskSpace {
   /// From now on `max_bytes` is shared with the other members; null ends that. Call it while no other thread
   /// calls `claim_sends`.
   void set_share(std::unique_ptr<DiskShare::Member> member);
-  /// See port::Store::claim_room. With less than 1 GiB free, it also allocates their blocks in both files if
-  /// they exceed an eighth of the log's reserve, because other stores and programs compete for the space.
+  /// See port::Store::claim_room. With less than 1 GiB free, it also allocates blocks in both files for sends
+  /// that exceed an eighth of the log's reserve.
   bool claim_sends(std::uint64_t bytes);
 
   /// Allocates blocks for `bytes` more in the file, and returns whether the disk and the file's own limit

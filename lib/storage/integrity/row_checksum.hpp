@@ -3,7 +3,7 @@
 // checksum also covers the shard, table and key, so a misplaced row is detected like a modified one.
 //
 //   key       the fields of `Row::Key::layout`; a text comes last, without its length
-//   value     the fields of `Row::layout`; a text follows its length (4) | checksum (4)
+//   value     the fields of `Row::layout`, in which a text follows its length (4), and then the checksum (4)
 //   checksum  the low 32 bits of X(X(shard << 8 | table, key), fields), where X(seed, bytes) is XXH3-64
 
 #include <cstdint>

@@ -7,7 +7,7 @@
 //
 // The LMDB log always has disk space for all records in the journal. A commit that the journal cannot take
 // therefore *bypasses* it: the journal is emptied, and the commit goes to the LMDB log.
-// That is a commit which exceeds half of the size limit, finds no space, or is refused by
+// That happens if it exceeds half of the size limit, finds no space, follows a torn frame, or is refused by
 // `JournalIndex::accepts`.
 //
 // If the background thread falls behind or cannot be started, the committing thread makes the move.

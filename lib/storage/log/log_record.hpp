@@ -11,7 +11,7 @@
 //
 // Numbers are little-endian. A key is the index (8) or the shard (4), big-endian. Every checksum also covers
 // what the key stands for (shard, index), so a misplaced value is detected as corrupt.
-// With X(seed, bytes) for XXH3-64, and `rest` for the bytes after the checksum:
+// X(seed, bytes) is XXH3-64, `rest` the bytes after the checksum, and `index` here 8 little-endian bytes:
 //
 //   record      X(X(1 << 32 | shard, index), rest)
 //   the others  X(kind << 32 | shard, rest)    kind 2 hard state, 3 snapshot, 4 identity (with shard 0)

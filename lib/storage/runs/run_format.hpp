@@ -5,14 +5,11 @@
 // A run is an immutable sequence of entries in key order. It is cut into *segments*, each with a filter
 // (run_filter.hpp), and those into *blocks*. The *manifest* lists the runs of a table.
 //
-//   manifest   key | 0 | table 1 |                                                     value: see below
+//   manifest   key | 0 | table 1 |                                     value: | next run 8 | run ... |
 //   filter     key | 1 | table 1 | run 8 | segment 4 | last key of the segment ... |
 //   block      key | 2 | table 1 | run 8 | segment 4 | last key of the block ... |     value: entries
 //   entry      | key size 2 | row size 2, or ffff for a tombstone | key ... | row ... |
-//
-//   a manifest's value   | next run 8 | run ... |
-//   run                  | id 8 | segments 4 | rows 8 | tombstones 8 | bytes 8 | inputs 4 |
-//                        | floor size 4 | floor ... |
+//   run        | id 8 | segments 4 | rows 8 | tombstones 8 | bytes 8 | inputs 4 | floor size 4 | floor ... |
 //
 // A segment has up to 2,520 entries, and a block about 1,000 bytes. A received snapshot is stored as one run
 // per table.

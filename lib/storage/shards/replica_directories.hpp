@@ -1,11 +1,14 @@
 #pragma once
-// The replicas of spread shards in a data directory. A replica is added to REPLICAS, which has one line for
-// each, once its directory is complete, and takes part in Raft only after that. A listed replica without a
-// directory is therefore known to be lost, and is never created again. To delete a replica, its directory is
-// first renamed to NAME.removed.
+// The replicas of spread shards in a data directory.
 //
-//   <directory>/REPLICAS                    the names of all replicas that were ever created here
+//   <directory>/REPLICAS                    a line "<shard>-<replica>" for each replica ever created here
 //   <directory>/shards/<shard>-<replica>/   a data directory of its own
+//
+// A replica is listed once its directory is complete, and takes part in Raft only after that. A listed
+// replica without a directory is therefore known to be lost, and is never created again. Before a directory
+// is deleted, it is renamed to NAME.removed, so that a crash leaves nothing that could be opened.
+//
+// The replicas share no journal, so one corrupt file costs only one of them.
 
 #include <functional>
 #include <memory>

@@ -9,8 +9,8 @@
 //   key   | table 1 | the first 15 bytes of the span's keys |
 //   value | bitmap 32 | countdown 2 |
 //
-// The first countdown of a span depends on its key, so that spans take turns. A marked row counts as absent,
-// and is not part of a snapshot. A payload that is stored as a chain is always removed at once.
+// A marked row counts as absent, and is not part of a snapshot. A payload that is stored as a chain is never
+// marked.
 
 #include <array>
 #include <cstddef>

@@ -4,8 +4,8 @@
 // harness/sim and harness/raft for replication (I12, I13).
 //
 // A run also fails if too few operations succeeded, or if more than 5 % of the cases are undecided. The kill
-// soak allows a few undecided cases per kill if that is more. The checkers are themselves tested on fixed
-// good and bad histories (tests/sim/checkers).
+// soak allows a few undecided cases per kill if that is more, and the simulator applies the limit only to
+// runs of 100 seeds or more. The checkers are tested on fixed good and bad histories (tests/sim/checkers).
 
 #include <cstdint>
 #include <map>

@@ -4,10 +4,10 @@
 // Each seed is a trial on a tmpfs of its own, which several processes use in turn through the public API.
 // `RunPlan` in trial.cpp has the faults. A seed repeats the choices, but not the timing. These are
 // violations:
-// - A call overruns its timeout, or the process crashes. Unless an allocation has failed, so is any
-//   `timeout`, `outcome_unknown` or `node_failed`.
+// - A call overruns its timeout, or the process crashes.
+// - A call ends with `timeout`, `outcome_unknown` or `node_failed`, although no allocation has failed.
 // - Opening, reading, receiving, deleting or purging is refused for lack of space.
-// - The node is ready before and after a send that fails.
+// - The node is ready before and after a send that fails; with `storage_full`, several times in a row.
 // - A lease ends early, or a message is altered, or is delivered after its delete or its refused send.
 // - Six hours later, with the disk and the limit unchanged, a queue cannot be drained or purged.
 // - After all faults have ended, an acknowledged message is missing, a session has not expired, or a new

@@ -1,7 +1,7 @@
 #pragma once
 // Queries that read messages without leasing them (S28).
 //
-// A listing without an index reads a row at a time, 1,000 in a step.
+// A listing without an index examines one row after another, at most `limits::page_max` for a page.
 #include "peerq/base/header_begin.ipp"
 
 #include <algorithm>

@@ -36,8 +36,8 @@ class Sweeper {
         redrives_(redrives),
         sessions_(sessions) {}
 
-  /// Handles leases, groups reopened by their rate, sessions, wall-time events, schedules and redrives, in
-  /// this order. Timers of one kind fire by (deadline, queue, sequence). Stops after
+  /// Handles leases, rate timers, sessions, wall-time events, schedules, expired outcomes and redrives, in
+  /// this order. The timers of messages fire by (deadline, queue, sequence). Stops after
   /// `limits::due_rows_per_entry` rows and leaves the rest to later entries.
   void sweep() {
     entry_.due_budget = limits::due_rows_per_entry;
