@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "call/shard_errors.hpp"
-#include "routing/audit_log.hpp"
 #include "routing/node_queries.hpp"
 #include "routing/parts/assignment.hpp"
 #include "routing/parts/generation_gate.hpp"
@@ -145,7 +144,6 @@ Router::Router(std::shared_ptr<node::LocalNode> node, Forwarding forwarding)
       sticky_parts_(std::make_unique<StickyParts>(*this)),
       forwarding_(std::move(forwarding)) {
   if (forwarding_->known != nullptr) node_->root()->set_forwarder(root_);
-  enable_audit_log(node_);
 }
 
 Router::~Router() = default;

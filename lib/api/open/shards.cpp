@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "api/admin/new_epoch.hpp"
+#include "api/monitoring/audit_log.hpp"
 #include "call/guard/exception_guard.hpp"
 #include "cluster/replica_manager.hpp"
 #include "peerq/port/replica_stores.hpp"
@@ -219,9 +220,9 @@ Result<std::shared_ptr<NodeService>> make_node_service(node::NodeResources resou
   const auto root = make_store_host(scheduler, resources, parts.entropy, {parts.log_cache_bytes});
   if (!root) return root.error();
   resources.store = nullptr;
-  const auto router = std::make_shared<routing::Router>(
-      std::make_shared<node::LocalNode>(scheduler, *root, resources.network != nullptr),
-      std::exchange(parts.forwarding, {}));
+  const auto local = std::make_shared<node::LocalNode>(scheduler, *root, resources.network != nullptr);
+  enable_audit_log(local);
+  const auto router = std::make_shared<routing::Router>(local, std::exchange(parts.forwarding, {}));
   std::optional<ShardManagement> shards;
   if (parts.spread) {
     const auto executor = parts.spread->make_executor();

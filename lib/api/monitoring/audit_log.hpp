@@ -6,11 +6,11 @@
 
 #include "node/local_node.hpp"
 
-namespace peerq::routing {
+namespace peerq::detail {
 
 /// Logs who has asked for which change, and the result, for each command that enters this peer through the
 /// API or from a client and has succeeded, was denied, or may have happened. Call it before the first
 /// request.
 void enable_audit_log(const std::shared_ptr<node::LocalNode>& local);
 
-}  // namespace peerq::routing
+}  // namespace peerq::detail

@@ -1,4 +1,4 @@
-#include "routing/audit_log.hpp"
+#include "api/monitoring/audit_log.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -12,7 +12,7 @@
 #include "call/meters.hpp"
 #include "call/reply_queues.hpp"
 
-namespace peerq::routing {
+namespace peerq::detail {
 namespace {
 
 /// Names and ids can have any bytes. Escaped, they cannot pass for another part of the line.
@@ -225,4 +225,4 @@ void enable_audit_log(const std::shared_ptr<node::LocalNode>& local) {
   };
 }
 
-}  // namespace peerq::routing
+}  // namespace peerq::detail
