@@ -171,6 +171,8 @@ struct Readiness {
   bool ready = false;
   /// Why it is not ready.
   std::string reason = {};
+  /// Set while a peer has no quorum: for at least this long it has had no leader.
+  std::optional<Milliseconds> without_quorum = {};
 };
 
 }  // namespace peerq

@@ -64,6 +64,12 @@ Health health_of(const SharedParts& shared, PeerId self) {
   return Health::good;
 }
 
+Milliseconds leaderless_for(const LocalNode& node) {
+  const auto status = node.root()->board()->get(catalog_shard);
+  if (status->raft == nullptr || status->role.leader != PeerId()) return {};
+  return std::chrono::duration_cast<Milliseconds>(node.environment().clock->steady() - status->raft->led_at);
+}
+
 bool has_caught_up(const LocalNode& node) {
   if (!node.is_clustered()) return true;
   const SteadyTime now = node.environment().clock->steady();

@@ -35,6 +35,9 @@ PeerId live_leader(const ShardStatus& status, PeerId self, SteadyTime now, Milli
 /// other peers can serve its shard. **Thread** any.
 Health health_of(const SharedParts& shared, PeerId self);
 
+/// For how long the root has certainly had no leader; 0 if it names one. Never waits. **Thread** any.
+Milliseconds leaderless_for(const LocalNode& node);
+
 /// Whether the root and every replica that the shard map gives this peer have caught up with their leaders
 /// since they started, so that another peer can stop without stalling a shard. It waits only a while for a
 /// shard without a leader. Never waits for a strand or the disk. **Thread** any.

@@ -208,7 +208,10 @@ audit() {
     logs '' ann receive "$name"
     logs "user \"ann\": purge queue \"$name\": ok, 2 messages" ann queue purge "$name"
   done
-  logs 'user "ann": update queue "q": ok' ann queue update q --delay 1h
+  logs 'user "ann": update queue "q" (delay "1h", tag "team"): ok' ann queue update q --delay 1h --tag team=a
+  logs 'user "ann": redrive queue "q" to queue "wide": ok' ann redrive q --to wide --no-wait
+  logs 'user "ann": stop the redrive of queue "q": ok' ann redrive q --stop
+  logs 'user "ann": spread queue "wide": ok' ann queue spread wide --partitions 3
   logs '' ann queue update q --max-bytes 1
   logs 'user "ann": pause queue "q": ok' ann queue pause q
   logs 'user "ann": resume queue "q": ok' ann queue resume q
@@ -236,7 +239,11 @@ cluster_audit() {
   expect 0 '' at b user add ann
   expect 0 '' at b user grant ann '*' monitor
   expect 0 '' at b cluster add "shm://$work/d" --learner
-  for what in 'purge queue "orders"' 'add user "ann"' 'grant monitor' "add peer .*/d\" as a learner"; do
+  expect 0 '' at b cluster remove "shm://$work/d"
+  expect 0 '' at b cluster shards --replicas-per-peer 4
+  expect 0 '' at b cluster drain "shm://$work/c"
+  for what in 'purge queue "orders"' 'add user "ann"' 'grant monitor' "add peer .*/d\" as a learner" \
+    'remove peer' 'set the options of shards (.*replicas_per_peer 4)' 'drain peer'; do
     counts=$(grep -c "audit: the owner: $what.*: ok" a.log b.log c.log | tr '\n' ' ')
     [ "$counts" = 'a.log:0 b.log:1 c.log:0 ' ] || fail "$what: $(grep audit a.log b.log c.log)"
   done

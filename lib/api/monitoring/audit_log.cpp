@@ -11,6 +11,7 @@
 
 #include "call/meters.hpp"
 #include "call/reply_queues.hpp"
+#include "peerq/parameters.hpp"
 
 namespace peerq::detail {
 namespace {
@@ -31,6 +32,20 @@ bool is_check_of_rights(const engine::Cancel& command) {
   return command.ids.size() == 1 && command.ids.front() == MessageId();
 }
 
+/// Lists the options that differ from the defaults. An update carries all options, not only the changed ones.
+std::string audit_options(const QueueOptions& options) {
+  const QueueOptions defaults;
+  std::vector<std::string> parts;
+  for (const input::QueueParameter& parameter : input::queue_parameters()) {
+    if (const std::string value = parameter.write(options); value != parameter.write(defaults))
+      parts.push_back(parameter.name + " " + audit_quoted(value));
+  }
+  for (const DeliveryWindow& window : options.windows)
+    parts.push_back("window " + audit_quoted(input::window_text(window)));
+  for (const auto& tag : options.tags) parts.push_back("tag " + audit_quoted(tag.first));
+  return parts.empty() ? "default options" : fmt::format("{}", fmt::join(parts, ", "));
+}
+
 /// Says what a command asks for, without passwords, secrets or message bodies. Empty if it is not audited.
 class ChangeWording {
  public:
@@ -40,7 +55,8 @@ class ChangeWording {
     return of_queue("create", command.name);
   }
   std::string operator()(const engine::UpdateQueue& command) const {
-    return of_queue("update", command.name);
+    const std::string what = of_queue("update", command.name);
+    return what.empty() ? what : fmt::format("{} ({})", what, audit_options(command.options));
   }
   std::string operator()(const engine::DeleteQueue& command) const {
     return of_queue("delete", command.name);
@@ -125,8 +141,11 @@ class ChangeWording {
     }
   }
   std::string operator()(const engine::ChangeShards& command) const {
-    if (command.verb == engine::ShardVerb::configure) return "change the options of shards";
-    return fmt::format("recover shard {}", command.shard.value);
+    if (command.verb != engine::ShardVerb::configure)
+      return fmt::format("recover shard {}", command.shard.value);
+    return fmt::format("set the options of shards (spread_by_default {}, replicas {}, replicas_per_peer {})",
+                       command.options.spread_by_default, command.options.replicas,
+                       command.options.replicas_per_peer);
   }
 
   /// No caller can send the other commands.

@@ -74,10 +74,15 @@ Readiness readiness_of_node(const NodeState& state) {
   if (state.has_failed() && !state.ended()) return {.reason = "the node has stopped after an exception"};
   const auto not_ready = [](const char* reason) { return Readiness{.alive = true, .reason = reason}; };
   constexpr const char* no_quorum = "no quorum: this peer is not in contact with a leader";
+  const auto lacks_quorum = [&](std::string reason) {
+    return Readiness{.alive = true,
+                     .reason = std::move(reason),
+                     .without_quorum = node::leaderless_for(state.monitor()->local_node())};
+  };
   // A problem of this peer must not hide the loss of the quorum, for which the SQS API refuses calls.
-  const auto impaired = [&](std::string reason) {
-    if (!state.core().reaches_leader()) reason.append("; ").append(no_quorum);
-    return Readiness{.alive = true, .reason = std::move(reason)};
+  const auto impaired = [&](const char* reason) {
+    return state.core().reaches_leader() ? not_ready(reason)
+                                         : lacks_quorum(std::string(reason) + "; " + no_quorum);
   };
   const Health health = state.ended() ? Health::closed : state.monitor()->health();
   switch (health) {
@@ -91,7 +96,7 @@ Readiness readiness_of_node(const NodeState& state) {
     case Health::good: break;
   }
   if (state.core().is_outsider()) return not_ready("this peer is not a member of the cluster");
-  if (health == Health::no_quorum || !state.core().reaches_leader()) return not_ready(no_quorum);
+  if (health == Health::no_quorum || !state.core().reaches_leader()) return lacks_quorum(no_quorum);
   if (health == Health::catching_up)
     return not_ready("catching up: this peer is behind the leader of a shard");
   return {.alive = true, .ready = true};

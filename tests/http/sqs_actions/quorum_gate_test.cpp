@@ -3,7 +3,6 @@
 
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>
-#include <string>
 
 namespace peerq::test::sqs_actions {
 namespace {
@@ -21,8 +20,8 @@ struct GatedPeer {
     CHECK(state_at(ms + 3'500) == GateState::closed);
   }
 
-  std::string reason = "no quorum: this peer is not in contact with a leader";
-  peerq::http::sqs::QuorumGate gate{[this] { return Readiness{true, reason.empty(), reason}; }};
+  Readiness readiness{.alive = true, .without_quorum = Milliseconds(0)};
+  peerq::http::sqs::QuorumGate gate{[this] { return readiness; }};
 };
 
 TEST_CASE("quorum gate: an election is awaited even if no call has seen the last outage end", "[sqs]") {
@@ -31,13 +30,20 @@ TEST_CASE("quorum gate: an election is awaited even if no call has seen the last
   peer.check_outage_from(60'000);
 }
 
+TEST_CASE("quorum gate: the first call of a long outage does not wait", "[sqs]") {
+  GatedPeer peer;
+  peer.readiness.without_quorum = Milliseconds(2'999);
+  CHECK(peer.state_at(0) == GateState::electing);
+  peer.readiness.without_quorum = Milliseconds(3'000);
+  CHECK(peer.state_at(60'000) == GateState::closed);
+}
+
 TEST_CASE("quorum gate: a full disk neither closes it nor keeps it open", "[sqs]") {
   GatedPeer peer;
-  const std::string no_quorum = peer.reason;
   peer.check_outage_from(0);
-  peer.reason = "no disk space: the disk or max_disk_bytes is full";
+  peer.readiness = {.alive = true, .reason = "no disk space: the disk or max_disk_bytes is full"};
   CHECK(peer.state_at(3'600) == GateState::open);
-  peer.reason += "; " + no_quorum;
+  peer.readiness.without_quorum = Milliseconds(0);
   peer.check_outage_from(3'700);
 }
 

@@ -36,6 +36,23 @@ struct ProbedCluster {
   testkit::SimCluster cluster{{.peers = 4, .founders = 3, .full_stack = true, .spread = true}};
 };
 
+TEST_CASE("readiness says for how long a peer has had no quorum, not counting the idle time before") {
+  ProbedCluster test;
+  const std::size_t survivor = GENERATE(0U, 1U);  // the leader, or a follower
+  test.cluster.scheduler().run_for(60s);
+  CHECK_FALSE(test.cluster.node(survivor).readiness().without_quorum.has_value());
+  test.cluster.kill(1 - survivor);
+  test.cluster.kill(2);
+  test.cluster.scheduler().run_for(10s);
+  const Milliseconds outage = test.cluster.node(survivor).readiness().without_quorum.value_or(0ms);
+  CHECK(outage >= 7s);
+  CHECK(outage <= 10s);
+
+  REQUIRE(test.cluster.start(2));
+  REQUIRE(test.becomes_ready(survivor, 10s));
+  CHECK_FALSE(test.cluster.node(survivor).readiness().without_quorum.has_value());
+}
+
 TEST_CASE("a restarted peer is ready when it has caught up, so the next restart stalls nothing", "[heavy]") {
   ProbedCluster test;
   const Queue queue = test.queue(GENERATE("shared", "spread"));
