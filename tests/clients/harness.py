@@ -10,6 +10,7 @@ import http.client
 import json
 import os
 import pathlib
+import platform
 import secrets
 import signal
 import ssl
@@ -264,7 +265,10 @@ class Server:
         }
 
     def boto3(self, key=None, endpoint=None, service="sqs", **config):
-        """A boto3 client, which speaks the Query protocol and does not retry. `config` is botocore's."""
+        """A boto3 client that does not retry. `config` is botocore's.
+
+        Debian 12's boto3 speaks the Query protocol, and conda-forge's speaks JSON.
+        """
         key = key or self.key
         config = {"retries": {"total_max_attempts": 1}, "read_timeout": PATIENCE} | config
         client = boto3.client(service, endpoint_url=endpoint or self.endpoint, region_name=REGION,
@@ -335,6 +339,8 @@ def main():
     environment = isolated_environment() | kept
     os.environ.clear()
     os.environ.update(environment)
+    print(f"Python {platform.python_version()}, boto3 {boto3.__version__}, botocore {botocore.__version__}",
+          flush=True)
     # An interrupt ends the run after the current test, so that the class's server is still closed.
     signal.signal(signal.SIGTERM, lambda *_: signal.raise_signal(signal.SIGINT))
     unittest.main(verbosity=2, catchbreak=True, warnings="ignore")

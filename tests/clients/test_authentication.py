@@ -15,12 +15,15 @@ import harness
 def clock_offset(minutes):
     """Makes botocore sign with a clock that is off by so many minutes. Its clients use another signer if
     awscrt is installed, as it is with the AWS CLI."""
-    module = unittest.mock.Mock(wraps=datetime)
-    module.datetime.utcnow.return_value = datetime.datetime.utcnow() + datetime.timedelta(minutes=minutes)
-    module.timezone = datetime.timezone
+    now = datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(minutes=minutes)
+    if hasattr(botocore.compat, "get_current_datetime"):  # newer versions read the clock through it
+        name, clock = "get_current_datetime", unittest.mock.Mock(return_value=now)
+    else:
+        name, clock = "datetime", unittest.mock.Mock(wraps=datetime, timezone=datetime.timezone)
+        clock.datetime.utcnow.return_value = now.replace(tzinfo=None)
     patches = contextlib.ExitStack()
     for signer in ["botocore.auth"] + ["botocore.crt.auth"] * botocore.compat.HAS_CRT:
-        patches.enter_context(unittest.mock.patch(f"{signer}.datetime", module))
+        patches.enter_context(unittest.mock.patch(f"{signer}.{name}", clock))
     return patches
 
 
@@ -46,7 +49,7 @@ class Authentication(harness.ServerTest):
         self.assertEqual((response.status, response.headers["x-amzn-query-error"]), (403, f"{code};Sender"))
 
     def assert_send_refused(self, code, key):
-        """Tries both protocols."""
+        """Tries boto3's protocol and JSON."""
         self.assert_refused(code, self.server.boto3(key).send_message, QueueUrl=self.url, MessageBody="no")
         self.assert_json_refused(code, self.server.request("POST", "/", self.body, self.signed_send(key)))
 
