@@ -1,14 +1,25 @@
-"""A Celery worker (Debian's, which speaks the Query protocol) runs the tasks of celery_app.py."""
+"""A Celery worker runs the tasks of celery_app.py, with an access key and on an --insecure server."""
 
 import pathlib
 import sys
 
+import celery
+import kombu
+import pycurl
+
 import harness
 
 
-class Celery(harness.ServerTest):
+def setUpModule():
+    print(f"Celery {celery.__version__}, kombu {kombu.__version__}, {pycurl.version}", flush=True)
+
+
+class CeleryTests:
+    """The tests for both servers. Celery signs its requests with `key`."""
+
     def environment(self):
-        return self.server.environment() | {"PYTHONPATH": str(pathlib.Path(__file__).resolve().parent)}
+        folder = pathlib.Path(__file__).resolve().parent
+        return self.server.environment(self.key) | {"PYTHONPATH": str(folder)}
 
     def start_worker(self, name, queue):
         command = [sys.executable, "-m", "celery", "--app", "celery_app", "worker", "--queues", queue,
@@ -56,6 +67,23 @@ class Celery(harness.ServerTest):
         self.start_worker("second", "slow")
         self.assertEqual(self.results("hanging", 2)[1], "done")
         self.wait_until_deleted("slow", 1)
+
+
+class WithAccessKey(CeleryTests, harness.ServerTest):
+    """The user has only the rights that docs/sqs.md names."""
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        rights = dict.fromkeys(["celery", "ordered.fifo", "slow"], "send receive manage")
+        cls.key = cls.server.add_user("worker", rights)
+
+
+class Insecure(CeleryTests, harness.ServerTest):
+    """The README's server, and a key that it does not know."""
+
+    options = ["--insecure"]
+    key = harness.DUMMY_KEY
 
 
 if __name__ == "__main__":
