@@ -9,6 +9,36 @@ foreach(script IN LISTS scripts)
     ENVIRONMENT "PEERQ_TEST_BUILD_DIR=${CMAKE_CURRENT_BINARY_DIR}")
 endforeach()
 
+# Tests with conda-forge's newest clients. They need micromamba, so only ./run soak --only matrix runs them.
+function(peerq_conda_environment name)
+  add_test(NAME "conda-forge: install ${name}" COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/conda_forge.sh"
+    "${CMAKE_CURRENT_BINARY_DIR}/conda/${name}" ${ARGN})
+  set_tests_properties("conda-forge: install ${name}" PROPERTIES LABELS matrix TIMEOUT 1800 PROCESSORS 2
+    FIXTURES_SETUP conda_${name} RESOURCE_LOCK conda_packages)
+endfunction()
+
+# Runs a script with the environment's own Python, which ignores the user's Python packages.
+function(peerq_conda_test name environment script)
+  set(prefix "${CMAKE_CURRENT_BINARY_DIR}/conda/${environment}")
+  add_test(NAME "conda-forge: ${name}" COMMAND "${prefix}/bin/python" -B -E -s
+    "${CMAKE_CURRENT_SOURCE_DIR}/${script}" $<TARGET_FILE:peerq_peerq> ${ARGN})
+  set_tests_properties("conda-forge: ${name}" PROPERTIES LABELS matrix TIMEOUT 1800 PROCESSORS 2
+    FIXTURES_REQUIRED conda_${environment} ENVIRONMENT "PEERQ_TEST_BUILD_DIR=${CMAKE_CURRENT_BINARY_DIR}")
+endfunction()
+
+peerq_conda_environment(celery celery kombu boto3 pycurl)
+foreach(script IN LISTS scripts)
+  if(script MATCHES "/(test_(authentication|celery|failover|readme|sqs_[a-z_]+)\\.py)$")
+    peerq_conda_test(${CMAKE_MATCH_2} celery ${CMAKE_MATCH_1})
+  endif()
+endforeach()
+
+# The provider mostly waits, so each class is a test of its own and they run together.
+peerq_conda_environment(opentofu opentofu terraform-provider-aws boto3)
+peerq_conda_test("opentofu with --insecure" opentofu opentofu.py Insecure)
+peerq_conda_test("opentofu with an access key" opentofu opentofu.py WithAccessKey)
+peerq_conda_test("opentofu without --sqs-accept-unenforced" opentofu opentofu.py Refused)
+
 # The programs of test_readme.py are taken from the guide's text.
 set(readme "${CMAKE_CURRENT_BINARY_DIR}/readme")
 set(extract "${PROJECT_SOURCE_DIR}/tests/packaging/readme/extract.awk")
