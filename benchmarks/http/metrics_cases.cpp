@@ -9,12 +9,11 @@
 #include <thread>
 
 #include "benchmarks/http/measure.hpp"
+#include "benchmarks/http/scraped_node.hpp"
 #include "benchmarks/http/sqs_client.hpp"
 #include "benchmarks/support/load.hpp"
-#include "benchmarks/support/open_queue.hpp"
 #include "call/meters.hpp"
 #include "call/request.hpp"
-#include "peerq/http.hpp"
 #include "runtime/system_clock.hpp"
 
 namespace peerq::bench {
@@ -22,38 +21,6 @@ namespace peerq::bench {
 namespace {
 
 using namespace std::chrono_literals;
-
-/// A node with `queues` queues and an HTTP server.
-class ScrapedNode {
- public:
-  ScrapedNode(const Settings& settings, std::size_t queues)
-      : open_({.parent = settings.data, .name = "scraped"}),
-        server_(HttpServer::start(open_.node(), {"http://127.0.0.1:0"}, {.insecure = true}).value()) {
-    grow_to(queues);
-  }
-
-  void grow_to(std::size_t queues) {
-    constexpr std::size_t threads = 32;
-    std::vector<std::future<void>> running;
-    for (std::size_t thread = 0; thread < threads; ++thread) {
-      running.push_back(std::async(std::launch::async, [this, queues, thread] {
-        for (std::size_t i = queues_ + thread; i < queues; i += threads)
-          open_.node().create_queue(fmt::format("idle-{}", i)).value();
-      }));
-    }
-    for (auto& one : running) one.get();
-    queues_ = queues;
-  }
-
-  const Queue& queue() const noexcept { return open_.queue(); }
-  Metrics metrics() const { return open_.node().metrics({.max_queues = 0}).value(); }
-  const std::string& address() const { return server_.addresses().front(); }
-
- private:
-  OpenQueue open_;
-  HttpServer server_;
-  std::size_t queues_ = 1;
-};
 
 std::string_view scrape_once(HttpConnection& connection) {
   connection.write("GET /metrics HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n");
