@@ -31,7 +31,13 @@ struct SampledQueue {
   /// Since the previous sample.
   Traffic traffic = {};
   /// Another queue names it as its dead-letter queue.
+  bool has_source = false;
+  /// It has a source, or still has dead letters of a former one.
   bool holds_dead_letters = false;
+  /// Its messages may have changed since `find_dead_letters` last read them.
+  bool has_changed = true;
+  /// When `find_dead_letters` last tried to read them. Empty while the queue has a source.
+  std::optional<Instant> inspected_at = {};
   /// The time of the last sample that found a delivery.
   std::optional<Instant> last_delivery = {};
 
@@ -55,5 +61,17 @@ struct Sample {
   /// The seconds since the previous sample; 0 for the first.
   double seconds = 0;
 };
+
+/// A queue without dead letters is inspected at most this often.
+inline constexpr std::chrono::minutes inspection_interval{1};
+
+/// Returns the queues that only their messages can show to hold dead letters or not, and whose last
+/// inspection is out of date. Those that have waited longest come first.
+std::vector<SampledQueue*> queues_to_inspect(Sample& sample);
+
+/// Sets `holds_dead_letters` of these queues from their first messages. It begins no further read after
+/// `budget`; the queues that it has not read keep their value, and are due again in the next sample.
+/// **Thread** any; it blocks.
+void find_dead_letters(Sample& sample, const NodeAccess& node, Instant::duration budget);
 
 }  // namespace peerq::http::dashboard

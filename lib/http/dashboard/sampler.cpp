@@ -13,6 +13,7 @@ namespace {
 using SampleClock = std::chrono::steady_clock;
 
 constexpr std::chrono::milliseconds sample_wait_max{500};
+constexpr std::chrono::milliseconds inspection_budget{250};
 
 /// The pause after a sample that took this long, while a page is open.
 Instant::duration pause_if_watched(Instant::duration took) {
@@ -94,7 +95,9 @@ void Sampler::run() {
 Error Sampler::take_sample() try {
   auto figures = read_queue_figures(node_, stop_.get_token());
   if (!figures) return std::move(figures).error();
-  auto sample = std::make_shared<const Sample>(std::move(*figures), sample_.get(), SampleClock::now());
+  auto taken = std::make_shared<Sample>(std::move(*figures), sample_.get(), SampleClock::now());
+  find_dead_letters(*taken, node_, inspection_budget);
+  std::shared_ptr<const Sample> sample = std::move(taken);
   const std::lock_guard lock(mutex_);
   history_.record(*sample);
   sample_.swap(sample);

@@ -100,6 +100,64 @@ TEST_CASE("dashboard: unavailable queues rank first, then those that need attent
   CHECK(overview["totals"]["most"]["oldest_age"] == "f-backlog");
 }
 
+TEST_CASE("dashboard: a queue without a source holds dead letters until the last has left") {
+  ServedNode served;
+  const NodeAccess node(served.node);
+  const Queue orders = served.node.create_queue("orders", {.dead_letter_queue = "failed"}).value();
+  const Queue failed = served.node.open_queue("failed").value();
+  failed.send("ordinary").value();
+  const MessageId id = orders.send("one").value().id;
+  orders.reject(orders.receive().value()).value();
+  std::unique_ptr<Sample> last;
+  const auto holds_dead_letters = [&](Instant::duration budget) {
+    last = std::make_unique<Sample>(read_queue_figures(node).value(), last.get(), Instant());
+    find_dead_letters(*last, node, budget);
+    return last->find("failed")->holds_dead_letters;
+  };
+  CHECK(holds_dead_letters(0s));
+  served.node.delete_queue("orders").value();
+  CHECK(holds_dead_letters(0s));
+
+  // After a restart, only the messages show it.
+  last.reset();
+  CHECK_FALSE(holds_dead_letters(0s));
+  CHECK(holds_dead_letters(2min));
+
+  SECTION("an ordinary message remains") {
+    failed.cancel(id).value();
+    CHECK_FALSE(holds_dead_letters(2min));
+  }
+  SECTION("it is empty") {
+    failed.purge().value();
+    CHECK_FALSE(holds_dead_letters(0s));
+  }
+}
+
+TEST_CASE("dashboard: an ordinary queue is inspected again only after a change, and once in an interval") {
+  using http::dashboard::inspection_interval;
+  Recorder recorder;
+  std::vector<QueueFigures> queues{{.name = "busy", .ready = 1},
+                                   {.name = "empty", .dead_letter_queue = "failed"},
+                                   {.name = "failed", .ready = 1},
+                                   {.name = "idle", .ready = 1},
+                                   {.name = "lost", .ready = 1, .is_incomplete = true}};
+  const auto inspected_after = [&](Instant::duration pause) {
+    ++queues[0].added;
+    recorder.record(queues, pause);
+    std::string names;
+    for (http::dashboard::SampledQueue* queue : queues_to_inspect(*recorder.last)) {
+      names += queue->figures.name + " ";
+      queue->inspected_at = recorder.now;
+      queue->has_changed = false;
+    }
+    return names;
+  };
+  CHECK(inspected_after(1s) == "busy idle ");
+  CHECK(inspected_after(inspection_interval - 1s).empty());
+  queues.push_back({.name = "new", .delayed = 1});
+  CHECK(inspected_after(1s) == "new busy ");
+}
+
 TEST_CASE("dashboard banner: it names peers, shards and the disk, severe problems first") {
   constexpr std::uint64_t mib = 1'024 * 1'024;
   const Readiness ready{.alive = true, .ready = true};
