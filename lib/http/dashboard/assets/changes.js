@@ -62,6 +62,19 @@ export const deleteMessage = (queue, id, refresh) => confirmChange({
   run: () => changing("cancel", queue, refresh, () => `Deleted the message from ${queue}.`)({ id }),
 });
 
+export const retryElsewhere = (queue, id, refresh) => confirmChange({
+  title: "Retry this message in another queue?",
+  content: [
+    h("p", {}, `This sends the message to the queue that you name, and removes it from “${queue}”.`),
+    field("Queue", h("input", {
+      name: "target", required: true, autocomplete: "off", autocapitalize: "none", spellcheck: "false",
+    })),
+  ],
+  verb: "Retry",
+  run: ({ target }) =>
+    changing("retry", queue, refresh, (reply) => `The message is ready in ${reply.queue}.`)({ id, target }),
+});
+
 export const resumeGroup = (queue, group, refresh) => confirmChange({
   title: ["Resume the group “", bytes(group.id), "”?"],
   content: h("p", {}, group.parked ? "Its first message gets all its attempts again."

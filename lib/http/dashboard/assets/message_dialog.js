@@ -1,7 +1,7 @@
 // One message: why it is waiting, its content, and retrying or deleting it.
 
 import { call, poll } from "./api.js";
-import { deleteMessage } from "./changes.js";
+import { deleteMessage, retryElsewhere } from "./changes.js";
 import { h, patch } from "./dom.js";
 import { CAUSES, STATES, bytes, count, indentedJson, plural, size, time, visible } from "./format.js";
 import { button, facts, notice, openDialog, status, table, toast } from "./widgets.js";
@@ -108,6 +108,7 @@ export function openMessage(queue, id, changed) {
   const actions = ({ may_manage, state, dead_letter, source }) => may_manage && state !== "in_flight" &&
     h("div", { class: "actions", "data-key": "actions", "aria-busy": String(Boolean(shown.isBusy)) },
       button("Delete", () => deleteMessage(queue, id, finish), "risky"),
+      dead_letter && button("Retry elsewhere", () => retryElsewhere(queue, id, finish)),
       dead_letter ? button(`Retry in ${source}`, () => retry("retry"), "primary")
                   : state === "parked" && button("Retry", () => retry("kick"), "primary"));
 
