@@ -1,11 +1,16 @@
 #include "http/dashboard/browser_policy.hpp"
 
 #include <algorithm>
+#include <charconv>
+#include <chrono>
+
+#include "http/encoding.hpp"
 
 namespace peerq::http::dashboard {
 namespace {
 
 constexpr std::size_t nowhere = std::string_view::npos;
+constexpr std::chrono::seconds device_cookie_lifetime = std::chrono::days(365);
 
 /// Returns the host and port of an http or https URL, or an empty view.
 std::string_view authority_of(std::string_view url) {
@@ -28,8 +33,32 @@ bool is_local_name(std::string_view authority) {
 }
 
 /// Browsers share cookies between the ports of a host, so the port is part of the name.
-std::string cookie_name(const Request& request) {
-  return "peerq_session_" + std::string(port_of(request.header("host")));
+std::string cookie_prefix(const Request& request, std::string_view kind) {
+  return "peerq_" + std::string(kind) + "_" + std::string(port_of(request.header("host"))) + "=";
+}
+
+std::string_view read_cookie(const Request& request, std::string_view kind) {
+  const std::string prefix = cookie_prefix(request, kind);
+  for (std::string_view rest = request.header("cookie"); !rest.empty();) {
+    const std::string_view cookie = rest.substr(0, rest.find(';'));
+    if (cookie.starts_with(prefix)) return cookie.substr(prefix.size());
+    rest.remove_prefix(std::min(rest.size(), rest.find_first_not_of("; ", cookie.size())));
+  }
+  return {};
+}
+
+std::string make_cookie(const Request& request, std::string_view kind, std::string_view value) {
+  // Without a Path, the cookie goes only to the API's folder, even if a proxy serves it below a prefix.
+  std::string cookie = cookie_prefix(request, kind) + std::string(value) + "; HttpOnly; SameSite=Strict";
+  if (request.encrypted || request.header("origin").starts_with("https://")) cookie += "; Secure";
+  return cookie;
+}
+
+/// The password's version serves as the key: it derives from a random salt, all peers agree on it, and no
+/// response contains it.
+std::string device_token(const UserIdentity& user) {
+  return std::to_string(user.id) + "." +
+         to_hex(hmac_sha256(std::to_string(user.password_version), "device of " + user.name));
 }
 
 }  // namespace
@@ -62,22 +91,24 @@ Result<void> check_same_origin(const Request& request, const HttpOptions& option
   return {};
 }
 
-std::string_view session_token(const Request& request) {
-  const std::string prefix = cookie_name(request) + "=";
-  for (std::string_view rest = request.header("cookie"); !rest.empty();) {
-    const std::string_view cookie = rest.substr(0, rest.find(';'));
-    if (cookie.starts_with(prefix)) return cookie.substr(prefix.size());
-    rest.remove_prefix(std::min(rest.size(), rest.find_first_not_of("; ", cookie.size())));
-  }
-  return {};
-}
+std::string_view session_token(const Request& request) { return read_cookie(request, "session"); }
 
 std::string session_cookie(const Request& request, std::string_view token) {
-  // Without a Path, the cookie goes only to the API's folder, even if a proxy serves it below a prefix.
-  std::string cookie = cookie_name(request) + "=" + std::string(token) + "; HttpOnly; SameSite=Strict";
-  if (request.encrypted || request.header("origin").starts_with("https://")) cookie += "; Secure";
-  if (token.empty()) cookie += "; Max-Age=0";
-  return cookie;
+  return make_cookie(request, "session", token) + (token.empty() ? "; Max-Age=0" : "");
+}
+
+std::string device_cookie(const Request& request, const UserIdentity& user) {
+  return make_cookie(request, "device", device_token(user)) +
+         "; Max-Age=" + std::to_string(device_cookie_lifetime.count());
+}
+
+bool is_known_device(const Request& request, const NodeAccess& node, std::string_view user_name) {
+  const std::string_view token = read_cookie(request, "device");
+  std::uint64_t id = 0;
+  if (std::from_chars(token.data(), token.data() + token.size(), id).ec != std::errc()) return false;
+  const auto user = node.find_user(id);
+  return user && user->password_version != 0 && equal_in_constant_time(token, device_token(*user)) &&
+         user->name == user_name;
 }
 
 void add_security_headers(Response& response) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <optional>
 
 #include "http/dashboard/api.hpp"
 #include "http/dashboard/assets.hpp"
@@ -107,6 +108,14 @@ class Backlog {
   std::atomic<std::size_t> pending_ = 0;
 };
 
+/// A login that the throttles have counted.
+struct LoginAttempt {
+  std::string user;
+  std::string address;
+  /// It counts against the user's known devices, and not against its address.
+  bool is_from_known_device = false;
+};
+
 class DashboardHandler final : public Handler {
  public:
   explicit DashboardHandler(const Context& context)
@@ -177,46 +186,52 @@ class DashboardHandler final : public Handler {
     auto name = text_argument(arguments, "user");
     auto password = text_argument(arguments, "password");
     if (!name || !password) return respond(error_response(name ? password.error() : name.error()));
-    const std::string address = request.client_address;
-    if (!admit_login(address, *name)) {
+    const std::optional<LoginAttempt> attempt = admit_login(request, *name);
+    if (!attempt) {
       Response refusal = error_response({errc::auth_busy, "too many failed logins; try again in a minute"});
       refusal.headers.emplace_back("Retry-After", std::to_string(LoginThrottle::window.count()));
       return respond(std::move(refusal));
     }
-    auto check = [this, login = std::move(request), user = *name, secret = std::move(*password)] {
-      return log_in(login, user, secret);
+    auto check = [this, login = std::move(request), counted = *attempt, secret = std::move(*password)] {
+      return log_in(login, counted, secret);
     };
-    if (!logins_.post(std::move(check), std::move(respond))) refund_login(address, *name);
+    if (!logins_.post(std::move(check), std::move(respond))) refund_login(*attempt);
   }
 
-  bool admit_login(const std::string& address, std::string_view name) {
+  /// Known devices have a limit of their own, so that others at their address cannot lock them out.
+  std::optional<LoginAttempt> admit_login(const Request& request, const std::string& name) {
     const auto now = std::chrono::steady_clock::now();
-    if (!address_throttle_.admit(address, now)) return false;
-    if (throttle_.admit(LoginThrottle::key_of(address, name), now)) return true;
+    const std::string& address = request.client_address;
+    if (is_known_device(request, context_.node, name) && device_throttle_.admit(name, now))
+      return LoginAttempt{name, address, true};
+    if (!address_throttle_.admit(address, now)) return std::nullopt;
+    if (throttle_.admit(LoginThrottle::key_of(address, name), now)) return LoginAttempt{name, address, false};
     address_throttle_.refund(address);
-    return false;
+    return std::nullopt;
   }
 
-  void refund_login(const std::string& address, std::string_view name) {
-    address_throttle_.refund(address);
-    throttle_.refund(LoginThrottle::key_of(address, name));
+  void refund_login(const LoginAttempt& attempt) {
+    if (attempt.is_from_known_device) return device_throttle_.refund(attempt.user);
+    address_throttle_.refund(attempt.address);
+    throttle_.refund(LoginThrottle::key_of(attempt.address, attempt.user));
   }
 
-  Response log_in(const Request& request, std::string_view name, std::string_view password) {
+  Response log_in(const Request& request, const LoginAttempt& attempt, std::string_view password) {
     if (request.stop.stop_requested()) return error_response(errc::cancelled);
-    const auto user = context_.node.check_password(name, password);
+    const auto user = context_.node.check_password(attempt.user, password);
     if (user.error() == errc::auth_failed) {
       context_.node.log(LogLevel::warning, "dashboard: a login from " + request.client_address + " failed");
       return error_response({errc::auth_failed, "the user name or password is wrong"});
     }
     // Other errors count too: a peer that is behind answers a wrong password with no_quorum.
     if (!user) return error_response(user.error());
-    refund_login(request.client_address, name);
+    refund_login(attempt);
     sessions_.close(session_token(request));
     const auto token = sessions_.open(user->id, std::chrono::steady_clock::now(), user->password_version);
     if (!token) return error_response(token.error());
     Response response = session_response(&*user);
     response.headers.emplace_back("Set-Cookie", session_cookie(request, *token));
+    response.headers.emplace_back("Set-Cookie", device_cookie(request, *user));
     return response;
   }
 
@@ -232,6 +247,8 @@ class DashboardHandler final : public Handler {
   Sessions sessions_;
   LoginThrottle throttle_;
   LoginThrottle address_throttle_{LoginThrottle::address_attempts_max};
+  /// By user name.
+  LoginThrottle device_throttle_;
   Backlog calls_;
   Backlog logins_;
 };

@@ -14,8 +14,6 @@
 namespace peerq::http::monitoring {
 namespace {
 
-/// How long a right password is not checked again.
-constexpr auto verified_time = std::chrono::minutes(1);
 constexpr std::size_t verified_max = 256;
 constexpr int waiting_checks_max = 8;
 constexpr std::size_t digest_bytes = 32;
@@ -44,7 +42,7 @@ BasicLogin::BasicLogin(const Context& context) : context_(context), key_(digest_
   if (RAND_bytes(unsigned_data(key_), static_cast<int>(key_.size())) != 1) key_.clear();
 }
 
-void BasicLogin::check(const Request& request, Answer answer) {
+void BasicLogin::check(const Request& request, Instant now, Answer answer) {
   if (context_.options.insecure) return answer(UserIdentity{.id = 0, .administrator = true});
   const std::string credentials = basic_credentials(request.header("authorization"));
   const std::size_t colon = credentials.find(':');
@@ -55,18 +53,18 @@ void BasicLogin::check(const Request& request, Answer answer) {
     return answer(std::move(key->user));
   // A remembered password is throttled too, or it could be guessed at full speed.
   std::string attempt = LoginThrottle::key_of(request.client_address, name);
-  if (!throttle_.admit(attempt, std::chrono::steady_clock::now())) {
+  if (!throttle_.admit(attempt, now)) {
     return answer(Error(errc::limit_exceeded,
                         "too many failed logins of this user from this address; try again later"));
   }
   std::string digest = digest_of(credentials);
-  if (auto user = find_verified(digest)) {
+  if (auto user = find_verified(digest, now)) {
     throttle_.refund(attempt);
     return answer(std::move(*user));
   }
   // The user's attempt stays counted, because this refusal shows that the password is not a remembered one.
   std::string address = request.client_address;
-  if (!address_throttle_.admit(address, std::chrono::steady_clock::now()))
+  if (!address_throttle_.admit(address, now))
     return answer(Error(errc::limit_exceeded, "too many failed logins from this address; try again later"));
   if (waiting_checks_.fetch_add(1) >= waiting_checks_max) {
     --waiting_checks_;
@@ -74,7 +72,7 @@ void BasicLogin::check(const Request& request, Answer answer) {
     throttle_.refund(attempt);
     return answer(Error(errc::auth_busy, "too many password checks are waiting; try again"));
   }
-  context_.password_workers.post([this, name = std::move(name), password = std::move(password),
+  context_.password_workers.post([this, now, name = std::move(name), password = std::move(password),
                                   digest = std::move(digest), attempt = std::move(attempt),
                                   address = std::move(address), answer = std::move(answer)]() mutable {
     auto user = context_.node.check_password(name, password);
@@ -82,30 +80,29 @@ void BasicLogin::check(const Request& request, Answer answer) {
     if (user) {
       throttle_.refund(attempt);
       address_throttle_.refund(address);
-      remember(digest, *user);
+      remember(digest, *user, now);
     }
     answer(std::move(user));
   });
 }
 
 /// The user is looked up again, so that a removal or a new password applies at once.
-std::optional<UserIdentity> BasicLogin::find_verified(const std::string& digest) {
+std::optional<UserIdentity> BasicLogin::find_verified(const std::string& digest, Instant now) {
   std::unique_lock lock(mutex_);
   const auto found = verified_.find(digest);
-  if (found == verified_.end() || found->second.until <= std::chrono::steady_clock::now())
-    return std::nullopt;
+  if (found == verified_.end() || found->second.until <= now) return std::nullopt;
   const Verified verified = found->second;
   lock.unlock();
   auto user = context_.node.find_user(verified.user);
   if (!user || user->password_version != verified.password_version) return std::nullopt;
+  remember(digest, *user, now);
   return std::move(*user);
 }
 
-void BasicLogin::remember(const std::string& digest, const UserIdentity& user) {
-  const Instant now = std::chrono::steady_clock::now();
+void BasicLogin::remember(const std::string& digest, const UserIdentity& user, Instant now) {
   const std::lock_guard lock(mutex_);
   std::erase_if(verified_, [now](const auto& entry) { return entry.second.until <= now; });
-  if (!digest.empty() && verified_.size() < verified_max)
+  if (!digest.empty() && (verified_.size() < verified_max || verified_.contains(digest)))
     verified_[digest] = {user.id, user.password_version, now + verified_time};
 }
 

@@ -19,16 +19,20 @@ namespace peerq::http::monitoring {
 class BasicLogin {
  public:
   using Answer = UniqueFunction<void(Result<UserIdentity>)>;
+  using Instant = std::chrono::steady_clock::time_point;
+
+  /// A right password is remembered for this long after its last use. Failed logins of other users at a
+  /// scraper's address therefore do not lock it out.
+  static constexpr std::chrono::minutes verified_time{10};
 
   explicit BasicLogin(const Context& context);
 
   /// Calls `answer` once: at once, or on a password worker. Never blocks.
   /// **Errors** auth_required, auth_failed; auth_busy: too many checks are waiting; limit_exceeded: too many
   /// of this user from this address have failed; those of `NodeAccess::check_password`.
-  void check(const Request& request, Answer answer);
+  void check(const Request& request, Instant now, Answer answer);
 
  private:
-  using Instant = std::chrono::steady_clock::time_point;
   /// A password that was found to be right.
   struct Verified {
     std::uint64_t user = 0;
@@ -36,8 +40,8 @@ class BasicLogin {
     Instant until;
   };
 
-  std::optional<UserIdentity> find_verified(const std::string& digest);
-  void remember(const std::string& digest, const UserIdentity& user);
+  std::optional<UserIdentity> find_verified(const std::string& digest, Instant now);
+  void remember(const std::string& digest, const UserIdentity& user, Instant now);
   /// Returns a keyed hash, or an empty string if none can be made.
   std::string digest_of(std::string_view credentials) const;
 

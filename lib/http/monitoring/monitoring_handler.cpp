@@ -41,7 +41,8 @@ class MonitoringHandler final : public Handler {
     if (request.method != "GET" && request.method != "HEAD")
       return respond(plain_response(405, "use GET or HEAD", {{"Allow", "GET, HEAD"}}));
     if (request.path != "/metrics") return respond(probe_response(request, context_.node.readiness()));
-    login_.check(request, [this, respond = std::move(respond)](Result<UserIdentity> user) mutable {
+    const auto now = std::chrono::steady_clock::now();
+    login_.check(request, now, [this, respond = std::move(respond)](Result<UserIdentity> user) mutable {
       user ? start_scrape(std::move(*user), std::move(respond)) : respond(refusal_response(user.error()));
     });
   }

@@ -1,6 +1,8 @@
 // Logins, the monitor right and the audit log, on every route of a real server.
 
 #include <catch2/catch_test_macros.hpp>
+#include <chrono>
+#include <future>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -8,7 +10,9 @@
 #include <vector>
 
 #include "http/encoding.hpp"
+#include "http/monitoring/basic_login.hpp"
 #include "http/support/served_node.hpp"
+#include "http/worker_pool.hpp"
 #include "peerq/client.hpp"
 #include "peerq/server.hpp"
 
@@ -24,14 +28,23 @@ HttpReply dashboard_call(const ServedNode& served, const std::string& name, cons
   return served.post("/ui/api/" + name, arguments, {{"X-Peerq-Dashboard", "1"}, {"Cookie", cookie}});
 }
 
-HttpReply dashboard_login(const ServedNode& served, const std::string& user, const std::string& password) {
-  return dashboard_call(served, "login", R"({"user":")" + user + R"(","password":")" + password + "\"}");
+HttpReply dashboard_login(const ServedNode& served, const std::string& user, const std::string& password,
+                          const std::string& cookie = {}) {
+  return dashboard_call(served, "login", R"({"user":")" + user + R"(","password":")" + password + "\"}",
+                        cookie);
 }
 
 std::string cookie_of(const HttpReply& login) {
   REQUIRE(login.status == 200);
   const std::string set = login.header("set-cookie");
   return set.substr(0, set.find(';'));
+}
+
+std::string device_cookie_of(const HttpReply& login) {
+  for (const auto& [name, value] : login.headers) {
+    if (name == "set-cookie" && value.starts_with("peerq_device_")) return value.substr(0, value.find(';'));
+  }
+  return {};
 }
 
 class AuditLines final : public Observer {
@@ -127,6 +140,80 @@ TEST_CASE("http logins: an address that keeps changing the user name is throttle
   REQUIRE(scrape_as(served, "bob:secret").status == 200);
   CHECK(fails_until_throttled([&](const std::string& name) { return scrape_as(served, name + ":wrong"); }));
   CHECK(scrape_as(served, "bob:secret").status == 200);  // it is remembered
+}
+
+TEST_CASE("http logins: a device cookie lets only its user past a throttled address") {
+  ServedNode served;
+  for (const char* name : {"ann", "bob"}) served.node.add_user(name, {.password = "secret"}).value();
+  std::string cookie = device_cookie_of(dashboard_login(served, "ann", "secret"));
+  REQUIRE_FALSE(cookie.empty());
+  CHECK(dashboard_call(served, "queues", "{}", cookie).status == 401);
+  // On a slow machine the window may end in between, so this tries again until the address is throttled both
+  // before and after the login.
+  const auto status_while_throttled = [&](const std::string& user) {
+    unsigned status = 0;
+    for (int i = 0; i < 200; ++i) {
+      if (dashboard_login(served, "user" + std::to_string(i), "wrong").status != 429) {
+        status = 0;
+        continue;
+      }
+      if (status != 0) return status;
+      status = dashboard_login(served, user, "secret", cookie).status;
+    }
+    return 0U;
+  };
+  CHECK(status_while_throttled("ann") == 200);
+  CHECK(status_while_throttled("bob") == 429);
+
+  SECTION("its own guesses are limited") {
+    unsigned status = 401;
+    for (int i = 0; i < 100 && status == 401; ++i)
+      status = dashboard_login(served, "ann", "wrong", cookie).status;
+    CHECK(status == 429);
+  }
+  SECTION("an altered cookie is ignored") {
+    cookie.back() = cookie.back() == '0' ? '1' : '0';
+    CHECK(status_while_throttled("ann") == 429);
+  }
+  SECTION("a new password ends it") {
+    served.node.update_user("ann", {.password = "fresh"}).value();
+    CHECK(status_while_throttled("ann") == 429);
+  }
+}
+
+TEST_CASE("http logins: a scraper passes a throttled address for as long as it keeps scraping") {
+  using http::monitoring::BasicLogin;
+  ServedNode served;
+  served.node.add_user("eye", {.password = "secret"}).value();
+  http::WorkerPool workers("peerq-test", 1, std::make_shared<AuditLines>());
+  workers.start().value();
+  const http::Context context{NodeAccess(served.node), {}, workers, workers, workers};
+  BasicLogin login(context);
+  BasicLogin::Instant now;
+  const auto check = [&](const std::string& credentials) {
+    std::promise<errc> promise;
+    std::future<errc> outcome = promise.get_future();
+    login.check({.headers = {{"authorization", "Basic " + http::base64_encode(credentials)}}}, now,
+                [answer = std::move(promise)](Result<UserIdentity> user) mutable {
+                  answer.set_value(user.error().code);
+                });
+    return outcome.get();
+  };
+  const auto throttle_address = [&] {
+    for (std::size_t i = 0; i < http::LoginThrottle::address_attempts_max; ++i)
+      REQUIRE(check("user" + std::to_string(i) + ":wrong") == errc::auth_failed);
+    REQUIRE(check("another:wrong") == errc::limit_exceeded);
+  };
+  // The first scrape verifies the password, and the second renews it.
+  for (int scrape = 0; scrape < 2; ++scrape) {
+    CHECK(check("eye:secret") == errc::ok);
+    now += BasicLogin::verified_time - std::chrono::seconds(1);
+  }
+  throttle_address();
+  CHECK(check("eye:secret") == errc::ok);
+  now += BasicLogin::verified_time;
+  throttle_address();
+  CHECK(check("eye:secret") == errc::limit_exceeded);
 }
 
 TEST_CASE("http audit: changes through the dashboard and SQS are logged once") {
