@@ -1,8 +1,13 @@
 """The dashboard in headless Chromium. Screenshots go to the folder PEERQ_TEST_SCREENSHOTS, if that is set."""
 
+import base64
 import concurrent.futures
+import hashlib
+import json
 import os
+import re
 import shutil
+import tempfile
 
 from selenium import webdriver
 from selenium.common.exceptions import StaleElementReferenceException
@@ -16,6 +21,8 @@ PASSWORD = "a long password"
 
 
 class BrowserTest(harness.ServerTest):
+    browser_flags = ()
+
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
@@ -26,7 +33,10 @@ class BrowserTest(harness.ServerTest):
                      "no-proxy-server disable-component-update disable-sync disable-dev-shm-usage "
                      "window-size=1200,1000").split():
             options.add_argument(f"--{flag}")
-        options.add_argument("--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1")
+        for flag in cls.browser_flags:
+            options.add_argument(flag)
+        options.add_argument(
+            "--host-resolver-rules=MAP localhost 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1")
         options.add_argument(f"--user-data-dir={cls.server.directory}/chromium")
         if os.geteuid() == 0:
             options.add_argument("--no-sandbox")
@@ -198,6 +208,28 @@ class SingleNode(BrowserTest):
         self.assertEqual(self.matching("dialog"), [])
         self.assertEqual([self.server.stats(queue)["ready"] for queue in ("mail", "mail-failed")], [0, 0])
 
+    def test_a_dead_letter_without_a_source_is_retried_in_another_queue(self):
+        self.expected_refusal = 404
+        self.create("retired", "--dead-letter-queue", "retired-failed", bodies=["one"])
+        self.create("successor")
+        self.reject_all("retired")
+        self.server.tool("queue", "delete", "retired")
+        self.open("queues/retired-failed")
+        self.resize(375, 667)
+        self.find("button.link").click()
+        self.find("dialog button", "Retry in retired").click()
+        self.find("dialog [role=alert]", "The retry failed")
+        self.screenshot("retry-375")
+        self.on_first_screen("dialog button", "Retry elsewhere").click()
+        self.find("[name=target]").send_keys("success", Keys.ENTER)
+        self.find("dialog form [role=alert]", "success")
+        self.screenshot("retry-elsewhere-375")
+        self.find("[name=target]").send_keys("or", Keys.ENTER)
+        self.find("#toast", "ready in successor")
+        self.find(".empty", "No messages")
+        self.assertEqual(self.matching("dialog"), [])
+        self.assertEqual([one["body"] for one in self.server.tool_json("receive", "successor")], ["one"])
+
     def test_groups_schedules_limits_and_consumers(self):
         self.create("ledger", "--type", "fifo", "--max-messages", "500", "--rate", "20")
         self.server.tool("send", "ledger", "one", "two", "--group", "<acme>")
@@ -252,6 +284,79 @@ class SingleNode(BrowserTest):
         self.assertEqual(self.matching("main .actions button") + self.matching("nav a", "Cluster"), [])
         self.server.tool("user", "remove", "bob")
         self.find("h1", "Log in")
+
+
+class FormerDeadLetterQueues(BrowserTest):
+    def expect_totals(self, ready, dead_letters):
+        self.find(".tiles [data-key=Ready] dd", ready)
+        self.find(".tiles [data-key='Dead letters'] dd", dead_letters)
+
+    def test_dead_letters_are_counted_without_their_source(self):
+        for queue, count in (("deleted", 200), ("changed", 30)):
+            self.create(queue, "--dead-letter-queue", f"{queue}-failed", bodies=["one"] * count)
+            self.reject_all(queue)
+        self.log_in()
+        self.expect_totals(ready="0", dead_letters="230")
+        self.server.tool("queue", "delete", "deleted")
+        self.server.tool("queue", "update", "changed", "--dead-letter-queue", "new-failed")
+        # Only a sample from after the changes has this message.
+        self.server.tool("send", "changed", "live")
+        self.find("[data-key=changed] td:nth-child(2)", "1")
+        self.assertIn("230", self.find(".tiles [data-key='Dead letters']").text)
+
+        self.browser.get("about:blank")
+        [peer] = self.server.peers
+        peer.process.stop()
+        peer.start()
+        peer.wait_until_listening()
+        self.browser.get(f"{self.server.endpoint}/ui/")
+        self.log_in()
+        self.expect_totals(ready="1", dead_letters="230")
+
+        self.server.tool("queue", "purge", "deleted-failed")
+        self.server.tool("send", "deleted-failed", input="live\n" * 76)
+        self.expect_totals(ready="77", dead_letters="30")
+
+
+class SharedAddress(BrowserTest):
+    def test_guesses_at_other_names_do_not_lock_out_a_known_browser(self):
+        def guess(name):
+            login = json.dumps({"user": name, "password": "wrong"})
+            return self.server.request("POST", "/ui/api/login", login, {"X-Peerq-Dashboard": "1"}).status
+
+        self.log_in()
+        self.find("button", "Log out").click()
+        self.find("h1", "Log in")
+        self.assertIn(429, (guess(f"user{number}") for number in range(200)))
+        self.log_in()
+        self.find("button", "Log out")
+
+
+class Https(BrowserTest):
+    @classmethod
+    def setUpClass(cls):
+        folder = cls.enterClassContext(tempfile.TemporaryDirectory(prefix="peerq."))
+        manual = (harness.SOURCE / "docs/server.md").read_text().replace("\\\n", " ")
+        [recipe] = re.findall(r"^openssl req .*", manual, re.MULTILINE)
+        harness.run(["sh", "-c", recipe], cwd=folder)
+        cls.options = ("--http", "https://127.0.0.1:0",
+                       "--cert-file", f"{folder}/server.crt", "--cert-key-file", f"{folder}/server.key")
+        # The certificate is self-signed, so the browser is told to trust this one key.
+        pem = harness.run("openssl x509 -in server.crt -noout -pubkey".split(), cwd=folder).stdout
+        digest = hashlib.sha256(base64.b64decode("".join(pem.splitlines()[1:-1]))).digest()
+        cls.browser_flags = [f"--ignore-certificate-errors-spki-list={base64.b64encode(digest).decode()}"]
+        super().setUpClass()
+
+    def test_the_certificate_of_the_manual(self):
+        self.create("orders", bodies=["one"])
+        process = self.server.peers[0].process
+        process.wait_for_output("listening on https")
+        [port] = re.findall(r"^listening on https://127.0.0.1:(\d+)", process.output(), re.MULTILINE)
+        self.browser.get(f"https://localhost:{port}/")
+        self.log_in()
+        self.find("[data-key=orders] td:nth-child(2)", "1")
+        cookies = self.browser.execute_cdp_cmd("Storage.getCookies", {})["cookies"]
+        self.assertEqual({cookie["secure"] for cookie in cookies}, {True})
 
 
 class Incident(BrowserTest):
