@@ -35,6 +35,20 @@ class ScrapedNode {
     queues_ = queues;
   }
 
+  /// Sends one message to every tenth of the idle queues, and returns how many it has sent.
+  std::size_t fill_a_tenth() {
+    constexpr std::size_t threads = 32;
+    std::vector<std::future<void>> running;
+    for (std::size_t thread = 0; thread < threads; ++thread) {
+      running.push_back(std::async(std::launch::async, [this, thread] {
+        for (std::size_t i = 1 + 10 * thread; i < queues_; i += 10 * threads)
+          open_.node().open_queue(fmt::format("idle-{}", i)).value().send("message").value();
+      }));
+    }
+    for (auto& one : running) one.get();
+    return (queues_ + 8) / 10;
+  }
+
   const Queue& queue() const noexcept { return open_.queue(); }
   Metrics metrics() const { return open_.node().metrics({.max_queues = 0}).value(); }
   const std::string& address() const { return server_.addresses().front(); }

@@ -1,4 +1,5 @@
-// The http suite: the SQS API against the native client, the memory of long polls, and the cost of metrics.
+// The http suite: the SQS API against the native client, the memory of long polls, the cost of metrics, and
+// the dashboard's response time.
 
 #include <fmt/format.h>
 
@@ -7,6 +8,7 @@
 #include <future>
 #include <set>
 
+#include "benchmarks/http/dashboard_case.hpp"
 #include "benchmarks/http/measure.hpp"
 #include "benchmarks/http/metrics_cases.hpp"
 #include "benchmarks/http/served_queue.hpp"
@@ -192,6 +194,7 @@ void run_http_suite(Session& session) {
   run_sqs_lifecycle(session, "1KiB", 1'024);
   run_long_polls(session);
   run_metrics_cases(session);
+  run_dashboard_case(session);
   session.finish_suite();
 }
 
