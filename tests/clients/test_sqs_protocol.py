@@ -2,6 +2,7 @@
 
 import json
 import re
+import urllib.parse
 
 import harness
 from sqs_support import INVALID, NO_QUEUE, ActionTest, name_of
@@ -23,6 +24,52 @@ class Identity(ActionTest):
         headers = self.server.sign("POST", "/", body, {"Content-Type": FORM}, service="sts")
         response = self.server.request("POST", "/", body, headers)
         self.assertIn("<Code>SignatureDoesNotMatch</Code>", response.text)
+
+
+class QueryProtocol(ActionTest):
+    def query(self, action, accept="application/json", path="/", **parameters):
+        body = urllib.parse.urlencode(({"Action": action} if action else {}) | parameters).encode()
+        headers = self.server.sign("POST", path, body, {"Content-Type": FORM, "Accept": accept})
+        return self.server.request("POST", path, body, headers)
+
+    def result(self, action, **parameters):
+        response = self.query(action, **parameters)
+        self.assertEqual((response.status, response.headers["Content-Type"]), (200, "application/json"))
+        self.assertEqual(response.headers["Cache-Control"], "no-store")
+        root = response.json()[action + "Response"]
+        self.assertEqual(root["ResponseMetadata"], {"RequestId": response.headers["x-amzn-RequestId"]})
+        return root.get(action + "Result")
+
+    def test_a_client_that_accepts_only_json_gets_results_in_json(self):
+        url = self.sqs.create_queue(QueueName="json", tags={"Messages": "1"})["QueueUrl"]
+        self.assertEqual(self.result("ListQueues", QueueNamePrefix="json"), {"queueUrls": [url]})
+        self.assertEqual(self.result("ListQueueTags", QueueUrl=url),
+                         {"Tags": [{"Key": "Messages", "Value": "1"}]})
+        self.assertEqual(self.result("ReceiveMessage", QueueUrl=url), {})
+        body, colour = '<"ü"\r&quot;', {"DataType": "String", "StringValue": "red"}
+        self.send(url, body, MessageAttributes={"colour": colour})
+        names = {"AttributeName.1": "ApproximateReceiveCount", "MessageAttributeName.1": "All"}
+        message, = self.result("ReceiveMessage", QueueUrl=url, **names)["messages"]
+        self.assertEqual(message["Body"], body)
+        self.assertEqual(message["Attributes"], [{"Name": "ApproximateReceiveCount", "Value": "1"}])
+        self.assertEqual(message["MessageAttributes"], [{"Name": "colour", "Value": colour}])
+        self.assertIsNone(self.result("DeleteMessage", QueueUrl=url, ReceiptHandle=message["ReceiptHandle"]))
+        self.assertEqual(self.counts(url), (0, 0, 0))
+
+    def test_such_a_client_gets_errors_in_json_unless_it_names_no_action(self):
+        response = self.query("GetQueueUrl", QueueName="missing")
+        self.assertEqual((response.status, response.headers["Content-Type"]), (400, "application/json"))
+        error = response.json()["Error"]
+        self.assertEqual((error["Type"], error["Code"]), ("Sender", NO_QUEUE))
+        self.assertIn("missing", error["Message"])
+        response = self.query(None, path="/000000000000/missing")
+        self.assertEqual((response.status, response.headers["Content-Type"], response.text),
+                         (404, "text/xml", "<UnknownOperationException/>"))
+
+    def test_other_clients_get_xml_whose_errors_have_an_empty_detail(self):
+        for accept in ("*/*", "application/json, text/plain, */*"):
+            response = self.query("GetQueueUrl", accept, QueueName="missing")
+            self.assertIn("</Message><Detail/></Error>", response.text)
 
 
 class BehindProxy(ActionTest):

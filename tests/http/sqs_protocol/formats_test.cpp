@@ -345,7 +345,7 @@ TEST_CASE("an SQS error has its type, its Query code and its side", "[sqs]") {
   CHECK(body_has(
       fixture,
       "<Error><Type>Receiver</Type><Code>ServiceUnavailable</Code><Message>&lt;\xef\xbf\xbd</Message>"
-      "</Error><RequestId>"));
+      "<Detail/></Error><RequestId>"));
   CHECK(failed_entry("a", {ErrorCode::receipt_handle_is_invalid, "m"}).dump() ==
         R"({"Code":"ReceiptHandleIsInvalid","Id":"a","Message":"m","SenderFault":true})");
 }

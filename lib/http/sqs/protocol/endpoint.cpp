@@ -13,15 +13,20 @@
 namespace peerq::http::sqs::protocol {
 namespace {
 
+/// A client that lists other types as well, as many HTTP libraries do by default, gets XML.
+Protocol query_protocol_of(const Request& request) {
+  return request.header("accept") == "application/json" ? Protocol::query_as_json : Protocol::query;
+}
+
 /// Some clients send `X-Amz-Target` with a form, and curl labels any body a form unless it is told otherwise.
 Protocol protocol_of(const Request& request) {
   const std::string_view type = request.header("content-type");
   if (type.starts_with("application/x-amz-json")) return Protocol::json;
-  if (request.header("x-amz-target").empty()) return Protocol::query;
+  if (request.header("x-amz-target").empty()) return query_protocol_of(request);
   const std::size_t start = request.body.find_first_not_of(" \t\r\n");
   const bool is_form = type.starts_with("application/x-www-form-urlencoded") && start != std::string::npos &&
                        request.body[start] != '{';
-  return is_form ? Protocol::query : Protocol::json;
+  return is_form ? query_protocol_of(request) : Protocol::json;
 }
 
 /// Whether a web page may have caused the request. A browser sends `Sec-Fetch-Site` only to `https://` and

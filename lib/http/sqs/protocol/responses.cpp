@@ -178,9 +178,40 @@ std::string json_text(const nlohmann::json& value) {
   return writer.finish();
 }
 
+/// Converts a result for `Protocol::query_as_json`, in which a map is a list of pairs and two lists have
+/// other names.
+nlohmann::json query_json_of(const nlohmann::json& value) {
+  if (!value.is_structured()) return value;
+  nlohmann::json converted(value.type());
+  if (value.is_array()) {
+    for (const nlohmann::json& item : value) converted.push_back(query_json_of(item));
+    return converted;
+  }
+  for (const auto& [name, member] : value.get_ref<const nlohmann::json::object_t&>()) {
+    nlohmann::json& target = converted[name == "Messages"    ? "messages"
+                                       : name == "QueueUrls" ? "queueUrls"
+                                                             : name];
+    if (!member.is_object()) {
+      target = query_json_of(member);
+      continue;
+    }
+    for (const auto& [key, item] : member.get_ref<const nlohmann::json::object_t&>()) {
+      nlohmann::json& pair = target.emplace_back();
+      pair[name == "Tags" ? "Key" : "Name"] = key;
+      pair["Value"] = item;
+    }
+  }
+  return converted;
+}
+
+const char* content_type_of(Protocol protocol) noexcept {
+  if (protocol == Protocol::query) return "text/xml";
+  return protocol == Protocol::json ? "application/x-amz-json-1.0" : "application/json";
+}
+
 Response response_without_body(Protocol protocol, const std::string& request_id) {
   Response response;
-  response.content_type = protocol == Protocol::json ? "application/x-amz-json-1.0" : "text/xml";
+  response.content_type = content_type_of(protocol);
   response.headers.emplace_back("x-amzn-RequestId", request_id);
   return response;
 }
@@ -194,14 +225,24 @@ Response result_response(Protocol protocol, const ActionShape& action, const nlo
     response.body = json_text(output);
     return response;
   }
+  // A GET can receive messages, so no cache may answer it.
+  response.headers.emplace_back("Cache-Control", "no-store");
+  if (protocol == Protocol::query_as_json) {
+    nlohmann::json body;
+    nlohmann::json& root = body[concatenate({action.name, "Response"})];
+    if (action.has_result)
+      root[concatenate({action.name, "Result"})] =
+          output.is_null() ? nlohmann::json::object() : query_json_of(output);
+    root["ResponseMetadata"]["RequestId"] = request_id;
+    response.body = json_text(body);
+    return response;
+  }
   XmlWriter xml(concatenate({action.name, "Response"}), action.name, action.is_of_sts);
   if (action.has_result) xml.element(concatenate({action.name, "Result"}), output);
   xml.open("ResponseMetadata");
   xml.text_element("RequestId", request_id);
   xml.close("ResponseMetadata");
   response.body = xml.finish();
-  // A GET can receive messages, so no cache may answer it.
-  response.headers.emplace_back("Cache-Control", "no-store");
   return response;
 }
 
@@ -220,7 +261,18 @@ Response error_response(Protocol protocol, const SqsError& error) {
     return response;
   }
   if (error.code == ErrorCode::unknown_operation) {
+    // SQS sends this as XML even to a client that asks for JSON.
+    response.content_type = content_type_of(Protocol::query);
     response.body = "<UnknownOperationException/>";
+    return response;
+  }
+  if (protocol == Protocol::query_as_json) {
+    nlohmann::json body;
+    body["Error"]["Type"] = fault;
+    body["Error"]["Code"] = description.query_code;
+    body["Error"]["Message"] = error.message;
+    body["RequestId"] = request_id;
+    response.body = json_text(body);
     return response;
   }
   XmlWriter xml("ErrorResponse", {});
@@ -228,6 +280,7 @@ Response error_response(Protocol protocol, const SqsError& error) {
   xml.text_element("Type", fault);
   xml.text_element("Code", description.query_code);
   xml.text_element("Message", error.message);
+  xml.element("Detail", nullptr);
   xml.close("Error");
   xml.text_element("RequestId", request_id);
   response.body = xml.finish();

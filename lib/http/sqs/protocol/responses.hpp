@@ -7,7 +7,12 @@
 
 namespace peerq::http::sqs::protocol {
 
-enum class Protocol { json, query };
+enum class Protocol {
+  json,
+  query,
+  /// A Query request with `Accept: application/json`. Its response has the structure of the XML, in JSON.
+  query_as_json,
+};
 
 Response result_response(Protocol protocol, const ActionShape& action, const nlohmann::json& output);
 Response error_response(Protocol protocol, const SqsError& error);
