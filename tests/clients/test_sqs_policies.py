@@ -32,6 +32,8 @@ class ByDefault(ActionTest):
             self.sqs.add_permission(QueueUrl=url, Label="a", AWSAccountIds=["1" * 12], Actions=["*"])
         with self.refused(UNSUPPORTED):
             self.set(self.queue(FifoQueue="true"), DeduplicationScope="messageGroup")
+        with self.refused(UNSUPPORTED):
+            self.set(url, RedrivePolicy=redrive_policy(url, 1))
         self.assertNotIn("Policy", self.attributes(url))
 
     def test_a_redrive_allow_policy_is_read_back_and_enforced(self):
@@ -119,6 +121,26 @@ class Accepted(ActionTest):
         for group in "ab":
             self.send(url, MessageGroupId=group, MessageDeduplicationId="same")
         self.assertEqual(self.counts(url), (1, 0, 0))
+
+    def test_a_queue_that_is_its_own_dead_letter_queue_keeps_delivering_failed_messages(self):
+        dead = self.queue()
+        url = self.queue("own", RedrivePolicy=redrive_policy(dead, 1))
+        own, other = (compact(json.loads(redrive_policy(target, 2))) for target in (url, dead))
+        self.set(url, RedrivePolicy=own)
+        self.assertEqual(self.attributes(url)["RedrivePolicy"], own)
+        self.server.peers[0].process.wait_for_output('RedrivePolicy of queue "own" is stored, but has no')
+        self.assertEqual(self.queue("own", RedrivePolicy=own), url)
+        self.send(url)
+        for count in "1234":
+            message = self.take(url, VisibilityTimeout=0)
+            self.assertEqual(message["Attributes"]["ApproximateReceiveCount"], count)
+        self.set(url, RedrivePolicy=other)
+        self.assertEqual(self.attributes(url)["RedrivePolicy"], other)
+        self.set(url, RedrivePolicy=own)
+        self.set(url, RedrivePolicy="")
+        self.assertNotIn("RedrivePolicy", self.attributes(url))
+        with self.refused(INVALID):  # a dead-letter queue must already exist
+            self.queue("new", RedrivePolicy=redrive_policy("/new", 1))
 
     def test_permissions_edit_the_policy(self):
         url = self.queue()

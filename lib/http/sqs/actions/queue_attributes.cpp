@@ -33,6 +33,8 @@ struct AttributeChange {
   std::string_view region = {};
   /// The call is CreateQueue, so it may choose what is fixed afterwards.
   bool is_creation = false;
+  /// The queue's name, or empty if it does not exist yet.
+  std::string_view queue = {};
 
   SqsError invalid(std::string_view rule) const {
     return {ErrorCode::invalid_attribute_value,
@@ -104,6 +106,7 @@ MaybeError set_redrive_policy(const AttributeChange& change) {
   const nlohmann::json& policy = document->object;
   QueueOptions& options = change.options;
   change.settings.dead_letter_arn.clear();
+  change.settings.self_redrive_count = 0;
   if (policy.empty()) {
     // A limit without a dead-letter queue, or the reverse, is the application's and is not shown as a policy.
     if (options.dead_letter_queue.empty() || options.max_receives == 0) return std::nullopt;
@@ -123,6 +126,13 @@ MaybeError set_redrive_policy(const AttributeChange& change) {
   }
   if (policy.size() != 2)
     return change.invalid_redrive("may have only deadLetterTargetArn and maxReceiveCount");
+  if (*target == change.queue) {
+    change.settings.dead_letter_arn = arn;
+    change.settings.self_redrive_count = *count;
+    options.dead_letter_queue.clear();
+    options.max_receives = 0;
+    return std::nullopt;
+  }
   if (arn != queue_arn(change.region, *target)) change.settings.dead_letter_arn = arn;
   options.dead_letter_queue = std::move(*target);
   options.max_receives = static_cast<std::uint32_t>(*count);
@@ -262,15 +272,18 @@ SqsResult<AttributeValues> given_attributes(const nlohmann::json& attributes) {
   return values;
 }
 
-std::string redrive_policy_text(const QueueOptions& options, const QueueSettings& settings,
-                                std::string_view region) {
+std::string redrive_policy_text(std::string_view arn, std::int64_t max_receives) {
   nlohmann::json policy;
+  policy["deadLetterTargetArn"] = arn;
+  policy["maxReceiveCount"] = max_receives;
+  return policy.dump();
+}
+
+std::string dead_letter_arn_of(const QueueOptions& options, const QueueSettings& settings,
+                               std::string_view region) {
   // The application may have chosen another dead-letter queue since the ARN was given.
   const bool is_current = queue_name_in_arn(settings.dead_letter_arn) == options.dead_letter_queue;
-  policy["deadLetterTargetArn"] =
-      is_current ? settings.dead_letter_arn : queue_arn(region, options.dead_letter_queue);
-  policy["maxReceiveCount"] = options.max_receives;
-  return policy.dump();
+  return is_current ? settings.dead_letter_arn : queue_arn(region, options.dead_letter_queue);
 }
 
 }  // namespace
@@ -309,8 +322,12 @@ AttributeValues read_attributes(const QueueOptions& options, std::string_view re
         std::to_string(settings.kms_period != 0 ? settings.kms_period : kms_period_default);
   }
   if (!settings.policy.empty()) values["Policy"] = settings.policy;
-  if (!options.dead_letter_queue.empty() && options.max_receives != 0)
-    values["RedrivePolicy"] = redrive_policy_text(options, settings, region);
+  if (!options.dead_letter_queue.empty() && options.max_receives != 0) {
+    values["RedrivePolicy"] =
+        redrive_policy_text(dead_letter_arn_of(options, settings, region), options.max_receives);
+  } else if (settings.self_redrive_count != 0) {
+    values["RedrivePolicy"] = redrive_policy_text(settings.dead_letter_arn, settings.self_redrive_count);
+  }
   if (settings.allow_all != 0) values["RedriveAllowPolicy"] = allow_all_policy;
   if (!settings.allow_policy.empty()) values["RedriveAllowPolicy"] = settings.allow_policy;
   if (options.type != QueueType::fifo) return values;
@@ -326,7 +343,7 @@ bool is_settable_attribute(std::string_view name) noexcept {
                      [name](const SettableAttribute& attribute) { return attribute.name == name; });
 }
 
-MaybeError apply_attributes(const Call& call, QueueOptions& options) {
+MaybeError apply_attributes(const Call& call, std::string_view queue, QueueOptions& options) {
   const auto given = given_attributes(member_of(call.input, "Attributes"));
   if (!given) return given.error();
   const AttributeValues current = read_attributes(options, call.region);
@@ -337,7 +354,8 @@ MaybeError apply_attributes(const Call& call, QueueOptions& options) {
     const std::string_view value = found->second;
     // Writing back what was read must not round or clamp an option that the application has set.
     if (const auto old = current.find(name); old != current.end() && old->second == value) continue;
-    if (MaybeError error = set({name, value, options, settings, call.region, call.action == "CreateQueue"}))
+    if (MaybeError error =
+            set({name, value, options, settings, call.region, call.action == "CreateQueue", queue}))
       return error;
   }
   if (settings.throughput_per_group != 0 && !reports_group_scope(options, settings)) {
@@ -368,6 +386,8 @@ std::vector<UnenforcedAttribute> newly_unenforced(const QueueOptions& before, co
   check(&QueueSettings::managed_encryption, "SqsManagedSseEnabled", no_encryption);
   check(&QueueSettings::reported_scope, "DeduplicationScope",
         "a queue keeps the scope that it was created with");
+  check(&QueueSettings::self_redrive_count, "RedrivePolicy",
+        "it names the queue itself, so failed messages stay where they are");
   return found;
 }
 

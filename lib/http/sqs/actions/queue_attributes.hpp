@@ -28,8 +28,9 @@ AttributeValues read_attributes(const QueueOptions& options, std::string_view re
 /// Whether a client can set an attribute of this name.
 bool is_settable_attribute(std::string_view name) noexcept;
 /// Applies the `Attributes` of a CreateQueue or SetQueueAttributes call. It changes only the options whose
-/// attributes get a new value. After an error, `options` is partly changed.
-MaybeError apply_attributes(const Call& call, QueueOptions& options);
+/// attributes get a new value. After an error, `options` is partly changed. `queue` is the queue's name, or
+/// empty if it does not exist yet.
+MaybeError apply_attributes(const Call& call, std::string_view queue, QueueOptions& options);
 /// The same for one Policy.
 MaybeError apply_policy(std::string_view policy, QueueOptions& options);
 

@@ -22,7 +22,7 @@ struct StoredNumber {
   IntegerRange range;
 };
 
-constexpr std::array<StoredNumber, 8> stored_numbers{{
+constexpr std::array<StoredNumber, 9> stored_numbers{{
     {"wait", &QueueSettings::wait, wait_seconds},
     {"size", &QueueSettings::size, message_size_bytes},
     {"throughput_per_group", &QueueSettings::throughput_per_group, {0, 1}},
@@ -31,6 +31,7 @@ constexpr std::array<StoredNumber, 8> stored_numbers{{
     {"kms_period", &QueueSettings::kms_period, kms_period_seconds},
     {"managed_encryption", &QueueSettings::managed_encryption, {0, 1}},
     {"reported_scope", &QueueSettings::reported_scope, {0, 2}},
+    {"self_redrive_count", &QueueSettings::self_redrive_count, max_receive_counts},
 }};
 
 struct StoredText {

@@ -27,7 +27,8 @@ struct QueueSettings {
   std::int64_t modified = 0;
   /// Any other RedriveAllowPolicy.
   std::string allow_policy = {};
-  /// The dead-letter queue's ARN as it was given, if it names another account, region or partition.
+  /// The dead-letter queue's ARN as it was given, if it names another account, region or partition, or
+  /// the queue itself.
   std::string dead_letter_arn = {};
 
   // These are only read back; they have no effect.
@@ -41,6 +42,9 @@ struct QueueSettings {
   std::int64_t managed_encryption = 0;
   /// 1 for the DeduplicationScope `queue` and 2 for `messageGroup`, if the queue really has the other one.
   std::int64_t reported_scope = 0;
+  /// The maxReceiveCount of a RedrivePolicy that names the queue itself, whose ARN is then in
+  /// `dead_letter_arn`. The node allows no such link, so the queue has no dead-letter queue.
+  std::int64_t self_redrive_count = 0;
 };
 
 /// Whether settings can be stored under this key. SQS clients can neither see nor change these tags.

@@ -71,7 +71,7 @@ void log_unenforced(const ManagementCall& call, std::string_view queue,
 /// Answers CreateQueue for an existing queue. Only the attributes and tags that were given must match.
 Outcome match_existing_queue(const Call& request, const QueueDescription& existing) {
   QueueOptions wanted = existing.options;
-  if (MaybeError error = apply_attributes(request, wanted)) return failure(std::move(*error));
+  if (MaybeError error = apply_attributes(request, existing.name, wanted)) return failure(std::move(*error));
   const auto differs = [&](std::string_view what) {
     return failure(
         SqsError{ErrorCode::queue_name_exists,
@@ -90,7 +90,7 @@ Outcome match_existing_queue(const Call& request, const QueueDescription& existi
 
 SqsResult<QueueOptions> options_of_new_queue(ManagementCall& call, std::string_view name) {
   QueueOptions options = default_queue_options();
-  if (MaybeError error = apply_attributes(call.request, options)) return *error;
+  if (MaybeError error = apply_attributes(call.request, {}, options)) return *error;
   const bool has_suffix = name.ends_with(fifo_suffix);
   const std::string_view stem = name.substr(0, name.size() - (has_suffix ? fifo_suffix.size() : 0));
   if (has_suffix != (options.type == QueueType::fifo) || !is_identifier(stem, limits::queue_name_size_max))
@@ -209,7 +209,7 @@ MaybeError note_modification(QueueOptions& options) {
 
 MaybeError change_attributes(ManagementCall& call, QueueOptions& options) {
   const QueueOptions old = options;
-  if (MaybeError error = apply_attributes(call.request, options)) return error;
+  if (MaybeError error = apply_attributes(call.request, call.queue_name, options)) return error;
   if (options == old) return std::nullopt;
   if (MaybeError error = check_enforced(call, old, options)) return error;
   if (options.dead_letter_queue != old.dead_letter_queue) {
