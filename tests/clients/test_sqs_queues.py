@@ -253,6 +253,20 @@ class DeadLetters(ActionTest):
         self.call("CancelMessageMoveTask", TaskHandle=own)
         self.assertEqual(self.finished_task(dead)["Status"], "CANCELLED")
 
+    def test_a_task_fails_when_its_destination_is_deleted(self):
+        _, dead = self.dead_letters(150)
+        target = self.queue()
+        self.call("StartMessageMoveTask", SourceArn=arn_of(dead), DestinationArn=arn_of(target),
+                  MaxNumberOfMessagesPerSecond=1)
+        self.sqs.delete_queue(QueueUrl=target)
+        task = self.finished_task(dead)
+        self.assertEqual((task["Status"], task["FailureReason"]), ("FAILED", NO_QUEUE))
+        self.assertEqual(task["DestinationArn"], arn_of(target))
+        self.assertEqual(task["ApproximateNumberOfMessagesToMove"], 150)
+        self.assertEqual(self.counts(dead)[0], 150 - task["ApproximateNumberOfMessagesMoved"])
+        self.call("StartMessageMoveTask", SourceArn=arn_of(dead))
+        self.assertNotIn("DestinationArn", self.finished_task(dead))
+
     def test_tasks_that_fail(self):
         source, dead = self.dead_letters(0)
         self.send(dead)
@@ -260,6 +274,7 @@ class DeadLetters(ActionTest):
         task = self.finished_task(dead)
         self.assertEqual(task["Status"], "FAILED")
         self.assertEqual(task["FailureReason"], "CouldNotDetermineMessageSource")
+        self.assertEqual(task["ApproximateNumberOfMessagesToMove"], 1)
         for code, parameters in [("ResourceNotFoundException", {"SourceArn": arn_of("/missing")}),
                                  ("ResourceNotFoundException", {"DestinationArn": arn_of("/missing")}),
                                  (INVALID, {"SourceArn": "dead"}), (INVALID, {"SourceArn": arn_of(source)}),

@@ -119,13 +119,15 @@ class NodeActions final : public Actions {
       if (call.is_abandoned()) return finish(failure(Error(errc::cancelled)));
       const NodeAccess& node = state_.context.node;
       const HttpOptions& options = state_.context.options;
-      ManagementCall management{call, std::move(queue_name), node.as(call.user), node, state_.queues};
+      ManagementCall management{call, std::move(queue_name), node.as(call.user),
+                                node, state_.queues,         move_destinations_};
       management.accepts_unenforced = options.insecure || options.sqs_accept_unenforced;
       finish(action.run(management));
     });
   }
 
   ActionState state_;
+  MoveDestinations move_destinations_;
   QuorumGate quorum_;
 };
 

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "http/sqs/actions/errors.hpp"
+#include "http/sqs/actions/move_destinations.hpp"
 #include "http/sqs/actions/queue_cache.hpp"
 
 namespace peerq::http::sqs {
@@ -16,6 +17,7 @@ struct ManagementCall {
   UserHandle service;
   const NodeAccess& node;
   QueueCache& queues;
+  MoveDestinations& move_destinations;
   /// See `HttpOptions::sqs_accept_unenforced`.
   bool accepts_unenforced = false;
 };

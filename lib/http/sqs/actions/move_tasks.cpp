@@ -93,11 +93,14 @@ nlohmann::json task_json(const Call& request, const std::string& source, const R
   task["SourceArn"] = queue_arn(request.region, source);
   task["StartedTimestamp"] = epoch_milliseconds(status.started);
   task["ApproximateNumberOfMessagesMoved"] = status.moved;
-  task["ApproximateNumberOfMessagesToMove"] = status.total;
+  // SQS counts the messages that were there at the start, including those that could not be moved.
+  task["ApproximateNumberOfMessagesToMove"] = status.total + status.failed + status.skipped;
   if (!status.target.empty()) task["DestinationArn"] = queue_arn(request.region, status.target);
   if (status.rate != 0) task["MaxNumberOfMessagesPerSecond"] = status.rate;
   if (!status.finished) {
     task["TaskHandle"] = task_handle(request, source, status);
+  } else if (!status.stopped && status.last_error == errc::queue_deleted) {
+    task["FailureReason"] = describe(ErrorCode::queue_does_not_exist).query_code;
   } else if (!status.stopped && status.failed > 0) {
     task["FailureReason"] =
         fmt::format("{} of the messages stayed: {}", status.failed, text_of(status.last_error));
@@ -129,6 +132,7 @@ Outcome start_message_move_task(ManagementCall& call) {
   const auto status = read_managed_redrive(call, *source);
   if (!status) return failure(move_error(status.error()));
   if (!*status) return failure(move_error(errc::queue_deleted));
+  if (!options.target.empty()) call.move_destinations.note(*source, (*status)->started, options.target);
   nlohmann::json output;
   output["TaskHandle"] = task_handle(call.request, *source, **status);
   return success(std::move(output));
@@ -156,8 +160,10 @@ Outcome list_message_move_tasks(ManagementCall& call) {
     return failure(std::move(*error));
   const auto source = queue_in_parameter(call.request.input, "SourceArn");
   if (!source) return failure(source.error());
-  const auto status = read_redrive(call.node.as(call.request.user), *source);
+  auto status = read_redrive(call.node.as(call.request.user), *source);
   if (!status) return failure(move_error(status.error()));
+  if (*status && (*status)->target.empty())
+    (*status)->target = call.move_destinations.find(*source, (*status)->started);
   nlohmann::json output;
   output["Results"] = nlohmann::json::array();
   if (*status) output["Results"].push_back(task_json(call.request, *source, **status));
