@@ -100,16 +100,16 @@ void show_user(const Common& common, const UserArguments& wanted) {
 }
 
 /// Empty if no password is to be set.
-std::string read_new_password(const Common& common, const UserArguments& wanted) {
+std::string read_new_password(const Common& common, const UserArguments& wanted, bool is_logged_in) {
   const std::string& path = wanted.new_password_file;
-  std::string password = path.empty() ? "" : secret_of(common, path);
-  if (wanted.ask_twice && secret_of(common, path, "Repeat the new password: ") != password)
+  std::string password = path.empty() ? "" : secret_of(common, path, "New password: ", is_logged_in);
+  if (wanted.ask_twice && secret_of(common, path, "Repeat the new password: ", is_logged_in) != password)
     refuse_usage("the two passwords differ; nothing was changed");
   return password;
 }
 
 void add_new_user(const Common& common, const UserArguments& wanted) {
-  const std::string password = read_new_password(common, wanted);
+  const std::string password = read_new_password(common, wanted, false);
   Reached service = reach(common);
   need(service.add_user(wanted.name,
                         {.password = password, .keys = wanted.keys, .administrator = wanted.administrator}));
@@ -135,7 +135,7 @@ std::optional<std::vector<std::string>> changed_keys(Reached& service, const Use
 void change_user(const Common& common, const UserArguments& wanted) {
   Reached service = reach(common);
   UserChanges changes{.keys = changed_keys(service, wanted)};
-  const std::string password = read_new_password(common, wanted);
+  const std::string password = read_new_password(common, wanted, true);
   if (!password.empty() || wanted.no_password) changes.password = password;
   if (wanted.administrator || wanted.no_administrator) changes.administrator = wanted.administrator;
   if (!changes.password && !changes.keys && !changes.administrator)
@@ -207,7 +207,7 @@ void make_login_key(const Common& common, const UserArguments& wanted) {
 /// Prints the secret only if it was generated.
 void add_access_key(const Common& common, const UserArguments& wanted) {
   const std::string secret =
-      wanted.secret_file.empty() ? "" : secret_of(common, wanted.secret_file, "Secret: ");
+      wanted.secret_file.empty() ? "" : secret_of(common, wanted.secret_file, "Secret: ", false);
   Reached service = reach(common);
   const AccessKey key =
       need(service.add_access_key(wanted.name, {.id = wanted.access_key_id, .secret = secret}));

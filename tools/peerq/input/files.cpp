@@ -125,9 +125,10 @@ Result<Secret> read_open_secret(int file, const std::string& path, std::string_v
     const HiddenTyping hidden(file, prompt);
     return read_secret_line(file, name, false);
   }
-  if (path == "-") return read_secret_line(file, name, false);
-  if (auto checked = check_secret_file(path, file); !checked) return checked.error();
-  auto secret = read_secret_line(file, name, true);
+  if (path != "-") {
+    if (auto checked = check_secret_file(path, file); !checked) return checked.error();
+  }
+  auto secret = read_secret_line(file, name, path != "-");
   // A password may begin like a comment, but then nothing follows it.
   const auto is_comment = [](std::string_view line) {
     line.remove_prefix(std::min(line.find_first_not_of(" \t"), line.size()));

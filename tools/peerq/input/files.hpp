@@ -59,8 +59,8 @@ struct Secret {
 
 enum class SecretUse : std::uint8_t { log_in, store };
 
-/// Reads a password from a file. `-` reads one line of standard input and leaves the rest unread. A terminal
-/// shows `prompt` and does not echo.
+/// Reads a password from a file. `-` reads one line of standard input, and more only to tell whether a
+/// password that is to be stored is a comment. A terminal shows `prompt` and does not echo.
 /// **Errors** `invalid_argument` if there is no password, or a comment comes before one that is to be stored.
 /// `config_insecure` unless the file belongs to this user or to root, and is closed to other users or
 /// read-only (`is_mounted_secret`).

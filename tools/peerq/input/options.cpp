@@ -119,8 +119,11 @@ void take_all_paths(CLI::App& app) {
   for (CLI::App* command : app.get_subcommands([](CLI::App*) { return true; })) take_all_paths(*command);
 }
 
-std::string secret_of(const Common& common, const std::string& path, std::string_view prompt) {
-  Secret secret = need(read_secret(path, prompt, SecretUse::store));
+std::string secret_of(const Common& common, const std::string& path, std::string_view prompt,
+                      bool is_logged_in) {
+  // If the next line is for the login, a comment shifts it, and the login fails.
+  const bool login_follows = path == "-" && common.password_file == "-" && !is_logged_in;
+  Secret secret = need(read_secret(path, prompt, login_follows ? SecretUse::log_in : SecretUse::store));
   const std::string name = path == "-" ? "standard input" : path;
   if (is_utf16(secret.text))
     throw Failure{{errc::invalid_argument, name + " is UTF-16 text; save it as UTF-8"}};

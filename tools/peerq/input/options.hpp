@@ -38,7 +38,7 @@ void take_all_paths(CLI::App& app);
 
 struct Common;
 /// The text of `read_secret`, for a password that is about to be stored. Throws `Failure`.
-std::string secret_of(const Common& common, const std::string& path,
-                      std::string_view prompt = "New password: ");
+std::string secret_of(const Common& common, const std::string& path, std::string_view prompt,
+                      bool is_logged_in);
 
 }  // namespace peerq::tool
