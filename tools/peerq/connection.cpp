@@ -1,17 +1,61 @@
 // Opens the queues that a command works on.
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
 #include <filesystem>
 #include <thread>
 
 #include "tool.hpp"
+#include "tools/peerq/commands/queue_command.hpp"
 
 namespace peerq::tool {
 
 namespace {
+
+/// Learns whether the node runs in this process, or in another one that shares the directory.
+struct HostObserver final : Observer {
+  void event(NodeEvent event, std::string_view, std::uint64_t) noexcept override {
+    if (event == NodeEvent::opened) is_host = true;
+  }
+  std::atomic<bool> is_host = false;
+};
+
+/// What the queue holds, such as "2 messages and 1 schedule"; empty if nothing.
+std::string contents_of(const Queue& queue) {
+  std::vector<std::string> parts;
+  if (const auto now = queue.statistics()) {
+    const std::uint64_t messages = now->ready + now->delayed + now->in_flight + now->parked;
+    if (messages != 0) parts.push_back(count_with_noun(messages, "message"));
+  }
+  if (const auto groups = queue.list_groups({.max_groups = 1});
+      parts.empty() && groups && !groups->groups.empty())
+    parts.emplace_back("the state of its groups");
+  if (const auto schedules = queue.schedules(); schedules && !schedules->empty())
+    parts.push_back(count_with_noun(schedules->size(), "schedule"));
+  return fmt::format("{}", fmt::join(parts, " and "));
+}
+
+/// It looks at the queues, not at the command, because messages also arrive by redrives and from schedules.
+void warn_of_memory_queues(const Common& common, QueueService& service) {
+  for (std::string after;;) {
+    const auto page = service.list_queues({.after = after});
+    if (!page || page->empty()) return;
+    for (const QueueDescription& one : *page) {
+      if (one.options.durability != Durability::memory) continue;
+      const auto queue = service.open_queue(one.name);
+      const std::string contents = queue ? contents_of(*queue) : "";
+      if (contents.empty()) continue;
+      warn(common, fmt::format("queue {} has durability memory, so it loses {} when this command ends; run "
+                               "peerq serve on the directory first",
+                               one.name, contents));
+    }
+    after = page->back().name;
+  }
+}
 
 Reached open_data_directory(const Common& common) {
   std::error_code error;
@@ -21,16 +65,21 @@ Reached open_data_directory(const Common& common) {
                              is_backup ? "this is a backup, which needs peerq restore first"
                                        : "peerq queue create or peerq serve creates one"));
   }
+  const auto observer = std::make_shared<HostObserver>();
+  const auto before_close = [&common, observer](QueueService& service) {
+    if (observer->is_host) warn_of_memory_queues(common, service);
+  };
   // The queue may be meant for a server, which keeps its messages.
-  const NodeOptions options{.data_dir = common.directory,
-                            .call_timeout = common.timeout.value_or(limits::timeout_default),
-                            .allow_memory_queues = true};
+  NodeOptions options{.data_dir = common.directory,
+                      .call_timeout = common.timeout.value_or(limits::timeout_default),
+                      .allow_memory_queues = true};
+  options.observer = observer;
   auto client = Client::open(options);
   // Without a host, root can still use another user's directory, and anyone a file system without sockets.
   const bool needs_node = client.error() == errc::not_supported ||
                           (client.error() == errc::permission_denied && ::geteuid() == 0);
-  if (needs_node) return need(Node::open(options));
-  return need(std::move(client));
+  if (needs_node) return {need(Node::open(options)), {}, before_close};
+  return {need(std::move(client)), {}, before_close};
 }
 
 /// Empty if the user does not log in with a password.
@@ -63,6 +112,11 @@ Result<Client> connect_with_retries(const Common& common, ClientOptions options)
 }
 
 }  // namespace
+
+Result<void> Reached::close(std::optional<Milliseconds> timeout) {
+  if (const auto last_look = std::exchange(before_close_, nullptr)) last_look(*this);
+  return timeout ? QueueService::close(*timeout) : QueueService::close();
+}
 
 Reached reach(const Common& common) {
   if (!common.directory.empty()) return open_data_directory(common);

@@ -4,6 +4,7 @@
 #include <CLI/CLI.hpp>
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <initializer_list>
 #include <memory>
 #include <nlohmann/json.hpp>
@@ -72,14 +73,19 @@ struct Common {
 /// The queues that a command works on, at a server or in a data directory.
 class Reached : public QueueService {
  public:
-  // NOLINTNEXTLINE(google-explicit-constructor): a node or a client is returned as one
-  Reached(QueueService&& service, std::optional<Milliseconds> close_timeout = {}) noexcept
-      : QueueService(std::move(service)), close_timeout_(close_timeout) {}
+  Reached(QueueService&& service, std::optional<Milliseconds> close_timeout,
+          std::function<void(QueueService&)> before_close = nullptr) noexcept
+      : QueueService(std::move(service)),
+        close_timeout_(close_timeout),
+        before_close_(std::move(before_close)) {}
+  ~Reached() { (void)close(close_timeout_); }
+
   /// Syncs `interval` queues, or ends the client's session.
-  ~Reached() { (void)(close_timeout_ ? close(*close_timeout_) : close()); }
+  Result<void> close(std::optional<Milliseconds> timeout = {});
 
  private:
   std::optional<Milliseconds> close_timeout_;
+  std::function<void(QueueService&)> before_close_;
 };
 /// Connects to --server or opens --dir.
 Reached reach(const Common& common);
