@@ -2,6 +2,7 @@
 # Tests of export and import. See common.sh.
 # steps: export_round_trip import_mistakes import_limits export_volume
 # steps: failures_kept redriven_stay_live spread_sources import_rights refused_first long_lines
+# steps: memory_queues check_agrees
 # To measure a large transfer: PEERQ_EXPORT_MESSAGES=1000000 tests/tool/export.sh "$PWD/PEERQ" export_volume
 . "$(dirname "$0")/common.sh"
 
@@ -142,6 +143,8 @@ import_limits() {
   "$tool" --yes queue delete q >/dev/null
   expect 0 '4 messages' "$tool" import full
   expect 0 '"max_message_size":3,"max_messages":2,.*"time_to_live_ms":1,' "$tool" --json queue show q
+  expect 1 'line 6: the message has 5 bytes.*nothing was imported' "$tool" import --append full
+  sed -i /large/d full
   expect 1 'line 3: queue q is full' "$tool" import --append full
   [ "$(bodies q)" = 'a b c large ' ] || fail "messages were dropped"
 }
@@ -301,6 +304,80 @@ END
   with_line "$(message qq b)"
   expect 0 'complete' "$tool" import --check bad
   expect 0 '2 messages' "$tool" import bad
+}
+
+# Without another process that keeps the directory open, a memory queue is emptied when the command ends.
+memory_queues() {
+  serve "shm://$work/socket"
+  expect 0 '' "$tool" queue create m --durability memory
+  expect 0 'sent 1' "$tool" --dir data send m a
+  [ ! -s errors ] || fail "a warning although a server keeps the message: $(cat errors)"
+  expect 0 '' "$tool" schedule set m yearly @yearly x
+  "$tool" export >all
+  new() { "$tool" --dir new "$@"; }
+  lost='warning: queue m has durability memory.* loses'
+  expect 0 "$lost 1 message and 1 schedule" new import all
+  expect 0 "$lost 2 messages" new send m b c
+  expect 0 "$lost 1 schedule" new schedule set m yearly @yearly x
+  expect 0 "$lost the state of its groups" new group pause m g
+  expect 0 '' new queue create jobs --max-receives 3 --dead-letter-queue failed
+  for body in d e; do
+    expect 0 '' new send jobs $body
+    [ ! -s errors ] || fail "a warning about an empty queue: $(cat errors)"
+    new receive jobs --keep 2>receipt >/dev/null
+    expect 0 '' new reject jobs "$(sed 's/^receipt //' receipt)"
+  done
+  id=$(new export failed | sed -n 's/.*"id":"\([0-9a-f]*\)".*/\1/p' | head -n 1)
+  expect 0 "$lost 1 message" new retry failed "$id" --to m
+  expect 0 "$lost 1 message" new redrive failed --to m
+}
+
+# --check refuses what the import would refuse, and the import refuses it before any change.
+check_agrees() {
+  serve "shm://$work/socket"
+  address=$PEERQ_SERVER
+  unset PEERQ_SERVER
+  there() { "$tool" --server "$address" "$@"; }
+  with_lines() { printf '%s\n' "$header" '{"type":"queue","queue":"q"}' "$@" '{"type":"end"}' >file; }
+  # refused STATUS TEXT OPTION...
+  refused() {
+    code=$1
+    problem=$2
+    shift 2
+    expect "$code" "$problem" there import --check file "$@"
+    expect "$code" "$problem.*nothing was imported" there import file "$@"
+  }
+  parked() { echo "{\"type\":\"group\",\"queue\":\"$1\",\"group\":\"g\",\"parked\":true}"; }
+  expect 0 '' there queue create used --max-message-size 1KB
+  expect 0 '' there send used a
+  expect 0 '' there queue create ordered --type fifo
+
+  with_lines "$(parked q)"
+  expect 2 'line 3: "parked"' "$tool" import --check file
+  refused 2 'line 3: "parked"'
+  with_lines "$(parked used)"
+  refused 2 'line 3: "parked"'
+  with_lines '{"type":"queue","queue":"r","options":{"beside":"qq"}}'
+  refused 6 'line 3: queue qq does not exist'
+  expect 2 'line 3: no earlier line defines queue qq' "$tool" import --check file
+  expect 2 'line 3: no earlier line defines queue qq' "$tool" --dir new import file
+  [ ! -e new ] || fail "a directory was created"
+  with_lines '{"type":"queue","queue":"r","options":{"dead_letter_queue":"used"}}' "$(message used b)"
+  refused 1 'line 4: queue used has already been sent'
+  with_lines '{"type":"queue","queue":"ordered"}' "$(message ordered b)"
+  refused 2 'line 4: "group" is missing' --append
+  with_lines "$(message used "$(printf '%02000d' 0)")"
+  refused 1 'line 3: the message has 2000 bytes' --append
+  with_lines
+  refused 2 'beyond the last line' --from-line 9
+
+  there export used >file
+  refused 1 'line 2: queue used has already been sent'
+  expect 0 'complete' there import --check --append file
+  # A script that verifies its export may have PEERQ_SERVER set.
+  export PEERQ_SERVER="$address"
+  expect 0 'warning: .*PEERQ_SERVER.*already been sent' "$tool" import --check file
+  expect 6 'q' there queue show q
 }
 
 # The parser's time grows with the square of these counts, so they are refused before it runs.

@@ -222,7 +222,8 @@ class Exporter {
         for (const MessageSummary& message : page.messages) output_.write(export_line(queue.name(), message));
         messages_ += page.messages.size();
         after = page.next;
-        if (shows_progress_) show_progress(fmt::format("exported {} messages ({})", messages_, queue.name()));
+        if (shows_progress_)
+          show_progress(fmt::format("exported {} ({})", export_count(messages_, "message"), queue.name()));
       }
     }
   }

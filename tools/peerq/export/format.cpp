@@ -358,9 +358,13 @@ std::optional<ExportRecord> ExportReader::parse(const std::string& text) {
   std::string type;
   fields.required("type", type);
   std::optional<ExportRecord> record;
+  const auto line_if = [this](bool applies) { return applies ? line() : 0; };
   if (type == "message") {
     ExportedMessage message = exported::read_message(fields, restores_info_);
-    check_use(message.queue, &message.message.options, true);
+    check_use(message.queue, {.first_message_line = line(),
+                              .first_line_without_group = line_if(message.message.options.group_id.empty()),
+                              .largest_line = line(),
+                              .largest_size = message.size});
     ++messages_;
     record = std::move(message);
   } else if (type == "queue") {
@@ -368,11 +372,14 @@ std::optional<ExportRecord> ExportReader::parse(const std::string& text) {
     check_queue(std::get<QueueDescription>(*record));
   } else if (type == "group") {
     record = exported::read_group(fields);
-    check_use(std::get<ExportedGroup>(*record).queue, nullptr, false);
+    const auto& group = std::get<ExportedGroup>(*record);
+    check_use(group.queue, {.first_parked_group_line = line_if(group.parked)});
   } else if (type == "schedule") {
     record = exported::read_schedule(fields);
     const auto& schedule = std::get<ExportedSchedule>(*record);
-    if (schedule.has_body) check_use(schedule.queue, &schedule.options.message, false);
+    if (schedule.has_body)
+      check_use(schedule.queue,
+                {.first_line_without_group = line_if(schedule.options.message.group_id.empty())});
   } else if (type == "end") {
     exported::check_total(fields, "queues", queues());
     exported::check_total(fields, "messages", messages_);
@@ -393,6 +400,10 @@ void ExportReader::check_queue(const QueueDescription& queue) {
     throw exported::BadExportValue{
         fmt::format("dead-letter queue {} must come before the queues that use it", printable(queue.name))};
   }
+  const std::string& beside = queue.options.beside;
+  if (!beside.empty() && (beside == queue.name || !types_.contains(beside)) &&
+      !dead_letter_queues_.contains(beside))
+    undefined_.try_emplace(beside, line());
   if (!queue.options.dead_letter_queue.empty())
     dead_letter_queues_.emplace(queue.options.dead_letter_queue, queue.options.type);
   try {
@@ -403,20 +414,34 @@ void ExportReader::check_queue(const QueueDescription& queue) {
   definitions_.emplace_back(line(), queue);
 }
 
-void ExportReader::check_use(const std::string& queue, const SendOptions* message, bool is_sent) {
-  const bool lacks_group = message != nullptr && message->group_id.empty();
+void ExportReader::check_use(const std::string& queue, const QueueUse& use) {
   const auto& known = types_.contains(queue) ? types_ : dead_letter_queues_;
   if (const auto type = known.find(queue); type != known.end()) {
-    if (type->second == QueueType::fifo && lacks_group)
-      throw exported::BadExportValue{"\"group\" is missing, which a message of a FIFO queue needs"};
-    return;
-  }
-  if (const Error error = engine::validate_any_name(queue); error != errc::ok)
+    check_use_of_type(use, type->second);
+  } else if (const Error error = engine::validate_any_name(queue); error != errc::ok) {
     throw exported::BadExportValue{"\"queue\" " + error.detail};
-  UndefinedQueue& undefined =
-      undefined_.try_emplace(queue, UndefinedQueue{.first_line = line()}).first->second;
-  undefined.gets_messages = undefined.gets_messages || is_sent;
-  if (lacks_group && undefined.first_line_without_group == 0) undefined.first_line_without_group = line();
+  } else {
+    undefined_.try_emplace(queue, line());
+  }
+  QueueUse& all = uses_[queue];
+  for (const auto first : {&QueueUse::first_message_line, &QueueUse::first_line_without_group,
+                           &QueueUse::first_parked_group_line}) {
+    if (all.*first == 0) all.*first = use.*first;
+  }
+  if (use.largest_size <= all.largest_size) return;
+  all.largest_size = use.largest_size;
+  all.largest_line = use.largest_line;
+}
+
+void check_use_of_type(const QueueUse& use, QueueType type) {
+  if (type == QueueType::fifo && use.first_line_without_group != 0) {
+    throw failure_at_line(use.first_line_without_group,
+                          {errc::invalid_argument, "\"group\" is missing, which a FIFO queue needs"});
+  }
+  if (type != QueueType::fifo && use.first_parked_group_line != 0) {
+    throw failure_at_line(use.first_parked_group_line,
+                          {errc::invalid_argument, "\"parked\" applies only to the groups of a FIFO queue"});
+  }
 }
 
 }  // namespace peerq::tool

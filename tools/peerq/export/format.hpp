@@ -57,13 +57,19 @@ struct ExportedSchedule {
 
 using ExportRecord = std::variant<QueueDescription, ExportedGroup, ExportedMessage, ExportedSchedule>;
 
-/// A queue that lines of an export need, and that no earlier line defines.
-struct UndefinedQueue {
-  std::uint64_t first_line = 0;
-  bool gets_messages = false;
-  /// The first message or schedule without a group; 0 = none.
+/// What the groups, messages and schedules of an export need from one queue. A line 0 means none.
+struct QueueUse {
+  std::uint64_t first_message_line = 0;
+  /// The first message or schedule without a group.
   std::uint64_t first_line_without_group = 0;
+  std::uint64_t first_parked_group_line = 0;
+  /// The largest message.
+  std::uint64_t largest_line = 0;
+  std::uint64_t largest_size = 0;
 };
+
+/// Throws unless a queue of this type can take these lines.
+void check_use_of_type(const QueueUse& use, QueueType type);
 
 /// Reads an export one line at a time. Any mistake throws a `Failure` that names the line.
 class ExportReader {
@@ -84,14 +90,16 @@ class ExportReader {
   const std::vector<std::pair<std::uint64_t, QueueDescription>>& definitions() const noexcept {
     return definitions_;
   }
-  const std::map<std::string, UndefinedQueue>& undefined() const noexcept { return undefined_; }
+  const std::map<std::string, QueueUse>& uses() const noexcept { return uses_; }
+  /// The queues that a line uses, or is beside, before any defines them; each with that line.
+  const std::map<std::string, std::uint64_t>& undefined() const noexcept { return undefined_; }
 
  private:
   std::optional<std::string> next_text();
   std::optional<ExportRecord> parse(const std::string& text);
   void check_queue(const QueueDescription& queue);
-  /// `message` is null for a group.
-  void check_use(const std::string& queue, const SendOptions* message, bool is_sent);
+  /// Notes what the current line, which is described by `use`, needs from its queue.
+  void check_use(const std::string& queue, const QueueUse& use);
 
   LineReader lines_;
   std::function<void()> before_read_;
@@ -99,7 +107,8 @@ class ExportReader {
   /// With the type that each has if it is created for its source.
   std::map<std::string, QueueType> dead_letter_queues_;
   std::vector<std::pair<std::uint64_t, QueueDescription>> definitions_;
-  std::map<std::string, UndefinedQueue> undefined_;
+  std::map<std::string, QueueUse> uses_;
+  std::map<std::string, std::uint64_t> undefined_;
   QueuePlan plan_{nullptr};
   std::uint64_t messages_ = 0;
   bool restores_info_ = false;

@@ -25,6 +25,8 @@ namespace {
 struct ImportCommand {
   std::string path = "-";
   bool check = false;
+  /// --server or --dir is on the command line.
+  bool names_target = false;
   ImportOptions options;
 };
 
@@ -74,19 +76,25 @@ class ImportInput {
   off_t start_ = -1;
 };
 
-void check_export(ExportReader& reader) {
+void check_from_line(const ImportOptions& options, const ExportReader& whole) {
+  if (options.from_line > whole.line())
+    refuse_usage(fmt::format("--from-line is beyond the last line, {}", whole.line()));
+}
+
+void check_export(ExportReader& reader, const ImportOptions& options) {
   while (reader.next()) {
-    if (reader.line() % 100 == 0) show_progress(fmt::format("checked {} messages", reader.messages()));
+    if (reader.line() % 100 == 0) show_progress("checked " + export_count(reader.messages(), "message"));
   }
+  check_from_line(options, reader);
 }
 
 /// For an export that is to stand alone, because there are no other queues or they are not known.
 void refuse_undefined_queue(const ExportReader& whole, std::string_view advice) {
   if (whole.undefined().empty()) return;
   const auto first =
-      std::ranges::min_element(whole.undefined(), {}, [](const auto& one) { return one.second.first_line; });
+      std::ranges::min_element(whole.undefined(), {}, [](const auto& one) { return one.second; });
   throw failure_at_line(
-      first->second.first_line,
+      first->second,
       {errc::invalid_argument, fmt::format("no earlier line defines queue {}{}", first->first, advice)});
 }
 
@@ -95,16 +103,27 @@ bool names_new_directory(const Common& common) {
   return !common.directory.empty() && !std::filesystem::exists(common.directory + "/FORMAT", error) && !error;
 }
 
-/// Only a server knows the queues that the export uses without defining them.
-void check_only(const Common& common, const ImportInput& input) {
+/// A script may check an export only to verify the file, with PEERQ_SERVER still set to where it came from.
+/// So that server's objections are warnings, unless they concern a file that needs its queues.
+void check_against_target(const Common& common, const ImportCommand& wanted, const ExportReader& whole) {
+  try {
+    Reached service = reach(common);
+    ImportLoader(service, wanted.options).check_first(whole);
+  } catch (const Failure& failure) {
+    if (wanted.names_target || (!whole.undefined().empty() && failure.error != errc::queue_exists)) throw;
+    warn(common, "an import into $PEERQ_SERVER would fail: " + cause_of_error(failure.error));
+  }
+}
+
+/// Makes the checks that precede an import.
+void check_only(const Common& common, const ImportCommand& wanted, const ImportInput& input) {
   ExportReader reader = input.read_from_start();
-  check_export(reader);
+  check_export(reader, wanted.options);
   end_progress();
   if (names_new_directory(common)) {
     refuse_undefined_queue(reader, "");
-  } else if (!reader.undefined().empty() && (!common.directory.empty() || !common.servers.empty())) {
-    Reached service = reach(common);
-    check_undefined_queues(service, reader);
+  } else if (!common.directory.empty() || !common.servers.empty()) {
+    check_against_target(common, wanted, reader);
   } else if (reader.queues() != 0) {
     refuse_undefined_queue(reader, "; if it exists already, name its server or directory too");
   } else if (!reader.undefined().empty()) {
@@ -148,7 +167,7 @@ void load_export(const Common& common, const ImportCommand& wanted, const Import
                  std::string& state) {
   std::optional<ExportReader> whole;
   if (input.can_be_read_twice()) {
-    check_export(whole.emplace(input.read_from_start()));
+    check_export(whole.emplace(input.read_from_start()), wanted.options);
     if (names_new_directory(common)) refuse_undefined_queue(*whole, "");
   }
   ExportReader reader = input.read_from_start();
@@ -164,15 +183,14 @@ void load_export(const Common& common, const ImportCommand& wanted, const Import
     while (auto record = reader.next()) {
       loader.add(reader.line(), std::move(*record));
       if (reader.line() % 100 == 0)
-        show_progress(fmt::format("imported {} messages", loader.totals().messages));
+        show_progress("imported " + export_count(loader.totals().messages, "message"));
     }
     loader.finish();
   } catch (const Failure&) {
     state = loader.abandon();
     throw;
   }
-  if (wanted.options.from_line > reader.line())
-    refuse_usage(fmt::format("--from-line is beyond the last line, {}", reader.line()));
+  check_from_line(options, reader);
   state = "every line was imported, but closing failed, so interval queues may lack their last messages";
   need(service.close());
   end_progress();
@@ -185,7 +203,7 @@ void import_queues(const Common& common, const ImportCommand& wanted) {
   if (wanted.path == "-" && common.password_file == "-")
     refuse_usage("the export and the password cannot both come from standard input");
   const ImportInput input(wanted.path);
-  if (wanted.check) return check_only(common, input);
+  if (wanted.check) return check_only(common, wanted, input);
   std::string state = "nothing was imported";
   try {
     load_export(common, wanted, input, state);
@@ -210,12 +228,14 @@ void add_import(CLI::App& app, const Common& common) {
   take_number(command->add_option("--from-line", wanted->options.from_line,
                                   "Continue a failed import at the line that its error names"),
               1, std::numeric_limits<std::int64_t>::max());
-  command->add_flag(
-      "--check,--dry-run", wanted->check,
-      "Only verify the file. A server is asked only about the queues that the file does not define");
+  command->add_flag("--check,--dry-run", wanted->check,
+                    "Only verify the file, and check it against the server or directory if there is one");
   examples(command, {"peerq import queues.jsonl", "peerq --dir new.peerq import queues.jsonl",
                      "peerq import --check queues.jsonl"});
-  command->callback([wanted, &common] { import_queues(common, *wanted); });
+  command->callback([wanted, &app, &common] {
+    wanted->names_target = app.count("--server") + app.count("--dir") != 0;
+    import_queues(common, *wanted);
+  });
 }
 
 }  // namespace peerq::tool

@@ -44,22 +44,13 @@ std::string import_lines_text(std::uint64_t first, std::uint64_t last) {
   return first == last ? fmt::format("line {}", first) : fmt::format("lines {} to {}", first, last);
 }
 
-}  // namespace
-
-void check_undefined_queues(QueueService& service, const ExportReader& whole) {
-  for (const auto& [name, use] : whole.undefined()) {
-    const auto found = service.describe_queue(name);
-    if (!found && found.error() == errc::queue_not_found) {
-      throw failure_at_line(use.first_line,
-                            {errc::queue_not_found,
-                             fmt::format("queue {} does not exist, and no earlier line defines it", name)});
-    }
-    if (!found) throw failure_at_line(use.first_line, found.error());
-    if (found->options.type == QueueType::fifo && use.first_line_without_group != 0)
-      throw failure_at_line(use.first_line_without_group,
-                            {errc::invalid_argument, "\"group\" is missing, which a FIFO queue needs"});
-  }
+Error too_large(const std::string& queue, std::uint64_t size, const QueueOptions& options) {
+  return {errc::message_too_large,
+          fmt::format("the message has {} bytes, but queue {} has --max-message-size {}", size, queue,
+                      options.max_message_size)};
 }
+
+}  // namespace
 
 ImportLoader::ImportLoader(QueueService& service, const ImportOptions& options)
     : service_(service), options_(options), imported_line_(options.from_line - 1) {
@@ -68,8 +59,14 @@ ImportLoader::ImportLoader(QueueService& service, const ImportOptions& options)
 }
 
 void ImportLoader::check_first(const ExportReader& whole) {
-  check_undefined_queues(service_, whole);
   QueuePlan plan(&service_);
+  for (const auto& entry : whole.undefined()) {
+    import_line(entry.second, [&] {
+      if (plan.find(entry.first) != nullptr) return;
+      throw Failure{{errc::queue_not_found,
+                     fmt::format("queue {} does not exist, and no earlier line defines it", entry.first)}};
+    });
+  }
   for (const auto& entry : whole.definitions()) {
     if (entry.first < options_.from_line) continue;
     const QueueDescription& wanted = entry.second;
@@ -78,12 +75,20 @@ void ImportLoader::check_first(const ExportReader& whole) {
       if (!options_.append) check_existing(wanted);
     });
   }
-  if (options_.append || options_.from_line > 1) return;
-  for (const auto& entry : whole.undefined()) {
-    if (!entry.second.gets_messages) continue;
-    import_line(entry.second.first_line, [&] {
-      const Queue queue = need(service_.open_queue(entry.first));
-      check_unused(queue, need(queue.statistics()));
+  for (const auto& entry : whole.uses()) {
+    const QueueUse& use = entry.second;
+    const QueueOptions* const queue = plan.find(entry.first);
+    if (queue == nullptr) continue;  // its definition is before --from-line, where `skip` reports it
+    check_use_of_type(use, queue->type);
+    if (options_.append && use.largest_line >= options_.from_line &&
+        use.largest_size > queue->max_message_size)
+      throw failure_at_line(use.largest_line, too_large(entry.first, use.largest_size, *queue));
+    if (options_.append || options_.from_line > 1 || use.first_message_line == 0) continue;
+    import_line(use.first_message_line, [&] {
+      auto opened = service_.open_queue(entry.first);
+      if (!opened && opened.error() == errc::queue_not_found) return;
+      const Queue existing = need(std::move(opened));
+      check_unused(existing, need(existing.statistics()));
     });
   }
 }
@@ -293,11 +298,7 @@ void ImportLoader::make_room(const ExportedMessage& message) {
   Target& target = *target_;
   const QueueOptions& queue = target.options;
   if (!options_.append) return lift_limits();
-  if (message.size > queue.max_message_size) {
-    throw Failure{{errc::message_too_large,
-                   fmt::format("the message has {} bytes, but queue {} has --max-message-size {}",
-                               message.size, message.queue, queue.max_message_size)}};
-  }
+  if (message.size > queue.max_message_size) throw Failure{too_large(message.queue, message.size, queue)};
   const QueueStatistics now = need(target.queue.statistics());
   target.messages = now.ready + now.delayed + now.in_flight + now.parked + now.moving;
   target.bytes = now.bytes;

@@ -105,7 +105,4 @@ class ImportLoader {
   unsigned version_retries_ = 0;
 };
 
-/// Throws unless the queues exist that the export uses without defining them, and can take their lines.
-void check_undefined_queues(QueueService& service, const ExportReader& whole);
-
 }  // namespace peerq::tool
