@@ -3,6 +3,8 @@
 # Usage: operating.sh PEERQ STEP
 # steps: declared bad_declarations declared_in_cluster reloading paths bad_values audit cluster_audit
 # steps: monitor_right own_password password_files mounted_secrets root traps
+# steps: refused_at_start refused_at_reload early_clients source_chains declared_placement declared_warnings
+# steps: invisible_characters piped_passwords singular
 . "$(dirname "$0")/common.sh"
 
 PEERQ_SERVER=shm://$work/socket
@@ -182,6 +184,154 @@ bad_values() {
   refused 2 5 "peer = $PEERQ_SERVER" 'election-timeout = 1ms'
 }
 
+# for_bad_settings CHECK: calls CHECK LINE SETTING... for settings, from line 3 on, that no server accepts.
+# Another server holds the address `taken`, and `port`.
+for_bad_settings() {
+  certify
+  "$tool" serve other -l "shm://$work/taken" -l tcp://127.0.0.1:0 >other.served 2>/dev/null &
+  other=$!
+  soon 0 'listening on tcp' cat other.served
+  port=$(sed -n 's/^listening on tcp:.*://p' other.served)
+  $1 3 'listen = udp://127.0.0.1:1'
+  $1 3 'listen = tcp://127.0.0.1:99999'
+  $1 3 'listen = tcp://0.0.0.0:0'
+  $1 3 'listen = http://127.0.0.1:0'
+  $1 3 "listen = shm://$work/missing/socket"
+  $1 3 "listen = shm://$work/taken"
+  $1 3 "listen = tcp://127.0.0.1:$port"
+  $1 2 "listen = $PEERQ_SERVER"
+  $1 4 'listen = tls://127.0.0.1:0' 'cert-file = missing.crt' 'cert-key-file = key'
+  $1 3 'listen = tls://127.0.0.1:0'
+  $1 3 'http = https://127.0.0.1:0'
+  $1 3 'memory = 1'
+  $1 3 'max-disk = 1'
+  $1 3 'max-waiting = 1'
+  $1 3 'zone = east'
+  $1 3 'plain-http = true'
+  $1 4 "peer = $PEERQ_SERVER" 'election-timeout = 1ms'
+  $1 4 "peer = $PEERQ_SERVER" 'cluster-key-file = missing.key'
+  $1 3 'http = http://0.0.0.0:0'
+  $1 3 "http = http://127.0.0.1:$port"
+}
+
+refused_at_start() {
+  expect 0 '' "$tool" --dir data queue create old
+  "$tool" --dir data export >before
+  refused() {
+    line=$1
+    shift
+    configure "$@" '[queue early]' '[queue old]' 'retention = 1m'
+    if "$tool" serve --config conf >served 2>log; then fail "started with $*"; fi
+    expect 0 "conf:$line: " cat log
+    "$tool" --dir data export | diff before - || fail "the queues were changed with $*"
+  }
+  for_bad_settings refused
+}
+
+refused_at_reload() {
+  configure 'listen = tcp://127.0.0.1:0'
+  start
+  soon 0 'listening on tcp' cat served
+  own=$(sed -n 's/^listening on tcp:.*://p' served)
+  refused() {
+    line=$1
+    shift
+    configure "$@" '[queue early]'
+    reload "conf:$line: .*; the file was not reloaded"
+  }
+  for_bad_settings refused
+  : >conf
+  reload 'a data directory is required.*; the file was not reloaded'
+  printf '%s\n' 'dir = key/data' "listen = $PEERQ_SERVER" '[queue early]' >conf
+  reload 'conf:1: .*key.*; the file was not reloaded'
+  expect 6 'early' "$tool" queue show early
+  ! grep -e 'restart the server' -e 'reloaded conf' log || fail "a bad file was reloaded"
+  # The server's own addresses are free at the next start, also for another protocol.
+  configure "listen = tls://127.0.0.1:$own" 'cert-file = certificate' 'cert-key-file = key' '[queue early]'
+  reload 'info  *reloaded conf'
+  expect 0 'true' "$tool" health
+  expect 0 'early' "$tool" queue show early
+  stop TERM
+
+  # The command line still counts.
+  printf '%s\n' 'memory = 1' '[queue late]' >conf
+  options='--config conf --memory 32MB'
+  serve "$PEERQ_SERVER"
+  reload 'info  *reloaded conf'
+  [ "$(grep -c -v ' info ' log)" = 0 ] || fail "a complaint: $(cat log)"
+}
+
+# A client that connects as early as it can finds the last of many queues.
+early_clients() {
+  configure
+  seq -f '[queue q%.0f]' 300 >>conf
+  "$tool" serve --config conf >served 2>log &
+  server=$!
+  expect 0 'sent 1' "$tool" --timeout 60s send q300 first
+  stop TERM
+  # If the start is refused, that client learns that there is no server.
+  { seq -f '[queue r%.0f]' 10000 && echo 'beside = nowhere'; } >>conf
+  "$tool" serve --config conf >served 2>log &
+  server=$!
+  expect 3 '' "$tool" queue list
+  soon 0 'nowhere, which does not exist' cat log
+}
+
+# The queues that lead to a queue count towards the limit of its chain.
+source_chains() {
+  configure
+  start
+  for n in 8 7 6 5 4 3 2 1; do expect 0 '' "$tool" queue create c$n --dead-letter-queue c$((n + 1)); done
+  expect 0 '' "$tool" queue create end
+  for target in new end; do
+    configure '[queue first]' '[queue c9]' "dead-letter-queue = $target"
+    reload 'conf:5: queue c9: .*chain of more than 8.*; the file was not reloaded'
+    expect 6 'first' "$tool" queue show first
+  done
+  configure '[queue c1]' 'dead-letter-queue = end' '[queue c9]' 'dead-letter-queue = end'
+  reload 'conf declares 2 queues: 0 created, 2 updated'
+}
+
+declared_placement() {
+  spread='placement = spread'
+  configure '[queue plain]' '[queue near]' 'beside = plain' '[queue wide]' "$spread" '[queue twin]' \
+    'beside = wide' '[queue apart]' "$spread" '[queue grown]' 'partitions = 1' 'placement = shared'
+  start
+  reload 'conf declares 6 queues: 0 created, 0 updated'
+  ! grep warning log || fail "a warning"
+  expect 0 '' "$tool" queue spread grown --shards 2
+  reload 'warning conf:13: queue grown: .*partitions.*ignored'
+  soon 0 'warning conf:14: queue grown: .*placement.*ignored' cat log
+  for pair in 'plain nowhere' 'plain wide' 'wide plain' 'twin apart'; do
+    configure '[queue first]' "[queue ${pair% *}]" "beside = ${pair#* }"
+    reload "conf:5: queue ${pair% *}: --beside is queue ${pair#* }, .*; the file was not reloaded"
+  done
+  expect 6 'first' "$tool" queue show first
+}
+
+declared_warnings() {
+  configure '[queue q]' 'tag = k=1' 'tag = k=2' 'tag = other=3' 'rate = 5/h'
+  start
+  expect 0 '^1$' grep -c 'given twice' log
+  expect 0 '^20.* warning conf:5: queue q: --tag k is given twice' cat log
+  expect 0 '^20.* warning conf:7: queue q: --rate is rounded' cat log
+  shows q '"tags":{"k":"2","other":"3"}'
+  expect 0 '^{"warning":"--tag k is given twice' "$tool" --json queue update q --tag k=1 --tag k=2
+}
+
+invisible_characters() {
+  for blank in '\302\240' '\342\200\213' '\343\200\200'; do
+    for line in "dir =${blank}data" "dir = data$blank" "dir = data$blank# here" "dir = $blank\"data\"" \
+      "listen = $PEERQ_SERVER$blank, shm://$work/second"; do
+      printf "$line\n" >conf
+      expect 2 '^peerq: conf:1: .*invisible character U+' "$tool" serve --config conf
+    done
+  done
+  printf 'dir = "data\302\240"\nlisten = %s\n[queue q]\ntag = k=a\302\240b\n' "$PEERQ_SERVER" >conf
+  start
+  [ -e "$(printf 'data\302\240')/FORMAT" ] || fail "a quoted value was changed"
+}
+
 # logs LINE COMMAND...: the command adds exactly this line to the audit log, or none if it is empty.
 logs() {
   line=$1
@@ -300,6 +450,36 @@ password_files() {
   # An earlier version has stored the first line of such a file.
   printf '#secret\nanother line\n' >file
   expect 0 'true' "$tool" -u ann --password-file file health
+}
+
+piped_passwords() {
+  serve "$PEERQ_SERVER"
+  umask 077
+  # typing TEXT ARGUMENT...
+  typing() {
+    input=$1
+    shift
+    printf "$input" | "$tool" "$@"
+  }
+  for comment in '#for ann' '; ann' '  # for ann' '// ann'; do
+    expect 2 'standard input begins with a comment' typing "$comment\n\nsecret\n" user add ann \
+      --new-password-file -
+  done
+  expect 0 'added ann' typing '#secret\n\n' user add ann --administrator --new-password-file -
+  expect 2 'begins with a comment' typing '#key\nsecret\n' user access-key add ann --secret-file -
+  # The password for the login may follow the new one, or precede it.
+  login='-u ann --password-file -'
+  expect 0 'added bob' typing '#other\n#secret\n' $login user add bob --new-password-file -
+  expect 2 'begins with a comment' typing '#secret\n#new\nnew\n' $login user passwd --new-password-file -
+  expect 0 'true' typing '#other\n' -u bob --password-file - health
+}
+
+singular() {
+  expect 0 '' "$tool" --dir data queue create q --placement spread
+  expect 0 '' "$tool" --dir data send q one
+  expect 0 '^purged 1 message$' "$tool" --dir data queue purge q
+  configure '[queue r]' 'beside = q' 'partitions = 2'
+  expect 2 'has 1 partition;' "$tool" serve --config conf --log-level error
 }
 
 mounted_secrets() {

@@ -7,10 +7,12 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cctype>
 #include <cerrno>
 #include <cstring>
 #include <map>
+#include <utility>
 
 #include "tools/peerq/cli/command_line.hpp"
 
@@ -38,6 +40,48 @@ ConfigSetting parse_config_setting(const std::string& line, std::uint64_t number
   if (!without_config_comment(value.substr(end + 1)).empty())
     refuse_usage("there is text after the quoted value of " + key + "; give each value its own line");
   return {key, value.substr(1, end - 1), true, number};
+}
+
+/// The Unicode character at `at` if it is a space beyond ASCII or has no width, and its bytes; otherwise
+/// zeros.
+std::pair<unsigned, std::size_t> invisible_at(std::string_view text, std::size_t at) {
+  constexpr std::array<std::pair<unsigned, unsigned>, 8> ranges{{{0x80, 0xA0},
+                                                                 {0xAD, 0xAD},
+                                                                 {0x1680, 0x1680},
+                                                                 {0x2000, 0x200F},
+                                                                 {0x2028, 0x202F},
+                                                                 {0x205F, 0x206F},
+                                                                 {0x3000, 0x3000},
+                                                                 {0xFEFF, 0xFEFF}}};
+  const unsigned lead = static_cast<unsigned char>(text[at]);
+  const std::size_t size = lead >> 5 == 0b110 ? 2 : lead >> 4 == 0b1110 ? 3 : 0;
+  if (size == 0 || at + size > text.size()) return {};
+  unsigned code = lead & (0x7FU >> size);
+  for (const char next : text.substr(at + 1, size - 1))
+    code = code << 6 | (static_cast<unsigned>(next) & 0x3FU);
+  for (const auto& [first, last] : ranges) {
+    if (code >= first && code <= last) return {code, size};
+  }
+  return {};
+}
+
+/// Text from a web page can have such a character where a blank seems to be. It is not removed, because a
+/// directory with that name may have data already.
+void refuse_invisible_ends(const ConfigSetting& setting) {
+  const std::string_view value = setting.value;
+  for (std::size_t at = 0; !setting.quoted && at < value.size(); ++at) {
+    const auto [code, size] = invisible_at(value, at);
+    if (size == 0) continue;
+    const std::size_t before = value.substr(0, at).find_last_not_of(" \t");
+    const std::size_t after = value.find_first_not_of(" \t", at + size);
+    if (before == value.npos || value[before] == ',' || after == value.npos || value[after] == ',' ||
+        value[after] == '#') {
+      refuse_usage(
+          fmt::format("the value of {} has the invisible character U+{:04X}; remove it, or quote "
+                      "the value to keep it",
+                      setting.key, code));
+    }
+  }
 }
 
 /// The name in `[queue NAME]`, `[queue "NAME"]` or `[queue.NAME]`.
@@ -78,6 +122,7 @@ class ConfigReader {
     if (!is_new && !is_list)
       refuse_usage(fmt::format("{} is already set on line {}", setting.key, first->second));
     if (overridden_.contains(setting.key)) return;
+    refuse_invisible_ends(setting);
     if (queue_.empty() && (setting.value.starts_with('$') || setting.value.find("${") != std::string::npos))
       refuse_usage(
           fmt::format("variables are not expanded in this file; write the value of {} out", setting.key));
@@ -187,9 +232,10 @@ ConfigKeys keys_on_command_line(CLI::App& serve) {
 }
 
 void apply_settings(CLI::App& command, const std::string& path, const ConfigSection& section,
-                    const ConfigKeys& overridden) {
+                    const ConfigKeys& overridden, std::uint64_t* line) {
   ConfigReader reader(command, section, overridden);
   for (const ConfigSetting& setting : section.settings) {
+    if (line != nullptr) *line = setting.line;
     try {
       reader.apply(setting);
     } catch (const Failure& failure) {
@@ -199,7 +245,7 @@ void apply_settings(CLI::App& command, const std::string& path, const ConfigSect
 }
 
 /// A setting whose option and value are both named comes first, then an address, path or zone, then the first
-/// option.
+/// option, then an address with a scheme that is named.
 std::uint64_t line_named_by(std::string_view text, const ConfigSection& section) {
   std::uint64_t line = section.line;
   std::pair<int, std::size_t> best(0, 0);
@@ -211,7 +257,15 @@ std::uint64_t line_named_by(std::string_view text, const ConfigSection& section)
       const bool is_distinct = at != text.npos || value.find_first_of("/:.") != std::string::npos;
       return is_distinct && !value.empty() && find_whole_word(text, value) != text.npos;
     });
-    const std::pair<int, std::size_t> rank((has_value ? 2 : 0) + (at != text.npos ? 1 : 0), text.npos - at);
+    const bool has_scheme =
+        std::ranges::any_of(CLI::detail::split(words, ' '), [&](const std::string& value) {
+          const std::size_t end = value.find("://");
+          return end != value.npos && text.find(value.substr(0, end) + ":// ") != text.npos;
+        });
+    const std::pair<int, std::size_t> rank((has_value ? 2 : 0) + (at != text.npos ? 1 : 0),
+                                           at != text.npos ? text.npos - at
+                                           : has_scheme    ? 1
+                                                           : 0);
     if (rank <= best) continue;
     best = rank;
     line = setting.line;

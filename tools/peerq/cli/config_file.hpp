@@ -41,8 +41,9 @@ ConfigFile read_config_file(const std::string& path);
 ConfigKeys keys_on_command_line(CLI::App& serve);
 
 /// Sets the options of `command` from one section of the file at `path`, except those in `overridden`.
+/// While the callback of an option runs, `line`, if given, is the line of its setting.
 void apply_settings(CLI::App& command, const std::string& path, const ConfigSection& section,
-                    const ConfigKeys& overridden = {});
+                    const ConfigKeys& overridden = {}, std::uint64_t* line = nullptr);
 
 /// The line of the setting whose option or value an error's `text` names; otherwise that of the section.
 std::uint64_t line_named_by(std::string_view text, const ConfigSection& section);

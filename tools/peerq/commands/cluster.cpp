@@ -153,7 +153,7 @@ std::string text_of_changes(const ClusterStatus& status) {
   for (const PeerStatus& peer : status.peers) {
     if (peer.stage != PeerStage::member) {
       std::string text = fmt::format("{}: {}", peer.address, stage_text(peer));
-      if (peer.lag) text += fmt::format(", {} entries behind", *peer.lag);
+      if (peer.lag) text += fmt::format(", {} {} behind", *peer.lag, *peer.lag == 1 ? "entry" : "entries");
       if (peer.lag_bytes) text += fmt::format(" ({} MiB)", *peer.lag_bytes >> 20);
       parts.push_back(std::move(text));
     } else if (peer.drained && peer.serves) {

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <map>
 #include <new>
+#include <set>
 #include <utility>
 
 #include "peerq/engine/commands/validate.hpp"
@@ -20,6 +21,24 @@ namespace {
 /// Whether only another file can help. Other errors pass, or an operator can remove their cause.
 bool is_fault_of_file(const Error& error) {
   return error == errc::invalid_argument || error == errc::invalid_name;
+}
+
+std::string warning_at(const std::string& path, std::uint64_t line, const ConfigSection& section,
+                       std::string_view text) {
+  return fmt::format("{}:{}: queue {}: {}", path, line, section.queue, text);
+}
+
+DeclaredQueue read_declaration(const std::string& path, const ConfigSection& section) {
+  DeclaredQueue queue{section, {}};
+  std::uint64_t line = 0;
+  std::set<std::string> warned;  // each line of a repeated key reads the earlier values again
+  CLI::App options;
+  const std::shared_ptr<Edits> edits = add_parameters(options, true, [&](const std::string& text) {
+    if (warned.insert(text).second) queue.warnings.push_back(warning_at(path, line, section, text));
+  });
+  apply_settings(options, path, section, {}, &line);
+  queue.edits = *edits;
+  return queue;
 }
 
 /// Runs `step`, and names the line in its error.
@@ -55,13 +74,18 @@ struct DeclaredChange {
 
 /// The changes that are needed, once all are known to be valid.
 std::vector<DeclaredChange> plan_declared(QueuePlan& plan, const DeclaredQueues& declared,
-                                          const CLI::App& command) {
+                                          const CLI::App& command, std::vector<std::string>& warnings) {
   std::vector<DeclaredChange> changes;
   for (const DeclaredQueue& queue : declared.queues) {
     at_declaration(declared, queue, command, [&] {
       const std::string& name = queue.section.queue;
       const QueueOptions* const now = plan.find(name);
-      QueueOptions wanted = plan.as_update(name, edited(now != nullptr ? *now : QueueOptions(), queue.edits));
+      QueueOptions wanted = edited(now != nullptr ? *now : QueueOptions(), queue.edits);
+      warnings.insert(warnings.end(), queue.warnings.begin(), queue.warnings.end());
+      for (const std::string& text : plan.check_placement(name, wanted))
+        warnings.push_back(
+            warning_at(declared.path, line_named_by(text, queue.section), queue.section, text));
+      wanted = plan.as_update(name, std::move(wanted));
       need(detail::check_queue_options(name, wanted));
       if (now == nullptr || wanted != *now) changes.push_back({&queue, now == nullptr});
       plan.add(name, std::move(wanted));
@@ -76,10 +100,7 @@ DeclaredQueues read_declared_queues(const ConfigFile& file, const CLI::App& comm
   DeclaredQueues declared{file.path, {}};
   std::map<std::string, DeclaredQueue> rest;
   for (const ConfigSection& section : file.queues) {
-    CLI::App options;
-    const std::shared_ptr<Edits> edits = add_parameters(options, true);
-    apply_settings(options, file.path, section);
-    const DeclaredQueue queue{section, *edits};
+    const DeclaredQueue queue = read_declaration(file.path, section);
     at_declaration(declared, queue, command, [&] {
       if (Error error = engine::validate_name(section.queue); error.code != errc::ok) throw Failure{error};
       (void)edited({}, queue.edits);  // a tag is read only now
@@ -120,7 +141,8 @@ void QueueDeclarer::apply_later(DeclaredQueues declared) {
 bool QueueDeclarer::attempt(const DeclaredQueues& declared) {
   try {
     QueuePlan plan(&service_);
-    const std::vector<DeclaredChange> changes = plan_declared(plan, declared, command_);
+    std::vector<std::string> warnings;
+    const std::vector<DeclaredChange> changes = plan_declared(plan, declared, command_, warnings);
     for (const DeclaredChange& change : changes) {
       const DeclaredQueue& queue = *change.queue;
       const std::string& name = queue.section.queue;
@@ -132,9 +154,10 @@ bool QueueDeclarer::attempt(const DeclaredQueues& declared) {
         const QueueOptions options = edited({}, queue.edits);
         need(service_.create_queue(name, options));
         if (const std::string text = name_warning(name, options); !text.empty())
-          log_.log(LogLevel::warning, text);
+          log_.log(LogLevel::warning, fmt::format("{}:{}: {}", declared.path, queue.section.line, text));
       });
     }
+    for (const std::string& text : warnings) log_.log(LogLevel::warning, text);
     const auto created =
         static_cast<std::size_t>(std::ranges::count(changes, true, &DeclaredChange::creates));
     log_.log(LogLevel::info, fmt::format("{} declares {}: {} created, {} updated", declared.path,

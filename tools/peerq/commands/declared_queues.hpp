@@ -18,6 +18,8 @@ namespace peerq::tool {
 struct DeclaredQueue {
   ConfigSection section;
   Edits edits;
+  /// Each begins with the file and the line.
+  std::vector<std::string> warnings = {};
 };
 
 struct DeclaredQueues {

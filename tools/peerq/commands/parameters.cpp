@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <array>
 #include <cmath>
-#include <iostream>
 #include <set>
 #include <utility>
 
@@ -26,14 +25,15 @@ Value read_for_flag(std::string_view flag, Result<Value> value) {
 }
 
 /// Reads the value at once, so that a bad one is a usage error.
-Edit parameter_edit(const QueueParameter& parameter, const std::string& flag, const std::string& typed) {
+Edit parameter_edit(const QueueParameter& parameter, const std::string& flag, const std::string& typed,
+                    const ParameterWarning& warning) {
   QueueOptions read;
   if (const auto done = parameter.read(flag, typed, read); !done) refuse_usage(done.error().detail);
   if (parameter.form.starts_with("RATE")) {
     const double wanted = read_rate(typed).value();
     const std::string stored = parameter.write(read);
     if (std::abs(read_rate(stored).value() - wanted) > wanted / 1'000)
-      std::cerr << fmt::format("peerq: warning: {} is rounded to {}\n", flag, stored);
+      warning(fmt::format("{} is rounded to {}", flag, stored));
   }
   return [&parameter, flag, typed](QueueOptions& options) { parameter.read(flag, typed, options).value(); };
 }
@@ -41,8 +41,14 @@ Edit parameter_edit(const QueueParameter& parameter, const std::string& flag, co
 /// Adds options that read their values while the command line is parsed, and record them as edits.
 class ParameterOptions {
  public:
-  ParameterOptions(CLI::App& command, std::shared_ptr<Edits> edits, bool shows_defaults)
-      : command_(command), edits_(std::move(edits)), shows_defaults_(shows_defaults) {}
+  ParameterOptions(CLI::App& command, std::shared_ptr<Edits> edits, bool shows_defaults,
+                   ParameterWarning warning)
+      : command_(command),
+        edits_(std::move(edits)),
+        shows_defaults_(shows_defaults),
+        warning_(std::move(warning)) {}
+
+  const ParameterWarning& warning() const noexcept { return warning_; }
 
   /// The heading in the help for the options that follow.
   void section(const char* name) { section_ = name; }
@@ -57,15 +63,16 @@ class ParameterOptions {
   void value(const std::string& name, const std::string& help) {
     const QueueParameter& parameter = parameter_named(name);
     const std::string flag = "--" + name;
-    option<std::string>(
-        flag, parameter.form, help + parameter.range,
-        [&parameter, flag](const std::string& typed) { return parameter_edit(parameter, flag, typed); })
+    option<std::string>(flag, parameter.form, help + parameter.range,
+                        [&parameter, flag, warning = warning_](const std::string& typed) {
+                          return parameter_edit(parameter, flag, typed, warning);
+                        })
         ->default_str(shows_defaults_ ? parameter.write({}) : "");
   }
   /// Adds `--NAME` and `--no-NAME`.
   void toggle(const std::string& name, const char* help) {
-    const auto record = [name, edits = edits_](std::int64_t count) {
-      edits->push_back(parameter_edit(parameter_named(name), name, count > 0 ? "true" : "false"));
+    const auto record = [name, edits = edits_, warning = warning_](std::int64_t count) {
+      edits->push_back(parameter_edit(parameter_named(name), name, count > 0 ? "true" : "false", warning));
     };
     command_.add_flag_function(fmt::format("--{0},!--no-{0}", name), record, help)->group(section_);
   }
@@ -82,6 +89,7 @@ class ParameterOptions {
   CLI::App& command_;
   std::shared_ptr<Edits> edits_;
   bool shows_defaults_;
+  ParameterWarning warning_;
   std::string section_;
 };
 
@@ -172,14 +180,13 @@ Edit windows_edit(const std::vector<std::string>& typed) {
   return [windows](QueueOptions& options) { options.windows = windows; };
 }
 
-Edit tags_edit(const std::vector<std::string>& typed) {
+Edit tags_edit(const std::vector<std::string>& typed, const ParameterWarning& warning) {
   std::set<std::string> keys;
   for (const std::string& tag : typed) {
     if (is_none(tag)) continue;
     const std::string key = pair_of(tag, tag_form).first;
     if (!keys.insert(key).second)
-      std::cerr << fmt::format("peerq: warning: --tag {} is given twice; the last value is used\n",
-                               printable(key));
+      warning(fmt::format("--tag {} is given twice; the last value is used", key));
   }
   return [typed](QueueOptions& options) {
     for (const std::string& tag : typed) {
@@ -205,8 +212,9 @@ void add_order(ParameterOptions& add) {
   add.value("priority-aging",
             "In strict mode, raise a message's priority by one each time it has waited this long");
   add.section("Tags");
-  take_one_each(add.option<Texts>("--tag", "KEY=VALUE|none", "Set a tag (repeatable); none removes all tags",
-                                  tags_edit));
+  take_one_each(
+      add.option<Texts>("--tag", "KEY=VALUE|none", "Set a tag (repeatable); none removes all tags",
+                        [warning = add.warning()](const Texts& typed) { return tags_edit(typed, warning); }));
 }
 
 template <class T>
@@ -228,9 +236,9 @@ double per_second(const RateLimit& rate) { return static_cast<double>(rate.per_s
 
 }  // namespace
 
-std::shared_ptr<Edits> add_parameters(CLI::App& command, bool creates) {
+std::shared_ptr<Edits> add_parameters(CLI::App& command, bool creates, const ParameterWarning& warning) {
   auto edits = std::make_shared<Edits>();
-  ParameterOptions add(command, edits, creates);
+  ParameterOptions add(command, edits, creates, warning);
   if (creates) add_fixed(add);
   add_sizes(add);
   add_times(add);

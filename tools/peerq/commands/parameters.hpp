@@ -12,10 +12,11 @@ namespace peerq::tool {
 
 /// The parameters that were given, to be applied to the defaults or to a queue's current options.
 using Edits = std::vector<std::function<void(QueueOptions&)>>;
+using ParameterWarning = std::function<void(const std::string&)>;
 
 /// Adds an option for each parameter. Those that are fixed at creation, and the defaults in the help, are
-/// added only if the command `creates` a queue.
-std::shared_ptr<Edits> add_parameters(CLI::App& command, bool creates);
+/// added only if the command `creates` a queue. `warning` is told about values that are not used as given.
+std::shared_ptr<Edits> add_parameters(CLI::App& command, bool creates, const ParameterWarning& warning);
 
 QueueOptions edited(QueueOptions options, const Edits& edits);
 

@@ -4,6 +4,7 @@
 
 #include "peerq/engine/commands/validate.hpp"
 #include "peerq/tool_support.hpp"
+#include "tools/peerq/commands/queue_command.hpp"
 
 namespace peerq::tool {
 
@@ -55,6 +56,38 @@ QueueOptions QueuePlan::as_update(const std::string& name, QueueOptions wanted) 
   return wanted;
 }
 
+std::vector<std::string> QueuePlan::check_placement(const std::string& name, const QueueOptions& wanted) {
+  const Planned* const now = find_planned(name);
+  if (now == nullptr) return {};
+  std::vector<std::string> ignored;
+  const auto ignore = [&ignored](const std::string& spread, const char* option) {
+    ignored.push_back(fmt::format("{} was spread after its creation, so {} is ignored", spread, option));
+  };
+  if (now->is_spread_later) {
+    if (wanted.partitions != now->options.partitions) ignore("it", "--partitions");
+    if (wanted.deduplication_scope != now->options.deduplication_scope) ignore("it", "--deduplication-scope");
+    if (wanted.placement != now->options.placement) ignore("it", "--placement");
+  }
+  if (wanted.beside.empty()) return ignored;
+  const Planned* const other = find_planned(wanted.beside);
+  if (other == nullptr) refuse_plan(fmt::format("beside is queue {}, which does not exist", wanted.beside));
+  const auto is_shared = [](const QueueOptions& options) {
+    return options.durability == Durability::sync && options.placement != QueuePlacement::spread;
+  };
+  const bool is_beside = is_shared(now->options) ? is_shared(other->options)
+                                                 : now->options.placement == QueuePlacement::spread &&
+                                                       now->family == other->family;
+  if (is_beside) return ignored;
+  if (!now->is_spread_later && !other->is_spread_later) {
+    refuse_plan(
+        fmt::format("beside is queue {}, which is stored elsewhere; that cannot be changed after the "
+                    "queue is created",
+                    wanted.beside));
+  }
+  ignore(now->is_spread_later ? "it" : "queue " + wanted.beside, "--beside");
+  return ignored;
+}
+
 void QueuePlan::add(const std::string& name, QueueOptions wanted) {
   need(detail::check_queue_options(name, wanted));
   const Planned* const now = find_planned(name);
@@ -63,7 +96,10 @@ void QueuePlan::add(const std::string& name, QueueOptions wanted) {
   if (now != nullptr) check_update(*now, wanted);
   queue.options = std::move(wanted);
   if (now == nullptr) place(queue);
-  if (has_new_link && !queue.options.dead_letter_queue.empty()) check_dead_letter_queue(name, queue);
+  if (has_new_link && !queue.options.dead_letter_queue.empty()) {
+    check_dead_letter_queue(name, queue, now != nullptr ? longest_source_chain(name) : 0);
+    sources_.emplace(queue.options.dead_letter_queue, name);
+  }
   queues_[name] = std::move(queue);
 }
 
@@ -103,22 +139,54 @@ void QueuePlan::place(Planned& queue) {
     refuse("has another placement");
   if (other->is_spread_later) refuse("was spread after its creation, and can have no queue beside it");
   if (placement == QueuePlacement::spread && other->options.partitions != options.partitions)
-    refuse(
-        fmt::format("has {} partitions; both queues must have the same number", other->options.partitions));
+    refuse(fmt::format("has {}; both queues must have the same number",
+                       count_with_noun(other->options.partitions, "partition")));
   if (is_on_several_shards(other->options) && !can_be_split(options))
     refuse("is on several shards; a FIFO queue needs deduplication_scope group");
   options.placement = placement;
   queue.family = other->family;
 }
 
-void QueuePlan::check_dead_letter_queue(const std::string& name, const Planned& queue) {
+std::size_t QueuePlan::longest_source_chain(const std::string& name) {
+  for (std::string after; service_ != nullptr && !has_listed_;) {
+    const auto page = need(service_->list_queues({.after = after}));
+    for (const QueueDescription& queue : page) {
+      if (!queue.options.dead_letter_queue.empty())
+        sources_.emplace(queue.options.dead_letter_queue, queue.name);
+      after = queue.name;
+    }
+    has_listed_ = page.empty();
+  }
+  std::vector<std::string> level{name};
+  for (std::size_t hops = 0;; ++hops) {
+    std::vector<std::string> next;
+    for (const std::string& target : level) {
+      for (auto at = sources_.lower_bound({target, ""}); at != sources_.end() && at->first == target; ++at) {
+        const auto planned = queues_.find(at->second);
+        if (planned == queues_.end() ||
+            (planned->second && planned->second->options.dead_letter_queue == target))
+          next.push_back(at->second);
+      }
+    }
+    if (next.empty() || hops == limits::dead_letter_chain_max) return hops;
+    level = std::move(next);
+  }
+}
+
+void QueuePlan::check_dead_letter_queue(const std::string& name, const Planned& queue,
+                                        std::size_t hops_before) {
   const QueueOptions& source = queue.options;
   const auto refuse = [&source](const char* why) {
     refuse_plan(fmt::format("dead_letter_queue \"{}\" {}", source.dead_letter_queue, why));
   };
+  const auto check_length = [&](std::size_t hops) {
+    if (hops_before + hops > limits::dead_letter_chain_max)
+      refuse("would make a chain of more than 8 dead-letter queues");
+  };
   if (source.dead_letter_queue == name) refuse("must not be the queue itself");
   const Planned* const target = find_planned(source.dead_letter_queue);
   if (target == nullptr) {
+    check_length(1);
     const QueueOptions created{.type = source.type, .durability = source.durability, .home = source.home};
     if (service_ != nullptr) queues_[source.dead_letter_queue] = Planned{created, queue.family};
     return;
@@ -131,9 +199,9 @@ void QueuePlan::check_dead_letter_queue(const std::string& name, const Planned& 
   for (const Planned* at = target; at != nullptr && !at->options.dead_letter_queue.empty();
        at = find_planned(at->options.dead_letter_queue)) {
     if (at->options.dead_letter_queue == name) refuse("would make a cycle of dead-letter queues");
-    if (++hops > limits::dead_letter_chain_max)
-      refuse("would make a chain of more than 8 dead-letter queues");
+    if (++hops > limits::dead_letter_chain_max) break;
   }
+  check_length(hops);
 }
 
 }  // namespace peerq::tool

@@ -4,7 +4,10 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "tools/peerq/tool.hpp"
 
@@ -22,6 +25,9 @@ class QueuePlan {
   void add(const std::string& name, QueueOptions wanted);
   /// `wanted`, with the existing values of the options that only say how to create the queue.
   QueueOptions as_update(const std::string& name, QueueOptions wanted);
+  /// Checks the options that `as_update` replaces. Returns a warning for each that may have been right until
+  /// a queue was spread.
+  std::vector<std::string> check_placement(const std::string& name, const QueueOptions& wanted);
 
  private:
   struct Planned {
@@ -35,10 +41,16 @@ class QueuePlan {
   const Planned* find_planned(const std::string& name);
   void check_update(const Planned& now, const QueueOptions& wanted) const;
   void place(Planned& queue);
-  void check_dead_letter_queue(const std::string& name, const Planned& queue);
+  /// The hops of the longest chain of dead-letter queues that ends in this queue, up to the limit.
+  std::size_t longest_source_chain(const std::string& name);
+  void check_dead_letter_queue(const std::string& name, const Planned& queue, std::size_t hops_before);
 
   QueueService* service_;
   std::map<std::string, std::optional<Planned>> queues_;
+  /// Pairs of a dead-letter queue and a source. `queues_` tells whether a later change has ended the link.
+  std::set<std::pair<std::string, std::string>> sources_;
+  /// Whether `sources_` has the links of the service's queues too.
+  bool has_listed_ = false;
 };
 
 }  // namespace peerq::tool

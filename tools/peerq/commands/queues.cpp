@@ -106,7 +106,7 @@ void purge_queue(const Common& common, const Queue& queue) {
     confirm(common,
             fmt::format("Purge queue {} and lose {}?", queue.name(), messages_at_stake(queue.statistics())));
   const std::uint64_t purged = need(queue.purge());
-  say(common, fmt::format("purged {} messages", purged), {{"queue", queue.name()}, {"purged", purged}});
+  say(common, "purged " + count_with_noun(purged, "message"), {{"queue", queue.name()}, {"purged", purged}});
 }
 
 void delete_queue(const Common& common, const std::string& name, bool force) {
@@ -131,10 +131,11 @@ void resume_queue(const Common& common, const Queue& queue) {
 
 void add_queue_changes(CLI::App& parent, const Common& common) {
   const auto name = std::make_shared<std::string>();
+  const ParameterWarning warning = [&common](const std::string& text) { warn(common, text); };
   auto* create =
       parent.add_subcommand("create", "Create a queue; succeeds if it exists with the same options");
   create->add_option("queue", *name, "Name of the queue")->required();
-  create->callback([name, edits = add_parameters(*create, true), create, &common] {
+  create->callback([name, edits = add_parameters(*create, true, warning), create, &common] {
     const QueueOptions options = edited({}, *edits);
     create_queue(common, *name, options);
     warn_about_flags(common, *create, *name, options);
@@ -146,7 +147,7 @@ void add_queue_changes(CLI::App& parent, const Common& common) {
 
   auto* update = parent.add_subcommand("update", "Change the given options of a queue, and keep the others");
   update->add_option("queue", *name, "Name of the queue")->required();
-  update->callback([name, edits = add_parameters(*update, false), update, &common] {
+  update->callback([name, edits = add_parameters(*update, false, warning), update, &common] {
     warn_about_flags(common, *update, *name, update_queue(common, *name, *edits));
   });
   examples(update, {"peerq queue update orders --visibility-timeout 2m --rate 100",

@@ -11,6 +11,8 @@
 #include <atomic>
 #include <chrono>
 #include <cstdlib>
+#include <filesystem>
+#include <functional>
 #include <future>
 #include <iostream>
 #include <map>
@@ -18,47 +20,17 @@
 #include <optional>
 
 #include "peerq/base/secret_file.hpp"
-#include "peerq/http.hpp"
-#include "peerq/server.hpp"
 #include "peerq/version.hpp"
 #include "tools/peerq/cli/command_line.hpp"
 #include "tools/peerq/commands/declared_queues.hpp"
+#include "tools/peerq/commands/listeners.hpp"
 #include "tools/peerq/commands/systemd.hpp"
 
 namespace peerq::tool {
 
 namespace {
 
-struct ServeHttp {
-  std::vector<std::string> addresses;
-  std::string public_url;
-  bool plain_http = false;
-  bool sqs_accept_unenforced = false;
-};
-
-struct Serve {
-  std::string config_file;
-  std::string log_level = "info";
-  std::string directory;
-  std::vector<std::string> addresses;
-  TlsOptions tls;
-  std::vector<std::uint32_t> allowed_uids;
-  bool plain_tcp = false;
-  ServeHttp http;
-  std::uint64_t max_disk_bytes = 0;
-  std::uint64_t memory_budget = limits::memory_budget_default;
-  std::uint64_t max_waiting_bytes = limits::max_waiting_bytes_default;
-  bool no_compact = false;
-  // Only for a peer of a cluster, which `peers` makes it.
-  std::vector<std::string> peers;
-  std::string address;
-  std::vector<std::string> local_addresses;
-  std::string cluster_key_file;
-  std::int64_t election_timeout_ms = ClusterOptions().election_timeout.count();
-  std::int64_t forming_timeout_ms = ClusterOptions().forming_timeout.count();
-  std::string zone;
-  bool auto_join = false;
-};
+using Warn = std::function<void(std::string_view)>;
 
 /// The configuration file as it was at the start. Its path is empty if there is none.
 struct StartConfig {
@@ -67,6 +39,9 @@ struct StartConfig {
   ConfigKeys overridden;
   DeclaredQueues queues;
   bool is_peer = false;
+  /// The options without the file, to which a reload adds the new one.
+  Serve typed;
+  Common typed_common;
 };
 
 /// Writes the server's log. Stops the process when the node fails, so that a supervisor can restart it.
@@ -125,41 +100,14 @@ class ServerLog final : public Observer {
   std::atomic<bool> node_failed_ = false;
 };
 
-/// Each is set if it has an address.
-struct Servers {
-  std::optional<Server> native;
-#ifndef PEERQ_WITHOUT_HTTP
-  std::optional<HttpServer> http;
-#endif
-};
-
-#ifndef PEERQ_WITHOUT_HTTP
-HttpOptions http_options_of(const Serve& wanted, const Common& common) {
-  return {.tls = wanted.tls,
-          .plain_http = wanted.http.plain_http,
-          .insecure = common.insecure,
-          .public_url = wanted.http.public_url,
-          .sqs_accept_unenforced = wanted.http.sqs_accept_unenforced};
-}
-#endif
-
-/// While a peer waits for its cluster, tells supervisors whether to start the next instance.
-void report_waiting([[maybe_unused]] Servers& servers, const Readiness& readiness) {
-#ifndef PEERQ_WITHOUT_HTTP
-  if (servers.http) servers.http->set_readiness(readiness);
-#endif
-  if (readiness.ready) (void)notify_systemd("READY=1");
-}
-
 /// A peer accepts other peers and clients at its first --listen address.
-std::optional<ClusterOptions> cluster_of(const Serve& wanted, const Common& common, Servers& servers) {
+std::optional<ClusterOptions> cluster_of(const Serve& wanted, const Common& common, const Warn& warning) {
   if (wanted.peers.empty()) return std::nullopt;
   const std::string& listen = wanted.addresses.front();
   std::map<std::string, std::string> local_addresses;
   for (const std::string& text : wanted.local_addresses) {
     const auto [first, is_new] = local_addresses.insert(pair_of(text, "--local must be ADDRESS=LOCAL"));
-    if (!is_new)
-      warn(common, fmt::format("--local {} is given twice; the first value is used", first->first));
+    if (!is_new) warning(fmt::format("--local {} is given twice; the first value is used", first->first));
   }
   return ClusterOptions{.address = wanted.address.empty() ? listen : wanted.address,
                         .listen = wanted.address.empty() ? std::string() : listen,
@@ -173,8 +121,31 @@ std::optional<ClusterOptions> cluster_of(const Serve& wanted, const Common& comm
                         .election_timeout = Milliseconds(wanted.election_timeout_ms),
                         .forming_timeout = Milliseconds(wanted.forming_timeout_ms),
                         .zone = wanted.zone,
-                        .auto_join = wanted.auto_join,
-                        .on_waiting = [&servers](const Readiness& now) { report_waiting(servers, now); }};
+                        .auto_join = wanted.auto_join};
+}
+
+NodeOptions node_options_of(const Serve& wanted, const Common& common, const Warn& warning) {
+  return {.data_dir = wanted.directory,
+          .max_disk_bytes = wanted.max_disk_bytes,
+          .memory_budget = wanted.memory_budget,
+          .max_waiting_bytes = wanted.max_waiting_bytes,
+          .cluster = cluster_of(wanted, common, warning),
+          .trim_heap = true,
+          .compact_files = !wanted.no_compact};
+}
+
+/// Throws what `Node::open` would say about the options, and opens nothing.
+void check_node_options(NodeOptions options) {
+  namespace fs = std::filesystem;
+  std::error_code error;
+  fs::path nearest = fs::absolute(options.data_dir, error);
+  while (nearest.has_relative_path() && !fs::exists(nearest, error)) nearest = nearest.parent_path();
+  if (!fs::is_directory(nearest, error) || ::access(nearest.c_str(), W_OK) != 0)
+    refuse_usage(fmt::format("--dir {}: {} is not a writable directory", options.data_dir, nearest.string()));
+  // The node checks its options before it looks at the directory, and this one can never be created.
+  options.data_dir = "/dev/null/peerq";
+  if (const Error refusal = Node::open(options).error(); refusal != errc::data_dir_unsupported)
+    throw Failure{refusal};
 }
 
 /// Lets `peerq --dir` and other processes use the directory, unless its file system cannot hold a socket.
@@ -210,31 +181,8 @@ void raise_descriptor_limit() {
   ::setrlimit(RLIMIT_NOFILE, &limit);
 }
 
-/// Listens at the addresses where the node does not listen itself, then reports that the server is ready.
-void start_listening(Servers& servers, const Node& node, const Serve& wanted, const Common& common,
-                     ServerLog& log) {
-  const auto first_other = wanted.addresses.begin() + (wanted.peers.empty() ? 0 : 1);
-  std::vector<std::string> bound(wanted.addresses.begin(), first_other);
-  for (std::string& address : bound)
-    address = standard_address(address, !wanted.tls.certificate_file.empty());
-  if (first_other != wanted.addresses.end()) {
-    servers.native = need(Server::start(node, {first_other, wanted.addresses.end()},
-                                        {.tls = wanted.tls,
-                                         .shm = {.allowed_uids = wanted.allowed_uids},
-                                         .plain_tcp = wanted.plain_tcp,
-                                         .insecure = common.insecure}));
-    bound.insert(bound.end(), servers.native->addresses().begin(), servers.native->addresses().end());
-  }
-#ifndef PEERQ_WITHOUT_HTTP
-  if (!wanted.http.addresses.empty()) {
-    if (servers.http) {
-      need(servers.http->serve(node));
-    } else {
-      servers.http = need(HttpServer::start(node, wanted.http.addresses, http_options_of(wanted, common)));
-    }
-    bound.insert(bound.end(), servers.http->addresses().begin(), servers.http->addresses().end());
-  }
-#endif
+void report_ready(const std::vector<std::string>& bound, const Serve& wanted, const Common& common,
+                  ServerLog& log) {
   const auto is_tls = [](const std::string& address) {
     return folded(address).starts_with("tls:") || address.starts_with("https:");
   };
@@ -247,6 +195,57 @@ void start_listening(Servers& servers, const Node& node, const Serve& wanted, co
   for (const std::string& address : bound) say(common, "listening on " + address, {{"listening", address}});
   std::cout.flush();
   if (const auto told = notify_systemd("READY=1"); !told) log.log(LogLevel::warning, told.error().detail);
+}
+
+void check_http_options(const ServeHttp& http) {
+#ifdef PEERQ_WITHOUT_HTTP
+  if (!http.addresses.empty())
+    throw Failure{{errc::not_supported, "this peerq has no --http; build it with -DPEERQ_WITH_HTTP=ON"}};
+#endif
+  if (http.addresses.empty() && (http.plain_http || !http.public_url.empty()))
+    refuse_usage("--plain-http and --http-public-url apply only to an HTTP listener; add --http");
+  if (http.addresses.empty() && http.sqs_accept_unenforced)
+    refuse_usage("--sqs-accept-unenforced applies only to an HTTP listener; add --http");
+}
+
+/// Begins an error about a value of the configuration file with its line.
+Failure with_config_line(const Failure& failure, const StartConfig& config, const CLI::App& command) {
+  const Error& error = failure.error;
+  const bool is_usage = error == errc::invalid_argument || error == errc::invalid_name;
+  const bool is_about_value = is_usage || error == errc::config_insecure || error == errc::not_supported ||
+                              error == errc::in_use || error == errc::data_dir_unsupported;
+  if (!is_about_value || error.detail.starts_with(config.file.path + ":")) return failure;
+  ConfigSection in_effect = config.file.server;
+  std::erase_if(in_effect.settings,
+                [&](const ConfigSetting& one) { return config.overridden.contains(one.key); });
+  std::string text = failure.detail_only ? error.detail : with_flag_names(error.text(), command);
+  if (is_usage && !failure.detail_only) text.erase(0, text.find(": ") + 2);
+  const std::uint64_t line = line_named_by(text, in_effect);
+  return line != 0 ? config_failure(config.file.path, line, text, error.code) : failure;
+}
+
+/// Checks what neither the command line nor the configuration file can require alone.
+void check_serve_options(const Serve& wanted, const StartConfig& config, const CLI::App& command,
+                         const Warn& warning) {
+  const auto or_key = [&wanted](const char* line) {
+    return wanted.config_file.empty() ? "" : fmt::format(", or \"{}\" in {}", line, wanted.config_file);
+  };
+  if (wanted.directory.empty())
+    refuse_usage("a data directory is required, as in peerq serve data" + or_key("dir = /var/lib/peerq"));
+  check_http_options(wanted.http);
+  for (const std::string& address : wanted.addresses) {
+    if (address.starts_with("http://") || address.starts_with("https://"))
+      refuse_usage("--listen is for peerq's own protocol; use --http for an HTTP address such as " + address);
+  }
+  if (wanted.addresses.empty() && (wanted.http.addresses.empty() || !wanted.peers.empty()))
+    refuse_usage("--listen is required, as in --listen shm:///tmp/peerq.sock" + or_key("listen = ADDRESS"));
+  for (const CLI::Option* option : command.get_options()) {
+    if (!wanted.peers.empty() || option->get_group() != "Cluster") continue;
+    if (option->count() == 0 && !config.overridden.contains(option->get_lnames().front())) continue;
+    const std::string text = option->get_name() + " applies only to a peer of a cluster; add --peer";
+    if (!option->get_name().ends_with("-timeout")) refuse_usage(text);
+    warning(text);
+  }
 }
 
 void add_serve_options(CLI::App& command, Serve& wanted);
@@ -265,24 +264,50 @@ std::vector<std::string> keys_needing_restart(const StartConfig& start, const Co
   return keys;
 }
 
-/// Reads the configuration file again. It parses into new options, because other threads read `command`.
-void reload(const StartConfig& start, const CLI::App& command, ServerLog& log, QueueDeclarer& declarer) {
-  const std::string& path = start.file.path;
-  if (path.empty()) return log.log(LogLevel::info, "SIGHUP: there is no --config file to reload");
+/// A running server, as a reload needs it.
+struct Running {
+  const Node& node;
+  /// Where it listens, as configured and as bound.
+  std::vector<std::string> addresses;
+  ServerLog& log;
+};
+
+/// Reads the configuration file again into `config`, and throws if a restart would refuse its server
+/// settings. It parses into new options, because other threads read `command`.
+Serve reread_config(StartConfig& config, const CLI::App& command, const Running& server) {
+  Common common = config.typed_common;
+  Serve wanted = config.typed;
+  CLI::App program;
+  add_global_options(program, common);
+  CLI::App& options = *program.add_subcommand("serve");
+  add_serve_options(options, wanted);
+  take_all_numbers(program);
+  take_all_paths(program);
+  config.file = read_config_file(config.file.path);
+  apply_settings(options, config.file.path, config.file.server, config.overridden);
+  config.queues = read_declared_queues(config.file, command);
+  if (wanted.directory.empty()) wanted.directory = common.directory;
+  const Warn warning = [&server](std::string_view text) { server.log.log(LogLevel::warning, text); };
   try {
-    Common common;
-    Serve wanted;
-    CLI::App program;
-    add_global_options(program, common);
-    CLI::App& options = *program.add_subcommand("serve");
-    add_serve_options(options, wanted);
-    take_all_numbers(program);
-    take_all_paths(program);
-    const ConfigFile file = read_config_file(path);
-    apply_settings(options, path, file.server, start.overridden);
-    DeclaredQueues queues = read_declared_queues(file, command);
+    check_serve_options(wanted, config, options, warning);
+    check_node_options(node_options_of(wanted, common, warning));
+    check_listeners(server.node, wanted, common, server.addresses);
+  } catch (const Failure& failure) {
+    throw with_config_line(failure, config, command);
+  }
+  return wanted;
+}
+
+void reload(const StartConfig& start, const CLI::App& command, const Running& server,
+            QueueDeclarer& declarer) {
+  ServerLog& log = server.log;
+  if (start.file.path.empty()) return log.log(LogLevel::info, "SIGHUP: there is no --config file to reload");
+  try {
+    StartConfig now = start;
+    const Serve wanted = reread_config(now, command, server);
+    DeclaredQueues queues = std::move(now.queues);
     const auto finish = [&start, &log, level = wanted.log_level,
-                         keys = keys_needing_restart(start, file.server)] {
+                         keys = keys_needing_restart(start, now.file.server)] {
       if (!start.overridden.contains("log-level")) log.set_level(level);
       if (!keys.empty())
         log.log(LogLevel::warning, fmt::format("{}: restart the server to apply the change of {}",
@@ -321,33 +346,35 @@ void serve(const Serve& wanted, const StartConfig& config, const Common& common,
     if (const std::string text = secret_file_warning(file); !text.empty()) log->log(LogLevel::warning, text);
   }
   std::optional<Node> node;
-  std::optional<Servers> servers = Servers();
-#ifndef PEERQ_WITHOUT_HTTP
-  // A peer may wait for long, and must answer health probes meanwhile.
-  if (!wanted.peers.empty() && !wanted.http.addresses.empty())
-    servers->http = need(HttpServer::listen(wanted.http.addresses, http_options_of(wanted, common)));
-#endif
-  node = open_unless_stopped({.data_dir = wanted.directory,
-                              .max_disk_bytes = wanted.max_disk_bytes,
-                              .memory_budget = wanted.memory_budget,
-                              .max_waiting_bytes = wanted.max_waiting_bytes,
-                              .observer = log,
-                              .cluster = cluster_of(wanted, common, *servers),
-                              .trim_heap = true,
-                              .compact_files = !wanted.no_compact},
-                             stop_signals, *log);
+  std::optional<Listeners> listeners(std::in_place, wanted, common);
+  // A peer may wait for long, and must answer health probes meanwhile. A single server must know that its
+  // addresses work before it changes a queue.
+  if (config.is_peer || !config.queues.queues.empty()) listeners->bind_http();
+  NodeOptions options = node_options_of(wanted, common, [&](std::string_view text) { warn(common, text); });
+  options.observer = log;
+  if (options.cluster) {
+    // While a peer waits for its cluster, this tells supervisors whether to start the next instance.
+    options.cluster->on_waiting = [&listeners](const Readiness& now) {
+      listeners->set_readiness(now);
+      if (now.ready) (void)notify_systemd("READY=1");
+    };
+  }
+  node = open_unless_stopped(options, stop_signals, *log);
+  listeners->bind(*node);
   // A single server has its queues before its first client. A peer may have to wait for a quorum.
   QueueDeclarer declarer(*node, *log, command);
   if (!config.is_peer) declarer.apply_now(config.queues);
-  start_listening(*servers, *node, wanted, common, *log);
+  Running server{*node, listeners->serve(*node), *log};
+  report_ready(server.addresses, wanted, common, *log);
+  server.addresses.insert(server.addresses.end(), wanted.http.addresses.begin(), wanted.http.addresses.end());
   if (config.is_peer) declarer.apply_later(config.queues);
   int signal = 0;
-  while (sigwait(&all_signals, &signal) == 0 && signal == SIGHUP) reload(config, command, *log, declarer);
+  while (sigwait(&all_signals, &signal) == 0 && signal == SIGHUP) reload(config, command, server, declarer);
   (void)notify_systemd("STOPPING=1");
   if (!log->node_failed())
     log->log(LogLevel::info, signal == SIGINT ? "stopping on SIGINT" : "stopping on SIGTERM");
   say(common, "closing");
-  servers.reset();  // closes them
+  listeners.reset();  // closes them
   const auto closed = node->close();
   if (log->node_failed())
     throw Failure{
@@ -356,23 +383,14 @@ void serve(const Serve& wanted, const StartConfig& config, const Common& common,
   log->log(LogLevel::info, "stopped");
 }
 
-void check_http_options(const ServeHttp& http) {
-#ifdef PEERQ_WITHOUT_HTTP
-  if (!http.addresses.empty())
-    throw Failure{{errc::not_supported, "this peerq has no --http; build it with -DPEERQ_WITH_HTTP=ON"}};
-#endif
-  if (http.addresses.empty() && (http.plain_http || !http.public_url.empty()))
-    refuse_usage("--plain-http and --http-public-url apply only to an HTTP listener; add --http");
-  if (http.addresses.empty() && http.sqs_accept_unenforced)
-    refuse_usage("--sqs-accept-unenforced applies only to an HTTP listener; add --http");
-}
-
 /// Adds the configuration file to the command line.
 StartConfig read_start_config(Serve& wanted, const Common& common, CLI::App& command) {
   if (!wanted.directory.empty() && !common.directory.empty() && wanted.directory != common.directory)
     refuse_usage(
         fmt::format("two data directories were given: {} and --dir {}", wanted.directory, common.directory));
   StartConfig config;
+  config.typed = wanted;
+  config.typed_common = common;
   if (command.count("--config") != 0) {
     config.file = read_config_file(wanted.config_file);
     config.overridden = keys_on_command_line(command);
@@ -383,44 +401,6 @@ StartConfig read_start_config(Serve& wanted, const Common& common, CLI::App& com
   if (wanted.directory.empty()) wanted.directory = common.directory;
   config.is_peer = !wanted.peers.empty();
   return config;
-}
-
-/// Begins an error about a value of the configuration file with its line.
-Failure with_config_line(const Failure& failure, const StartConfig& config, const CLI::App& command) {
-  const Error& error = failure.error;
-  const bool is_usage = error == errc::invalid_argument || error == errc::invalid_name;
-  const bool is_about_value =
-      is_usage || error == errc::config_insecure || error == errc::not_supported || error == errc::in_use;
-  if (!is_about_value || error.detail.starts_with(config.file.path + ":")) return failure;
-  ConfigSection in_effect = config.file.server;
-  std::erase_if(in_effect.settings,
-                [&](const ConfigSetting& one) { return config.overridden.contains(one.key); });
-  std::string text = failure.detail_only ? error.detail : with_flag_names(error.text(), command);
-  if (is_usage && !failure.detail_only) text.erase(0, text.find(": ") + 2);
-  const std::uint64_t line = line_named_by(text, in_effect);
-  return line != 0 ? config_failure(config.file.path, line, text, error.code) : failure;
-}
-
-/// Checks what neither the command line nor the configuration file can require alone.
-void check_serve_options(const Serve& wanted, const Common& common, const CLI::App& command) {
-  const auto or_key = [&wanted](const char* line) {
-    return wanted.config_file.empty() ? "" : fmt::format(", or \"{}\" in {}", line, wanted.config_file);
-  };
-  if (wanted.directory.empty())
-    refuse_usage("a data directory is required, as in peerq serve data" + or_key("dir = /var/lib/peerq"));
-  check_http_options(wanted.http);
-  for (const std::string& address : wanted.addresses) {
-    if (address.starts_with("http://") || address.starts_with("https://"))
-      refuse_usage("--listen is for peerq's own protocol; use --http for an HTTP address such as " + address);
-  }
-  if (wanted.addresses.empty() && (wanted.http.addresses.empty() || !wanted.peers.empty()))
-    refuse_usage("--listen is required, as in --listen shm:///tmp/peerq.sock" + or_key("listen = ADDRESS"));
-  for (const CLI::Option* option : command.get_options()) {
-    if (!wanted.peers.empty() || option->get_group() != "Cluster" || option->count() == 0) continue;
-    const std::string text = option->get_name() + " applies only to a peer of a cluster; add --peer";
-    if (!option->get_name().ends_with("-timeout")) refuse_usage(text);
-    warn(common, text);
-  }
 }
 
 void add_cluster_options(CLI::App& command, Serve& wanted) {
@@ -534,7 +514,7 @@ void add_serve(CLI::App& app, const Common& common) {
   command->callback([wanted, &common, command] {
     const StartConfig config = read_start_config(*wanted, common, *command);
     try {
-      check_serve_options(*wanted, common, *command);
+      check_serve_options(*wanted, config, *command, [&](std::string_view text) { warn(common, text); });
       serve(*wanted, config, common, *command);
     } catch (const Failure& failure) {
       throw with_config_line(failure, config, *command);

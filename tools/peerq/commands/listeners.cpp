@@ -1,0 +1,183 @@
+#include "tools/peerq/commands/listeners.hpp"
+
+#include <algorithm>
+#include <filesystem>
+#include <future>
+#include <mutex>
+#include <set>
+#include <utility>
+
+#include "tools/peerq/input/values.hpp"
+
+namespace peerq::tool {
+
+/// Holds new connections back until it is known whether they are served. **Thread** any.
+class ClientGate {
+ public:
+  /// Only the first call counts.
+  void decide(bool admits) {
+    std::call_once(decided_, [&] { decision_.set_value(admits); });
+  }
+  bool wait() const { return std::shared_future<bool>(admits_).get(); }
+
+ private:
+  std::once_flag decided_;
+  std::promise<bool> decision_;
+  const std::shared_future<bool> admits_ = decision_.get_future().share();
+};
+
+namespace {
+
+/// For a connection that is dropped. Without a handler, its client would be told that it was rejected.
+struct DroppedConnection final : port::ConnectionHandler {
+  void on_open() override {}
+  void on_frame(SharedBytes) override {}
+  void on_end(const Error&) override {}
+};
+
+class GatedListener final : public port::Listener {
+ public:
+  GatedListener(std::unique_ptr<port::Listener> inner, std::shared_ptr<ClientGate> gate) noexcept
+      : inner_(std::move(inner)), gate_(std::move(gate)) {}
+  /// The inner listener's destructor waits for an acceptor, which may be waiting at the gate.
+  ~GatedListener() override { gate_->decide(false); }
+
+  const std::string& address() const noexcept override { return inner_->address(); }
+
+ private:
+  const std::unique_ptr<port::Listener> inner_;
+  const std::shared_ptr<ClientGate> gate_;
+};
+
+/// Waiting at the gate blocks the transport's thread, which has no connection to serve before the decision.
+class GatedTransport final : public port::Transport {
+ public:
+  GatedTransport(std::shared_ptr<port::Transport> inner, std::shared_ptr<ClientGate> gate) noexcept
+      : inner_(std::move(inner)), gate_(std::move(gate)) {}
+
+  bool has_scheme(std::string_view scheme) const noexcept override { return inner_->has_scheme(scheme); }
+
+  Result<std::unique_ptr<port::Listener>> listen(const std::string& address,
+                                                 const port::ListenOptions& options,
+                                                 port::Acceptor acceptor) override {
+    auto gated = [gate = gate_, accept = std::move(acceptor)](std::shared_ptr<port::Connection> one) mutable {
+      return gate->wait() ? accept(std::move(one)) : std::make_shared<DroppedConnection>();
+    };
+    auto listener = inner_->listen(address, options, std::move(gated));
+    if (!listener) return listener;
+    return std::unique_ptr<port::Listener>(std::make_unique<GatedListener>(std::move(*listener), gate_));
+  }
+
+  std::shared_ptr<port::Connection> dial(const std::string& address, const port::DialOptions& options,
+                                         std::shared_ptr<port::ConnectionHandler> handler) override {
+    return inner_->dial(address, options, std::move(handler));
+  }
+
+ private:
+  const std::shared_ptr<port::Transport> inner_;
+  const std::shared_ptr<ClientGate> gate_;
+};
+
+ServerOptions server_options_of(const Serve& wanted, const Common& common,
+                                const std::shared_ptr<ClientGate>& gate) {
+  ServerOptions options{.tls = wanted.tls,
+                        .shm = {.allowed_uids = wanted.allowed_uids},
+                        .plain_tcp = wanted.plain_tcp,
+                        .insecure = common.insecure};
+  const bool is_plain = options.plain_tcp || options.insecure;
+  for (auto& transport : all_transports({.tls = options.tls, .insecure = is_plain}, options.shm))
+    options.transports.push_back(std::make_shared<GatedTransport>(std::move(transport), gate));
+  return options;
+}
+
+#ifndef PEERQ_WITHOUT_HTTP
+HttpOptions http_options_of(const Serve& wanted, const Common& common) {
+  return {.tls = wanted.tls,
+          .plain_http = wanted.http.plain_http,
+          .insecure = common.insecure,
+          .public_url = wanted.http.public_url,
+          .sqs_accept_unenforced = wanted.http.sqs_accept_unenforced};
+}
+#endif
+
+/// What two listeners compete for: the path of a socket, or a port.
+std::string socket_of(const std::string& address) {
+  constexpr std::string_view shm = "shm://";
+  if (!address.starts_with(shm)) {
+    const std::string port = address.substr(address.rfind(':') + 1);
+    return port.substr(0, port.find_last_not_of('/') + 1);
+  }
+  std::error_code error;
+  const auto path = std::filesystem::weakly_canonical(address.substr(shm.size()), error);
+  return error ? address : path.string();
+}
+
+}  // namespace
+
+Listeners::Listeners(const Serve& wanted, const Common& common)
+    : wanted_(wanted), common_(common), gate_(std::make_shared<ClientGate>()) {}
+
+void Listeners::bind_http() {
+#ifndef PEERQ_WITHOUT_HTTP
+  if (!wanted_.http.addresses.empty())
+    http_ = need(HttpServer::listen(wanted_.http.addresses, http_options_of(wanted_, common_)));
+#endif
+}
+
+void Listeners::set_readiness([[maybe_unused]] const Readiness& readiness) {
+#ifndef PEERQ_WITHOUT_HTTP
+  if (http_) http_->set_readiness(readiness);
+#endif
+}
+
+void Listeners::bind(const Node& node) {
+  const std::vector<std::string> addresses(wanted_.addresses.begin() + (wanted_.peers.empty() ? 0 : 1),
+                                           wanted_.addresses.end());
+  if (!addresses.empty())
+    native_ = need(Server::start(node, addresses, server_options_of(wanted_, common_, gate_)));
+}
+
+std::vector<std::string> Listeners::serve([[maybe_unused]] const Node& node) {
+  gate_->decide(true);
+  std::vector<std::string> bound;
+  if (!wanted_.peers.empty())
+    bound.push_back(standard_address(wanted_.addresses.front(), !wanted_.tls.certificate_file.empty()));
+  if (native_) bound.insert(bound.end(), native_->addresses().begin(), native_->addresses().end());
+#ifndef PEERQ_WITHOUT_HTTP
+  if (http_) {
+    need(http_->serve(node));
+  } else if (!wanted_.http.addresses.empty()) {
+    http_ = need(HttpServer::start(node, wanted_.http.addresses, http_options_of(wanted_, common_)));
+  }
+  if (http_) bound.insert(bound.end(), http_->addresses().begin(), http_->addresses().end());
+#endif
+  return bound;
+}
+
+void check_listeners(const Node& node, const Serve& wanted, const Common& common,
+                     const std::vector<std::string>& own) {
+  std::set<std::string> seen;
+  // A listener reports `in_use` only after its other checks.
+  const auto check = [&](const std::string& address, const Error& error) {
+    const bool is_own = error == errc::in_use && std::ranges::count(own, socket_of(address), socket_of) != 0;
+    if (error != errc::ok && !(is_own && seen.insert(address).second)) throw Failure{error};
+  };
+  // All stay bound until the end, because they may conflict with each other.
+  const auto gate = std::make_shared<ClientGate>();
+  gate->decide(false);
+  const ServerOptions options = server_options_of(wanted, common, gate);
+  std::vector<Result<Server>> native;
+  for (const std::string& address : wanted.addresses) {
+    native.push_back(Server::start(node, {address}, options));
+    check(standard_address(address, !wanted.tls.certificate_file.empty()), native.back().error());
+  }
+#ifndef PEERQ_WITHOUT_HTTP
+  std::vector<Result<HttpServer>> http;
+  for (const std::string& address : wanted.http.addresses) {
+    http.push_back(HttpServer::listen({address}, http_options_of(wanted, common)));
+    check(address, http.back().error());
+  }
+#endif
+}
+
+}  // namespace peerq::tool

@@ -1,0 +1,44 @@
+#pragma once
+// The options of peerq serve.
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "peerq/node.hpp"
+#include "peerq/transports/tcp.hpp"
+
+namespace peerq::tool {
+
+struct ServeHttp {
+  std::vector<std::string> addresses;
+  std::string public_url;
+  bool plain_http = false;
+  bool sqs_accept_unenforced = false;
+};
+
+struct Serve {
+  std::string config_file;
+  std::string log_level = "info";
+  std::string directory;
+  std::vector<std::string> addresses;
+  TlsOptions tls;
+  std::vector<std::uint32_t> allowed_uids;
+  bool plain_tcp = false;
+  ServeHttp http;
+  std::uint64_t max_disk_bytes = 0;
+  std::uint64_t memory_budget = limits::memory_budget_default;
+  std::uint64_t max_waiting_bytes = limits::max_waiting_bytes_default;
+  bool no_compact = false;
+  // Only for a peer of a cluster, which `peers` makes it.
+  std::vector<std::string> peers;
+  std::string address;
+  std::vector<std::string> local_addresses;
+  std::string cluster_key_file;
+  std::int64_t election_timeout_ms = ClusterOptions().election_timeout.count();
+  std::int64_t forming_timeout_ms = ClusterOptions().forming_timeout.count();
+  std::string zone;
+  bool auto_join = false;
+};
+
+}  // namespace peerq::tool
