@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "peerq/base/export.hpp"
+#include "peerq/node.hpp"
 #include "peerq/queue.hpp"
 
 namespace peerq::detail {
@@ -40,6 +41,9 @@ PEERQ_API Result<std::optional<ScheduleOptions>> read_schedule(const Queue& queu
 // gives zones their exact names.
 PEERQ_API Result<void> check_queue_options(std::string_view name, QueueOptions& options);
 PEERQ_API Result<void> check_schedule_options(std::string_view name, const ScheduleOptions& options);
+
+/// Checks the options as `Node::open` does before it looks at the data directory. It reads key files.
+PEERQ_API Result<void> check_node_options(const NodeOptions& options);
 
 }  // namespace peerq::detail
 

@@ -359,9 +359,10 @@ audit() {
     logs "user \"ann\": purge queue \"$name\": ok, 2 messages" ann queue purge "$name"
   done
   logs 'user "ann": update queue "q" (delay "1h", tag "team"): ok' ann queue update q --delay 1h --tag team=a
-  logs 'user "ann": redrive queue "q" to queue "wide": ok' ann redrive q --to wide --no-wait
+  logs 'user "ann": create queue "other": ok' ann queue create other
+  logs 'user "ann": redrive queue "q" to queue "other": ok' ann redrive q --to other --no-wait
   logs 'user "ann": stop the redrive of queue "q": ok' ann redrive q --stop
-  logs 'user "ann": spread queue "wide": ok' ann queue spread wide --partitions 3
+  logs 'user "ann": spread queue "other": ok' ann queue spread other
   logs '' ann queue update q --max-bytes 1
   logs 'user "ann": pause queue "q": ok' ann queue pause q
   logs 'user "ann": resume queue "q": ok' ann queue resume q

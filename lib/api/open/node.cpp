@@ -29,6 +29,7 @@
 #include "peerq/base/input.hpp"
 #include "peerq/engine/wording.hpp"
 #include "peerq/node.hpp"
+#include "peerq/tool_support.hpp"
 #include "replication/configuration.hpp"
 #include "replication/raft_factory.hpp"
 #include "runtime/system_clock.hpp"
@@ -352,6 +353,12 @@ Result<Node> detail::open_serving_node(const NodeOptions& options, storage::Shar
 }
 
 /// The directory may be locked by a node that was just destroyed, which is worth waiting for.
+Result<void> detail::check_node_options(const NodeOptions& options) {
+  if (Error error = check(options); error.code != errc::ok) return error;
+  if (!options.cluster) return {};
+  return PeerOpening::begin(with_standard_addresses(*options.cluster)).error();
+}
+
 Result<Node> Node::open(const NodeOptions& options) try {
   constexpr auto ending_node_wait = std::chrono::seconds(5);
   if (Error error = check(options); error.code != errc::ok) return error;

@@ -20,6 +20,7 @@
 #include <optional>
 
 #include "peerq/base/secret_file.hpp"
+#include "peerq/tool_support.hpp"
 #include "peerq/version.hpp"
 #include "tools/peerq/cli/command_line.hpp"
 #include "tools/peerq/commands/declared_queues.hpp"
@@ -135,17 +136,14 @@ NodeOptions node_options_of(const Serve& wanted, const Common& common, const War
 }
 
 /// Throws what `Node::open` would say about the options, and opens nothing.
-void check_node_options(NodeOptions options) {
+void check_could_open(const NodeOptions& options) {
   namespace fs = std::filesystem;
   std::error_code error;
   fs::path nearest = fs::absolute(options.data_dir, error);
   while (nearest.has_relative_path() && !fs::exists(nearest, error)) nearest = nearest.parent_path();
   if (!fs::is_directory(nearest, error) || ::access(nearest.c_str(), W_OK) != 0)
     refuse_usage(fmt::format("--dir {}: {} is not a writable directory", options.data_dir, nearest.string()));
-  // The node checks its options before it looks at the directory, and this one can never be created.
-  options.data_dir = "/dev/null/peerq";
-  if (const Error refusal = Node::open(options).error(); refusal != errc::data_dir_unsupported)
-    throw Failure{refusal};
+  need(detail::check_node_options(options));
 }
 
 /// Lets `peerq --dir` and other processes use the directory, unless its file system cannot hold a socket.
@@ -290,7 +288,7 @@ Serve reread_config(StartConfig& config, const CLI::App& command, const Running&
   const Warn warning = [&server](std::string_view text) { server.log.log(LogLevel::warning, text); };
   try {
     check_serve_options(wanted, config, options, warning);
-    check_node_options(node_options_of(wanted, common, warning));
+    check_could_open(node_options_of(wanted, common, warning));
     check_listeners(server.node, wanted, common, server.addresses);
   } catch (const Failure& failure) {
     throw with_config_line(failure, config, command);
