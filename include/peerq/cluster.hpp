@@ -36,7 +36,7 @@ struct ClusterOptions {
   /// - To join a cluster, list some members, spelled as in their own `address`, but not this peer. It then
   ///   waits until it is added with `QueueService::add_peer`.
   /// - To make a single node the first peer of a cluster, keeping its data, list only its own address. Then
-  ///   add the other peers.
+  ///   add the other peers. A node with `interval` or `memory` queues is refused with `invalid_argument`.
   /// - With `auto_join`, list the initial members, at least three, on every instance.
   std::vector<std::string> peers = {};
   /// Maps the `address` of each peer on this machine, including this one, to an additional address that it

@@ -16,9 +16,7 @@
 
 namespace peerq {
 
-/// A peer's stage of membership: `member`, `awaited` (added, but not yet connected), `joining`, `catching_up`
-/// (`lag` shows how far behind it is; it votes afterwards), `leaving`, or `damaged` (one of its shards has
-/// stopped; a corrupt shard is rebuilt from the other peers).
+/// A peer's stage of membership.
 using port::PeerStage;
 
 /// Why a peer does not keep up with the leader.
@@ -33,6 +31,9 @@ struct PeerStatus {
   /// 0 if the peer has not joined yet.
   std::uint64_t id = 0;
   std::string address = {};
+  /// `member`, `awaited` (added, but not yet connected), `joining`, `catching_up` (`lag` shows how far behind
+  /// it is; it votes afterwards), `leaving`, or `damaged` (one of its shards has stopped; a corrupt shard is
+  /// rebuilt from the other peers).
   PeerStage stage = PeerStage::member;
   /// True for a voter, false for a learner.
   bool votes = true;
@@ -58,7 +59,15 @@ struct PeerStatus {
   /// It cannot if they are not connected, or the peer has been silent for three election timeouts.
   /// Unless this is true, `term`, `applied` and `digest` may be out of date.
   std::optional<bool> reachable = {};
-  /// Always `none` for an unreachable peer.
+  /// Why the peer does not keep up; always `none` for an unreachable peer.
+  /// - `disk_full`: its disk or `max_disk_bytes` is full.
+  /// - `disk_stalled`: a write has taken five election timeouts.
+  /// - `disk_full_or_stalled`: one of those two, on an older version.
+  /// - `old_copy`: it has lost entries that it acknowledged, and is being rebuilt.
+  /// - `shard_stopped`: one of its shards has stopped, usually because of corruption.
+  /// - `version_too_old`: it cannot read the cluster's entries.
+  /// - `receiving_snapshot`: it is new, or needs entries that the leader's log no longer has.
+  /// - `not_applying`: it has applied no pending committed entry for 5 s, and reports no cause.
   PeerProblem problem = PeerProblem::none;
   /// Its writes have taken 100 ms or more for several seconds. It leaves the leadership to faster peers.
   bool is_disk_slow = false;
