@@ -42,7 +42,8 @@ struct UserIdentity {
   std::string name = {};
   bool administrator = false;
   /// Changes whenever the user's password is set or removed, and is 0 without one. A login that you remember
-  /// should end when `NodeAccess::find_user` returns another value.
+  /// should end when `NodeAccess::find_user` returns another value. Never show it to a client: the
+  /// dashboard signs its device cookies with it.
   std::uint64_t password_version = 0;
 };
 

@@ -33,6 +33,7 @@ PRELUDE = """#undef NDEBUG
 #include <boost/asio/use_awaitable.hpp>
 #include <peerq/asio.hpp>
 #include <peerq/client.hpp>
+#include <peerq/http.hpp>
 #include <peerq/peerq.hpp>
 #include <peerq/server.hpp>
 
@@ -65,7 +66,8 @@ def program():
             code = f'#line {line} "{page.path.relative_to(ROOT)}"\n{block}'
             name = f"example_{len(parts)}"
             is_body = marker != "declarations"
-            parts.append(f"void {name}(peerq::Node& node) {{{{\n{code}\n}}}}" if is_body else code)
+            # An inline function that nothing calls needs no library.
+            parts.append(f"inline void {name}(peerq::Node& node) {{{{\n{code}\n}}}}" if is_body else code)
             if is_body and marker != "compile":
                 calls.append(f"{name}(node);")
     if not any(call.startswith("example_") for call in calls):

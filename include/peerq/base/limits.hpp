@@ -195,7 +195,7 @@ inline constexpr std::size_t entry_size_max = 17 * 1024 * 1024;
 inline constexpr std::size_t unapplied_shard_bytes_max = 16 * 1024 * 1024;
 inline constexpr std::size_t unapplied_node_bytes_max = 64 * 1024 * 1024;
 
-/// Rate at which a node sends snapshots to all peers together (docs/internals/replication.md). It is half of
+/// Rate at which a node sends snapshots to all peers together (docs/internals/sharding.md). It is half of
 /// a gigabit link, which leaves the rest to entries and clients; 5 GiB take 80 seconds.
 inline constexpr std::uint64_t state_bytes_per_second = 64 * 1024 * 1024;
 /// The size of a snapshot chunk, and how many chunks a peer requests beyond those it has stored. The 2 MiB
