@@ -68,7 +68,6 @@ part_is_needed() {
     ALL_EXAMPLES-test-release | ALL_EXAMPLES-test-plants | ALL_EXAMPLES-check-lint) return 0 ;;
     *-separate) return 0 ;;
     ALL_EXAMPLES-example-*) [ -n "$(groups_of_example "$name")" ] ;;
-    BENCHMARKS-test-release) [ -n "$all" ] ;;
     BENCHMARKS-check-lint | BENCHMARKS-bench-release) return 0 ;;
     *) return 1 ;;
   esac

@@ -66,7 +66,7 @@ run_test() {
     shift
   done
   [ -z "$all" ] || [ -z "$plant" ] || wrong_usage "test: --all takes no planted bug"
-  need build test examples ${all:+bench clang file_systems package clients}
+  need build test examples ${all:+clang file_systems package clients}
   [ -z "$all" ] || unpack_prometheus
   trees=
   for preset in $(preset_for release) ${all:+asan tsan}; do
