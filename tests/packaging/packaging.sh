@@ -203,11 +203,6 @@ debian() {
   (cd "$scratch/unpacked/usr" && find lib include | sort) | diff "$scratch/installed" -
 }
 
-# clang builds the library in half the time. The programs that use the installation keep their compiler.
-case $step in
-  install_shared | minimal_shared) CXX=$(command -v clang++-16 || echo "${CXX:-c++}") && export CXX ;;
-esac
-
 case $step in
   debian) debian ;;
   install_static) install_tree "$build_dir" static ;;
