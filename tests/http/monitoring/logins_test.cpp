@@ -194,7 +194,7 @@ TEST_CASE("http logins: a scraper passes a throttled address for as long as it k
     std::promise<errc> promise;
     std::future<errc> outcome = promise.get_future();
     login.check({.headers = {{"authorization", "Basic " + http::base64_encode(credentials)}}}, now,
-                [answer = std::move(promise)](Result<UserIdentity> user) mutable {
+                [answer = std::move(promise)](const Result<UserIdentity>& user) mutable {
                   answer.set_value(user.error().code);
                 });
     return outcome.get();
