@@ -95,10 +95,12 @@ class BrowserTest(harness.ServerTest):
     def on_first_screen(self, selector, text):
         """Waits for the element, and checks that all of it is visible without scrolling."""
         element = self.find(selector, text)
-        self.assertTrue(self.browser.execute_script("""
+        beyond = self.browser.execute_script("""
             const box = arguments[0].getBoundingClientRect();
-            return scrollY === 0 && box.top >= 0 && box.bottom <= innerHeight && box.right <= innerWidth &&
-              document.documentElement.scrollWidth <= innerWidth;""", element), f"{selector} with {text!r}")
+            return {scrolled: scrollY, above: -box.top, below: box.bottom - innerHeight,
+                    right: box.right - innerWidth, page: document.documentElement.scrollWidth - innerWidth};
+            """, element)
+        self.assertLessEqual(max(beyond.values()), 0, f"{selector} with {text!r}: {beyond}")
         return element
 
     def reject_all(self, queue):
@@ -219,6 +221,7 @@ class SingleNode(BrowserTest):
         self.find("button.link").click()
         self.find("dialog button", "Retry in retired").click()
         self.find("dialog [role=alert]", "The retry failed")
+        self.browser.execute_script("scrollTo(0, 0)")  # the click on the message may have scrolled the page
         self.screenshot("retry-375")
         self.on_first_screen("dialog button", "Retry elsewhere").click()
         self.find("[name=target]").send_keys("success", Keys.ENTER)
