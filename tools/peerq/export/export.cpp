@@ -9,6 +9,7 @@
 #include <cstring>
 #include <filesystem>
 
+#include "tools/peerq/commands/queue_command.hpp"
 #include "tools/peerq/export/format.hpp"
 
 namespace peerq::tool {
@@ -182,12 +183,12 @@ class Exporter {
           common,
           fmt::format("the server is too old to show the messages of schedules; add a \"body\" to {} of type "
                       "\"schedule\" before you import",
-                      export_count(bare_schedules_, "line")));
+                      count_with_noun(bare_schedules_, "line")));
     }
     if (moving_ > 0) {
       warn(common, fmt::format("the export may lack {} in transfer between queues; repeat it when none "
                                "is moving",
-                               export_count(moving_, "message")));
+                               count_with_noun(moving_, "message")));
     }
   }
 
@@ -223,7 +224,7 @@ class Exporter {
         messages_ += page.messages.size();
         after = page.next;
         if (shows_progress_)
-          show_progress(fmt::format("exported {} ({})", export_count(messages_, "message"), queue.name()));
+          show_progress(fmt::format("exported {} ({})", count_with_noun(messages_, "message"), queue.name()));
       }
     }
   }
@@ -254,8 +255,8 @@ void export_queues(const Common& common, const std::vector<std::string>& names, 
   exporter.print_warnings(common);
   if (path == "-" || path == "/dev/stdout") return;
   say(common,
-      fmt::format("exported {} and {} to {}", export_count(queues.size(), "queue"),
-                  export_count(exporter.messages(), "message"), path),
+      fmt::format("exported {} and {} to {}", count_with_noun(queues.size(), "queue"),
+                  count_with_noun(exporter.messages(), "message"), path),
       {{"file", path}, {"queues", queues.size()}, {"messages", exporter.messages()}});
 }
 

@@ -248,10 +248,6 @@ Json message_info(const MessageSummary& message) {
 }  // namespace
 }  // namespace exported
 
-std::string export_count(std::uint64_t count, std::string_view noun) {
-  return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
-}
-
 /// Earlier versions ignore `restore_info` and the `info` of messages, so the version stays.
 Json export_header() {
   Json header = exported::bare_header();

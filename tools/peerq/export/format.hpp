@@ -16,9 +16,6 @@
 
 namespace peerq::tool {
 
-/// `3 queues`, `1 message`.
-std::string export_count(std::uint64_t count, std::string_view noun);
-
 // The lines of an export.
 Json export_header();
 Json export_line(const QueueDescription& queue);

@@ -83,7 +83,7 @@ void check_from_line(const ImportOptions& options, const ExportReader& whole) {
 
 void check_export(ExportReader& reader, const ImportOptions& options) {
   while (reader.next()) {
-    if (reader.line() % 100 == 0) show_progress("checked " + export_count(reader.messages(), "message"));
+    if (reader.line() % 100 == 0) show_progress("checked " + count_with_noun(reader.messages(), "message"));
   }
   check_from_line(options, reader);
 }
@@ -130,8 +130,8 @@ void check_only(const Common& common, const ImportCommand& wanted, const ImportI
     warn(common, "the export defines no queue; name a server or directory to check that its queues exist");
   }
   say(common,
-      fmt::format("the export is complete: {} and {}", export_count(reader.queues(), "queue"),
-                  export_count(reader.messages(), "message")),
+      fmt::format("the export is complete: {} and {}", count_with_noun(reader.queues(), "queue"),
+                  count_with_noun(reader.messages(), "message")),
       {{"queues", reader.queues()}, {"messages", reader.messages()}});
 }
 
@@ -142,11 +142,11 @@ void print_import_result(const Common& common, const ImportTotals& totals, bool 
   }
   if (totals.lost_pasts > 0) {
     warn(common, fmt::format("parking, sources and errors were not restored for {}: {}",
-                             export_count(totals.lost_pasts, "message"), totals.why_pasts_were_lost));
+                             count_with_noun(totals.lost_pasts, "message"), totals.why_pasts_were_lost));
   }
-  std::string text = fmt::format("imported {} and {}", export_count(totals.queues, "queue"),
-                                 export_count(totals.messages, "message"));
-  if (totals.schedules > 0) text += "; set " + export_count(totals.schedules, "schedule");
+  std::string text = fmt::format("imported {} and {}", count_with_noun(totals.queues, "queue"),
+                                 count_with_noun(totals.messages, "message"));
+  if (totals.schedules > 0) text += "; set " + count_with_noun(totals.schedules, "schedule");
   if (totals.made_ready > 0) {
     const bool has_parked = !restores_pasts || totals.lost_pasts > 0;
     text += fmt::format("; {} in flight{} became ready", totals.made_ready, has_parked ? " or parked" : "");
@@ -183,7 +183,7 @@ void load_export(const Common& common, const ImportCommand& wanted, const Import
     while (auto record = reader.next()) {
       loader.add(reader.line(), std::move(*record));
       if (reader.line() % 100 == 0)
-        show_progress("imported " + export_count(loader.totals().messages, "message"));
+        show_progress("imported " + count_with_noun(loader.totals().messages, "message"));
     }
     loader.finish();
   } catch (const Failure&) {

@@ -6,6 +6,7 @@
 #include <random>
 #include <thread>
 
+#include "tools/peerq/commands/queue_command.hpp"
 #include "tools/peerq/export/values.hpp"
 
 namespace peerq::tool {
@@ -130,7 +131,7 @@ std::string ImportLoader::abandon() {
                                ? "no complete line"
                                : import_lines_text(options_.from_line, imported_line_);
   return fmt::format("imported {} ({}, {}){}; to continue, repeat the import with --from-line {}", done,
-                     export_count(totals_.queues, "queue"), export_count(totals_.messages, "message"),
+                     count_with_noun(totals_.queues, "queue"), count_with_noun(totals_.messages, "message"),
                      exceptions_, imported_line_ + 1);
 }
 
@@ -198,7 +199,7 @@ void ImportLoader::check_unused(const Queue& queue, const QueueStatistics& stati
                         expected, options_.from_line)
           : "so the import could duplicate messages; use --append to import anyway";
   throw Failure{{errc::queue_exists, fmt::format("queue {} has already been sent {}, {}", queue.name(),
-                                                 export_count(found, "message"), problem)}};
+                                                 count_with_noun(found, "message"), problem)}};
 }
 
 void ImportLoader::add_message(std::uint64_t line, ExportedMessage message) {
