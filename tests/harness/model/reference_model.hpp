@@ -160,16 +160,16 @@ struct ReferenceModel : ModelTasks {
   }
 
   /// S24.
-  Explanation explain(const ModelMessage& m) {
-    using enum HoldKind;
+  engine::Explanation explain(const ModelMessage& m) {
+    using enum engine::HoldKind;
     auto& queue = queues.at(m.queue);
-    Explanation out{m.state, m.group_id, {}};
-    const auto hold = [&](bool holds, HoldKind kind, WallTime until = {}, LeaseTime ends = {},
+    engine::Explanation out{m.state, m.group_id, {}};
+    const auto hold = [&](bool holds, engine::HoldKind kind, WallTime until = {}, LeaseTime ends = {},
                           LeaseRef by = {}) {
       const std::int64_t left_ms = ends.us == 0 ? 0 : (ends - now.lease).count() / 1000;
       if (holds) out.holds.push_back({kind, until, left_ms, by});
     };
-    const auto wait = [&](HoldKind kind, const ModelBucket& bucket, const RateLimit& limit) {
+    const auto wait = [&](engine::HoldKind kind, const ModelBucket& bucket, const RateLimit& limit) {
       const LeaseTime ready = bucket.ready(limit);
       hold(ready > now.lease, kind, {}, ready + Microseconds(999));  // rounded up
     };

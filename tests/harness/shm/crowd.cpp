@@ -29,7 +29,7 @@ std::size_t descriptors_count() {
 }
 
 /// A counter that can be awaited.
-class Tally {
+class CrowdTally {
  public:
   void add() {
     const std::lock_guard lock(mutex_);
@@ -52,7 +52,7 @@ class Tally {
 /// Counts connection events and, on the listening side, echoes frames.
 class Guest final : public port::ConnectionHandler {
  public:
-  Guest(Tally& opened, Tally& frames, std::shared_ptr<port::Connection> echoes = nullptr)
+  Guest(CrowdTally& opened, CrowdTally& frames, std::shared_ptr<port::Connection> echoes = nullptr)
       : opened_(opened), frames_(frames), echoes_(std::move(echoes)) {}
 
   void on_open() override { opened_.add(); }
@@ -63,8 +63,8 @@ class Guest final : public port::ConnectionHandler {
   void on_end(const Error&) override { echoes_.reset(); }
 
  private:
-  Tally& opened_;
-  Tally& frames_;
+  CrowdTally& opened_;
+  CrowdTally& frames_;
   std::shared_ptr<port::Connection> echoes_;
 };
 
@@ -73,8 +73,8 @@ class Guest final : public port::ConnectionHandler {
 CrowdResult run_crowd(std::size_t count) {
   raise_descriptor_limit();
   const crash::ScratchDirectory directory("shm");
-  Tally opened;
-  Tally frames;
+  CrowdTally opened;
+  CrowdTally frames;
   const auto transport = make_shm_transport({.ring_bytes = 4'096});
   const auto listener = transport->listen("shm://" + directory.path() + "/socket", {},
                                           [&](const std::shared_ptr<port::Connection>& connection) {
@@ -96,8 +96,8 @@ CrowdResult run_crowd(std::size_t count) {
 int run_crowd_task(const crash::Task& task) {
   raise_descriptor_limit();
   const std::size_t count = task.number("count");
-  Tally opened;
-  Tally frames;
+  CrowdTally opened;
+  CrowdTally frames;
   const auto transport = make_shm_transport();
   std::vector<std::shared_ptr<port::Connection>> connections;
   for (std::size_t i = 0; i < count; ++i) {

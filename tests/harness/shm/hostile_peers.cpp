@@ -34,7 +34,7 @@ class EchoHost {
   /// Waits until `count` connections have ended; returns false on timeout.
   bool wait_for_ends(std::uint64_t count) {
     std::unique_lock lock(mutex_);
-    return changed_.wait_for(lock, patience, [&] { return count_ >= count; });
+    return changed_.wait_for(lock, shm_patience, [&] { return count_ >= count; });
   }
   std::map<errc, std::uint64_t> ends() {
     const std::lock_guard lock(mutex_);

@@ -30,7 +30,7 @@ using Clock = std::chrono::steady_clock;
 /// Small, so that writers block and the ring wraps around.
 constexpr std::size_t peer_ring_bytes = 4'096;
 constexpr std::size_t greeting_bytes = 6'000;
-constexpr std::size_t frame_bytes_max = 10'000;
+constexpr std::size_t largest_frame = 10'000;
 
 /// An encoded frame, determined by its size and its first byte.
 std::vector<std::byte> framed(std::size_t size, std::uint8_t first) {
@@ -53,7 +53,7 @@ class Survivor {
       : directory_("shm"),
         transport_(make_shm_transport({.ring_bytes = peer_ring_bytes})),
         listener_(transport_
-                      ->listen(address(), {.limits = {.frame_bytes_max = frame_bytes_max}},
+                      ->listen(address(), {.limits = {.frame_bytes_max = largest_frame}},
                                [this](std::shared_ptr<port::Connection> connection) {
                                  return std::make_shared<Handler>(*this, std::move(connection));
                                })
@@ -63,7 +63,7 @@ class Survivor {
 
   void expect_no_one(KilledPeersResult& result) {
     std::unique_lock lock(mutex_);
-    const bool is_empty = changed_.wait_for(lock, patience, [&] { return open_ == 0; });
+    const bool is_empty = changed_.wait_for(lock, shm_patience, [&] { return open_ == 0; });
     if (!is_empty) blame(fmt::format("{} dead processes were not noticed", open_));
     result = result_;
   }
@@ -130,9 +130,9 @@ int talk(const std::string& address, std::uint64_t seed, std::atomic<std::uint64
   RawSide side(address);
   connected = seed;
   crash::Random random(seed);
-  std::vector<std::byte> room(frame_bytes_max);
+  std::vector<std::byte> room(largest_frame);
   while (true) {
-    const std::size_t size = random.chance(1, 10) ? random.below(frame_bytes_max) : random.below(100);
+    const std::size_t size = random.chance(1, 10) ? random.below(largest_frame) : random.below(100);
     const auto bytes = framed(size + 1, static_cast<std::uint8_t>(random.next()));
     // In pieces, as a slow writer: a frame may break off anywhere.
     const std::size_t cut = random.below(bytes.size());

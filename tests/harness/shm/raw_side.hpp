@@ -9,7 +9,7 @@
 namespace peerq::test {
 
 /// The timeout for detecting a disconnect, which is immediate unless the machine is busy.
-inline constexpr auto patience = std::chrono::seconds(20);
+inline constexpr auto shm_patience = std::chrono::seconds(20);
 
 /// **Ownership** to the other side, its destruction looks like the death of the process.
 class RawSide {

@@ -17,7 +17,7 @@ namespace {
 
 constexpr std::uint32_t most_in_flight = 2;
 constexpr RateLimit slow{.per_second_thousandths = 2'000, .burst = 3};
-constexpr std::uint64_t room = 2;
+constexpr std::uint64_t dock_capacity = 2;
 /// Longer than any run, so only the end of its session releases such a lease.
 constexpr Milliseconds long_lease = 12h;
 
@@ -71,7 +71,7 @@ void AdminWorkload::begin(Node& node) {
           "turnstile",
           small({.visibility_timeout = cluster_lease, .max_in_flight = most_in_flight, .rate = slow}))
       .value();
-  node.create_queue("dock", {.max_messages = room, .overflow = Overflow::block}).value();
+  node.create_queue("dock", {.max_messages = dock_capacity, .overflow = Overflow::block}).value();
   node.create_queue("letters", small({.visibility_timeout = long_lease})).value();
   // These are stored only on the peer that creates them.
   const Queue ledger = node.create_queue("ledger", {.durability = Durability::interval}).value();
@@ -196,20 +196,20 @@ bool AdminWorkload::limit(Node& node) {
 /// Fills the queue, then frees capacity for a blocked sender.
 bool AdminWorkload::wait_for_room(Node& node) {
   const Queue dock = node.open_queue("dock").value();
-  for (const auto& one : dock.send(std::vector<Message>(room + 1), {.timeout = 50ms}).value()) {
+  for (const auto& one : dock.send(std::vector<Message>(dock_capacity + 1), {.timeout = 50ms}).value()) {
     if (!one) judge("filling a queue", one.error());
   }
   const QueueStatistics now = dock.statistics().value();
-  if (now.ready + now.in_flight > room) world_.violation("S15: a queue holds more than it may");
+  if (now.ready + now.in_flight > dock_capacity) world_.violation("S15: a queue holds more than it may");
   const auto late = std::make_shared<std::optional<Result<Sent>>>();
   dock.send_async("late", {.timeout = 2s}, [late](Result<Sent> sent) { *late = std::move(sent); });
-  dock.receive_and_delete({.max_messages = room}).value();
+  dock.receive_and_delete({.max_messages = dock_capacity}).value();
   auto& scheduler = world_.scheduler();
   // Its peer may be paused for a while.
   if (!scheduler.run_until([&] { return late->has_value(); }, scheduler.now() + 20s))
     return world_.violation("S15: a sender waiting for capacity got no reply"), false;
   (*late)->value();
-  return now.ready == room;
+  return now.ready == dock_capacity;
 }
 
 // Sessions.

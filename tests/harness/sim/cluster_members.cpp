@@ -18,7 +18,7 @@ using engine::MemberVerb;
 namespace {
 
 /// The timeout of a request to the leader, which may have lost its quorum.
-constexpr auto patience = 2s;
+constexpr auto member_call_timeout = 2s;
 
 PeerId peer_id(std::optional<std::size_t> machine) { return PeerId(machine ? *machine + 1 : 0); }
 
@@ -88,7 +88,7 @@ Error ClusterMembers::ask(std::size_t leader, MemberVerb verb, PeerId peer, cons
   const auto request = node::make_command(
       engine::ChangeMembers{.verb = verb, .peer = peer, .address = address, .votes = !change_->follows});
   const auto state = detail::Access::state(world_.cluster().node(leader));
-  state->call(request, patience);
+  state->call(request, member_call_timeout);
   const errc code = request->error.code;
   // An earlier attempt, whose answer was lost, may have removed the peer.
   const bool is_known = code == errc::ok || is_of_failover(request->error) ||
@@ -147,7 +147,7 @@ bool ClusterMembers::is_as_wanted(std::size_t leader) const {
 /// another peer be lost.
 bool ClusterMembers::is_committed(std::size_t leader) {
   if (ask(leader, MemberVerb::resume, peer_id(leader), {}).code != errc::ok) return false;
-  const auto queue = world_.queue(leader, "dead", patience);
+  const auto queue = world_.queue(leader, "dead", member_call_timeout);
   return queue && queue->kick_all(1).has_value();
 }
 

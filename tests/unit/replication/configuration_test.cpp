@@ -6,14 +6,13 @@
 #include "replication/configuration.hpp"
 
 using namespace peerq;
-using replication::Server;
 using replication::ServerRole;
 
 namespace {
 
-const std::vector<Server> three = {{PeerId(1), "a:7400", ServerRole::voter},
-                                   {PeerId(2), "", ServerRole::standby},
-                                   {PeerId(0x0102'0304'0506'0708), "c", ServerRole::spare}};
+const std::vector<replication::Server> three = {{PeerId(1), "a:7400", ServerRole::voter},
+                                                {PeerId(2), "", ServerRole::standby},
+                                                {PeerId(0x0102'0304'0506'0708), "c", ServerRole::spare}};
 
 std::vector<std::byte> bytes_of(std::string_view text) {
   const auto bytes = as_bytes(text);

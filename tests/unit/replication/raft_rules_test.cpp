@@ -23,14 +23,14 @@ using port::VoteResult;
 
 namespace {
 
-constexpr ShardId shard{1};
+constexpr ShardId raft_shard{1};
 constexpr PeerId self{1};
-constexpr PeerId second{2};
-constexpr PeerId third{3};
+constexpr PeerId second_peer{2};
+constexpr PeerId third_peer{3};
 
 SharedBytes configuration(ServerRole own_role) {
   return replication::encode_configuration(
-      {{self, "a", own_role}, {second, "b", ServerRole::voter}, {third, "c", ServerRole::voter}});
+      {{self, "a", own_role}, {second_peer, "b", ServerRole::voter}, {third_peer, "c", ServerRole::voter}});
 }
 
 LogRecord command(std::uint64_t index, std::uint64_t term) {
@@ -53,7 +53,7 @@ class Peer {
   /// `records` follow the first configuration and are of term 1; `term` is the newest it has heard of.
   explicit Peer(std::uint64_t records = 0, std::uint64_t term = 1) {
     port::LogWrite write;
-    write.shard = shard;
+    write.shard = raft_shard;
     write.records.push_back(change(1, 1, ServerRole::voter));
     for (std::uint64_t i = 0; i < records; ++i) write.records.push_back(command(2 + i, 1));
     write.hard = port::HardState{Term(term), PeerId(0)};
@@ -62,7 +62,7 @@ class Peer {
   }
 
   void open() {
-    auto opened = replication::RaftReplicator::open(log_, {.shard = shard, .self = self}, now_, update_);
+    auto opened = replication::RaftReplicator::open(log_, {.shard = raft_shard, .self = self}, now_, update_);
     replicator_ = std::move(opened).value();
   }
 
@@ -70,7 +70,7 @@ class Peer {
   /// It restarts with a log that has forgotten all up to here.
   void restart_behind(std::uint64_t index) {
     port::LogWrite write;
-    write.shard = shard;
+    write.shard = raft_shard;
     write.snapshot = state_as_of(index);
     REQUIRE(log_.commit({write}));
     open();
@@ -103,8 +103,8 @@ class Peer {
   }
   /// A record cannot be read any more: this peer knows what it has promised, and no more.
   void damage(std::uint64_t index) {
-    journal_.damage(shard, LogIndex(index));
-    const replication::RaftOptions options{.shard = shard, .self = self};
+    journal_.damage(raft_shard, LogIndex(index));
+    const replication::RaftOptions options{.shard = raft_shard, .self = self};
     REQUIRE(replication::RaftReplicator::open(log_, options, now_, update_).error() == errc::corrupt);
     update_ = {};
     replicator_ = replication::RaftReplicator::open_damaged(log_, options, now_);
@@ -136,9 +136,9 @@ class Peer {
   void lead() {
     while (sent<RequestVote>().empty()) pass(10ms);
     const auto trial = sent<RequestVote>().front();
-    REQUIRE(receive(second, trial.term.value, VoteResult{.granted = true, .is_trial = true}));
+    REQUIRE(receive(second_peer, trial.term.value, VoteResult{.granted = true, .is_trial = true}));
     sync_all();
-    REQUIRE(receive(second, replicator_->term().value, VoteResult{.granted = true}));
+    REQUIRE(receive(second_peer, replicator_->term().value, VoteResult{.granted = true}));
     REQUIRE(replicator_->leading());
     sync_all();
   }
@@ -192,17 +192,17 @@ TEST_CASE("a peer with nothing gets the state, also when the log has forgotten i
   peer.lead();
   const auto first = peer.sent<AppendEntries>().back();
   const LogIndex previous = std::get<AppendEntries>(first.body).previous;
-  REQUIRE(peer.receive(third, first.term.value, AppendResult{LogIndex(0), previous}));
+  REQUIRE(peer.receive(third_peer, first.term.value, AppendResult{LogIndex(0), previous}));
   peer.pass(100ms);
-  CHECK(peer.behind() == std::set<PeerId>{third});
+  CHECK(peer.behind() == std::set<PeerId>{third_peer});
 }
 
 TEST_CASE("R1: an entry that a pending write will truncate is not acknowledged") {
   Peer peer;
-  REQUIRE(peer.receive(second, 1, append(1, 1, {command(2, 1), command(3, 1)})));  // being written
-  REQUIRE(peer.receive(third, 2,
+  REQUIRE(peer.receive(second_peer, 1, append(1, 1, {command(2, 1), command(3, 1)})));  // being written
+  REQUIRE(peer.receive(third_peer, 2,
                        RequestVote{.last = LogIndex(3), .last_term = Term(1), .disrupts_leader = true}));
-  REQUIRE(peer.receive(third, 2, append(1, 1, {command(2, 2)})));  // waits behind both
+  REQUIRE(peer.receive(third_peer, 2, append(1, 1, {command(2, 2)})));  // waits behind both
   peer.sync();
   peer.sync();  // what is on the disk as entry 2 is not what the new leader sent
   for (const auto& answer : peer.sent<AppendResult>())
@@ -218,15 +218,15 @@ TEST_CASE("R2: entries of an earlier term are not committed for being on most di
   const std::uint64_t term = peer.replicator().term().value;
   const LogIndex own = peer.replicator().last();  // the first of this term
   REQUIRE(own == LogIndex(5));
-  REQUIRE(peer.receive(second, term, AppendResult{LogIndex(4), LogIndex(0)}));
+  REQUIRE(peer.receive(second_peer, term, AppendResult{LogIndex(4), LogIndex(0)}));
   CHECK(peer.committed() == LogIndex(1));
-  REQUIRE(peer.receive(second, term, AppendResult{own, LogIndex(0)}));
+  REQUIRE(peer.receive(second_peer, term, AppendResult{own, LogIndex(0)}));
   CHECK(peer.committed() == own);
 }
 
 TEST_CASE("R5: a vote leaves when it is durable, not before") {
   Peer peer;
-  REQUIRE(peer.receive(second, 2, RequestVote{LogIndex(1), Term(1)}));
+  REQUIRE(peer.receive(second_peer, 2, RequestVote{LogIndex(1), Term(1)}));
   CHECK(peer.sent<VoteResult>().empty());
   peer.sync_all();
   REQUIRE(peer.sent<VoteResult>().size() == 1);
@@ -235,15 +235,15 @@ TEST_CASE("R5: a vote leaves when it is durable, not before") {
 
 TEST_CASE("R8: the commit index never decreases, even when a leader resends from an earlier index") {
   Peer peer(3);
-  REQUIRE(peer.receive(second, 1, append(4, 1, {}, 4)));
+  REQUIRE(peer.receive(second_peer, 1, append(4, 1, {}, 4)));
   REQUIRE(peer.committed() == LogIndex(4));
-  REQUIRE(peer.receive(second, 1, append(2, 1, {}, 5)));
+  REQUIRE(peer.receive(second_peer, 1, append(2, 1, {}, 5)));
   CHECK(peer.committed() == LogIndex(4));
 }
 
 TEST_CASE("R8: a committed entry is applied once it is durable locally") {
   Peer peer;
-  REQUIRE(peer.receive(second, 1, append(1, 1, {command(2, 1)}, 2)));
+  REQUIRE(peer.receive(second_peer, 1, append(1, 1, {command(2, 1)}, 2)));
   CHECK(peer.committed() == LogIndex(1));
   peer.sync_all();
   CHECK(peer.committed() == LogIndex(2));
@@ -251,8 +251,8 @@ TEST_CASE("R8: a committed entry is applied once it is durable locally") {
 
 TEST_CASE("R10: a leader of an old term gets a clear no") {
   Peer peer(3, 5);
-  REQUIRE(peer.receive(second, 4, append(0, 0, {change(1, 1, ServerRole::voter)})));
-  REQUIRE(peer.receive(second, 4, append(9, 4, {})));
+  REQUIRE(peer.receive(second_peer, 4, append(0, 0, {change(1, 1, ServerRole::voter)})));
+  REQUIRE(peer.receive(second_peer, 4, append(9, 4, {})));
   const auto answers = peer.sent<AppendResult>();
   REQUIRE(answers.size() == 2);
   for (const auto& answer : answers) {
@@ -264,11 +264,11 @@ TEST_CASE("R10: a leader of an old term gets a clear no") {
 TEST_CASE("R11: a late copy of entries that the log has trimmed changes nothing") {
   Peer peer(9);
   peer.restart_behind(10);
-  REQUIRE(peer.receive(second, 1, append(10, 1, {command(11, 1)}, 10)));
+  REQUIRE(peer.receive(second_peer, 1, append(10, 1, {command(11, 1)}, 10)));
   peer.sync_all();
   peer.forget();
-  REQUIRE(peer.receive(second, 1, append(0, 0, {change(1, 1, ServerRole::voter), command(2, 1)}, 10)));
-  REQUIRE(peer.receive(second, 1, append(4, 1, {command(5, 1), command(6, 1)}, 10)));
+  REQUIRE(peer.receive(second_peer, 1, append(0, 0, {change(1, 1, ServerRole::voter), command(2, 1)}, 10)));
+  REQUIRE(peer.receive(second_peer, 1, append(4, 1, {command(5, 1), command(6, 1)}, 10)));
   CHECK(peer.replicator().stopped().code == errc::ok);
   CHECK(peer.replicator().last() == LogIndex(11));
   for (const auto& answer : peer.sent<AppendResult>())
@@ -277,7 +277,7 @@ TEST_CASE("R11: a late copy of entries that the log has trimmed changes nothing"
 
 TEST_CASE("a corrupted peer rebuilds from a snapshot beyond its log, and does not vote twice") {
   Peer peer(3);
-  REQUIRE(peer.receive(second, 2, RequestVote{LogIndex(4), Term(1)}));
+  REQUIRE(peer.receive(second_peer, 2, RequestVote{LogIndex(4), Term(1)}));
   peer.sync_all();
   REQUIRE(peer.sent<VoteResult>().size() == 1);
   CHECK_FALSE(peer.rebuild_from(state_as_of(4)));  // it may have acknowledged entry 4
@@ -285,7 +285,7 @@ TEST_CASE("a corrupted peer rebuilds from a snapshot beyond its log, and does no
   peer.forget();
   CHECK(peer.replicator().last() == LogIndex(5));
   CHECK(peer.replicator().term() == Term(2));
-  REQUIRE(peer.receive(third, 2, RequestVote{LogIndex(9), Term(1)}));
+  REQUIRE(peer.receive(third_peer, 2, RequestVote{LogIndex(9), Term(1)}));
   peer.sync_all();
   REQUIRE(peer.sent<VoteResult>().size() == 1);
   CHECK_FALSE(std::get<VoteResult>(peer.sent<VoteResult>().front().body).granted);
@@ -310,20 +310,20 @@ TEST_CASE("a peer whose log has a damaged record knows what it has promised") {
 TEST_CASE("R12: a configuration in the middle of a message is undone with its entry") {
   Peer peer;
   // It makes this peer one that does not vote.
-  REQUIRE(peer.receive(second, 1, append(1, 1, {command(2, 1), change(3, 1, ServerRole::standby)})));
+  REQUIRE(peer.receive(second_peer, 1, append(1, 1, {command(2, 1), change(3, 1, ServerRole::standby)})));
   peer.sync_all();
   REQUIRE_FALSE(stands_for_election(peer));
-  REQUIRE(peer.receive(third, 2, append(2, 1, {command(3, 2)})));
+  REQUIRE(peer.receive(third_peer, 2, append(2, 1, {command(3, 2)})));
   peer.sync_all();
   CHECK(stands_for_election(peer));
 }
 
 TEST_CASE("R12: a second configuration is undone to the first, not to the one before it") {
   Peer peer;
-  REQUIRE(peer.receive(second, 1, append(1, 1, {change(2, 1, ServerRole::standby)})));
-  REQUIRE(peer.receive(second, 1, append(2, 1, {change(3, 1, ServerRole::voter)})));
+  REQUIRE(peer.receive(second_peer, 1, append(1, 1, {change(2, 1, ServerRole::standby)})));
+  REQUIRE(peer.receive(second_peer, 1, append(2, 1, {change(3, 1, ServerRole::voter)})));
   peer.sync_all();
-  REQUIRE(peer.receive(third, 2, append(2, 1, {command(3, 2)})));
+  REQUIRE(peer.receive(third_peer, 2, append(2, 1, {command(3, 2)})));
   peer.sync_all();
   CHECK_FALSE(stands_for_election(peer));
 }
@@ -333,14 +333,15 @@ TEST_CASE("R13: a late rejection does not stop replication to a peer") {
   peer.lead();
   const LogIndex last = peer.propose();
   peer.sync_all();
-  REQUIRE(peer.receive(second, peer.replicator().term().value, AppendResult{last, LogIndex(0)}));
+  REQUIRE(peer.receive(second_peer, peer.replicator().term().value, AppendResult{last, LogIndex(0)}));
   // The second says nothing for a while, so that the leader begins to probe.
   for (int i = 0; i < 20; ++i) {
     peer.pass(50ms);
-    REQUIRE(peer.receive(third, peer.replicator().term().value, AppendResult{last, LogIndex(0)}));
+    REQUIRE(peer.receive(third_peer, peer.replicator().term().value, AppendResult{last, LogIndex(0)}));
   }
   REQUIRE(peer.replicator().leading());
-  REQUIRE(peer.receive(second, peer.replicator().term().value, AppendResult{LogIndex(last.value - 1), last}));
+  REQUIRE(peer.receive(second_peer, peer.replicator().term().value,
+                       AppendResult{LogIndex(last.value - 1), last}));
   peer.forget();
   const LogIndex newest = peer.propose();
   peer.sync_all();
@@ -348,14 +349,15 @@ TEST_CASE("R13: a late rejection does not stop replication to a peer") {
   const auto appends = peer.sent<AppendEntries>();
   const bool sent = std::any_of(appends.begin(), appends.end(), [&](const PeerMessage& message) {
     const auto& records = std::get<AppendEntries>(message.body).records;
-    return message.peer == second && !records.empty() && records.back().index == newest;
+    return message.peer == second_peer && !records.empty() && records.back().index == newest;
   });
   CHECK(sent);
 }
 
 TEST_CASE("R14: a rejected pre-vote tells the candidate the voter's term") {
   Peer peer(3, 7);
-  REQUIRE(peer.receive(second, 4, RequestVote{.last = LogIndex(1), .last_term = Term(1), .is_trial = true}));
+  REQUIRE(
+      peer.receive(second_peer, 4, RequestVote{.last = LogIndex(1), .last_term = Term(1), .is_trial = true}));
   REQUIRE(peer.sent<VoteResult>().size() == 1);
   CHECK_FALSE(std::get<VoteResult>(peer.sent<VoteResult>().front().body).granted);
   CHECK(peer.sent<VoteResult>().front().term >= Term(7));
@@ -368,22 +370,22 @@ TEST_CASE("R9: messages that no correct Raft peer would send are rejected") {
   };
   CHECK(refused(PeerId(0), 3, AppendResult{}));
   CHECK(refused(self, 3, AppendResult{}));
-  CHECK(refused(second, 0, AppendResult{}));
-  CHECK(refused(second, ~std::uint64_t{0}, AppendResult{}));
-  CHECK(refused(second, 3, AppendResult{LogIndex(5), LogIndex(5)}));
-  CHECK(refused(second, 3, RequestVote{LogIndex(0), Term(1)}));
-  CHECK(refused(second, 3, append(0, 1, {})));
-  CHECK(refused(second, 3, append(4, 0, {})));
-  CHECK(refused(second, 3, append(4, 4, {})));
-  CHECK(refused(second, 3, append(4, 1, {command(6, 1)})));
-  CHECK(refused(second, 3, append(4, 1, {command(5, 0)})));
-  CHECK(refused(second, 3, append(4, 1, {command(5, 4)})));
-  CHECK(refused(second, 3, append(4, 1, {command(5, 3), command(6, 2)})));
+  CHECK(refused(second_peer, 0, AppendResult{}));
+  CHECK(refused(second_peer, ~std::uint64_t{0}, AppendResult{}));
+  CHECK(refused(second_peer, 3, AppendResult{LogIndex(5), LogIndex(5)}));
+  CHECK(refused(second_peer, 3, RequestVote{LogIndex(0), Term(1)}));
+  CHECK(refused(second_peer, 3, append(0, 1, {})));
+  CHECK(refused(second_peer, 3, append(4, 0, {})));
+  CHECK(refused(second_peer, 3, append(4, 4, {})));
+  CHECK(refused(second_peer, 3, append(4, 1, {command(6, 1)})));
+  CHECK(refused(second_peer, 3, append(4, 1, {command(5, 0)})));
+  CHECK(refused(second_peer, 3, append(4, 1, {command(5, 4)})));
+  CHECK(refused(second_peer, 3, append(4, 1, {command(5, 3), command(6, 2)})));
   LogRecord broken = command(5, 3);
   broken.type = EntryType::change;
-  CHECK(refused(second, 3, append(4, 1, {broken})));
+  CHECK(refused(second_peer, 3, append(4, 1, {broken})));
   broken.type = static_cast<EntryType>(9);
-  CHECK(refused(second, 3, append(4, 1, {broken})));
+  CHECK(refused(second_peer, 3, append(4, 1, {broken})));
   CHECK(peer.replicator().stopped().code == errc::ok);
   CHECK(peer.replicator().last() == LogIndex(4));
 }
@@ -394,8 +396,8 @@ TEST_CASE("R13: a no from a higher term ends the leadership, late or not") {
   const LogIndex last = peer.propose();
   peer.sync_all();
   const std::uint64_t term = peer.replicator().term().value;
-  REQUIRE(peer.receive(second, term, AppendResult{last, LogIndex(0)}));
-  REQUIRE(peer.receive(second, term + 1, AppendResult{LogIndex(last.value - 1), last}));
+  REQUIRE(peer.receive(second_peer, term, AppendResult{last, LogIndex(0)}));
+  REQUIRE(peer.receive(second_peer, term + 1, AppendResult{LogIndex(last.value - 1), last}));
   CHECK_FALSE(peer.replicator().leading());
   CHECK(peer.replicator().term() == Term(term + 1));
 }
@@ -404,8 +406,8 @@ TEST_CASE("R22: a peer that lost its disk comes back under a new id where it was
   Peer peer(4);
   peer.lead();
   const port::Server own{self, "a"};
-  const port::Server other{second, "b"};
-  CHECK(peer.reconcile_members({own, other, {third, "c"}, {PeerId(4), "b"}}).error() ==
+  const port::Server other{second_peer, "b"};
+  CHECK(peer.reconcile_members({own, other, {third_peer, "c"}, {PeerId(4), "b"}}).error() ==
         errc::invalid_argument);
   CHECK(peer.reconcile_members({own, other, {PeerId(4), "c"}}).value() == replication::MemberStep::settling);
 }
@@ -413,10 +415,10 @@ TEST_CASE("R22: a peer that lost its disk comes back under a new id where it was
 TEST_CASE("R20: the members change when the term has committed something, not before") {
   Peer peer(4);
   peer.lead();
-  const std::vector<port::Server> wanted{{self, "a"}, {second, "b"}};
+  const std::vector<port::Server> wanted{{self, "a"}, {second_peer, "b"}};
   CHECK(peer.reconcile_members(wanted).value() == replication::MemberStep::settling);
   const AppendResult has_all{peer.replicator().last(), LogIndex(0)};
-  REQUIRE(peer.receive(second, peer.replicator().term().value, has_all));
+  REQUIRE(peer.receive(second_peer, peer.replicator().term().value, has_all));
   CHECK(peer.reconcile_members(wanted).value() == replication::MemberStep::removing);
 }
 
@@ -425,8 +427,8 @@ TEST_CASE("a learner gets the first entry of a term after the voters have commit
   Peer peer;
   LogRecord added = change(2, 1, ServerRole::voter);
   added.body = replication::encode_configuration(
-      {{self, "a"}, {second, "b"}, {third, "c"}, {listener, "d", ServerRole::standby}});
-  REQUIRE(peer.receive(second, 1, append(1, 1, {added, command(3, 1)}, 2)));
+      {{self, "a"}, {second_peer, "b"}, {third_peer, "c"}, {listener, "d", ServerRole::standby}});
+  REQUIRE(peer.receive(second_peer, 1, append(1, 1, {added, command(3, 1)}, 2)));
   peer.sync_all();
   peer.lead();
   peer.pass(100ms);
@@ -435,9 +437,9 @@ TEST_CASE("a learner gets the first entry of a term after the voters have commit
       return message.peer == one && !std::get<AppendEntries>(message.body).records.empty();
     });
   };
-  REQUIRE(got_entries(second));
+  REQUIRE(got_entries(second_peer));
   CHECK_FALSE(got_entries(listener));
-  REQUIRE(peer.receive(second, peer.replicator().term().value, AppendResult{LogIndex(4), LogIndex(0)}));
+  REQUIRE(peer.receive(second_peer, peer.replicator().term().value, AppendResult{LogIndex(4), LogIndex(0)}));
   CHECK(got_entries(listener));
 }
 
@@ -448,7 +450,7 @@ TEST_CASE("a heartbeat response does not trigger another heartbeat") {
   for (int i = 0; i < 10; ++i) {
     peer.pass(10ms);
     peer.forget();
-    REQUIRE(peer.receive(second, peer.replicator().term().value, has_all));
+    REQUIRE(peer.receive(second_peer, peer.replicator().term().value, has_all));
     CHECK(peer.sent<AppendEntries>().empty());
   }
 }
@@ -458,13 +460,13 @@ TEST_CASE("a removal waits while the majority that it would leave is not heard")
   peer.lead();
   const std::uint64_t term = peer.replicator().term().value;
   const AppendResult has_all{peer.replicator().last(), LogIndex(0)};
-  REQUIRE(peer.receive(second, term, has_all));
+  REQUIRE(peer.receive(second_peer, term, has_all));
   for (int i = 0; i < 10; ++i) {
     peer.pass(50ms);
-    REQUIRE(peer.receive(third, term, has_all));
+    REQUIRE(peer.receive(third_peer, term, has_all));
   }
-  const std::vector<port::Server> wanted{{self, "a"}, {second, "b"}};
+  const std::vector<port::Server> wanted{{self, "a"}, {second_peer, "b"}};
   CHECK(peer.reconcile_members(wanted).value() == replication::MemberStep::settling);
-  REQUIRE(peer.receive(second, term, has_all));
+  REQUIRE(peer.receive(second_peer, term, has_all));
   CHECK(peer.reconcile_members(wanted).value() == replication::MemberStep::removing);
 }

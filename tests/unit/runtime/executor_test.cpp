@@ -22,7 +22,7 @@ using port::Lane;
 
 namespace {
 
-constexpr Lane all_lanes[] = {Lane::core, Lane::writer, Lane::checkpoint, Lane::helper, Lane::callback};
+constexpr Lane every_lane[] = {Lane::core, Lane::writer, Lane::checkpoint, Lane::helper, Lane::callback};
 
 /// Each test runs once for each kind.
 test::ExecutorUnderTest under_test() {
@@ -70,17 +70,17 @@ struct Marker {
 TEST_CASE("tasks of a lane run one at a time in the order posted") {
   auto subject = under_test();
   auto& executor = *subject.executor;
-  Count done(executor);
-  for (const auto lane : all_lanes) {
+  Count finished(executor);
+  for (const auto lane : every_lane) {
     std::vector<int> order;
-    const std::uint32_t before = done.value();
+    const std::uint32_t before = finished.value();
     for (int i = 0; i < 1'000; ++i) {
-      executor.post(lane, [&order, &done, i] {
+      executor.post(lane, [&order, &finished, i] {
         order.push_back(i);  // unguarded on purpose: a thread sanitizer sees two at a time
-        if (i == 999) done.up();
+        if (i == 999) finished.up();
       });
     }
-    done.wait_for(before + 1);
+    finished.wait_for(before + 1);
     REQUIRE(order.size() == 1'000);
     for (int i = 0; i < 1'000; ++i) REQUIRE(order[static_cast<std::size_t>(i)] == i);
   }
@@ -91,20 +91,20 @@ TEST_CASE("tasks of many threads all run, each thread's in its order") {
   auto& executor = *subject.executor;
   constexpr int each = 5'000;
   std::vector<std::vector<int>> order(4);
-  Count done(executor);
+  Count finished(executor);
   std::vector<std::thread> threads;
   for (std::size_t t = 0; t < order.size(); ++t) {
     threads.emplace_back([&, t] {
       for (int i = 0; i < each; ++i) {
         executor.post(Lane::core, [&, t, i] {
           order[t].push_back(i);
-          if (i == each - 1) done.up();
+          if (i == each - 1) finished.up();
         });
       }
     });
   }
   for (auto& thread : threads) thread.join();
-  done.wait_for(4);
+  finished.wait_for(4);
   for (const auto& one : order) {
     REQUIRE(one.size() == each);
     for (int i = 0; i < each; ++i) REQUIRE(one[static_cast<std::size_t>(i)] == i);
@@ -113,59 +113,59 @@ TEST_CASE("tasks of many threads all run, each thread's in its order") {
 
 TEST_CASE("lanes run side by side: one that blocks holds up no other") {
   auto executor = test::threaded_executors()[0].make().executor;
-  Count release(*executor);
-  Count done(*executor);
+  Count gate(*executor);
+  Count finished(*executor);
   for (const auto lane : {Lane::writer, Lane::checkpoint, Lane::helper, Lane::callback}) {
     executor->post(lane, [&] {
-      release.wait_for(1);
-      done.up();
+      gate.wait_for(1);
+      finished.up();
     });
   }
-  executor->post(Lane::core, [&] { release.up(); });
-  done.wait_for(4);
-  CHECK(done.value() == 4);
+  executor->post(Lane::core, [&] { gate.up(); });
+  finished.wait_for(4);
+  CHECK(finished.value() == 4);
 }
 
 TEST_CASE("a task may post to every lane") {
   auto subject = under_test();
   auto& executor = *subject.executor;
-  Count done(executor);
-  for (const auto from : all_lanes) {
+  Count finished(executor);
+  for (const auto from : every_lane) {
     executor.post(from, [&] {
-      for (const auto to : all_lanes) executor.post(to, [&] { done.up(); });
+      for (const auto to : every_lane) executor.post(to, [&] { finished.up(); });
     });
   }
-  done.wait_for(25);
-  CHECK(done.value() == 25);
+  finished.wait_for(25);
+  CHECK(finished.value() == 25);
 }
 
 TEST_CASE("a timer runs at its time on the core lane, not before") {
   auto subject = under_test();
   auto& executor = *subject.executor;
-  Count done(executor);
+  Count finished(executor);
   std::thread::id core;
   std::atomic<std::int64_t> ran_at{0};
   const auto at = runtime::steady_now() + 20ms;
   executor.arm(at, [&] {
     ran_at = runtime::steady_now().ns;
-    done.up();
+    finished.up();
   });
-  done.wait_for(1);
+  finished.wait_for(1);
   CHECK(ran_at >= at.ns);
 }
 
 TEST_CASE("timers of different owners run in the order of their times, and each can be cancelled") {
   auto subject = under_test();
   auto& executor = *subject.executor;
-  Count done(executor);
+  Count finished(executor);
   std::vector<int> order;
   const std::array<int, 3> owners{};
   executor.post(Lane::core, [&] {
     const SteadyTime now = runtime::steady_now();
     const auto set = [&](const void* owner, std::chrono::milliseconds delay, int number) {
-      executor.set_timer(owner, now + delay, [&order, &done, number] {
+      executor.set_timer(owner, now + delay, [&order, &finished, number] {
         order.push_back(number);
-        done.up();
+        finished.up();
       });
     };
     set(&owners[0], 8ms, 4);
@@ -177,42 +177,42 @@ TEST_CASE("timers of different owners run in the order of their times, and each 
     executor.cancel_timer(&owners[2]);
     executor.cancel_timer(nullptr);
   });
-  done.wait_for(4);
+  finished.wait_for(4);
   CHECK(order == std::vector{1, 2, 3, 4});
 }
 
 TEST_CASE("a later timer replaces an earlier one, whichever is due first") {
   auto subject = under_test();
   auto& executor = *subject.executor;
-  Count done(executor);
+  Count finished(executor);
   std::atomic<int> replaced{0};
   executor.post(Lane::core, [&] {
     // While a task of the core runs, no timer does.
     executor.arm(SteadyTime{0}, [&] { ++replaced; });
-    executor.arm(runtime::steady_now() + 5ms, [&] { done.up(); });
+    executor.arm(runtime::steady_now() + 5ms, [&] { finished.up(); });
   });
-  done.wait_for(1);
+  finished.wait_for(1);
   executor.arm(runtime::steady_now() + 3h, [&] { ++replaced; });
-  executor.arm(runtime::steady_now() + 5ms, [&] { done.up(); });
-  done.wait_for(2);
+  executor.arm(runtime::steady_now() + 5ms, [&] { finished.up(); });
+  finished.wait_for(2);
   CHECK(replaced == 0);
 }
 
 TEST_CASE("a timer may be armed again from its own task, and other tasks still run") {
   auto subject = under_test();
   auto& executor = *subject.executor;
-  Count done(executor);
+  Count finished(executor);
   int rounds = 0;
   std::function<void()> again = [&] {
     if (++rounds < 200) {
       executor.arm(runtime::steady_now(), [&] { again(); });
     } else {
-      done.up();
+      finished.up();
     }
   };
   executor.arm(SteadyTime{0}, [&] { again(); });
-  for (int i = 0; i < 100; ++i) executor.post(Lane::core, [&] { done.up(); });
-  done.wait_for(101);
+  for (int i = 0; i < 100; ++i) executor.post(Lane::core, [&] { finished.up(); });
+  finished.wait_for(101);
   CHECK(rounds == 200);
 }
 
@@ -226,10 +226,10 @@ TEST_CASE("timers armed from many threads leave the last one") {
     });
   }
   for (auto& thread : threads) thread.join();
-  Count done(executor);
-  executor.arm(runtime::steady_now() + 1ms, [&] { done.up(); });
-  done.wait_for(1);
-  CHECK(done.value() == 1);
+  Count finished(executor);
+  executor.arm(runtime::steady_now() + 1ms, [&] { finished.up(); });
+  finished.wait_for(1);
+  CHECK(finished.value() == 1);
 }
 
 TEST_CASE("a wait ends at once when the word differs, and at its deadline when nobody wakes it") {
@@ -265,7 +265,7 @@ TEST_CASE("no wake-up is lost between two threads that hand a word to and fro") 
 
 TEST_CASE("a lane that is about to sleep misses no task") {
   auto executor = test::threaded_executors()[0].make().executor;
-  Count done(*executor);
+  Count finished(*executor);
   // Side by side on two processors, if there are two: else they only meet where one is interrupted.
   const auto pin = [](std::size_t processor) {
     cpu_set_t set;
@@ -278,16 +278,16 @@ TEST_CASE("a lane that is about to sleep misses no task") {
     executor->post(Lane::core, [&] { pin(1); });
     volatile std::uint32_t distance = 0;
     for (std::uint32_t i = 0; i < 40'000; ++i) {
-      executor->post(Lane::core, [&] { done.up(); });
+      executor->post(Lane::core, [&] { finished.up(); });
       // Seen at once, so that the next task comes while the lane is on its way to sleep.
-      for (int looks = 0; done.value() != i + 1; ++looks) {
+      for (int looks = 0; finished.value() != i + 1; ++looks) {
         if (looks > 10'000) std::this_thread::yield();
       }
       for (distance = 0; distance < i % 300;) distance = distance + 1;
     }
   });
   poster.join();
-  CHECK(done.value() == 40'000);
+  CHECK(finished.value() == 40'000);
 }
 
 TEST_CASE("stop lets the running task end, destroys those that wait, and refuses later ones") {
@@ -345,7 +345,7 @@ TEST_CASE("destroying an executor while others post to it neither hangs nor leak
       std::atomic<bool> go_on{true};
       std::thread poster([&] {
         while (go_on) {
-          for (const auto lane : all_lanes) {
+          for (const auto lane : every_lane) {
             ++created;
             subject.executor->post(lane, [mark = std::make_shared<Marker>(destroyed)] {});
           }

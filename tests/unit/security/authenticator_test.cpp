@@ -161,12 +161,12 @@ TEST_CASE("login: pending logins are completed when the server shuts down") {
   }
   credentials->begun.acquire();
   credentials->begun.acquire();
-  std::thread release([&] {
+  std::thread releaser([&] {
     std::this_thread::yield();
     credentials->gate.release(5);
   });
   authenticator.reset();
-  release.join();
+  releaser.join();
   CHECK(good + closed == 5);
   CHECK(good >= 2);
 }

@@ -14,16 +14,16 @@ namespace {
 
 constexpr std::string_view alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
-std::array<std::byte, 16> key_of(int first) {
+std::array<std::byte, 16> receipt_key(int first) {
   std::array<std::byte, 16> key{};
   for (std::size_t i = 0; i < key.size(); ++i) key[i] = static_cast<std::byte>(first + static_cast<int>(i));
   return key;
 }
 
-const port::ReceiptParts parts{.queue = QueueId(0x0102'0304'0506'0708),
-                               .lease = {Sequence::make(9, 77), 5},
-                               .epoch = 3,
-                               .principal = PrincipalId(42)};
+const port::ReceiptParts sample_parts{.queue = QueueId(0x0102'0304'0506'0708),
+                                      .lease = {Sequence::make(9, 77), 5},
+                                      .epoch = 3,
+                                      .principal = PrincipalId(42)};
 
 /// As a receipt says it: with the seal.
 port::ReceiptParts sealed(const port::ReceiptSealer& sealer, port::ReceiptParts said) {
@@ -34,19 +34,19 @@ port::ReceiptParts sealed(const port::ReceiptSealer& sealer, port::ReceiptParts 
 }  // namespace
 
 TEST_CASE("a receipt says after opening what was sealed") {
-  const auto sealer = security::make_receipt_sealer(key_of(1));
-  CHECK(sealer->open(sealer->seal(parts)) == sealed(*sealer, parts));
+  const auto sealer = security::make_receipt_sealer(receipt_key(1));
+  CHECK(sealer->open(sealer->seal(sample_parts)) == sealed(*sealer, sample_parts));
   const port::ReceiptParts extreme{QueueId(~0ULL), {{~0ULL}, ~0U}, ~0U, PrincipalId(~0ULL), 0};
   CHECK(sealer->open(sealer->seal(extreme)) == sealed(*sealer, extreme));
   CHECK(sealer->open(sealer->seal({})) == sealed(*sealer, {}));
 }
 
 TEST_CASE("a receipt that a client put together opens at the server, and no other does") {
-  const auto server = security::make_receipt_sealer(key_of(1));
+  const auto server = security::make_receipt_sealer(receipt_key(1));
   const auto client = security::make_carried_receipts();
-  const port::ReceiptParts given = sealed(*server, parts);
+  const port::ReceiptParts given = sealed(*server, sample_parts);
   const std::string text = client->seal(given);
-  CHECK(text == server->seal(parts));
+  CHECK(text == server->seal(sample_parts));
   CHECK(client->open(text) == given);
   CHECK(client->seal_of(given) == given.seal);
   CHECK(server->open(text) == given);
@@ -68,7 +68,7 @@ TEST_CASE("a receipt that a client put together opens at the server, and no othe
 
 TEST_CASE("a client rejects a malformed receipt") {
   const auto client = security::make_carried_receipts();
-  const std::string text = client->seal(parts);
+  const std::string text = client->seal(sample_parts);
   CHECK_FALSE(client->open(text + "A"));
   CHECK_FALSE(client->open(text.substr(1)));
   CHECK_FALSE(client->open("B" + text.substr(1)));
@@ -76,15 +76,15 @@ TEST_CASE("a client rejects a malformed receipt") {
 }
 
 TEST_CASE("a receipt is short, printable and safe in a URL") {
-  const auto text = security::make_receipt_sealer(key_of(1))->seal(parts);
+  const auto text = security::make_receipt_sealer(receipt_key(1))->seal(sample_parts);
   CHECK(text.size() <= limits::receipt_size_max);
   CHECK(std::all_of(text.begin(), text.end(),
                     [](char c) { return alphabet.find(c) != std::string_view::npos; }));
 }
 
 TEST_CASE("a receipt with any character changed is refused") {
-  const auto sealer = security::make_receipt_sealer(key_of(1));
-  const auto text = sealer->seal(parts);
+  const auto sealer = security::make_receipt_sealer(receipt_key(1));
+  const auto text = sealer->seal(sample_parts);
   for (std::size_t i = 0; i < text.size(); ++i) {
     for (int c = 0; c < 256; ++c) {
       auto other = text;
@@ -95,42 +95,42 @@ TEST_CASE("a receipt with any character changed is refused") {
 }
 
 TEST_CASE("a receipt that is cut, prolonged or padded is refused") {
-  const auto sealer = security::make_receipt_sealer(key_of(1));
-  const auto text = sealer->seal(parts);
+  const auto sealer = security::make_receipt_sealer(receipt_key(1));
+  const auto text = sealer->seal(sample_parts);
   for (std::size_t size = 0; size < text.size(); ++size) REQUIRE_FALSE(sealer->open(text.substr(0, size)));
   for (const char c : {'A', '=', ' ', '\n', '\0'}) CHECK_FALSE(sealer->open(text + c));
   CHECK_FALSE(sealer->open(std::string(100'000, 'A')));
 }
 
 TEST_CASE("a receipt of another key is refused") {
-  const auto text = security::make_receipt_sealer(key_of(1))->seal(parts);
-  CHECK_FALSE(security::make_receipt_sealer(key_of(2))->open(text));
+  const auto text = security::make_receipt_sealer(receipt_key(1))->seal(sample_parts);
+  CHECK_FALSE(security::make_receipt_sealer(receipt_key(2))->open(text));
 }
 
 TEST_CASE("receipts that differ in one part differ") {
-  const auto sealer = security::make_receipt_sealer(key_of(1));
-  std::set<std::string> seen{sealer->seal(parts)};
-  auto other = parts;
+  const auto sealer = security::make_receipt_sealer(receipt_key(1));
+  std::set<std::string> seen{sealer->seal(sample_parts)};
+  auto other = sample_parts;
   other.queue = QueueId(1);
   seen.insert(sealer->seal(other));
-  other = parts;
+  other = sample_parts;
   other.lease.sequence = {1};
   seen.insert(sealer->seal(other));
-  other = parts;
+  other = sample_parts;
   other.lease.attempt = 6;
   seen.insert(sealer->seal(other));
-  other = parts;
+  other = sample_parts;
   other.epoch = 4;
   seen.insert(sealer->seal(other));
-  other = parts;
+  other = sample_parts;
   other.principal = PrincipalId(43);
   seen.insert(sealer->seal(other));
   CHECK(seen.size() == 6);
 }
 
 TEST_CASE("random texts of a receipt's length are refused") {
-  const auto sealer = security::make_receipt_sealer(key_of(1));
-  auto text = sealer->seal(parts);
+  const auto sealer = security::make_receipt_sealer(receipt_key(1));
+  auto text = sealer->seal(sample_parts);
   std::mt19937_64 random(5);
   for (int round = 0; round < 100'000; ++round) {
     for (auto& c : text) c = alphabet[random() % alphabet.size()];
@@ -139,8 +139,8 @@ TEST_CASE("random texts of a receipt's length are refused") {
 }
 
 TEST_CASE("a receipt keeps its form: one sealed by an older version opens") {
-  const auto sealer = security::make_receipt_sealer(key_of(1));
+  const auto sealer = security::make_receipt_sealer(receipt_key(1));
   const std::string sealed_once = "AQgHBgUEAwIBTQAAAAAAAJAFAAAAAwAAACoAAAAAAAAAgRECZw6je2Y";
-  CHECK(sealer->seal(parts) == sealed_once);
-  CHECK(sealer->open(sealed_once) == sealed(*sealer, parts));
+  CHECK(sealer->seal(sample_parts) == sealed_once);
+  CHECK(sealer->open(sealed_once) == sealed(*sealer, sample_parts));
 }

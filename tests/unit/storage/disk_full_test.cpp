@@ -34,9 +34,9 @@ namespace {
 class SmallDisk {
  public:
   explicit SmallDisk(const char* options) {
-    const int done = mount("peerq-test", scratch_.path().c_str(), "tmpfs", 0, options);
+    const int mounted = mount("peerq-test", scratch_.path().c_str(), "tmpfs", 0, options);
     INFO("mounting a tmpfs (the tests run as root): " << std::strerror(errno));
-    REQUIRE(done == 0);
+    REQUIRE(mounted == 0);
   }
   SmallDisk(const SmallDisk&) = delete;
   SmallDisk& operator=(const SmallDisk&) = delete;
@@ -68,10 +68,10 @@ bool accepts_sends_after_checkpoint(StoreDriver& driver) {
 std::size_t fill_up(StoreDriver& driver, std::string_view body, std::size_t batch) {
   std::size_t sent = 0;
   while (accepts_sends_after_checkpoint(driver)) {
-    const auto done = driver.send(batch, body);
-    if (!done) {
-      INFO(done.error().text());
-      REQUIRE(done.error() == errc::storage_full);
+    const auto accepted = driver.send(batch, body);
+    if (!accepted) {
+      INFO(accepted.error().text());
+      REQUIRE(accepted.error() == errc::storage_full);
       break;
     }
     sent += batch;
@@ -185,16 +185,16 @@ TEST_CASE("records in the journal keep their space in the log when others fill t
     writes[0].records.clear();
     for (std::uint64_t i = 1; i <= 20; ++i)
       writes[0].records.push_back({LogIndex(last.value + i), Term(1), port::EntryType::barrier, body});
-    auto done = log.commit(writes);
-    if (done) last = writes[0].records.back().index;
-    return done;
+    auto committed = log.commit(writes);
+    if (committed) last = writes[0].records.back().index;
+    return committed;
   };
   for (int i = 0; i < 60; ++i) REQUIRE(append().has_value());
   REQUIRE(fs::file_size(disk / "data/log/data.mdb") < 1 << 20);
   disk.fill("others");
-  Result<void> done;
-  while (done) done = append();
-  CHECK(done.error() == errc::storage_full);
+  Result<void> committed;
+  while (committed) committed = append();
+  CHECK(committed.error() == errc::storage_full);
   // The journal was emptied before a commit was refused.
   const auto found = storage::inspect_store(disk / "data", {.check = true}).value();
   CHECK(found.damages.count() == 0);
@@ -300,9 +300,9 @@ TEST_CASE("a log commit without room changes nothing and works again when there 
   writes[0].records.push_back({LogIndex(2), Term(1), port::EntryType::command,
                                SharedBytes::copy(as_bytes(std::string(3 << 20, 'x')))});
   for (int round = 0; round < 3; ++round) {
-    const auto done = driver.store().log().commit(writes);
-    REQUIRE_FALSE(done.has_value());
-    CHECK(done.error() == errc::storage_full);
+    const auto committed = driver.store().log().commit(writes);
+    REQUIRE_FALSE(committed.has_value());
+    CHECK(committed.error() == errc::storage_full);
     CHECK(driver.store().log().state(interval_shard)->last == LogIndex(1));
   }
   fs::remove(disk / "others");

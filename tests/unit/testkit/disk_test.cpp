@@ -17,18 +17,18 @@ using testkit::Simulation;
 
 namespace {
 
-SharedBytes body(const std::string& text) { return SharedBytes::copy(as_bytes(text)); }
+SharedBytes payload(const std::string& text) { return SharedBytes::copy(as_bytes(text)); }
 
 LogWrite write_of(ShardId shard, std::uint64_t index, const std::string& text) {
   LogWrite write;
   write.shard = shard;
-  write.records.push_back({LogIndex(index), Term(1), port::EntryType::command, body(text)});
+  write.records.push_back({LogIndex(index), Term(1), port::EntryType::command, payload(text)});
   return write;
 }
 
 std::unique_ptr<port::Store> open(Simulation& sim) {
   port::StoreOptions options;
-  options.initial_configuration = body("configuration");
+  options.initial_configuration = payload("configuration");
   return sim.disk().open(options, *sim.entropy()).value();
 }
 

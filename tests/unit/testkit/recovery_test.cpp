@@ -15,7 +15,7 @@ using testkit::Simulation;
 
 namespace {
 
-const QueueId queue(std::uint64_t{7} << 32);
+const QueueId only_queue(std::uint64_t{7} << 32);
 
 /// One life of a process: the data shard alone, driven one entry at a time.
 class Life {
@@ -54,12 +54,12 @@ class Life {
     engine::SendItem item;
     item.payload = payload.bytes();
     item.counted_bytes = static_cast<std::uint32_t>(text.size());
-    return run(engine::Send{queue, false, {&item, 1}});
+    return run(engine::Send{only_queue, false, {&item, 1}});
   }
 
   bool configure() {
     engine::Configure configure;
-    configure.config.id = queue;
+    configure.config.id = only_queue;
     configure.config.version = 1;
     configure.config.name = "orders";
     return run(std::move(configure));
@@ -80,7 +80,7 @@ class Life {
   std::vector<std::string> bodies() {
     std::vector<std::string> out;
     engine::PageRequest request;
-    request.queue = queue;
+    request.queue = only_queue;
     request.max_messages = limits::page_max;
     while (true) {
       const auto page = machine().page(request, machine().stamps()).value();

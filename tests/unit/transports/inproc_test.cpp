@@ -18,8 +18,8 @@ using namespace std::chrono_literals;
 namespace {
 
 /// A transport in virtual time, whose listeners and diallers write into one trace.
-struct World {
-  explicit World(std::uint64_t seed = 1)
+struct InprocWorld {
+  explicit InprocWorld(std::uint64_t seed = 1)
       : scheduler(seed),
         executor(std::make_shared<testkit::SimExecutor>(scheduler)),
         transport(make_inproc_transport({.executor = executor})) {}
@@ -34,7 +34,7 @@ struct World {
 
 class Tracer final : public port::ConnectionHandler {
  public:
-  Tracer(World& world, std::string name) : world_(world), name_(std::move(name)) {}
+  Tracer(InprocWorld& world, std::string name) : world_(world), name_(std::move(name)) {}
   void on_open() override { world_.note(name_ + " open"); }
   void on_frame(SharedBytes frame) override {
     world_.note(name_ + " " +
@@ -54,12 +54,12 @@ class Tracer final : public port::ConnectionHandler {
   bool answers = false;
 
  private:
-  World& world_;
+  InprocWorld& world_;
   std::string name_;
 };
 
 struct Pair {
-  explicit Pair(World& in, const std::string& name = "a") : world(in) {
+  explicit Pair(InprocWorld& in, const std::string& name = "a") : world(in) {
     listener = world.transport
                    ->listen("inproc://" + name, {},
                             [this, name](std::shared_ptr<port::Connection> connection) {
@@ -73,14 +73,14 @@ struct Pair {
     world.scheduler.run_for(1ms);
   }
 
-  World& world;
+  InprocWorld& world;
   std::unique_ptr<port::Listener> listener;
   std::shared_ptr<Tracer> here;
   std::shared_ptr<Tracer> there;
 };
 
-std::string busy_trace(std::uint64_t seed) {
-  World world(seed);
+std::string busy_network_trace(std::uint64_t seed) {
+  InprocWorld world(seed);
   std::vector<std::unique_ptr<Pair>> pairs;
   for (const char* const name : {"a", "b", "c"}) pairs.push_back(std::make_unique<Pair>(world, name));
   for (int i = 0; i < 100; ++i) {
@@ -99,7 +99,7 @@ std::string busy_trace(std::uint64_t seed) {
 }  // namespace
 
 TEST_CASE("Inside one process a frame of one part is handed over, not copied") {
-  World world;
+  InprocWorld world;
   const Pair pair(world);
   const SharedBytes frame = SharedBytes::copy(as_bytes("hand this over"));
   const std::array<SharedBytes, 3> with_empty_parts = {SharedBytes(), frame, SharedBytes()};
@@ -111,7 +111,7 @@ TEST_CASE("Inside one process a frame of one part is handed over, not copied") {
 }
 
 TEST_CASE("Inside one process several parts or a crooked one become one aligned frame") {
-  World world;
+  InprocWorld world;
   const Pair pair(world);
   const SharedBytes text = SharedBytes::copy(as_bytes("0123456789"));
   const std::array<SharedBytes, 2> parts = {text.slice(text.bytes().subspan(1, 3)), text};
@@ -127,7 +127,7 @@ TEST_CASE("Inside one process several parts or a crooked one become one aligned 
 }
 
 TEST_CASE("Inside one process both sides hear exactly why a connection ended") {
-  World world;
+  InprocWorld world;
   const auto refuse = [](const std::shared_ptr<port::Connection>&) {
     return std::shared_ptr<port::ConnectionHandler>();
   };
@@ -144,14 +144,14 @@ TEST_CASE("Inside one process both sides hear exactly why a connection ended") {
 }
 
 TEST_CASE("Inside one process the same seed gives the same order of calls") {
-  const std::string first = busy_trace(1);
-  CHECK(first == busy_trace(1));
-  CHECK(first != busy_trace(2));
+  const std::string first = busy_network_trace(1);
+  CHECK(first == busy_network_trace(1));
+  CHECK(first != busy_network_trace(2));
   CHECK(first.find("c here closed") != std::string::npos);
 }
 
 TEST_CASE("Inside one process a busy connection leaves room for others") {
-  World world;
+  InprocWorld world;
   const Pair busy(world, "busy");
   const Pair quiet(world, "quiet");
   const SharedBytes frame = SharedBytes::copy(as_bytes("x"));
@@ -163,7 +163,7 @@ TEST_CASE("Inside one process a busy connection leaves room for others") {
 }
 
 TEST_CASE("Inside one process the handlers of a killed executor are let go") {
-  World world;
+  InprocWorld world;
   std::weak_ptr<Tracer> here;
   {
     const Pair pair(world);

@@ -20,8 +20,8 @@
 #include "unit/wire/golden.hpp"
 #include "unit/wire/samples.hpp"
 
-using namespace peerq;
-using namespace peerq::engine;
+namespace peerq::engine {
+
 using test::compare;
 using test::from_hex;
 using test::hex;
@@ -461,3 +461,5 @@ TEST_CASE("keys and rows are written as they were always written and can be read
   add_shard_and_key_rows(sixth);
   compare("rows_6.txt", sixth.text());
 }
+
+}  // namespace peerq::engine
