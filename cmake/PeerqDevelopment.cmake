@@ -3,7 +3,7 @@
 include(PeerqSymbols)
 
 option(PEERQ_WARNINGS "Compile peerq's own sources with many warnings" ${PROJECT_IS_TOP_LEVEL})
-set(PEERQ_UNITY all CACHE STRING "Which sources are compiled in groups (a unity build): all, tests or none")
+set(PEERQ_UNITY all CACHE STRING "Sources that are compiled in groups: all, joined (larger), tests or none")
 set(PEERQ_UNITY_SIZE 48 CACHE STRING "The most library sources in a group; programs get half as many")
 set(PEERQ_SANITIZE "" CACHE STRING "Sanitizers for everything that is built, e.g. address,undefined")
 set(PEERQ_SANITIZE_EXCEPT "" CACHE STRING "Checks of those sanitizers to leave out, e.g. alignment,vptr")
@@ -53,10 +53,12 @@ if(PEERQ_SANITIZE)
 endif()
 
 # peerq_unity(<target> [LIBRARY] <sources>...): compiles the sources in groups, so that each group parses the
-# headers and instantiates their templates once. A group never leaves its module (such as lib/storage with its
-# sub-folders), which keeps third-party headers where the layer rules allow them. The folders of tests/unit
-# and tests/harness are modules of their own, as is each folder in and below lib/http and tests/http;
-# benchmarks is one module. LIBRARY marks the sources that users build.
+# headers and instantiates their templates once. Small modules (such as lib/host with its sub-folders) share a
+# group, and a large one is split evenly. The folders of tests/unit and tests/harness are modules of their
+# own, as is each folder in and below lib/http.
+#
+# LIBRARY marks the sources that users build. Their modules share a group only with PEERQ_UNITY=joined:
+# otherwise the macros of a dependency, in whichever version the user has, would reach other modules.
 function(peerq_unity target)
   cmake_parse_arguments(arg "LIBRARY" "" "" ${ARGN})
   if(PEERQ_UNITY STREQUAL "none" OR (arg_LIBRARY AND PEERQ_UNITY STREQUAL "tests"))
@@ -67,28 +69,57 @@ function(peerq_unity target)
   if(NOT arg_LIBRARY) # a source of a test is larger, and is edited more often
     math(EXPR size "(${size} + 1) / 2")
   endif()
-  set(folders)
+  set(modules)
   foreach(source IN LISTS arg_UNPARSED_ARGUMENTS)
-    cmake_path(GET source PARENT_PATH folder)
-    file(RELATIVE_PATH folder "${PROJECT_SOURCE_DIR}" "${folder}")
-    if(NOT folder MATCHES "^(lib|tests)/http/")
-      string(REGEX MATCH "^(tests/(unit|harness)/[^/]+|benchmarks|[^/]+(/[^/]+)?)" folder "${folder}")
+    cmake_path(GET source PARENT_PATH module)
+    file(RELATIVE_PATH module "${PROJECT_SOURCE_DIR}" "${module}")
+    if(NOT module MATCHES "^lib/http/")
+      string(REGEX MATCH "^(tests/(unit|harness)/[^/]+|benchmarks|[^/]+(/[^/]+)?)" module "${module}")
     endif()
-    string(MAKE_C_IDENTIFIER "${folder}" folder)
-    list(APPEND folders ${folder})
-    list(APPEND in_${folder} "${source}")
+    string(MAKE_C_IDENTIFIER "${module}" module)
+    list(APPEND modules ${module})
+    list(APPEND in_${module} "${source}")
   endforeach()
-  list(REMOVE_DUPLICATES folders)
-  foreach(folder IN LISTS folders)
-    list(LENGTH in_${folder} count)
-    math(EXPR groups "(${count} + ${size} - 1) / ${size}")
-    set(index 0)
-    foreach(source IN LISTS in_${folder})
-      math(EXPR group "${index} * ${groups} / ${count}")
-      math(EXPR index "${index} + 1")
-      set_property(SOURCE "${source}" TARGET_DIRECTORY ${target} PROPERTY UNITY_GROUP "${folder}_${group}")
-    endforeach()
+  list(REMOVE_DUPLICATES modules)
+  foreach(module IN LISTS modules)
+    # The engine's tests import its namespace into peerq::test, which makes some public names ambiguous.
+    if(module STREQUAL "tests_unit_engine" OR (arg_LIBRARY AND NOT PEERQ_UNITY STREQUAL "joined"))
+      peerq_new_groups(${target} ${module} ${size} ${in_${module}})
+    else()
+      peerq_shared_group(${target} ${module} ${size} ${in_${module}})
+    endif()
   endforeach()
+endfunction()
+
+# peerq_new_groups(<target> <module> <size> <sources>...): splits the sources evenly into groups of their own.
+function(peerq_new_groups target module size)
+  list(LENGTH ARGN count)
+  math(EXPR groups "(${count} + ${size} - 1) / ${size}")
+  set(index 0)
+  foreach(source IN LISTS ARGN)
+    math(EXPR group "${index} * ${groups} / ${count}")
+    math(EXPR index "${index} + 1")
+    set_property(SOURCE "${source}" TARGET_DIRECTORY ${target} PROPERTY UNITY_GROUP "${module}_${group}")
+  endforeach()
+endfunction()
+
+# peerq_shared_group(<target> <module> <size> <sources>...): adds the sources to the target's open group if
+# they all fit. Otherwise they open the next one, or get groups of their own if they are too many for one.
+function(peerq_shared_group target module size)
+  list(LENGTH ARGN count)
+  if(count GREATER size)
+    peerq_new_groups(${ARGV})
+    return()
+  endif()
+  get_target_property(group ${target} PEERQ_OPEN_GROUP)
+  get_target_property(room ${target} PEERQ_OPEN_GROUP_ROOM)
+  if(NOT group OR room LESS count)
+    set(group ${module}_0)
+    set(room ${size})
+  endif()
+  math(EXPR room "${room} - ${count}")
+  set_property(SOURCE ${ARGN} TARGET_DIRECTORY ${target} PROPERTY UNITY_GROUP ${group})
+  set_target_properties(${target} PROPERTIES PEERQ_OPEN_GROUP ${group} PEERQ_OPEN_GROUP_ROOM ${room})
 endfunction()
 
 # The language level, visibility and warnings of a target of ours.
