@@ -24,7 +24,7 @@ endfunction()
 
 # peerq_limit_exports(<target>): a shared library exports only names of peerq. Hidden visibility is not
 # enough, because the headers of several dependencies override it. The target's property PEERQ_EXPORTS may
-# name a version script of its own.
+# name a version script of its own. The link fails if the library needs a name that no other exports.
 function(peerq_limit_exports target)
   get_target_property(type ${target} TYPE)
   if(type STREQUAL "SHARED_LIBRARY")
@@ -33,6 +33,9 @@ function(peerq_limit_exports target)
       set(script "${CMAKE_CURRENT_FUNCTION_LIST_DIR}/exports.map")
     endif()
     target_link_options(${target} PRIVATE "LINKER:--version-script=${script}")
+    if(NOT PEERQ_SANITIZE) # a sanitizer's functions are in the program
+      target_link_options(${target} PRIVATE LINKER:--no-undefined)
+    endif()
     set_property(TARGET ${target} APPEND PROPERTY LINK_DEPENDS "${script}")
   endif()
 endfunction()

@@ -8,13 +8,14 @@
 #include <vector>
 
 #include "api/node_state.hpp"
+#include "os/testkit_api.hpp"
 
 namespace peerq::detail {
 
 Result<engine::Reply> execute(NodeState& state, const std::shared_ptr<node::CommandRequest>& request,
                               Milliseconds timeout);
 /// Executes a command about queues, users or members, with the node's default timeout.
-Result<engine::Reply> execute(NodeState& state, engine::CommandBody command);
+PEERQ_TESTKIT_API Result<engine::Reply> execute(NodeState& state, engine::CommandBody command);
 /// Executes a command on the queue's shard, under the handle's session request if it has one (S18).
 Result<engine::Reply> execute(const QueueHandle& queue, engine::CommandBody command);
 

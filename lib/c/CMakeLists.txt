@@ -28,6 +28,3 @@ endif()
 
 # The library's threads and its handlers for exit and fork must survive dlclose.
 target_link_options(peerq_c PRIVATE LINKER:-z,nodelete)
-if(NOT PEERQ_SANITIZE) # a sanitizer's functions are in the program
-  target_link_options(peerq_c PRIVATE LINKER:--no-undefined)
-endif()

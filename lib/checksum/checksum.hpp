@@ -4,11 +4,12 @@
 
 #include <cstdint>
 
+#include "os/testkit_api.hpp"
 #include "peerq/base/bytes.hpp"
 
 namespace peerq {
 
 /// XXH3-64 of `bytes` under `seed`. To chain checksums, pass one as the seed of the next. **Thread** any.
-std::uint64_t checksum(std::uint64_t seed, Bytes bytes) noexcept;
+PEERQ_TESTKIT_API std::uint64_t checksum(std::uint64_t seed, Bytes bytes) noexcept;
 
 }  // namespace peerq

@@ -8,9 +8,6 @@ peerq_private_boost(peerq_http)
 target_link_libraries(peerq_http PUBLIC peerq_core
   PRIVATE fmt::fmt OpenSSL::SSL PrometheusCore::PrometheusCore
     $<BUILD_INTERFACE:nlohmann_json::nlohmann_json>)
-if(BUILD_SHARED_LIBS)
-  target_link_options(peerq_http PRIVATE LINKER:--no-undefined)
-endif()
 if(NOT PROJECT_IS_TOP_LEVEL AND NOT PEERQ_INSTALL) # a project that does not link it does not compile it
   set_target_properties(peerq_http PROPERTIES EXCLUDE_FROM_ALL ON)
 endif()

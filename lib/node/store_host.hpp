@@ -10,6 +10,7 @@
 #include "host/node_parts.hpp"
 #include "host/scheduler.hpp"
 #include "node/health.hpp"
+#include "os/testkit_api.hpp"
 #include "shard/shard_status.hpp"
 
 namespace peerq::node {
@@ -17,7 +18,7 @@ namespace peerq::node {
 class ShardRunner;
 
 /// A `ShardId` here is the shard's id in the store, which is `data_shard` for a spread shard. **Thread** any.
-class StoreHost : public std::enable_shared_from_this<StoreHost> {
+class PEERQ_TESTKIT_API StoreHost : public std::enable_shared_from_this<StoreHost> {
  public:
   /// `shards` is in the order of the ids.
   StoreHost(std::shared_ptr<Scheduler> scheduler, NodeResources resources, std::vector<ShardParts> shards,

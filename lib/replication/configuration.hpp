@@ -13,6 +13,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "os/testkit_api.hpp"
 #include "peerq/base/bytes.hpp"
 #include "peerq/base/ids.hpp"
 #include "peerq/base/result.hpp"
@@ -44,7 +45,7 @@ inline port::LogRecord configuration_of(const port::SnapshotMeta& snapshot) {
 }
 
 /// The servers, in the order that the cluster agreed on: at least one, ids and addresses distinct.
-SharedBytes encode_configuration(const std::vector<Server>& servers);
+PEERQ_TESTKIT_API SharedBytes encode_configuration(const std::vector<Server>& servers);
 
 /// **Errors** corrupt: not what `encode_configuration` could have written, to the last byte.
 Result<std::vector<Server>> decode_configuration(Bytes bytes);

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "call/service.hpp"
+#include "os/testkit_api.hpp"
 #include "peerq/client.hpp"
 #include "peerq/port/clock.hpp"
 #include "peerq/port/entropy.hpp"
@@ -31,8 +32,9 @@ struct ClientDependencies {
 };
 
 /// Creates the client and makes its first connection. **Errors** as `Client::connect`.
-Result<Client> assemble_client(ClientDependencies parts, const std::vector<std::string>& addresses,
-                               const ClientOptions& options);
+PEERQ_TESTKIT_API Result<Client> assemble_client(ClientDependencies parts,
+                                                 const std::vector<std::string>& addresses,
+                                                 const ClientOptions& options);
 
 /// Logs in at the socket of `directory`, and leaves again. That makes its host look for a claim on the lock.
 void wake_host(const std::string& directory);

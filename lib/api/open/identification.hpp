@@ -4,6 +4,7 @@
 #include <memory>
 #include <string_view>
 
+#include "os/testkit_api.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/client.hpp"
 #include "peerq/port/credentials.hpp"
@@ -17,6 +18,7 @@ port::LoginContext login_context_of(const remote::Handshake& handshake, std::str
                                     const port::PeerIdentity& other);
 
 /// **Errors** invalid_argument; config_insecure: other users can read the key file.
-Result<std::shared_ptr<const remote::Identification>> make_identification(const Credentials& credentials);
+PEERQ_TESTKIT_API Result<std::shared_ptr<const remote::Identification>> make_identification(
+    const Credentials& credentials);
 
 }  // namespace peerq::detail

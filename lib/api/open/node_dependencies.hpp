@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "call/node_budgets.hpp"
+#include "os/testkit_api.hpp"
 #include "peerq/base/bytes.hpp"
 #include "peerq/base/unique_function.hpp"
 #include "peerq/engine/commands/command.hpp"
@@ -78,7 +79,7 @@ struct NodeDependencies {
 };
 
 /// Recovers the store and starts the node. **Errors** as `Node::open`.
-Result<Node> assemble(NodeDependencies parts);
+PEERQ_TESTKIT_API Result<Node> assemble(NodeDependencies parts);
 
 /// The placeholder address in the configuration of a standalone node.
 inline constexpr std::string_view standalone_address = "local";
@@ -87,6 +88,6 @@ inline constexpr std::string_view standalone_address = "local";
 inline constexpr std::string_view joining_address = "joining";
 
 /// The body of the configuration entry that a standalone node's log starts with.
-SharedBytes initial_configuration();
+PEERQ_TESTKIT_API SharedBytes initial_configuration();
 
 }  // namespace peerq::detail

@@ -8,6 +8,7 @@
 
 #include "api/open/discovery.hpp"
 #include "api/open/node_dependencies.hpp"
+#include "os/testkit_api.hpp"
 #include "peerq/cluster.hpp"
 
 namespace peerq::detail {
@@ -31,10 +32,10 @@ struct LogMembers {
   bool is_restored() const { return peers.size() == 1 && peers.front().role == port::ServerRole::spare; }
 };
 
-Result<LogMembers> members_of(port::Log& log);
+PEERQ_TESTKIT_API Result<LogMembers> members_of(port::Log& log);
 
 /// The steps of opening a peer. Call the methods in the order of their declaration.
-class PeerOpening {
+class PEERQ_TESTKIT_API PeerOpening {
  public:
   /// **Errors** invalid_argument, config_insecure.
   static Result<PeerOpening> begin(const ClusterOptions& options);

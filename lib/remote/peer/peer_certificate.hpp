@@ -11,6 +11,7 @@
 #include <string>
 #include <string_view>
 
+#include "os/testkit_api.hpp"
 #include "peerq/base/ids.hpp"
 #include "peerq/port/transport.hpp"
 
@@ -22,7 +23,7 @@ enum class PeerCertificates : std::uint8_t {
 };
 
 /// The subject alternative name that identifies this peer.
-std::string uri_of(PeerId peer);
+PEERQ_TESTKIT_API std::string uri_of(PeerId peer);
 
 /// Without `peer`, any peer id is accepted, as for a bootstrapping or joining peer that has not stated its
 /// id.

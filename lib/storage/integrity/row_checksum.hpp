@@ -12,6 +12,7 @@
 #include <string_view>
 #include <type_traits>
 
+#include "os/testkit_api.hpp"
 #include "peerq/base/bytes.hpp"
 #include "peerq/base/errc.hpp"
 #include "peerq/base/ids.hpp"
@@ -52,7 +53,7 @@ template <class Row>
 }
 
 /// The key of a payload: (incarnation, sequence), 16 bytes, big-endian.
-void payload_key(MessageId id, std::string& out);
+PEERQ_TESTKIT_API void payload_key(MessageId id, std::string& out);
 
 /// Names a table in error messages, for example `shard 1, table 5`.
 std::string table_text(ShardId shard, engine::TableId table);

@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "os/testkit_api.hpp"
 #include "peerq/port/store.hpp"
 #include "storage/state/state_store.hpp"
 #include "storage/state/table_set.hpp"
@@ -22,7 +23,7 @@
 namespace peerq::storage {
 
 /// The dependencies must outlive it. **Thread** see port::Store.
-class StoreMachines {
+class PEERQ_TESTKIT_API StoreMachines {
  public:
   struct Dependencies {
     port::Log* log = nullptr;

@@ -15,6 +15,7 @@
 #include <string>
 #include <vector>
 
+#include "os/testkit_api.hpp"
 #include "peerq/port/replica_stores.hpp"
 #include "storage/closed_store.hpp"
 
@@ -29,10 +30,10 @@ std::unique_ptr<port::ReplicaStores> make_replica_directories(std::string direct
 
 /// A replica that was created once must not be created again. `place` is for the error's text.
 /// **Errors** corrupt.
-Result<void> check_not_lost(bool was_created, bool is_present, const std::string& place);
+PEERQ_TESTKIT_API Result<void> check_not_lost(bool was_created, bool is_present, const std::string& place);
 
 /// The replica's folder, relative to the data directory.
-std::string replica_path(port::ReplicaName name);
+PEERQ_TESTKIT_API std::string replica_path(port::ReplicaName name);
 
 /// Both lists are sorted.
 struct ReplicaListing {

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <memory>
 
+#include "os/testkit_api.hpp"
 #include "peerq/base/ids.hpp"
 #include "peerq/base/unique_function.hpp"
 #include "storage/runs/run_merge.hpp"
@@ -16,7 +17,7 @@
 
 namespace peerq::storage {
 
-struct DeltaLimits {
+struct PEERQ_TESTKIT_API DeltaLimits {
   /// When the active deltas together reach this size, the largest is frozen for a checkpoint.
   std::size_t freeze_bytes = std::size_t{16} << 20;
   /// When the active and frozen deltas together reach this size, entries wait for the checkpoint.
@@ -54,7 +55,7 @@ struct DeltaShare {
 /// Tracks the deltas of the durable shards against DeltaLimits.
 /// **Thread** any, but the setters of a shard only on its strand. The figures of other shards may be slightly
 /// out of date, which can shift a checkpoint by a few entries.
-class DeltaBudget {
+class PEERQ_TESTKIT_API DeltaBudget {
  public:
   /// Returns how many more bytes the state file can take. Several threads may call it at once.
   using AvailableBytes = UniqueFunction<std::uint64_t()>;
