@@ -1,7 +1,7 @@
 #!/bin/sh
 # What including peerq/queue.hpp costs, beside four common standard headers (those of the benchmark suite
 # embed). Fails when it brings in a foreign library or a heavy standard header, or more than half as many
-# lines again; times are printed only.
+# lines again.
 # Usage: include_cost.sh COMPILER INCLUDE_DIR
 set -eu
 compiler=$1
@@ -11,18 +11,6 @@ trap 'rm -rf "$work"' EXIT
 
 echo '#include <peerq/queue.hpp>' >"$work/queue.cpp"
 printf '#include <%s>\n' chrono functional string vector >"$work/std.cpp"
-
-# Best of three, in milliseconds.
-cost() {
-  best=
-  for round in 1 2 3; do
-    start=$(date +%s%N)
-    "$compiler" -std=c++20 -I "$include_dir" -fsyntax-only "$1"
-    elapsed=$((($(date +%s%N) - start) / 1000000))
-    if [ -z "$best" ] || [ "$elapsed" -lt "$best" ]; then best=$elapsed; fi
-  done
-  echo "$best"
-}
 
 lines() { "$compiler" -std=c++20 -I "$include_dir" -E -P "$1" | wc -l; }
 
@@ -35,8 +23,7 @@ foreign="/(boost|capnp|catch2|date|fmt|kj)/|/(lmdb|sodium|sqlite3|xxhash)[^/]*$"
 
 queue_lines=$(lines "$work/queue.cpp")
 std_lines=$(lines "$work/std.cpp")
-echo "include cost: peerq/queue.hpp $(cost "$work/queue.cpp") ms and $queue_lines lines," \
-  "four std headers $(cost "$work/std.cpp") ms and $std_lines lines"
+echo "include cost: peerq/queue.hpp $queue_lines lines, four std headers $std_lines lines"
 
 status=0
 files "$work/queue.cpp" >"$work/queue"

@@ -11,6 +11,7 @@ mkdir -p "$scratch"
 
 # Options of a project that builds peerq itself.
 quickly="-C $work/cache.cmake -DCMAKE_BUILD_TYPE=Release -DCMAKE_CXX_FLAGS_RELEASE=-O0"
+quickly="$quickly -DPEERQ_UNITY=joined -DPEERQ_UNITY_SIZE=240"
 if command -v ccache >/dev/null; then export CMAKE_CXX_COMPILER_LAUNCHER=ccache; fi
 
 # Installs elsewhere first and moves the tree: nothing in it may know where it was installed.
@@ -202,6 +203,11 @@ debian() {
   (cd "$work/prefix_shared" && find lib include | sort) >"$scratch/installed"
   (cd "$scratch/unpacked/usr" && find lib include | sort) | diff "$scratch/installed" -
 }
+
+# clang builds the library in half the time. The programs that use the installation keep their compiler.
+case $step in
+  install_shared | minimal_shared) CXX=$(command -v clang++-16 || echo "${CXX:-c++}") && export CXX ;;
+esac
 
 case $step in
   debian) debian ;;

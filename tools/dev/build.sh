@@ -5,6 +5,9 @@ jobs=${CMAKE_BUILD_PARALLEL_LEVEL:-$(nproc)}
 # One compiler cache for all trees and clones.
 export CCACHE_NOHASHDIR=1 CCACHE_BASEDIR="$root"
 
+# Put before a compiler or clang-tidy: with huge pages, they spend half as much time in the kernel.
+with_huge_pages="env GLIBC_TUNABLES=glibc.malloc.hugetlb=1"
+
 tree_of() { echo "$builds/$1"; }
 bin_dir() { echo "$builds/$1/bin"; }
 
@@ -82,5 +85,6 @@ build() {
   tree=$(tree_of "$preset")
   built_trees="${built_trees:-}
 $tree"
-  logged "$tree.build.log" flock "$tree.lock" cmake --build "$tree" -j "$jobs" -t "${@:-all}"
+  logged "$tree.build.log" flock "$tree.lock" $with_huge_pages \
+    cmake --build "$tree" -j "$jobs" -t "${@:-all}"
 }
