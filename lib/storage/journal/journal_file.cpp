@@ -65,7 +65,7 @@ Result<Bytes> JournalFile::read(std::uint64_t offset, std::span<std::byte> out) 
       return failure(code, "cannot be read");
     }
   }
-  return Bytes(out.first(done / journal_block * journal_block));
+  return Bytes(out.first(done));
 }
 
 Result<void> JournalFile::write(std::uint64_t offset, Bytes bytes) const {

@@ -55,7 +55,7 @@ class JournalFile {
 
   JournalFile(std::string path, Descriptor file);
 
-  /// Returns the whole blocks that were read, which do not fill `out` at the end of the file.
+  /// Returns what was read. At the end of the file that does not fill `out`, and may end within a block.
   /// **Errors** node_failed.
   Result<Bytes> read(std::uint64_t offset, std::span<std::byte> out) const;
   /// **Errors** storage_full: a part may have been written; forked; node_failed.

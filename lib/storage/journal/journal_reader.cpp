@@ -106,10 +106,11 @@ class JournalScanner {
       const bool takes_stale = PEERQ_PLANTED(journal_stale_frame_accepted) && header.sequence < sequence &&
                                offset > journal_frames_begin && !scan_.ring.is_wrapped();
       if (header.sequence != sequence && !takes_stale) continue;
-      const auto blocks = read(offset, round_up_to_blocks(header.size));
+      const std::uint64_t padded_size = round_up_to_blocks(header.size);
+      const auto blocks = read(offset, padded_size);
       if (!blocks) return blocks.error();
       const FrameAddress address{mark_.id, sequence, offset};
-      if (blocks->size() >= header.size &&
+      if (blocks->size() == padded_size &&
           read_frame_contents(address, blocks->first(header.size), contents_) == header.contents) {
         return std::optional(Frame{offset, header, *blocks});
       }

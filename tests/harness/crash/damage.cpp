@@ -68,9 +68,10 @@ std::string Damage::inflict(DamagedFiles& files, std::uint64_t position, Random&
   const std::string_view frame =
       path.ends_with("log/journal") ? newest_frame(intact) : std::string_view(intact).substr(0, 0);
   const auto offset = static_cast<std::size_t>(frame.data() - intact.data());
+  const std::size_t padded_end = offset + storage::round_up_to_blocks(frame.size());
   for (;; bytes = intact) {
     std::string what = change(path, bytes, position, random);
-    if (offset <= bytes.size() && bytes.compare(offset, frame.size(), frame) == 0) return what;
+    if (padded_end <= bytes.size() && bytes.compare(offset, frame.size(), frame) == 0) return what;
   }
 }
 

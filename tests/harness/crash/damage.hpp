@@ -19,7 +19,8 @@ class Damage {
   explicit Damage(const Trace& trace);
 
   /// Corrupts one file and returns a description that starts with the kind. `position` is the current trace
-  /// position. Spares the journal's newest frame, whose loss is indistinguishable from a torn write.
+  /// position. Spares the journal's newest frame, whose loss is indistinguishable from a torn write. Its
+  /// padding may be changed, but not cut off.
   std::string inflict(DamagedFiles& files, std::uint64_t position, Random& random) const;
 
  private:

@@ -278,6 +278,24 @@ TEST_CASE("journal: a torn last frame is discarded, and stays so if its missing 
   CHECK(log.verify(1, 3, 6'000));
 }
 
+TEST_CASE("journal: a file that ends within the frame that extended it has a torn last frame") {
+  Journalled log(1 << 20);
+  log.append(1);
+  const std::uint64_t size = log.file_size();
+  while (log.file_size() == size) log.append(1);
+  const std::uint64_t last = log.last();
+  log.rig.crash();
+  REQUIRE(log.frame_of(last) == size);
+  // Within the frame's contents, and within its padding.
+  std::filesystem::resize_file(log.rig.journal_path(), size + GENERATE(64U, 1'024U));
+  REQUIRE(log.rig.open());
+  CHECK(log.rig.found_torn());
+  CHECK(log.last() == last - 1);
+  log.append(1);
+  REQUIRE(log.rig.open());
+  CHECK(log.verify(1, last));
+}
+
 TEST_CASE("journal: a bad frame before a good one is corruption, and the file is left as it is") {
   Journalled log(128 << 10);
   log.append(GENERATE(5U, 31U, 32U, 33U, 50U));  // before, at and after the point where the journal wraps
