@@ -125,7 +125,9 @@ class WithoutQuorum(ActionTest):
         self.send(url)
         for peer in self.server.peers[1:]:
             peer.kill()
-        harness.wait_until(lambda: self.server.request("GET", "/readyz").status == 503, "the lost quorum")
+        # A new peer can be unready for other reasons, such as catching up.
+        harness.wait_until(lambda: "no quorum" in self.server.request("GET", "/readyz").text,
+                           "the lost quorum")
         for action, parameters in [("SendMessage", {"MessageBody": "x"}), ("ReceiveMessage", {}),
                                    ("PurgeQueue", {})]:
             response = self.server.call(action, parameters | {"QueueUrl": url})
