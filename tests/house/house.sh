@@ -318,6 +318,9 @@ test_tests() {
   last_line() { "$@" | tail -n 1; }
   expect 1 '^Total Test time' last_line $test
   expect 1 '^status 0$' status_of $test
+  expect 2 '^run: building [at]san' $test
+  expect 1 '^run: building asan' $test --no-tsan
+  expect 0 '^run: building tsan' $test --no-tsan
   export STEPS=999999
   expect 1 'at least 1000000 random command steps' $test
   expect 1 '^status 1$' status_of $test

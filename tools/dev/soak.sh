@@ -98,9 +98,8 @@ soak_planted() {
   exec "$root/tools/dev/planted.sh" "$root" "$(bin_dir plants)" $(plants_of_this_version)
 }
 
-# What ./run test --all leaves out: every API and cluster test on every transport, more ways to build inside
-# another project, other platforms, the heavy tests with the thread sanitizer, and all tests with all checks
-# of the others.
+# What CI leaves out: every API and cluster test on every transport, more ways to build inside another
+# project, other platforms, and all tests with the thread sanitizer and with all checks of the others.
 soak_matrix() {
   began=$(date +%s)
   need examples clang package file_systems gcc11 arm64 image image_test network
@@ -108,8 +107,8 @@ soak_matrix() {
   tests=0 && failed=0
   for matrix_preset in release tsan asan_full; do
     build $matrix_preset
-    label=matrix
-    [ $matrix_preset != asan_full ] || label=.
+    label=.
+    [ $matrix_preset != release ] || label=matrix
     tree=$(tree_of $matrix_preset)
     failures=$tree/Testing/Temporary/LastTestsFailed.log
     rm -f "$failures"

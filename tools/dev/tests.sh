@@ -55,10 +55,11 @@ filter_expression() {
 }
 
 run_test() {
-  all= && filter=
+  all= && filter= && sanitizers="asan tsan"
   while [ $# -gt 0 ]; do
     case $1 in
       --all) all=1 ;;
+      --no-tsan) sanitizers=asan ;;
       --fast) ;; # the default
       -*) wrong_usage "test: unknown option $1" ;;
       *) [ -z "$filter" ] || wrong_usage "test: one FILTER at most"; filter=$1 ;;
@@ -69,7 +70,7 @@ run_test() {
   need build test examples ${all:+clang file_systems package clients}
   [ -z "$all" ] || unpack_prometheus
   trees=
-  for preset in $(preset_for release) ${all:+asan tsan}; do
+  for preset in $(preset_for release) ${all:+$sanitizers}; do
     build "$preset"
     trees="$trees $(tree_of "$preset")"
   done
