@@ -53,8 +53,8 @@ if(PEERQ_SANITIZE)
 endif()
 
 # peerq_unity(<target> [LIBRARY] <sources>...): compiles the sources in groups, so that each group parses the
-# headers and instantiates their templates once. Small modules (such as lib/host with its sub-folders) share a
-# group, and a large one is split evenly. The folders of tests/unit and tests/harness are modules of their
+# headers and instantiates their templates once. Small modules (a module is a folder with its sub-folders)
+# share a group, and a large one is split. The folders of tests/unit and tests/harness are modules of their
 # own, as is each folder in and below lib/http.
 #
 # LIBRARY marks the sources that users build. Their modules share a group only with PEERQ_UNITY=joined:

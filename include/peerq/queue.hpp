@@ -39,7 +39,7 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
   const std::string& name() const noexcept;
   /// Returns a handle for one session request (S18). A mutating call on it (send, receive, settling by
   /// receipt or in a batch, cancel, kick, purge, redrive, a group operation) is applied once, even if it is
-  /// repeated. Its deliveries are settled as usual. `pause` and `resume` are idempotent and ignore it.
+  /// repeated. Its deliveries are settled as usual. `pause` and `resume` ignore the request.
   Queue in(const RequestId& request) const;
   /// Returns a handle whose calls and deliveries have this timeout (at least 1 ms), unless their options give
   /// one. A receive gets it in addition to its `wait`. Calls that read several pages (`list`, `peek`,

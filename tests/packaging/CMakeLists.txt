@@ -47,8 +47,7 @@ peerq_packaging_test("the shared library shows only names of peerq" exported_nam
   FIXTURES_REQUIRED installed_shared)
 peerq_packaging_test("the Debian packages have the library's files and dependencies" debian
   FIXTURES_REQUIRED installed_shared)
-# Other combinations of the same steps are left to ./run soak --only matrix. A minimal build follows the full
-# one, which leaves most of its objects in the compiler cache.
+# Other combinations of the same steps are left to ./run soak --only matrix.
 peerq_packaging_test("FetchContent builds a minimal peerq, which refuses what was left out" minimal_shared
   LABELS matrix FIXTURES_REQUIRED installed_shared)
 peerq_packaging_test("pkg-config gives a program the shared library" pkg_config_shared
