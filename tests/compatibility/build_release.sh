@@ -1,6 +1,6 @@
 #!/bin/sh
 # Builds a released commit from git history, with program/ added to it as an example.
-# Usage: build_release.sh fba3c0e|c47ddd2 DIRECTORY
+# Usage: build_release.sh fba3c0e|c47ddd2|a7d0634 DIRECTORY
 # Afterwards DIRECTORY holds the sources, and DIRECTORY/build/release/bin has peerq and example_compatibility.
 set -eu
 release=$1
@@ -24,6 +24,7 @@ fi
 rm -rf examples/compatibility
 cp -pR "$here/program" examples/compatibility
 [ "$release" != fba3c0e ] || rm examples/compatibility/second_release.*
+[ "$release" = a7d0634 ] || rm examples/compatibility/third_release.*
 
 export CCACHE_NOHASHDIR=1 CCACHE_BASEDIR="$PWD"
 cmake --preset release -DPEERQ_BUILD_TESTS=OFF -DPEERQ_BUILD_BENCHMARKS=OFF

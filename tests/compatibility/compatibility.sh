@@ -1,14 +1,17 @@
 #!/bin/sh
 # One compatibility test, on a copy of an archive in golden/.
-# Usage: compatibility.sh first|second node|cluster PROGRAM
-#        compatibility.sh second backup PROGRAM
-#        compatibility.sh second export PROGRAM TOOL CLOCK_PRELOAD
-#        compatibility.sh first|second examples COMPILER FLAGS...
+# Usage: compatibility.sh RELEASE node|cluster PROGRAM
+#        compatibility.sh RELEASE backup PROGRAM
+#        compatibility.sh RELEASE export PROGRAM TOOL CLOCK_PRELOAD
+#        compatibility.sh RELEASE examples COMPILER FLAGS...
+#        compatibility.sh RELEASE c COMPILER LIBRARY
+#        compatibility.sh RELEASE python LIBRARY
+# RELEASE is first, second or third.
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
 case $1 in
   first) golden=$here/golden read=read demo=examples/demo ;;
-  second) golden=$here/golden/second read=read-second demo=tools/demo ;;
+  *) golden=$here/golden/$1 read=read-$1 demo=tools/demo ;;
 esac
 name=$2
 shift 2
@@ -16,7 +19,11 @@ shift 2
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 cd "$work"
-tar -xzf "$golden/$name.tar.gz" --no-same-owner
+case $name in
+  c | python) archive=examples ;;
+  *) archive=$name ;;
+esac
+tar -xzf "$golden/$archive.tar.gz" --no-same-owner
 
 # The build compiles the current examples, so those that have not changed since the release are skipped.
 is_current() { diff -rq "$1" "$here/../../$1" >/dev/null 2>&1; }
@@ -29,6 +36,16 @@ if [ "$name" = examples ]; then
     echo "$source"
     "$@" -std=c++20 -fsyntax-only -DEMAIL_SERVER='"server.py"' "$source"
   done
+elif [ "$name" = c ]; then
+  # With the release's header, it is the binary that a user has. With the current one, it is a rebuild.
+  "$1" -std=c99 -D_GNU_SOURCE -I"$here/../../include" -Werror -fsyntax-only tests/c/*.c
+  "$1" -std=c99 -D_GNU_SOURCE -Iinclude -pthread -o program tests/c/*.c "$2" -Wl,-rpath,"$(dirname "$2")"
+  ./program messages settling queues batches transactions calls cancelling lifetimes arguments bad_options
+elif [ "$name" = python ]; then
+  # The release's tests and the programs of its manual, on the current package.
+  ln -s "$here/../../lib" lib
+  cp "$here/../../include/peerq.h" include
+  for script in api asyncio manual; do PEERQ_LIBRARY=$1 python3 -B tests/python/test_$script.py; done
 else
   [ "$name" != export ] || LD_PRELOAD=$3 "$2" --dir imported import export.jsonl
   # expected.txt is what the release printed for the same files.

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Writes the golden files of a release with that release. Needed only when program/ stores or prints something
 # new; never to make a failing test pass.
-# Usage: make_golden.sh first|second [PROGRAMS]
+# Usage: make_golden.sh first|second|third [PROGRAMS]
 # PROGRAMS is a folder with the release's peerq and example_compatibility; by default they are built below
 # build/released, which needs Boost.URL and Boost.JSON.
 set -eu
@@ -13,7 +13,11 @@ case ${1:-} in
     commit=c47ddd2 golden=$here/golden/second suffix=-second names='node cluster backup export'
     sources='examples tools/demo'
     ;;
-  *) echo "usage: make_golden.sh first|second [PROGRAMS]" >&2 && exit 2 ;;
+  third)
+    commit=a7d0634 golden=$here/golden/third suffix=-third names='node cluster backup export'
+    sources='examples tools/demo include/peerq.h tests/c/*.c tests/c/*.h tests/python/*.py docs/python.md'
+    ;;
+  *) echo "usage: make_golden.sh first|second|third [PROGRAMS]" >&2 && exit 2 ;;
 esac
 [ $# -gt 1 ] || "$here/build_release.sh" $commit "$root/build/released/$commit"
 programs=$(realpath "${2:-$root/build/released/$commit/build/release/bin}")
@@ -34,7 +38,7 @@ pack() {
 tool() { LD_PRELOAD=$work/clock.so "$programs/peerq" "$@"; }
 
 for name in node cluster; do (cd $name && "$program" write$suffix $name); done
-if [ "$1" = second ]; then
+if [ "$1" != first ]; then
   mv node/backup backup
   "${CXX:-c++}" -std=c++20 -shared -fPIC -o clock.so "$here/clock_preload.cpp" "$here/program/wall_clock.cpp"
   cp -pR node/node exported
@@ -48,4 +52,4 @@ for name in $names; do
   pack $name -C $name .
 done
 git -C "$root" archive $commit $sources | tar -x -C sources
-pack examples -C sources $sources
+pack examples -C sources .

@@ -27,7 +27,7 @@ build_all_versions() {
   build release peerq_peerq compatibility
   export PEERQ_RELEASED="$builds/released"
   mkdir -p "$PEERQ_RELEASED"
-  for commit in fba3c0e c47ddd2; do
+  for commit in fba3c0e c47ddd2 a7d0634; do
     echo "run: building the released commit $commit" >&2
     logged "$PEERQ_RELEASED/$commit.log" flock "$PEERQ_RELEASED/$commit.lock" \
       "$root/tests/compatibility/build_release.sh" $commit "$PEERQ_RELEASED/$commit"

@@ -20,14 +20,15 @@ namespace compatibility {
 using namespace peerq;
 using namespace std::chrono_literals;
 
-std::vector<Node> open_peers(std::size_t count) {
+std::vector<Node> open_peers(std::size_t count, const ConfigurePeer& configure) {
   const auto transport = make_inproc_transport();
   std::vector<std::string> addresses;
   for (const std::string& name : peer_names) addresses.push_back("inproc://" + name);
   std::vector<std::future<Result<Node>>> opening;
   for (std::size_t i = 0; i < count; ++i) {
-    const ClusterOptions cluster{
+    ClusterOptions cluster{
         .address = addresses[i], .peers = addresses, .election_timeout = 1s, .transports = {transport}};
+    if (configure) configure(cluster, peer_names[i]);
     opening.push_back(std::async(std::launch::async, &Node::open,
                                  NodeOptions{.data_dir = peer_names[i], .cluster = cluster}));
   }

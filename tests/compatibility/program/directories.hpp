@@ -2,6 +2,7 @@
 // Writes and reads the golden directories. All functions work in the current directory and throw on failure.
 
 #include <cstddef>
+#include <functional>
 #include <peerq/peerq.hpp>
 #include <string>
 #include <vector>
@@ -10,8 +11,11 @@ namespace compatibility {
 
 inline const std::vector<std::string> peer_names{"peer1", "peer2", "peer3"};
 
+/// Changes the options of the peer with this name.
+using ConfigurePeer = std::function<void(peerq::ClusterOptions&, const std::string&)>;
+
 /// Opens the first `count` peers.
-std::vector<peerq::Node> open_peers(std::size_t count);
+std::vector<peerq::Node> open_peers(std::size_t count, const ConfigurePeer& configure = {});
 void close_all(std::vector<peerq::Node> nodes);
 void wait_until_peers_agree(std::vector<peerq::Node>& peers);
 /// Adds a user who logs in with the key in the new file `login.key`.

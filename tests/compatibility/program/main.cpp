@@ -1,5 +1,5 @@
 // The program of the compatibility tests. It is built against each release and the current library, so
-// it uses only the public API of the first release, except in second_release.cpp.
+// it uses only the public API of the first release, except in the files named after later ones.
 
 #include <fmt/format.h>
 
@@ -16,6 +16,9 @@
 #if __has_include("second_release.hpp")
 #include "second_release.hpp"
 #endif
+#if __has_include("third_release.hpp")
+#include "third_release.hpp"
+#endif
 
 namespace compatibility {
 
@@ -25,7 +28,7 @@ constexpr const char* usage = R"(usage, in a working directory:
   write node|cluster       write a golden directory of the first release
   read node|cluster        print its content and behaviour
   write-second node|cluster, read-second node|cluster|backup|export
-                           the same for the second release
+                           the same for the second release, and likewise for the third
   tour PREFIX ADDRESS...   create the same content through a server, and print it
   load PREFIX ADDRESS...   keep servers busy until the file "stop" exists
   fill COUNT ADDRESS..., produce FIRST ADDRESS..., consume ADDRESS...
@@ -43,7 +46,10 @@ peerq::Client connect_as_admin(const std::vector<std::string>& addresses) {
 bool run_command(const std::vector<std::string>& words) {
   using Words = std::vector<std::string>;
 #if __has_include("second_release.hpp")
-  if (run_second_release(words)) return true;
+  if (run_release({.name = "second"}, words)) return true;
+#endif
+#if __has_include("third_release.hpp")
+  if (run_release(third_release(), words)) return true;
 #endif
   if (words == Words{"write", "node"}) write_node();
   if (words == Words{"write", "cluster"}) write_cluster();

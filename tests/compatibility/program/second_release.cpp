@@ -63,18 +63,19 @@ void add_spread_source(QueueService& service, const std::string& prefix) {
   source.send("ready", {.time_to_live = 30 * 24h, .attributes = {{"type", "order"}}, .priority = 7}).value();
 }
 
-void add_second_content(QueueService& service, const std::string& half) {
+void add_second_content(Node& service, const Release& release, const std::string& half) {
   populate(service, half);
   add_spread_groups(service, "spread." + half);
   add_spread_source(service, "spread." + half);
   for (const char* id : {"kept", "removed"})
     service.add_access_key(half + "producer", {.id = half + id, .secret = half + "secret"}).value();
   service.remove_access_key(half + "producer", half + "removed").value();
+  if (release.add_content) release.add_content(service, half);
 }
 
-void add_checkpointed_content(Node& node) {
+void add_checkpointed_content(Node& node, const Release& release) {
   node.configure_shards({.replicas_per_peer = 3}).value();
-  add_second_content(node, halves.front());
+  add_second_content(node, release, halves.front());
   add_key_user(node);
 }
 
@@ -112,7 +113,7 @@ void print_placements(Node& node) {
     fmt::print("placement of {}: {}\n", one.name, static_cast<int>(one.options.placement));
 }
 
-void print_second_content(Node& node) {
+void print_second_content(Node& node, const Release& release) {
   const ClusterStatus status = node.cluster_status().value();
   fmt::print("replicas per peer {}\n", status.shard_options.replicas_per_peer);
   for (const ShardSummary& shard : status.shards)
@@ -123,52 +124,53 @@ void print_second_content(Node& node) {
     print_spread_behaviour(node, "spread." + half);
     print_access_key(node, half + "kept");
     print_access_key(node, half + "removed");
+    if (release.print_content) release.print_content(node, half);
   }
 }
 
 /// Leaves the directories `node` and `backup`.
-[[noreturn]] void write_second_node() {
+[[noreturn]] void write_second_node(const Release& release) {
   set_wall_clock(written_at);
   Node first = Node::open({.data_dir = "node"}).value();
-  add_checkpointed_content(first);
+  add_checkpointed_content(first, release);
   first.close(60s).value();
   Node second = Node::open({.data_dir = "node"}).value();
-  add_second_content(second, halves.back());
+  add_second_content(second, release, halves.back());
   second.backup("backup").value();
   exit_without_closing();
 }
 
-[[noreturn]] void write_second_cluster() {
+[[noreturn]] void write_second_cluster(const Release& release) {
   set_wall_clock(written_at);
-  std::vector<Node> peers = open_peers(3);
-  add_checkpointed_content(peers.front());
+  std::vector<Node> peers = open_peers(3, release.configure_peer);
+  add_checkpointed_content(peers.front(), release);
   close_all(std::move(peers));
-  peers = open_peers(3);
-  add_second_content(peers.front(), halves.back());
+  peers = open_peers(3, release.configure_peer);
+  add_second_content(peers.front(), release, halves.back());
   wait_until_peers_agree(peers);
   exit_without_closing();
 }
 
-void read_second_node() {
+void read_second_node(const Release& release) {
   print_inspection("node");
   Node node = Node::open({.data_dir = "node"}).value();
   print_everything(node);
-  print_second_content(node);
+  print_second_content(node, release);
   node.close(60s).value();
   print_damage_count("node");
 }
 
-void read_second_cluster() {
+void read_second_cluster(const Release& release) {
   for (const std::string& name : peer_names) print_inspection(name);
-  std::vector<Node> peers = open_peers(3);
+  std::vector<Node> peers = open_peers(3, release.configure_peer);
   print_everything(peers.back());
-  print_second_content(peers.back());
+  print_second_content(peers.back(), release);
   wait_until_peers_agree(peers);
   close_all(std::move(peers));
   for (const std::string& name : peer_names) print_damage_count(name);
 }
 
-void read_second_backup() {
+void read_second_backup(const Release& release) {
   print_inspection("backup");
   restore("backup", "restored").value();
   Node node = Node::open({.data_dir = "restored"}).value();
@@ -176,7 +178,7 @@ void read_second_backup() {
     wait_for_overdue_work(node, half);
     print_listing(node, half, written_at + 20min);
   }
-  print_second_content(node);
+  print_second_content(node, release);
   node.close(60s).value();
   print_damage_count("restored");
 }
@@ -192,7 +194,7 @@ void print_days(const MessageSummary& message) {
 }
 
 /// Reads the directory `imported`, which the tool has made from the export.
-void read_second_export() {
+void read_second_export(const Release& release) {
   Node node = Node::open({.data_dir = "imported"}).value();
   print_listing(node, "");
   print_placements(node);
@@ -201,22 +203,25 @@ void read_second_export() {
     const ListPage page = node.open_queue(one.name).value().list({.max_messages = 1'000}).value();
     for (const MessageSummary& message : page.messages) print_days(message);
   }
+  for (const std::string& half : halves) {
+    if (release.print_imported) release.print_imported(node, half);
+  }
   node.close(60s).value();
 }
 
 }  // namespace
 
-bool run_second_release(const std::vector<std::string>& words) {
+bool run_release(const Release& release, const std::vector<std::string>& words) {
   using Words = std::vector<std::string>;
-  if (words == Words{"write-second", "node"}) write_second_node();
-  if (words == Words{"write-second", "cluster"}) write_second_cluster();
+  if (words == Words{"write-" + release.name, "node"}) write_second_node(release);
+  if (words == Words{"write-" + release.name, "cluster"}) write_second_cluster(release);
   for (const auto& [name, read] : {std::pair("node", &read_second_node),
                                    {"cluster", &read_second_cluster},
                                    {"backup", &read_second_backup},
                                    {"export", &read_second_export}}) {
-    if (words != Words{"read-second", name}) continue;
+    if (words != Words{"read-" + release.name, name}) continue;
     set_wall_clock(read_at);
-    read();
+    read(release);
     return true;
   }
   return false;

@@ -2,13 +2,28 @@
 // The golden files of the second release, which add spread queues, access keys, the journal, a backup and an
 // export. The first release lacks the API for them, so build_release.sh leaves these two files out there.
 
+#include <functional>
+#include <peerq/peerq.hpp>
 #include <string>
 #include <vector>
 
+#include "directories.hpp"
+
 namespace compatibility {
 
-/// Runs `write-second node|cluster` or `read-second node|cluster|backup|export` in the current directory.
+/// A release from the second on, and what its golden files hold besides the content of the second.
+struct Release {
+  std::string name;
+  ConfigurePeer configure_peer = {};
+  /// These two are called for each half of the content, with its prefix.
+  std::function<void(peerq::Node&, const std::string&)> add_content = {};
+  std::function<void(peerq::Node&, const std::string&)> print_content = {};
+  /// Prints what an export keeps of that content.
+  std::function<void(peerq::Node&, const std::string&)> print_imported = {};
+};
+
+/// Runs `write-NAME node|cluster` or `read-NAME node|cluster|backup|export` in the current directory.
 /// Returns false for other words, and throws on failure.
-bool run_second_release(const std::vector<std::string>& words);
+bool run_release(const Release& release, const std::vector<std::string>& words);
 
 }  // namespace compatibility

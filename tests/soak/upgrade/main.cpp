@@ -60,7 +60,7 @@ void expect_locked(const Stage& stage, const Version& version) {
     throw std::runtime_error(version.name + " was not locked out: " + output);
 }
 
-/// A release does not share its directory. Each version must keep the other out, and a client of the
+/// The first two releases do not share a directory. Each version must keep the other out, and a client of the
 /// directory must go on once the release has left.
 void run_lock_trial(const std::string& directory, const Version& released, const Version& current) {
   const Stage stage(fmt::format("{}/lock_{}", directory, released.name));
@@ -74,6 +74,21 @@ void run_lock_trial(const std::string& directory, const Version& released, const
   // The first release cannot read the upgraded directory, and says so before it tries the lock.
   if (!released.is_first_release) expect_locked(stage, released);
   client.close().value();
+}
+
+/// The tool of one version uses a directory that the other hosts, and hosts it when that one has left.
+void run_sharing_trial(const std::string& directory, const Version& host, const Version& guest) {
+  const Stage stage(fmt::format("{}/shared_by_{}", directory, host.name));
+  Child serving(stage.directory(), "server",
+                stage.serve_command(host, "data", "tcp://127.0.0.1:" + test::free_port()));
+  stage.add_admin("data");
+  Child(stage.directory(), "create", {guest.tool, "--dir", "data", "queue", "create", "jobs"}).finish();
+  Child(stage.directory(), "send", {guest.tool, "--dir", "data", "send", "jobs", "from the guest"}).finish();
+  serving.stop();
+  const std::string received =
+      Child(stage.directory(), "receive", {guest.tool, "--dir", "data", "receive", "jobs"}).finish();
+  if (received.find("from the guest") == std::string::npos)
+    throw std::runtime_error(host.name + " did not store the message of " + guest.name);
 }
 
 /// The programs that tests/compatibility/build_release.sh has built in `directory`/`commit`.
@@ -114,7 +129,8 @@ int run(int count, char** arguments) {
     return 2;
   }
   const std::vector<Version> releases{released_version(release_dir, "fba3c0e", true),
-                                      released_version(release_dir, "c47ddd2", false)};
+                                      released_version(release_dir, "c47ddd2", false),
+                                      released_version(release_dir, "a7d0634", false)};
   const Version current{"current", test::program_dir() + "peerq", test::program_dir() + "compatibility"};
 
   crash::ScratchDirectory scratch("upgrade", crash::ScratchDirectory::Where::disk);
@@ -127,7 +143,12 @@ int run(int count, char** arguments) {
     for (const Version& released : releases) {
       if (cycles == 0) break;
       run_tours(scratch.path(), released, current, tours);
-      run_lock_trial(scratch.path(), released, current);
+      if (released.name == "a7d0634") {
+        run_sharing_trial(scratch.path(), released, current);
+        run_sharing_trial(scratch.path(), current, released);
+      } else {
+        run_lock_trial(scratch.path(), released, current);
+      }
     }
     for (; done < cycles && violations == 0; ++done) {
       for (const Version& released : releases) {
@@ -141,7 +162,9 @@ int run(int count, char** arguments) {
     }
     for (; grown < runs && violations == 0; ++grown) {
       const Stage stage(scratch.path() + "/growth");
-      run_growth_trial(stage, {releases.back(), current, backlog}, program, counts);
+      // The clients of the second release do not know that a queue can be spread, and those of the third do.
+      const Version& released = releases.at(1 + (program.seed() + grown) % 2);
+      run_growth_trial(stage, {released, current, backlog}, program, counts);
       violations = counts.violations() + (counts.longest_send_ms > spreading_send_ms_max ? 1 : 0);
       if (violations == 0) std::filesystem::remove_all(stage.directory());
     }
