@@ -563,14 +563,14 @@ LogResult run_logs(const SystemFactory& make, std::uint64_t seed, std::uint64_t 
   while (all.steps < steps && all.violation.empty()) {
     const Genes genes = make_genes(dice.next(), genes_per_log);
     const auto system = make();
-    const LogResult one = run_log(*system, genes, options);
+    LogOptions chosen = options;
+    if (genes.front() % 100 < options.logs_with_many_checkpoints) chosen.checkpoints = 1000;
+    const LogResult one = run_log(*system, genes, chosen);
     all.add(one);
     if (progress) progress(all.steps);
     if (one.violation.empty()) continue;
-    const auto fails = [&](const Genes& tried) {
-      return !run_log(*make(), tried, options).violation.empty();
-    };
-    LogOptions traced = options;
+    const auto fails = [&](const Genes& tried) { return !run_log(*make(), tried, chosen).violation.empty(); };
+    LogOptions traced = chosen;
     traced.trace = true;
     const LogResult least = run_log(*make(), shrink(genes, fails), traced);
     all.violation = least.trace + "  VIOLATION " + least.violation;

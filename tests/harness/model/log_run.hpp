@@ -69,6 +69,9 @@ struct LogOptions {
   std::uint64_t restarts = 0;
   /// And by a snapshot restore into other tables.
   std::uint64_t restores = 0;
+  /// Of 100 logs of `run_logs`, how many have a step of a checkpoint after every entry. Only those write
+  /// enough sorted runs that the newer ones are merged without the oldest.
+  std::uint64_t logs_with_many_checkpoints = 0;
 };
 
 /// Runs the log on `system`, which must be new.

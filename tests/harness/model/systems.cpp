@@ -65,8 +65,9 @@ const std::vector<Setting>& settings() {
       {"naive", [] { return std::make_unique<Naive>(); }, with_restarts(0, 5, 3)},
       {"codec", [] { return std::make_unique<Naive>(codec()); }, with_restarts(0, 5, 3)},
       {"memory", [] { return std::make_unique<MachineSystem>(nullptr, codec()); }, with_restarts(0, 0, 0)},
-      {"delta", [] { return std::make_unique<MachineSystem>(make_memory_home(), codec()); },
-       with_restarts(60, 20, 5)},
+      {"delta",
+       [] { return std::make_unique<MachineSystem>(make_memory_home(), codec()); },
+       {.checkpoints = 60, .restarts = 20, .restores = 5, .logs_with_many_checkpoints = 50}},
       {"lmdb", [] { return std::make_unique<MachineSystem>(make_lmdb_home(), codec()); },
        with_restarts(20, 8, 3)},
   };
