@@ -4,6 +4,7 @@
 #include <stdexcept>
 #include <utility>
 
+#include "harness/model/merge_checking_store.hpp"
 #include "harness/storage/memory_state.hpp"
 #include "harness/storage/scratch_directory.hpp"
 #include "harness/storage/streamed_state.hpp"
@@ -93,9 +94,12 @@ MachineSystem::MachineSystem(std::unique_ptr<StateHome> home, std::shared_ptr<co
 }
 
 void MachineSystem::open() {
-  machine_ = home_ == nullptr
-                 ? storage::make_memory_queue_machine()
-                 : need(storage::make_queue_machine(data_shard, home_->store(), *budget_), "machine");
+  if (home_ == nullptr) {
+    machine_ = storage::make_memory_queue_machine();
+    return;
+  }
+  checked_store_ = std::make_unique<MergeCheckingStore>(home_->store());
+  machine_ = need(storage::make_queue_machine(data_shard, *checked_store_, *budget_), "machine");
 }
 
 SharedBytes MachineSystem::message(std::string_view body) {

@@ -86,6 +86,8 @@ class MachineSystem : public System {
   std::shared_ptr<const port::Codec> codec_;
   std::unique_ptr<port::EntryDecoder> decoder_;
   std::unique_ptr<storage::DeltaBudget> budget_;
+  /// The store of `home_`, as `machine_` uses it.
+  std::unique_ptr<storage::StateStore> checked_store_;
   std::unique_ptr<port::QueueMachine> machine_;
   std::map<LogIndex, SharedBytes> log_;
   LogIndex last_;
