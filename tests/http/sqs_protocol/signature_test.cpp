@@ -174,8 +174,11 @@ TEST_CASE("insecure mode accepts any credentials, except from a web page", "[sqs
   CHECK(fixture.call->region == "eu-west-1");
   REQUIRE(fixture.query("Action=ListQueues") == "ok");
   CHECK(fixture.call->region == "us-east-1");
-  for (const auto& header :
-       http::Headers{{"origin", "null"}, {"sec-fetch-site", "cross-site"}, {"user-agent", "Mozilla/5.0"}}) {
+  for (const auto& header : http::Headers{{"origin", "null"},
+                                          {"sec-fetch-site", "cross-site"},
+                                          {"sec-fetch-site", "none"},
+                                          {"sec-fetch-mode", "navigate"},
+                                          {"user-agent", "Mozilla/5.0"}}) {
     http::Request request = wrong;
     request.headers.push_back(header);
     // Celery claims to be Mozilla, but no page can send a POST without `Origin`.

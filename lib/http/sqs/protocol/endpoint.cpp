@@ -32,11 +32,11 @@ Protocol protocol_of(const Request& request) {
 /// Whether a web page may have caused the request. A browser sends `Sec-Fetch-Site` only to `https://` and
 /// loopback addresses, and no `Origin` with an image's GET or a script's GET to its own origin; such a
 /// request shows only in its user agent. Celery claims to be Mozilla too, but sends signed POSTs, to which a
-/// browser would add `Origin`.
+/// browser would add `Origin`. Even `Sec-Fetch-Site: none` proves nothing, because it survives a redirect by
+/// a site that the user has opened from the address bar.
 bool may_come_from_web_page(const Request& request) {
-  if (!request.header("origin").empty()) return true;
-  const std::string_view site = request.header("sec-fetch-site");
-  if (!site.empty()) return site != "none";
+  if (!request.header("origin").empty() || !request.header("sec-fetch-site").empty()) return true;
+  if (request.header("sec-fetch-mode") == "navigate") return true;
   const bool is_signed_post =
       request.method == "POST" && request.header("authorization").starts_with("AWS4-");
   return request.header("user-agent").starts_with("Mozilla/") && !is_signed_post;
