@@ -34,7 +34,8 @@ struct HttpOptions {
   /// The address by which clients reach this server, such as `https://queues.example.com`. Queue URLs begin
   /// with it. If empty, they are built from each request's `Host` header.
   std::string public_url = {};
-  /// Further connections are refused with status 503.
+  /// Further connections are refused with status 503. The last tenth is reserved for client addresses that
+  /// have fewer than 32 connections.
   /// The server leaves a quarter of `ulimit -n`, at most 1,024 descriptors, to the rest of the process, and
   /// logs it if that lowers this limit.
   std::size_t max_connections = 20'000;
@@ -60,9 +61,10 @@ struct HttpOptions {
 /// poll ends when its client disconnects or closes its sending side. These refusals are plain text and close
 /// the connection:
 /// - 431: the request line and headers exceed 32 KiB, or there are more than 100 headers.
-/// - 413: the body exceeds 8 MiB.
-/// - 503: all requests being read or handled would exceed 256 MiB, not counting the first 4 KiB of each, so
-///   small ones are still served. Or the request has only partly arrived when the server closes.
+/// - 413: the body exceeds 8 MiB, or 16 KiB outside the SQS API.
+/// - 503: the pending requests and responses would exceed 256 MiB, or one client address would have more than
+///   64 MiB of unfinished requests or of unread responses. The first 4 KiB of each do not count, so small
+///   ones are still served. Or the request has only partly arrived when the server closes.
 ///
 /// **Thread** any.
 class PEERQ_API HttpServer {

@@ -5,7 +5,8 @@
 #include <string>
 #include <string_view>
 
-#include "http/refusal_counts.hpp"
+#include "http/login_throttle.hpp"
+#include "http/refusal_log.hpp"
 #include "peerq/base/unique_function.hpp"
 #include "peerq/http.hpp"
 #include "peerq/node_access.hpp"
@@ -31,7 +32,10 @@ struct Context {
   Workers& password_workers;
   /// For work that never blocks, so that leased messages do not wait behind calls that do.
   Workers& response_workers;
-  std::shared_ptr<RefusalCounts> sqs_refusals = std::make_shared<RefusalCounts>();
+  /// The refusals of the web server, of `/metrics` and of the dashboard.
+  std::shared_ptr<RefusalLog> refusals = std::make_shared<RefusalLog>();
+  std::shared_ptr<RefusalLog> sqs_refusals = std::make_shared<RefusalLog>("SQS");
+  std::shared_ptr<LoginLimits> logins = std::make_shared<LoginLimits>();
 };
 
 }  // namespace peerq::http

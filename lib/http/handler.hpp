@@ -2,7 +2,9 @@
 // The interface between the HTTP server and the parts that answer its requests.
 
 #include <cstddef>
+#include <cstdint>
 #include <functional>
+#include <optional>
 #include <stop_token>
 #include <string>
 #include <string_view>
@@ -58,10 +60,21 @@ struct Response {
 /// Sends the response. It is called exactly once, on any thread, and never blocks.
 using Respond = UniqueFunction<void(Response)>;
 
-/// **Thread** any; `handle` runs on an I/O thread and must not block.
+/// What a handler decides from a request's headers alone.
+struct Screening {
+  /// If set, the server sends it, discards the body and closes the connection.
+  std::optional<Response> refusal = {};
+  /// A larger body gets status 413.
+  std::size_t body_bytes_max = SIZE_MAX;
+};
+
+/// **Thread** any; both functions run on an I/O thread and must not block.
 class Handler {
  public:
   virtual ~Handler() = default;
+  /// Called once before the server waits for the rest of a body. A request that arrives in one piece goes
+  /// straight to `handle`, which must therefore make all checks itself.
+  virtual Screening screen(const Request& /*head*/) { return {}; }
   virtual void handle(Request request, Respond respond) = 0;
 };
 

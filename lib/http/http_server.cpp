@@ -66,22 +66,40 @@ class NodeLog final : public Observer {
 /// Answers requests itself until it is given the handler of a node.
 class StartupHandler final : public Handler {
  public:
+  StartupHandler(Observer& log, RefusalLog& refusals) : log_(log), refusals_(refusals) {}
+
   void set_readiness(const Readiness& readiness) {
     const std::lock_guard lock(mutex_);
     readiness_ = readiness;
   }
   void pass_to(Handler& handler) noexcept { next_.store(&handler, std::memory_order_release); }
 
+  Screening screen(const Request& head) override {
+    if (Handler* const next = next_.load(std::memory_order_acquire)) return next->screen(head);
+    return {.refusal = own_response(head)};
+  }
+
   void handle(Request request, Respond respond) override {
     if (Handler* const next = next_.load(std::memory_order_acquire))
       return next->handle(std::move(request), std::move(respond));
-    std::unique_lock lock(mutex_);
-    Response response = startup_response(request, readiness_);
-    lock.unlock();
-    respond(std::move(response));
+    respond(own_response(request));
   }
 
  private:
+  Response own_response(const Request& request) {
+    std::unique_lock lock(mutex_);
+    Response response = startup_response(request, readiness_);
+    lock.unlock();
+    if (!is_health_probe(request))
+      refusals_.record(log_, {.code = "starting",
+                              .address = request.client_address,
+                              .cause = response.body,
+                              .level = LogLevel::info});
+    return response;
+  }
+
+  Observer& log_;
+  RefusalLog& refusals_;
   std::atomic<Handler*> next_{nullptr};
   std::mutex mutex_;
   Readiness readiness_{.alive = true, .reason = "the node is starting"};
@@ -97,7 +115,7 @@ class Module {
   ~Module() { close(); }
 
   Result<void> listen(const std::vector<std::string>& addresses) {
-    auto server = WebServer::start(addresses, options_, front_, log_);
+    auto server = WebServer::start(addresses, options_, front_, log_, {}, refusals_);
     if (!server) return std::move(server).error();
     server_ = std::move(*server);
     return {};
@@ -115,7 +133,8 @@ class Module {
     if (is_closed_) return errc::closed;
     if (context_) return Error(errc::invalid_argument, "this HTTP server already serves a node");
     log_->attach(node);
-    context_.emplace(Context{NodeAccess(node), options_, workers_, password_workers_, response_workers_});
+    context_.emplace(
+        Context{NodeAccess(node), options_, workers_, password_workers_, response_workers_, refusals_});
     router_ = make_router(*context_);
     front_.pass_to(*router_);
     return {};
@@ -142,12 +161,13 @@ class Module {
   const pid_t process_ = os::process_id();
   const HttpOptions options_;
   const std::shared_ptr<NodeLog> log_ = std::make_shared<NodeLog>();
+  const std::shared_ptr<RefusalLog> refusals_ = std::make_shared<RefusalLog>();
   WorkerPool workers_;
   WorkerPool password_workers_;
   WorkerPool response_workers_;
   std::optional<Context> context_;
   std::unique_ptr<Handler> router_;
-  StartupHandler front_;
+  StartupHandler front_{*log_, *refusals_};
   std::unique_ptr<WebServer> server_;
   std::mutex close_mutex_;
   bool is_closed_ = false;

@@ -44,4 +44,10 @@ class LoginThrottle {
   std::map<std::string, Window> windows_;
 };
 
+/// Every route that takes a password counts against the same two throttles.
+struct LoginLimits {
+  LoginThrottle by_user_and_address{LoginThrottle::attempts_max};
+  LoginThrottle by_address{LoginThrottle::address_attempts_max};
+};
+
 }  // namespace peerq::http

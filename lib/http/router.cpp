@@ -11,6 +11,9 @@ namespace peerq::http {
 
 namespace {
 
+/// Anyone may call the routes other than SQS, and none of them needs a large body.
+constexpr std::size_t open_route_body_bytes_max = std::size_t{16} << 10;
+
 /// Someone has opened the server's address in a browser.
 bool asks_for_home_page(const Request& request, std::string_view path) {
   if (request.method != "GET" && request.method != "HEAD") return false;
@@ -24,6 +27,11 @@ class Router final : public Handler {
         sqs_(make_sqs_handler(context)),
         monitoring_(make_monitoring_handler(context)),
         dashboard_(make_dashboard_handler(context)) {}
+
+  Screening screen(const Request& head) override {
+    if (&handler_for(without_prefix(head.path, public_path_)) == sqs_.get()) return sqs_->screen(head);
+    return {.body_bytes_max = open_route_body_bytes_max};
+  }
 
   void handle(Request request, Respond respond) override {
     const std::string_view path = without_prefix(request.path, public_path_);

@@ -40,6 +40,17 @@ unsigned status_for(errc code) {
   }
 }
 
+/// Empty for a success, and for a mistake in the arguments, which the page shows to its user.
+std::string_view refusal_code_of(unsigned status, bool names_user) {
+  switch (status) {
+    case 401: return names_user ? "dashboard_login" : "login_required";
+    case 403: return "forbidden";
+    case 429: return "login_limit";
+    case 503: return "unavailable";
+    default: return {};
+  }
+}
+
 Response json_response(const Json& body, unsigned status = 200) {
   return {.status = status,
           .content_type = "application/json",
@@ -76,8 +87,10 @@ Result<Json> parse_arguments(const std::string& body) {
   if (body.size() > arguments_size_max)
     return Error(errc::invalid_argument, "the request is larger than 8 KiB");
   Json arguments = Json::parse(body, nullptr, false);
-  if (!arguments.is_object() || std::any_of(arguments.begin(), arguments.end(),
-                                            [](const Json& value) { return value.is_structured(); }))
+  // The parser takes a NUL for the end of its input.
+  if (body.find('\0') != std::string::npos || !arguments.is_object() ||
+      std::any_of(arguments.begin(), arguments.end(),
+                  [](const Json& value) { return value.is_structured(); }))
     return Error(errc::invalid_argument, "the request must be a JSON object of strings");
   return arguments;
 }
@@ -135,8 +148,10 @@ class DashboardHandler final : public Handler {
   void route(Request request, Respond respond) {
     if (!request.path.starts_with(api_path)) return respond(asset_response(request));
     if (request.method != "POST") return respond(method_not_allowed("POST"));
-    if (const auto checked = check_same_origin(request, context_.options); !checked)
+    if (const auto checked = check_same_origin(request, context_.options); !checked) {
+      respond = recording_refusal(request, {}, std::move(respond));
       return respond(error_response(checked.error()));
+    }
     auto arguments = parse_arguments(request.body);
     if (!arguments) return respond(error_response(arguments.error()));
 
@@ -146,6 +161,7 @@ class DashboardHandler final : public Handler {
     auto user = authenticate(request);
     if (name == "session" && (user || user.error() == errc::auth_required))
       return respond(session_response(user ? &*user : nullptr));
+    respond = recording_refusal(request, user ? user->name : std::string(), std::move(respond));
     if (!user) return respond(error_response(user.error()));
     calls_.post(
         [this, caller = std::move(*user), call = std::move(name), given = std::move(*arguments),
@@ -155,6 +171,24 @@ class DashboardHandler final : public Handler {
           return reply ? json_response(*reply) : error_response(reply.error());
         },
         std::move(respond));
+  }
+
+  /// Returns a function that also counts and logs the response if it is a refusal.
+  Respond recording_refusal(const Request& request, std::string user, Respond respond) const {
+    return [this, user = std::move(user), address = request.client_address,
+            answer = std::move(respond)](Response response) mutable {
+      if (const std::string_view code = refusal_code_of(response.status, !user.empty()); !code.empty()) {
+        const std::string cause = Json::parse(response.body).value("message", "");
+        context_.refusals->record(context_.node,
+                                  {.code = code,
+                                   .what = "a dashboard request",
+                                   .user = user,
+                                   .address = address,
+                                   .cause = cause,
+                                   .level = code == "login_required" ? LogLevel::info : LogLevel::warning});
+      }
+      answer(std::move(response));
+    };
   }
 
   /// Looks the user up for every request, so that a removal or a new password ends that user's sessions.
@@ -186,6 +220,7 @@ class DashboardHandler final : public Handler {
     auto name = text_argument(arguments, "user");
     auto password = text_argument(arguments, "password");
     if (!name || !password) return respond(error_response(name ? password.error() : name.error()));
+    respond = recording_refusal(request, *name, std::move(respond));
     const std::optional<LoginAttempt> attempt = admit_login(request, *name);
     if (!attempt) {
       Response refusal = error_response({errc::auth_busy, "too many failed logins; try again in a minute"});
@@ -204,25 +239,24 @@ class DashboardHandler final : public Handler {
     const std::string& address = request.client_address;
     if (is_known_device(request, context_.node, name) && device_throttle_.admit(name, now))
       return LoginAttempt{name, address, true};
-    if (!address_throttle_.admit(address, now)) return std::nullopt;
-    if (throttle_.admit(LoginThrottle::key_of(address, name), now)) return LoginAttempt{name, address, false};
-    address_throttle_.refund(address);
+    if (!context_.logins->by_address.admit(address, now)) return std::nullopt;
+    if (context_.logins->by_user_and_address.admit(LoginThrottle::key_of(address, name), now))
+      return LoginAttempt{name, address, false};
+    context_.logins->by_address.refund(address);
     return std::nullopt;
   }
 
   void refund_login(const LoginAttempt& attempt) {
     if (attempt.is_from_known_device) return device_throttle_.refund(attempt.user);
-    address_throttle_.refund(attempt.address);
-    throttle_.refund(LoginThrottle::key_of(attempt.address, attempt.user));
+    context_.logins->by_address.refund(attempt.address);
+    context_.logins->by_user_and_address.refund(LoginThrottle::key_of(attempt.address, attempt.user));
   }
 
   Response log_in(const Request& request, const LoginAttempt& attempt, std::string_view password) {
     if (request.stop.stop_requested()) return error_response(errc::cancelled);
     const auto user = context_.node.check_password(attempt.user, password);
-    if (user.error() == errc::auth_failed) {
-      context_.node.log(LogLevel::warning, "dashboard: a login from " + request.client_address + " failed");
+    if (user.error() == errc::auth_failed)
       return error_response({errc::auth_failed, "the user name or password is wrong"});
-    }
     // Other errors count too: a peer that is behind answers a wrong password with no_quorum.
     if (!user) return error_response(user.error());
     refund_login(attempt);
@@ -245,8 +279,6 @@ class DashboardHandler final : public Handler {
   const Context& context_;
   Sampler sampler_;
   Sessions sessions_;
-  LoginThrottle throttle_;
-  LoginThrottle address_throttle_{LoginThrottle::address_attempts_max};
   /// By user name.
   LoginThrottle device_throttle_;
   Backlog calls_;

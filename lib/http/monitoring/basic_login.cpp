@@ -53,23 +53,23 @@ void BasicLogin::check(const Request& request, Instant now, Answer answer) {
     return answer(std::move(key->user));
   // A remembered password is throttled too, or it could be guessed at full speed.
   std::string attempt = LoginThrottle::key_of(request.client_address, name);
-  if (!throttle_.admit(attempt, now)) {
+  if (!context_.logins->by_user_and_address.admit(attempt, now)) {
     return answer(Error(errc::limit_exceeded,
                         "too many failed logins of this user from this address; try again later"));
   }
   std::string digest = digest_of(credentials);
   if (auto user = find_verified(digest, now)) {
-    throttle_.refund(attempt);
+    context_.logins->by_user_and_address.refund(attempt);
     return answer(std::move(*user));
   }
   // The user's attempt stays counted, because this refusal shows that the password is not a remembered one.
   std::string address = request.client_address;
-  if (!address_throttle_.admit(address, now))
+  if (!context_.logins->by_address.admit(address, now))
     return answer(Error(errc::limit_exceeded, "too many failed logins from this address; try again later"));
   if (waiting_checks_.fetch_add(1) >= waiting_checks_max) {
     --waiting_checks_;
-    address_throttle_.refund(address);
-    throttle_.refund(attempt);
+    context_.logins->by_address.refund(address);
+    context_.logins->by_user_and_address.refund(attempt);
     return answer(Error(errc::auth_busy, "too many password checks are waiting; try again"));
   }
   context_.password_workers.post([this, now, name = std::move(name), password = std::move(password),
@@ -78,12 +78,18 @@ void BasicLogin::check(const Request& request, Instant now, Answer answer) {
     auto user = context_.node.check_password(name, password);
     --waiting_checks_;
     if (user) {
-      throttle_.refund(attempt);
-      address_throttle_.refund(address);
+      context_.logins->by_user_and_address.refund(attempt);
+      context_.logins->by_address.refund(address);
       remember(digest, *user, now);
     }
     answer(std::move(user));
   });
+}
+
+std::string BasicLogin::claimed_name(const Request& request) {
+  const std::string credentials = basic_credentials(request.header("authorization"));
+  const std::size_t colon = credentials.find(':');
+  return colon != std::string::npos ? credentials.substr(0, colon) : std::string();
 }
 
 /// The user is looked up again, so that a removal or a new password applies at once.

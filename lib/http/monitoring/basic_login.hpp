@@ -32,6 +32,9 @@ class BasicLogin {
   /// of this user from this address have failed; those of `NodeAccess::check_password`.
   void check(const Request& request, Instant now, Answer answer);
 
+  /// Returns the user name or access key id in the request, or an empty string.
+  static std::string claimed_name(const Request& request);
+
  private:
   /// A password that was found to be right.
   struct Verified {
@@ -48,8 +51,6 @@ class BasicLogin {
   const Context& context_;
   /// Random; empty if the system provides no random numbers.
   std::string key_;
-  LoginThrottle throttle_;
-  LoginThrottle address_throttle_{LoginThrottle::address_attempts_max};
   std::atomic<int> waiting_checks_{0};
   std::mutex mutex_;
   /// By the digest of name and password.

@@ -161,12 +161,15 @@ void add_shard_series(const ShardMetrics& shard, Families& out) {
 }  // namespace
 
 std::string exposition_of(const Metrics& metrics, const Readiness& readiness, Totals totals,
-                          const RefusalCounts::Counts& sqs_refusals) {
+                          const RefusalLog::Counts& http_refusals, const RefusalLog::Counts& sqs_refusals) {
   Families out;
   out.add("ready", "1 if this peer has a quorum and disk space, and has caught up.", readiness.ready);
   for (const QueueMetrics& queue : metrics.queues) add_queue_series(queue, out);
   if (totals.of_queues) {
     add_queue_totals(metrics, out);
+    for (const auto& [code, count] : http_refusals)
+      out.add("http_refused_total", "HTTP connections and requests that were refused, except by the SQS API.",
+              count, {{"code", code}});
     for (const auto& [code, count] : sqs_refusals)
       out.add("sqs_refused_total", "SQS requests and batch entries that were refused.", count,
               {{"code", code}});

@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "http/refusal_counts.hpp"
+#include "http/refusal_log.hpp"
 #include "peerq/metrics.hpp"
 
 namespace peerq::http::monitoring {
@@ -15,6 +15,6 @@ struct Totals {
 };
 
 std::string exposition_of(const Metrics& metrics, const Readiness& readiness, Totals totals,
-                          const RefusalCounts::Counts& sqs_refusals);
+                          const RefusalLog::Counts& http_refusals, const RefusalLog::Counts& sqs_refusals);
 
 }  // namespace peerq::http::monitoring

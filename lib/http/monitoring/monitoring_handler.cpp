@@ -42,28 +42,59 @@ class MonitoringHandler final : public Handler {
       return respond(plain_response(405, "use GET or HEAD", {{"Allow", "GET, HEAD"}}));
     if (request.path != "/metrics") return respond(probe_response(request, context_.node.readiness()));
     const auto now = std::chrono::steady_clock::now();
-    login_.check(request, now, [this, respond = std::move(respond)](Result<UserIdentity> user) mutable {
-      user ? start_scrape(std::move(*user), std::move(respond)) : respond(refusal_response(user.error()));
-    });
+    Scraper scraper{BasicLogin::claimed_name(request), request.client_address};
+    login_.check(request, now,
+                 [this, scraper = std::move(scraper),
+                  respond = std::move(respond)](Result<UserIdentity> user) mutable {
+                   if (!user) return respond(refuse(scraper, user.error()));
+                   start_scrape(std::move(scraper), std::move(*user), std::move(respond));
+                 });
   }
 
  private:
-  void start_scrape(UserIdentity user, Respond respond) {
-    if (scrapes_.fetch_add(1) >= scrapes_max) {
-      --scrapes_;
-      return respond(plain_response(503, "too many scrapes are in progress"));
+  /// Identifies a client in the log.
+  struct Scraper {
+    std::string name;
+    std::string address;
+  };
+
+  Response refuse(const Scraper& scraper, const Error& error) const {
+    Response response = refusal_response(error);
+    RefusalReport report{.code = "unavailable",
+                         .what = "/metrics",
+                         .user = scraper.name,
+                         .address = scraper.address,
+                         .cause = response.body};
+    if (error == errc::auth_required) {
+      report.code = "login_required";
+      report.level = LogLevel::info;  // many clients send their password only when they are asked for it
+    } else if (error == errc::auth_failed) {
+      report.code = "metrics_login";
+      report.cause = "the user name or password is wrong";
+    } else if (error == errc::limit_exceeded) {
+      report.code = "login_limit";
     }
-    context_.workers.post([this, user = std::move(user), respond = std::move(respond)]() mutable {
-      Response response = scrape(user);
-      --scrapes_;
-      respond(std::move(response));
-    });
+    context_.refusals->record(context_.node, report);
+    return response;
   }
 
-  Response scrape(const UserIdentity& user) const {
+  void start_scrape(Scraper scraper, UserIdentity user, Respond respond) {
+    if (scrapes_.fetch_add(1) >= scrapes_max) {
+      --scrapes_;
+      return respond(refuse(scraper, {errc::in_use, "too many scrapes are in progress"}));
+    }
+    context_.workers.post(
+        [this, scraper = std::move(scraper), user = std::move(user), respond = std::move(respond)]() mutable {
+          Response response = scrape(scraper, user);
+          --scrapes_;
+          respond(std::move(response));
+        });
+  }
+
+  Response scrape(const Scraper& scraper, const UserIdentity& user) const {
     const NodeAccess& node = context_.node;
     auto metrics = node.metrics({.max_queues = context_.options.max_metrics_queues});
-    if (!metrics) return refusal_response(metrics.error());
+    if (!metrics) return refuse(scraper, metrics.error());
     const auto may_monitor = [&](std::string_view queue) {
       return !(node.rights(user, queue) & (Right::look | Right::monitor)).empty();
     };
@@ -74,7 +105,8 @@ class MonitoringHandler final : public Handler {
     const Totals totals{.of_queues = may_monitor("*"), .of_users = user.administrator};
     return {200,
             "text/plain; version=0.0.4; charset=utf-8",
-            exposition_of(*metrics, node.readiness(), totals, context_.sqs_refusals->read()),
+            exposition_of(*metrics, node.readiness(), totals, context_.refusals->counts(),
+                          context_.sqs_refusals->counts()),
             {{"Cache-Control", "no-store"}}};
   }
 
@@ -86,9 +118,12 @@ class MonitoringHandler final : public Handler {
 }  // namespace
 }  // namespace monitoring
 
+bool is_health_probe(const Request& request) {
+  return request.path == "/healthz" || request.path == "/readyz";
+}
+
 Response startup_response(const Request& request, const Readiness& readiness) {
-  if (request.path == "/healthz" || request.path == "/readyz")
-    return monitoring::probe_response(request, readiness);
+  if (is_health_probe(request)) return monitoring::probe_response(request, readiness);
   return monitoring::plain_response(503, "the node is starting", {{"Retry-After", "1"}});
 }
 

@@ -13,4 +13,6 @@ std::unique_ptr<Handler> make_monitoring_handler(const Context& context);
 /// The response to any request while the server has no node.
 Response startup_response(const Request& request, const Readiness& readiness);
 
+bool is_health_probe(const Request& request);
+
 }  // namespace peerq::http

@@ -22,6 +22,10 @@ void run_logging_exceptions(const SharedState& shared, auto&& work) {
   }
 }
 
+std::string_view code_of_unreadable_request(unsigned status) {
+  return status == 413 || status == 431 ? "too_large" : "malformed";
+}
+
 }  // namespace
 
 /// Carries the response from any thread to the connection's. Sends status 500 if it is dropped unused.
@@ -58,7 +62,10 @@ Connection::Connection(std::shared_ptr<IoLoop> loop, boost::asio::ip::tcp::socke
       socket_(std::move(socket)),
       close_on_fork_(socket_.native_handle()),
       stream_(socket_.native_handle(), std::move(tls)),
-      reader_(loop_->shared().limits) {}
+      reader_(loop_->shared().limits),
+      shares_{{loop_->shared().buffered_bytes, loop_->shared().limits.buffered_bytes},
+              {admission_.usage->request_bytes, loop_->shared().limits.address_bytes},
+              {admission_.usage->response_bytes, loop_->shared().limits.address_bytes}} {}
 
 /// After an exception the connection closes, at once or when its request has been answered.
 void Connection::attempt(auto&& work) noexcept {
@@ -83,7 +90,8 @@ void Connection::start() {
 void Connection::shut_down() {
   stop_.request_stop();
   if (state_ == State::idle || state_ == State::continuing) return close();
-  if (state_ == State::reading) return attempt([this] { refuse(refusal(503, "the server is closing")); });
+  if (state_ == State::reading)
+    return attempt([this] { refuse("closing", refusal(503, "the server is closing")); });
   if (state_ == State::lingering) deadline_ = std::min(deadline_, SteadyClock::now() + short_timeout);
 }
 
@@ -92,8 +100,12 @@ void Connection::expire(SteadyClock::time_point now) {
   attempt([&] {
     advance();  // it may be this thread that is late, not the client
     if (deadline_ > now) return;
+    if (stream_.is_in_handshake())
+      record_refusal("tls_handshake", "the client did not finish it in time", "a TLS handshake");
+    if (state_ == State::writing) record_refusal("too_slow", "the client did not read the response in time");
     if (state_ != State::reading) return close();
     refuse(
+        "too_slow",
         refusal(408, fmt::format("the request arrived too slowly: its headers, and each {} KiB of its body, "
                                  "may take {} ms",
                                  progress_bytes >> 10, client_timeout().count())));
@@ -126,8 +138,12 @@ void Connection::wait(Transfer::Status status) {
 void Connection::receive() {
   const std::span<char> buffer = loop_->read_buffer();
   const Transfer got = stream_.read(buffer);
-  if (got.status == Transfer::Status::ended) return close();
-  if (got.status == Transfer::Status::not_tls) return refuse(refusal(400, "this port needs https://"));
+  if (got.status == Transfer::Status::ended) {
+    if (stream_.is_in_handshake()) record_refusal("tls_handshake", got.tls_error, "a TLS handshake");
+    return close();
+  }
+  if (got.status == Transfer::Status::not_tls)
+    return refuse("not_tls", refusal(400, "this port needs https://"));
   if (got.status != Transfer::Status::done || state_ == State::lingering) return wait(got.status);
   parse({buffer.data(), got.bytes});
 }
@@ -136,13 +152,16 @@ void Connection::parse(std::string_view bytes) {
   const bool had_headers = reader_.has_headers();
   const std::size_t parts_before = reader_.body_bytes() / progress_bytes;
   const RequestReader::Status status = reader_.read(bytes);
-  if (status == RequestReader::Status::refused) return refuse(reader_.take_refusal());
-  if (admission_.is_surplus && reader_.has_headers())
-    return refuse(refusal(503, fmt::format("the server has reached its limit of {} connections",
-                                           loop_->shared().max_connections)));
-  if (!account(reader_.buffered_bytes()))
-    return refuse(refusal(503, "the server is receiving too many large requests"));
-  if (status == RequestReader::Status::complete) return dispatch();
+  if (status == RequestReader::Status::refused) {
+    Response response = reader_.take_refusal();
+    const std::string_view code = code_of_unreadable_request(response.status);
+    return refuse(code, std::move(response));
+  }
+  if (admission_.is_surplus() && reader_.has_headers())
+    return respond_early(refusal(503, admission_.surplus_cause));
+  const bool is_complete = status == RequestReader::Status::complete;
+  if (!admit_request(reader_.has_headers() && !had_headers, is_complete)) return;
+  if (is_complete) return dispatch();
 
   const bool has_begun = state_ == State::idle && reader_.buffered_bytes() > 0;
   if (has_begun) {
@@ -157,13 +176,34 @@ void Connection::parse(std::string_view bytes) {
   wait(Transfer::Status::wait_readable);
 }
 
+bool Connection::admit_request(bool has_new_headers, bool is_complete) {
+  if (has_new_headers) {
+    Request& head = reader_.head();
+    head.encrypted = stream_.is_encrypted();
+    head.client_address = admission_.client_address;
+    head.from_loopback = admission_.from_loopback;
+    Screening screening = is_complete ? Screening() : loop_->shared().handler->screen(head);
+    body_bytes_max_ = screening.body_bytes_max;
+    if (screening.refusal) {
+      respond_early(std::move(*screening.refusal));
+      return false;
+    }
+  }
+  if (reader_.has_headers() && reader_.expected_body_bytes() > body_bytes_max_) {
+    refuse("too_large", refusal(413, fmt::format("the request's body exceeds {} bytes", body_bytes_max_)));
+    return false;
+  }
+  const std::string excess = account();
+  if (!excess.empty()) refuse("memory_limit", refusal(503, excess));
+  return excess.empty();
+}
+
 void Connection::dispatch() {
   const SharedState& shared = loop_->shared();
   output_.form = reader_.response_form();
   Request request = reader_.take_request();
-  request.encrypted = stream_.is_encrypted();
-  request.client_address = admission_.client_address;
-  request.from_loopback = admission_.from_loopback;
+  shares_.handled_bytes = shares_.of_server.bytes() - reader_.buffered_bytes();
+  account();
   request.stop = stop_.get_token();
   request.post = [loop = loop_](Task task) {
     loop->post([&shared = loop->shared(), task = std::move(task)]() mutable {
@@ -174,9 +214,11 @@ void Connection::dispatch() {
   deadline_ = SteadyClock::time_point::max();
   is_answer_owed_ = true;
   Responder responder(shared_from_this());
-  if (admission_.checks_host && !is_trusted_host(request.header("host"), shared.public_host))
-    return responder(
-        refusal(403, "an insecure server is reached only by IP address, localhost or its public URL"));
+  if (admission_.checks_host && !is_trusted_host(request.header("host"), shared.public_host)) {
+    const std::string cause = "an insecure server is reached only by IP address, localhost or its public URL";
+    record_refusal("forbidden", cause);
+    return responder(refusal(403, cause));
+  }
   run_logging_exceptions(shared, [&] { shared.handler->handle(std::move(request), std::move(responder)); });
   wait(Transfer::Status::wait_readable);
 }
@@ -193,8 +235,9 @@ void Connection::watch_client() {
   // A client that pipelines too much is told to close, and must send the unanswered requests again.
   if (got.bytes > 0 && output_.form.keep_alive) {
     reader_.keep({buffer.data(), got.bytes});
-    if (reader_.buffered_bytes() > max_pipelined_bytes || !account(buffered_bytes_ + got.bytes)) {
+    if (reader_.buffered_bytes() > max_pipelined_bytes || !account().empty()) {
       reader_.clear();
+      account();
       output_.form.keep_alive = false;
     }
   }
@@ -206,11 +249,28 @@ void Connection::respond(Response response) {
   // The client may have closed only its sending side, so a response that is safe to lose is still written.
   if (has_client_left_ && output_.undelivered) return close();
   if (stop_.stop_requested()) output_.form.keep_alive = false;
-  account(reader_.buffered_bytes());
+  shares_.handled_bytes = 0;
+  const bool is_large = response.body.size() > large_response_bytes;
+  if (const std::string excess = account(is_large ? response.body.size() : 0); !excess.empty()) {
+    if (Task undelivered = std::exchange(output_.undelivered, {}))
+      run_logging_exceptions(loop_->shared(), undelivered);
+    return refuse("memory_limit", refusal(503, excess));
+  }
   write(State::writing, response_text(response, output_.form));
 }
 
-void Connection::refuse(Response response) {
+void Connection::refuse(std::string_view code, Response response) {
+  record_refusal(code, fmt::format("status {}: {}", response.status, response.body));
+  respond_early(std::move(response));
+}
+
+void Connection::record_refusal(std::string_view code, std::string_view cause, std::string_view what) const {
+  const SharedState& shared = loop_->shared();
+  shared.refusals->record(*shared.log,
+                          {.code = code, .what = what, .address = admission_.client_address, .cause = cause});
+}
+
+void Connection::respond_early(Response response) {
   output_.form = {.keep_alive = false, .omit_body = reader_.response_form().omit_body};
   reader_.clear();
   respond(std::move(response));
@@ -228,7 +288,14 @@ void Connection::flush() {
   while (output_.written < output_.text.size()) {
     const Transfer sent = stream_.write(std::string_view(output_.text).substr(output_.written));
     if (sent.status == Transfer::Status::ended) return close();
-    if (sent.status != Transfer::Status::done) return wait(sent.status);
+    if (sent.status != Transfer::Status::done) {
+      // A large response is counted already. A small one counts only now that its client makes it wait.
+      const bool is_counted = shares_.of_address_responses.bytes() > 0;
+      const std::string excess = is_counted ? std::string() : account(output_.text.size());
+      if (excess.empty()) return wait(sent.status);
+      record_refusal("memory_limit", excess);
+      return close();
+    }
     const std::size_t parts_before = output_.written / progress_bytes;
     output_.written += sent.bytes;
     if (output_.written / progress_bytes > parts_before && !loop_->is_stopping()) allow(client_timeout());
@@ -248,7 +315,7 @@ void Connection::after_write() {
   } else {
     state_ = State::lingering;
     reader_.clear();
-    account(0);
+    account();
     stream_.finish();
     allow(loop_->is_stopping() ? std::min(client_timeout(), short_timeout) : client_timeout());
   }
@@ -258,8 +325,11 @@ void Connection::after_write() {
 void Connection::close() {
   if (std::exchange(state_, State::closed) == State::closed) return;
   deadline_ = SteadyClock::time_point::max();
-  account(0);
-  --(admission_.is_surplus ? loop_->shared().surplus_connections : loop_->shared().connections);
+  reader_.clear();
+  shares_.handled_bytes = 0;
+  account();
+  --admission_.usage->connections;
+  --(admission_.is_surplus() ? loop_->shared().surplus_connections : loop_->shared().connections);
   close_on_fork_ = {};
   boost::system::error_code ignored;
   socket_.close(ignored);
@@ -267,18 +337,25 @@ void Connection::close() {
   loop_->remove(shared_from_this());
 }
 
-bool Connection::account(std::size_t bytes) {
-  const std::size_t before = std::max(std::exchange(buffered_bytes_, bytes), uncounted_bytes);
-  const std::size_t after = std::max(bytes, uncounted_bytes);
-  SharedState& shared = loop_->shared();
-  if (after > before) return (shared.buffered_bytes += after - before) <= shared.limits.buffered_bytes;
-  if (after < before) shared.buffered_bytes -= before - after;
-  return true;
+std::string Connection::account(std::size_t response_bytes) {
+  const std::size_t input_bytes = reader_.buffered_bytes();
+  const bool request_fits = shares_.of_address_requests.set(input_bytes);
+  const bool response_fits = shares_.of_address_responses.set(response_bytes);
+  const bool all_fits = shares_.of_server.set(input_bytes + shares_.handled_bytes + response_bytes);
+  const SizeLimits& limits = loop_->shared().limits;
+  if (!request_fits)
+    return fmt::format("the unfinished requests from this address exceed {} bytes", limits.address_bytes);
+  if (!response_fits)
+    return fmt::format("the responses that this address has not read yet exceed {} bytes",
+                       limits.address_bytes);
+  if (!all_fits)
+    return fmt::format("the server's pending requests and responses exceed {} bytes", limits.buffered_bytes);
+  return {};
 }
 
 std::chrono::milliseconds Connection::client_timeout() const noexcept {
   const std::chrono::milliseconds usual = loop_->shared().client_timeout;
-  return admission_.is_surplus ? std::min(usual, short_timeout) : usual;
+  return admission_.is_surplus() ? std::min(usual, short_timeout) : usual;
 }
 
 }  // namespace peerq::http::server

@@ -17,11 +17,14 @@ namespace peerq::http::server {
 /// What the listener has found out and decided about a connection.
 struct Admission {
   std::string client_address;
+  std::shared_ptr<AddressUsage> usage;
   bool from_loopback = false;
   /// Requests must pass `is_trusted_host`.
   bool checks_host = false;
-  /// The connection is beyond the limit, and is open only to be refused.
-  bool is_surplus = false;
+  /// If not empty, the connection is beyond a limit, and is open only to be told so.
+  std::string surplus_cause;
+
+  bool is_surplus() const noexcept { return !surplus_cause.empty(); }
 };
 
 /// **Thread** its loop's. Callers hold a reference, because any call may remove the loop's.
@@ -62,23 +65,39 @@ class Connection : public std::enable_shared_from_this<Connection> {
     Task undelivered;
   };
 
+  struct Shares {
+    ByteShare of_server;
+    ByteShare of_address_requests;
+    ByteShare of_address_responses;
+    /// The size of the request that the handler has. It counts only for the server.
+    std::size_t handled_bytes = 0;
+  };
+
   void attempt(auto&& work) noexcept;
   /// Does the I/O that the state calls for, and arranges to be called again.
   void advance();
   void wait(Transfer::Status status);
   void receive();
   void parse(std::string_view bytes);
+  /// Lets the handler check the headers, and applies the limits. Returns false if it has refused the request.
+  bool admit_request(bool has_new_headers, bool is_complete);
   void dispatch();
   void watch_client();
   void respond(Response response);
-  void refuse(Response response);
+  /// Responds without reading the rest of the request, and ends the connection.
+  void respond_early(Response response);
+  /// As `respond_early`, and records the refusal.
+  void refuse(std::string_view code, Response response);
+  void record_refusal(std::string_view code, std::string_view cause,
+                      std::string_view what = "a request") const;
   void write(State state, std::string text);
   void flush();
   void after_write();
   void close();
 
-  /// Sets this connection's part of the buffered bytes. Returns false if it grew beyond the server's limit.
-  bool account(std::size_t bytes);
+  /// Counts the input that the reader holds, and a response of this size. Returns the limit that they exceed,
+  /// in words, or an empty string.
+  std::string account(std::size_t response_bytes = 0);
   std::chrono::milliseconds client_timeout() const noexcept;
   void allow(std::chrono::milliseconds time) { deadline_ = SteadyClock::now() + time; }
 
@@ -94,8 +113,9 @@ class Connection : public std::enable_shared_from_this<Connection> {
   SteadyClock::time_point deadline_;
   /// When the request that is being read must have arrived in full.
   SteadyClock::time_point request_deadline_ = SteadyClock::time_point::max();
-  /// As last passed to `account`.
-  std::size_t buffered_bytes_ = 0;
+  Shares shares_;
+  /// The handler's limit for the request that is being read.
+  std::size_t body_bytes_max_ = SIZE_MAX;
   State state_ = State::idle;
   bool awaits_readable_ = false;
   bool awaits_writable_ = false;

@@ -118,20 +118,42 @@ void Listener::admit(int descriptor, const ip::tcp::endpoint& from) {
   if (const int code = assign_descriptor(socket, from.protocol(), descriptor))
     return log_.paused(os::error_text(code));
   const ip::address client = without_mapping(from.address());
-  const bool is_surplus = shared_.connections >= shared_.max_connections;
-  is_surplus ? log_.full(shared_.max_connections) : log_.accepted();
-  auto connection = std::make_shared<Connection>(
-      loop, std::move(socket), tls_ != nullptr ? tls_->current() : nullptr,
-      Admission{client.to_string(), client.is_loopback(), checks_host_, is_surplus});
+  const std::string address = client.to_string();
+  const std::shared_ptr<AddressUsage> usage = shared_.addresses.usage_of(address);
+  const std::string cause = surplus_cause(*usage);
+  const bool is_surplus = !cause.empty();
+  log_.accepted();
+  if (is_surplus) {
+    shared_.refusals->record(
+        *shared_.log,
+        {.code = "connection_limit", .what = "a connection", .address = address, .cause = cause});
+    // Pausing instead of closing it would keep other addresses from the reserved connections.
+    if (shared_.surplus_connections >= max_surplus_connections) return;
+  }
+  auto connection =
+      std::make_shared<Connection>(loop, std::move(socket), tls_ != nullptr ? tls_->current() : nullptr,
+                                   Admission{address, usage, client.is_loopback(), checks_host_, cause});
   // Counted before it is posted, because its loop may close it at once.
   auto& count = is_surplus ? shared_.surplus_connections : shared_.connections;
   ++count;
+  ++usage->connections;
   try {
     loop->post([connection = std::move(connection)] { connection->start(); });
   } catch (...) {
     --count;
+    --usage->connections;
     throw;
   }
+}
+
+std::string Listener::surplus_cause(const AddressUsage& client) const {
+  const std::size_t limit = shared_.max_connections;
+  const std::size_t open = shared_.connections;
+  if (open >= limit) return fmt::format("the server has reached its limit of {} connections", limit);
+  if (open < limit - limit / 10 || client.connections < busy_address_connections) return {};
+  return fmt::format(
+      "the server is near its limit of {} connections, and keeps the rest for addresses that have fewer than {}",
+      limit, busy_address_connections);
 }
 
 /// Only this timer resumes accepting, so a failed allocation is retried, as in `IoLoop::run`.

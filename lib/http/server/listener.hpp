@@ -28,6 +28,8 @@ class Listener {
 
  private:
   void admit(int descriptor, const boost::asio::ip::tcp::endpoint& from);
+  /// Returns why a new connection of this client is refused, or an empty string.
+  std::string surplus_cause(const AddressUsage& client) const;
   void pause();
 
   const std::vector<std::shared_ptr<IoLoop>> loops_;

@@ -160,6 +160,12 @@ RequestReader::Status RequestReader::read(std::string_view bytes) {
 
 Request RequestReader::take_request() { return std::move(std::exchange(parser_, nullptr)->request); }
 
+Request& RequestReader::head() noexcept { return parser_->request; }
+
+std::size_t RequestReader::expected_body_bytes() const {
+  return parser_->content_length().value_or(body_bytes());
+}
+
 Response RequestReader::take_refusal() { return std::move(*parser_->refused); }
 
 void RequestReader::clear() noexcept {

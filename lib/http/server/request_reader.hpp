@@ -35,6 +35,10 @@ class RequestReader {
 
   /// After `complete`: returns the request, and prepares for the next one.
   Request take_request();
+  /// If `has_headers`: the request, with as much of its body as has arrived.
+  Request& head() noexcept;
+  /// If `has_headers`: the announced size of the body, or for a chunked one its size so far.
+  std::size_t expected_body_bytes() const;
   /// After `refused`.
   Response take_refusal();
   /// Drops the current request and the kept bytes.

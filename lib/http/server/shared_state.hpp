@@ -8,18 +8,21 @@
 #include <string>
 
 #include "http/handler.hpp"
+#include "http/refusal_log.hpp"
 #include "http/server/limits.hpp"
+#include "http/server/usage.hpp"
 #include "peerq/port/observer.hpp"
 
 namespace peerq::http::server {
 
 using SteadyClock = std::chrono::steady_clock;
 
-/// Only the counters change after the start. **Thread** any.
+/// Only the counters and `addresses` change after the start. **Thread** any.
 struct SharedState {
   /// Valid while the I/O threads run.
   Handler* handler = nullptr;
   std::shared_ptr<Observer> log;
+  std::shared_ptr<RefusalLog> refusals;
   SizeLimits limits;
   std::chrono::milliseconds client_timeout{};
   std::chrono::milliseconds idle_timeout{};
@@ -32,6 +35,8 @@ struct SharedState {
   std::atomic<std::size_t> surplus_connections = 0;
   /// Counts towards `SizeLimits::buffered_bytes`.
   std::atomic<std::size_t> buffered_bytes = 0;
+  /// Only the listeners use it.
+  AddressTable addresses;
 };
 
 }  // namespace peerq::http::server

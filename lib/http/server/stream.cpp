@@ -48,6 +48,12 @@ void Stream::finish() {
   ::shutdown(socket_, SHUT_WR);
 }
 
+// `SSL_is_init_finished` would not do: it is false again after any fatal error.
+bool Stream::is_in_handshake() const noexcept {
+  char first = 0;
+  return session_ != nullptr && SSL_get_peer_finished(session_.get(), &first, 1) == 0;
+}
+
 Transfer Stream::start_session() {
   unsigned char first = 0;
   const Transfer peeked =
@@ -69,8 +75,16 @@ Transfer Stream::tls_result(int result, std::size_t bytes) const {
   switch (SSL_get_error(session_.get(), result)) {
     case SSL_ERROR_WANT_READ: return {Transfer::Status::wait_readable};
     case SSL_ERROR_WANT_WRITE: return {Transfer::Status::wait_writable};
-    default: ERR_clear_error(); return {Transfer::Status::ended};
+    default: break;
   }
+  Transfer end{Transfer::Status::ended};
+  if (const long verdict = SSL_get_verify_result(session_.get()); verdict != X509_V_OK) {
+    end.tls_error = X509_verify_cert_error_string(verdict);
+  } else if (const char* const reason = ERR_reason_error_string(ERR_peek_error())) {
+    end.tls_error = reason;
+  }
+  ERR_clear_error();
+  return end;
 }
 
 }  // namespace peerq::http::server

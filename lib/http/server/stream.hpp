@@ -16,6 +16,8 @@ struct Transfer {
   Status status = Status::done;
   /// Above 0 if `done`.
   std::size_t bytes = 0;
+  /// If TLS has `ended`: the reason, in static storage.
+  const char* tls_error = "the client has closed the connection";
 };
 
 /// Does not own the socket. The calling thread must have SIGPIPE blocked, because OpenSSL uses `write`.
@@ -33,6 +35,8 @@ class Stream {
   void finish();
 
   bool is_encrypted() const noexcept { return session_ != nullptr; }
+  /// Whether the client has begun a TLS handshake and has not finished it.
+  bool is_in_handshake() const noexcept;
 
  private:
   /// Creates the TLS session once the first byte shows that the client wants one.

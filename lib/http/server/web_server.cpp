@@ -148,7 +148,8 @@ class AsioWebServer final : public WebServer {
 Result<std::unique_ptr<WebServer>> WebServer::start(const std::vector<std::string>& addresses,
                                                     const HttpOptions& options, Handler& handler,
                                                     std::shared_ptr<Observer> log,
-                                                    const server::SizeLimits& limits) {
+                                                    const server::SizeLimits& limits,
+                                                    std::shared_ptr<RefusalLog> refusals) {
   if (const auto valid = server::check_options(options); !valid) return valid.error();
   const auto parsed = server::check_addresses(addresses, options);
   if (!parsed) return parsed.error();
@@ -158,6 +159,7 @@ Result<std::unique_ptr<WebServer>> WebServer::start(const std::vector<std::strin
   const auto shared = std::make_shared<server::SharedState>();
   shared->handler = &handler;
   shared->log = std::move(log);
+  shared->refusals = std::move(refusals);
   shared->limits = limits;
   shared->client_timeout = server::bounded(options.client_timeout);
   shared->idle_timeout = server::bounded(options.idle_timeout);

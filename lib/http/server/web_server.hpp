@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "http/handler.hpp"
+#include "http/refusal_log.hpp"
 #include "http/server/limits.hpp"
 #include "peerq/http.hpp"
 #include "peerq/port/observer.hpp"
@@ -16,10 +17,10 @@ namespace peerq::http {
 class WebServer {
  public:
   /// The handler must exist until `close` has returned. **Errors** as for `HttpServer::start`.
-  static Result<std::unique_ptr<WebServer>> start(const std::vector<std::string>& addresses,
-                                                  const HttpOptions& options, Handler& handler,
-                                                  std::shared_ptr<Observer> log,
-                                                  const server::SizeLimits& limits = {});
+  static Result<std::unique_ptr<WebServer>> start(
+      const std::vector<std::string>& addresses, const HttpOptions& options, Handler& handler,
+      std::shared_ptr<Observer> log, const server::SizeLimits& limits = {},
+      std::shared_ptr<RefusalLog> refusals = std::make_shared<RefusalLog>());
   /// Closes the server.
   virtual ~WebServer() = default;
 

@@ -129,6 +129,7 @@ TEST_CASE("http logins: wrong passwords of one user do not lock out another at t
 TEST_CASE("http logins: an address that keeps changing the user name is throttled") {
   ServedNode served;
   served.node.add_user("bob", {.password = "secret"}).value();
+  REQUIRE(scrape_as(served, "bob:secret").status == 200);
   // On a slow machine the window may end in between.
   const auto fails_until_throttled = [](const auto& attempt) {
     unsigned status = 401;
@@ -137,7 +138,6 @@ TEST_CASE("http logins: an address that keeps changing the user name is throttle
   };
   CHECK(
       fails_until_throttled([&](const std::string& name) { return dashboard_login(served, name, "wrong"); }));
-  REQUIRE(scrape_as(served, "bob:secret").status == 200);
   CHECK(fails_until_throttled([&](const std::string& name) { return scrape_as(served, name + ":wrong"); }));
   CHECK(scrape_as(served, "bob:secret").status == 200);  // it is remembered
 }

@@ -183,19 +183,29 @@ MaybeError add_message_counts(ManagementCall& call, const std::set<std::string_v
   return std::nullopt;
 }
 
+/// Leaves `edit_queue` before it stores the unchanged options, which the audit log would report as an update.
+struct EditRefused {};
+
 /// Changes the queue's options without losing concurrent changes. If `edit` fails, they stay as they are.
 Outcome edit_options(ManagementCall& call, UniqueFunction<MaybeError(QueueOptions&)> edit) {
+  // The node denies and audits the call of a user without the right, whatever else is wrong with it.
+  const bool may_manage = !(call.node.rights(call.request.user, call.queue_name) & Right::manage).empty();
   MaybeError refusal;
   std::vector<UnenforcedAttribute> unenforced;
-  const auto edited = call.service.edit_queue(call.queue_name, [&](QueueOptions& options) {
-    QueueOptions changed = options;
-    refusal = edit(changed);
-    if (refusal) return;
-    unenforced = newly_unenforced(options, changed);
-    options = std::move(changed);
-  });
-  call.queues.invalidate(call.queue_name);
-  if (!edited) return failure(edited.error());
+  try {
+    const auto edited = call.service.edit_queue(call.queue_name, [&](QueueOptions& options) {
+      QueueOptions changed = options;
+      refusal = edit(changed);
+      if (refusal && may_manage) throw EditRefused();
+      if (refusal) return;
+      unenforced = newly_unenforced(options, changed);
+      options = std::move(changed);
+    });
+    call.queues.invalidate(call.queue_name);
+    if (!edited) return failure(edited.error());
+  } catch (const EditRefused&) {
+    PEERQ_ASSERT(refusal.has_value());
+  }
   if (refusal) return failure(std::move(*refusal));
   log_unenforced(call, call.queue_name, unenforced);
   return success();

@@ -1,5 +1,6 @@
 #include "http/sqs/protocol/endpoint.hpp"
 
+#include <optional>
 #include <utility>
 
 #include "http/encoding.hpp"
@@ -19,13 +20,14 @@ Protocol query_protocol_of(const Request& request) {
 }
 
 /// Some clients send `X-Amz-Target` with a form, and curl labels any body a form unless it is told otherwise.
-Protocol protocol_of(const Request& request) {
+/// Until the body begins, the label is believed.
+Protocol protocol_of(const Request& request, bool has_whole_body = true) {
   const std::string_view type = request.header("content-type");
   if (type.starts_with("application/x-amz-json")) return Protocol::json;
   if (request.header("x-amz-target").empty()) return query_protocol_of(request);
   const std::size_t start = request.body.find_first_not_of(" \t\r\n");
-  const bool is_form = type.starts_with("application/x-www-form-urlencoded") && start != std::string::npos &&
-                       request.body[start] != '{';
+  const bool may_be_form = start != std::string::npos ? request.body[start] != '{' : !has_whole_body;
+  const bool is_form = type.starts_with("application/x-www-form-urlencoded") && may_be_form;
   return is_form ? query_protocol_of(request) : Protocol::json;
 }
 
@@ -93,11 +95,28 @@ std::string queue_of_call(const Call& call) {
   return {};
 }
 
+/// What a request's headers say about its sender. It is unproven until the signature is verified, which needs
+/// the body.
+struct Claim {
+  Form query;
+  Signature signature;
+  /// Absent if the request needs no signature.
+  std::optional<AccessKeyOwner> key;
+};
+
 class SqsEndpoint final : public Handler {
  public:
   SqsEndpoint(EndpointOptions options, std::unique_ptr<Actions> actions)
       : options_(std::move(options)), actions_(std::move(actions)) {
     while (options_.public_url.ends_with('/')) options_.public_url.pop_back();
+  }
+
+  Screening screen(const Request& head) override {
+    Claim claim;
+    const Refusal refusal = read_claim(head, claim);
+    if (!refusal) return {};
+    return {.refusal =
+                refusal_response(protocol_of(head, false), {.address = head.client_address}, *refusal)};
   }
 
   void handle(Request request, Respond respond) override {
@@ -113,8 +132,10 @@ class SqsEndpoint final : public Handler {
     }
     Call call;
     const ActionShape* action = nullptr;
-    const Refusal refusal = read_call(request, protocol, action, call);
-    summary.user = call.user.name;
+    Claim claim;
+    Refusal refusal = read_claim(request, claim);
+    if (claim.key) summary.user = claim.key->user.name;
+    if (!refusal) refusal = read_call(request, protocol, claim, action, call);
     if (action != nullptr) summary.action = action->name;
     if (refusal) return respond(refusal_response(protocol, summary, *refusal));
     summary.queue = queue_of_call(call);
@@ -147,17 +168,16 @@ class SqsEndpoint final : public Handler {
   }
 
   /// The body is parsed only after the request has been authenticated.
-  Refusal read_call(const Request& request, Protocol protocol, const ActionShape*& action, Call& call) {
-    Form query;
-    if (Refusal refusal = parse_form(request.query, query)) return refusal;
-    bool is_only_for_sts = false;
-    if (Refusal refusal = authenticate(request, query, call, is_only_for_sts)) return refusal;
+  Refusal read_call(const Request& request, Protocol protocol, Claim& claim, const ActionShape*& action,
+                    Call& call) {
+    if (Refusal refusal = authenticate(request, claim, call)) return refusal;
+    const bool is_only_for_sts = claim.key && claim.signature.service == "sts";
     if (Refusal refusal = read_base_url(request, call)) return refusal;
     const std::string path =
         normalize_path(without_prefix(request.path, public_path_of(options_.public_url)));
     Refusal refusal = protocol == Protocol::json
                           ? read_json_request(request, action, call.input)
-                          : read_query_request(request, path, std::move(query), action, call.input);
+                          : read_query_request(request, path, std::move(claim.query), action, call.input);
     if (refusal) return refusal;
     if (is_only_for_sts && !action->is_of_sts) {
       return refuse(ErrorCode::signature_does_not_match,
@@ -167,26 +187,26 @@ class SqsEndpoint final : public Handler {
     return check_required(action->input, call.input);
   }
 
-  /// Sets the call's user and region.
-  Refusal authenticate(const Request& request, const Form& query, Call& call, bool& is_only_for_sts) {
-    Signature signature;
-    Refusal refusal = parse_signature(request, query, signature);
-    call.region = signature.region.empty() ? "us-east-1" : signature.region;
-    if (options_.insecure && !may_come_from_web_page(request)) {
-      call.user = {.id = 0, .administrator = true};
-      return {};
-    }
-    is_only_for_sts = signature.service == "sts";
-    if (!refusal) refusal = verify(request, query, signature, call.user);
-    if (refusal && options_.insecure && describe(refusal->code).sender_fault) {
-      return refuse(
-          ErrorCode::access_denied,
-          {"A request from a browser needs a valid signature even in insecure mode. ", refusal->message});
-    }
-    return refusal;
+  /// Makes the checks that need no body.
+  Refusal read_claim(const Request& request, Claim& claim) const {
+    if (Refusal refusal = parse_form(request.query, claim.query)) return refusal;
+    Refusal refusal = parse_signature(request, claim.query, claim.signature);
+    if (options_.insecure && !may_come_from_web_page(request)) return {};
+    if (!refusal) refusal = find_key(claim);
+    if (refusal) return authentication_error(std::move(*refusal));
+    return {};
   }
 
-  Refusal verify(const Request& request, const Form& query, const Signature& signature, UserIdentity& user) {
+  /// An insecure server checks only the requests of browsers, and says so.
+  SqsError authentication_error(SqsError error) const {
+    if (!options_.insecure || !describe(error.code).sender_fault) return error;
+    return refuse(
+        ErrorCode::access_denied,
+        {"A request from a browser needs a valid signature even in insecure mode. ", error.message});
+  }
+
+  Refusal find_key(Claim& claim) const {
+    const Signature& signature = claim.signature;
     const auto now = std::chrono::floor<std::chrono::seconds>(options_.now());
     if (Refusal refusal = check_signature_time(signature, now)) return refusal;
     Result<AccessKeyOwner> key = options_.find_access_key(signature.key_id);
@@ -198,13 +218,25 @@ class SqsEndpoint final : public Handler {
                     {"The access key id is not known to this server. Create a key with "
                      "`peerq user access-key add USER`, and check which credentials the AWS client uses."});
     }
-    if (!verifier_.verify(request, query, signature, key->secret)) {
-      return refuse(
+    claim.key = std::move(*key);
+    return {};
+  }
+
+  /// Sets the call's user and region.
+  Refusal authenticate(const Request& request, const Claim& claim, Call& call) {
+    call.region = claim.signature.region.empty() ? "us-east-1" : claim.signature.region;
+    if (!claim.key) {
+      PEERQ_ASSERT(options_.insecure);
+      call.user = {.id = 0, .administrator = true};
+      return {};
+    }
+    if (!verifier_.verify(request, claim.query, claim.signature, claim.key->secret)) {
+      return authentication_error(refuse(
           ErrorCode::signature_does_not_match,
           {"The signature does not match the request. Check the secret that `peerq user access-key add` "
-           "printed, and that no proxy changes the Host header, the path or the body."});
+           "printed, and that no proxy changes the Host header, the path or the body."}));
     }
-    user = std::move(key->user);
+    call.user = claim.key->user;
     return {};
   }
 

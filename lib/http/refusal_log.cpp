@@ -1,0 +1,53 @@
+#include "http/refusal_log.hpp"
+
+#include <fmt/format.h>
+
+#include "peerq/base/limits.hpp"
+
+namespace peerq::http {
+
+namespace {
+
+/// Errors quote the client's input, which must not forge a line or control a terminal.
+std::string escaped_for_log(std::string_view text, bool is_quoted = false) {
+  std::string escaped;
+  for (const char c : text) {
+    if (c >= ' ' && c <= '~' && !(is_quoted && c == '"')) {
+      escaped += c;
+    } else {
+      escaped += fmt::format("\\x{:02x}", static_cast<unsigned char>(c));
+    }
+  }
+  return escaped;
+}
+
+}  // namespace
+
+std::string RefusalLog::count(const RefusalReport& report) {
+  const auto now = std::chrono::steady_clock::now();
+  std::unique_lock lock(mutex_);
+  Tally& tally = tallies_[std::string(report.code)];
+  const std::uint64_t unlogged = tally.total - tally.logged;
+  ++tally.total;
+  if (now < tally.quiet_until) return {};
+  tally.quiet_until = now + std::chrono::seconds(1);
+  tally.logged = tally.total;
+  lock.unlock();
+
+  std::string line = fmt::format("{}: refused {}", subject_, report.what);
+  if (const std::string_view user = report.user.substr(0, limits::queue_name_size_max); !user.empty())
+    line += fmt::format(" by user \"{}\"", escaped_for_log(user, true));
+  line += fmt::format(" from {}: {}: {}", report.address, report.code, report.cause);
+  if (line.ends_with('\n')) line.pop_back();  // the cause may be the body of a plain response
+  if (unlogged > 0) line += fmt::format(" ({} more with this code since the last such line)", unlogged);
+  return escaped_for_log(line);
+}
+
+RefusalLog::Counts RefusalLog::counts() const {
+  Counts totals;
+  const std::lock_guard lock(mutex_);
+  for (const auto& [code, tally] : tallies_) totals.emplace(code, tally.total);
+  return totals;
+}
+
+}  // namespace peerq::http
