@@ -95,6 +95,19 @@ std::string queue_of_call(const Call& call) {
   return {};
 }
 
+/// Refuses a request for another AWS service, whose clients are often given the same endpoint.
+Refusal check_service(const Request& request, std::string_view service) {
+  if (service.empty() || service == "sqs" || service == "sts") return {};
+  if (request.header("x-amz-target").starts_with("AmazonSQS.")) return {};
+  std::string name(service.substr(0, max_region_length));
+  for (char& c : name) {
+    if (c >= 'a' && c <= 'z') c -= 'a' - 'A';
+  }
+  return refuse(ErrorCode::invalid_action,
+                {"The request is signed for the service ", excerpt(service), ", but there is no ", name,
+                 " here. This server offers only SQS."});
+}
+
 /// What a request's headers say about its sender. It is unproven until the signature is verified, which needs
 /// the body.
 struct Claim {
@@ -175,9 +188,13 @@ class SqsEndpoint final : public Handler {
     if (Refusal refusal = read_base_url(request, call)) return refusal;
     const std::string path =
         normalize_path(without_prefix(request.path, public_path_of(options_.public_url)));
+    // An insecure server runs an SQS action whatever its signature says, so this only explains an unknown
+    // one.
+    Refusal other_service = check_service(request, claim.signature.service);
     Refusal refusal = protocol == Protocol::json
                           ? read_json_request(request, action, call.input)
                           : read_query_request(request, path, std::move(claim.query), action, call.input);
+    if (action == nullptr && other_service) return other_service;
     if (refusal) return refusal;
     if (is_only_for_sts && !action->is_of_sts) {
       return refuse(ErrorCode::signature_does_not_match,
@@ -192,6 +209,7 @@ class SqsEndpoint final : public Handler {
     if (Refusal refusal = parse_form(request.query, claim.query)) return refusal;
     Refusal refusal = parse_signature(request, claim.query, claim.signature);
     if (options_.insecure && !may_come_from_web_page(request)) return {};
+    if (Refusal other = check_service(request, claim.signature.service)) refusal = std::move(other);
     if (!refusal) refusal = find_key(claim);
     if (refusal) return authentication_error(std::move(*refusal));
     return {};

@@ -1,5 +1,6 @@
 #include "http/sqs/protocol/json_input.hpp"
 
+#include <algorithm>
 #include <cstdint>
 #include <utility>
 #include <vector>
@@ -23,11 +24,19 @@ class JsonInputBuilder {
   Refusal take_refusal() { return std::move(refusal_); }
 
   bool null() { return skips_scalar() || ((!open_.empty() && !in_container()) ? count_value() : mismatch()); }
-  /// No shape has a Boolean, a fraction, or an integer of more than 32 bits.
-  bool other_scalar() { return skips_scalar() || mismatch(); }
-  bool integer(std::int32_t value) {
+  /// A number or a Boolean. No shape has a Boolean, a fraction, or an integer of more than 32 bits.
+  bool literal(std::string_view text) {
     if (skips_scalar()) return true;
-    return expects(ValueType::integer) ? add(value) != nullptr : mismatch();
+    if (expects(ValueType::string) && member_->accepts_literal) return add(text) != nullptr;
+    const auto value = parse_decimal<std::int32_t>(text);
+    return value && expects(ValueType::integer) ? add(*value) != nullptr : mismatch();
+  }
+  /// A string that is not UTF-8. Outside a message, it is a syntax error.
+  bool malformed_string() {
+    if (is_skipping_ || !expects(ValueType::string)) return false;
+    if (member_->fails_alone) return add(forbidden_text) != nullptr;
+    if (member_->name == "MessageBody") return fail(malformed_body());
+    return false;
   }
   bool string(std::string value) {
     if (skips_scalar()) return true;
@@ -160,12 +169,13 @@ void append_utf8(std::uint32_t code, std::string& text) {
   for (unsigned i = continuations; i-- > 0;) text += static_cast<char>(0x80 | (code >> 6 * i & 0x3f));
 }
 
-/// Reads JSON (RFC 8259) from valid UTF-8 and reports it to the builder, which also limits the recursion. The
+/// Reads JSON (RFC 8259) and reports it to the builder, which also limits the recursion. The
 /// parser of nlohmann/json is several times slower, because it reads strings one byte at a time.
 /// Functions return false at a syntax error, or when the builder refuses a value.
 class JsonParser {
  public:
-  JsonParser(std::string_view text, JsonInputBuilder& builder) noexcept : rest_(text), builder_(builder) {}
+  JsonParser(std::string_view text, JsonInputBuilder& builder) noexcept
+      : rest_(text), builder_(builder), checks_strings_(!is_utf8(text)) {}
 
   bool document() {
     (void)take("\xef\xbb\xbf");  // a byte order mark
@@ -206,11 +216,16 @@ class JsonParser {
   }
 
   bool bare_value() {
-    if (std::string text; take('"')) return rest_of_string(text) && builder_.string(std::move(text));
+    if (std::string text; take('"')) {
+      if (!rest_of_string(text)) return false;
+      if (is_malformed(text)) return builder_.malformed_string();
+      return builder_.string(std::move(text));
+    }
     if (take('{')) return builder_.start_object() && rest_of_object() && builder_.end_object();
     if (take('[')) return builder_.start_array() && rest_of_array() && builder_.end_array();
     if (take("null")) return builder_.null();
-    if (take("true") || take("false")) return builder_.other_scalar();
+    if (take("true")) return builder_.literal("true");
+    if (take("false")) return builder_.literal("false");
     return number();
   }
 
@@ -220,7 +235,8 @@ class JsonParser {
     do {
       skip_space();
       std::string name;
-      if (!take('"') || !rest_of_string(name) || !builder_.key(std::move(name))) return false;
+      if (!take('"') || !rest_of_string(name) || is_malformed(name) || !builder_.key(std::move(name)))
+        return false;
       skip_space();
       if (!take(':') || !value()) return false;
     } while (take(','));
@@ -245,9 +261,10 @@ class JsonParser {
       if (!take('+')) (void)take('-');
       if (!take_digits()) return false;
     }
-    const auto integer = parse_decimal<std::int32_t>(start.substr(0, start.size() - rest_.size()));
-    return integer ? builder_.integer(*integer) : builder_.other_scalar();
+    return builder_.literal(start.substr(0, start.size() - rest_.size()));
   }
+
+  bool is_malformed(std::string_view text) const noexcept { return checks_strings_ && !is_utf8(text); }
 
   bool rest_of_string(std::string& text) {
     for (;;) {
@@ -284,34 +301,37 @@ class JsonParser {
   /// Reads `uXXXX`, and after a high surrogate also the escape of the low one.
   bool rest_of_code_point(std::string& text) {
     const int unit = code_unit(rest_.substr(1));
-    if (unit < 0 || (unit & 0xfc00) == 0xdc00) return false;
+    if (unit < 0) return false;
     rest_.remove_prefix(5);
     int code = unit;
     if ((unit & 0xfc00) == 0xd800) {
       const int low = rest_.starts_with("\\u") ? code_unit(rest_.substr(2)) : -1;
-      if (low < 0xdc00 || low > 0xdfff) return false;
-      rest_.remove_prefix(6);
-      code = 0x1'0000 + ((unit & 0x3ff) << 10 | (low & 0x3ff));
+      if (low >= 0xdc00 && low <= 0xdfff) {
+        rest_.remove_prefix(6);
+        code = 0x1'0000 + ((unit & 0x3ff) << 10 | (low & 0x3ff));
+      }
     }
+    if (code >= 0xd800 && code <= 0xdfff) checks_strings_ = true;
     append_utf8(static_cast<std::uint32_t>(code), text);
     return true;
   }
 
   std::string_view rest_;
   JsonInputBuilder& builder_;
+  /// The document is not UTF-8, or has had half of a surrogate pair. Otherwise no string needs a check.
+  bool checks_strings_;
 };
 
 }  // namespace
 
 Refusal read_json_input(const Structure& shape, std::string_view body, nlohmann::json& input) {
   if (body.empty()) body = "{}";
-  const std::string_view utf8 = body.substr(0, utf8_prefix_length(body));
   JsonInputBuilder builder(shape, input);
-  JsonParser parser(utf8, builder);
-  const bool is_json = parser.document() && utf8.size() == body.size();
+  JsonParser parser(body, builder);
+  const bool is_json = parser.document();
   if (Refusal refusal = builder.take_refusal()) return refusal;
   if (is_json) return {};
-  const std::size_t position = utf8.size() - parser.unread_bytes() + 1;
+  const std::size_t position = std::min(body.size() - parser.unread_bytes(), utf8_prefix_length(body)) + 1;
   return refuse(ErrorCode::serialization,
                 {"The request body is not valid JSON in UTF-8 at byte ", std::to_string(position), "."});
 }

@@ -54,10 +54,10 @@ Refusal read_query_value(const Member& member, Fields fields, nlohmann::json& va
     return {};
   }
   const bool valid = member.type == ValueType::blob ? is_base64(parameter.value) : is_utf8(parameter.value);
-  if (!valid) {
-    SqsError error = wrong_type(parameter.name, member.type);
-    if (member.name == "MessageBody") error.code = ErrorCode::invalid_message_contents;
-    return error;
+  if (!valid && member.fails_alone) {
+    parameter.value = forbidden_text;
+  } else if (!valid) {
+    return member.name == "MessageBody" ? malformed_body() : wrong_type(parameter.name, member.type);
   }
   value = std::move(parameter.value);
   return {};

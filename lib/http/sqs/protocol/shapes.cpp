@@ -14,8 +14,11 @@ constexpr Member integer(std::string_view name) { return {name, ValueType::integ
 constexpr Member list(std::string_view name, std::string_view element, ValueType type = ValueType::string) {
   return {name, type, Container::list, element};
 }
+constexpr Member message_text(std::string_view name, bool is_in_batch) {
+  return {.name = name, .fails_alone = is_in_batch};
+}
 constexpr Member map(std::string_view name, std::string_view element) {
-  return {name, ValueType::string, Container::map, element};
+  return {.name = name, .container = Container::map, .element_name = element, .accepts_literal = true};
 }
 constexpr Member of(const Structure& structure, Member member) {
   member.type = ValueType::structure;
@@ -27,10 +30,10 @@ constexpr Member required(Member member) {
   return member;
 }
 
-constexpr std::array attribute_members = {required(text("DataType")), text("StringValue"),
-                                          Member{"BinaryValue", ValueType::blob},
-                                          list("StringListValues", "StringListValue"),
-                                          list("BinaryListValues", "BinaryListValue", ValueType::blob)};
+constexpr std::array attribute_members = {
+    required(text("DataType")), Member{.name = "StringValue", .accepts_literal = true, .fails_alone = true},
+    Member{"BinaryValue", ValueType::blob}, list("StringListValues", "StringListValue"),
+    list("BinaryListValues", "BinaryListValue", ValueType::blob)};
 constexpr Structure attribute{attribute_members};
 
 constexpr Member url = required(text("QueueUrl"));
@@ -38,20 +41,20 @@ constexpr Member id = required(text("Id"));
 constexpr Member receipt = required(text("ReceiptHandle"));
 
 /// A message to send, after the member that says where it belongs.
-constexpr auto message_after(Member first) {
+constexpr auto message_after(Member first, bool is_in_batch) {
   return std::array{first,
-                    required(text("MessageBody")),
+                    required(message_text("MessageBody", is_in_batch)),
                     integer("DelaySeconds"),
                     of(attribute, map("MessageAttributes", "MessageAttribute")),
                     of(attribute, map("MessageSystemAttributes", "MessageSystemAttribute")),
-                    text("MessageDeduplicationId"),
-                    text("MessageGroupId")};
+                    message_text("MessageDeduplicationId", is_in_batch),
+                    message_text("MessageGroupId", is_in_batch)};
 }
 constexpr auto batch_of(const Structure& entry, std::string_view element) {
   return std::array{url, required(of(entry, list("Entries", element)))};
 }
 
-constexpr auto send_entry_members = message_after(id);
+constexpr auto send_entry_members = message_after(id, true);
 constexpr Structure send_entry{send_entry_members};
 constexpr std::array delete_entry_members = {id, receipt};
 constexpr Structure delete_entry{delete_entry_members};
@@ -83,7 +86,7 @@ constexpr std::array receive = {url,
                                 integer("WaitTimeSeconds"),
                                 text("ReceiveRequestAttemptId")};
 constexpr std::array remove_permission = {url, required(text("Label"))};
-constexpr auto send_one = message_after(url);
+constexpr auto send_one = message_after(url, false);
 constexpr auto send_batch = batch_of(send_entry, "SendMessageBatchRequestEntry");
 constexpr std::array set_attributes = {url, required(map("Attributes", "Attribute"))};
 constexpr std::array start_move = {required(text("SourceArn")), text("DestinationArn"),
@@ -152,6 +155,11 @@ SqsError unknown_parameter(std::string_view name) {
 
 SqsError repeated_parameter(std::string_view name) {
   return refuse(ErrorCode::invalid_parameter_value, {excerpt(name), " is given more than once."});
+}
+
+SqsError malformed_body() {
+  return refuse(ErrorCode::invalid_message_contents,
+                {"MessageBody is not valid UTF-8. It may have been cut inside a character."});
 }
 
 SqsError too_many_parameters() {

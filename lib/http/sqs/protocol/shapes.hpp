@@ -24,7 +24,14 @@ struct Member {
   /// Set if `type` is `structure`.
   const Structure* structure = nullptr;
   bool required = false;
+  /// A JSON number or Boolean is read as its text.
+  bool accepts_literal = false;
+  /// A value that is not UTF-8 is read as `forbidden_text`, so that only its own entry of a batch fails.
+  bool fails_alone = false;
 };
+
+/// U+FFFF, which is valid UTF-8 but is refused in every part of a message.
+inline constexpr std::string_view forbidden_text = "\xef\xbf\xbf";
 
 struct Structure {
   std::span<const Member> members;
@@ -52,6 +59,7 @@ SqsError unknown_action(std::string_view name);
 SqsError unknown_parameter(std::string_view name);
 SqsError repeated_parameter(std::string_view name);
 SqsError too_many_parameters();
+SqsError malformed_body();
 SqsError wrong_type(std::string_view name, ValueType expected);
 
 }  // namespace peerq::http::sqs::protocol

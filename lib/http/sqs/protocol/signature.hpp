@@ -19,7 +19,7 @@ struct Signature {
   /// `DATE/REGION/SERVICE/aws4_request`
   std::string_view scope = {};
   std::string_view region = {};
-  /// `sqs` or `sts`.
+  /// `sqs` or `sts`, unless the signature was refused.
   std::string_view service = {};
   /// Lower-case names, separated by semicolons.
   std::string_view signed_headers = {};
