@@ -22,6 +22,16 @@ PEERQ_API Queue with_sqs_rules(const Queue& queue);
 /// keeps its 32 digits, and only gets the hyphens.
 PEERQ_API std::string to_uuid(const MessageId& id);
 
+// What the HTTP module and the tool share. It is not part of the stable API.
+namespace detail {
+
+/// Returns the SequenceNumber of a FIFO message: its position in the queue that has it now, in 20 digits. It
+/// rises within a group, also after a redrive and when the queue is spread.
+PEERQ_API std::string sqs_sequence_number(const Sent& sent);
+PEERQ_API std::string sqs_sequence_number(const Delivery& delivery);
+
+}  // namespace detail
+
 }  // namespace peerq
 
 #include "peerq/base/header_end.ipp"

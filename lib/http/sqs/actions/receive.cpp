@@ -54,7 +54,7 @@ nlohmann::json system_attributes_of(const MessageCall& call, const Delivery& del
   const std::string_view group = delivery.group_id();
   offer("MessageGroupId", is_xml_text(group) ? std::string(group) : base64_encode(group));
   if (!call.queue->fifo) return out;
-  offer("SequenceNumber", std::to_string(delivery.id().sequence.value));
+  offer("SequenceNumber", detail::sqs_sequence_number(delivery));
   if (!message.deduplication_id.empty()) {
     offer("MessageDeduplicationId", message.deduplication_id);
   } else if (call.queue->content_based_deduplication && is_wanted("MessageDeduplicationId")) {
@@ -96,10 +96,13 @@ bool wants_zero_visibility(const MessageCall& call) {
   return seconds ? *seconds == 0 : call.queue->zero_visibility;
 }
 
-/// A client that gave an attempt id may already have repeated the call and hold the same leases (S21).
-bool may_release(const MessageCall& call) {
-  return string_of(call.request.input, "ReceiveRequestAttemptId").empty();
+/// As in SQS, a standard queue ignores the id.
+std::string_view attempt_id_of(const MessageCall& call) {
+  return call.queue->fifo ? string_of(call.request.input, "ReceiveRequestAttemptId") : std::string_view();
 }
+
+/// A client that gave an attempt id may already have repeated the call and hold the same leases (S21).
+bool may_release(const MessageCall& call) { return attempt_id_of(call).empty(); }
 
 /// Returns messages that no client has seen, without counting the attempt. If that fails, the leases expire.
 void release_unseen(Workers& workers, std::shared_ptr<const CachedQueue> queue, Deliveries deliveries,
@@ -178,7 +181,7 @@ void receive_messages(const MessageCallPointer& call) {
                       queue->max_lease_time.count() / 1'000))));
     }
   }
-  options.attempt_id = string_of(input, "ReceiveRequestAttemptId");
+  options.attempt_id = attempt_id_of(*call);
   options.stop = call->request.stop;
   auto answer = [call = call](Result<Deliveries> received) { on_received(call, std::move(received)); };
   queue->handle.receive_async(options, on_io_thread(*call, std::move(answer)), RunOn::any_thread);

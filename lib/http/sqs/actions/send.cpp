@@ -115,7 +115,7 @@ void add_send_results(const std::vector<Result<Sent>>& sent, bool fifo,
       continue;
     }
     (*result)["MessageId"] = to_uuid(one->id);
-    if (fifo) (*result)["SequenceNumber"] = std::to_string(one->id.sequence.value);
+    if (fifo) (*result)["SequenceNumber"] = detail::sqs_sequence_number(*one);
   }
 }
 
