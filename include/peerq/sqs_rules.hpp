@@ -2,7 +2,9 @@
 // For servers that offer the API of Amazon SQS on a node, as `peerq::http` does.
 #include "peerq/base/header_begin.ipp"
 
+#include <cstdint>
 #include <string>
+#include <string_view>
 
 #include "peerq/base/export.hpp"
 #include "peerq/message.hpp"
@@ -29,6 +31,15 @@ namespace detail {
 /// rises within a group, also after a redrive and when the queue is spread.
 PEERQ_API std::string sqs_sequence_number(const Sent& sent);
 PEERQ_API std::string sqs_sequence_number(const Delivery& delivery);
+
+/// The 1 MiB that SQS allows, and 16 KiB for the attribute in which a message's SQS metadata is stored.
+inline constexpr std::uint64_t sqs_max_message_size = 1'048'576 + 16'384;
+
+/// Gives each option that still has peerq's default the default of SQS.
+PEERQ_API void apply_sqs_defaults(QueueOptions& options);
+
+/// Whether a queue's tag of this key stores SQS attributes. SQS clients can neither see nor change such tags.
+PEERQ_API bool is_sqs_attribute_tag(std::string_view key);
 
 }  // namespace detail
 

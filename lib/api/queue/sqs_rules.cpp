@@ -27,6 +27,25 @@ std::string detail::sqs_sequence_number(const Delivery& delivery) {
   return sequence_number_in_part(state.queue->id, state.lease.sequence);
 }
 
+void detail::apply_sqs_defaults(QueueOptions& options) {
+  if (options.max_message_size == QueueOptions().max_message_size)
+    options.max_message_size = sqs_max_message_size;
+  if (!options.retention) options.retention = std::chrono::days(4);
+  options.dead_letter_expired = false;
+}
+
+bool detail::is_sqs_attribute_tag(std::string_view key) {
+  constexpr std::string_view prefix = "peerq.sqs";
+  if (!key.starts_with(prefix)) return false;
+  if (key == prefix) return true;
+  for (const char* text : {"Policy", "RedriveAllowPolicy", "KmsMasterKeyId", "deadLetterTargetArn"}) {
+    for (std::size_t part = 0; part < limits::tags_max; ++part) {
+      if (key == fmt::format("{}.{}.{}", prefix, text, part)) return true;
+    }
+  }
+  return false;
+}
+
 Queue with_sqs_rules(const Queue& queue) {
   const auto copy_of = [](const detail::QueueHandle& other) {
     auto handle = std::make_shared<detail::QueueHandle>(other);

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "peerq/parameters.hpp"
+#include "peerq/sqs_rules.hpp"
 
 namespace peerq::tool {
 
@@ -75,6 +76,13 @@ class ParameterOptions {
       edits->push_back(parameter_edit(parameter_named(name), name, count > 0 ? "true" : "false", warning));
     };
     command_.add_flag_function(fmt::format("--{0},!--no-{0}", name), record, help)->group(section_);
+  }
+  /// Adds a flag whose edit comes before all others, so that they override it.
+  void preset(const char* flag, const char* help, void (*edit)(QueueOptions&)) {
+    const auto record = [edit, edits = edits_](std::int64_t count) {
+      if (count > 0) edits->emplace(edits->begin(), edit);
+    };
+    command_.add_flag_function(flag, record, help)->group(section_);
   }
 
  private:
@@ -191,7 +199,7 @@ Edit tags_edit(const std::vector<std::string>& typed, const ParameterWarning& wa
   return [typed](QueueOptions& options) {
     for (const std::string& tag : typed) {
       if (is_none(tag)) {
-        options.tags.clear();
+        std::erase_if(options.tags, [](const auto& old) { return !detail::is_sqs_attribute_tag(old.first); });
       } else {
         auto [key, value] = pair_of(tag, tag_form);
         options.tags.insert_or_assign(std::move(key), std::move(value));
@@ -212,9 +220,9 @@ void add_order(ParameterOptions& add) {
   add.value("priority-aging",
             "In strict mode, raise a message's priority by one each time it has waited this long");
   add.section("Tags");
-  take_one_each(
-      add.option<Texts>("--tag", "KEY=VALUE|none", "Set a tag (repeatable); none removes all tags",
-                        [warning = add.warning()](const Texts& typed) { return tags_edit(typed, warning); }));
+  take_one_each(add.option<Texts>(
+      "--tag", "KEY=VALUE|none", "Set a tag (repeatable); none removes all tags, but keeps SQS attributes",
+      [warning = add.warning()](const Texts& typed) { return tags_edit(typed, warning); }));
 }
 
 template <class T>
@@ -245,6 +253,11 @@ std::shared_ptr<Edits> add_parameters(CLI::App& command, bool creates, const Par
   add_failures(add);
   add_rates(add);
   add_order(add);
+  add.section("SQS");
+  add.preset(
+      "--sqs-defaults",
+      "Use the defaults of SQS instead of peerq's: messages of up to 1 MiB, which are deleted after 4 days",
+      detail::apply_sqs_defaults);
   if (!creates) refuse_placement(add);
   return edits;
 }

@@ -245,7 +245,7 @@ constexpr std::array<SettableAttribute, 15> settable_attributes{{
 }};
 
 MaybeError check_tag_key(std::string_view key) {
-  if (is_reserved_tag(key))
+  if (detail::is_sqs_attribute_tag(key))
     return invalid_parameter(fmt::format("the tag {} is reserved", quoted_input(key)));
   if (key.empty()) return invalid_parameter("the key of a tag must not be empty");
   return std::nullopt;
@@ -299,9 +299,9 @@ bool has_zero_visibility(const QueueOptions& options) noexcept {
 
 QueueOptions default_queue_options() {
   QueueOptions options;
-  options.max_message_size = static_cast<std::uint64_t>(message_size_bytes.max) + metadata_bytes_max;
-  options.retention = std::chrono::days(4);
-  options.dead_letter_expired = false;
+  static_assert(detail::sqs_max_message_size ==
+                static_cast<std::uint64_t>(message_size_bytes.max) + metadata_bytes_max);
+  detail::apply_sqs_defaults(options);
   return options;
 }
 

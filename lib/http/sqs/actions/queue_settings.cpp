@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
 #include <array>
 
 #include "http/encoding.hpp"
@@ -14,7 +13,7 @@ namespace {
 
 constexpr std::string_view settings_tag = "peerq.sqs";
 
-// The keys are stored: never change one.
+// The keys are stored: never change one. `is_sqs_attribute_tag` must know the key of each text.
 
 struct StoredNumber {
   std::string_view key;
@@ -71,16 +70,6 @@ void write_stored_text(std::string_view key, std::string_view utf8, QueueOptions
 
 }  // namespace
 
-bool is_reserved_tag(std::string_view key) {
-  if (!key.starts_with(settings_tag)) return false;
-  if (key == settings_tag) return true;
-  for (std::size_t part = 0; part < limits::tags_max; ++part) {
-    const auto has_key = [&](const StoredText& text) { return key == tag_of_part(text.key, part); };
-    if (std::ranges::any_of(stored_texts, has_key)) return true;
-  }
-  return false;
-}
-
 QueueSettings settings_of(const QueueOptions& options) {
   QueueSettings settings;
   for (const auto& [key, field] : stored_texts) settings.*field = read_stored_text(options, key);
@@ -102,7 +91,7 @@ MaybeError store_settings(const QueueSettings& settings, QueueOptions& options) 
   for (const StoredNumber& setting : stored_numbers) {
     if (settings.*setting.field != 0) numbers[std::string(setting.key)] = settings.*setting.field;
   }
-  std::erase_if(options.tags, [](const auto& tag) { return is_reserved_tag(tag.first); });
+  std::erase_if(options.tags, [](const auto& tag) { return detail::is_sqs_attribute_tag(tag.first); });
   const std::size_t own = options.tags.size();
   for (const auto& [key, field] : stored_texts) write_stored_text(key, settings.*field, options);
   const bool needs_numbers = numbers.size() > (settings.modified != 0 ? 1U : 0U);

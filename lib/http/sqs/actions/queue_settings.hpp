@@ -10,6 +10,7 @@
 
 #include "http/sqs/actions/errors.hpp"
 #include "peerq/base/queue_options.hpp"
+#include "peerq/sqs_rules.hpp"
 
 namespace peerq::http::sqs {
 
@@ -46,9 +47,6 @@ struct QueueSettings {
   /// `dead_letter_arn`. The node allows no such link, so the queue has no dead-letter queue.
   std::int64_t self_redrive_count = 0;
 };
-
-/// Whether settings can be stored under this key. SQS clients can neither see nor change these tags.
-bool is_reserved_tag(std::string_view key);
 
 /// Numbers that are malformed or out of range, and texts that no response can carry, read as their default.
 QueueSettings settings_of(const QueueOptions& options);

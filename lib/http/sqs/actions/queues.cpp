@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <map>
 #include <set>
 
 #include "http/encoding.hpp"
@@ -68,6 +69,21 @@ void log_unenforced(const ManagementCall& call, std::string_view queue,
   }
 }
 
+/// Names each attribute that differs, with both of its values. Empty if none does.
+std::string attribute_differences(const AttributeValues& existing, const AttributeValues& wanted) {
+  const auto shown = [](const std::string& value) { return value.empty() ? "unset" : quoted_input(value); };
+  std::map<std::string, std::pair<std::string, std::string>> both;
+  for (const auto& [name, value] : existing) both[name].first = value;
+  for (const auto& [name, value] : wanted) both[name].second = value;
+  std::string text;
+  for (const auto& [name, values] : both) {
+    if (values.first == values.second) continue;
+    if (!text.empty()) text += "; ";
+    text += fmt::format("{} is {}, not {}", name, shown(values.first), shown(values.second));
+  }
+  return text;
+}
+
 /// Answers CreateQueue for an existing queue. Only the attributes and tags that were given must match.
 Outcome match_existing_queue(const Call& request, const QueueDescription& existing) {
   QueueOptions wanted = existing.options;
@@ -77,13 +93,14 @@ Outcome match_existing_queue(const Call& request, const QueueDescription& existi
         SqsError{ErrorCode::queue_name_exists,
                  fmt::format("queue \"{}\" already exists with different {}", existing.name, what)});
   };
-  if (read_attributes(wanted, request.region) != read_attributes(existing.options, request.region))
-    return differs("attributes");
+  const std::string differences = attribute_differences(read_attributes(existing.options, request.region),
+                                                        read_attributes(wanted, request.region));
+  if (!differences.empty()) return differs("attributes: " + differences);
   const nlohmann::json& tags = member_of(request.input, "tags");
   for (auto tag = tags.begin(); tag != tags.end(); ++tag) {
     const auto found = existing.options.tags.find(tag.key());
     if (found == existing.options.tags.end() || found->second != string_of(tags, tag.key()))
-      return differs("tags");
+      return differs(fmt::format("tags: {} is missing or has another value", quoted_input(tag.key())));
   }
   return url_outcome(request, existing.name);
 }
@@ -331,7 +348,8 @@ Outcome list_queue_tags(ManagementCall& call) {
   nlohmann::json output;
   for (const auto& [key, value] : queue->options.tags) {
     // The application's tags can hold bytes that no response can carry.
-    if (!is_reserved_tag(key) && is_xml_text(key) && is_xml_text(value)) output["Tags"][key] = value;
+    if (!detail::is_sqs_attribute_tag(key) && is_xml_text(key) && is_xml_text(value))
+      output["Tags"][key] = value;
   }
   return success(std::move(output));
 }
