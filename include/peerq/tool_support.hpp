@@ -37,6 +37,11 @@ PEERQ_API Result<std::vector<Result<Sent>>> send_with_pasts(const Queue& queue,
 /// **Errors** not_supported: the server is too old.
 PEERQ_API Result<std::optional<ScheduleOptions>> read_schedule(const Queue& queue, std::string_view name);
 
+/// Returns when the queue's retention removes a dead letter, or nothing if it has no retention. A dead letter
+/// that has waited out a retry delay in this queue stays longer (S16). **Errors** message_not_found.
+PEERQ_API Result<std::optional<std::chrono::system_clock::time_point>> dead_letter_expiry(
+    const Queue& queue, const MessageId& id);
+
 // These check what does not depend on a node, as the calls that take the same arguments would. The first also
 // gives zones their exact names.
 PEERQ_API Result<void> check_queue_options(std::string_view name, QueueOptions& options);

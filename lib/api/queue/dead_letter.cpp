@@ -4,10 +4,13 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "api/arguments.hpp"
 #include "api/calls.hpp"
 #include "peerq/engine/commands/validate.hpp"
 #include "peerq/engine/wording.hpp"
+#include "peerq/tool_support.hpp"
 
 namespace peerq {
 
@@ -54,6 +57,19 @@ std::string retry_deduplication_id(const MessageSummary& letter) {
 }
 
 }  // namespace
+
+Result<std::optional<std::chrono::system_clock::time_point>> detail::dead_letter_expiry(const Queue& queue,
+                                                                                        const MessageId& id) {
+  using Expiry = std::optional<std::chrono::system_clock::time_point>;
+  const auto options = queue.options();
+  if (!options) return options.error();
+  if (!options->retention) return Expiry();
+  auto answer = query(*Access::handle(queue), {.question = port::Question::get, .id = id});
+  if (answer.error() == errc::message_not_found) return no_such_message(queue.name(), id);
+  if (!answer) return std::move(answer).error();
+  const engine::MessageInfo& message = answer->page->messages.front();
+  return Expiry(to_time_point(std::max(message.arrived, message.due) + *options->retention));
+}
 
 Result<bool> is_dead_letter(const Queue& queue, const MessageId& id) {
   auto answer = detail::query(*detail::Access::handle(queue), {.question = port::Question::get, .id = id});

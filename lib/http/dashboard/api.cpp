@@ -11,6 +11,8 @@
 #include "http/dashboard/overview.hpp"
 #include "http/encoding.hpp"
 #include "peerq/dead_letter.hpp"
+#include "peerq/sqs_rules.hpp"
+#include "peerq/tool_support.hpp"
 
 namespace peerq::http::dashboard {
 namespace {
@@ -146,7 +148,10 @@ class ApiCall {
   Json message() {
     const Queue opened = open();
     const MessageId id = parse_message_id(text("id")).value();
-    Json reply = detailed_view_of(opened.get(id).value());
+    MessageSummary found = opened.get(id).value();
+    if (found.is_dead_letter) found.expires_at = detail::dead_letter_expiry(opened, id).value();
+    Json reply = detailed_view_of(found);
+    reply["sqs_message_id"] = to_uuid(id);
     reply["holds"] = view_of(opened.explain(id).value());
     reply["dead_letter"] = is_dead_letter(opened, id).value();
     reply["may_manage"] = may(Right::manage, opened.name());

@@ -3,6 +3,7 @@
 #include "peerq/explain.hpp"
 
 #include "peerq/dead_letter.hpp"
+#include "peerq/tool_support.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 
 namespace peerq::tool {
@@ -49,7 +50,13 @@ void explain_message(const Common& common, const Queue& queue, const std::string
   // A message whose body is corrupt cannot be read, but can still be explained.
   if (const auto is_one = is_dead_letter(queue, message); is_one && *is_one) {
     out["dead_letter"] = true;
-    if (why.holds.empty()) text = "it stays here until it is retried, redriven, cancelled or received";
+    if (const auto expiry = need(detail::dead_letter_expiry(queue, message))) {
+      put_time_point(out, "expires_at", *expiry);
+      text = why.holds.empty() ? "" : text + "; ";
+      text += "it expires at " + text_of(*expiry) + " unless it is retried, redriven, cancelled or received";
+    } else if (why.holds.empty()) {
+      text = "it stays here until it is retried, redriven, cancelled or received";
+    }
     text = "a dead letter: " + text;
   }
   out["text"] = text;

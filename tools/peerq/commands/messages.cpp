@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <iostream>
 
+#include "peerq/sqs_rules.hpp"
+#include "peerq/tool_support.hpp"
 #include "tools/peerq/commands/missing_shards.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 
@@ -194,13 +196,16 @@ void get_message(const Common& common, const Queue& queue, const BrowseArguments
   if (wanted.raw && common.json) refuse_usage("--raw and --json cannot be combined");
   if (wanted.pretty && (wanted.raw || common.json))
     refuse_usage("--pretty cannot be combined with --raw or --json");
-  const MessageSummary message =
-      need(queue.get(need(parse_message_id(wanted.id)), {.stale_ok = wanted.stale}));
+  MessageSummary message = need(queue.get(need(parse_message_id(wanted.id)), {.stale_ok = wanted.stale}));
   if (wanted.raw) {
     std::cout << message.body;
     return;
   }
+  // Reading the queue's retention needs a quorum.
+  if (message.is_dead_letter && !wanted.stale)
+    message.expires_at = need(detail::dead_letter_expiry(queue, message.id));
   Json fields = summary_as_json(message, wanted.stale);
+  fields["sqs_message_id"] = to_uuid(message.id);
   if (!common.json) {
     for (const char* key : {"sent_at_ms", "due_at_ms", "expires_at_ms"}) fields.erase(key);
     if (fields.contains("failures")) fields["failures"] = failure_in_brief(message.failure);
@@ -239,7 +244,7 @@ void add_message_commands(CLI::App& app, const Common& common) {
   examples(command, {"peerq list orders --count 20", "peerq list orders --state parked --json"});
 
   command = add("get", "Show one message without receiving it", get_message);
-  command->add_option("id", wanted->id, "Id of the message")->required();
+  command->add_option("id", wanted->id, "Id of the message, or its SQS MessageId")->required();
   command->add_flag("--raw", wanted->raw, "Print only the body, byte for byte");
   command->add_flag("--pretty", wanted->pretty, "Print the body last, on lines of its own; JSON is indented");
   examples(command, {"peerq get orders ID", "peerq get failed ID --pretty", "peerq get orders ID --raw"});

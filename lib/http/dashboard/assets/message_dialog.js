@@ -4,7 +4,7 @@ import { call, poll } from "./api.js";
 import { deleteMessage, retryElsewhere } from "./changes.js";
 import { h, patch } from "./dom.js";
 import { CAUSES, STATES, bytes, count, indentedJson, plural, size, time, visible } from "./format.js";
-import { button, facts, notice, openDialog, status, table, toast } from "./widgets.js";
+import { button, facts, field, form, notice, openDialog, status, table, toast } from "./widgets.js";
 
 const HOLDS = {
   queue_paused: "The queue is paused",
@@ -24,7 +24,7 @@ const HOLDS = {
   group_order: "Earlier messages of its group come first",
 };
 
-function explanation({ holds, dead_letter, cause, source, attempts, reason }) {
+function explanation({ holds, dead_letter, cause, source, attempts, reason, expires_at }) {
   const reasons =
     holds.map(({ kind, until }) => `${HOLDS[kind] ?? kind}${until ? ` until ${time(until)}` : ""}.`);
   const section = (tone, title) => h("section", { class: `notice ${tone}`, "data-key": "why" },
@@ -32,7 +32,11 @@ function explanation({ holds, dead_letter, cause, source, attempts, reason }) {
   if (dead_letter) {
     reasons.unshift([`${CAUSES[cause]} in ${source}`, attempts > 0 && ` after ${plural(attempts, "attempt")}`,
                      reason.size > 0 ? [": ", bytes(reason)] : "."]);
-    if (holds.length === 0) reasons.push("It stays here until it is retried, deleted or received.");
+    if (expires_at) {
+      reasons.push(["It expires at ", time(expires_at), " unless it is retried, deleted or received."]);
+    } else if (holds.length === 0) {
+      reasons.push("It stays here until it is retried, deleted or received.");
+    }
     return section("bad", "This is a dead letter");
   }
   if (holds.length === 0) {
@@ -57,6 +61,7 @@ const ifAny = (value) => value.size > 0 && bytes(value);
 const details = (message) => [
   facts([
     ["State", !(message.dead_letter && message.state === "ready") && STATES[message.state]],
+    ["SQS MessageId", message.sqs_message_id],
     ["Sent", time(message.sent_at)],
     ["Expires", message.expires_at && time(message.expires_at)],
     ["Size", size(message.size)],
@@ -127,4 +132,32 @@ export function openMessage(queue, id, changed) {
   }
 
   poll(closed.signal, () => call("message", { queue, id }), (message, error) => show({ message, error }));
+}
+
+/** Asks for an id, and opens that message in the queue or else in its dead-letter queue. */
+export function findMessage({ name, options }, changed) {
+  async function queueOf(id) {
+    const queues = [name, options.dead_letter_queue].filter(Boolean);
+    for (const queue of queues) {
+      try {
+        await call("message", { queue, id });
+        return queue;
+      } catch (error) {
+        if (error.code !== "message_not_found") throw error;
+      }
+    }
+    throw new Error(`there is no message ${id} in ${queues.join(" or ")}`);
+  }
+
+  const input = field("Message id or SQS MessageId", h("input", {
+    name: "message", required: true, autocomplete: "off", autocapitalize: "none", spellcheck: "false",
+  }));
+  const buttons =
+    [button("Cancel", () => dialog.close()), h("button", { type: "submit", class: "primary" }, "Find")];
+  const dialog = openDialog("Find a message", "", form(input, buttons, async ({ message }) => {
+    const id = message.trim();
+    const queue = await queueOf(id);
+    dialog.close();
+    openMessage(queue, id, changed);
+  }));
 }

@@ -5,7 +5,7 @@ import * as changes from "./changes.js";
 import { charts } from "./charts.js";
 import { h, patch } from "./dom.js";
 import { CAUSES, NONE, STATES, bytes, count, depthOf, duration, parkedOf, size, time } from "./format.js";
-import { openMessage } from "./message_dialog.js";
+import { findMessage, openMessage } from "./message_dialog.js";
 import { consumerWarning, consumersCard, limitsCard, schedulesCard, settingsCard } from "./queue_cards.js";
 import { queueBadges } from "./queues_page.js";
 import {
@@ -142,7 +142,7 @@ export function queuePage(root, signal, name) {
     const { statistics, messagePage: { messages: listed, next, state } } = queue;
     const choices = Object.entries(STATES).map(([value, title]) => [value, title, statistics[value]]);
     return card("messages",
-      heading(h("h2", {}, "Messages"),
+      heading(h("h2", {}, "Messages"), button("Find by id", () => findMessage(queue, refresh), "plain"),
         messages.tabs([["", "All", depthOf(statistics)], ...choices], state, refresh)),
       listed.length > 0 ? messageTable(queue, listed, refresh)
         : empty(messages.pager.cursor || next ? "No messages on this page"
