@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <optional>
 #include <span>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -46,6 +47,9 @@ PEERQ_API Result<std::optional<std::chrono::system_clock::time_point>> dead_lett
 // gives zones their exact names.
 PEERQ_API Result<void> check_queue_options(std::string_view name, QueueOptions& options);
 PEERQ_API Result<void> check_schedule_options(std::string_view name, const ScheduleOptions& options);
+
+/// Returns a warning if the secret of a user's access key is short enough to be guessed, or an empty string.
+PEERQ_API std::string access_key_warning(std::string_view user, std::string_view secret);
 
 /// Checks the options as `Node::open` does before it looks at the data directory. It reads key files.
 PEERQ_API Result<void> check_node_options(const NodeOptions& options);

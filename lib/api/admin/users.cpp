@@ -2,12 +2,15 @@
 
 #include "peerq/users.hpp"
 
+#include <fmt/format.h>
+
 #include <utility>
 
 #include "api/arguments.hpp"
 #include "api/calls.hpp"
 #include "peerq/engine/commands/validate_users.hpp"
 #include "peerq/node.hpp"
+#include "peerq/tool_support.hpp"
 #include "security/credentials.hpp"
 #include "security/login_key.hpp"
 #include "security/system_entropy.hpp"
@@ -85,11 +88,21 @@ Result<void> QueueService::remove_user(std::string_view name) {
   return detail::without_reply(detail::execute(*state_, engine::RemoveUser{name}));
 }
 
+std::string detail::access_key_warning(std::string_view user, std::string_view secret) {
+  constexpr std::size_t advised_size = 16;
+  if (secret.size() >= advised_size) return {};
+  return fmt::format(
+      "the new access key of user \"{}\" has a secret of fewer than {} characters, which can be guessed; replace it with a generated one",
+      user, advised_size);
+}
+
 Result<AccessKey> QueueService::add_access_key(std::string_view user, const AccessKeyOptions& options) {
   AccessKey key = complete_access_key(options);
   const engine::AddAccessKey command{user, key.id, key.secret};
   if (Error error = engine::validate(command); error.code != errc::ok) return error;
   if (auto added = detail::execute(*state_, command); !added) return std::move(added).error();
+  if (const std::string warning = detail::access_key_warning(user, key.secret); !warning.empty())
+    state_->core().observer().log(LogLevel::warning, warning);
   return key;
 }
 

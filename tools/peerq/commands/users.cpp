@@ -1,6 +1,7 @@
 // peerq user: who may log in, and what each user may do.
 
 #include "peerq/users.hpp"
+#include "peerq/tool_support.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -214,6 +215,8 @@ void add_access_key(const Common& common, const UserArguments& wanted) {
   Json added{{"user", wanted.name}, {"id", key.id}};
   if (secret.empty()) added["secret"] = key.secret;
   print(common, added);
+  if (const std::string text = detail::access_key_warning(wanted.name, key.secret); !text.empty())
+    warn(common, text);
   if (secret.empty()) hint_on_terminal(common, "Save the secret now; it cannot be shown again.");
 }
 
