@@ -84,6 +84,19 @@ void refuse_invisible_ends(const ConfigSetting& setting) {
   }
 }
 
+/// Other formats begin a comment with `;` or `//`. Such text is not removed, because a directory with the
+/// whole name may have data already. The tag of a queue may be prose, in which a semicolon follows a word.
+void refuse_foreign_comment(const ConfigSetting& setting) {
+  if (setting.quoted) return;
+  std::string padded = " " + setting.value + " ";
+  std::ranges::replace(padded, '\t', ' ');
+  const auto has = [&padded](const char* mark) { return padded.find(mark) != std::string::npos; };
+  if (has(" ;") || has(" // ") || (has("; ") && setting.key != "tag"))
+    refuse_usage(fmt::format(
+        "the value of {} seems to end in a comment; begin a comment with \" #\", or quote the value to keep all of it",
+        setting.key));
+}
+
 /// The name in `[queue NAME]`, `[queue "NAME"]` or `[queue.NAME]`.
 std::string parse_config_heading(const std::string& line) {
   const std::string heading = without_config_comment(line);
@@ -123,6 +136,7 @@ class ConfigReader {
       refuse_usage(fmt::format("{} is already set on line {}", setting.key, first->second));
     if (overridden_.contains(setting.key)) return;
     refuse_invisible_ends(setting);
+    refuse_foreign_comment(setting);
     if (queue_.empty() && (setting.value.starts_with('$') || setting.value.find("${") != std::string::npos))
       refuse_usage(
           fmt::format("variables are not expanded in this file; write the value of {} out", setting.key));
@@ -208,6 +222,7 @@ ConfigFile read_config_file(const std::string& path) {
     const std::string line = CLI::detail::trim_copy(**next);
     if (line.empty() || line.starts_with('#') || line.starts_with(';')) continue;
     try {
+      if (line.find('\0') != std::string::npos) refuse_usage("the line has a NUL byte");
       if (!line.starts_with('[')) {
         ConfigSection& section = out.queues.empty() ? out.server : out.queues.back();
         section.settings.push_back(parse_config_setting(line, lines.number()));

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cctype>
+#include <charconv>
 #include <map>
 
 #include "tools/peerq/cli/command_line.hpp"
@@ -38,22 +39,42 @@ constexpr std::pair<std::string_view, std::string_view> nested_fields[] = {
     {"retry.factor_thousandths", "--retry-factor"},
     {"retry.jitter_thousandths", "--retry-jitter"}};
 
+bool is_field_character(char c) { return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '_'; }
+
+/// Whether the word at `at` belongs to something that a user has named: it is quoted, is in a path, or
+/// follows a noun such as "queue".
+bool is_in_given_name(std::string_view text, std::size_t at) {
+  std::string_view before = text.substr(0, at);
+  if (std::ranges::count(before, '"') % 2 != 0 || before.ends_with('-')) return true;
+  while (!before.empty() &&
+         (is_field_character(before.back()) || before.back() == '.' || before.back() == '-'))
+    before.remove_suffix(1);
+  if (before.ends_with('\'') || before.ends_with('/')) return true;
+  if (!before.ends_with(' ')) return false;
+  before.remove_suffix(1);
+  const std::string_view noun = before.substr(before.find_last_of(" (") + 1);
+  return noun == "queue" || noun == "user" || noun == "schedule" || noun == "group" || noun == "zone" ||
+         noun == "--tag";
+}
+
 /// Rewrites "retry.factor_thousandths is 1500, not 2000" as "--retry-factor is 1.5, not 2".
 void rename_nested_field(std::string& text) {
   for (const auto& [field, flag] : nested_fields) {
     std::size_t at = text.find(fmt::format("{} is ", field));
-    if (at == std::string::npos) continue;
+    if (at == std::string::npos || is_in_given_name(text, at)) continue;
     text.replace(at, field.size(), flag);
     while (field.ends_with("_thousandths") && (at = text.find_first_of("0123456789", at)) != text.npos) {
-      std::size_t length = 0;
-      const std::string number = fmt::format("{}", std::stod(text.substr(at, 20), &length) / 1'000);
+      std::uint64_t thousandths = 0;
+      const char* const digits = text.data() + at;
+      const auto [end, error] = std::from_chars(digits, text.data() + text.size(), thousandths);
+      if (error != std::errc()) break;
+      const auto length = static_cast<std::size_t>(end - digits);
+      const std::string number = fmt::format("{}", static_cast<double>(thousandths) / 1'000);
       text.replace(at, length, number);
       at += number.size();
     }
   }
 }
-
-bool is_field_character(char c) { return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '_'; }
 
 class FlagNames {
  public:
@@ -68,8 +89,7 @@ class FlagNames {
 
   /// The flag for the word at `at`, or the word itself.
   std::string replacement(std::size_t at, const std::string& word) const {
-    const bool in_name = at > 0 && std::string_view("\"'/-").find(text_[at - 1]) != std::string_view::npos;
-    if (in_name || was_typed(word)) return word;
+    if (is_in_given_name(text_, at) || was_typed(word)) return word;
     if (word == "key_file") return key_file_flag();
     if (std::string flag = renamed_flag(word); !flag.empty()) return flag;
     // A plain word such as "rate" names an option only as the subject of "rate must be ...".

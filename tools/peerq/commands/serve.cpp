@@ -58,12 +58,15 @@ class ServerLog final : public Observer {
     least_ = level == "error" ? LogLevel::error : level == "warning" ? LogLevel::warning : LogLevel::info;
   }
 
-  /// An audit line passes at every level. It names no option, and the names in it must stay as they are.
+  /// An audit line passes at every level. It is written as it is, and so is a refusal, because both quote
+  /// what clients have sent.
   void log(LogLevel level, std::string_view line) noexcept override {
     const std::lock_guard lock(mutex_);
     const bool is_audit = line.starts_with("audit: ");
     if ((level < least_ && !is_audit) || detached_) return;
-    write_log_line(common_, level, is_audit ? std::string(line) : with_flag_names(line, command_));
+    const bool is_verbatim =
+        is_audit || line.starts_with("SQS: refused ") || line.starts_with("HTTP: refused ");
+    write_log_line(common_, level, is_verbatim ? std::string(line) : with_flag_names(line, command_));
   }
 
   /// The library reports these events without a log line.

@@ -44,6 +44,9 @@ void check_line_shape(std::string_view text) {
 }
 
 Json parse_line(const std::string& text) {
+  // The parser would take a NUL for the end of the line, and drop what follows.
+  if (const std::size_t at = text.find('\0'); at != std::string::npos)
+    throw BadExportValue{fmt::format("invalid JSON at column {}: a NUL byte", at + 1)};
   check_line_shape(text);
   try {
     return Json::parse(text);
