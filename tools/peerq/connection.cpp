@@ -11,6 +11,7 @@
 
 #include "tool.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
+#include "tools/peerq/input/values.hpp"
 
 namespace peerq::tool {
 
@@ -126,6 +127,12 @@ Reached reach(const Common& common) {
 }
 
 Client connect_to_server(const Common& common, std::shared_ptr<Observer> observer) {
+  for (const std::string& address : common.servers) {
+    if (!folded(address).starts_with("http://") && !folded(address).starts_with("https://")) continue;
+    refuse_usage(fmt::format(
+        "{} is for SQS clients and the dashboard; use --dir with the server's data directory, or start the server with --listen and give that address to --server",
+        address));
+  }
   // A command may connect several times, but a pipe or a prompt gives the password only once.
   static const Secret password = login_password(common);
   ClientOptions options{.credentials = {.user = common.user,

@@ -182,6 +182,16 @@ void raise_descriptor_limit() {
   ::setrlimit(RLIMIT_NOFILE, &limit);
 }
 
+/// Returns the URL at which a browser finds the dashboard of an HTTP listener.
+std::string dashboard_url(const std::string& address, const ServeHttp& http) {
+  std::string url = http.public_url.empty() ? address : http.public_url;
+  for (const std::string_view wildcard : {"//0.0.0.0:", "//[::]:"}) {
+    if (const std::size_t at = url.find(wildcard); at != std::string::npos)
+      url.replace(at, wildcard.size(), "//localhost:");
+  }
+  return url.substr(0, url.find_last_not_of('/') + 1) + "/ui/";
+}
+
 void report_ready(const std::vector<std::string>& bound, const Serve& wanted, const Common& common,
                   ServerLog& log) {
   const auto is_tls = [](const std::string& address) {
@@ -193,7 +203,16 @@ void report_ready(const std::vector<std::string>& bound, const Serve& wanted, co
     log.log(LogLevel::warning, "no --listen address is tls://, so no client uses the certificate options");
   log.log(LogLevel::info,
           fmt::format("peerq {} is serving {} at {}", version(), wanted.directory, fmt::join(bound, ", ")));
-  for (const std::string& address : bound) say(common, "listening on " + address, {{"listening", address}});
+  std::string dashboard;
+  for (const std::string& address : bound) {
+    Json fields{{"listening", address}};
+    if (address.starts_with("http")) {
+      dashboard = dashboard_url(address, wanted.http);
+      fields["dashboard"] = dashboard;
+    }
+    say(common, "listening on " + address, fields);
+  }
+  if (!dashboard.empty()) say(common, "dashboard at " + dashboard);
   std::cout.flush();
   if (const auto told = notify_systemd("READY=1"); !told) log.log(LogLevel::warning, told.error().detail);
 }
