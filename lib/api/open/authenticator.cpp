@@ -2,9 +2,14 @@
 
 #include <unistd.h>
 
+#include <atomic>
+#include <map>
+#include <mutex>
+#include <string>
 #include <utility>
 
 #include "api/open/identification.hpp"
+#include "peerq/base/limits.hpp"
 #include "security/authenticator.hpp"
 #include "security/credentials.hpp"
 
@@ -28,6 +33,38 @@ Result<PrincipalId> verdict(Result<PrincipalId> principal, port::Freshness fresh
   return Error(errc::unreachable, "the login does not match this peer's users, which may be out of date");
 }
 
+/// Keeps a host that sends wrong passwords from filling the queue of password checks. It locks nobody out,
+/// because the clients behind a load balancer share one address. **Thread** any.
+class PasswordAdmission {
+ public:
+  /// Each pending check of a host holds a reference, so the host is forgotten when its last check ends.
+  struct Host {
+    std::atomic<bool> has_failed = false;
+  };
+
+  /// Returns null if the client must try again later.
+  std::shared_ptr<Host> admit(const port::PeerIdentity& client) {
+    const std::string name =
+        client.uid ? std::to_string(*client.uid) : client.address.substr(0, client.address.rfind(':'));
+    const std::lock_guard lock(mutex_);
+    std::erase_if(hosts_, [](const auto& entry) { return entry.second.expired(); });
+    std::weak_ptr<Host>& known = hosts_[name];
+    std::shared_ptr<Host> host = known.lock();
+    if (host == nullptr) {
+      host = std::make_shared<Host>();
+      known = host;
+    }
+    if (host->has_failed && host.use_count() > checks_after_failure_max) return nullptr;
+    return host;
+  }
+
+ private:
+  static constexpr long checks_after_failure_max = limits::password_checks_waiting_max / 4;
+
+  std::mutex mutex_;
+  std::map<std::string, std::weak_ptr<Host>> hosts_;
+};
+
 /// Denies by default: only this process and this system user need no login, unless the server is insecure. A
 /// client certificate counts as a login.
 class ClientAuthenticator final : public remote::ClientAuthenticator {
@@ -46,11 +83,20 @@ class ClientAuthenticator final : public remote::ClientAuthenticator {
     }
     const auto users = service_->permissions();
     if (!users->are_known()) return answer(users_unknown());
-    authenticator_->identify(
-        users->find(login.user), login, login_context_of(handshake, login.user, client),
-        [answer = std::move(answer), freshness = users->freshness()](Result<PrincipalId> principal) mutable {
-          answer(verdict(std::move(principal), freshness));
-        });
+    std::shared_ptr<PasswordAdmission::Host> host;
+    if (login.method == LoginMethod::password) {
+      host = admission_.admit(client);
+      if (host == nullptr)
+        return answer(Error(errc::auth_busy,
+                            "this address has sent a wrong password, and many of its logins are waiting"));
+    }
+    authenticator_->identify(users->find(login.user), login, login_context_of(handshake, login.user, client),
+                             [host, answer = std::move(answer),
+                              freshness = users->freshness()](Result<PrincipalId> principal) mutable {
+                               if (host != nullptr && principal.error() == errc::auth_failed)
+                                 host->has_failed = true;
+                               answer(verdict(std::move(principal), freshness));
+                             });
   }
 
  private:
@@ -70,6 +116,7 @@ class ClientAuthenticator final : public remote::ClientAuthenticator {
   const std::shared_ptr<node::Service> service_;
   const std::unique_ptr<port::Authenticator> authenticator_;
   const bool insecure_;
+  PasswordAdmission admission_;
 };
 
 }  // namespace
