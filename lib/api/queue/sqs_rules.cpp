@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "api/node_state.hpp"
+#include "call/request_base.hpp"
 #include "peerq/engine/commands/spread_ids.hpp"
 
 namespace peerq {
@@ -11,20 +12,20 @@ namespace {
 
 /// Each part counts on its own, and a group only ever moves to a part with a higher index. The index
 /// therefore outweighs the count, which stays below 2^58 (see `to_uuid`).
-std::string sequence_number_in_part(QueueId part, Sequence sequence) {
+std::string sequence_number_in_part(std::size_t part, Sequence sequence) {
   constexpr unsigned count_bits = 58;
-  return fmt::format("{}", (static_cast<__uint128_t>(engine::part_of(part)) << count_bits) + sequence.value);
+  return fmt::format("{}", (static_cast<__uint128_t>(part) << count_bits) + sequence.value);
 }
 
 }  // namespace
 
 std::string detail::sqs_sequence_number(const Sent& sent) {
-  return sequence_number_in_part(sent.id.incarnation, sent.id.sequence);
+  return sequence_number_in_part(engine::part_of(sent.id.incarnation), sent.id.sequence);
 }
 
 std::string detail::sqs_sequence_number(const Delivery& delivery) {
   const DeliveryState& state = *Access::state(delivery);
-  return sequence_number_in_part(state.queue->id, state.lease.sequence);
+  return sequence_number_in_part(node::part_in_epoch(state.epoch), state.lease.sequence);
 }
 
 void detail::apply_sqs_defaults(QueueOptions& options) {
