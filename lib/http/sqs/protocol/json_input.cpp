@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -175,14 +176,15 @@ void append_utf8(std::uint32_t code, std::string& text) {
 class JsonParser {
  public:
   JsonParser(std::string_view text, JsonInputBuilder& builder) noexcept
-      : rest_(text), builder_(builder), checks_strings_(!is_utf8(text)) {}
+      : rest_(text), builder_(builder), is_all_utf8_(is_utf8(text)) {}
 
   bool document() {
     (void)take("\xef\xbb\xbf");  // a byte order mark
     return value() && rest_.empty();
   }
 
-  std::size_t unread_bytes() const noexcept { return rest_.size(); }
+  /// After an error: the bytes from its position on.
+  std::size_t unread_bytes() const noexcept { return unread_at_surrogate_.value_or(rest_.size()); }
 
  private:
   bool take(std::string_view expected) noexcept {
@@ -218,8 +220,10 @@ class JsonParser {
   bool bare_value() {
     if (std::string text; take('"')) {
       if (!rest_of_string(text)) return false;
-      if (is_malformed(text)) return builder_.malformed_string();
-      return builder_.string(std::move(text));
+      if (!is_malformed(text)) return builder_.string(std::move(text));
+      if (!builder_.malformed_string()) return false;
+      unread_at_surrogate_.reset();
+      return true;
     }
     if (take('{')) return builder_.start_object() && rest_of_object() && builder_.end_object();
     if (take('[')) return builder_.start_array() && rest_of_array() && builder_.end_array();
@@ -264,7 +268,9 @@ class JsonParser {
     return builder_.literal(start.substr(0, start.size() - rest_.size()));
   }
 
-  bool is_malformed(std::string_view text) const noexcept { return checks_strings_ && !is_utf8(text); }
+  bool is_malformed(std::string_view text) const noexcept {
+    return unread_at_surrogate_.has_value() || (!is_all_utf8_ && !is_utf8(text));
+  }
 
   bool rest_of_string(std::string& text) {
     for (;;) {
@@ -298,10 +304,15 @@ class JsonParser {
     return true;
   }
 
+  void note_lone_surrogate() noexcept {
+    if (!unread_at_surrogate_) unread_at_surrogate_ = rest_.size();
+  }
+
   /// Reads `uXXXX`, and after a high surrogate also the escape of the low one.
   bool rest_of_code_point(std::string& text) {
     const int unit = code_unit(rest_.substr(1));
     if (unit < 0) return false;
+    if ((unit & 0xfc00) == 0xdc00) note_lone_surrogate();
     rest_.remove_prefix(5);
     int code = unit;
     if ((unit & 0xfc00) == 0xd800) {
@@ -309,17 +320,19 @@ class JsonParser {
       if (low >= 0xdc00 && low <= 0xdfff) {
         rest_.remove_prefix(6);
         code = 0x1'0000 + ((unit & 0x3ff) << 10 | (low & 0x3ff));
+      } else {
+        note_lone_surrogate();
       }
     }
-    if (code >= 0xd800 && code <= 0xdfff) checks_strings_ = true;
     append_utf8(static_cast<std::uint32_t>(code), text);
     return true;
   }
 
   std::string_view rest_;
   JsonInputBuilder& builder_;
-  /// The document is not UTF-8, or has had half of a surrogate pair. Otherwise no string needs a check.
-  bool checks_strings_;
+  const bool is_all_utf8_;
+  /// Set if the current string has half of a surrogate pair.
+  std::optional<std::size_t> unread_at_surrogate_;
 };
 
 }  // namespace
