@@ -129,9 +129,10 @@ Reached reach(const Common& common) {
 Client connect_to_server(const Common& common, std::shared_ptr<Observer> observer) {
   for (const std::string& address : common.servers) {
     if (!folded(address).starts_with("http://") && !folded(address).starts_with("https://")) continue;
-    refuse_usage(fmt::format(
-        "{} is for SQS clients and the dashboard; use --dir with the server's data directory, or start the server with --listen and give that address to --server",
-        address));
+    refuse_usage(
+        fmt::format("{} is for SQS clients and the dashboard; use --dir with the server's data "
+                    "directory, or start the server with --listen and give that address to --server",
+                    address));
   }
   // A command may connect several times, but a pipe or a prompt gives the password only once.
   static const Secret password = login_password(common);

@@ -92,7 +92,8 @@ std::string detail::access_key_warning(std::string_view user, std::string_view s
   constexpr std::size_t advised_size = 16;
   if (secret.size() >= advised_size) return {};
   return fmt::format(
-      "the new access key of user \"{}\" has a secret of fewer than {} characters, which can be guessed; replace it with a generated one",
+      "the new access key of user \"{}\" has a secret of fewer than {} characters, which can be "
+      "guessed; replace it with a generated one",
       user, advised_size);
 }
 

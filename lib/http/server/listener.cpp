@@ -152,7 +152,8 @@ std::string Listener::surplus_cause(const AddressUsage& client) const {
   if (open >= limit) return fmt::format("the server has reached its limit of {} connections", limit);
   if (open < limit - limit / 10 || client.connections < busy_address_connections) return {};
   return fmt::format(
-      "the server is near its limit of {} connections, and keeps the rest for addresses that have fewer than {}",
+      "the server is near its limit of {} connections, and keeps the rest for "
+      "addresses that have fewer than {}",
       limit, busy_address_connections);
 }
 

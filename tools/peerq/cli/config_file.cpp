@@ -92,9 +92,10 @@ void refuse_foreign_comment(const ConfigSetting& setting) {
   std::ranges::replace(padded, '\t', ' ');
   const auto has = [&padded](const char* mark) { return padded.find(mark) != std::string::npos; };
   if (has(" ;") || has(" // ") || (has("; ") && setting.key != "tag"))
-    refuse_usage(fmt::format(
-        "the value of {} seems to end in a comment; begin a comment with \" #\", or quote the value to keep all of it",
-        setting.key));
+    refuse_usage(
+        fmt::format("the value of {} seems to end in a comment; begin a comment with \" #\", "
+                    "or quote the value to keep all of it",
+                    setting.key));
 }
 
 /// The name in `[queue NAME]`, `[queue "NAME"]` or `[queue.NAME]`.

@@ -1,7 +1,6 @@
 // peerq user: who may log in, and what each user may do.
 
 #include "peerq/users.hpp"
-#include "peerq/tool_support.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -10,6 +9,7 @@
 #include <algorithm>
 #include <array>
 
+#include "peerq/tool_support.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 
 namespace peerq::tool {

@@ -206,9 +206,9 @@ SqsResult<SqsMessage> read_sqs_message(const nlohmann::json& entry) {
   SqsMessage message{.body = std::string(string_of(entry, "MessageBody"))};
   if (message.body.empty()) return SqsError{ErrorCode::missing_parameter, "MessageBody must not be empty"};
   if (!is_xml_text(message.body)) {
-    return SqsError{
-        ErrorCode::invalid_message_contents,
-        "MessageBody has a character that SQS does not allow, or was cut inside a character; encode binary data, for example in base64"};
+    return SqsError{ErrorCode::invalid_message_contents,
+                    "MessageBody has a character that SQS does not allow, or was cut inside a "
+                    "character; encode binary data, for example in base64"};
   }
   MaybeError error = read_message_attributes(member_of(entry, "MessageAttributes"), message);
   if (!error) error = read_system_attributes(member_of(entry, "MessageSystemAttributes"), message);

@@ -211,12 +211,12 @@ class SqsEndpoint final : public Handler {
     if (options_.insecure && !may_come_from_web_page(request)) return {};
     if (Refusal other = check_service(request, claim.signature.service)) refusal = std::move(other);
     if (!refusal) refusal = find_key(claim);
-    if (refusal) return authentication_error(std::move(*refusal));
+    if (refusal) return authentication_error(*refusal);
     return {};
   }
 
   /// An insecure server checks only the requests of browsers, and says so.
-  SqsError authentication_error(SqsError error) const {
+  SqsError authentication_error(const SqsError& error) const {
     if (!options_.insecure || !describe(error.code).sender_fault) return error;
     return refuse(
         ErrorCode::access_denied,
