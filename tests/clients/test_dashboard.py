@@ -128,6 +128,22 @@ class SingleNode(BrowserTest):
         self.browser.refresh()
         self.find("h1", "Log in")
 
+    def test_a_dead_letter_is_found_by_its_sqs_id_and_shows_its_expiry(self):
+        self.create("sought.dead", "--retention", "1h")
+        self.create("sought", "--dead-letter-queue", "sought.dead")
+        for queue in ("sought.dead", "sought"):
+            self.addCleanup(self.server.tool, "queue", "delete", queue)
+        url = self.sqs.get_queue_url(QueueName="sought")["QueueUrl"]
+        message_id = self.sqs.send_message(QueueUrl=url, MessageBody="x")["MessageId"]
+        self.reject_all("sought")
+        self.expected_refusal = 404
+        self.open("queues/sought")
+        self.find("button", "Find by id").click()
+        self.find("[name=message]").send_keys(message_id, Keys.ENTER)
+        self.find("dialog .notice", "It expires at")
+        self.find("dialog dd", message_id)
+        self.screenshot("found")
+
     def test_depth_changes_without_disturbing_focus_or_selection(self):
         self.create("live", bodies=["one"])
         self.create("other")

@@ -24,6 +24,7 @@ print(connection.getresponse().read().decode())' "$(sed -n 's|^listening on http
 alone() {
   ulimit -S -n 256
   start '^listening on http://127.0.0.1:[1-9]' data --http http://127.0.0.1:0 --insecure
+  soon 0 '^dashboard at http://127.0.0.1:[1-9][0-9]*/ui/$' cat served
   expect 0 "^Max open files  *$(ulimit -H -n) " cat "/proc/$server/limits"
   expect 0 '/orders</QueueUrl>' get '/?Action=CreateQueue&QueueName=orders'
   stop TERM

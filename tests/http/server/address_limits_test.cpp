@@ -1,0 +1,50 @@
+// What one client address may hold in the web server.
+
+#include <atomic>
+#include <catch2/catch_test_macros.hpp>
+#include <string>
+#include <vector>
+
+#include "http/server/echo_server.hpp"
+
+namespace peerq::test {
+
+TEST_CASE("server: an unread response counts against its address until the client reads it or leaves") {
+  std::atomic<bool> is_undelivered = false;
+  EchoServer echo(EchoServer::patient(), {.address_bytes = 1'000'000});
+  const std::size_t size = std::size_t{48} << 20;  // more than the sockets' buffers take
+  HttpClient stalled = echo.connect();
+  stalled.send({.target = "/hold"});
+  echo.take_held().respond({.body = std::string(size, 'b')});
+  REQUIRE(comes_true([&] { return stalled.is_readable(); }));
+
+  const std::string body(100'000, 'b');
+  HttpClient other = echo.connect();
+  other.send({"PUT", "/hold", {}, body});
+  echo.take_held().respond({});
+  CHECK(other.receive().status == 200);
+  other.send({.target = "/hold"});
+  echo.take_held().respond({.body = body, .undelivered = [&] { is_undelivered = true; }});
+  CHECK(other.receive().status == 503);
+  CHECK(is_undelivered);
+  CHECK(echo.log->has("the responses that this address has not read yet exceed 1000000 bytes"));
+
+  SECTION("it reads") { CHECK(stalled.receive().body.size() == size); }
+  SECTION("it leaves") { stalled.close(); }
+  CHECK(comes_true([&] { return echo.connect().request({"PUT", "/", {}, body}).status == 200; }));
+}
+
+TEST_CASE("server: one address cannot take the last tenth of the connections") {
+  const EchoServer echo(EchoServer::patient({.max_connections = 40}));
+  std::vector<HttpClient> clients;
+  while (clients.size() < 36) REQUIRE(clients.emplace_back(echo.connect()).request({}).status == 200);
+  // A surplus connection has only a second for its request, which a busy machine can miss.
+  HttpReply refused;
+  REQUIRE(comes_true([&] { return (refused = echo.connect().request({})).status != 0; }));
+  CHECK(refused.status == 503);
+  CHECK(echo.log->has("connection_limit: the server is near its limit of 40 connections"));
+  clients.pop_back();
+  CHECK(comes_true([&] { return echo.connect().request({}).status == 200; }));
+}
+
+}  // namespace peerq::test
