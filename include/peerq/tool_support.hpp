@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <optional>
 #include <span>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -37,10 +38,18 @@ PEERQ_API Result<std::vector<Result<Sent>>> send_with_pasts(const Queue& queue,
 /// **Errors** not_supported: the server is too old.
 PEERQ_API Result<std::optional<ScheduleOptions>> read_schedule(const Queue& queue, std::string_view name);
 
+/// Returns when the queue's retention removes a dead letter, or nothing if it has no retention. A dead letter
+/// that has waited out a retry delay in this queue stays longer (S16). **Errors** message_not_found.
+PEERQ_API Result<std::optional<std::chrono::system_clock::time_point>> dead_letter_expiry(
+    const Queue& queue, const MessageId& id);
+
 // These check what does not depend on a node, as the calls that take the same arguments would. The first also
 // gives zones their exact names.
 PEERQ_API Result<void> check_queue_options(std::string_view name, QueueOptions& options);
 PEERQ_API Result<void> check_schedule_options(std::string_view name, const ScheduleOptions& options);
+
+/// Returns a warning if the secret of a user's access key is short enough to be guessed, or an empty string.
+PEERQ_API std::string access_key_warning(std::string_view user, std::string_view secret);
 
 /// Checks the options as `Node::open` does before it looks at the data directory. It reads key files.
 PEERQ_API Result<void> check_node_options(const NodeOptions& options);
