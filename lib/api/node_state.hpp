@@ -265,6 +265,8 @@ struct QueueHandle {
   bool allows_partial = false;
   /// See `with_sqs_rules`.
   bool sqs_rules = false;
+  /// It is the copy that a consumer and its deliveries use.
+  bool is_of_consumer = false;
   /// The timeout of calls that specify none.
   Milliseconds timeout = limits::timeout_default;
   /// The session request under which this handle's calls run (`Queue::in`); none by default.
@@ -283,6 +285,8 @@ inline const HandlePointer& plain(const HandlePointer& handle) noexcept {
 inline void address(node::Request& request, const QueueHandle& queue) {
   request.queue = queue.id;
   request.shard = queue.shard;
+  request.is_of_consumer =
+      queue.is_of_consumer && (request.kind == node::Kind::receive || request.kind == node::Kind::settle);
 }
 
 /// The same for a call that changes state, so that a session request is applied only once (S18).
