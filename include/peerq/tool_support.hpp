@@ -1,5 +1,6 @@
 #pragma once
-// What the command line tool needs to export, import and declare queues. It is not part of the stable API.
+// What the command line tool needs to consume, export, import and declare queues. It is not part of the
+// stable API.
 #include "peerq/base/header_begin.ipp"
 
 #include <chrono>
@@ -14,6 +15,17 @@
 #include "peerq/queue.hpp"
 
 namespace peerq::detail {
+
+/// How long a worker that is stopping waits for a settlement, before it leaves the message to its lease.
+inline constexpr Milliseconds stopping_settlement_time{2'000};
+
+/// Returns a copy of the handle. If `is_of_consumer` is set, closing does not wait for its asynchronous
+/// receives and settlements, or for those of its deliveries; the caller must have waited for them.
+PEERQ_API Queue with_consumer_role(const Queue& queue, bool is_of_consumer = true);
+
+/// Returns a message as a `Consumer` does after its handler has failed (S94). **Errors** as `Queue::nack`.
+PEERQ_API Result<Returned> return_failed_job(const Queue& queue, std::string_view receipt,
+                                             std::string_view reason);
 
 /// What happened to a message before it was exported.
 struct MessagePast {

@@ -1,24 +1,19 @@
 #include "api/consumer/settlement.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <exception>
+#include <memory>
 #include <string>
 #include <utility>
 
-#include "peerq/engine/queue/retry.hpp"
+#include "api/consumer/failed_jobs.hpp"
+#include "peerq/tool_support.hpp"
 
 namespace peerq::detail {
 
 namespace {
 
 using SettlementAnswer = UniqueFunction<void(const Settlement&)>;
-
-/// Replaces a retry policy's `base` of 0, with which a failing message would be retried ahead of all others
-/// without pause.
-constexpr Milliseconds backoff_base{100};
-constexpr std::size_t logged_reason_max = 256;
 
 bool is_failure(const Outcome& outcome) {
   return outcome.kind == Outcome::Kind::retry || outcome.kind == Outcome::Kind::reject;
@@ -45,44 +40,24 @@ auto on_deleted(const Delivery& delivery, SettlementAnswer answer) {
   };
 }
 
-auto on_returned(SettlementAnswer answer) {
-  return [answer = std::move(answer)](const Result<Returned>& result) mutable {
-    answer(result ? Settlement{MessageFate::returned} : Settlement{.error = result.error()});
+/// `refusal` is reported even if the message returns.
+void return_message(const Delivery& delivery, FailedJob job, SettlementAnswer answer, Error refusal = {}) {
+  auto returned = [answer = std::move(answer),
+                   refusal = std::move(refusal)](const ReturnedJobs& results) mutable {
+    const Result<Returned>& result = results.front();
+    answer(result ? Settlement{MessageFate::returned, refusal} : Settlement{.error = result.error()});
   };
+  return_failed_jobs(Access::queue(Access::state(delivery)->queue), {&delivery, 1}, std::move(job),
+                     std::move(returned));
 }
 
-/// A full disk may have no room for the reason. The message must return all the same.
-void nack_message(const Queue& queue, const Delivery& delivery, const NackOptions& options,
-                  SettlementAnswer answer) {
-  auto nacked = [queue, delivery, delay = options.delay, has_reason = !options.reason.empty(),
-                 answer = std::move(answer)](const Result<Returned>& result) mutable {
-    if (result.error() == errc::storage_full && has_reason)
-      return nack_message(queue, delivery, {.delay = delay}, std::move(answer));
-    on_returned(std::move(answer))(result);
+/// A full disk may refuse a reject. The message then returns as after a failure, instead of staying leased.
+auto on_rejected(const Delivery& delivery, const std::string& reason, SettlementAnswer answer) {
+  return [delivery, reason, answer = std::move(answer)](const Result<Deleted>& result) mutable {
+    if (result.error() == errc::storage_full)
+      return return_message(delivery, {.reason = reason}, std::move(answer), result.error());
+    on_deleted(delivery, std::move(answer))(result);
   };
-  queue.nack_async(delivery, options, std::move(nacked), RunOn::any_thread);
-}
-
-/// Logs the failure and nacks the message, with a delay even if the queue has no retry policy.
-void nack_with_backoff(const Queue& queue, const Delivery& delivery, const std::string& reason,
-                       SettlementAnswer answer) {
-  Access::handle(queue)->node->core().observer().log(
-      LogLevel::warning,
-      fmt::format("queue {}: the handler failed on attempt {} of message {}: {}", queue.name(),
-                  delivery.receive_count(), to_string(delivery.id()),
-                  reason.empty() ? "no reason given" : reason.substr(0, logged_reason_max)));
-  auto nack = [queue, delivery, reason,
-               answer = std::move(answer)](const Result<QueueOptions>& current) mutable {
-    NackOptions options{.delay = {}, .reason = reason};
-    if (current && current->retry.base == Milliseconds(0)) {
-      RetryPolicy policy = current->retry;
-      policy.base = backoff_base;
-      options.delay = Milliseconds(
-          engine::retry_delay_ms(policy, delivery.receive_count(), delivery.id(), delivery.attempt()));
-    }
-    nack_message(queue, delivery, options, std::move(answer));
-  };
-  read_queue_options(queue, std::move(nack));
 }
 
 void apply_outcome(const Queue& queue, const Delivery& delivery, const Outcome& outcome,
@@ -94,13 +69,14 @@ void apply_outcome(const Queue& queue, const Delivery& delivery, const Outcome& 
         return queue.erase_async(delivery, on_deleted(delivery, std::move(answer)), where);
       return queue.done_async(delivery, outcome.result, {}, on_deleted(delivery, std::move(answer)), where);
     case Outcome::Kind::reject:
-      return queue.reject_async(delivery, outcome.reason, on_deleted(delivery, std::move(answer)), where);
-    case Outcome::Kind::release: return queue.release_async(delivery, on_returned(std::move(answer)), where);
+      return queue.reject_async(delivery, outcome.reason,
+                                on_rejected(delivery, outcome.reason, std::move(answer)), where);
+    case Outcome::Kind::release: return return_message(delivery, {JobEnd::stopped}, std::move(answer));
     case Outcome::Kind::retry: break;
   }
-  if (outcome.delay < Milliseconds(0))
-    return nack_with_backoff(queue, delivery, outcome.reason, std::move(answer));
-  nack_message(queue, delivery, {.delay = outcome.delay, .reason = outcome.reason}, std::move(answer));
+  FailedJob job{.reason = outcome.reason};
+  if (outcome.delay >= Milliseconds(0)) job.delay = outcome.delay;
+  return_message(delivery, std::move(job), std::move(answer));
 }
 
 }  // namespace
@@ -148,12 +124,19 @@ void apply_decision(const Queue& queue, const Delivery& delivery, const Decision
 void read_queue_options(const Queue& queue, UniqueFunction<void(const Result<QueueOptions>&)> answer) {
   const QueueHandle& handle = *Access::handle(queue);
   auto request = node::make_query({.question = port::Question::find_queue, .name = handle.name});
+  request->is_of_consumer = handle.is_of_consumer;
   request->on_done = [id = handle.id, answer = std::move(answer)](node::Request& ended) mutable {
     if (ended.error.code != errc::ok) return answer(ended.error);
     const auto& config = ended.get<node::QueryRequest>().answer.configs.front();
     config.id == id ? answer(config.options) : answer(errc::queue_deleted);
   };
   handle.node->submit(std::move(request), handle.timeout, RunOn::any_thread);
+}
+
+Queue with_consumer_role(const Queue& queue, bool is_of_consumer) {
+  auto handle = std::make_shared<QueueHandle>(*Access::handle(queue));
+  handle->is_of_consumer = is_of_consumer;
+  return Access::queue(std::move(handle));
 }
 
 bool has_lease_ended(errc code) {

@@ -1,6 +1,8 @@
 // Queue and Delivery: delete, extend, nack, release and reject, and the delete with a result by which a
 // worker answers a request (S77).
 
+#include "api/queue/settle.hpp"
+
 #include <algorithm>
 #include <type_traits>
 
@@ -301,6 +303,17 @@ class ReceiptBatch {
 };
 
 }  // namespace
+
+void detail::nack_with_delays(const Queue& queue, std::span<const Delivery> deliveries,
+                              const NackOptions& options, std::span<const Milliseconds> delays,
+                              UniqueFunction<void(Result<std::vector<Result<Returned>>>)> answer) {
+  PEERQ_ASSERT(delays.empty() || delays.size() == deliveries.size());
+  const QueueHandle& handle = *Access::handle(queue);
+  auto request = batch_request(handle, deliveries, nack_action(options));
+  for (std::size_t i = 0; request && i < delays.size(); ++i)
+    (*request)->items[i].value_ms = delays[i].count();
+  submit_settle(handle, std::move(request), lease_results<Returned>, std::move(answer), RunOn::any_thread);
+}
 
 Result<Deleted> Delivery::erase() const { return settle<Deleted>(*this, {engine::Verb::erase}); }
 

@@ -1,0 +1,200 @@
+#include "api/consumer/failed_jobs.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <atomic>
+#include <chrono>
+#include <csignal>
+#include <memory>
+#include <string_view>
+#include <utility>
+
+#include "api/consumer/settlement.hpp"
+#include "api/deadline.hpp"
+#include "api/node_state.hpp"
+#include "api/queue/settle.hpp"
+#include "os/process_id.hpp"
+#include "peerq/engine/queue/retry.hpp"
+#include "peerq/tool_support.hpp"
+
+namespace peerq::detail {
+
+namespace {
+
+/// Replaces a retry policy's `base` of 0, with which a failing message would be retried ahead of all others
+/// without pause.
+constexpr Milliseconds backoff_base{100};
+constexpr std::size_t logged_reason_max = 256;
+constexpr std::size_t remembered_cancellations = 16'384;
+
+/// Returns nothing if the queue's own policy applies, or cannot be read.
+std::optional<RetryPolicy> backoff_policy(const Result<QueueOptions>& options) {
+  if (!options || options->retry.base != Milliseconds(0)) return std::nullopt;
+  RetryPolicy policy = options->retry;
+  policy.base = backoff_base;
+  return policy;
+}
+
+/// A full disk may have no room for the reason. The message must return all the same.
+bool must_drop_reason(const Result<Returned>& nacked, std::string_view reason) {
+  return nacked.error() == errc::storage_full && !reason.empty();
+}
+
+/// Remembers the cancellation, and returns whether it is the message's first one in this process. It takes no
+/// lock, which another thread could hold during a fork.
+bool note_job_cancellation(const Delivery& delivery) {
+  static std::array<std::atomic<std::uint64_t>, remembered_cancellations> hashes{};
+  static std::atomic<std::size_t> count{0};
+  const DeliveryState& state = *Access::state(delivery);
+  // Messages of different directories can have the same id, and a forked child inherits the array.
+  std::uint64_t hash = engine::mix(engine::mix(state.id.incarnation.value) ^ state.id.sequence.value);
+  hash = engine::mix(hash ^ static_cast<std::uint64_t>(state.first_sent.ms));
+  hash = engine::mix(hash ^ static_cast<std::uint64_t>(os::process_id()));
+  for (const auto& known : std::span(hashes).first(std::min(count.load(), hashes.size()))) {
+    if (known.load() == hash) return false;
+  }
+  hashes[count++ % hashes.size()] = hash;
+  return true;
+}
+
+bool counts_as_attempt(JobEnd end, const Delivery& delivery) {
+  if (end == JobEnd::cancelled) return !note_job_cancellation(delivery);
+  return end == JobEnd::failed;
+}
+
+/// Divides the timeout of a queue among the requests that return its messages.
+class JobReturnTime {
+ public:
+  explicit JobReturnTime(Queue queue)
+      : queue_(std::move(queue)), deadline_(deadline_after(now(), Access::handle(queue_)->timeout)) {}
+
+  /// Leaves time for the nack, because a queue's shard may work while the catalog does not.
+  Queue for_reading_policy() const { return queue_.within(Access::handle(queue_)->timeout / 2); }
+  Queue for_settling() const {
+    if (deadline_ == SteadyTime::never()) return queue_;
+    return queue_.within(std::chrono::duration_cast<Milliseconds>(deadline_ - now()));
+  }
+
+ private:
+  SteadyTime now() const { return Access::handle(queue_)->node->core().clock().steady(); }
+
+  Queue queue_;
+  SteadyTime deadline_;
+};
+
+/// The state of `return_failed_jobs`. The handler of the request in flight owns it.
+struct JobReturn {
+  JobReturnTime time;
+  std::vector<Delivery> deliveries;
+  FailedJob job;
+  UniqueFunction<void(ReturnedJobs)> answer;
+  ReturnedJobs results;
+  /// Positions in `deliveries` of the messages that are still to be nacked, and to be released.
+  std::vector<std::size_t> to_nack = {};
+  std::vector<std::size_t> to_release = {};
+  std::optional<RetryPolicy> backoff = {};
+
+  std::vector<Delivery> deliveries_at(std::span<const std::size_t> positions) const {
+    std::vector<Delivery> chosen;
+    chosen.reserve(positions.size());
+    for (const std::size_t position : positions) chosen.push_back(deliveries[position]);
+    return chosen;
+  }
+
+  void set_results(std::span<const std::size_t> positions, const Result<ReturnedJobs>& batch) {
+    for (std::size_t i = 0; i < positions.size(); ++i)
+      results[positions[i]] = batch ? (*batch)[i] : Result<Returned>(batch.error());
+  }
+};
+
+void release_free_jobs(std::unique_ptr<JobReturn> work) {
+  if (work->to_release.empty()) return work->answer(std::move(work->results));
+  const Queue queue = work->time.for_settling();
+  const std::vector<Delivery> deliveries = work->deliveries_at(work->to_release);
+  auto released = [owned = std::move(work)](const Result<ReturnedJobs>& batch) mutable {
+    const auto ended = std::move(owned);
+    ended->set_results(ended->to_release, batch);
+    ended->answer(std::move(ended->results));
+  };
+  queue.release_async(deliveries, std::move(released), RunOn::any_thread);
+}
+
+/// Each message gets its own delay, so that good messages drift out of a batch that keeps failing.
+void nack_counted_jobs(std::unique_ptr<JobReturn> work) {
+  if (work->to_nack.empty()) return release_free_jobs(std::move(work));
+  const Queue queue = work->time.for_settling();
+  const std::vector<Delivery> deliveries = work->deliveries_at(work->to_nack);
+  const NackOptions options{.delay = work->job.delay, .reason = work->job.reason};
+  std::vector<Milliseconds> delays;
+  if (const auto& policy = work->backoff) {
+    delays.reserve(deliveries.size());
+    for (const Delivery& one : deliveries)
+      delays.emplace_back(engine::retry_delay_ms(*policy, one.receive_count(), one.id(), one.attempt()));
+  }
+  auto nacked = [owned = std::move(work)](const Result<ReturnedJobs>& batch) mutable {
+    auto rest = std::move(owned);
+    rest->set_results(rest->to_nack, batch);
+    std::erase_if(rest->to_nack, [&rest](std::size_t position) {
+      return !must_drop_reason(rest->results[position], rest->job.reason);
+    });
+    rest->job.reason.clear();
+    nack_counted_jobs(std::move(rest));
+  };
+  nack_with_delays(queue, deliveries, options, delays, std::move(nacked));
+}
+
+void log_failed_job(const Queue& queue, const Delivery& delivery, std::string_view reason) {
+  Access::handle(queue)->node->core().observer().log(
+      LogLevel::warning,
+      fmt::format("queue {}: the handler failed on attempt {} of message {}: {}", queue.name(),
+                  delivery.receive_count(), to_string(delivery.id()),
+                  reason.empty() ? "no reason given" : reason.substr(0, logged_reason_max)));
+}
+
+}  // namespace
+
+JobEnd job_end_of_exit(std::uint8_t status) {
+  const bool names_signal = status > 128 && status < 128 + NSIG;
+  return status == 0 || names_signal ? JobEnd::stopped : JobEnd::failed;
+}
+
+void return_failed_jobs(const Queue& queue, std::span<const Delivery> deliveries, FailedJob job,
+                        UniqueFunction<void(ReturnedJobs)> answer) {
+  auto work = std::make_unique<JobReturn>(JobReturn{.time = JobReturnTime(queue),
+                                                    .deliveries = {deliveries.begin(), deliveries.end()},
+                                                    .job = std::move(job),
+                                                    .answer = std::move(answer),
+                                                    .results = ReturnedJobs(deliveries.size(), Returned())});
+  for (std::size_t i = 0; i < deliveries.size(); ++i) {
+    auto& positions = counts_as_attempt(work->job.end, deliveries[i]) ? work->to_nack : work->to_release;
+    positions.push_back(i);
+  }
+  if (work->to_nack.empty() || work->job.delay) return nack_counted_jobs(std::move(work));
+  for (const std::size_t position : work->to_nack)
+    log_failed_job(queue, deliveries[position], work->job.reason);
+  const Queue reading = work->time.for_reading_policy();
+  read_queue_options(reading, [owned = std::move(work)](const Result<QueueOptions>& options) mutable {
+    owned->backoff = backoff_policy(options);
+    nack_counted_jobs(std::move(owned));
+  });
+}
+
+// A receipt has no receive count, so the backoff follows the number of the lease, which is never lower.
+Result<Returned> return_failed_job(const Queue& queue, std::string_view receipt, std::string_view reason) {
+  const auto parts = Access::handle(queue)->node->sealer().open(receipt);
+  if (!parts) return errc::invalid_receipt;
+  const JobReturnTime time(queue);
+  NackOptions options{.reason = std::string(reason)};
+  if (const auto policy = backoff_policy(time.for_reading_policy().options())) {
+    const engine::LeaseRef lease = parts->lease;
+    options.delay = Milliseconds(
+        engine::retry_delay_ms(*policy, lease.attempt, {parts->queue, lease.sequence}, lease.attempt));
+  }
+  auto nacked = time.for_settling().nack(receipt, options);
+  if (!must_drop_reason(nacked, reason)) return nacked;
+  return time.for_settling().nack(receipt, {.delay = options.delay});
+}
+
+}  // namespace peerq::detail

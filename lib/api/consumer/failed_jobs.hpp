@@ -1,0 +1,45 @@
+#pragma once
+// Decides what happens to a message whose job did not succeed: whether the attempt counts, how long the
+// message waits, and what a full disk changes (S94). `Consumer`, the C interface and Python call this, and
+// the tool calls `return_failed_job` of peerq/tool_support.hpp.
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "peerq/queue.hpp"
+
+namespace peerq::detail {
+
+enum class JobEnd : std::uint8_t {
+  /// The attempt counts.
+  failed,
+  /// A shutdown or a time limit ended the job, and the caller cannot tell which. The message's first
+  /// cancellation in this process is free, and later ones count.
+  cancelled,
+  /// The worker is shutting down, so the attempt is free.
+  stopped,
+};
+
+/// For a job that ended its process: 0, and 128 plus the number of a signal, mean a shutdown.
+JobEnd job_end_of_exit(std::uint8_t status);
+
+struct FailedJob {
+  JobEnd end = JobEnd::failed;
+  /// Stored with the message if the attempt counts and the disk has room.
+  std::string reason = {};
+  /// Replaces the backoff. The job asked for this retry, so it is not logged.
+  std::optional<Milliseconds> delay = {};
+};
+
+/// A result for each message, in order.
+using ReturnedJobs = std::vector<Result<Returned>>;
+
+/// Returns 1 to 1,000 messages to `queue`, within its timeout. Does not block. Calls `answer` once, on any
+/// thread.
+void return_failed_jobs(const Queue& queue, std::span<const Delivery> deliveries, FailedJob job,
+                        UniqueFunction<void(ReturnedJobs)> answer);
+
+}  // namespace peerq::detail
