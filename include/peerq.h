@@ -96,7 +96,10 @@ enum {
   PEERQ_NACK = 2,    /**< Returns it to the queue and counts the attempt. Options: delay, reason. */
   PEERQ_RELEASE = 3, /**< Returns it without counting the attempt. */
   PEERQ_REJECT = 4,  /**< Dead-letters it, or parks it if there is no dead-letter queue. Option: reason. */
-  PEERQ_EXTEND = 5   /**< Makes its lease end `visibility_timeout` (a required option) from now. */
+  PEERQ_EXTEND = 5,  /**< Makes its lease end `visibility_timeout` (a required option) from now. */
+  /** Returns it after its job failed, with a backoff even if the queue has no retry policy, and also on a
+   * full disk. Options: reason; cause or exit_status, which decide whether the attempt counts. */
+  PEERQ_FAIL = 6
 };
 /** Bytes of a message id: 32 hex digits and a terminating zero. */
 enum { PEERQ_ID_SIZE = 33 };
@@ -118,6 +121,8 @@ int peerq_options_set(peerq_options* options, const char* name, const char* valu
 int peerq_options_set_bytes(peerq_options* options, const char* name, const void* value, size_t size,
                             peerq_error** error);
 void peerq_options_free(peerq_options* options);
+/** Reads a duration as options spell it, such as "1h30m". */
+int peerq_parse_duration(const char* text, int64_t* milliseconds, peerq_error** error);
 
 /** A value is followed by a zero byte, which `*size` does not count. `size` may be NULL. */
 size_t peerq_record_count(const peerq_record* record);
@@ -240,6 +245,8 @@ int peerq_call_finish(peerq_call* call, peerq_results** results, peerq_error** e
 /** Ends the call at once. A receive ends with PEERQ_CANCELLED and its messages are released. Any other call
  * that was still running may yet take effect, and ends with PEERQ_OUTCOME_UNKNOWN. */
 void peerq_call_cancel(peerq_call* call);
+/** For a program that is shutting down: cancels the call unless it ends within 2 s. It does not block. */
+void peerq_call_stop(peerq_call* call);
 /** Cancels the call unless it was finished. */
 void peerq_call_free(peerq_call* call);
 

@@ -4,8 +4,11 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <system_error>
+
+#include "peerq/tool_support.hpp"
 
 namespace peerq::c {
 
@@ -28,8 +31,30 @@ void CallState::end(Result<Items> outcome) {
   ::eventfd_write(descriptor_, 1);
 }
 
+void CallState::note_answer() {
+  const std::lock_guard lock(mutex_);
+  is_answered_ = true;
+  changed_.notify_all();
+}
+
+void CallState::limit_wait() {
+  const std::lock_guard lock(mutex_);
+  if (is_answered_ || give_up_at_) return;
+  give_up_at_ = Clock::now() + detail::stopping_settlement_time;
+  changed_.notify_all();
+}
+
+bool CallState::await_answer(Clock::time_point deadline) {
+  std::unique_lock lock(mutex_);
+  if (!changed_.wait_until(lock, deadline, [this] { return is_answered_ || give_up_at_; })) return false;
+  if (give_up_at_)
+    changed_.wait_until(lock, std::min(*give_up_at_, deadline), [this] { return is_answered_; });
+  return true;
+}
+
 void CallState::cancel() {
-  if (kind_ == Kind::change) {
+  limit_wait();
+  if (kind_ != Kind::receive) {
     end(Error(errc::outcome_unknown,
               "the call was cancelled after it had started, and may still take effect"));
     return;
@@ -59,6 +84,17 @@ Result<Items> CallState::take() {
   Result<Items> outcome = std::move(*outcome_);
   outcome_.reset();
   return outcome;
+}
+
+void CallHandle::stop() const {
+  state->limit_wait();
+  detail::NodeState& node = *detail::Access::state(service->queues());
+  const auto cancel = [weak = std::weak_ptr<CallState>(state)] {
+    const SharedCall call = weak.lock();
+    // Cancelling a receive that has ended would release its messages.
+    if (call != nullptr && !call->wait(0)) call->cancel();
+  };
+  node.call_at(node.core().clock().steady() + detail::stopping_settlement_time, cancel);
 }
 
 }  // namespace peerq::c
@@ -97,6 +133,10 @@ int peerq_call_finish(peerq_call* call, peerq_results** results, peerq_error** e
 
 void peerq_call_cancel(peerq_call* call) {
   if (CallState* const state = own_call(call)) guarded(nullptr, [&] { state->cancel(); });
+}
+
+void peerq_call_stop(peerq_call* call) {
+  guarded(nullptr, [&] { use_handle<CallHandle>(call, "call").stop(); });
 }
 
 void peerq_call_free(peerq_call* call) { free_handle<CallHandle>(call); }

@@ -5,8 +5,11 @@
 #include <algorithm>
 
 #include "api/arguments.hpp"
+#include "api/consumer/failed_jobs.hpp"
 #include "c/calls.hpp"
 #include "c/options.hpp"
+#include "peerq/base/input.hpp"
+#include "peerq/tool_support.hpp"
 
 namespace peerq::c {
 
@@ -102,17 +105,19 @@ Receive read_receive(const QueueHandle& queue, const peerq_options* given, bool 
 class Settlement {
  public:
   Settlement(int action, const peerq_options* options) : action_(action) {
-    if (action < PEERQ_ACK || action > PEERQ_EXTEND) {
+    if (action < PEERQ_ACK || action > PEERQ_FAIL) {
       refuse_argument("action", fmt::format("is {}, but must be PEERQ_ACK, PEERQ_NACK, PEERQ_RELEASE, "
-                                            "PEERQ_REJECT or PEERQ_EXTEND",
+                                            "PEERQ_REJECT, PEERQ_EXTEND or PEERQ_FAIL",
                                             action));
     }
     OptionReader in(options);
     if (action == PEERQ_NACK) in.duration("delay", nack_.delay);
-    if (action == PEERQ_NACK || action == PEERQ_REJECT) in.bytes("reason", nack_.reason);
+    if (action == PEERQ_NACK || action == PEERQ_REJECT || action == PEERQ_FAIL)
+      in.bytes("reason", nack_.reason);
+    if (action == PEERQ_FAIL) read_job_end(in);
     if (action == PEERQ_EXTEND) in.duration("visibility_timeout", length_);
     timeout_ = read_timeout(in);
-    constexpr std::array names{"an ack", "a nack", "a release", "a reject", "an extension"};
+    constexpr std::array names{"an ack", "a nack", "a release", "a reject", "an extension", "a failure"};
     in.finish(names.at(static_cast<std::size_t>(action) - 1));
     if (action == PEERQ_EXTEND && !length_)
       refuse(errc::invalid_argument, "PEERQ_EXTEND needs the option visibility_timeout");
@@ -124,10 +129,57 @@ class Settlement {
     for (peerq_message* const message : messages) find_handle<MessageHandle>(message)->lease.stop_keeping();
   }
 
+  void run(const Queue& queue, std::string_view receipt) const {
+    if (action_ != PEERQ_FAIL)
+      return settle<void>(queue, receipt, [](const auto& result) { result.value(); });
+    if (is_interrupted_)
+      refuse(errc::invalid_argument, "cause and exit_status need a message, not a receipt");
+    detail::return_failed_job(with_timeout(queue), receipt, nack_.reason).value();
+  }
+
+  Result<Items> run(const SharedService& service, std::span<const Delivery> deliveries) const {
+    if (action_ != PEERQ_FAIL)
+      return settle<Result<Items>>(queue_of(deliveries.front()), deliveries,
+                                   [](const auto& batch) { return items_of(batch); });
+    const CallHandle call(service, CallState::Kind::settlement);
+    start(deliveries, call);
+    return call.state->take();
+  }
+
+  void start(std::span<const Delivery> deliveries, const CallHandle& call) const {
+    const Queue queue = with_timeout(queue_of(deliveries.front()));
+    const auto answer = completion_of(call.state);
+    constexpr RunOn where = RunOn::any_thread;
+    switch (action_) {
+      case PEERQ_ACK: return queue.erase_async(deliveries, answer, where);
+      case PEERQ_NACK: return queue.nack_async(deliveries, nack_, answer, where);
+      case PEERQ_RELEASE: return queue.release_async(deliveries, answer, where);
+      case PEERQ_REJECT: return queue.reject_async(deliveries, nack_.reason, answer, where);
+      case PEERQ_FAIL: return start_failure(queue, deliveries, call);
+      default: return queue.extend_async(deliveries, *length_, answer, where);
+    }
+  }
+
+ private:
+  void read_job_end(OptionReader& in) {
+    const std::string* const cause = in.value("cause");
+    const auto status = in.number("exit_status", 0, UINT8_MAX);
+    if (cause != nullptr && status)
+      refuse(errc::invalid_argument, "cause and exit_status are both set; use only one of them");
+    if (status) end_ = detail::job_end_of_exit(static_cast<std::uint8_t>(*status));
+    if (cause != nullptr) {
+      end_ = static_cast<detail::JobEnd>(
+          OptionReader::named("cause", detail::input::read_word(*cause, {"failed", "cancelled", "stopped"})));
+    }
+    is_interrupted_ = status || end_ != detail::JobEnd::failed;
+  }
+
+  Queue with_timeout(const Queue& queue) const { return timeout_ ? queue.within(*timeout_) : queue; }
+
   /// Settles a receipt or a span of deliveries, and returns what `convert` makes of the result.
-  template <class What, class Convert>
-  auto run(Queue queue, What what, Convert convert) const {
-    if (timeout_) queue = queue.within(*timeout_);
+  template <class Value, class What, class Convert>
+  Value settle(const Queue& of, What what, Convert convert) const {
+    const Queue queue = with_timeout(of);
     switch (action_) {
       case PEERQ_ACK: return convert(queue.erase(what));
       case PEERQ_NACK: return convert(queue.nack(what, nack_));
@@ -137,28 +189,20 @@ class Settlement {
     }
   }
 
-  Result<Items> run(std::span<const Delivery> deliveries) const {
-    return run(queue_of(deliveries.front()), deliveries, [](const auto& batch) { return items_of(batch); });
+  void start_failure(const Queue& queue, std::span<const Delivery> deliveries, const CallHandle& call) const {
+    auto answer = [state = call.state](detail::ReturnedJobs results) {
+      state->complete([&] { return items_of(Result<detail::ReturnedJobs>(std::move(results))); });
+    };
+    detail::return_failed_jobs(queue, deliveries, {end_, nack_.reason}, std::move(answer));
+    if (is_interrupted_ && !timeout_) call.stop();
   }
 
-  void start(std::span<const Delivery> deliveries, const SharedCall& call) const {
-    Queue queue = queue_of(deliveries.front());
-    if (timeout_) queue = queue.within(*timeout_);
-    const auto answer = completion_of(call);
-    constexpr RunOn where = RunOn::any_thread;
-    switch (action_) {
-      case PEERQ_ACK: return queue.erase_async(deliveries, answer, where);
-      case PEERQ_NACK: return queue.nack_async(deliveries, nack_, answer, where);
-      case PEERQ_RELEASE: return queue.release_async(deliveries, answer, where);
-      case PEERQ_REJECT: return queue.reject_async(deliveries, nack_.reason, answer, where);
-      default: return queue.extend_async(deliveries, *length_, answer, where);
-    }
-  }
-
- private:
   int action_;
-  /// A reject uses its reason too.
+  /// A reject and a failure use its reason too.
   NackOptions nack_;
+  detail::JobEnd end_ = detail::JobEnd::failed;
+  /// The job was cancelled or stopped, or is ending its process, so the program may be shutting down.
+  bool is_interrupted_ = false;
   std::optional<Milliseconds> length_;
   std::optional<Milliseconds> timeout_;
 };
@@ -278,6 +322,8 @@ int peerq_receive_start(peerq_queue* queue, const peerq_options* options, peerq_
     receive.options.stop = started->state->stop_token();
     // On the callback thread, because keeping or releasing the messages calls the node.
     auto answer = [state = started->state, keeper = receive.keeper](Result<std::vector<Delivery>> received) {
+      // If the caller cancelled the call, it has ended already. Otherwise a close did.
+      if (received.error() == errc::cancelled) received = errc::closed;
       state->complete([&] { return received_items(std::move(received), keeper); });
     };
     from.queue.receive_async(receive.options, std::move(answer), RunOn::callback_lane);
@@ -287,11 +333,11 @@ int peerq_receive_start(peerq_queue* queue, const peerq_options* options, peerq_
 
 int peerq_settle(peerq_message* message, int action, const peerq_options* options, peerq_error** error) {
   return guarded(error, [&] {
-    const Delivery& delivery = use_handle<MessageHandle>(message, "message").lease.delivery();
-    const auto check = [](const auto& batch) { batch.value().front().value(); };
+    const auto& received = use_handle<MessageHandle>(message, "message");
     const Settlement settlement(action, options);
     settlement.stop_keeping({&message, 1});
-    settlement.run(queue_of(delivery), std::span(&delivery, 1), check);
+    deliver(received.service, settlement.run(received.service, std::span(&received.lease.delivery(), 1)),
+            nullptr);
   });
 }
 
@@ -299,8 +345,7 @@ int peerq_settle_receipt(peerq_queue* queue, const char* receipt, int action, co
                          peerq_error** error) {
   return guarded(error, [&] {
     const auto& of = use_handle<QueueHandle>(queue, "queue");
-    const auto check = [](const auto& result) { result.value(); };
-    Settlement(action, options).run(of.queue, text_argument(receipt, "receipt"), check);
+    Settlement(action, options).run(of.queue, text_argument(receipt, "receipt"));
   });
 }
 
@@ -311,7 +356,7 @@ int peerq_settle_batch(peerq_message* const* messages, size_t count, int action,
     const SettleBatch batch = read_settle_batch(messages, count);
     const Settlement settlement(action, options);
     settlement.stop_keeping({messages, count});
-    deliver(batch.service, settlement.run(batch.deliveries), results);
+    deliver(batch.service, settlement.run(batch.service, batch.deliveries), results);
   });
 }
 
@@ -321,9 +366,9 @@ int peerq_settle_start(peerq_message* const* messages, size_t count, int action,
     auto& out = output(call, "call");
     const SettleBatch batch = read_settle_batch(messages, count);
     const Settlement settlement(action, options);
-    auto started = std::make_unique<CallHandle>(batch.service, CallState::Kind::change);
+    auto started = std::make_unique<CallHandle>(batch.service, CallState::Kind::settlement);
     settlement.stop_keeping({messages, count});
-    settlement.start(batch.deliveries, started->state);
+    settlement.start(batch.deliveries, *started);
     out = hand_over(std::move(started));
   });
 }

@@ -207,3 +207,10 @@ int peerq_options_set_bytes(peerq_options* options, const char* name, const void
 }
 
 void peerq_options_free(peerq_options* options) { free_handle<OptionsHandle>(options); }
+
+int peerq_parse_duration(const char* text, int64_t* milliseconds, peerq_error** error) {
+  return guarded(error, [&] {
+    if (milliseconds == nullptr) refuse_argument("milliseconds", "is null");
+    *milliseconds = read_option_duration(text_argument(text, "text")).value().count();
+  });
+}

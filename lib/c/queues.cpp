@@ -2,6 +2,7 @@
 
 #include "c/options.hpp"
 #include "c/services.hpp"
+#include "peerq/tool_support.hpp"
 
 namespace peerq::c {
 
@@ -54,9 +55,9 @@ peerq_record* record_handle(Pairs pairs) {
 }  // namespace
 
 // A lost lease shows in `peerq_message_lease_left_ms`, so the keeper has nobody to tell.
-QueueHandle::QueueHandle(SharedService of, Queue opened)
+QueueHandle::QueueHandle(SharedService of, const Queue& opened)
     : service(std::move(of)),
-      queue(std::move(opened)),
+      queue(detail::with_consumer_role(opened)),
       keeper(std::make_shared<detail::LeaseKeeper>(queue, true, [](const detail::HeldPtr&) {})) {}
 
 }  // namespace peerq::c
@@ -69,9 +70,9 @@ int peerq_declare_queue(peerq_service* service, const char* name, const peerq_op
   return guarded(error, [&] {
     auto& out = output(queue, "queue");
     const SharedService& of = use_handle<ServiceHandle>(service, "service").service;
-    Queue declared =
+    const Queue declared =
         of->queues().declare_queue(text_argument(name, "name"), read_declaration(options)).value();
-    out = hand_over(std::make_unique<QueueHandle>(of, std::move(declared)));
+    out = hand_over(std::make_unique<QueueHandle>(of, declared));
   });
 }
 
@@ -79,8 +80,8 @@ int peerq_open_queue(peerq_service* service, const char* name, peerq_queue** que
   return guarded(error, [&] {
     auto& out = output(queue, "queue");
     const SharedService& of = use_handle<ServiceHandle>(service, "service").service;
-    Queue opened = of->queues().open_queue(text_argument(name, "name")).value();
-    out = hand_over(std::make_unique<QueueHandle>(of, std::move(opened)));
+    const Queue opened = of->queues().open_queue(text_argument(name, "name")).value();
+    out = hand_over(std::make_unique<QueueHandle>(of, opened));
   });
 }
 

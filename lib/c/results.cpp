@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include "peerq/tool_support.hpp"
+
 namespace peerq::c {
 
 namespace {
@@ -112,7 +114,8 @@ Items::~Items() {
       if (item.lease) left.push_back(item.lease->delivery());
     }
     if (left.empty()) return;
-    queue_of(left.front())
+    // No call stands for this release, so the library itself must wait for it when it closes.
+    detail::with_consumer_role(queue_of(left.front()), false)
         .release_async(
             left, [](const Result<std::vector<Result<Returned>>>&) {}, RunOn::any_thread);
   });

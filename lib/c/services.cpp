@@ -6,9 +6,11 @@
 #include <unistd.h>
 
 #include <atomic>
+#include <chrono>
 #include <cstdlib>
 #include <functional>
 
+#include "c/calls.hpp"
 #include "c/options.hpp"
 #include "peerq/base/input.hpp"
 #include "peerq/client.hpp"
@@ -17,6 +19,9 @@
 namespace peerq::c {
 
 namespace {
+
+/// The default deadline of `QueueService::close`.
+constexpr auto lease_calls_close_time = std::chrono::seconds(10);
 
 /// Closes the services that are still open when the process exits, so that `interval` queues are written and
 /// a connection's session ends at once. **Thread** any.
@@ -161,9 +166,43 @@ OpenService::~OpenService() {
   guarded(nullptr, [this] { (void)close(); });
 }
 
+void OpenService::add_lease_call(const SharedCall& call) {
+  const std::lock_guard lock(lease_calls_mutex_);
+  if (lease_calls_.size() == lease_calls_.capacity()) {
+    std::erase_if(lease_calls_, [](const auto& weak) { return weak.expired(); });
+    lease_calls_.reserve(2 * lease_calls_.size());
+  }
+  lease_calls_.push_back(call);
+}
+
+/// Returns false if a settlement that was neither stopped nor cancelled got no answer.
+bool OpenService::await_lease_calls() {
+  std::vector<std::weak_ptr<CallState>> calls;
+  {
+    const std::lock_guard lock(lease_calls_mutex_);
+    calls.swap(lease_calls_);
+  }
+  for (const auto& weak : calls) {
+    const SharedCall call = weak.lock();
+    if (call == nullptr || call->kind() != CallState::Kind::receive) continue;
+    call->limit_wait();
+    call->end_long_poll();
+  }
+  const auto deadline = CallState::Clock::now() + lease_calls_close_time;
+  bool are_answered = true;
+  for (const auto& weak : calls) {
+    const SharedCall call = weak.lock();
+    if (call != nullptr && !call->await_answer(deadline)) are_answered = false;
+  }
+  return are_answered;
+}
+
 Result<void> OpenService::close() {
   const std::lock_guard lock(closing_);
+  const bool are_answered = await_lease_calls();
   auto closed = queues_->close();
+  if (closed && !are_answered)
+    return Error(errc::timeout, "the service is closed, but the outcome of some settlements is unknown");
   return closed.error() == errc::closed ? Result<void>() : closed;
 }
 

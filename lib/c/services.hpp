@@ -4,12 +4,15 @@
 #include <memory>
 #include <mutex>
 #include <utility>
+#include <vector>
 
 #include "api/consumer/leases.hpp"
 #include "c/handles.hpp"
 #include "peerq/queue_service.hpp"
 
 namespace peerq::c {
+
+class CallState;
 
 /// A node or client, shared by all handles that came from it; the last one closes it. Closing waits for the
 /// library's threads, so no completion handler may own it. **Thread** any.
@@ -23,10 +26,17 @@ class OpenService {
   QueueService& queues() const noexcept { return *queues_; }
   /// Returns when the service is closed, even if another thread began that.
   Result<void> close();
+  /// Notes a receive or a settlement. They use a consumer's handle, which the node or client does not wait
+  /// for, so `close` waits for them itself.
+  void add_lease_call(const std::shared_ptr<CallState>& call);
 
  private:
+  bool await_lease_calls();
+
   const std::shared_ptr<QueueService> queues_;
   std::mutex closing_;
+  std::mutex lease_calls_mutex_;
+  std::vector<std::weak_ptr<CallState>> lease_calls_;
 };
 
 using SharedService = std::shared_ptr<OpenService>;
@@ -36,7 +46,7 @@ struct ServiceHandle : HandleOf<peerq_service, Tag::service> {
 };
 
 struct QueueHandle : HandleOf<peerq_queue, Tag::queue> {
-  QueueHandle(SharedService of, Queue opened);
+  QueueHandle(SharedService of, const Queue& opened);
 
   const SharedService service;
   const Queue queue;

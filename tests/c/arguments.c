@@ -74,6 +74,7 @@ static void check_accessors(void* bad) {
   CHECK(peerq_error_code(bad) == -1 && peerq_error_text(bad) == NULL && peerq_error_happened(bad) == -1);
   CHECK(peerq_call_fd(bad) == -1 && peerq_call_wait(bad, 0) == -1);
   peerq_call_cancel(bad);
+  peerq_call_stop(bad);
   peerq_call_free(bad);
   peerq_error_free(bad);
   peerq_message_free(bad);
@@ -93,6 +94,12 @@ static void check_null_values(void) {
   INVALID("'name' is empty", peerq_options_set(options, "", "b", E));
   INVALID("'value' is null", peerq_options_set(options, "a", NULL, E));
   INVALID("'value' is null", peerq_options_set_bytes(options, "a", NULL, 1, E));
+  int64_t milliseconds = 0;
+  INVALID("'text' is null", peerq_parse_duration(NULL, &milliseconds, E));
+  INVALID("'milliseconds' is null", peerq_parse_duration("1s", NULL, E));
+  INVALID("soon", peerq_parse_duration("soon", &milliseconds, E));
+  OK(peerq_parse_duration("1m30s", &milliseconds, E));
+  CHECK(milliseconds == 90000);
   INVALID("'directory' is null", peerq_open(NULL, NULL, &other, E));
   INVALID("empty", peerq_open("", NULL, &other, E));
   INVALID("'directory' is null", peerq_open_peer(NULL, NULL, &other, E));
@@ -144,7 +151,12 @@ static void check_numbers(void) {
   INVALID("at least one", peerq_send_batch(queue, bodies, sizes, NULL, 0, NULL, NULL, E));
   INVALID("at least one", peerq_settle_batch(&message, 0, PEERQ_ACK, NULL, NULL, E));
   INVALID("'action' is 0", peerq_settle(message, 0, NULL, E));
-  INVALID("'action' is 6", peerq_settle(message, 6, NULL, E));
+  INVALID("'action' is 7", peerq_settle(message, 7, NULL, E));
+  INVALID("cause", peerq_settle(message, PEERQ_FAIL, WITH("cause", "tired"), E));
+  INVALID("exit_status", peerq_settle(message, PEERQ_FAIL, WITH("exit_status", "256"), E));
+  INVALID("both set", peerq_settle(message, PEERQ_FAIL, WITH("cause", "failed", "exit_status", "1"), E));
+  INVALID("not a receipt", peerq_settle_receipt(queue, "r", PEERQ_FAIL, WITH("cause", "stopped"), E));
+  FAILS(PEERQ_INVALID_RECEIPT, "", peerq_settle_receipt(queue, "r", PEERQ_FAIL, NULL, E));
   const peerq_record* const fields = peerq_message_fields(message);
   CHECK(peerq_record_name(fields, peerq_record_count(fields)) == NULL);
   CHECK(peerq_record_value(fields, SIZE_MAX, NULL) == NULL);
