@@ -9,9 +9,12 @@
 #include <cstring>
 #include <filesystem>
 #include <fstream>
+#include <future>
 #include <iostream>
+#include <optional>
 #include <span>
 
+#include "peerq/tool_support.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 #include "tools/peerq/output/messages.hpp"
 
@@ -138,6 +141,23 @@ class MessagePrinter {
   /// count as written if the reader has taken nothing at all for this long.
   static constexpr Milliseconds reader_time{3'000};
 
+  /// Calls `start` with a completion handler, and waits for the result. Returns nothing if the reader has
+  /// gone and the server does not answer in time, so that the pipeline ends even without a server.
+  template <class Item, class Start>
+  std::optional<Result<std::vector<Item>>> await_call(Start start) {
+    std::promise<Result<std::vector<Item>>> promise;
+    auto future = promise.get_future();
+    start([answer = std::move(promise)](Result<std::vector<Item>> result) mutable {
+      answer.set_value(std::move(result));
+    });
+    while (output_.can_close() && future.wait_for(batch_time) != std::future_status::ready) {
+      if (!give_up_at_ && output_.is_closed())
+        give_up_at_ = Clock::now() - batch_time + detail::stopping_settlement_time;
+      if (give_up_at_ && Clock::now() >= *give_up_at_) return std::nullopt;
+    }
+    return future.get();
+  }
+
   /// Empty when the wait is over or the output was closed.
   std::vector<Delivery> next_batch() {
     std::uint64_t count = std::min(batch_size_, limit_ - written_);
@@ -150,7 +170,11 @@ class MessagePrinter {
       closed_ = output_.is_closed();
       if (closed_) return {};
       options.wait = wanted_.follow ? slice : std::min(slice, left);
-      auto batch = need(queue_.receive(options));
+      auto received = await_call<Delivery>(
+          [&](auto answer) { queue_.receive_async(options, std::move(answer), RunOn::any_thread); });
+      closed_ = !received;
+      if (closed_) return {};
+      auto batch = need(std::move(*received));
       if (!batch.empty() || (!wanted_.follow && left <= slice)) return batch;
     }
   }
@@ -196,7 +220,10 @@ class MessagePrinter {
     const auto give_up = Clock::now() + reader_time;
     State state = State::pending;
     while (state == State::pending) {
-      if (one[0].lease_left() < lease / 2) (void)one[0].extend(lease);  // the delete reports a lost lease
+      if (one[0].lease_left() < lease / 2) {  // the delete reports a lost lease
+        await_call<Result<Extended>>(
+            [&](auto answer) { queue_.extend_async(one, lease, std::move(answer), RunOn::any_thread); });
+      }
       if (!wanted_.follow && output_.awaits_reader() && Clock::now() >= give_up &&
           !output_.reader_has_started() && !output_.is_closed()) {
         warn(common_,
@@ -213,12 +240,21 @@ class MessagePrinter {
   }
 
   void settle(std::span<const Delivery> written, std::span<const Delivery> unwritten) {
-    if (!unwritten.empty()) (void)queue_.release(unwritten);  // if this fails, their leases expire
+    if (!unwritten.empty()) {  // if this fails, their leases expire
+      await_call<Result<Returned>>(
+          [&](auto answer) { queue_.release_async(unwritten, std::move(answer), RunOn::any_thread); });
+    }
     written_ += written.size();
     if (written.empty() || wanted_.keep) return;
     if (!wanted_.directory.empty()) sync_saved_path(wanted_.directory);
     output_.sync();
-    for (auto& deleted : need(queue_.erase(written))) need(std::move(deleted));
+    auto results = await_call<Result<Deleted>>(
+        [&](auto answer) { queue_.erase_async(written, std::move(answer), RunOn::any_thread); });
+    if (!results) {
+      return warn(common_, fmt::format("the delete of {} got no answer, so there may be another delivery",
+                                       count_with_noun(written.size(), "printed message")));
+    }
+    for (auto& deleted : need(std::move(*results))) need(std::move(deleted));
     static const bool redirected = !output_.can_close() && ::isatty(STDOUT_FILENO) == 0;
     if (redirected) show_progress(fmt::format("received {}", written_));
   }
@@ -232,6 +268,8 @@ class MessagePrinter {
   std::uint64_t batch_size_;
   std::uint64_t written_ = 0;
   bool closed_ = false;
+  /// Set when a call is found waiting after the reader has gone.
+  std::optional<Clock::time_point> give_up_at_;
 };
 
 }  // namespace
@@ -242,7 +280,7 @@ void add_receive(CLI::App& app, const Common& common) {
       add_queue_command(app, "receive", "Print messages and delete them once they are written out", common,
                         [wanted, &common](const Queue& queue) {
                           if (wanted->visibility_ms == 0) warn(common, zero_visibility_warning);
-                          MessagePrinter(*wanted, common, queue).run();
+                          MessagePrinter(*wanted, common, detail::with_consumer_role(queue)).run();
                           end_progress();
                         });
   command->add_option("-n,--count", wanted->count,
@@ -250,7 +288,7 @@ void add_receive(CLI::App& app, const Common& common) {
   command->add_flag("--follow", wanted->follow, "Keep receiving until interrupted or the output is closed");
   take_time(command->add_option("-w,--wait", wanted->wait_ms, "Wait this long for each next message"));
   command->add_flag("--keep", wanted->keep,
-                    "Do not delete; print receipts for delete, nack, release, reject and extend");
+                    "Do not delete; print receipts for delete, fail, nack, release, reject and extend");
   take_time(command->add_option("--visibility-timeout", wanted->visibility_ms,
                                 "Hide the messages from other consumers this long (default: the queue's)"));
   command

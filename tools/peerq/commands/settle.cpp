@@ -1,11 +1,12 @@
-// Commands that change single messages: delete, nack, release, reject and extend by receipt; kick and cancel
-// by id.
+// Commands that change single messages: delete, fail, nack, release, reject and extend by receipt; kick and
+// cancel by id.
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
 #include <algorithm>
 
+#include "peerq/tool_support.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 
 namespace peerq::tool {
@@ -85,6 +86,12 @@ Result<bool> was_changed(const Result<Returned>& result) {
 void delete_by_receipt(const Common& common, const Queue& queue, const SettleArguments& wanted) {
   settle_each(common, wanted.items, {"deleted", "gone"},
               [&](const std::string& receipt) { return was_changed(queue.erase(receipt)); });
+}
+
+void fail_by_receipt(const Common& common, const Queue& queue, const SettleArguments& wanted) {
+  settle_each(common, wanted.items, {"nacked", "returned"}, [&](const std::string& receipt) {
+    return was_changed(detail::return_failed_job(queue, receipt, wanted.reason));
+  });
 }
 
 void nack_by_receipt(const Common& common, const Queue& queue, const SettleArguments& wanted) {
@@ -186,6 +193,12 @@ void add_settle_commands(CLI::App& app, const Common& common) {
 
   auto* command = with_receipts(add("delete", "Delete (acknowledge) received messages", delete_by_receipt));
   examples(command->alias("ack"), {"peerq delete orders RECEIPT"});
+
+  command = with_receipts(
+      add("fail", "Return the messages of failed jobs, with a delay that grows each time", fail_by_receipt));
+  command->add_option("--reason", wanted->reason,
+                      "Error text to store with the messages if the disk has room");
+  examples(command, {"peerq fail orders RECEIPT --reason 'the script ended with status 1'"});
 
   command = with_receipts(
       add("nack", "Return received messages for a retry; counts as a failed attempt", nack_by_receipt));
