@@ -20,6 +20,8 @@ endfunction()
 
 peerq_python_test("queues, messages, batches and transactions" "" python3 test_api.py)
 peerq_python_test("asyncio" "" python3 test_asyncio.py)
+peerq_python_test("failed, interrupted and unsettled jobs" "" python3 test_settlement.py)
+peerq_python_test("common idioms" "" python3 test_idioms.py)
 peerq_python_test("fork, Ctrl-C and exit" "" python3 test_processes.py)
 peerq_python_test("clusters and connections" "" python3 test_cluster.py)
 peerq_python_test("the examples of the manual" docs python3 test_manual.py)

@@ -185,7 +185,7 @@ class Settling(QueueCase):
         with self.assertRaises(KeyError), self.jobs.receive():
             raise KeyError("missing")
         for interruption in (KeyboardInterrupt, SystemExit):
-            with self.assertRaises(interruption), self.jobs.receive() as message:
+            with self.assertRaises(interruption), self.jobs.receive(wait=PATIENCE) as message:
                 raise interruption
             self.assertEqual((message.receive_count, message.last_error), (2, "KeyError: 'missing'"))
         with self.jobs.receive() as message:
@@ -224,7 +224,7 @@ class Settling(QueueCase):
         with self.assertRaises(ValueError), self.jobs.receive_batch(10) as batch:
             batch[0].ack()
             raise ValueError
-        self.assertEqual(self.counts(), (3, 0, 1))
+        wait_until(lambda: self.counts() == (3, 0, 1), "the end of the backoff")
         with self.jobs.receive_batch(10) as batch:
             batch[1:].release()
         self.assertEqual(self.counts(), (2, 0, 2))
@@ -243,7 +243,7 @@ class Settling(QueueCase):
         self.jobs.send("job")
 
         def process(outputs, error=None):
-            with self.jobs.receive() as message, self.service.transaction() as transaction:
+            with self.jobs.receive(wait=PATIENCE) as message, self.service.transaction() as transaction:
                 transaction.ack(message)
                 for output in outputs:
                     transaction.send(results, output, priority=3)
@@ -252,7 +252,8 @@ class Settling(QueueCase):
 
         self.assertRaises(KeyError, process, ["a"], KeyError)
         self.assertRaises(peerq.QueueFull, process, ["a", "b"])
-        self.assertEqual((self.counts(), bodies_in(results)), ((1, 0, 0), []))
+        wait_until(lambda: self.counts() == (1, 0, 0), "the end of the backoff")
+        self.assertEqual(bodies_in(results), [])
         process(["a"])
         self.assertEqual((self.counts(), bodies_in(results)), ((0, 0, 1), ["a"]))
 
@@ -309,6 +310,7 @@ class Consuming(QueueCase):
             with self.assertLogs("peerq", "WARNING") as log:
                 for message in self.jobs.consume(idle_timeout=0):
                     pass
+                del message
             self.assertEqual(len(log.output), 1)
             self.assertIn("without settling", log.output[0])
         self.jobs.send_batch(["with", "ack", "receipt"])

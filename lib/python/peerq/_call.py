@@ -5,25 +5,29 @@ Python runs a signal handler only when a C function has returned, so the main th
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import select
 import sys
 import threading
-import weakref
-from collections.abc import Callable, Coroutine
-from contextlib import AbstractAsyncContextManager
+from collections.abc import Callable, Coroutine, Iterator
 from typing import Any, Generic, ParamSpec, TypeVar
 
 from ._errors import Error
 from ._native import Handle, create, error_from, invoke, library
+from ._turns import turns_of
 
 P = ParamSpec("P")
 T = TypeVar("T")
 
-# Each running call has a descriptor, and a process often may have only 1,024. Further tasks wait for their
-# turn, separately for each method and queue, so that sends to a full queue hold up nothing else.
-_RUNNING_MAX = 128
-_turns: weakref.WeakValueDictionary[object, AbstractAsyncContextManager[None]] = weakref.WeakValueDictionary()
+
+def _wait_until_readable(descriptor: int) -> None:
+    if not hasattr(select, "poll"):  # eventlet removes it, and makes `select` cooperative.
+        select.select([descriptor], [], [])
+        return
+    poller = select.poll()
+    poller.register(descriptor, select.POLLIN)
+    poller.poll()
 
 
 class Call(Generic[T]):
@@ -47,12 +51,14 @@ class Call(Generic[T]):
         """Ends the wait. Any thread may call it."""
         library.peerq_call_cancel(self._handle)
 
+    def stop(self) -> None:
+        """Ends the wait after the short time that the library allows during a shutdown."""
+        library.peerq_call_stop(self._handle)
+
     def wait(self) -> T:
         try:
             if (descriptor := library.peerq_call_fd(self._handle)) >= 0:
-                poller = select.poll()
-                poller.register(descriptor, select.POLLIN)
-                poller.poll()
+                _wait_until_readable(descriptor)
             return self._finish()
         except BaseException as exception:
             self._fail(exception)
@@ -96,11 +102,27 @@ def item_error(results: Handle, index: int) -> Error | None:
     return error_from(pointer) if pointer else None
 
 
-def turn(*kind: object) -> AbstractAsyncContextManager[None]:
-    """Waits until the running event loop has few enough calls of this kind."""
-    import asyncio
+class Shutdown:
+    """Whether a consumer was stopped. Its messages then wait only briefly for their settlements."""
 
-    return _turns.setdefault((asyncio.get_running_loop(), kind), asyncio.Semaphore(_RUNNING_MAX))
+    def __init__(self) -> None:
+        self.has_begun = False
+        self._calls: set[Call[None]] = set()
+
+    def begin(self) -> None:
+        self.has_begun = True
+        for call in self._calls.copy():
+            call.stop()
+
+    @contextlib.contextmanager
+    def limiting(self, call: Call[None]) -> Iterator[Call[None]]:
+        self._calls.add(call)
+        try:
+            if self.has_begun:  # `begin` did not see this call
+                call.stop()
+            yield call
+        finally:
+            self._calls.discard(call)
 
 
 def _name_like(wrapper: Callable[..., object], start: Callable[..., object], suffix: str) -> None:
@@ -125,8 +147,14 @@ def blocking(start: Callable[P, Call[T]]) -> Callable[P, T]:
 def awaitable(start: Callable[P, Call[T]]) -> Callable[P, Coroutine[Any, Any, T]]:
     """Makes the method `name_async` from `_name`."""
     async def method(*arguments: P.args, **keywords: P.kwargs) -> T:
-        async with turn(start, getattr(arguments[0], "name", None)):
+        # Only a Queue has a service and a name.
+        service = getattr(arguments[0], "_service", None)
+        turns = turns_of(service, start, getattr(arguments[0], "name", None))
+        await turns.acquire_for_call(keywords, None if service is None else service._call_timeout)
+        try:
             return await start(*arguments, **keywords).wait_async()
+        finally:
+            turns.release()
 
     _name_like(method, start, "_async")
     return method

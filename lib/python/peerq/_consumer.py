@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
-import collections
 import contextlib
+import copy
 import logging
 import time
-import weakref
 from collections.abc import Callable, Iterator
 
-from ._call import Call, turn
+from ._call import Call, Shutdown
 from ._errors import Cancelled, Closed, Error
 from ._message import Message
 from ._options import Duration
+from ._turns import turns_of
+from ._unsettled import Marks, UnsettledWarning
 
 _LONG_POLL = "20s"
 _RETRY_PAUSE_SECONDS = 0.25
@@ -31,29 +32,37 @@ class Consumer:
         self._receive = receive
         self._is_closed = is_closed
         self._idle_timeout = idle_timeout
-        self._stopped = False
+        self._shutdown = Shutdown()
         self._waiting: set[Call[Message | None]] = set()
-        # `Message._unattended` of the last messages.
-        self._recent: collections.deque[list[weakref.ref[Message]]] = collections.deque(maxlen=4)
-        self._has_warned = False
+        self._warning = UnsettledWarning()
+        # Set in the copy that a `for` loop runs on: the marks of the loop's current message.
+        self._current: Marks | None = None
 
     def stop(self) -> None:
-        """Ends the loop before its next message. Other threads and signal handlers may call it."""
-        self._stopped = True
+        """Ends the loop before its next message. Other threads and signal handlers may call it.
+
+        From then on, the end of a message's `with` block waits at most 2 s for the server.
+        """
+        self._shutdown.begin()
         for call in self._waiting.copy():
             call.cancel()
 
     def __iter__(self) -> Consumer:
-        return self
+        # Each loop gets a copy that shares the state, because only its destruction reveals a `break`.
+        if self._current is not None:
+            return self
+        loop = copy.copy(self)
+        loop._current = []
+        return loop
 
     def __next__(self) -> Message:
-        while not self._stopped:
+        self._move_on()
+        while not self._shutdown.has_begun:
             try:
                 with self._receiving() as call:
                     message = call.wait()
-                self._watch(message)
                 if message is not None:
-                    return message
+                    return self._adopt(message)
                 if self._idle_timeout is not None:
                     break
             except Error as error:
@@ -62,19 +71,19 @@ class Consumer:
         raise StopIteration
 
     def __aiter__(self) -> Consumer:
-        return self
+        return self.__iter__()
 
     async def __anext__(self) -> Message:
         import asyncio
 
-        while not self._stopped:
+        self._move_on()
+        while not self._shutdown.has_begun:
             try:
-                async with turn(self):
+                async with turns_of(self._shutdown):
                     with self._receiving() as call:
                         message = await call.wait_async()
-                self._watch(message)
                 if message is not None:
-                    return message
+                    return self._adopt(message)
                 if self._idle_timeout is not None:
                     break
             except Error as error:
@@ -87,30 +96,28 @@ class Consumer:
         call = self._receive(_LONG_POLL if self._idle_timeout is None else self._idle_timeout)
         self._waiting.add(call)
         try:
-            if self._stopped:  # `stop` did not see this call
+            if self._shutdown.has_begun:  # `stop` did not see this call
                 call.cancel()
             yield call
         finally:
             self._waiting.discard(call)
 
-    def _watch(self, received: Message | None) -> None:
-        """Warns once of a message that was dropped unsettled, or that is still ignored when the loop is idle.
+    def _move_on(self) -> None:
+        if self._current is not None:
+            self._warning.moved_on(self._current)
 
-        It cannot settle it, because the program may have passed it to another thread.
-        """
-        ignored = [reference for watched in self._recent.copy() for reference in watched]
-        if not self._has_warned and any(received is None or reference() is None for reference in ignored):
-            self._has_warned = True
-            _log.warning("a consume() loop moved on without settling a message, which is therefore not "
-                         "deleted; use `with message:`, or call ack, nack, release or reject")
-        if received is not None:
-            self._recent.append(received._unattended)
+    def _adopt(self, message: Message) -> Message:
+        message._consumer_shutdown = self._shutdown
+        self._warning.watch(message, message._unattended, None if self._current is None else self)
+        if self._current is not None:
+            self._current = message._unattended
+        return message
 
     def _survive(self, error: Error) -> bool:
         """Returns True to try again, or False if the loop was asked to end. Raises any other error."""
         if isinstance(error, Closed) and self._is_closed():
-            self._stopped = True
-        if self._stopped and isinstance(error, (Cancelled, Closed)):
+            self._shutdown.begin()
+        if self._shutdown.has_begun and isinstance(error, (Cancelled, Closed)):
             return False
         if error.code not in _TEMPORARY or self._idle_timeout is not None:
             raise error

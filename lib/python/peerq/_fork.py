@@ -9,6 +9,7 @@ import weakref
 from collections.abc import Callable
 
 from ._native import Handle, NotCopyable, library
+from ._unsettled import GraceTimer
 
 _generation = 0
 
@@ -28,14 +29,14 @@ def _this_process() -> tuple[int, int]:
 
 
 class PerProcess(NotCopyable):
-    """A handle that `reopen` replaces at its first use in a forked child.
+    """A handle that `reopen` replaces at its first use in a forked child, or makes then if it is None.
 
     It has no lock, which another thread could hold at the fork. If two threads reopen at once, both use the
     handle that was stored first.
     """
 
-    def __init__(self, handle: Handle, reopen: Callable[[], Handle]) -> None:
-        self._handles = {_this_process(): handle}
+    def __init__(self, handle: Handle | None, reopen: Callable[[], Handle]) -> None:
+        self._handles = {} if handle is None else {_this_process(): handle}
         self._reopen = reopen
 
     def existing(self) -> Handle | None:
@@ -54,7 +55,7 @@ def close_when_worker_exits(service: Handle) -> None:
 
     def close() -> None:
         # Other threads are joined only after this, and may still use the service.
-        if threading.active_count() == 1:
+        if sum(not isinstance(thread, GraceTimer) for thread in threading.enumerate()) == 1:
             library.peerq_close(reference(), None)
 
     sys.modules["multiprocessing.util"].Finalize(service, close, exitpriority=-100)

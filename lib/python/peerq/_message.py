@@ -4,20 +4,27 @@ from __future__ import annotations
 
 import abc
 import contextlib
+import logging
 import weakref
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from ctypes import c_void_p
 from datetime import datetime, timedelta, timezone
 from typing import TypeVar, overload
 
-from ._call import Call, awaitable, blocking, item_error
-from ._errors import Error, check_batch, not_hiding
+from ._call import Call, Shutdown, awaitable, blocking, item_error
+from ._errors import Error, Forked, OutcomeUnknown, check_batch, not_hiding
 from ._native import Handle, decode, library, read_bytes, record_items
 from ._options import Duration, make_options
+from ._turns import turns_of
+from ._unsettled import Marks
 
-ACTIONS = {"ack": 1, "nack": 2, "release": 3, "reject": 4, "extend": 5}
+ACTIONS = {"ack": 1, "nack": 2, "release": 3, "reject": 4, "extend": 5, "fail": 6}
 
 Self = TypeVar("Self", bound="Leased")
+
+_log = logging.getLogger("peerq")
+# For the messages that no consumer has received. It never begins.
+_NO_SHUTDOWN = Shutdown()
 
 
 def _describe(exception: BaseException) -> str:
@@ -25,6 +32,18 @@ def _describe(exception: BaseException) -> str:
     with contextlib.suppress(Exception):  # Its __str__ may be broken, and the nack matters more.
         text = f"{text}: {exception}".removesuffix(": ")
     return text.encode(errors="backslashreplace").decode()
+
+
+def _job_end(exception: BaseException, is_stopping: bool) -> dict[str, object]:
+    """Returns the options that tell the library how a job ended. The library decides what follows."""
+    if isinstance(exception, Exception):
+        return {"cause": "failed"}
+    if is_stopping or isinstance(exception, KeyboardInterrupt):
+        return {"cause": "stopped"}
+    if isinstance(exception, SystemExit):
+        code = 0 if exception.code is None else exception.code
+        return {"exit_status": code % 256 if isinstance(code, int) else 1}
+    return {"cause": "cancelled"}
 
 
 def _no_transaction() -> None:
@@ -99,12 +118,20 @@ class Leased(abc.ABC):
             for message in messages:
                 message._left_to_transaction = message._transaction() is not None
             return self._settle_only([each for each in messages if not each._left_to_transaction], "ack", {})
-        if isinstance(exception, Exception):
-            return self._settle_only(messages, "nack", {"reason": _describe(exception)})
-        # Ctrl-C, an exit or a cancelled task is no fault of the message.
-        return self._settle_only(messages, "release", {})
+        end = _job_end(exception, self._shutdown().has_begun)
+        return self._settle_only(messages, "fail", {"reason": _describe(exception), **end})
 
-    _leave_async = awaitable(_leave)
+    def _shutdown(self) -> Shutdown:
+        messages = self._messages()
+        return messages[0]._consumer_shutdown if messages else _NO_SHUTDOWN
+
+    def _leave_to_lease(self, error: Error, exception: BaseException | None) -> None:
+        """Raises the error that ended a block, unless it would hide `exception` or disturb a shutdown."""
+        if exception is None and not (self._shutdown().has_begun and isinstance(error, OutcomeUnknown)):
+            raise error
+        if not isinstance(error, Forked):
+            _log.warning("a message was not settled, and may be delivered again when its lease ends: %s",
+                         error)
 
     def __enter__(self: Self) -> Self:
         for message in self._messages():
@@ -112,29 +139,37 @@ class Leased(abc.ABC):
         return self
 
     def __exit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
-        with not_hiding(exception):  # A message that was not returned comes back when its lease ends.
-            self._leave(exception).wait()
+        try:
+            with self._shutdown().limiting(self._leave(exception)) as call:
+                call.wait()
+        except Error as error:
+            self._leave_to_lease(error, exception)
 
     async def __aenter__(self: Self) -> Self:
         return self.__enter__()
 
     async def __aexit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
-        with not_hiding(exception):
-            await self._leave_async(exception)
+        try:
+            async with turns_of(Leased._leave):
+                with self._shutdown().limiting(self._leave(exception)) as call:
+                    await call.wait_async()
+        except Error as error:
+            self._leave_to_lease(error, exception)
 
 
 class Message(Leased):
     """A received message and its lease. Any thread may use it, but only in the process that received it.
 
-    A `with` or `async with` block settles it at its end, unless the block has done so: it acks after success,
-    nacks after an Exception, and releases after KeyboardInterrupt, SystemExit or a cancellation.
+    A `with` or `async with` block settles it at its end, unless the block has done so. It acks after success.
+    After an exception, the attempt counts and the message is retried with a backoff. Ctrl-C, a normal exit
+    and the message's first cancellation return it at once, without counting the attempt.
     """
 
     def __init__(self, handle: Handle) -> None:
         self._handle = handle
         self._settled = False
-        # For the consumer's warning: it holds a reference until the program begins to settle the message.
-        self._unattended = [weakref.ref(self)]
+        self._consumer_shutdown = _NO_SHUTDOWN
+        self._unattended: Marks = []
         # Returns the open transaction that will ack the message, or None.
         self._transaction: Callable[[], object] = _no_transaction
         # Its `with` block has ended, so that transaction must return it if it fails.

@@ -19,7 +19,7 @@ _TYPES: dict[str, Any] = {"v": None, "i": c_int, "l": c_int64, "z": c_size_t, "s
 PROTOTYPES = {
     "version": "s:", "code_name": "s:i",
     "error_code": "i:p", "error_text": "s:p", "error_happened": "i:p", "error_free": "v:p",
-    "options_new": "i:pp", "options_set_bytes": "i:pspzp", "options_free": "v:p",
+    "options_new": "i:pp", "options_set_bytes": "i:pspzp", "options_free": "v:p", "parse_duration": "i:spp",
     "record_count": "z:p", "record_name": "s:pz", "record_value": "p:pzp", "record_get": "p:psp",
     "record_free": "v:p",
     "open": "i:sppp", "open_peer": "i:sppp", "connect": "i:sppp", "create_key": "i:sp", "close": "i:pp",
@@ -35,7 +35,7 @@ PROTOTYPES = {
     "transaction_free": "v:p",
     "send_start": "i:ppppzppp", "receive_start": "i:pppp", "settle_start": "i:pzippp",
     "transaction_start": "i:pppp",
-    "call_fd": "i:p", "call_finish": "i:ppp", "call_cancel": "v:p", "call_free": "v:p",
+    "call_fd": "i:p", "call_finish": "i:ppp", "call_cancel": "v:p", "call_stop": "v:p", "call_free": "v:p",
 }
 
 
@@ -62,8 +62,8 @@ class NotCopyable:
     __slots__ = ()
 
     def __reduce__(self) -> NoReturn:
-        raise TypeError("peerq's objects cannot be pickled or copied; pass the path or the address to the "
-                        "other process, and open it there")
+        raise TypeError("peerq's objects cannot be pickled or copied, except that multiprocessing can pass "
+                        "a service or a queue; for a message, pass its body and its receipt")
 
 
 class Handle(NotCopyable):

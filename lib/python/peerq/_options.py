@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
+import enum
 import math
 import numbers
 import os
 from collections.abc import Iterator, Mapping, Sequence
+from ctypes import byref, c_int64
 from datetime import datetime, timedelta
 from typing import Union
 
 from ._errors import InvalidArgument
-from ._native import Handle, c_text, create, invoke, library
+from ._native import Handle, c_text, create, decode, invoke, library
 
 Body = Union[bytes, bytearray, memoryview, str]
 """Bytes, or text that is sent as UTF-8."""
@@ -56,11 +58,21 @@ def duration_text(value: object, name: str) -> str:
     return f"{_milliseconds(float(value), name)}ms"
 
 
+def duration_seconds(value: object, name: str) -> float:
+    milliseconds = c_int64()
+    text = c_text(duration_text(value, name), name)
+    try:
+        invoke(library.peerq_parse_duration, text, byref(milliseconds))
+    except InvalidArgument as error:
+        raise InvalidArgument(f"{name}: {error}") from None
+    return milliseconds.value / 1_000
+
+
 def _plain_value(value: object, name: str) -> bytes:
     if isinstance(value, bool):
         return b"true" if value else b"false"
     if isinstance(value, numbers.Real):
-        return str(value).encode()
+        return str(value.value if isinstance(value, enum.Enum) else value).encode()
     if isinstance(value, os.PathLike):
         return os.fsencode(value)
     if isinstance(value, (str, bytes, bytearray, memoryview)):
@@ -81,9 +93,12 @@ def _entries(name: str, value: object) -> Iterator[tuple[str, bytes]]:
         if not isinstance(value, Mapping):
             raise TypeError(f"{name} must be a mapping, not {type(value).__name__}")
         for key, each in value.items():
-            yield f"{_MAPPINGS[name]}{key}", to_bytes(each, f"{name}[{key!r}]")
+            text = decode(to_bytes(key, name)) if isinstance(key, (str, bytes)) else f"{key}"
+            yield _MAPPINGS[name] + text, to_bytes(each, f"{name}[{key!r}]")
     elif name in ("peers", "window", "weights") and isinstance(value, (list, tuple, set)):
         items = [_plain_value(item, name) for item in value]
+        if name == "window" and not items:
+            items = [b"none"]
         yield from [(name, b",".join(items))] if name == "weights" else ((name, item) for item in items)
     else:
         yield name, _plain_value(value, name)

@@ -6,7 +6,7 @@ import dataclasses
 from collections.abc import Callable, Iterable, Mapping
 from ctypes import byref, c_char_p, c_size_t, c_uint64, c_void_p
 from datetime import datetime, timedelta
-from typing import Any, Literal, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar
 
 from ._call import Call, awaitable, blocking, interruptibly, item_error
 from ._consumer import Consumer
@@ -15,6 +15,9 @@ from ._fork import PerProcess
 from ._message import ACTIONS, Batch, Message, take_messages
 from ._native import Handle, c_text, create, decode, invoke, library, record_items
 from ._options import Body, Duration, Option, duration_text, make_options, to_bytes
+
+if TYPE_CHECKING:
+    from ._service import Service
 
 T = TypeVar("T")
 
@@ -85,7 +88,9 @@ def _read_one_message(results: Handle) -> Message | None:
 
 
 class Queue:
-    """A queue of a Service, which it keeps open. Any thread may use it, and so may a forked child."""
+    """A queue of a Service, which it keeps open. Any thread may use it, and so may a child process."""
+
+    _service: Service
 
     def __init__(self, name: str, handle: PerProcess, is_closed: Callable[[], bool]) -> None:
         self.name = name
@@ -122,6 +127,8 @@ class Queue:
         """
         if isinstance(messages, (str, bytes, bytearray, memoryview)):
             raise TypeError("send_batch takes a list of bodies; use send for a single one")
+        if isinstance(messages, Mapping):
+            raise TypeError("send_batch takes a list of bodies, not a mapping, whose values it would lose")
         items = [message if isinstance(message, Outgoing) else Outgoing(message) for message in messages]
         if not items:
             return Call.finished([])
@@ -165,7 +172,7 @@ class Queue:
 
     def consume(self, *, visibility_timeout: Duration | None = None,
                 idle_timeout: Duration | None = None) -> Consumer:
-        """Returns an iterator of messages, whose leases are kept alive until they are settled.
+        """Returns an iterator of messages, whose leases are kept alive until they are settled or dropped.
 
         It ends after `Consumer.stop` or `Service.close`, and waits out outages. With `idle_timeout`, it also
         ends when no message has arrived for that long, and an outage raises its error.
@@ -176,9 +183,12 @@ class Queue:
         idle = None if idle_timeout is None else duration_text(idle_timeout, "idle_timeout")
         return Consumer(receive, self._is_closed, idle)
 
-    def settle(self, receipt: str, action: Literal["ack", "nack", "release", "reject", "extend"],
+    def settle(self, receipt: str, action: Literal["ack", "nack", "release", "reject", "extend", "fail"],
                **options: Option) -> None:
-        """Settles a message by its receipt. `options` are delay and reason, or visibility_timeout."""
+        """Settles a message by its receipt. `options` are delay and reason, or visibility_timeout.
+
+        "fail" does what a `with` block does after an Exception, and takes a reason.
+        """
         if action not in ACTIONS:
             raise InvalidArgument(f"the action must be one of {', '.join(ACTIONS)}, not {action!r}")
         interruptibly(invoke, library.peerq_settle_receipt, self._handle.get(),

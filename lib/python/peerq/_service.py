@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import dataclasses
 import os
 import threading
 from collections.abc import Callable, Iterable, Mapping
+from multiprocessing.reduction import ForkingPickler
 
 from ._call import interruptibly
 from ._errors import Closed, Forked, InvalidArgument, not_hiding
@@ -13,18 +15,19 @@ from ._native import Handle, c_text, create, invoke, library, record_items
 from ._options import Option, Path, make_options
 from ._queue import Queue
 from ._transaction import Transaction
+from ._turns import drain_turns
 
 _FILE_OPTIONS = ("key_file", "tls_authority", "tls_certificate", "tls_key")
 
 
 class Service:
-    """The queues of a directory, a cluster or a server. Any thread may use it, and so may a forked child.
+    """The queues of a directory, a cluster or a server. Any thread may use it, and so may a child process.
 
     It closes at the end of a `with` block, when it and all that came from it are garbage-collected, or when
     the process exits.
     """
 
-    def __init__(self, name: str, handle: Handle, reopen: Callable[[], Handle]) -> None:
+    def __init__(self, name: str, handle: Handle | None, reopen: Callable[[], Handle]) -> None:
         # The closures do not refer to `self`, so that the last reference closes the service at once.
         closed = threading.Event()
 
@@ -36,6 +39,9 @@ class Service:
         self._name = name
         self._closed = closed
         self._handle = PerProcess(handle, reopen_unless_closed)
+        # None for a cluster peer, which no other process can open.
+        self._opener = reopen if isinstance(reopen, _Opener) else None
+        self._call_timeout = None if self._opener is None else self._opener.options.get("call_timeout")
 
     def __repr__(self) -> str:
         return f"<peerq.Service {self._name!r}>"
@@ -52,15 +58,18 @@ class Service:
         """Opens an existing queue, or raises QueueNotFound."""
         return self._queue(name, library.peerq_open_queue)
 
-    def _queue(self, name: str, function: Callable[..., int], *arguments: object) -> Queue:
+    def _queue(self, name: str, function: Callable[..., int] | None, *arguments: object) -> Queue:
+        """Without a function, the queue is opened at its first use."""
         service, encoded = self._handle, c_text(name, "the queue name")
 
         def call(function: Callable[..., int], *arguments: object) -> Handle:
             free = library.peerq_queue_free
             return interruptibly(create, function, free, service.get(), encoded, *arguments)
 
-        handle = PerProcess(call(function, *arguments), lambda: call(library.peerq_open_queue))
-        return Queue(name, handle, self._closed.is_set)
+        handle = None if function is None else call(function, *arguments)
+        queue = Queue(name, PerProcess(handle, lambda: call(library.peerq_open_queue)), self._closed.is_set)
+        queue._service = self
+        return queue
 
     def list_queues(self, prefix: str | None = None) -> list[str]:
         """Returns the names of the queues, sorted."""
@@ -97,30 +106,68 @@ class Service:
         import asyncio
 
         with not_hiding(exception):
-            await asyncio.to_thread(self.close)
+            try:
+                await drain_turns(self, Queue._send, Queue._send_batch)
+            finally:
+                await asyncio.to_thread(self.close)
 
 
 def _absolute(path: Path, what: str) -> str:
-    """A forked child opens the path again, possibly in another working directory."""
+    """A child process opens the path again, possibly in another working directory."""
     text = os.fsdecode(path)
     if not text:
         raise InvalidArgument(f"{what} is an empty path")
+    if not os.path.lexists(text):  # A folder that is really named "~" may hold messages.
+        text = os.path.expanduser(text)
     return text if os.path.isabs(text) else os.path.join(os.getcwd(), text)
 
 
-def _opener(function: Callable[..., int], target: bytes,
-            options: Mapping[str, object]) -> Callable[[], Handle]:
+@dataclasses.dataclass
+class _Opener:
+    """Opens a service. It can be pickled, so `function` is the name of the C function."""
+
+    function: str
+    target: bytes
+    options: dict[str, object]
+
+    def __call__(self) -> Handle:
+        handle = interruptibly(create, getattr(library, self.function), library.peerq_service_free,
+                               self.target, make_options(self.options))
+        close_when_worker_exits(handle)
+        return handle
+
+
+def _opener(function: str, target: bytes, options: Mapping[str, object]) -> _Opener:
     values = dict(options)
     for name in _FILE_OPTIONS:
         if isinstance(path := values.get(name), (str, os.PathLike)):
             values[name] = os.fsencode(_absolute(path, name))
+    return _Opener(function, target, values)
 
-    def opener() -> Handle:
-        handle = interruptibly(create, function, library.peerq_service_free, target, make_options(values))
-        close_when_worker_exits(handle)
-        return handle
 
-    return opener
+# The services that multiprocessing has passed to this process. A pool passes the same one with every task.
+_passed_services: dict[str, Service] = {}
+
+
+def _passed_service(name: str, opener: _Opener) -> Service:
+    """It opens at its first use, because an error during unpickling would end a pool's worker."""
+    key = repr(opener)
+    if key not in _passed_services or _passed_services[key]._closed.is_set():
+        _passed_services[key] = Service(name, None, opener)
+    return _passed_services[key]
+
+
+def _reduce_service(service: Service) -> tuple[Callable[..., Service], tuple[object, ...]]:
+    if service._closed.is_set():
+        raise Closed("the service is closed")
+    if service._opener is None:
+        raise TypeError("a cluster peer cannot be passed to another process; use peerq.connect there")
+    return _passed_service, (service._name, service._opener)
+
+
+# Plain pickles stay refused: they are often stored, and the options may contain a password.
+ForkingPickler.register(Service, _reduce_service)
+ForkingPickler.register(Queue, lambda queue: (Service._queue, (queue._service, queue.name, None)))
 
 
 def open(directory: Path, **options: Option) -> Service:
@@ -129,7 +176,7 @@ def open(directory: Path, **options: Option) -> Service:
     Options: call_timeout, max_disk_bytes, memory_budget, max_waiting_bytes, allow_memory_queues, log.
     """
     path = _absolute(directory, "the directory")
-    opener = _opener(library.peerq_open, c_text(os.fsencode(path), "the directory"), options)
+    opener = _opener("peerq_open", c_text(os.fsencode(path), "the directory"), options)
     return Service(path, opener(), opener)
 
 
@@ -144,9 +191,11 @@ def open_peer(directory: Path, *, address: str, peers: Iterable[str], **options:
 
     path = _absolute(directory, "the directory")
     members = peers if isinstance(peers, str) else list(peers)
-    opener = _opener(library.peerq_open_peer, c_text(os.fsencode(path), "the directory"),
+    opener = _opener("peerq_open_peer", c_text(os.fsencode(path), "the directory"),
                      {**options, "address": address, "peers": members})
-    return Service(path, opener(), refuse)
+    service = Service(path, opener(), refuse)
+    service._call_timeout = options.get("call_timeout")
+    return service
 
 
 def connect(addresses: str | Iterable[str], **options: Option) -> Service:
@@ -161,10 +210,10 @@ def connect(addresses: str | Iterable[str], **options: Option) -> Service:
 
         # The wheel's OpenSSL is Debian's, and would look for the system's authorities only there.
         options["tls_authority"] = ssl.get_default_verify_paths().cafile
-    opener = _opener(library.peerq_connect, c_text(joined, "the address"), options)
+    opener = _opener("peerq_connect", c_text(joined, "the address"), options)
     return Service(joined, opener(), opener)
 
 
 def create_key(path: Path) -> None:
     """Writes a new key for the option key_file of a cluster. It never overwrites a file."""
-    invoke(library.peerq_create_key, c_text(os.fsencode(path), "the path"))
+    invoke(library.peerq_create_key, c_text(os.fsencode(_absolute(path, "the key file")), "the path"))

@@ -1,0 +1,207 @@
+"""What the Python package does with jobs that fail, are interrupted, or are never settled."""
+
+import asyncio
+import contextlib
+import os
+import signal
+import time
+import unittest
+
+from support import PATIENCE, Case, bodies_in
+
+import peerq
+
+
+class Failures(Case):
+    def setUp(self) -> None:
+        super().setUp()
+        self.service = self.open()
+        self.jobs = self.service.queue("jobs", visibility_timeout="1h")
+
+    def end_with(self, leased: peerq.Message | peerq.Batch, exception: BaseException) -> None:
+        with self.assertRaises(type(exception)), leased:
+            raise exception
+
+    def test_only_a_shutdown_or_a_first_cancellation_is_free(self) -> None:
+        free = [KeyboardInterrupt(), SystemExit(), SystemExit(0), SystemExit(129), SystemExit(143)]
+        counted = [KeyError(), SystemExit(2), SystemExit("text"), SystemExit(128), SystemExit(-1)]
+        cancellations = [asyncio.CancelledError(), GeneratorExit()]
+        for exceptions, receive_count in [(free, 1), (counted, 3), (cancellations, 2)]:
+            for exception in exceptions:
+                with self.subTest(repr(exception)):
+                    self.jobs.send("job")
+                    for _ in range(2):
+                        self.end_with(self.jobs.receive(wait=PATIENCE), exception)
+                    message = self.jobs.receive(wait=PATIENCE)
+                    message.ack()
+                    self.assertEqual(message.receive_count, receive_count)
+
+    def test_the_interruptions_of_a_stopped_consumer_are_free(self) -> None:
+        self.jobs.send("job")
+        for exception in (asyncio.CancelledError(), asyncio.CancelledError(), SystemExit(1), KeyError()):
+            consumer = self.jobs.consume()
+            message = next(consumer)
+            self.assertEqual(message.receive_count, 1)
+            consumer.stop()
+            self.end_with(message, exception)
+        self.assertEqual(self.jobs.receive(wait=PATIENCE).receive_count, 2)
+
+    def test_a_job_that_always_times_out_uses_up_its_attempts(self) -> None:
+        self.service.queue("jobs", max_receives=3).send("slow")
+
+        async def handle(message: peerq.Message) -> None:
+            async with message:
+                await asyncio.sleep(PATIENCE)
+
+        for _ in range(4):
+            with self.assertRaises(asyncio.TimeoutError):
+                asyncio.run(asyncio.wait_for(handle(self.jobs.receive(wait=PATIENCE)), 0.01))
+        self.assertEqual(self.jobs.statistics().parked, 1)
+
+    def test_a_cancelled_batch_counts_each_message_separately(self) -> None:
+        for body in ("old", "new"):
+            self.jobs.send(body)
+            self.end_with(self.jobs.receive_batch(2), asyncio.CancelledError())
+        messages = [self.jobs.receive(wait=PATIENCE) for _ in range(2)]
+        self.assertEqual({each.text: each.receive_count for each in messages}, {"old": 2, "new": 1})
+
+    def test_a_failed_fifo_batch_keeps_its_order_and_counts_only_its_first_message(self) -> None:
+        ordered = self.service.queue("ordered", type="fifo")
+        ordered.send_batch(["a", "b", "c"], group_id="g")
+        self.end_with(ordered.receive_batch(3), KeyError())
+        batch = ordered.receive_batch(3, wait=PATIENCE)
+        self.assertEqual([(each.text, each.receive_count) for each in batch], [("a", 2), ("b", 1), ("c", 1)])
+
+    def test_every_kind_of_failure_backs_off_but_a_nack_does_not(self) -> None:
+        def fail_in_transaction(message: peerq.Message) -> None:
+            with contextlib.suppress(KeyError), self.service.transaction() as transaction:
+                with message:
+                    transaction.ack(message)
+                raise KeyError
+
+        failures = [lambda message: self.end_with(message, KeyError()),
+                    lambda message: self.end_with(peerq.Batch([message]), KeyError()),
+                    lambda message: self.jobs.settle(message.receipt, "fail"), fail_in_transaction]
+        for fail in failures:
+            self.jobs.send("job")
+            for _ in range(14):  # The next delay is then over ten minutes.
+                self.jobs.receive().nack()
+            fail(self.jobs.receive())
+        self.service.close()  # Nothing has waited for the message of the transaction.
+        jobs = self.open().open_queue("jobs")
+        self.assertEqual((bodies_in(jobs), jobs.statistics().delayed), ([], len(failures)))
+
+
+class SilentHost(Case):
+    def start_guests(self, *programs: str) -> list:
+        """Runs each program when it has a `message` of a `consumer`, and the host no longer answers."""
+        host = self.python("import peerq; service = peerq.open('data'); print('open'); input()")
+        host.wait_for("open")
+        guests = [self.python("""
+            import asyncio, os, signal, sys, textwrap, time, peerq
+            service = peerq.open("data")
+            jobs = service.queue("jobs", visibility_timeout="1h")
+            jobs.send("job")
+            consumer = jobs.consume()
+            message = next(consumer)
+            input("ready")
+            try:
+                exec(compile(textwrap.dedent(sys.argv[1]), "program", "exec"))
+            except (KeyboardInterrupt, SystemExit):
+                pass
+        """, program) for program in programs]
+        for guest in guests:
+            guest.wait_for("ready")
+        os.kill(host.pid, signal.SIGSTOP)
+        os.waitpid(host.pid, os.WUNTRACED)
+        for guest in guests:
+            guest.tell("go")
+        return guests
+
+    def test_a_shutdown_leaves_the_message_to_its_lease(self) -> None:
+        guests = self.start_guests("with message: raise KeyboardInterrupt", "with message: sys.exit(2)", """
+            signal.signal(signal.SIGALRM, lambda *_: consumer.stop())
+            with message:
+                signal.setitimer(signal.ITIMER_REAL, 0.2)
+        """, """
+            async def main():
+                async with message:
+                    asyncio.get_running_loop().call_later(0.2, consumer.stop)
+            asyncio.run(main())
+        """)
+        for guest in guests:
+            self.assertIn("when its lease ends", guest.finish(timeout=9))
+
+    def test_a_waiting_loop_stops_and_closes(self) -> None:
+        (guest,) = self.start_guests("""
+            signal.signal(signal.SIGALRM, lambda *_: consumer.stop())
+            signal.setitimer(signal.ITIMER_REAL, 0.2)
+            with service:
+                assert list(consumer) == []
+        """)
+        guest.finish(timeout=9)
+
+    def test_a_timeout_includes_the_wait_for_a_turn(self) -> None:
+        (guest,) = self.start_guests("""
+            async def main():
+                sends = [jobs.send_async("job", timeout=1) for _ in range(128 * 20)]
+                for error in await asyncio.gather(*sends, return_exceptions=True):
+                    assert isinstance(error, (peerq.Timeout, peerq.OutcomeUnknown)), error
+                patient = [asyncio.create_task(jobs.send_async("job", timeout="1h")) for _ in range(128)]
+                await asyncio.sleep(0)
+                try:
+                    await jobs.send_async("job", timeout="100ms")
+                except peerq.Timeout as error:
+                    print("happened:", error.may_have_happened)
+                os._exit(0)  # A close would wait for the patient sends.
+            asyncio.run(main())
+        """)
+        self.assertIn("happened: False", guest.finish(timeout=18))
+
+
+class Turns(Case, unittest.IsolatedAsyncioTestCase):
+    async def asyncSetUp(self) -> None:
+        asyncio.get_running_loop().set_debug(False)  # It records a traceback for each task.
+
+    async def test_sends_keep_their_order_with_and_without_a_timeout(self) -> None:
+        jobs = self.open().queue("jobs")
+        await asyncio.gather(*(jobs.send_async(str(number), timeout=PATIENCE if number % 3 else None)
+                               for number in range(400)))
+        self.assertEqual(bodies_in(jobs), list(map(str, range(400))))
+
+    async def test_the_wait_of_a_receive_includes_the_wait_for_a_turn(self) -> None:
+        jobs = self.open().queue("jobs")
+        began = time.monotonic()
+        received = await asyncio.gather(*(jobs.receive_async(wait=2) for _ in range(128 * 8)))
+        self.assertEqual(set(received), {None})
+        self.assertLess(time.monotonic() - began, 15)
+
+
+class Unsettled(Case):
+    prelude = "import time, peerq; jobs = peerq.open('data').queue('jobs'); jobs.send_batch(['job'] * 6)\n"
+
+    def test_a_break_is_reported_while_the_program_runs(self) -> None:
+        program = self.python(self.prelude + "consumer = jobs.consume()\n"
+                              "for message in consumer: break\n"
+                              "input(); message.ack()")
+        program.wait_for("without settling")
+        program.tell("settle")
+        self.assertEqual(program.finish().count("without settling"), 1)
+
+    def test_a_break_is_reported_at_the_latest_when_the_program_ends(self) -> None:
+        for loop in ("for message in jobs.consume(): break",
+                     "async def main():\n async for message in jobs.consume(): return message\n"
+                     "import asyncio; kept = asyncio.run(main())"):
+            self.assertEqual(self.python(self.prelude + loop).finish().count("without settling"), 1)
+
+    def test_messages_that_a_pool_settles_soon_are_not_reported(self) -> None:
+        program = self.python(self.prelude + "from concurrent.futures import ThreadPoolExecutor\n"
+                              "pool = ThreadPoolExecutor(1)\n"
+                              "pool.submit(time.sleep, 0.5)\n"
+                              "for message in jobs.consume(idle_timeout=0): pool.submit(message.ack)")
+        self.assertEqual(program.finish(), "")
+        self.assertEqual(self.open().queue("jobs").statistics().deleted, 6)
+
+
+if __name__ == "__main__":
+    unittest.main()
