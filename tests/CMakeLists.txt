@@ -57,6 +57,7 @@ if(CMAKE_BUILD_TYPE STREQUAL "Release" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU" 
     add_subdirectory(docs)
     if(PEERQ_WITH_C)
       add_subdirectory(python)
+      add_subdirectory(ways)
     endif()
     if(PEERQ_WITH_HTTP)
       add_subdirectory(clients)

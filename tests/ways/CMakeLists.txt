@@ -1,0 +1,22 @@
+# One list of cases for every way to use peerq (see cases.py).
+
+add_executable(peerq_ways_cpp worker.cpp)
+peerq_target(peerq_ways_cpp)
+target_link_libraries(peerq_ways_cpp PRIVATE peerq::peerq)
+
+add_executable(peerq_ways_c worker.c)
+set_target_properties(peerq_ways_c PROPERTIES C_STANDARD 99 C_EXTENSIONS OFF)
+target_compile_options(peerq_ways_c PRIVATE -O0 -Wall -Wextra -Wpedantic -Wshadow)
+target_link_libraries(peerq_ways_c PRIVATE peerq::c)
+
+# peerq_ways_test(<name> <class of cases.py> <further properties>...)
+function(peerq_ways_test name class)
+  add_test(NAME "ways: ${name}" COMMAND python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/cases.py" ${class})
+  set(environment "PEERQ_LIBRARY=$<TARGET_FILE:peerq_c>" "PEERQ_TEST_TOOL=$<TARGET_FILE:peerq_peerq>"
+    "PEERQ_TEST_CPP_WORKER=$<TARGET_FILE:peerq_ways_cpp>" "PEERQ_TEST_C_WORKER=$<TARGET_FILE:peerq_ways_c>")
+  set_tests_properties("ways: ${name}" PROPERTIES
+    LABELS python TIMEOUT 600 ENVIRONMENT "${environment}" ${ARGN})
+endfunction()
+
+peerq_ways_test("failing jobs, a full disk, stops and a deleted queue" Busy PROCESSORS 2)
+peerq_ways_test("an idle minute" Idle COST 100) # It only sleeps, so it should start early.

@@ -1,0 +1,93 @@
+/* The C worker of cases.py, which describes its arguments. It leaves most handles to the exit. */
+
+#include <peerq.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { send_count = 2000 };
+
+static peerq_error* error;
+
+static void need(int code) {
+  if (code == PEERQ_OK) return;
+  puts(peerq_error_text(error));
+  exit(1);
+}
+
+static peerq_options* option(const char* name, const char* value) {
+  peerq_options* options = NULL;
+  need(peerq_options_new(&options, &error));
+  need(peerq_options_set(options, name, value, &error));
+  return options;
+}
+
+static peerq_message* next_job(peerq_queue* jobs) {
+  peerq_options* const options = option("wait", "20s");
+  need(peerq_options_set(options, "keep_alive", "true", &error));
+  peerq_message* job = NULL;
+  while (job == NULL) need(peerq_receive(jobs, options, &job, &error));
+  peerq_options_free(options);
+  size_t size = 0;
+  const char* const body = peerq_message_body(job, &size);
+  printf("job %.*s\n", (int)size, body);
+  return job;
+}
+
+static void consume_jobs(peerq_queue* jobs) {
+  const peerq_options* const broken = option("reason", "broken");
+  for (;;) {
+    peerq_message* const job = next_job(jobs);
+    size_t size = 0;
+    const void* const body = peerq_message_body(job, &size);
+    if (size == 3 && memcmp(body, "bad", size) == 0) {
+      need(peerq_settle(job, PEERQ_FAIL, broken, &error));
+    } else {
+      need(peerq_settle(job, PEERQ_ACK, NULL, &error));
+    }
+    peerq_message_free(job);
+  }
+}
+
+static void stop_during_job(peerq_queue* jobs) {
+  peerq_message* const job = next_job(jobs);
+  getchar();
+  peerq_call* ack = NULL;
+  need(peerq_settle_start(&job, 1, PEERQ_ACK, NULL, &ack, &error));
+  peerq_call_stop(ack);
+  const int code = peerq_call_finish(ack, NULL, &error);
+  if (code != PEERQ_OUTCOME_UNKNOWN) need(code);
+}
+
+static void send_and_close(peerq_service* service, peerq_queue* jobs) {
+  static peerq_call* calls[send_count];
+  const void* const body = "good";
+  const size_t size = 4;
+  for (int i = 0; i < send_count; ++i)
+    need(peerq_send_start(jobs, &body, &size, NULL, 1, NULL, &calls[i], &error));
+  need(peerq_close(service, &error));
+  int sent = 0;
+  for (int i = 0; i < send_count; ++i) sent += peerq_call_finish(calls[i], NULL, NULL) == PEERQ_OK;
+  printf("sent %d\n", sent);
+}
+
+int main(int count, char** arguments) {
+  if (count != 5) return 2;
+  const char* const command = arguments[1];
+  setvbuf(stdout, NULL, _IOLBF, 0);
+  peerq_service* service = NULL;
+  if (strcmp(arguments[2], "client") == 0) {
+    need(peerq_connect(arguments[3], option("insecure", "true"), &service, &error));
+  } else {
+    need(peerq_open(arguments[3], option("max_disk_bytes", arguments[4]), &service, &error));
+  }
+  peerq_queue* jobs = NULL;
+  need(peerq_open_queue(service, "jobs", &jobs, &error));
+  puts("ready");
+  if (strcmp(command, "send") == 0) send_and_close(service, jobs);
+  if (strcmp(command, "idle") == 0) need(peerq_send(jobs, "good", 4, NULL, NULL, &error));
+  if (strcmp(command, "consume") == 0 || strcmp(command, "idle") == 0) consume_jobs(jobs);
+  if (strcmp(command, "stop") == 0) stop_during_job(jobs);
+  need(peerq_close(service, &error));
+  return 0;
+}

@@ -1,0 +1,82 @@
+// The C++ worker of cases.py, which describes its arguments.
+
+#include <atomic>
+#include <future>
+#include <iostream>
+#include <memory>
+#include <stdexcept>
+#include <string>
+#include <string_view>
+
+#include "peerq/client.hpp"
+#include "peerq/consumer.hpp"
+#include "peerq/node.hpp"
+
+namespace {
+
+void print_line(std::string_view line) { std::cout << std::string(line) + '\n' << std::flush; }
+
+struct PrintedWarnings final : peerq::Observer {
+  void log(peerq::LogLevel level, std::string_view line) noexcept override {
+    if (level >= peerq::LogLevel::warning) print_line(line);
+  }
+};
+
+void consume_jobs(const peerq::Queue& jobs) {
+  const peerq::Consumer consumer(jobs, [](const peerq::Delivery& job) {
+    print_line("job " + std::string(job.body()));
+    if (job.body() == "bad") throw std::runtime_error("broken");
+  });
+  std::cin.get();
+}
+
+void stop_during_job(const peerq::Queue& jobs) {
+  std::promise<void> ending;
+  peerq::Consumer consumer(jobs, [&ending](const peerq::Delivery& job) {
+    print_line("job " + std::string(job.body()));
+    std::cin.get();
+    ending.set_value();
+  });
+  ending.get_future().wait();
+  consumer.stop();
+}
+
+void send_and_close(peerq::QueueService& service, const peerq::Queue& jobs) {
+  std::atomic<int> sent = 0;
+  for (int i = 0; i < 2'000; ++i)
+    jobs.send_async("good", {}, [&sent](const peerq::Result<peerq::Sent>& one) { sent += one ? 1 : 0; });
+  service.close().value();
+  print_line("sent " + std::to_string(sent.load()));
+}
+
+void run_command(peerq::QueueService&& service, std::string_view command) {
+  const peerq::Queue jobs = service.open_queue("jobs").value();
+  print_line("ready");
+  if (command == "send") return send_and_close(service, jobs);
+  if (command == "host") std::cin.get();
+  if (command == "idle") jobs.send("good").value();
+  if (command == "consume" || command == "idle") consume_jobs(jobs);
+  if (command == "stop") stop_during_job(jobs);
+  service.close().value();
+}
+
+}  // namespace
+
+int main(int count, char** arguments) {
+  if (count != 5) return 2;
+  const std::string_view command = arguments[1];
+  const std::string_view role = arguments[2];
+  const std::string target = arguments[3];
+  const auto log = std::make_shared<PrintedWarnings>();
+  peerq::NodeOptions options{
+      .data_dir = target, .max_disk_bytes = std::stoull(arguments[4]), .observer = log};
+  if (role == "client") {
+    const peerq::ClientOptions connecting{.credentials = {.insecure = true}, .observer = log};
+    run_command(peerq::Client::connect({target}, connecting).value(), command);
+  } else if (role == "node") {
+    options.shared = true;  // so that the test can look at the queue
+    run_command(peerq::Node::open(options).value(), command);
+  } else {
+    run_command(peerq::Client::open(options).value(), command);
+  }
+}

@@ -1,0 +1,54 @@
+"""The Python worker of cases.py, which describes its arguments."""
+
+import asyncio
+import contextlib
+import sys
+
+import peerq
+
+
+def consume_jobs(jobs: peerq.Queue) -> None:
+    for job in jobs.consume():
+        with contextlib.suppress(RuntimeError), job:
+            print("job", job.text)
+            if job.text == "bad":
+                raise RuntimeError("broken")
+
+
+def stop_during_job(jobs: peerq.Queue) -> None:
+    consumer = jobs.consume()
+    for job in consumer:
+        with job:
+            print("job", job.text)
+            sys.stdin.readline()
+            consumer.stop()
+
+
+async def send_and_close(service: peerq.Service, jobs: peerq.Queue) -> None:
+    async with service:
+        sends = [asyncio.create_task(jobs.send_async("good")) for _ in range(2_000)]
+        await asyncio.sleep(0)
+    results = await asyncio.gather(*sends, return_exceptions=True)
+    print("sent", sum(isinstance(result, peerq.Sent) for result in results))
+
+
+def main(command: str, role: str, target: str, max_disk_bytes: str) -> None:
+    if role == "client":
+        service = peerq.connect(target, insecure=True)
+    else:
+        service = peerq.open(target, max_disk_bytes=max_disk_bytes)
+    with service:
+        jobs = service.open_queue("jobs")
+        print("ready")
+        if command == "send":
+            asyncio.run(send_and_close(service, jobs))
+        if command == "idle":
+            jobs.send("good")
+        if command in ("consume", "idle"):
+            consume_jobs(jobs)
+        if command == "stop":
+            stop_during_job(jobs)
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
