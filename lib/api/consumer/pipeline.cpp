@@ -1,10 +1,7 @@
 #include "api/consumer/pipeline.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <exception>
-#include <iterator>
 #include <utility>
 
 #include "api/queue/receive.hpp"
@@ -20,8 +17,6 @@ constexpr auto receive_retry = std::chrono::milliseconds(100);
 constexpr int receives_per_turn = 8;
 /// A message that must run alone is released at most this often to make way for running handlers.
 constexpr std::uint32_t lone_releases_max = 3;
-/// How long handlers may run after their tokens were stopped, before a warning.
-constexpr auto interrupt_patience = std::chrono::seconds(1);
 
 }  // namespace
 
@@ -66,12 +61,6 @@ class ConsumerPipeline::Pending {
  private:
   std::shared_ptr<ConsumerPipeline> pipeline_;
 };
-
-/// An exception in the consumer's own code stops the node, as one in any other part does.
-template <class Work>
-void ConsumerPipeline::contain(Work work) {
-  if (!node().contain(std::move(work))) give_up();
-}
 
 /// Stops without an allocation. The leases of the messages expire.
 void ConsumerPipeline::give_up() {
@@ -455,133 +444,6 @@ void ConsumerPipeline::release_all(const HeldList& messages) {
     };
     with_.queue.release_async(deliveries, std::move(answer), RunOn::any_thread);
   }
-}
-
-// Stopping
-
-void ConsumerPipeline::stop(const Error& cause) {
-  contain([&] {
-    HeldList unwanted;
-    std::stop_source cancellation(std::nostopstate);
-    {
-      const std::lock_guard lock(mutex_);
-      stopping_ = true;
-      if (status_.code == errc::ok) status_ = cause;
-      unwanted = begin_release(order_.drop_waiting(0));
-      cancellation = intake_.take_cancellation();
-    }
-    with_.threads->stop();
-    cancellation.request_stop();
-    release_all(unwanted);
-    advance();
-  });
-}
-
-void ConsumerPipeline::stop_after_failure() {
-  stop(errc::node_failed);
-  if (!node().contain([this] { interrupt_in_background(running()); })) interrupt_handlers();
-}
-
-/// The messages that are being handled.
-ConsumerPipeline::HeldList ConsumerPipeline::running() const {
-  const std::lock_guard lock(mutex_);
-  HeldList out;
-  std::copy_if(held_.begin(), held_.end(), std::back_inserter(out),
-               [](const HeldPtr& held) { return held->begun && !held->settled; });
-  return out;
-}
-
-std::string ConsumerPipeline::describe_running() const {
-  const HeldList messages = running();
-  if (messages.empty()) return {};
-  const std::string id = to_string(messages.front()->delivery.id());
-  return messages.size() == 1
-             ? fmt::format("queue {}: the handler of message {} is still running", with_.queue.name(), id)
-             : fmt::format("queue {}: {} handlers are still running, one for message {}", with_.queue.name(),
-                           messages.size(), id);
-}
-
-void ConsumerPipeline::warn_of_running(std::string_view consequence) const {
-  std::string line = describe_running();
-  if (!line.empty()) node().core().observer().log(LogLevel::warning, line.append(consequence));
-}
-
-void ConsumerPipeline::watch_interrupted() {
-  {
-    const std::lock_guard lock(mutex_);
-    if (activity_.handlers == 0 || std::exchange(watching_, true)) return;
-  }
-  const auto check = [weak = weak_from_this()] {
-    const auto self = weak.lock();
-    if (self == nullptr) return;
-    self->warn_of_running("; the consumer cannot stop until its handlers obey their stop tokens or finish");
-  };
-  node().call_at(node().core().clock().steady() + interrupt_patience, check);
-}
-
-void ConsumerPipeline::interrupt_handlers() {
-  contain([this] { watch_interrupted(); });
-  const UserCode scope(with_.key, UserCode::Kind::other);
-  // Without a list of them, because a destructor calls this.
-  const auto next = [this] {
-    const std::lock_guard lock(mutex_);
-    const auto found = std::ranges::find_if(held_, [](const HeldPtr& held) {
-      return held->begun && !held->settled && !held->stop.stop_requested();
-    });
-    return found != held_.end() ? *found : nullptr;
-  };
-  while (const HeldPtr held = next()) held->stop.request_stop();
-}
-
-void ConsumerPipeline::interrupt_in_background(const HeldList& messages) {
-  for (const auto& held : messages) {
-    request_stop_in_background(node(), with_.key, held->stop, !with_.options.executor);
-  }
-}
-
-void ConsumerPipeline::interrupt_handlers_at(SteadyTime at) {
-  if (at == SteadyTime::never() || running().empty()) return;
-  const auto interrupt = [weak = weak_from_this()] {
-    const auto self = weak.lock();
-    if (self == nullptr) return;
-    self->watch_interrupted();
-    self->interrupt_in_background(self->running());
-  };
-  node().call_at(at, interrupt);
-}
-
-void ConsumerPipeline::abandon_handlers() {
-  contain([this] {
-    HeldList messages = running();
-    {
-      const std::lock_guard lock(mutex_);
-      std::erase_if(messages, [](const HeldPtr& held) { return held->settled; });
-      messages = begin_release(messages);
-    }
-    release_all(messages);
-  });
-}
-
-bool ConsumerPipeline::wait(SteadyTime until, const std::function<bool(const ConsumerActivity&)>& reached) {
-  std::unique_lock lock(mutex_);
-  const auto is_reached = [&] { return reached(activity_); };
-  if (until == SteadyTime::never()) return changed_.wait(lock, is_reached), true;
-  const auto left = std::max(until - node().core().clock().steady(), std::chrono::nanoseconds(0));
-  return changed_.wait_for(lock, left, is_reached);
-}
-
-void ConsumerPipeline::when_idle(Task task) {
-  {
-    const std::lock_guard lock(mutex_);
-    when_idle_.push_back(std::move(task));
-  }
-  advance();
-}
-
-void ConsumerPipeline::drop_handler() {
-  std::shared_ptr<HandlerRunner> runner;  // destroyed after the lock is released
-  const std::lock_guard lock(mutex_);
-  runner.swap(runner_);
 }
 
 ConsumerStatistics ConsumerPipeline::statistics() const {

@@ -16,6 +16,7 @@
 #include <string>
 #include <string_view>
 #include <unordered_set>
+#include <utility>
 #include <vector>
 
 #include "api/consumer/dispatch_order.hpp"
@@ -90,8 +91,11 @@ class ConsumerPipeline : public std::enable_shared_from_this<ConsumerPipeline> {
   class Pending;
   using HeldList = std::vector<HeldPtr>;
 
+  /// An exception in the consumer's own code stops the node, as one in any other part does.
   template <class Work>
-  void contain(Work work);
+  void contain(Work work) {
+    if (!node().contain(std::move(work))) give_up();
+  }
   void give_up();
   void advance();
   void read_limit(bool is_first);
