@@ -44,6 +44,8 @@ install(FILES
   "${PROJECT_SOURCE_DIR}/cmake/PeerqCapnProtoQuirk.cmake"
   "${PROJECT_SOURCE_DIR}/cmake/PeerqVersions.cmake"
   DESTINATION "${config_dir}" COMPONENT development)
+install(FILES "${PROJECT_SOURCE_DIR}/cmake/tsan.supp" DESTINATION "${CMAKE_INSTALL_DATADIR}/peerq"
+  COMPONENT development)
 install(FILES "${PROJECT_SOURCE_DIR}/LICENSE" DESTINATION "${CMAKE_INSTALL_DOCDIR}")
 foreach(id LMDB RAFT)
   if(PEERQ_${id}_IS_BUNDLED)

@@ -8,6 +8,7 @@
 #include "call/guard/exception_guard.hpp"
 #include "call/meters.hpp"
 #include "call/send_pool.hpp"
+#include "os/sanitizer.hpp"
 
 namespace peerq::node {
 namespace {
@@ -60,6 +61,7 @@ bool needs_callback_lane(const RequestPointer& request) noexcept {
 
 /// The handler is moved out first: it may own the request.
 void call_handler(Request& request) {
+  const os::ApplicationSanitizer::Callback checked;
   auto on_done = std::move(request.on_done);
   request.done.store(Request::ended, std::memory_order_release);
   if (on_done) on_done(request);
@@ -132,6 +134,7 @@ void complete_here(port::Executor& executor, RequestPointer& request) {
 
 void complete(port::Executor& executor, Done& done, SteadyTime now) {
   if (done.empty()) return;
+  os::ApplicationSanitizer::synchronize();
   count_finished(done, now);
   Done callbacks;
   callbacks.reserve(static_cast<std::size_t>(std::ranges::count_if(done, needs_callback_lane)));

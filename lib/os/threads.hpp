@@ -6,6 +6,7 @@
 #include <thread>
 #include <utility>
 
+#include "os/sanitizer.hpp"
 #include "peerq/port/signals.hpp"
 
 namespace peerq::os {
@@ -17,7 +18,9 @@ std::thread start_thread(const char* name, Run run) {
   const port::SignalsBlocked blocked;
   return std::thread([name, run = std::move(run)]() mutable noexcept {
     ::pthread_setname_np(::pthread_self(), name);
+    ApplicationSanitizer::enter_library();
     run();
+    ApplicationSanitizer::leave_library();
   });
 }
 

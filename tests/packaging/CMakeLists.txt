@@ -59,6 +59,8 @@ peerq_packaging_test("FetchContent builds a minimal static peerq, which refuses 
   minimal_static LABELS matrix FIXTURES_REQUIRED fetched_static)
 peerq_packaging_test("a program without exceptions builds and runs" no_exceptions
   FIXTURES_REQUIRED installed_static)
+peerq_packaging_test("a program with the thread sanitizer gets reports only of its own races" thread_sanitizer
+  FIXTURES_REQUIRED installed_static)
 peerq_packaging_test("the first program of the README builds and runs" readme
   FIXTURES_REQUIRED installed_static)
 add_subdirectory(readme)

@@ -187,6 +187,23 @@ no_exceptions() {
   fails_with "data_dir is empty" "$scratch/program" ""
 }
 
+# Only the program is instrumented. The sanitizer must report its own races, and nothing else.
+thread_sanitizer() {
+  pc_dir=$(dirname "$(find "$work/prefix_static" -name peerq.pc)")
+  clang=$(command -v clang++-16 || echo clang++)
+  "$clang" -std=c++20 -fsanitize=thread -o "$scratch/program" "$here/installed/sanitized_program.cpp" \
+    $(PKG_CONFIG_PATH=$pc_dir pkg-config --cflags --libs peerq)
+  export TSAN_OPTIONS="halt_on_error=1:suppressions=$work/prefix_static/share/peerq/tsan.supp"
+  # The sanitizer does not start where the kernel scatters addresses widely.
+  sanitized() {
+    if setarch -R true 2>/dev/null; then setarch -R "$scratch/program" "$@"; else "$scratch/program" "$@"; fi
+  }
+  run_program sanitized
+  for place in handler callback; do
+    fails_with "ThreadSanitizer: data race" sanitized "$scratch/data" $place
+  done
+}
+
 # Packages the shared library of install_shared, which has no tool. debian_root.sh tries all the packages.
 debian() {
   rm -rf "$scratch"
@@ -239,6 +256,7 @@ case $step in
   minimal_static) minimal static ;;
   fetch_static) fetch $without_http_libraries ;;
   no_exceptions) no_exceptions ;;
+  thread_sanitizer) thread_sanitizer ;;
   readme) readme ;;
   *) echo "packaging.sh: unknown step $step" >&2; exit 2 ;;
 esac

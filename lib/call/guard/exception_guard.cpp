@@ -8,6 +8,7 @@
 
 #include "call/completion.hpp"
 #include "os/exceptions.hpp"
+#include "os/sanitizer.hpp"
 
 namespace peerq::node {
 namespace {
@@ -45,6 +46,7 @@ void ExceptionGuard::check_inside() {
 }
 
 bool ExceptionGuard::enter() noexcept {
+  os::ApplicationSanitizer::enter_library();
   if ((state_.fetch_add(1) & failed) == 0) return true;
   leave();
   return false;
@@ -52,6 +54,7 @@ bool ExceptionGuard::enter() noexcept {
 
 void ExceptionGuard::leave() noexcept {
   if (state_.fetch_sub(1) == failed + 1) end_tracked();
+  os::ApplicationSanitizer::leave_library();
 }
 
 /// Takes the calling thread out of the guard, however often it has entered. Returns whether it was inside.
@@ -72,6 +75,7 @@ void ExceptionGuard::fail() noexcept {
     std::snprintf(cause_.data(), cause_.size(), "the %s has stopped after an exception: %s", subject_,
                   os::current_exception_text());
     state_.fetch_add(failed + 1);  // this thread counts as inside, in case no other is
+    os::ApplicationSanitizer::enter_library();
   }
   observer_->log(LogLevel::error, cause_.data());
   observer_->event(NodeEvent::node_failed, "exception", 1);
