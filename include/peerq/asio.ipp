@@ -246,10 +246,11 @@ class Runner<Form, F, boost::asio::awaitable<T>> final : public HandlerRunner {
 
   /// Its frame keeps alive the arguments that the handler takes by reference.
   boost::asio::awaitable<Verdict> handle(Delivery delivery, std::stop_token stop) {
-    const auto value = Form::decode(delivery);
+    std::string thrown;
+    const auto value = Form::decode(delivery, thrown);
     Verdict verdict;
     if (!value) {
-      verdict.outcome = reject(std::string(Form::undecodable));
+      verdict.outcome = reject(undecodable_reason(thrown));
     } else if constexpr (std::is_void_v<T>) {
       co_await Form::call(handler_, *value, delivery, stop);
     } else {

@@ -22,10 +22,12 @@
 
 namespace peerq::detail {
 
-/// How a handler ended. Both fields are empty if it returned without saying whether it succeeded.
+/// How a handler ended. The first two fields are empty if it returned without saying whether it succeeded.
 struct Verdict {
   std::optional<Outcome> outcome = {};
   std::exception_ptr exception = {};
+  /// The number or enumerator that it returned. It has no effect on the message.
+  double ignored_number = 0;
 };
 
 // Return types; see the table at `Outcome`.
@@ -160,6 +162,8 @@ Verdict verdict_of([[maybe_unused]] Returned&& value) {
     return {done};
   } else if constexpr (StatusValue<R>) {
     return {value.ok() ? done : retry("the handler returned a status that is not ok")};
+  } else if constexpr (std::is_arithmetic_v<R> || std::is_enum_v<R>) {
+    return {.ignored_number = static_cast<double>(value)};
   } else {
     return {};
   }
@@ -203,14 +207,23 @@ class HandlerRunner {
   virtual std::shared_ptr<CoroutineHost> host() const { return nullptr; }
 };
 
-/// Defines how a handler is called: `decode` makes its argument, and `call` passes it on, with the stop token
-/// if `takes_token`. This form is for handlers of deliveries; peerq/typed.hpp has another.
+inline constexpr std::string_view undecodable_body = "the body is not what this queue's codec expects";
+
+/// The reason with which such a message is rejected. `thrown` is the text of the codec's exception, if any.
+inline std::string undecodable_reason(const std::string& thrown) {
+  std::string reason(undecodable_body);
+  if (!thrown.empty()) reason.append(": ").append(thrown);
+  return reason;
+}
+
+/// Defines how a handler is called: `decode` makes its argument if it can, and `call` passes it on,
+/// with the stop token if `takes_token`. This form is for handlers of deliveries; peerq/typed.hpp has
+/// another.
 template <class F>
 struct DeliveryForm {
   static constexpr bool takes_token = std::is_invocable_v<F&, const Delivery&, std::stop_token>;
-  static constexpr std::string_view undecodable = {};
 
-  static const Delivery* decode(const Delivery& delivery) { return &delivery; }
+  static const Delivery* decode(const Delivery& delivery, std::string& /*thrown*/) { return &delivery; }
 
   static decltype(auto) call(F& handler, const Delivery& delivery, const Delivery&, std::stop_token& stop)
     requires takes_token || std::is_invocable_v<F&, const Delivery&>
@@ -224,8 +237,9 @@ struct DeliveryForm {
 };
 
 template <class Form, class F>
-using HandlerResult = decltype(Form::call(std::declval<F&>(), *Form::decode(std::declval<const Delivery&>()),
-                                          std::declval<const Delivery&>(), std::declval<std::stop_token&>()));
+using HandlerResult = decltype(Form::call(
+    std::declval<F&>(), *Form::decode(std::declval<const Delivery&>(), std::declval<std::string&>()),
+    std::declval<const Delivery&>(), std::declval<std::stop_token&>()));
 
 /// Runs handlers that return an `R`. Specialized for coroutines in peerq/asio.ipp.
 template <class Form, class F, class R = HandlerResult<Form, F>>
@@ -243,8 +257,9 @@ class Runner final : public HandlerRunner {
 
  private:
   Verdict handle(const Delivery& delivery, std::stop_token& stop) {
-    const auto value = Form::decode(delivery);
-    if (!value) return {reject(std::string(Form::undecodable))};
+    std::string thrown;
+    const auto value = Form::decode(delivery, thrown);
+    if (!value) return {reject(undecodable_reason(thrown))};
     return verdict_of_call([&]() -> decltype(auto) { return Form::call(handler_, *value, delivery, stop); });
   }
 

@@ -3,6 +3,7 @@
 #include "peerq/base/header_begin.ipp"
 
 #include <concepts>
+#include <exception>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -15,7 +16,8 @@
 
 namespace peerq {
 
-/// Converts a `T` to a message body and back. `decode` returns `std::nullopt` for bytes that are not a `T`.
+/// Converts a `T` to a message body and back. For bytes that are not a `T`, `decode` returns `std::nullopt`
+/// or throws.
 template <class Codec, class T>
 concept MessageCodec = requires(const T& value, std::string_view body) {
   { Codec::encode(value) } -> std::convertible_to<std::string>;
@@ -37,15 +39,31 @@ struct TypedDelivery {
 
 namespace detail {
 
-inline constexpr std::string_view undecodable_body = "the body is not what this queue's codec expects";
+/// Calls `Codec::decode`. If that throws, returns no value and sets `thrown` to the exception's text.
+template <class T, class Codec>
+std::optional<T> decode_body(std::string_view body, [[maybe_unused]] std::string& thrown) {
+#ifdef __cpp_exceptions
+  try {
+    return Codec::decode(body);
+  } catch (const std::exception& exception) {
+    thrown = exception.what();
+  } catch (...) {
+    if (!std::current_exception()) throw;  // the thread is being cancelled
+  }
+  return std::nullopt;
+#else
+  return Codec::decode(body);
+#endif
+}
 
 /// Calls handlers of decoded values; see `DeliveryForm`.
 template <class T, class Codec, class F>
 struct TypedForm {
   static constexpr bool takes_token = std::is_invocable_v<F&, const T&, const Delivery&, std::stop_token>;
-  static constexpr std::string_view undecodable = undecodable_body;
 
-  static std::optional<T> decode(const Delivery& delivery) { return Codec::decode(delivery.body()); }
+  static std::optional<T> decode(const Delivery& delivery, std::string& thrown) {
+    return decode_body<T, Codec>(delivery.body(), thrown);
+  }
 
   static decltype(auto) call(F& handler, const T& value, const Delivery& delivery, std::stop_token& stop)
     requires takes_token || std::is_invocable_v<F&, const T&>
@@ -89,21 +107,23 @@ class TypedQueue {
     std::vector<TypedDelivery<T>> out;
     out.reserve(deliveries->size());
     for (auto& delivery : *deliveries) {
-      if (auto value = Codec::decode(delivery.body())) {
+      std::string thrown;
+      if (auto value = detail::decode_body<T, Codec>(delivery.body(), thrown)) {
         out.push_back({std::move(*value), std::move(delivery)});
       } else {
         // A failed reject only causes a redelivery, and must not lose the other deliveries.
-        (void)delivery.reject(undecodable);
+        (void)delivery.reject(detail::undecodable_reason(thrown));
       }
     }
     return out;
   }
 
   /// Starts a consumer whose handler takes (const T&, const Delivery&, std::stop_token) or (const T&). The
-  /// handler may return anything that the handler of a `Consumer` may.
+  /// handler may return anything that the handler of a `Consumer` may. Keep the result: destroying it stops
+  /// the consumer.
   template <class F>
     requires detail::HandlerOf<F, detail::TypedForm<T, Codec, F>>
-  Consumer consume(ConsumerOptions options, F handler) const {
+  [[nodiscard]] Consumer consume(ConsumerOptions options, F handler) const {
     using Runner = detail::Runner<detail::TypedForm<T, Codec, F>, F>;
     return Consumer(std::make_unique<Runner>(std::move(handler)), queue_, std::move(options));
   }
