@@ -1,5 +1,7 @@
 #include "api/node_service.hpp"
 
+#include <chrono>
+#include <cstdint>
 #include <utility>
 
 #include "call/tasks.hpp"
@@ -122,13 +124,38 @@ void NodeService::stop_routing() {
   router_->close();
 }
 
+/// A closing store refuses whatever it has not admitted yet. So this waits until the calls that the
+/// application has made so far are admitted or forwarded (S93). Returns false at `deadline`.
+bool NodeService::await_admission(SteadyTime deadline) {
+  const auto sleep_briefly = [&] {
+    const SteadyTime now = clock().steady();
+    if (now >= deadline) return false;
+    std::atomic<std::uint32_t> unchanged{0};
+    executor().wait(unchanged, 0, now + std::chrono::milliseconds(1));
+    return true;
+  };
+  do {
+    const auto is_held = std::make_shared<std::atomic<bool>>(router_->holds_owed_call());
+    node_.root()->find_held_calls(is_held);
+    for (const node::RunningReplica& replica : node_.replicas()) replica.host->find_held_calls(is_held);
+    while (is_held.use_count() > 1) {
+      if (!sleep_briefly()) return false;
+    }
+    if (!is_held->load()) return true;
+  } while (sleep_briefly());
+  return false;
+}
+
 /// The replicas close first: they need the root's connections to transfer their leadership.
 Result<void> NodeService::close(SteadyTime deadline) {
   retire();
+  const SteadyTime now = clock().steady();
+  const bool are_admitted = await_admission(now + (deadline - now) / 2);
   stop_routing();
   Result<void> spread = close_spread(deadline);
   Result<void> root = close_root(deadline);
-  if (spread.error() == errc::timeout) return spread;  // the caller must abandon what is left
+  // After a timeout, the caller abandons what is left.
+  if (!are_admitted || spread.error() == errc::timeout) return errc::timeout;
   return root ? spread : root;
 }
 
@@ -142,6 +169,8 @@ Result<void> NodeService::close_spread(SteadyTime deadline) {
   for (const auto& route : router_->spread_routes()) {
     if (auto closed = route->close(forwarded_by); !closed) result = std::move(closed);
   }
+  // Forwarded calls come back if this peer has become their leader meanwhile.
+  if (connections_ != nullptr && !await_admission(share(3))) result = errc::timeout;
   if (auto closed = node_.close_replicas(share(2)); !closed) result = std::move(closed);
   return result;
 }
@@ -150,6 +179,8 @@ Result<void> NodeService::close_spread(SteadyTime deadline) {
 Result<void> NodeService::close_root(SteadyTime deadline) {
   const SteadyTime now = clock().steady();
   Result<void> forwarded = router_->root_route().close(now + (deadline - now) / 2);
+  if (forwarded && connections_ != nullptr && !await_admission(now + (deadline - now) / 4 * 3))
+    forwarded = errc::timeout;
   Result<void> closed = node_.root()->close(deadline);
   if (connections_ != nullptr) {
     connections_->links->close();

@@ -104,6 +104,7 @@ class NodeService final : public node::Service,
   void note_root_changed();
   void follow_root();
   void stop_routing();
+  bool await_admission(SteadyTime deadline);
   Result<void> close_spread(SteadyTime deadline);
   Result<void> close_root(SteadyTime deadline);
 

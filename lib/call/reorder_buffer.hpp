@@ -10,6 +10,7 @@
 
 #include "call/gauge.hpp"
 #include "call/request.hpp"
+#include "call/retries.hpp"
 
 namespace peerq::node {
 
@@ -78,6 +79,9 @@ class ReorderBuffer {
     return out;
   }
 
+  bool holds_owed_call() const {
+    return std::ranges::any_of(held_, [](const auto& one) { return is_owed_at_close(*one.second); });
+  }
   bool empty() const noexcept { return held_.empty(); }
   std::size_t size() const noexcept { return held_.size(); }
   /// The payload bytes of the held requests.

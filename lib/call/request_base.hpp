@@ -147,6 +147,9 @@ struct CallOptions {
   bool holds_caller = false;
   /// The node made it for work that it resumes after a restart, so closing does not wait for it.
   bool is_background = false;
+  /// It concerns only a consumer's leases, which expire if it fails. The consumer waits for it when it stops,
+  /// so closing does not wait again (S93).
+  bool is_of_consumer = false;
   /// Stands for the thread or the connection that it came from; 0 = the node itself.
   std::uint64_t caller = 0;
   /// At a server: the number of the call in which it arrived.

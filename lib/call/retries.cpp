@@ -11,6 +11,11 @@ bool may_change(const Request& request) {
   return receive != nullptr ? receive->erase : request.kind != Kind::query;  // a lease expires by itself
 }
 
+bool is_owed_at_close(const Request& request) {
+  const bool is_local = request.caller != 0 && request.call_number == 0;
+  return is_local && !request.is_of_consumer && !request.cancelled && may_change(request);
+}
+
 /// Ids of queues and peers are never reused, no caller demotes a voter, and leadership is not stored.
 /// Spreading a queue twice changes nothing. Creating a queue is repeated unless it is known to have been
 /// applied: at worst an empty queue comes back.

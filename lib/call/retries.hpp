@@ -9,6 +9,10 @@ namespace peerq::node {
 /// Whether a call that was sent and not answered may have changed something.
 bool may_change(const Request& request);
 
+/// Whether it is a change that this process's application still waits for. A successful close completes these
+/// (S93). The calls of clients and peers do not count, because their senders repeat them elsewhere.
+bool is_owed_at_close(const Request& request);
+
 /// Whether the request is a catalog change that could revert a later one if it were applied twice.
 bool can_undo_later_change(const Request& request);
 

@@ -3,10 +3,13 @@
 #include <algorithm>
 #include <utility>
 
+#include "call/retries.hpp"
+
 namespace peerq::node {
 
 Result<void> Shutdown::result() const {
   if (life_.has_failed()) return life_.failure;
+  if (leaves_call_undecided_) return errc::timeout;
   if (!has_given_up_) return {};
   return Error(errc::storage_full,
                "the node is closed, but its last writes found no space on the disk. No acknowledged message "
@@ -43,6 +46,7 @@ void Shutdown::advance(bool is_quiet) {
   if (writes && (!is_drained() || !save_and_mark())) return;
   shared_.writer.halt();
   if (!shared_.writer.idle()) return;
+  leaves_call_undecided_ = writes && has_uncommitted_call();
   life_.closed.store(true, std::memory_order_release);
   if (!first().context.is_spread()) shared_.resources.observer->event(NodeEvent::closed, "", 1);
   shared_.strands.scheduler.note_progress(shared_.strands);
@@ -87,6 +91,15 @@ bool Shutdown::is_drained() const {
                                       (replica.group != nullptr || replica.is_stopped() || runner.idle());
                              }) &&
          shared_.tables.checkpoint == TableLock::Checkpoint::none;
+}
+
+bool Shutdown::has_uncommitted_call() const {
+  bool found = false;
+  for (const auto& loop : loops_) {
+    loop->parts.runner.replica.log.visit_open(
+        [&found](const RequestPointer& request) { found = found || is_owed_at_close(*request); });
+  }
+  return found;
 }
 
 /// Writes the last checkpoints, and then a barrier as the interval shard's last record, which says that its

@@ -31,6 +31,7 @@ class Shutdown final : Stepper {
   void advance(bool is_quiet);
   bool resign();
   bool is_drained() const;
+  bool has_uncommitted_call() const;
   bool save_and_mark();
   ShardComponents& shard(ShardId id) const {
     return loops_[id.value - first().runner.replica.id.value]->parts;
@@ -50,6 +51,8 @@ class Shutdown final : Stepper {
   bool is_marked_ = false;
   /// The last writes found no space.
   bool has_given_up_ = false;
+  /// A change of the application was proposed, and found no majority.
+  bool leaves_call_undecided_ = false;
 };
 
 }  // namespace peerq::node

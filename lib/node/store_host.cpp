@@ -116,6 +116,17 @@ void StoreHost::flush(Task then) {
       [&data, then = std::move(then)]() mutable { data.context.forwards.emplace_back(std::move(then)); }));
 }
 
+void StoreHost::find_held_calls(const std::shared_ptr<std::atomic<bool>>& found) {
+  for (const auto& loop : parts_->loops) {
+    ShardComponents& shard = loop->parts;
+    shard.strand.post(Task([&shard, found] {
+      if (shard.sequencer.holds_owed_call() || (shard.copier != nullptr && shard.copier->holds_owed_call()))
+        found->store(true);
+      shard.context.forwards.emplace_back(Task([found] {}));
+    }));
+  }
+}
+
 void StoreHost::cancel(Cancellation cancellation) {
   Strand& strand = strand_of(*cancellation.target);
   const auto has_strand = [&strand](const auto& loop) { return &loop->parts.strand == &strand; };

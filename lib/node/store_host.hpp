@@ -2,6 +2,7 @@
 // The shards of one store, which share its log and its tables: the four of the root, or one replica of a
 // spread shard. It recovers and closes them together, and finds the strand for a request or a peer message.
 
+#include <atomic>
 #include <memory>
 #include <span>
 #include <vector>
@@ -53,6 +54,9 @@ class PEERQ_TESTKIT_API StoreHost : public std::enable_shared_from_this<StoreHos
   void cancel(Cancellation cancellation);
   /// Gives the data shard a step, and then calls `then` once the forwarder has all that was submitted before.
   void flush(Task then);
+  /// Lets every shard admit or forward the requests that were submitted so far. A shard that still holds one
+  /// back that is owed at close sets `found`. Each keeps a copy of the pointer until it is done.
+  void find_held_calls(const std::shared_ptr<std::atomic<bool>>& found);
   /// As `port::PeerListener::on_messages`. `from` is the sender's id in the store's Raft groups.
   void on_messages(PeerId from, std::vector<port::PeerEnvelope>&& messages);
   /// Calls `visitor` on the shard's strand. A host that has released its store destroys it instead.

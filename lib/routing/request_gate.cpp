@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "call/completion.hpp"
+#include "call/retries.hpp"
 #include "call/tasks.hpp"
 #include "peerq/engine/wording.hpp"
 
@@ -57,6 +58,7 @@ void RequestGate::close(Task then) {
 /// Requests leave one by one, so that the others can still be cancelled.
 void RequestGate::open(const std::function<void(RequestPointer)>& deliver) {
   std::unique_lock lock(mutex_);
+  is_delivering_ = true;
   while (!held_.empty()) {
     RequestPointer request = std::move(held_.front());
     held_.pop_front();
@@ -64,6 +66,7 @@ void RequestGate::open(const std::function<void(RequestPointer)>& deliver) {
     deliver(std::move(request));
     lock.lock();
   }
+  is_delivering_ = false;
   is_open_ = true;
 }
 
@@ -75,6 +78,12 @@ bool RequestGate::remove(const node::Request& request) {
 bool RequestGate::holds_any() const {
   const std::lock_guard lock(mutex_);
   return !held_.empty();
+}
+
+bool RequestGate::holds_owed_call() const {
+  const auto is_owed = [](const RequestPointer& request) { return node::is_owed_at_close(*request); };
+  const std::lock_guard lock(mutex_);
+  return is_delivering_ || std::ranges::any_of(held_, is_owed);
 }
 
 void RequestGate::schedule_expiry() {

@@ -39,6 +39,8 @@ class RequestGate : public std::enable_shared_from_this<RequestGate> {
   /// Returns whether the request was held. The caller then ends it.
   bool remove(const node::Request& request);
   bool holds_any() const;
+  /// See `node::is_owed_at_close`. Also true while `open` is delivering requests.
+  bool holds_owed_call() const;
 
  private:
   void schedule_expiry();
@@ -49,6 +51,7 @@ class RequestGate : public std::enable_shared_from_this<RequestGate> {
 
   mutable std::mutex mutex_;
   bool is_open_;
+  bool is_delivering_ = false;
   bool is_expiring_ = false;
   std::deque<RequestPointer> held_;
   /// The requests that have passed and not left.

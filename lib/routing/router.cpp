@@ -101,6 +101,10 @@ class CatalogGates {
     return has_gates_ && std::ranges::any_of(gates(), removes);
   }
 
+  bool holds_owed_call() const {
+    return std::ranges::any_of(gates(), [](const auto& one) { return one.second->holds_owed_call(); });
+  }
+
   /// Ends the held requests with `closed`, and holds no more.
   void close() {
     {
@@ -398,6 +402,12 @@ void Router::update_routes() {
     const engine::ShardPlace* const place = map->find(shard);
     place != nullptr ? route->update(*place) : route->shut();
   }
+}
+
+/// Asks in the order in which a request passes the gates, so that one that moves on meanwhile is found.
+bool Router::holds_owed_call() const {
+  return gates_->holds_owed_call() || generation_gate_->holds_owed_call() ||
+         std::ranges::any_of(spread_routes(), [](const auto& route) { return route->holds_owed_call(); });
 }
 
 void Router::close() {

@@ -89,6 +89,8 @@ class Router : public std::enable_shared_from_this<Router> {
   /// members have changed. One call at a time.
   bool follow_catalog();
 
+  /// Whether a call that is owed at close still waits for the catalog, for older sends or for a replica.
+  bool holds_owed_call() const;
   /// Ends the requests for spread queues that wait here, and later ones, with `closed`.
   void close();
   /// Makes no more routes. It touches no request.

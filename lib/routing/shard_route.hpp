@@ -103,6 +103,7 @@ class ShardRoute final : public node::Forwarder {
   /// Without a replica, the requests of a single node end with `failure`.
   void resume(Error failure = {});
 
+  bool holds_owed_call() const { return gate_ != nullptr && gate_->holds_owed_call(); }
   /// Lets the forwarded calls complete. Later ones end with `closed`.
   Result<void> close(SteadyTime deadline);
   /// Ends the held and forwarded requests, and later ones, with `closed`.

@@ -42,6 +42,10 @@ class SendSequencer {
   /// Checks that the pending, blocked and held sends leave room for another. **Errors** limit_exceeded.
   Error check_waiting(const Request& send) const;
 
+  /// Whether a call for which `is_owed_at_close` holds is here, or may be being relayed or coming back.
+  bool holds_owed_call() const {
+    return own_.holds_owed_call() || early_.holds_owed_call() || relayed_ != 0 || returns_awaited_ > 0;
+  }
   bool can_release();
   /// The held requests that may go on, oldest first.
   std::vector<RequestPointer> take_released();

@@ -109,6 +109,12 @@ void SessionCopier::cancel(const RequestPointer& request) {
   context_.results.finish(request, errc::cancelled);
 }
 
+bool SessionCopier::holds_owed_call() const {
+  const auto is_owed = [](const RequestPointer& request) { return is_owed_at_close(*request); };
+  return std::ranges::any_of(
+      waiting_, [&](const auto& one) { return std::ranges::any_of(one.second.requests, is_owed); });
+}
+
 std::size_t SessionCopier::expire() {
   std::size_t examined = 0;
   for (auto& [key, waiting] : waiting_) {

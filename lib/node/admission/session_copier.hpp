@@ -31,6 +31,8 @@ class SessionCopier {
   bool admit(const RequestPointer& request);
   /// The request must be waiting here.
   void cancel(const RequestPointer& request);
+  /// See `is_owed_at_close`.
+  bool holds_owed_call() const;
   /// Ends the waiting requests whose deadline has passed. Returns how many it examined.
   std::size_t expire();
   /// This peer has begun to serve the shard.

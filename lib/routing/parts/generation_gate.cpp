@@ -1,8 +1,10 @@
 #include "routing/parts/generation_gate.hpp"
 
+#include <algorithm>
 #include <chrono>
 #include <utility>
 
+#include "call/retries.hpp"
 #include "call/tasks.hpp"
 
 namespace peerq::routing {
@@ -61,6 +63,14 @@ bool GenerationGate::remove(const node::Request& request) {
     if (std::erase_if(queue.held, is_it) != 0) return true;
   }
   return false;
+}
+
+bool GenerationGate::holds_owed_call() {
+  const auto is_owed = [](const Send& send) { return node::is_owed_at_close(*send.request); };
+  const std::lock_guard lock(mutex_);
+  return std::ranges::any_of(queues_, [&](const auto& one) {
+    return one.second.is_releasing || std::ranges::any_of(one.second.held, is_owed);
+  });
 }
 
 void GenerationGate::expire() {

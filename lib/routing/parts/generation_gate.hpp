@@ -37,6 +37,8 @@ class GenerationGate {
   void ended(QueueId queue, std::size_t generation);
   /// Returns whether the request was held. The caller then ends it.
   bool remove(const node::Request& request);
+  /// See `node::is_owed_at_close`. Also true while held sends are being started.
+  bool holds_owed_call();
 
  private:
   struct Queue {
