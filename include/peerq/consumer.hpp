@@ -36,8 +36,8 @@ struct ConsumerOptions {
   /// It is called on the node's callback thread or executor; if it throws, the consumer ends with
   /// limit_exceeded.
   std::function<void(Task)> executor = {};
-  /// Receives errors of receiving and settling; may be empty. Handler failures, and exceptions thrown by this
-  /// function, go to the observer's log. **Thread** any, one call at a time.
+  /// Receives errors of receiving and settling. If it is empty, they go to the observer's log, as handler
+  /// failures and exceptions thrown by this function always do. **Thread** any, one call at a time.
   std::function<void(const Error&)> on_error = {};
   /// Runs a message's last attempt (`max_receives`) alone if the previous one may have ended in a crash, so
   /// that a job that kills the process takes no others to the dead-letter queue. The consumer first waits for
@@ -81,12 +81,13 @@ class PEERQ_API Consumer {
   /// may be an Asio coroutine; see peerq/asio.hpp.
   template <class F>
     requires detail::HandlerOf<F, detail::DeliveryForm<F>>
-  Consumer(const Queue& queue, ConsumerOptions options, F handler)
+  [[nodiscard]] Consumer(const Queue& queue, ConsumerOptions options, F handler)
       : Consumer(std::make_unique<detail::Runner<detail::DeliveryForm<F>, F>>(std::move(handler)), queue,
                  std::move(options)) {}
   template <class F>
     requires detail::HandlerOf<F, detail::DeliveryForm<F>>
-  Consumer(const Queue& queue, F handler) : Consumer(queue, ConsumerOptions{}, std::move(handler)) {}
+  [[nodiscard]] Consumer(const Queue& queue, F handler)
+      : Consumer(queue, ConsumerOptions{}, std::move(handler)) {}
   /// For peerq's own adapters, such as `TypedQueue::consume`.
   Consumer(std::unique_ptr<detail::HandlerRunner> runner, const Queue& queue, ConsumerOptions options);
 
@@ -105,6 +106,9 @@ class PEERQ_API Consumer {
   /// so a handler that ignores its token delays it; a warning is logged after 1 s. It may be called
   /// repeatedly.
   ///
+  /// Once the handlers have ended, it waits at most 2 s for the settlements. It then reports timeout to
+  /// `on_error`, and leaves the unsettled messages to their leases (S93).
+  ///
   /// Where waiting could deadlock, it returns and the handlers finish in the background: in this consumer's
   /// own handler, `on_error` or stop callback, in a callback of the node, or on the executor of its
   /// coroutines.
@@ -115,7 +119,7 @@ class PEERQ_API Consumer {
   /// the caller's data; to give up on them, close the node and end the process with `std::quick_exit`.
   Result<void> stop_within(Milliseconds timeout, std::optional<Milliseconds> grace = {});
   /// Non-blocking `stop`. `answer` is called on the node's callback thread or executor when every handler has
-  /// ended and every message is settled. **Errors** forked.
+  /// ended and every message is settled or left to its lease. **Errors** forked.
   void stop_async(Milliseconds grace, UniqueFunction<void(Result<void>)> answer);
 
   ConsumerStatistics statistics() const;

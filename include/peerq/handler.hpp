@@ -25,8 +25,9 @@ namespace peerq {
 /// | a status type with `bool ok()` | true | false |
 /// | `std::future<T>`; with peerq/asio.hpp, `boost::asio::awaitable<T>` | awaited, then read as `T` | |
 ///
-/// Other values, such as numbers, count as `void`. Other types that stand for work not yet done (coroutines,
-/// senders, callables) do not compile.
+/// Other values count as `void`. That includes numbers and your own enums, so `return -1` deletes the
+/// message; a consumer logs a warning for the first such value other than 0. Other types that stand for work
+/// not yet done (coroutines, senders, callables) do not compile.
 struct Outcome {
   enum class Kind : std::uint8_t { done, retry, reject, release };
   Kind kind = Kind::done;

@@ -221,8 +221,8 @@ class PEERQ_API QueueService {
   // Closing.
 
   /// Stops consumers (their handlers get three quarters of `deadline`), releases their unfinished messages,
-  /// writes all pending data and closes the directory (S56).
-  /// **Errors** timeout: the node is closed anyway and the next open replays the log; the directory is
+  /// completes earlier sends and closes the directory (S56). If it succeeds, no thread is left (S93).
+  /// **Errors** timeout: a call or a handler is unfinished, but the node is closed anyway; the directory is
   /// unlocked when the running write or completion handler ends. invalid_argument: called from a completion
   /// handler of this node, which would deadlock; the node stays open. storage_full: a full disk has blocked
   /// the log for a second; the node is closed as by a crash.

@@ -76,7 +76,8 @@ class PEERQ_API Server {
   const std::vector<std::string>& addresses() const noexcept;
   /// Returns the number of open connections.
   std::size_t connections() const;
-  /// Closes the listeners and all connections.
+  /// Closes the listeners and all connections, and ends the server's threads. It waits up to 6 s for clients
+  /// that do not react.
   void close();
 
  private:

@@ -7,6 +7,7 @@
 
 #include "api/acting_user.hpp"
 #include "api/consumer/state.hpp"
+#include "api/consumer/thread_registry.hpp"
 #include "api/deadline.hpp"
 #include "api/ending_nodes.hpp"
 #include "api/open/directory_host.hpp"
@@ -32,7 +33,8 @@ NodeState::NodeState(NodeStateDependencies parts)
       root_(*this),
       parts_(std::move(parts)),
       owner_(os::process_id()),
-      send_pool_(std::make_unique<node::SendPool>()) {}
+      send_pool_(std::make_unique<node::SendPool>()),
+      consumer_threads_(std::make_shared<ThreadRegistry>()) {}
 
 // A fork must not take the lock of the meters.
 NodeState::NodeState(std::shared_ptr<NodeState> node, PrincipalId user)
@@ -47,6 +49,7 @@ NodeState::~NodeState() {
   if (!forked()) return;
   new (std::nothrow) NodeStateDependencies(std::move(parts_));
   new (std::nothrow) std::unique_ptr<node::SendPool>(std::move(send_pool_));
+  new (std::nothrow) std::shared_ptr<ThreadRegistry>(std::move(consumer_threads_));
 }
 
 bool NodeState::forked() const noexcept { return os::process_id() != owner_; }
@@ -143,7 +146,10 @@ void NodeState::add(const std::shared_ptr<ConsumerState>& consumer) {
   root_.consumers_.push_back(consumer);
 }
 
-void NodeState::stop_consumers(SteadyTime until) {
+/// The handlers get three quarters of the time, and their last requests up to half of the rest.
+void NodeState::stop_consumers(Milliseconds timeout) {
+  const SteadyTime began = core().clock().steady();
+  const SteadyTime handled_by = deadline_after(began, timeout - timeout / 4);
   std::vector<std::weak_ptr<ConsumerState>> consumers;
   {
     const std::lock_guard lock(mutex_);
@@ -153,7 +159,12 @@ void NodeState::stop_consumers(SteadyTime until) {
     if (const auto consumer = weak.lock()) consumer->begin_stop();
   }
   for (const auto& weak : consumers) {
-    if (const auto consumer = weak.lock()) consumer->end_for_node(until);
+    if (const auto consumer = weak.lock()) consumer->end_handlers(handled_by);
+  }
+  const SteadyTime settled_by =
+      std::min(deadline_after(began, timeout - timeout / 8), core().clock().steady() + settlement_patience);
+  for (const auto& weak : consumers) {
+    if (const auto consumer = weak.lock()) consumer->end_requests(settled_by);
   }
 }
 
@@ -183,7 +194,7 @@ Result<void> NodeState::close(std::chrono::milliseconds timeout) {
   if (ended_.exchange(true)) return errc::closed;
   const SteadyTime now = core().clock().steady();
   const SteadyTime until = deadline_after(now, timeout);
-  contain([&] { stop_consumers(deadline_after(now, timeout - timeout / 4)); });
+  contain([&] { stop_consumers(timeout); });
   await_file_uses(until);
   if (parts_.server != nullptr) parts_.server->close((until - core().clock().steady()) / 4);
   auto closed = core().close(until);
@@ -193,7 +204,8 @@ Result<void> NodeState::close(std::chrono::milliseconds timeout) {
     auto host_closed = parts_.host->close(until - core().clock().steady());
     if (closed) closed = std::move(host_closed);
   }
-  const bool ended = end(std::max(until, core().clock().steady() + abandon_time));
+  const SteadyTime ended_by = std::max(until, core().clock().steady() + abandon_time);
+  const bool ended = end(ended_by);
   if (is_late) {
     return Error(errc::timeout,
                  "the node is closed, but some operations were still in "
@@ -204,6 +216,8 @@ Result<void> NodeState::close(std::chrono::milliseconds timeout) {
                  "the node is closed, but a completion handler is still "
                  "running; the directory stays locked until it returns");
   }
+  if (closed && !consumer_threads_->join(ThreadRegistry::all_groups, ended_by - core().clock().steady()))
+    return Error(errc::timeout, "the node is closed, but a consumer's handler is still running");
   return closed;
 }
 
@@ -234,9 +248,10 @@ bool NodeState::end_in_background(SteadyTime until) {
     bool is_reached = false;
   };
   const auto ended = std::make_shared<End>();
+  std::thread thread;
   {
     const port::SignalsBlocked blocked;
-    std::thread([self = shared_from_this(), ended, ending = EndingNodes::add()]() mutable {
+    thread = std::thread([self = shared_from_this(), ended, ending = EndingNodes::add()]() mutable {
       self->core().quiet(SteadyTime::never());
       self->shut();
       self.reset();
@@ -244,13 +259,18 @@ bool NodeState::end_in_background(SteadyTime until) {
       const std::lock_guard lock(ended->mutex);
       ended->is_reached = true;
       ended->changed.notify_one();
-    }).detach();
+    });
   }
   std::unique_lock lock(ended->mutex);
   const auto is_reached = [&ended] { return ended->is_reached; };
-  if (until == SteadyTime::never()) return ended->changed.wait(lock, is_reached), true;
   const auto left = std::max(until - core().clock().steady(), std::chrono::nanoseconds(0));
-  return ended->changed.wait_for(lock, left, is_reached);
+  if (until != SteadyTime::never() && !ended->changed.wait_for(lock, left, is_reached)) {
+    thread.detach();
+    return false;
+  }
+  lock.unlock();
+  thread.join();  // the caller may unload the library next
+  return true;
 }
 
 /// The fallback when no thread can be started, or memory is short.

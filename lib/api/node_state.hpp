@@ -68,6 +68,7 @@ class IssuedReceipts {
 class DirectoryHost;
 class DirectoryServer;
 class NodeMonitor;
+class ThreadRegistry;
 
 /// Supplied by the composition roots (open/node.cpp, open/client.cpp) and by the test kit.
 struct NodeStateDependencies {
@@ -167,6 +168,9 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   void abandon() noexcept;
 
   void add(const std::shared_ptr<ConsumerState>& consumer);
+  const std::shared_ptr<ThreadRegistry>& consumer_threads() const noexcept { return root_.consumer_threads_; }
+  /// Whether the node runs in the test kit, where time passes only inside the executor's `wait`.
+  bool is_simulated() const noexcept { return !root_.parts_.real_time; }
 
   /// Held by a call that uses the node's files outside the core. Closing waits for it until its deadline.
   class FileUse {
@@ -190,7 +194,7 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   void report_exception() const;
   Error check_request(const node::Request& request) const;
   void prepare(node::Request& request, Milliseconds timeout) const;
-  void stop_consumers(SteadyTime until);
+  void stop_consumers(Milliseconds timeout);
   void count_file_uses(int change);
   void await_file_uses(SteadyTime until);
   bool end(SteadyTime until) noexcept;
@@ -211,6 +215,7 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   ReceiveShares shares_;
   IssuedReceipts receipts_;
   std::unique_ptr<node::SendPool> send_pool_;
+  std::shared_ptr<ThreadRegistry> consumer_threads_;
   /// Guards `consumers_`, `file_uses_` and the use of `entropy`. No other code is called while it is held.
   std::mutex mutex_;
   std::vector<std::weak_ptr<ConsumerState>> consumers_;
@@ -265,6 +270,8 @@ struct QueueHandle {
   bool allows_partial = false;
   /// See `with_sqs_rules`.
   bool sqs_rules = false;
+  /// It is the copy that a consumer and its deliveries use.
+  bool is_of_consumer = false;
   /// The timeout of calls that specify none.
   Milliseconds timeout = limits::timeout_default;
   /// The session request under which this handle's calls run (`Queue::in`); none by default.
@@ -283,6 +290,8 @@ inline const HandlePointer& plain(const HandlePointer& handle) noexcept {
 inline void address(node::Request& request, const QueueHandle& queue) {
   request.queue = queue.id;
   request.shard = queue.shard;
+  request.is_of_consumer =
+      queue.is_of_consumer && (request.kind == node::Kind::receive || request.kind == node::Kind::settle);
 }
 
 /// The same for a call that changes state, so that a session request is applied only once (S18).

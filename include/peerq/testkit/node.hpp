@@ -23,6 +23,9 @@ struct SimNodeOptions {
 /// Opens a node on the simulation's disk, in its current process. Blocking calls on the node run the
 /// simulation while they wait. After `cut_power` or `kill`, destroy the node and all handles from it before
 /// the next `boot`.
+///
+/// A `Consumer` without an executor runs its handlers in the simulation, one at a time. They may make
+/// blocking calls, and call `Simulation::run_for` to take time. Asio's timers and sockets are not simulated.
 /// **Errors** as `Node::open`. **Thread** the simulation's thread only.
 Result<Node> open_node(Simulation& simulation, const SimNodeOptions& options = {});
 

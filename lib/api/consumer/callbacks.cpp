@@ -4,12 +4,11 @@
 #include <mutex>
 #include <new>
 #include <system_error>
-#include <thread>
 #include <utility>
 #include <vector>
 
+#include "api/consumer/thread_registry.hpp"
 #include "call/completion.hpp"
-#include "peerq/port/signals.hpp"
 
 namespace peerq::detail {
 
@@ -58,8 +57,9 @@ void request_stop_in_background(NodeState& node, ConsumerKey consumer, const std
   const bool has_lane = !node.has_failed();
   try {
     if (may_start_thread || !has_lane) {
-      const port::SignalsBlocked blocked;
-      return std::thread(request).detach();
+      ThreadRegistry& threads = *node.consumer_threads();
+      threads.join(&node, {});  // frees the stacks of earlier such threads
+      return threads.start(&node, "peerq-stop", request);
     }
   } catch (const std::system_error&) {
     // No thread is available: fall back to the lane, or to this thread.

@@ -1,5 +1,7 @@
 #include "api/consumer/pipeline.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <exception>
 #include <utility>
@@ -95,17 +97,7 @@ void ConsumerPipeline::start() {
 /// Called after every change of state: starts whatever has become possible.
 void ConsumerPipeline::advance() {
   std::unique_lock lock(mutex_);
-  if (stopping_) {
-    const bool has_handlers = activity_.handlers > 0;
-    std::vector<Task> tasks;
-    if (!has_handlers && activity_.executor_calls == 0 && !activity_.awaits_requests())
-      tasks.swap(when_idle_);
-    lock.unlock();
-    if (!has_handlers && with_.host != nullptr) with_.host->stop();
-    changed_.notify_all();
-    for (auto& task : tasks) run_on_callback_lane(node(), std::move(task));
-    return;
-  }
+  if (stopping_) return advance_stop(lock);
   const std::size_t tasks = startable() - std::min(startable(), scheduled_);
   scheduled_ += tasks;
   lock.unlock();
@@ -320,6 +312,7 @@ void ConsumerPipeline::run_handler(const std::shared_ptr<HandlerRunner>& runner,
 // Settling
 
 void ConsumerPipeline::finished(const HeldPtr& held, const Verdict& verdict, bool is_interruptible) {
+  if (verdict.ignored_number != 0) contain([&] { warn_of_number(verdict.ignored_number); });
   Interruption interruption = Interruption::none;
   if (is_interruptible && held->stop.stop_requested()) {
     const std::lock_guard lock(mutex_);
@@ -353,6 +346,17 @@ void ConsumerPipeline::finished(const HeldPtr& held, const Verdict& verdict, boo
     advance();
     batch.end(lends_thread);
   });
+}
+
+/// The handler's author may have meant it as an error code.
+void ConsumerPipeline::warn_of_number(double number) {
+  if (has_warned_of_number_.exchange(true)) return;
+  node().core().observer().log(
+      LogLevel::warning,
+      fmt::format(
+          "queue {}: the handler returned {}, but a number or enumerator never counts as a failure; to keep "
+          "a message, return false or peerq::retry()",
+          with_.queue.name(), number));
 }
 
 void ConsumerPipeline::settled(const HeldPtr& held, const Settlement& settlement) {

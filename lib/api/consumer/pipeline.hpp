@@ -9,7 +9,10 @@
 // but the start of handlers on an executor depends on the node's callback lane. The mutex is never held while
 // calling the node or user code.
 
+#include <atomic>
+#include <chrono>
 #include <condition_variable>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -28,6 +31,10 @@
 
 namespace peerq::detail {
 
+/// How long a stopping consumer waits for its requests once its handlers have ended. It is long enough for an
+/// election, and leaves the close a second of the 3 s that S93 allows.
+inline constexpr auto settlement_patience = std::chrono::seconds(2);
+
 /// What a consumer has in progress.
 struct ConsumerActivity {
   std::size_t handlers = 0;
@@ -37,8 +44,11 @@ struct ConsumerActivity {
   std::size_t requests = 0;
   /// After an exception, `requests` may count some that will never end.
   bool has_given_up = false;
+  /// The requests have outlasted `settlement_patience`. They go on, but nobody waits for them.
+  bool is_overdue = false;
 
-  bool awaits_requests() const noexcept { return requests != 0 && !has_given_up; }
+  bool is_settled() const noexcept { return requests == 0 || has_given_up; }
+  bool awaits_requests() const noexcept { return !is_settled() && !is_overdue; }
 };
 
 struct PipelineDependencies {
@@ -76,6 +86,8 @@ class ConsumerPipeline : public std::enable_shared_from_this<ConsumerPipeline> {
   void warn_of_running(std::string_view consequence) const;
   /// Releases the messages of running handlers without waiting for the handlers.
   void abandon_handlers();
+  /// Unless a handler is running: stops waiting for the requests in flight, and reports that.
+  void abandon_requests();
   /// Blocks until `reached` or `until`; false in the second case.
   bool wait(SteadyTime until, const std::function<bool(const ConsumerActivity&)>& reached);
   /// Runs `task` on the callback lane once nothing is in progress.
@@ -98,6 +110,7 @@ class ConsumerPipeline : public std::enable_shared_from_this<ConsumerPipeline> {
   }
   void give_up();
   void advance();
+  void advance_stop(std::unique_lock<std::mutex>& lock);
   void read_limit(bool is_first);
   void receive_more();
   void received(const ReceiveOptions& options, std::vector<Delivery> deliveries);
@@ -110,6 +123,7 @@ class ConsumerPipeline : public std::enable_shared_from_this<ConsumerPipeline> {
   void run_next();
   void run_handler(const std::shared_ptr<HandlerRunner>& runner, const HeldPtr& held);
   void finished(const HeldPtr& held, const Verdict& verdict, bool is_interruptible);
+  void warn_of_number(double number);
   void settled(const HeldPtr& held, const Settlement& settlement);
   void lose(const HeldPtr& held);
   void forget(const HeldPtr& held);
@@ -126,6 +140,8 @@ class ConsumerPipeline : public std::enable_shared_from_this<ConsumerPipeline> {
   mutable std::mutex mutex_;
   /// Signalled only after `stop`.
   std::condition_variable changed_;
+  /// Counts the same signals, for a wait in virtual time.
+  std::atomic<std::uint32_t> changes_{0};
   std::shared_ptr<HandlerRunner> runner_;
   ConsumerIntake intake_;
   DispatchOrder order_;
@@ -142,6 +158,9 @@ class ConsumerPipeline : public std::enable_shared_from_this<ConsumerPipeline> {
   bool stopping_ = false;
   /// The timer of `watch_interrupted` has been set.
   bool watching_ = false;
+  /// The timer that calls `abandon_requests` has been set.
+  bool has_request_timer_ = false;
+  std::atomic<bool> has_warned_of_number_{false};
   std::vector<Task> when_idle_;
   ConsumerStatistics statistics_;
   Error status_;

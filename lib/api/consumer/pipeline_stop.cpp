@@ -21,17 +21,51 @@ void ConsumerPipeline::stop(const Error& cause) {
   contain([&] {
     HeldList unwanted;
     std::stop_source cancellation(std::nostopstate);
+    bool was_running = false;
     {
       const std::lock_guard lock(mutex_);
-      stopping_ = true;
+      was_running = !std::exchange(stopping_, true);
       if (status_.code == errc::ok) status_ = cause;
       unwanted = begin_release(order_.drop_waiting(0));
       cancellation = intake_.take_cancellation();
     }
+    if (was_running && cause.code != errc::ok) with_.errors->note_end(cause);
     with_.threads->stop();
     cancellation.request_stop();
     release_all(unwanted);
     advance();
+  });
+}
+
+/// What `advance` does after `stop`. Unlocks.
+void ConsumerPipeline::advance_stop(std::unique_lock<std::mutex>& lock) {
+  const bool has_handlers = activity_.handlers > 0;
+  const bool awaits_requests = activity_.awaits_requests();
+  const bool sets_timer = !has_handlers && awaits_requests && !std::exchange(has_request_timer_, true);
+  std::vector<Task> tasks;
+  if (!has_handlers && activity_.executor_calls == 0 && !awaits_requests) tasks.swap(when_idle_);
+  lock.unlock();
+  if (!has_handlers && with_.host != nullptr) with_.host->stop();
+  ++changes_;
+  changed_.notify_all();
+  for (auto& task : tasks) run_on_callback_lane(node(), std::move(task));
+  if (!sets_timer) return;
+  node().call_at(node().core().clock().steady() + settlement_patience, [weak = weak_from_this()] {
+    if (const auto self = weak.lock()) self->abandon_requests();
+  });
+}
+
+void ConsumerPipeline::abandon_requests() {
+  contain([this] {
+    std::unique_lock lock(mutex_);
+    if (activity_.handlers > 0 || !activity_.awaits_requests()) return;
+    lock.unlock();
+    with_.errors->report_last({errc::timeout,
+                               "the consumer has stopped without an answer to its last requests; any message "
+                               "that they did not settle is delivered again when its lease ends"});
+    lock.lock();
+    activity_.is_overdue = true;
+    advance_stop(lock);
   });
 }
 
@@ -123,7 +157,17 @@ void ConsumerPipeline::abandon_handlers() {
 bool ConsumerPipeline::wait(SteadyTime until, const std::function<bool(const ConsumerActivity&)>& reached) {
   std::unique_lock lock(mutex_);
   const auto is_reached = [&] { return reached(activity_); };
-  if (until == SteadyTime::never()) return changed_.wait(lock, is_reached), true;
+  while (node().is_simulated() && !is_reached()) {
+    const std::uint32_t seen = changes_;
+    lock.unlock();
+    node().core().executor().wait(changes_, seen, until);
+    lock.lock();
+    if (changes_ == seen) return is_reached();
+  }
+  if (until == SteadyTime::never()) {
+    changed_.wait(lock, is_reached);
+    return true;
+  }
   const auto left = std::max(until - node().core().clock().steady(), std::chrono::nanoseconds(0));
   return changed_.wait_for(lock, left, is_reached);
 }

@@ -148,6 +148,7 @@ void apply_decision(const Queue& queue, const Delivery& delivery, const Decision
 void read_queue_options(const Queue& queue, UniqueFunction<void(const Result<QueueOptions>&)> answer) {
   const QueueHandle& handle = *Access::handle(queue);
   auto request = node::make_query({.question = port::Question::find_queue, .name = handle.name});
+  request->is_of_consumer = handle.is_of_consumer;
   request->on_done = [id = handle.id, answer = std::move(answer)](node::Request& ended) mutable {
     if (ended.error.code != errc::ok) return answer(ended.error);
     const auto& config = ended.get<node::QueryRequest>().answer.configs.front();

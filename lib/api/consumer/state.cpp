@@ -1,5 +1,6 @@
 #include "api/consumer/state.hpp"
 
+#include <algorithm>
 #include <new>
 #include <utility>
 
@@ -17,6 +18,8 @@ constexpr std::uint32_t concurrency_max = 1'024;
 constexpr auto short_wait = std::chrono::seconds(5);
 /// How often a wait checks that the coroutines' executor is still running.
 constexpr auto executor_poll = std::chrono::milliseconds(50);
+/// In a simulation, the longest wait for a coroutine, which may await something outside the simulation.
+constexpr auto simulated_wait_max = std::chrono::minutes(10);
 
 Error check_consumer(const Queue& queue, const ConsumerOptions& options) {
   if (options.concurrency < 1 || options.concurrency > concurrency_max) {
@@ -32,24 +35,41 @@ Error check_consumer(const Queue& queue, const ConsumerOptions& options) {
   return check_receive({.visibility_timeout = options.visibility_timeout});
 }
 
+Queue copy_for_consumer(const Queue& queue) {
+  auto handle = std::make_shared<QueueHandle>(*Access::handle(queue));
+  handle->is_of_consumer = true;
+  return Access::queue(std::move(handle));
+}
+
+std::function<void(Task)> callback_lane_of(const NodeState& node) {
+  return [executor = node.core().environment().executor](Task task) {
+    executor->post(port::Lane::callback, std::move(task));
+  };
+}
+
 }  // namespace
 
 ConsumerState::ConsumerState(const Queue& queue, ConsumerOptions options,
                              std::shared_ptr<HandlerRunner> runner)
     : node_(Access::handle(queue)->node),
       host_(runner->host()),
-      errors_(std::make_shared<ErrorReporter>(node_, key_, std::exchange(options.on_error, nullptr))),
+      errors_(std::make_shared<ErrorReporter>(queue, key_, std::exchange(options.on_error, nullptr))),
       start_error_(check_consumer(queue, options)) {
   try {
     if (start_error_.code == errc::ok) {
+      // A simulation has only one thread.
+      const bool runs_in_simulation = node_->is_simulated() && !options.executor;
+      if (runs_in_simulation) options.executor = callback_lane_of(*node_);
       Task loop = host_ == nullptr ? Task() : host_->start(options.executor);
+      if (runs_in_simulation) loop = {};
       const std::size_t threads = loop ? 1 : options.executor ? 0 : options.concurrency;
       start_error_ = threads_->start(threads);
       can_start_ = threads == 0 || !threads_->empty();
       if (loop) threads_->post(std::move(loop));
     }
     pipeline_ = std::make_shared<ConsumerPipeline>(
-        PipelineDependencies{queue, std::move(options), key_, host_, threads_, errors_}, std::move(runner));
+        PipelineDependencies{copy_for_consumer(queue), std::move(options), key_, host_, threads_, errors_},
+        std::move(runner));
   } catch (...) {
     if (host_ != nullptr) host_->stop();
     threads_->stop();
@@ -96,6 +116,7 @@ SteadyTime ConsumerState::short_deadline() const { return now() + short_wait; }
 
 /// Does not wait for a handler on the calling thread. False at `until`, or when coroutines cannot resume.
 bool ConsumerState::wait_for_handlers(SteadyTime until) {
+  if (node_->is_simulated() && until == SteadyTime::never()) until = now() + simulated_wait_max;
   const std::size_t own = UserCode::count(key_, UserCode::Kind::handler);
   const auto have_ended = [own](const ConsumerActivity& activity) { return activity.handlers <= own; };
   while (host_ != nullptr && now() + executor_poll < until) {
@@ -105,14 +126,23 @@ bool ConsumerState::wait_for_handlers(SteadyTime until) {
   return pipeline_->wait(until, have_ended);
 }
 
-/// False if some may still be in flight.
+/// Waits for the requests for at most `settlement_patience`, and for the calls of the user's executor. False
+/// if either may still be in progress.
 bool ConsumerState::wait_for_requests(SteadyTime until) {
   // A `RunOn::any_thread` callback may be on the very thread that would complete them.
   if (node::completes_here(node_->core().executor())) until = now();
+  // The pipeline's own timer does not fire while the application's executor is blocked.
+  const SteadyTime overdue_at = now() + settlement_patience;
+  const auto have_ended = [](const ConsumerActivity& activity) { return !activity.awaits_requests(); };
+  if (!pipeline_->wait(std::min(until, overdue_at), have_ended) && overdue_at <= until)
+    pipeline_->abandon_requests();
   const std::size_t own = UserCode::count(key_, UserCode::Kind::executor);
-  return pipeline_->wait(until, [own](const ConsumerActivity& activity) {
-    return !activity.awaits_requests() && activity.executor_calls <= own;
+  bool is_settled = false;
+  const bool have_returned = pipeline_->wait(until, [own, &is_settled](const ConsumerActivity& activity) {
+    is_settled = activity.is_settled();
+    return activity.executor_calls <= own;
   });
+  return have_returned && is_settled;
 }
 
 void ConsumerState::stop(SteadyTime until) {
@@ -132,9 +162,10 @@ void ConsumerState::stop(SteadyTime until) {
       return;
     }
   }
-  wait_for_requests(SteadyTime::never());
+  const bool is_settled = wait_for_requests(SteadyTime::never());
   errors_->flush();
-  threads_->join();
+  // Otherwise a handler's thread may still be waiting for the disk.
+  if (is_settled) threads_->join();
 }
 
 /// Every wait has the deadline, so none can deadlock. Stop callbacks run elsewhere, because they may block.
@@ -159,15 +190,15 @@ void ConsumerState::stop_async(SteadyTime until, UniqueFunction<void(Result<void
   pipeline->when_idle([answer = std::move(answer)]() mutable { answer({}); });
 }
 
-void ConsumerState::end_for_node(SteadyTime until) {
-  if (wait_for_handlers(until)) {
-    wait_for_requests(until);
-  } else {
+void ConsumerState::end_handlers(SteadyTime until) {
+  if (!wait_for_handlers(until))
     pipeline_->warn_of_running("; the node is closing, and releases the messages");
-  }
   pipeline_->interrupt_handlers();
-  // Closing the node waits for these releases as long as there is time.
   pipeline_->abandon_handlers();
+}
+
+void ConsumerState::end_requests(SteadyTime until) {
+  if (!wait_for_requests(until)) pipeline_->abandon_requests();
 }
 
 void ConsumerState::destroy(std::shared_ptr<ConsumerState> consumer) {
@@ -191,11 +222,11 @@ void ConsumerState::shut_down() {
         "a consumer was destroyed from a callback or handler, and other handlers are "
         "still running; call stop_async first");
   }
-  // Otherwise a handler's thread may still be waiting for the disk.
   const bool is_settled = wait_for_requests(blocks && have_ended ? SteadyTime::never() : short_deadline());
   if (blocks) errors_->flush();
   errors_->close(short_wait);
-  (have_ended && is_settled) ? threads_->join() : threads_->detach();
+  // A thread that is still waiting for the disk owns the handler, so it is awaited if the caller may block.
+  if (have_ended && (is_settled || blocks)) threads_->join();
   pipeline_->drop_handler();
   end_failure_watch();
 }

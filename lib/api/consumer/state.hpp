@@ -21,7 +21,9 @@ class ConsumerState : public std::enable_shared_from_this<ConsumerState> {
   void stop_async(SteadyTime until, UniqueFunction<void(Result<void>)> answer);
   /// After `begin_stop`, for a node that is closing: waits until `until`, then releases the messages of the
   /// handlers still running and waits for neither.
-  void end_for_node(SteadyTime until);
+  void end_handlers(SteadyTime until);
+  /// After `end_handlers`: waits until `until` for the last settlements and releases.
+  void end_requests(SteadyTime until);
   /// See `Consumer::~Consumer`.
   static void destroy(std::shared_ptr<ConsumerState> consumer);
 
@@ -41,7 +43,8 @@ class ConsumerState : public std::enable_shared_from_this<ConsumerState> {
 
   const std::shared_ptr<NodeState> node_;
   const std::shared_ptr<CoroutineHost> host_;
-  const std::shared_ptr<HandlerThreads> threads_ = std::make_shared<HandlerThreads>();
+  const std::shared_ptr<HandlerThreads> threads_ =
+      std::make_shared<HandlerThreads>(node_->consumer_threads());
   /// Its address is the consumer's key: it lives as long as any user code of the consumer runs.
   const ConsumerKey key_ = threads_.get();
   const std::shared_ptr<ErrorReporter> errors_;

@@ -1,7 +1,6 @@
 #include "api/consumer/threads.hpp"
 
 #include <fmt/format.h>
-#include <pthread.h>
 
 #include <system_error>
 #include <utility>
@@ -11,9 +10,9 @@
 namespace peerq::detail {
 
 Error HandlerThreads::start(std::size_t count) {
+  registry_->join(ThreadRegistry::all_groups, {});  // frees the stacks that earlier consumers have left
   const port::SignalsBlocked blocked;
   const auto run = [self = shared_from_this(), creator_mask = blocked.previous()] {
-    pthread_setname_np(pthread_self(), "peerq-handler");
     while (Task task = self->next_task()) {
       // A process that a handler spawns inherits the mask, and must still be able to receive SIGTERM.
       const port::SignalMask mask(creator_mask);
@@ -21,19 +20,18 @@ Error HandlerThreads::start(std::size_t count) {
     }
   };
   const std::lock_guard lock(mutex_);
-  threads_.reserve(count);
   try {
-    while (threads_.size() < count) threads_.emplace_back(run);
+    for (; started_ < count; ++started_) registry_->start(this, "peerq-handler", run);
   } catch (const std::system_error& failure) {
-    return {errc::limit_exceeded, fmt::format("could start only {} of {} handler threads: {}",
-                                              threads_.size(), count, failure.what())};
+    return {errc::limit_exceeded,
+            fmt::format("could start only {} of {} handler threads: {}", started_, count, failure.what())};
   }
   return {};
 }
 
 bool HandlerThreads::empty() const {
   const std::lock_guard lock(mutex_);
-  return threads_.empty();
+  return started_ == 0;
 }
 
 void HandlerThreads::post(Task task) {
@@ -74,19 +72,8 @@ void HandlerThreads::stop() {
   has_work_.notify_all();
 }
 
-std::vector<std::thread> HandlerThreads::take_threads() {
-  const std::lock_guard lock(mutex_);
-  return std::exchange(threads_, {});
-}
-
 void HandlerThreads::join() {
-  for (auto& thread : take_threads()) {
-    thread.get_id() == std::this_thread::get_id() ? thread.detach() : thread.join();
-  }
-}
-
-void HandlerThreads::detach() {
-  for (auto& thread : take_threads()) thread.detach();
+  if (!empty()) registry_->join(this, std::chrono::nanoseconds::max());
 }
 
 }  // namespace peerq::detail

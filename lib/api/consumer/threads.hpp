@@ -6,9 +6,9 @@
 #include <deque>
 #include <memory>
 #include <mutex>
-#include <thread>
-#include <vector>
+#include <utility>
 
+#include "api/consumer/thread_registry.hpp"
 #include "peerq/base/errc.hpp"
 #include "peerq/base/unique_function.hpp"
 
@@ -17,6 +17,9 @@ namespace peerq::detail {
 /// A fixed pool; a task wakes one thread. **Thread** any.
 class HandlerThreads : public std::enable_shared_from_this<HandlerThreads> {
  public:
+  explicit HandlerThreads(std::shared_ptr<ThreadRegistry> registry) noexcept
+      : registry_(std::move(registry)) {}
+
   /// Starts as many of `count` threads as the system allows. **Errors** limit_exceeded if that is fewer.
   Error start(std::size_t count);
   bool empty() const;
@@ -25,15 +28,13 @@ class HandlerThreads : public std::enable_shared_from_this<HandlerThreads> {
   void stop();
   /// After `stop`: waits for all threads except the calling one.
   void join();
-  /// After `stop`: lets the threads exit on their own.
-  void detach();
 
  private:
   /// Blocks. Empty when the thread should exit.
   Task next_task();
   void wake_one(std::unique_lock<std::mutex>& lock);
-  std::vector<std::thread> take_threads();
 
+  const std::shared_ptr<ThreadRegistry> registry_;
   mutable std::mutex mutex_;
   std::condition_variable has_work_;
   std::deque<Task> tasks_;
@@ -41,7 +42,7 @@ class HandlerThreads : public std::enable_shared_from_this<HandlerThreads> {
   /// A sleeping thread has been notified and has not run yet.
   bool is_waking_ = false;
   bool stopping_ = false;
-  std::vector<std::thread> threads_;
+  std::size_t started_ = 0;
 };
 
 }  // namespace peerq::detail

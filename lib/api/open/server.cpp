@@ -2,10 +2,12 @@
 
 #include "peerq/server.hpp"
 
+#include <mutex>
 #include <utility>
 
 #include "api/node_state.hpp"
 #include "api/open/authenticator.hpp"
+#include "call/completion.hpp"
 #include "os/resource_limits.hpp"
 #include "peerq/base/input.hpp"
 #include "remote/server/server.hpp"
@@ -24,7 +26,7 @@ class ServerState {
       : node_(std::move(node)), transports_(std::move(transports)), server_(std::move(server)) {}
   ~ServerState() {
     try {
-      server_->close();
+      if (server_ != nullptr) server_->close();
     } catch (const std::bad_alloc&) {
       // The listeners have stopped, and the connections end with their transports.
     }
@@ -40,13 +42,37 @@ class ServerState {
   }
 
   const std::vector<std::string>& addresses() const noexcept { return addresses_; }
-  remote::Server& server() const noexcept { return *server_; }
+
+  std::size_t connections() const {
+    const std::lock_guard lock(mutex_);
+    return server_ != nullptr ? server_->connections() : 0;
+  }
+
+  /// Also ends the threads of the transports and of the password checks, unless the caller may be one of
+  /// them.
+  void close() {
+    std::vector<std::shared_ptr<port::Transport>> transports;
+    std::shared_ptr<remote::Server> open;
+    {
+      // The copies keep both alive for a concurrent call, and are destroyed without the lock.
+      const std::lock_guard lock(mutex_);
+      transports = transports_;
+      open = server_;
+    }
+    if (open != nullptr) open->close();
+    if (node_->forked() || node::completes_here(node_->core().executor())) return;
+    const std::lock_guard lock(mutex_);
+    transports_.clear();
+    server_.reset();
+  }
 
  private:
   /// Kept alive because its key authenticates the receipts.
   const std::shared_ptr<NodeState> node_;
-  const std::vector<std::shared_ptr<port::Transport>> transports_;
-  const std::shared_ptr<remote::Server> server_;
+  /// Guards the next two fields, which `close` empties.
+  mutable std::mutex mutex_;
+  std::vector<std::shared_ptr<port::Transport>> transports_;
+  std::shared_ptr<remote::Server> server_;
   std::vector<std::string> addresses_;
 };
 
@@ -87,7 +113,7 @@ Server& Server::operator=(Server&&) noexcept = default;
 Server::~Server() = default;
 
 const std::vector<std::string>& Server::addresses() const noexcept { return state_->addresses(); }
-std::size_t Server::connections() const { return state_->server().connections(); }
-void Server::close() { state_->server().close(); }
+std::size_t Server::connections() const { return state_->connections(); }
+void Server::close() { state_->close(); }
 
 }  // namespace peerq

@@ -32,6 +32,16 @@ static_assert(calls_unsent_max + CallBatch::large_calls_max * peer_frame_bytes_m
 /// An answer can be as large as a receive may ask for.
 constexpr std::size_t answer_bytes_max = limits::receive_bytes_max + 8 * 1024 * 1024;
 
+/// A session that this client is opening matters only through the calls that wait for it.
+bool is_awaited_at_close(const PendingCall& call) {
+  const Request& request = *call.request;
+  if (request.is_of_consumer && !request.holds_caller) return false;
+  const auto* session = request.as<node::SessionRequest>();
+  if (session != nullptr && request.caller == 0 && session->verb == node::SessionRequest::Verb::open)
+    return false;
+  return call.is_abandoned || !request.is_background;
+}
+
 }  // namespace
 
 Client::Client(node::Environment environment, ClientConfig config)
@@ -452,7 +462,9 @@ Result<void> Client::close(SteadyTime deadline) {
   if (is_drained) {
     // A server holds a limited number of sessions, each for 10 minutes after its last call.
     update([this](ClientEffects& effects) {
-      effects.flushes = connections_.connector().is_ready();
+      // A server that has left a stopped consumer without an answer would not answer this either.
+      const auto is_overdue = [](const PendingCall& call) { return call.request->is_of_consumer; };
+      effects.flushes = connections_.connector().is_ready() && !dispatcher_.calls().any_of(is_overdue);
       if (effects.flushes) add_session_calls(dispatcher_.close_sessions());
     });
     await_calls(std::min(deadline, clock().steady() + session_close_time));
@@ -500,16 +512,13 @@ void Client::end_waiting_calls(bool includes_sends) {
   for (const auto& [request, may_ask_again] : waiting) end_call(*request, errc::closed, may_ask_again);
 }
 
-/// Returns whether only background calls were left by `deadline`.
+/// Returns whether the calls that closing waits for had finished by `deadline`.
 bool Client::await_calls(SteadyTime deadline) {
-  const auto is_awaited = [](const PendingCall& call) {
-    return call.is_abandoned || !call.request->is_background;
-  };
   for (;;) {
     const std::uint32_t seen = progress_.load(std::memory_order_acquire);
     {
       const std::lock_guard lock(mutex_);
-      if (!dispatcher_.calls().any_of(is_awaited) || is_closed()) return true;
+      if (!dispatcher_.calls().any_of(is_awaited_at_close) || is_closed()) return true;
     }
     if (clock().steady() >= deadline) return false;
     executor().wait(progress_, seen, deadline);

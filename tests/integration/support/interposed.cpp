@@ -9,6 +9,8 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <memory>
+#include <new>
 #include <thread>
 
 namespace peerq::test {
@@ -38,6 +40,20 @@ bool may_start_thread() {
   return seen != 0;
 }
 
+struct WatchedThread {
+  void* (*start)(void*);
+  void* argument;
+
+  /// Takes ownership of `self`.
+  static void* run(void* self) {
+    const std::unique_ptr<WatchedThread> thread(static_cast<WatchedThread*>(self));
+    void* const result = thread->start(thread->argument);
+    std::this_thread::sleep_for(std::chrono::milliseconds(50));
+    --faults().watched_threads;
+    return result;
+  }
+};
+
 }  // namespace
 }  // namespace peerq::test
 
@@ -57,7 +73,11 @@ int pthread_create(pthread_t* thread, const pthread_attr_t* attributes, void* (*
                                ? &sanitizers_pthread_create
                                : peerq::test::next<decltype(&pthread_create)>("pthread_create");
   if (!peerq::test::may_start_thread()) return EAGAIN;
-  return real(thread, attributes, start, argument);
+  if (!peerq::test::faults().watches_threads) return real(thread, attributes, start, argument);
+  auto* const watched = new (std::nothrow) peerq::test::WatchedThread{start, argument};
+  if (watched == nullptr) return EAGAIN;
+  ++peerq::test::faults().watched_threads;
+  return real(thread, attributes, peerq::test::WatchedThread::run, watched);
 }
 
 int statfs(const char* path, struct statfs* facts) noexcept {

@@ -14,6 +14,9 @@ struct Faults {
   std::atomic<long> file_system_type{0};
   /// How much longer `fdatasync` and `msync` take.
   std::atomic<std::chrono::milliseconds> sync_delay{std::chrono::milliseconds(0)};
+  /// Threads that are started while this is set count in `watched_threads`, and exit 50 ms late.
+  std::atomic<bool> watches_threads{false};
+  std::atomic<int> watched_threads{0};
 };
 
 Faults& faults();
@@ -25,6 +28,7 @@ struct FaultsUntilEnd {
   FaultsUntilEnd& operator=(const FaultsUntilEnd&) = delete;
   ~FaultsUntilEnd() {
     faults().threads_left = -1;
+    faults().watches_threads = false;
     faults().file_system_type = 0;
     faults().sync_delay = std::chrono::milliseconds(0);
   }

@@ -31,7 +31,7 @@ class VirtualTimeConsumer {
     };
     consumer_.emplace(queue, std::move(options), std::move(handler));
   }
-  /// A blocking stop would wait in real time.
+  /// Also lets the calls finish that the handlers have started.
   ~VirtualTimeConsumer() {
     consumer_->stop_async(0ms, [](const Result<void>&) {});
     scheduler_.run_for(1s);

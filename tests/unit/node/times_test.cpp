@@ -111,10 +111,6 @@ TEST_CASE("S65 a handler's stop token fires a tenth of the lease, at most 5 s, b
   CHECK(left <= expected.margin);
   CHECK(left >= expected.margin - 20ms);
   CHECK(consumer.statistics().leases_lost == 1);
-  // Ends the consumer's receive. Its destructor waits for that in real time, when the simulation does not
-  // run.
-  node.delete_queue("q").value();
-  sim.run_for(1s);
 }
 
 }  // namespace

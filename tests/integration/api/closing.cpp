@@ -1,0 +1,132 @@
+// What a stop and a close promise: they are bounded, store what was accepted, and leave no thread behind.
+
+#include <atomic>
+#include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
+#include <chrono>
+#include <latch>
+#include <optional>
+#include <stop_token>
+#include <string>
+
+#include "integration/support/clustered.hpp"
+#include "integration/support/eventually.hpp"
+#include "integration/support/interposed.hpp"
+#include "integration/support/opened.hpp"
+#include "peerq/client.hpp"
+#include "peerq/peerq.hpp"
+#include "peerq/server.hpp"
+
+namespace peerq::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+/// A new directory, opened as a "node", or by a client that is its "host", a "guest" or "remote".
+struct ServiceToClose {
+  explicit ServiceToClose(const std::string& way) {
+    if (way == "guest") host = Client::open(options).value();
+    if (way == "remote") {
+      node = Node::open(options).value();
+      server = Server::start(*node, {"tcp://127.0.0.1:0"}, {.insecure = true}).value();
+      service.emplace(Client::connect(server->addresses()).value());
+    } else if (way == "node") {
+      service.emplace(Node::open(options).value());
+    } else {
+      service.emplace(Client::open(options).value());
+    }
+  }
+
+  void close() {
+    CHECK(service->close(60s).error() == Error());
+    if (server) server->close();
+    if (node) CHECK(node->close(60s));
+    if (host) CHECK(host->close(60s));
+  }
+
+  TemporaryDirectory directory;
+  NodeOptions options{.data_dir = directory.inside("data")};
+  std::optional<Node> node;
+  std::optional<Server> server;
+  std::optional<Client> host;
+  std::optional<Reached> service;
+};
+
+TEST_CASE("close stores the sends that were started before it (S93)", "[api]") {
+  constexpr unsigned sends = 2'000;
+  const std::string way = GENERATE("node", "host", "guest", "remote");
+  INFO(way);
+  std::atomic<unsigned> stored = 0;
+  ServiceToClose opened(way);
+  const Queue queue = opened.service->create_queue("jobs").value();
+  for (unsigned i = 0; i < sends; ++i)
+    queue.send_async("job", {}, [&](const Result<Sent>& sent) { stored += sent ? 1 : 0; });
+  opened.close();
+  CHECK(stored == sends);
+  Node reopened = Node::open(opened.options).value();
+  CHECK(reopened.open_queue("jobs").value().statistics().value().ready == sends);
+}
+
+TEST_CASE("no thread is left after a successful close (S93)", "[api][consumer]") {
+  const std::string way = GENERATE("node", "host", "guest", "remote");
+  INFO(way);
+  const FaultsUntilEnd end;
+  faults().watches_threads = true;
+  ServiceToClose opened(way);
+  const Queue queue = opened.service->create_queue("jobs", {.visibility_timeout = 100ms}).value();
+  REQUIRE(queue.send("job"));
+  // The loss of the lease starts one more thread.
+  const Consumer consumer(queue, {.concurrency = 2, .extend = false},
+                          [](const Delivery&, const std::stop_token& stop) {
+                            return eventually([&] { return stop.stop_requested(); });
+                          });
+  REQUIRE(eventually([&] { return consumer.statistics().handled != 0; }));
+  opened.close();
+  CHECK(faults().watched_threads == 0);
+}
+
+TEST_CASE("no thread is left after all peers have closed (S93)", "[api]") {
+  const FaultsUntilEnd end;
+  faults().watches_threads = true;
+  Clustered cluster(3, 0, "tcp");
+  cluster.open();
+  REQUIRE(cluster.node(cluster.follower()).create_queue("jobs").value().send("job"));
+  for (std::size_t peer = 0; peer < 3; ++peer) CHECK(cluster.node(peer).close(60s));
+  CHECK(faults().watched_threads == 0);
+}
+
+TEST_CASE("close does not succeed while a handler still occupies a thread (S93)", "[api][consumer]") {
+  OpenedNode opened;
+  const Queue queue = opened.node.create_queue("jobs").value();
+  REQUIRE(queue.send("job"));
+  std::latch began(1);
+  std::latch may_finish(1);
+  const Consumer consumer(queue, [&](const Delivery&) {
+    began.count_down();
+    may_finish.wait();
+  });
+  began.wait();
+  CHECK(opened.node.close(1s).error() == errc::timeout);
+  may_finish.count_down();
+}
+
+TEST_CASE("stop and close do not wait for the call timeout when the server is gone (S93)",
+          "[api][consumer]") {
+  ServiceToClose opened("remote");
+  const Queue queue = opened.service->create_queue("jobs", {.visibility_timeout = 1h}).value();
+  REQUIRE(queue.send("job"));
+  std::latch server_gone(1);
+  Consumer consumer(queue, [&](const Delivery&) {
+    opened.server->close();
+    server_gone.count_down();
+  });
+  server_gone.wait();
+  const auto began = std::chrono::steady_clock::now();
+  consumer.stop(2s);
+  CHECK(opened.service->close(60s));
+  CHECK(std::chrono::steady_clock::now() - began < 15s);  // the simulation checks the exact limit
+  CHECK(opened.node->open_queue("jobs").value().statistics().value().in_flight == 1);
+}
+
+}  // namespace
+}  // namespace peerq::test

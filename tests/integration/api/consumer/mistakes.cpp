@@ -1,0 +1,109 @@
+// Mistakes in the use of a consumer are reported, and harm no other message.
+
+#include <atomic>
+#include <catch2/catch_test_macros.hpp>
+#include <chrono>
+#include <memory>
+#include <optional>
+#include <stdexcept>
+#include <string>
+#include <string_view>
+
+#include "integration/support/eventually.hpp"
+#include "integration/support/recorded_log.hpp"
+#include "integration/support/temporary_directory.hpp"
+#include "peerq/asio.hpp"
+#include "peerq/peerq.hpp"
+
+namespace peerq::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+struct NodeWithRecordedLog {
+  TemporaryDirectory directory;
+  std::shared_ptr<RecordedLog> log = std::make_shared<RecordedLog>();
+  Node node = Node::open({.data_dir = directory.inside("data"), .observer = log}).value();
+  Queue queue = node.create_queue("jobs").value();
+};
+
+struct ThrowingIntCodec {
+  static std::string encode(int value) { return std::to_string(value); }
+  static std::optional<int> decode(std::string_view body) {
+    if (body == "bad") throw std::invalid_argument("not a number");
+    return std::stoi(std::string(body));
+  }
+};
+
+TEST_CASE("a message whose decoding throws is rejected alone", "[api][consumer]") {
+  NodeWithRecordedLog test;
+  const Queue dead = test.node.create_queue("dead", {.type = QueueType::fifo}).value();
+  const Queue queue =
+      test.node.create_queue("numbers", {.type = QueueType::fifo, .dead_letter_queue = "dead"}).value();
+  for (const char* body : {"1", "bad", "2"}) REQUIRE(queue.send(body, {.group_id = "group"}));
+  const TypedQueue<int, ThrowingIntCodec> numbers(queue);
+  std::atomic<int> digits = 0;
+  const auto append = [&](int digit) { digits = digits * 10 + digit; };
+  std::optional<Consumer> consumer;
+  SECTION("by a handler") { consumer = numbers.consume({}, append); }
+  SECTION("by a coroutine") {
+    consumer = numbers.consume({}, [&](int digit) -> boost::asio::awaitable<void> {
+      append(digit);
+      co_return;
+    });
+  }
+  SECTION("by a receive") {
+    for (const auto& received : numbers.receive({.max_messages = 10}).value()) {
+      append(received.value);
+      CHECK(received.delivery.erase());
+    }
+  }
+  REQUIRE(eventually([&] { return digits == 12; }));
+  const Delivery rejected = dead.receive({.wait = 10s}).value().at(0);
+  CHECK(rejected.body() == "bad");
+  CHECK(rejected.failure().last_error == "the body is not what this queue's codec expects: not a number");
+}
+
+TEST_CASE("the first number other than 0 that a handler returns is logged", "[api][consumer]") {
+  enum class JobStatus : signed char { failed = -1, ok = 0 };
+  NodeWithRecordedLog test;
+  for (const char* body : {"0", "-1", "-1"}) REQUIRE(test.queue.send(body));
+  const auto number = [](const Delivery& job) { return std::stoi(std::string(job.body())); };
+  std::optional<Consumer> consumer;
+  SECTION("an integer") { consumer.emplace(test.queue, number); }
+  SECTION("an enumerator") {
+    consumer.emplace(test.queue, [&](const Delivery& job) { return static_cast<JobStatus>(number(job)); });
+  }
+  SECTION("in a result") {
+    consumer.emplace(test.queue, [&](const Delivery& job) { return Result<int>(number(job)); });
+  }
+  REQUIRE(eventually([&] { return test.queue.statistics().value().deleted == 3; }));
+  CHECK(test.log->count(LogLevel::warning, "the handler returned") == 1);
+  CHECK(test.log->count(LogLevel::warning, "queue jobs: the handler returned -1") == 1);
+}
+
+TEST_CASE("a consumer without on_error logs why it has ended", "[api][consumer]") {
+  NodeWithRecordedLog test;
+  const auto handler = [](const Delivery&) {};
+  const auto lines = [&](const std::string& cause) {
+    return test.log->count(LogLevel::error, "queue jobs: the consumer has ended: " + cause);
+  };
+  SECTION("bad options") {
+    const Consumer consumer(test.queue, {.concurrency = 0}, handler);
+    CHECK(lines(consumer.status().error().text()) == 1);
+  }
+  SECTION("a deleted queue") {
+    const Consumer consumer(test.queue, handler);
+    REQUIRE(test.node.delete_queue("jobs"));
+    CHECK(eventually([&] { return !consumer.status() && lines(consumer.status().error().text()) == 1; }));
+  }
+  SECTION("but not after a close") {
+    const Consumer consumer(test.queue, handler);
+    REQUIRE(test.node.close());
+    CHECK(lines("") == 0);
+  }
+  CHECK(test.log->count(LogLevel::warning, "consumer") == 0);
+}
+
+}  // namespace
+}  // namespace peerq::test
