@@ -42,8 +42,10 @@ bool stop_or_log_corruption(ShardRunner& shard, const Error& error, bool is_set_
     return false;
   }
   shard.has_corrupt_message = true;
-  const char* const advice =
-      is_set_aside ? ", and cancel this message where it is parked or dead-lettered" : "";
+  const char* const advice = is_set_aside
+                                 ? ". If a whole page is damaged, salvage the directory; otherwise cancel "
+                                   "this message where it is parked or dead-lettered"
+                                 : "";
   shard.services.context.observer->log(
       LogLevel::error, error.text() + "; the other messages are still served. Check the disk" + advice);
   return replica.serves;

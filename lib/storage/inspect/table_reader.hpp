@@ -29,8 +29,6 @@ struct PageRow {
 
 /// Called with the number of a corrupt page and a description of the fault.
 using DamagedPage = std::function<void(std::uint64_t page, std::string_view what)>;
-/// The fault of a page that exists but that the system fails to read.
-inline constexpr const char* page_io_fault = "cannot be read because of an I/O error";
 
 /// The file must outlive it. **Thread** one at a time.
 class TableReader {

@@ -93,6 +93,8 @@ BucketChecksum BucketVerifier::compute_checksum(ShardId shard, engine::TableId t
   MDB_val value{};
   for (bool more = move(shard, table, place, key, value, MDB_SET_RANGE);
        more && is_in_bucket(key, prefix, size); more = move(shard, table, place, key, value, MDB_NEXT)) {
+    if (auto good = environment_->guard().check_value(bytes_of(value)); !good)
+      throw engine::TablesFailure{std::move(good).error()};
     sum.add(bytes_of(value));
   }
   return sum;

@@ -11,6 +11,7 @@
 #include <cstring>
 
 #include "os/descriptors.hpp"
+#include "os/readable_memory.hpp"
 #include "storage/disk/files.hpp"
 #include "storage/lmdb/page_view.hpp"
 
@@ -19,6 +20,8 @@ namespace peerq::storage {
 namespace {
 
 constexpr std::size_t map_step = std::size_t{1} << 20;
+/// How long a page is assumed to stay in memory after it was loaded.
+constexpr auto page_residence = std::chrono::seconds(1);
 
 /// The child of a branch that leads to `key` or, if `before`, to the keys just before it.
 std::size_t child_for(const PageView& page, Bytes key, bool before) noexcept {
@@ -86,8 +89,27 @@ Result<void> PageGuard::map_file() {
   return {};
 }
 
+/// The pages must lie in the file.
+Result<void> PageGuard::load_pages(std::uint64_t first, std::uint64_t count) const {
+  for (std::uint64_t number = first; number < first + count; ++number) {
+    if (!os::is_readable(base_ + number * page_size_, page_size_)) return damaged(number, page_io_fault);
+  }
+  return {};
+}
+
+Result<void> PageGuard::check_value(Bytes value) const {
+  // A small value lies on its leaf. The smallest page that LMDB creates holds this much with any key.
+  constexpr std::size_t inline_size = 1024;
+  if (value.size() <= inline_size || os::is_readable(value.data(), value.size())) return {};
+  return Error(errc::corrupt, fmt::format("{}: a page {}", path_, page_io_fault));
+}
+
 Result<PageMeta> PageGuard::newest_meta() {
-  auto meta = read_newest_meta(path_, Bytes(base_, std::min<std::size_t>(file_size_, meta_pages_size)));
+  const Bytes file(base_, file_size_);
+  if (!os::is_readable(base_, 1)) return damaged(0, page_io_fault);
+  const Bytes start = file.first(std::min(file.size(), size_of_meta_pages(file)));
+  if (!os::is_readable(start.data(), start.size())) return damaged(1, page_io_fault);
+  auto meta = read_newest_meta(path_, start);
   if (!meta) return meta;
   page_size_ = meta->page_size;
   last_page_ = meta->last_page;
@@ -96,11 +118,13 @@ Result<PageMeta> PageGuard::newest_meta() {
 }
 
 /// The number of overflow pages that a large row occupies, from the header of the first one. LMDB trusts this
-/// number when it frees the row.
+/// number when it frees the row. If the header is unreadable, it is the number that the row needs; the error
+/// then comes when the value is used.
 Result<std::uint64_t> PageGuard::overflow_length(const PageView& leaf, std::size_t at) const {
   const std::uint64_t first = leaf.large_page(at);
   if ((first + leaf.large_count(at)) * page_size_ > file_size_)
     return damaged(leaf.number(), "a row lies outside the file");
+  if (!load_pages(first, 1)) return leaf.large_count(at);
   const PageView large(base_ + first * page_size_, page_size_);
   if (!large.starts_overflow(first, leaf.large_count(at), last_page_))
     return damaged(first, "has the header of a different page");
@@ -111,6 +135,11 @@ Result<void> PageGuard::check_page(const PageTree& tree, std::uint64_t number, b
                                    const std::optional<Bytes>& low, const std::optional<Bytes>& high) {
   if (number > last_page_ || (number + 1) * page_size_ > file_size_)
     return damaged(number, "lies outside the file");
+  if (number >= loaded_.size()) loaded_.resize(number + 1, false);
+  if (!loaded_[number]) {
+    if (auto loaded = load_pages(number, 1); !loaded) return loaded;
+    loaded_[number] = true;
+  }
   if (checked_[number]) return {};
   const PageView page(base_ + number * page_size_, page_size_);
   if (const char* fault = page.fault(number, leaf, last_page_, low, high, false))
@@ -160,6 +189,10 @@ Result<void> PageGuard::check_key(const PageTree& tree, Bytes key, PageRange& se
   if (tree.depth == 0) return {};
   if (seen.holds(key)) return {};
   const std::lock_guard lock(mutex_);
+  if (const auto now = std::chrono::steady_clock::now(); now - loaded_since_ >= page_residence) {
+    loaded_.assign(loaded_.size(), false);
+    loaded_since_ = now;
+  }
   auto descent = descend(tree, key, Side::at, true);
   if (!descent) return std::move(descent).error();
   // A step to the next or previous row may leave the branch.
@@ -225,7 +258,7 @@ class PageGuard::Walk {
     return visit(view, at);
   }
 
-  /// Marks `count` pages as used. They must lie in the file and must not be used already.
+  /// Loads `count` pages and marks them as used. They must lie in the file and must not be used already.
   Result<void> take(std::uint64_t number, std::uint64_t count) {
     const bool inside = number >= 2 && number <= guard_->last_page_ &&
                         count <= guard_->last_page_ - number + 1 &&
@@ -235,7 +268,7 @@ class PageGuard::Walk {
       if ((*used_)[i]) return guard_->damaged(i, "is used twice");
       (*used_)[i] = true;
     }
-    return {};
+    return guard_->load_pages(number, count);
   }
 
   PageGuard* guard_;

@@ -15,7 +15,11 @@
 // within a transaction, as it does with its free lists. That is accepted if the table's total of overflow
 // pages adds up and no page is used twice. The test "random LMDB workloads" runs every check after every
 // commit.
+//
+// A page that the disk cannot deliver would raise SIGBUS, so it is loaded with `os::is_readable` first and
+// counts as corrupt if that fails. The system may evict a page, so this test is repeated.
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -73,6 +77,10 @@ class PageGuard {
   /// Skips the check if `seen` contains the key, and updates `seen` otherwise.
   Result<void> check_key(const PageTree& tree, Bytes key, PageRange& seen);
 
+  /// Checks that a value in LMDB's map can be read. `check_key` leaves that open for values on overflow
+  /// pages, so that an unreadable one does not cost the other rows of its leaf.
+  Result<void> check_value(Bytes value) const;
+
   /// Has every page checked again before its next use.
   void forget_checks();
 
@@ -93,6 +101,7 @@ class PageGuard {
   PageGuard(std::string path, int descriptor) : path_(std::move(path)), descriptor_(descriptor) {}
 
   Result<void> map_file();
+  Result<void> load_pages(std::uint64_t first, std::uint64_t count) const;
   Result<PageMeta> newest_meta();
   Result<PageTrees> read_trees(const PageTree& main);
   Result<void> check_free(const PageMeta& meta, std::vector<bool>& used, std::vector<bool>& pages);
@@ -117,6 +126,9 @@ class PageGuard {
   std::uint64_t last_page_ = 0;
   /// By page number: whether the page has passed its check.
   std::vector<bool> checked_;
+  /// By page number: whether the page was loaded since `loaded_since_`.
+  std::vector<bool> loaded_;
+  std::chrono::steady_clock::time_point loaded_since_;
 };
 
 }  // namespace peerq::storage

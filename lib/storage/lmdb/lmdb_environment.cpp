@@ -14,6 +14,7 @@
 #include "storage/disk/files.hpp"
 #include "storage/integrity/commit_record.hpp"
 #include "storage/lmdb/lmdb_version.hpp"
+#include "storage/lmdb/page_file.hpp"
 #include "storage/lmdb/page_view.hpp"
 
 namespace peerq::storage {
@@ -49,6 +50,18 @@ bool disk_is_full(int descriptor) noexcept {
   return stats.f_bavail * stats.f_frsize < full_below_bytes;
 }
 
+/// LMDB uses its lock file through a map, where a read error would be a signal. LMDB reports by itself if the
+/// file cannot be opened. Call this before the process locks the file: closing it releases those locks.
+Result<void> check_lock_file_is_readable(const std::string& folder) {
+  const auto file = PageFile::open(folder + "/lock.mdb");
+  if (!file) return {};
+  std::vector<std::byte> bytes(std::min(file->size(), lmdb_lock_file_size));
+  const auto got = file->read(0, bytes);
+  if (got.error() != errc::node_failed) return {};
+  return Error(errc::data_dir_unsupported,
+               got.error().detail + "; it holds no data, so remove it while the directory is closed");
+}
+
 }  // namespace
 
 Error lmdb_error(int code, std::string_view what) {
@@ -78,6 +91,8 @@ Result<std::shared_ptr<LmdbEnvironment>> LmdbEnvironment::open(const Options& op
   if (*guard != nullptr && !PEERQ_PLANTED(checksum_skipped)) {
     if (auto good = (*guard)->check_start(options.check_all); !good) return std::move(good).error();
   }
+  if (auto readable = check_lock_file_is_readable(options.folder); !readable)
+    return std::move(readable).error();
   auto counter = CommitCounter::map(options.folder);
   if (!counter) return std::move(counter).error();
   auto opened = open_with(options, 0);
@@ -91,7 +106,12 @@ Result<std::shared_ptr<LmdbEnvironment>> LmdbEnvironment::open(const Options& op
 }
 
 Result<std::shared_ptr<LmdbEnvironment>> LmdbEnvironment::join(const Options& options) {
-  return open_with(options, MDB_RDONLY);
+  if (auto readable = check_lock_file_is_readable(options.folder); !readable)
+    return std::move(readable).error();
+  // Without a lock file there is no writer. LMDB would create one through a map, which raises SIGBUS if the
+  // disk is full.
+  const bool has_lock_file = file_size(options.folder + "/lock.mdb") != 0;
+  return open_with(options, has_lock_file ? MDB_RDONLY : MDB_RDONLY | MDB_NOLOCK);
 }
 
 Result<std::shared_ptr<LmdbEnvironment>> LmdbEnvironment::open_with(const Options& options, unsigned flags) {

@@ -37,9 +37,16 @@ Result<void> PageFile::read(std::uint64_t offset, std::span<std::byte> out) cons
   return {};
 }
 
+/// Reads no further than the meta pages, because another page may be unreadable.
 Result<PageMeta> PageFile::newest_meta() const {
-  std::vector<std::byte> start(std::min<std::uint64_t>(size(), meta_pages_size));
+  const std::uint64_t file_end = size();
+  std::vector<std::byte> start(std::min(file_end, 2 * PageMeta().page_size));
   if (auto got = read(0, start); !got) return std::move(got).error();
+  if (const auto needed = std::min<std::uint64_t>(file_end, size_of_meta_pages(start));
+      needed > start.size()) {
+    start.resize(needed);
+    if (auto got = read(0, start); !got) return std::move(got).error();
+  }
   return read_newest_meta(path_, start);
 }
 

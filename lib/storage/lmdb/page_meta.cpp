@@ -86,6 +86,12 @@ std::string write_meta_header(const PageMeta& meta, Bytes page) {
   return out;
 }
 
+std::size_t size_of_meta_pages(Bytes start) noexcept {
+  if (start.size() < meta_size) return meta_size;
+  const std::size_t page_size = page_number_at<std::uint32_t>(start.data() + page_header_size + 24);
+  return std::clamp(2 * page_size, meta_size, meta_pages_size);
+}
+
 /// Each commit writes the meta page that matches the parity of its id, so the two always hold consecutive
 /// ids.
 Result<PageMeta> read_newest_meta(const std::string& path, Bytes start) {

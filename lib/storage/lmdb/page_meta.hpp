@@ -53,6 +53,9 @@ std::optional<PageTree> read_page_tree(const std::byte* at) noexcept;
 /// Stores the root and the statistics in a descriptor, whose flags stay.
 void write_page_tree(std::byte* at, const PageTree& tree) noexcept;
 
+/// How much of the file `read_newest_meta` needs, by the page size that the `start` of the file states.
+std::size_t size_of_meta_pages(Bytes start) noexcept;
+
 /// The newer of the two meta pages. `start` is the start of the file, up to `meta_pages_size` bytes.
 /// **Errors** corrupt, version_mismatch.
 Result<PageMeta> read_newest_meta(const std::string& path, Bytes start);
@@ -66,6 +69,9 @@ std::string write_meta_pages(const PageMeta& meta, Bytes page);
 
 /// The used start of the meta page for the commit `meta`. `page` is an earlier meta page of the same file.
 std::string write_meta_header(const PageMeta& meta, Bytes page);
+
+/// The fault of a page that exists but that the system fails to read.
+inline constexpr const char* page_io_fault = "cannot be read because of an I/O error";
 
 /// A corrupt error of the form `path: page 7: what`.
 Error damaged_page(const std::string& path, std::uint64_t number, const char* what);

@@ -101,6 +101,8 @@ std::optional<Bytes> LmdbSnapshot::get(ShardId shard, engine::TableId table, Byt
   const int code = mdb_cursor_get(cursor(tables_.handle(shard, table)), &lmdb_key, &value, MDB_SET_KEY);
   if (code == MDB_NOTFOUND) return std::nullopt;
   if (code != 0) unreadable(code, shard, table);
+  if (auto good = environment_->guard().check_value(bytes_of(value)); !good)
+    throw engine::TablesFailure{std::move(good).error()};
   return bytes_of(value);
 }
 
@@ -145,6 +147,7 @@ Result<SharedBytes> LmdbSnapshot::read_payload(ShardId shard, MDB_dbi handle, By
   const int code = mdb_cursor_get(payload_cursor_.get(), &found, &value, MDB_SET_RANGE);
   if (code != 0) return lmdb_error(code, table_text(shard, engine::TableId::payloads));
   if (!belongs_to(bytes_of(found), key)) return damaged_payload(shard);
+  if (auto good = environment_->guard().check_value(bytes_of(value)); !good) return std::move(good).error();
   if (found.mv_size != payload_key_size) return read_parts(shard, handle, key, found, value);
   const auto bytes = verify_row(shard, engine::TableId::payloads, key, bytes_of(value));
   if (!bytes) return damaged_payload(shard);
@@ -172,6 +175,7 @@ Result<SharedBytes> LmdbSnapshot::read_parts(ShardId shard, MDB_dbi handle, Byte
     if (code != 0) return lmdb_error(code, table_text(shard, engine::TableId::payloads));
     if (!belongs_to(bytes_of(found), key) || value.mv_size == 0) return damaged_payload(shard);
     part = bytes_of(value);
+    if (auto good = environment_->guard().check_value(part); !good) return std::move(good).error();
   }
   const bool matches =
       payload_checksum == row_checksum(shard, engine::TableId::payloads, key, payload.bytes());

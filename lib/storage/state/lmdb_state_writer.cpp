@@ -53,6 +53,7 @@ Result<void> LmdbStateWriter::check(Bytes key) {
 Result<void> LmdbStateWriter::check_large(const MDB_val& key, const MDB_val& value) const {
   const std::size_t inline_max = (((page_size_ - page_header_size) / 2) & ~std::size_t{1}) - 2;
   if (node_header_size + key.mv_size + value.mv_size <= inline_max) return {};
+  if (auto good = environment_->guard().check_value(bytes_of(value)); !good) return good;
   const PageView page(static_cast<const std::byte*>(value.mv_data) - page_header_size, page_size_);
   const std::uint64_t pages = (page_header_size - 1 + value.mv_size) / page_size_ + 1;
   // Test only the overflow bit: a page written in this transaction also has the dirty flag.
@@ -171,6 +172,7 @@ Result<void> LmdbStateWriter::erase(engine::TableId table, Bytes key) {
   const int code = mdb_cursor_get(cursor_.get(), &lmdb_key, &value, MDB_SET_KEY);
   if (code == MDB_NOTFOUND) return missing();
   if (code != 0) return failure(code);
+  if (auto good = environment_->guard().check_value(bytes_of(value)); !good) return good;
   bucket_changes_.remove(table, key, bytes_of(value));
   return erase_here(lmdb_key, value);
 }
@@ -229,6 +231,7 @@ Result<void> LmdbStateWriter::displace_following() {
   std::size_t bytes = 0;
   while (code == 0 && bytes < page_size_ && value.mv_size < page_size_ / 2 &&
          may_share_page(last, value, page_size_)) {
+    if (auto good = environment_->guard().check_value(bytes_of(value)); !good) return good;
     displaced_.push_back({std::string(as_text(bytes_of(key))), std::string(as_text(bytes_of(value)))});
     bytes += key.mv_size + value.mv_size + node_overhead;
     if (auto good = check(bytes_of(key)); !good) return good;
