@@ -74,7 +74,8 @@ class StoreCopier {
   virtual Result<std::uint64_t> copy(const std::string& directory, CopyOptions options) = 0;
 
   /// Pins what is durable in all shards at one moment. The journal cannot be pinned, and is copied to a
-  /// nameless file in `scratch_folder`, or in the store's own directory if that is empty.
+  /// nameless file in `scratch_folder`. If that is empty, the file is in the store's own directory, or in
+  /// memory if that disk is short of space.
   /// **Errors** storage_full; data_dir_unsupported, node_failed: a file cannot be read or written; corrupt.
   virtual Result<std::unique_ptr<PinnedStore>> pin(const std::string& /*scratch_folder*/) {
     return errc::not_supported;

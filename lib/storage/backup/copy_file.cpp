@@ -125,11 +125,11 @@ Result<CopiedFile> BlockWriter::finish(RateLimiter& limiter) {
   return copied_;
 }
 
-Result<std::vector<bool>> free_pages(const FrozenFile& frozen) {
-  std::vector<bool> out(frozen.meta.last_page + 1, false);
+Result<std::vector<bool>> free_pages(const PageFile& file, const PageMeta& meta) {
+  std::vector<bool> out(meta.last_page + 1, false);
   bool damaged = false;
   bool unreadable = false;
-  TableReader lists(frozen.file, frozen.meta, frozen.meta.free, [&](std::uint64_t, std::string_view what) {
+  TableReader lists(file, meta, meta.free, [&](std::uint64_t, std::string_view what) {
     damaged = true;
     unreadable = unreadable || what == page_io_fault;
   });
@@ -144,9 +144,8 @@ Result<std::vector<bool>> free_pages(const FrozenFile& frozen) {
       if (number < out.size()) out[number] = true;
     }
   }
-  if (unreadable)
-    return Error(errc::node_failed, frozen.file.path() + ": a list of free pages " + page_io_fault);
-  if (damaged) return Error(errc::corrupt, frozen.file.path() + ": a list of free pages is damaged");
+  if (unreadable) return Error(errc::node_failed, file.path() + ": a list of free pages " + page_io_fault);
+  if (damaged) return Error(errc::corrupt, file.path() + ": a list of free pages is damaged");
   return out;
 }
 

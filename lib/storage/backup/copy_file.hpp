@@ -82,7 +82,7 @@ struct FrozenFile {
 };
 
 /// A bitmap of the free pages, indexed by page number. **Errors** corrupt, node_failed.
-Result<std::vector<bool>> free_pages(const FrozenFile& frozen);
+Result<std::vector<bool>> free_pages(const PageFile& file, const PageMeta& meta);
 
 /// Fills the block that starts at `offset`. Free pages become zeros. **Errors** corrupt, node_failed.
 Result<void> read_block(const FrozenFile& frozen, const std::vector<bool>& free, std::uint64_t offset,

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -26,6 +27,8 @@ constexpr int freeze_tries = 100'000;
 constexpr int damaged_tries = 10;
 /// The old pages that a backup pins may take the available space divided by this.
 constexpr std::uint64_t pinned_divisor = 2;
+/// They may always take this much, because even an idle node on a full disk writes small checkpoints.
+constexpr std::uint64_t pinned_bytes_min = std::uint64_t{1} << 20;
 
 /// Pins the file at its last commit with a read transaction.
 Result<FrozenFile> freeze(const LmdbEnvironment& environment) {
@@ -47,6 +50,18 @@ Result<FrozenFile> freeze(const LmdbEnvironment& environment) {
                       .hold = std::make_shared<LmdbTransaction>(std::move(*reader))};
   }
   return Error(errc::corrupt, file->path() + ": the meta pages do not match LMDB's last commit");
+}
+
+/// Creates the file for a copy of the journal. It is in memory if `path` is empty.
+Result<PageFile> create_staging_file(const std::string& path) {
+  const std::string name = path.empty() ? "the copy of the journal in memory" : path;
+  if (!path.empty())
+    (void)::unlink(path.c_str());  // truncating an earlier attempt would make ext4 write it out
+  os::reserve_standard_descriptors();
+  Descriptor file(path.empty() ? ::memfd_create("peerq-journal", MFD_CLOEXEC)
+                               : os::open_file(path, O_RDWR | O_CREAT | O_EXCL));
+  if (file.number() < 0) return file_error(errno, name, "cannot be created");
+  return PageFile(name, std::move(file));
 }
 
 struct FrozenStore {
@@ -90,20 +105,25 @@ class PinnedDirectory final : public port::PinnedStore {
   void release_log() override { frozen_.log.hold.reset(); }
 
   Result<void> poll() override {
-    const auto kept = state_->freed_since(frozen_.state.meta.transaction);
+    // Only the pages that later commits free make the file grow.
+    const std::uint64_t pinned = frozen_.state.meta.transaction;
+    if (state_->last_commit() == pinned) return {};
+    const auto kept = state_->freed_since(pinned + 1);
     if (!kept) return kept.error();
-    if (*kept <= available_bytes_ / pinned_divisor) return {};
-    return Error(errc::storage_full,
-                 fmt::format("{}: the backup was aborted because it kept {} MiB of old pages from being "
-                             "reused, with {} MiB free; raise its rate limit or free disk space",
-                             state_->folder(), *kept >> 20, available_bytes_ >> 20));
+    if (*kept <= std::max(available_bytes_ / pinned_divisor, pinned_bytes_min)) return {};
+    return Error(
+        errc::storage_full,
+        fmt::format(
+            "{}: the backup was aborted because it kept {} MiB of old pages from being "
+            "reused, with {} MiB free; raise its rate limit, free disk space, or stop the node's clients",
+            state_->folder(), *kept >> 20, available_bytes_ >> 20));
   }
 
  private:
   static Result<void> read_pages(const FrozenFile& frozen, std::vector<bool>& free, std::uint64_t offset,
                                  std::span<std::byte> block) {
     if (free.empty()) {
-      auto found = free_pages(frozen);
+      auto found = free_pages(frozen.file, frozen.meta);
       if (!found) return std::move(found).error();
       free = std::move(*found);
     }
@@ -141,15 +161,22 @@ class DirectoryCopier final : public port::StoreCopier {
   }
 
   Result<std::unique_ptr<port::PinnedStore>> pin(const std::string& scratch_folder) override {
-    return pin_files(scratch_folder.empty() ? log_->folder() : scratch_folder, false);
+    if (!scratch_folder.empty()) return pin_files(scratch_folder, false);
+    // The copy of the journal must not take the last space of the node's own disk.
+    if (free_bytes_of(log_->descriptor()) > 2 * file_size(journal_path(log_->folder()))) {
+      auto pinned = pin_files(log_->folder(), false);
+      if (pinned.error() != errc::storage_full) return pinned;
+    }
+    return pin_files({}, false);
   }
 
  private:
+  /// Without a `scratch_folder`, the journal is copied to memory.
   Result<std::unique_ptr<port::PinnedStore>> pin_files(const std::string& scratch_folder,
                                                        bool as_it_is) const {
-    const std::string staged_path = scratch_folder + "/journal.staged";
+    const std::string staged_path = scratch_folder.empty() ? "" : scratch_folder + "/journal.staged";
     auto frozen = freeze_all(staged_path, as_it_is);
-    (void)::unlink(staged_path.c_str());  // `frozen` keeps it open
+    if (!staged_path.empty()) (void)::unlink(staged_path.c_str());  // `frozen` keeps it open
     if (!frozen) return std::move(frozen).error();
     // Read after pinning the files: FORMAT is raised before any data that needs the new format is written.
     const auto format = DataDirectory(parent_of(state_->folder())).format();
@@ -204,10 +231,11 @@ class DirectoryCopier final : public port::StoreCopier {
   /// not synced. The copy ends at the first trim beyond the pinned state. Returns false if the mark has then
   /// passed the last frame copied, because the node may have overwritten others. `inspect` does the same.
   Result<bool> stage_journal(FrozenStore& store, const std::string& path, InspectedStore& found) const {
-    (void)::unlink(path.c_str());  // truncating an earlier attempt would make ext4 write it out
-    Descriptor descriptor(os::open_file(path, O_WRONLY | O_CREAT | O_EXCL));
-    if (descriptor.number() < 0) return file_error(errno, path, "cannot be created");
-    const JournalFile staged(path, std::move(descriptor));
+    auto file = create_staging_file(path);
+    if (!file) return std::move(file).error();
+    Descriptor descriptor(::fcntl(file->descriptor(), F_DUPFD_CLOEXEC, STDERR_FILENO + 1));
+    if (descriptor.number() < 0) return file_error(errno, file->path(), "cannot be opened");
+    const JournalFile staged(file->path(), std::move(descriptor));
     // A failure of the backup's disk is not one of the node.
     const auto of_target = [](const Result<void>& done) -> Result<void> {
       return done.error() == errc::node_failed ? Error(errc::data_dir_unsupported, done.error().detail)
@@ -223,8 +251,6 @@ class DirectoryCopier final : public port::StoreCopier {
     if (!is_stable || !*is_stable) return is_stable;
     if (auto resized = of_target(staged.resize(found.journal_bytes)); !resized)
       return std::move(resized).error();
-    auto file = PageFile::open(path);
-    if (!file) return std::move(file).error();
     store.journal = std::move(*file);
     return true;
   }

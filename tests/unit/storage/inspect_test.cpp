@@ -104,7 +104,7 @@ TEST_CASE("a list of free pages that cannot be read is not reported as corrupt")
   frozen.meta.last_page = 2;
   frozen.meta.free.root = 2;
   frozen.meta.free.depth = 1;
-  CHECK(storage::free_pages(frozen).error() == errc::node_failed);
+  CHECK(storage::free_pages(frozen.file, frozen.meta).error() == errc::node_failed);
 }
 
 }  // namespace peerq::test

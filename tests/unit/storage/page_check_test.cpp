@@ -62,7 +62,7 @@ void require_accepted(const LmdbWorkload& lmdb) {
 
   const FrozenFile frozen{.file = std::move(file), .meta = meta, .meta_pages = {}, .hold = {}};
   std::vector<std::byte> whole(meta.bytes());
-  REQUIRE(refusal_text(read_block(frozen, free_pages(frozen).value(), 0, whole)).empty());
+  REQUIRE(refusal_text(read_block(frozen, free_pages(frozen.file, frozen.meta).value(), 0, whole)).empty());
 }
 
 TEST_CASE("random LMDB workloads pass every page check after every commit") {
