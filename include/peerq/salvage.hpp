@@ -17,6 +17,9 @@ struct SalvageOptions {
   ProgressCallback progress = {};
   /// Ends the task with `cancelled` and removes the partial copy.
   std::stop_token stop = {};
+  /// Restarts the time-to-live of the messages for which it has ended. Otherwise they expire at once, and are
+  /// listed as a loss. Retention restarts in either case.
+  bool keep_expired = false;
 };
 
 /// Something that was not saved, or was saved only in part.
@@ -36,15 +39,16 @@ struct SalvagedQueue {
 struct SalvageSummary {
   /// The queues of the new directory, sorted by name.
   std::vector<SalvagedQueue> queues = {};
-  /// Empty if nothing was damaged.
+  /// Empty if nothing was damaged or has expired.
   std::vector<SalvageLoss> losses = {};
 };
 
 /// Creates the data directory of a single node from what is intact in `from`, a closed data directory or a
 /// backup: queues, messages, schedules and users. `from` is only read. `to` must be empty or missing.
 ///
-/// As with an export, messages get new ids and lose their receive counts, and those in flight or parked
-/// become ready. Messages that were deleted in a damaged part of the files, or after it, appear again.
+/// As with an export, messages keep their order, parking, send time, receive count, failure history and
+/// source. They get new ids, their retention restarts, and those in flight become ready. Messages that were
+/// deleted in a damaged part of the files, or after it, appear again.
 /// Corruption is reported in the result, not as an error.
 /// **Errors** invalid_argument: `to` is not empty, or is inside `from`; data_dir_locked: `from` is in use;
 /// data_dir_unsupported: `from` is not a data directory or cannot be opened; version_mismatch, storage_full,

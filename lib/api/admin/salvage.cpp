@@ -5,13 +5,17 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <chrono>
 #include <filesystem>
 #include <map>
+#include <thread>
 #include <utility>
 
 #include "api/admin/progress.hpp"
 #include "api/calls.hpp"
+#include "api/node_state.hpp"
 #include "peerq/node.hpp"
+#include "peerq/tool_support.hpp"
 #include "storage/backup/backup_directory.hpp"
 #include "storage/disk/files.hpp"
 #include "storage/salvage/salvage_directory.hpp"
@@ -24,6 +28,9 @@ namespace {
 
 /// A slow disk is no reason to give up.
 constexpr auto salvage_call_timeout = std::chrono::minutes(10);
+/// A new shard refuses the pasts of messages with `not_supported` until its first heartbeat.
+constexpr auto first_heartbeat_wait = std::chrono::seconds(30);
+constexpr auto first_heartbeat_poll = std::chrono::milliseconds(20);
 
 /// Options under which the queue accepts every message as it is.
 QueueOptions options_while_salvaging(QueueOptions options) {
@@ -48,6 +55,15 @@ Result<Message> decode_salvaged(const SharedBytes& payload, std::string group, s
   return message;
 }
 
+detail::MessagePast past_of_salvaged(const engine::MessagePast& past) {
+  detail::MessagePast out{.receive_count = past.receive_count,
+                          .parked = past.parked,
+                          .is_dead_letter = past.dead_lettered,
+                          .failure = detail::failure_of(past.note)};
+  if (past.first_sent != WallTime()) out.sent_at = detail::to_time_point(past.first_sent);
+  return out;
+}
+
 /// Whether the new node has refused one item, and can still take the others.
 bool refuses_one_item(const Error& error) {
   return error == errc::invalid_argument || error == errc::not_supported || error == errc::limit_exceeded ||
@@ -58,7 +74,10 @@ bool refuses_one_item(const Error& error) {
 class SalvageLoader final : public storage::SalvageSink {
  public:
   /// `look` gets the bytes of the messages so far.
-  SalvageLoader(Node& node, port::Look look) : node_(node), look_(std::move(look)) {}
+  SalvageLoader(Node& node, bool keeps_expired, port::Look look)
+      : node_(node), keeps_expired_(keeps_expired), look_(std::move(look)) {}
+
+  bool needs_contents() const noexcept override { return true; }
 
   /// The options of a part have only its share of the limits, so they never replace the catalog's.
   void add_queue(const engine::QueueConfig& config) override {
@@ -86,27 +105,44 @@ class SalvageLoader final : public storage::SalvageSink {
   }
 
   Result<void> add_message(storage::SalvagedMessage found) override {
-    const bool is_full = batch_.size() == limits::send_entries_max ||
-                         batch_bytes_ + found.payload.size() > limits::page_bytes_max;
-    if (auto sent = is_full || found.queue != batch_queue_ ? flush() : Result<void>(); !sent) return sent;
+    const bool is_full = batch_.messages.size() == limits::send_entries_max ||
+                         batch_.bytes + found.payload.size() > limits::page_bytes_max;
+    if (auto sent = is_full || found.queue != batch_.queue ? flush() : Result<void>(); !sent) return sent;
     auto message = decode_salvaged(found.payload, std::move(found.group), found.priority);
-    if (!message) return add_loss(found.queue, found.id, message.error().text()), Result<void>();
+    if (!message) {
+      add_loss(found.queue, found.id, message.error().text());
+      return {};
+    }
     const auto now = std::chrono::system_clock::now();
     const auto due = std::max<std::chrono::system_clock::time_point>(detail::to_time_point(found.due), now);
     if (due > now) message->options.deliver_at = due;
     if (found.expires != WallTime()) {
-      const auto left = std::chrono::ceil<Milliseconds>(detail::to_time_point(found.expires) - due);
+      const auto expires = detail::to_time_point(found.expires);
+      auto left = std::chrono::ceil<Milliseconds>(expires - due);
+      if (expires <= now && keeps_expired_) {
+        // Rows of the oldest formats do not have the length.
+        left = found.time_to_live.count() > 0 ? found.time_to_live : limits::expiry_max;
+      } else if (expires <= now) {
+        ++expired_[queue_of(found.queue)];
+      }
       message->options.time_to_live = std::clamp(left, limits::time_to_live_min, limits::expiry_max);
     }
-    batch_queue_ = found.queue;
-    batch_bytes_ += found.payload.size();
-    batch_.push_back(std::move(*message));
-    batch_ids_.push_back(found.id);
+    batch_.queue = found.queue;
+    batch_.bytes += found.payload.size();
+    batch_.messages.push_back(std::move(*message));
+    batch_.pasts.push_back(past_of_salvaged(found.past));
+    batch_.ids.push_back(found.id);
     return {};
   }
 
   Result<SalvageSummary> finish() {
     auto done = flush();
+    for (const auto& [queue, count] : expired_) {
+      add_loss(queue, {},
+               fmt::format("the time-to-live has ended for {} of its messages; to keep them, salvage again "
+                           "with --keep-expired (SalvageOptions::keep_expired)",
+                           count));
+    }
     for (auto& [name, target] : targets_) {
       if (done) done = finish_queue(target);
       summary_.queues.push_back({name, target.messages});
@@ -130,7 +166,16 @@ class SalvageLoader final : public storage::SalvageSink {
     bool is_begun = false;
     std::optional<Queue> queue;
     bool is_fifo = false;
+    std::chrono::steady_clock::time_point created_at;
     std::uint64_t messages = 0;
+  };
+  /// Messages of one queue. The three lists have the same length.
+  struct Batch {
+    QueueId queue;
+    std::vector<Message> messages;
+    std::vector<detail::MessagePast> pasts;
+    std::vector<std::optional<MessageId>> ids;
+    std::size_t bytes = 0;
   };
   struct Schedule {
     engine::ScheduleKey key;
@@ -161,6 +206,21 @@ class SalvageLoader final : public storage::SalvageSink {
     return {};
   }
 
+  /// Spreads the queue if it was spread, beside any queue of its family that exists already. No option keeps
+  /// several partitions on one spread shard, so such a queue becomes a shared one, as does its family.
+  QueueOptions placed_options(const engine::QueueConfig& config) const {
+    QueueOptions options = config.options;
+    if (config.shards.empty() || (config.shards.size() == 1 && options.partitions > 1)) return options;
+    options.placement = QueuePlacement::spread;
+    if (config.spreading.is_used()) return options;
+    for (const auto& [name, other] : targets_) {
+      if (other.queue && engine::is_beside(other.config, config) &&
+          other.config.options.partitions == options.partitions)
+        options.beside = name;
+    }
+    return options;
+  }
+
   /// Creates the queue after its dead-letter queue, which takes the messages that have expired.
   Result<void> create(Target& target) {
     if (std::exchange(target.is_begun, true)) return {};
@@ -168,44 +228,75 @@ class SalvageLoader final : public storage::SalvageSink {
     if (const auto dead = targets_.find(config.options.dead_letter_queue); dead != targets_.end()) {
       if (auto created = create(dead->second); !created) return created;
     }
-    auto queue = node_.create_or_update_queue(config.name, options_while_salvaging(config.options));
+    auto queue = node_.create_or_update_queue(config.name, options_while_salvaging(placed_options(config)));
+    if (refuses_one_item(queue.error()) && !config.shards.empty()) {
+      add_loss(config.id, {}, "it could not be spread again: " + queue.error().text());
+      queue = node_.create_or_update_queue(config.name, options_while_salvaging(config.options));
+    }
     if (refuses_one_item(queue.error())) {  // `finish_queue` reports it
       queue =
           node_.create_or_update_queue(config.name, options_while_salvaging({.type = config.options.type}));
     }
     if (!queue) return std::move(queue).error();
     target.queue = std::move(*queue);
+    target.created_at = std::chrono::steady_clock::now();
     target.is_fifo = config.options.type == QueueType::fifo;
     return {};
   }
 
   Result<void> flush() {
-    if (batch_.empty()) return {};
-    std::vector<Message> batch = std::exchange(batch_, {});
-    const auto ids = std::exchange(batch_ids_, {});
-    const auto target = targets_.find(name_of(batch_queue_));
+    if (batch_.messages.empty()) return {};
+    Batch batch = std::exchange(batch_, Batch());
+    const auto target = targets_.find(name_of(batch.queue));
     if (target == targets_.end()) {
-      for (const auto& id : ids) add_loss(batch_queue_, id, "the reply queue of a session is not saved");
-    } else if (auto sent = send(target->second, batch, ids); !sent) {
+      for (const auto& id : batch.ids) add_loss(batch.queue, id, "the reply queue of a session is not saved");
+    } else if (auto sent = send(target->second, batch); !sent) {
       return sent;
     }
-    done_bytes_ += std::exchange(batch_bytes_, 0);
+    done_bytes_ += batch.bytes;
     return look_(done_bytes_, 0);
   }
 
-  Result<void> send(Target& target, std::vector<Message>& batch,
-                    const std::vector<std::optional<MessageId>>& ids) {
+  Result<void> send(Target& target, Batch& batch) {
     if (auto created = create(target); !created) return created;
-    for (Message& message : batch) {
+    // A dead letter is linked to its source only if that exists.
+    for (const detail::MessagePast& past : batch.pasts) {
+      const auto source = targets_.find(past.failure.source);
+      if (source == targets_.end()) continue;
+      if (auto created = create(source->second); !created) return created;
+    }
+    for (Message& message : batch.messages) {
       if (target.is_fifo && message.options.group_id.empty()) message.options.group_id = "salvaged";
     }
-    const auto results = target.queue->send(std::span<const Message>(batch));
+    for (;;) {
+      if (auto sent = send_once(target, batch); !sent || batch.messages.empty()) return sent;
+      std::this_thread::sleep_for(first_heartbeat_poll);
+    }
+  }
+
+  /// Leaves in `batch` the messages whose shard is not ready for them. A shard refuses all or none of its
+  /// messages for that reason, so groups keep their order.
+  Result<void> send_once(Target& target, Batch& batch) {
+    const bool is_new = std::chrono::steady_clock::now() < target.created_at + first_heartbeat_wait;
+    const auto results = detail::send_with_pasts(*target.queue, batch.messages, batch.pasts, {});
+    if (is_new && results.error() == errc::not_supported) return {};
     if (!results) return results.error();
+    Batch rest{batch.queue, {}, {}, {}, batch.bytes};
     for (std::size_t i = 0; i < results->size(); ++i) {
       const Result<Sent>& sent = (*results)[i];
-      if (!sent && !refuses_one_item(sent.error())) return sent.error();
-      sent ? void(++target.messages) : add_loss(batch_queue_, ids[i], sent.error().text());
+      if (sent) {
+        ++target.messages;
+      } else if (is_new && sent.error() == errc::not_supported) {
+        rest.messages.push_back(std::move(batch.messages[i]));
+        rest.pasts.push_back(std::move(batch.pasts[i]));
+        rest.ids.push_back(batch.ids[i]);
+      } else if (refuses_one_item(sent.error())) {
+        add_loss(batch.queue, batch.ids[i], sent.error().text());
+      } else {
+        return sent.error();
+      }
     }
+    batch = std::move(rest);
     return {};
   }
 
@@ -253,6 +344,7 @@ class SalvageLoader final : public storage::SalvageSink {
   }
 
   Node& node_;
+  const bool keeps_expired_;
   port::Look look_;
   SalvageSummary summary_;
   std::map<QueueId, std::string> names_;
@@ -263,11 +355,10 @@ class SalvageLoader final : public storage::SalvageSink {
   std::vector<std::pair<QueueId, engine::GroupRow>> groups_;
   std::vector<Schedule> schedules_;
   std::vector<engine::UserInfo> users_;
-  /// The messages that are not sent yet, all of one queue.
-  QueueId batch_queue_;
-  std::vector<Message> batch_;
-  std::vector<std::optional<MessageId>> batch_ids_;
-  std::size_t batch_bytes_ = 0;
+  /// By queue: the messages whose time-to-live has ended.
+  std::map<QueueId, std::uint64_t> expired_;
+  /// The messages that are not sent yet.
+  Batch batch_;
   std::uint64_t done_bytes_ = 0;
 };
 
@@ -278,7 +369,7 @@ Result<SalvageSummary> load_salvaged(const std::string& from, const std::string&
   if (!node) return std::move(node).error();
   auto report = detail::progress_hook(options.progress, options.stop);
   std::uint64_t size = 0;
-  SalvageLoader loader(*node, [&](std::uint64_t done, std::uint64_t) {
+  SalvageLoader loader(*node, options.keep_expired, [&](std::uint64_t done, std::uint64_t) {
     return report(size + std::min(done, size), 2 * size);
   });
   const auto read = storage::salvage_directory(from, *wire::make_codec()->make_decoder(), loader,
@@ -316,8 +407,9 @@ Result<SalvageSummary> salvage(const std::string& from, const std::string& to,
   auto summary = load_salvaged(from, scratch.string(), options);
   if (!summary) return summary;
   std::error_code failed;
-  for (const char* name : {"log", "state", "FORMAT"}) {
-    if (!failed) std::filesystem::rename(scratch / name, to + '/' + name, failed);
+  for (const char* name : {"log", "state", "shards", "REPLICAS", "FORMAT"}) {
+    if (!failed && std::filesystem::exists(scratch / name, failed))
+      std::filesystem::rename(scratch / name, to + '/' + name, failed);
   }
   if (!failed) std::filesystem::remove_all(scratch, failed);
   if (failed) return storage::file_error(failed.value(), to, "cannot be completed");

@@ -12,16 +12,30 @@ namespace peerq::storage {
 
 namespace {
 
-/// Calls `visit` with the key and the value of each row of a table whose keys are numbers.
+/// Calls `visit` with the key and the value of each row whose key is a number.
 template <class Number, class Visit>
-void each_numbered_row(const DamagedFile& file, std::string_view table, Visit visit) {
-  auto rows = file.read(table);
-  while (const auto row = rows ? rows->next() : std::nullopt) {
+void each_numbered_row(TableReader rows, Visit visit) {
+  while (const auto row = rows.next()) {
     Number number;
     engine::KeyReader key(row->key);
     key.field(number);
     if (key.finished()) visit(number, row->value);
   }
+}
+
+/// A record's checksum covers its shard, so that of a detached leaf is not taken for another shard's.
+IntactRecords read_stored_records(const DamagedFile& log, ShardId shard, LogIndex applied) {
+  IntactRecords out;
+  if (!log.file) return out;
+  const auto add = [&](LogIndex index, Bytes value) {
+    auto record = index > applied ? read_record(shard, index, value) : std::nullopt;
+    if (record) out.try_emplace(index, std::move(*record));
+  };
+  const std::string table = fmt::format("{}.records", shard.value);
+  each_numbered_row<LogIndex>(log.read(table), add);
+  if (log.complete_tables.contains(table)) return out;
+  for (const DetachedLeaf& leaf : log.detached) each_numbered_row<LogIndex>(log.read(leaf), add);
+  return out;
 }
 
 /// Finds the frames by their headers, wherever they lie, and takes each record that matches its own checksum.
@@ -101,9 +115,10 @@ class JournalSalvage {
 
 IntactLogHead read_intact_log_head(const DamagedFile& log) {
   IntactLogHead head;
-  auto identity = log.read("identity");
-  if (const auto row = identity ? identity->next() : std::nullopt) head.identity = read_identity(row->value);
-  each_numbered_row<ShardId>(log, "snapshots", [&](ShardId shard, Bytes value) {
+  if (!log.file) return head;
+  TableReader identity = log.read("identity");
+  if (const auto row = identity.next()) head.identity = read_identity(row->value);
+  each_numbered_row<ShardId>(log.read("snapshots"), [&](ShardId shard, Bytes value) {
     const auto snapshot = read_snapshot_meta(shard, value);
     if (snapshot && shard.value < durable_shards) head.sets[shard.value] = set_of(snapshot->generation);
   });
@@ -114,12 +129,8 @@ Result<IntactLog> read_intact_log(const DamagedFile& log, const IntactLogHead& h
                                   const std::string& journal_name,
                                   const std::array<LogIndex, durable_shards>& applied) {
   IntactLog out;
-  for (std::uint32_t shard = 0; shard < durable_shards; ++shard) {
-    each_numbered_row<LogIndex>(log, fmt::format("{}.records", shard), [&](LogIndex index, Bytes value) {
-      auto record = index > applied[shard] ? read_record(ShardId(shard), index, value) : std::nullopt;
-      if (record) out.records[shard][index] = std::move(*record);
-    });
-  }
+  for (std::uint32_t shard = 0; shard < durable_shards; ++shard)
+    out.records[shard] = read_stored_records(log, ShardId(shard), applied[shard]);
   if (head.identity && !head.identity->journal) return out;
   const auto journal = DamagedFile::open(journal_name);
   if (!journal) return journal.error();

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <deque>
 #include <limits>
 #include <memory>
 #include <utility>
@@ -24,49 +25,80 @@ namespace peerq::storage {
 
 namespace {
 
-/// Salvages the root of a directory, or one replica.
+/// Whether the file has damage beyond the bodies of messages.
+bool has_damaged_rows(const InspectedStore& inspected, std::string_view file) {
+  return std::ranges::any_of(inspected.damages.first(),
+                             [file](const Damage& found) { return found.file == file && !found.message; });
+}
+
+bool lacks_meta_page(const DamagedFile& damaged) { return damaged.file && !damaged.file->newest_meta(); }
+
+/// Loads the root of a directory, or one replica, and passes on its queues and users.
 class StoreSalvage {
  public:
   /// `folder` is empty for the root, and else the replica's with a slash.
   StoreSalvage(std::string folder, port::EntryDecoder& decoder, SalvageSink& sink)
       : folder_(std::move(folder)), decoder_(decoder), sink_(sink) {}
 
-  Result<void> run(const std::string& directory, const InspectedStore& inspected) {
+  Result<void> load(const std::string& directory, const InspectedStore& inspected) {
     try {
-      return save_store(directory + '/' + folder_, inspected);
+      return load_store(directory + '/' + folder_, inspected);
     } catch (const engine::TablesFailure& failure) {
       return failure.error;  // an intact row that this version cannot decode
     }
   }
 
-  /// After `run` of the root: the spread queues that the catalog knows.
+  /// After `load` of the root: the spread queues that the catalog knows.
   const std::vector<engine::QueueConfig>& spread_queues() const noexcept { return spread_queues_; }
+
+  /// After `load`: its shards of queues.
+  std::deque<SalvagedTables>& shards() noexcept { return shards_; }
 
  private:
   using Tables = DeltaTables<DiskBase>;
 
-  Result<void> save_store(const std::string& path, const InspectedStore& inspected) {
-    const auto damaged_log = DamagedFile::open(path + "log/data.mdb");
-    if (!damaged_log) return damaged_log.error();
-    const auto damaged_state = DamagedFile::open(path + "state/data.mdb");
-    if (!damaged_state) return damaged_state.error();
+  Result<void> load_store(const std::string& path, const InspectedStore& inspected) {
+    auto damaged_log = DamagedFile::open(path + "log/data.mdb");
+    if (!damaged_log) return std::move(damaged_log).error();
+    if (has_damaged_rows(inspected, "log/data.mdb")) damaged_log->scan(lacks_meta_page(*damaged_log));
+    auto damaged_state = DamagedFile::open(path + "state/data.mdb");
+    if (!damaged_state) return std::move(damaged_state).error();
+    state_file_.emplace(std::move(*damaged_state));
     const IntactLogHead head = read_intact_log_head(*damaged_log);
     if (head.identity) first_queue_ = head.identity->identity.first_queue;
-    lacks_rows_ =
-        !damaged_state->trees.empty() && std::ranges::any_of(inspected.damages.first(), [](auto& found) {
-          return found.file == "state/data.mdb" && !found.message;
-        });
-    const IntactState state(*damaged_state, choose_sets(*damaged_state, head.sets, inspected));
-    for (std::uint32_t shard = 0; shard < durable_shards; ++shard) {
-      const auto row = DiskBase(ShardId(shard), state).find<engine::ShardRow>({});
-      applied_[shard] = row ? row->applied : LogIndex();
-    }
+    const SetsInUse sets = choose_sets(*state_file_, head.sets, inspected);
+    open_state(sets);
+    if (has_damaged_rows(inspected, "state/data.mdb")) scan_state(sets, inspected);
+    const IntactState& state = *state_;
     const auto log = read_intact_log(*damaged_log, head, journal_path(path + "log"), applied_);
     if (!log) return log.error();
     for (const std::string& loss : log->losses) sink_.add_loss({}, {}, folder_ + "log/journal: " + loss);
     if (auto saved = save_catalog(state, log->records[catalog_shard.value]); !saved) return saved;
-    if (auto saved = save_queues(data_shard, state, log->records[data_shard.value]); !saved) return saved;
-    return save_queues(interval_shard, state, log->records[interval_shard.value]);
+    if (auto loaded = load_queues(data_shard, state, log->records[data_shard.value]); !loaded) return loaded;
+    return load_queues(interval_shard, state, log->records[interval_shard.value]);
+  }
+
+  void open_state(const SetsInUse& sets) {
+    state_.emplace(*state_file_, sets);
+    for (std::uint32_t shard = 0; shard < durable_shards; ++shard) {
+      const auto row = DiskBase(ShardId(shard), *state_).find<engine::ShardRow>({});
+      applied_[shard] = row ? row->applied : LogIndex();
+    }
+  }
+
+  /// The older meta page is good enough if the log still continues from its checkpoints.
+  void scan_state(const SetsInUse& sets, const InspectedStore& inspected) {
+    bool has_gap = false;
+    for (std::uint32_t shard = 0; shard < durable_shards; ++shard)
+      has_gap = has_gap || next(applied_[shard]) < inspected.shard[shard].log.first;
+    state_file_->scan(has_gap && lacks_meta_page(*state_file_));
+    open_state(sets);
+    lacks_rows_ = lacks_rows_ || !state_file_->trees.empty() || state_->uses_detached_leaves();
+    if (!state_->uses_detached_leaves() || !state_file_->may_be_stale) return;
+    sink_.add_loss({}, {},
+                   folder_ +
+                       "state/data.mdb: it is unknown which pages are in use, so deleted messages, queues "
+                       "and users may appear again, and options and rights may be outdated");
   }
 
   /// If the log no longer says which set is in use, it is the one that has a checkpoint.
@@ -145,14 +177,15 @@ class StoreSalvage {
     }
   }
 
-  Result<void> save_queues(ShardId shard, const IntactState& state, const IntactRecords& records) {
+  Result<void> load_queues(ShardId shard, const IntactState& state, const IntactRecords& records) {
     for (;; lacks_rows_ = true) {
-      Tables tables(DiskBase(shard, state), false);
+      Tables& tables = tables_[shard.value].emplace(DiskBase(shard, state), false);
       const auto rest = replay(shard, records, make_queue_replayer(tables));
       if (rest.error() == errc::corrupt) continue;  // start again from the checkpoint alone
       if (!rest) return rest.error();
-      SalvagedTables salvaged(shard, tables, *state.snapshot(shard), lacks_rows_, sink_);
-      if (auto saved = salvaged.save(); !saved) return saved;
+      SalvagedTables& salvaged =
+          shards_.emplace_back(shard, tables, *state.snapshot(shard), lacks_rows_, sink_);
+      salvaged.save_queues();
       report_unapplied(shard, records, *rest,
                        "all messages that they send were saved, even if they were refused or deleted, and "
                        "those that they delete appear again");
@@ -163,10 +196,10 @@ class StoreSalvage {
           sink_.add_loss({}, {},
                          fmt::format("{}log of shard {}: entry {}: {}", folder_, shard.value, at->first.value,
                                      entry.error().detail));
-        } else if (auto saved = entry ? salvaged.save_unapplied(*entry) : Result<void>(entry.error());
-                   !saved) {
-          return saved;
+          continue;
         }
+        if (!entry) return entry.error();
+        salvaged.add_unapplied(*entry);
       }
       return {};
     }
@@ -180,6 +213,11 @@ class StoreSalvage {
   bool lacks_rows_ = false;
   std::array<LogIndex, durable_shards> applied_{};
   std::vector<engine::QueueConfig> spread_queues_;
+  /// Each of these four refers to the ones before it.
+  std::optional<DamagedFile> state_file_;
+  std::optional<IntactState> state_;
+  std::array<std::optional<Tables>, durable_shards> tables_;
+  std::deque<SalvagedTables> shards_;
 };
 
 /// A shared lock, which needs no write access. A backup has no lock file.
@@ -205,15 +243,37 @@ std::map<ShardId, const InspectedReplica*> most_advanced_replicas(const Inspecte
   return out;
 }
 
+/// While a queue is being spread, a group has its older messages in a part with a lower number (S86). That
+/// part may be on any shard.
+Result<void> save_messages_by_part(std::deque<StoreSalvage>& stores) {
+  std::vector<SalvagedTables*> shards;
+  for (StoreSalvage& store : stores) {
+    for (SalvagedTables& shard : store.shards()) shards.push_back(&shard);
+  }
+  try {
+    for (std::uint32_t part = 0; part < limits::partitions_max; ++part) {
+      for (SalvagedTables* const shard : shards) {
+        if (auto saved = shard->save_part(part); !saved) return saved;
+      }
+    }
+    for (SalvagedTables* const shard : shards) {
+      if (auto saved = shard->save_rest(); !saved) return saved;
+    }
+  } catch (const engine::TablesFailure& failure) {
+    return failure.error;  // an intact row that this version cannot decode
+  }
+  return {};
+}
+
 }  // namespace
 
 Result<void> salvage_directory(const std::string& directory, port::EntryDecoder& decoder, SalvageSink& sink,
                                port::Look look) {
   const auto lock = keep_nodes_out(directory);
   if (!lock) return lock.error();
-  const auto found = inspect_directory(
-      directory,
-      {.check = true, .damages_max = std::numeric_limits<std::size_t>::max(), .look = std::move(look)});
+  const auto found = inspect_directory(directory, {.check = sink.needs_contents(),
+                                                   .damages_max = std::numeric_limits<std::size_t>::max(),
+                                                   .look = std::move(look)});
   if (!found) return found.error();
   const std::uint32_t format = found->root.identity ? found->root.identity->format : found->root.format;
   if (format > directory_format) {
@@ -228,14 +288,15 @@ Result<void> salvage_directory(const std::string& directory, port::EntryDecoder&
     sink.add_loss({}, {},
                   names_file ? damage.what : fmt::format("{}{}: {}", damage.file, place, damage.what));
   }
-  StoreSalvage root("", decoder, sink);
-  if (auto saved = root.run(directory, found->root); !saved) return saved;
+  std::deque<StoreSalvage> stores;
+  StoreSalvage& root = stores.emplace_back("", decoder, sink);
+  if (auto loaded = root.load(directory, found->root); !loaded) return loaded;
   const auto replicas = most_advanced_replicas(*found);
   for (const auto& [shard, replica] : replicas) {
-    auto saved =
-        StoreSalvage(replica_path(replica->name) + '/', decoder, sink).run(directory, replica->store);
-    if (!saved) return saved;
+    StoreSalvage& store = stores.emplace_back(replica_path(replica->name) + '/', decoder, sink);
+    if (auto loaded = store.load(directory, replica->store); !loaded) return loaded;
   }
+  if (auto saved = save_messages_by_part(stores); !saved) return saved;
   for (const engine::QueueConfig& queue : root.spread_queues()) {
     for (const ShardId shard : queue.shards) {
       if (!engine::is_spread(shard) || replicas.contains(shard)) continue;

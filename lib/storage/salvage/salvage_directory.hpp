@@ -7,11 +7,14 @@
 //    other records.
 // 2. It applies them in memory, up to the first gap. If the state has any damage beyond payloads, it applies
 //    none.
-// 3. It reads the messages from the resulting tables. Payloads whose rows are lost follow.
-// 4. From the remaining records it takes only the sends and configurations.
+// 3. From the remaining records it takes only the sends and configurations.
 //
-// If one meta page of a file is unreadable, it uses the other. The caller sends the results to a new node,
-// whose directory is built in a folder of the target, beside COPYING, and then moved up.
+// It then reads the messages of all stores, part by part. Moving messages, and payloads whose rows are lost,
+// follow.
+//
+// If one meta page of a file is unreadable, it uses the other. It scans a damaged file for leaves to which no
+// index page leads any more. The caller sends the results to a new node, whose directory is built in a folder
+// of the target, beside COPYING, and then moved up.
 
 #include <cstdint>
 #include <optional>
@@ -19,6 +22,7 @@
 
 #include "peerq/engine/commands/query.hpp"
 #include "peerq/engine/rows/group_rows.hpp"
+#include "peerq/engine/rows/message_past.hpp"
 #include "peerq/engine/rows/schedule_rows.hpp"
 #include "peerq/port/codec.hpp"
 #include "peerq/port/store_copy.hpp"
@@ -36,6 +40,11 @@ struct SalvagedMessage {
   /// When it becomes ready, and when it expires; 0 = none.
   WallTime due = {};
   WallTime expires = {};
+  /// The whole length of the time-to-live that ends at `expires`.
+  Milliseconds time_to_live = {};
+  /// The time from which its retention counts; 0 if that is unknown, or if the message is moving.
+  WallTime retention_base = {};
+  engine::MessagePast past = {};
 };
 
 /// Receives what a salvage finds. A `QueueId` may be that of a part of a spread queue, or of a queue whose
@@ -43,7 +52,9 @@ struct SalvagedMessage {
 class SalvageSink {
  public:
   virtual ~SalvageSink() = default;
-  /// It may come in several versions. The catalog's come before all messages.
+  /// If false, the files are taken to be intact, and messages may come with only their queue and times.
+  virtual bool needs_contents() const noexcept = 0;
+  /// It may come in several versions, the catalog's first. All come before the messages.
   virtual void add_queue(const engine::QueueConfig& config) = 0;
   virtual void add_user(engine::UserInfo user) = 0;
   /// The messages of a group, and those without one of a priority, come in order. An error ends the salvage.

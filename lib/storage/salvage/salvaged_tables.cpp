@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "peerq/engine/commands/spread_ids.hpp"
 #include "peerq/engine/queue/state/helpers.hpp"
 #include "storage/state/erased_rows.hpp"
 #include "storage/state/payload_parts.hpp"
@@ -26,9 +27,9 @@ void step_past(engine::ScheduleKey& key) { key.name.push_back('\0'); }
 
 /// Only a damaged sorted run, or a row that is intact but malformed, ends a table early.
 template <class Row, class Visit>
-void SalvagedTables::each(const typename Row::Key& end, Visit visit) const {
+void SalvagedTables::each(typename Row::Key from, const typename Row::Key& end, Visit visit) const {
   try {
-    for (typename Row::Key from{}; status_;) {
+    while (status_) {
       const auto found = tables_.template first<Row>(from, end);
       if (!found) return;
       visit(found->key, found->row);
@@ -40,20 +41,51 @@ void SalvagedTables::each(const typename Row::Key& end, Visit visit) const {
   }
 }
 
-Result<void> SalvagedTables::save() {
-  each<engine::ConfigRow>({past_all_queues}, [this](const auto& key, const auto& row) {
+void SalvagedTables::save_queues() {
+  each<engine::ConfigRow>({}, {past_all_queues}, [this](const auto& key, const auto& row) {
     const auto reclaim = tables_.find<engine::ReclaimRow>(key);
     if (!reclaim || !reclaim->removed) add_queue(row.config);
   });
-  each<engine::MessageRow>({past_all_queues, {}},
-                           [this](const auto& key, const auto& row) { save_row(key, row); });
-  each<engine::MovingRow>({past_all_queues, {}, 0}, [this](const auto& key, const auto& row) {
+  find_queues_with_messages();
+}
+
+void SalvagedTables::find_queues_with_messages() {
+  try {
+    engine::MessageKey from{};
+    while (const auto found = tables_.first<engine::MessageRow>(from, {past_all_queues, {}})) {
+      queues_.push_back(found->key.queue);
+      from.queue = QueueId(found->key.queue.value + 1);
+    }
+  } catch (const engine::TablesFailure& failure) {
+    sink_.add_loss({}, {}, "the rest of the messages cannot be read: " + failure.error.detail);
+  }
+}
+
+Result<void> SalvagedTables::save_part(std::uint32_t part) {
+  for (const QueueId queue : queues_) {
+    if (engine::part_of(queue) != part) continue;
+    each<engine::MessageRow>({queue, {}}, {QueueId(queue.value + 1), {}},
+                             [this](const auto& key, const auto& row) { save_row(key, row); });
+  }
+  for (SalvagedMessage& message : unapplied_[part]) {
+    if (status_) status_ = sink_.add_message(std::move(message));
+  }
+  return status_;
+}
+
+Result<void> SalvagedTables::save_rest() {
+  if (!sink_.needs_contents()) return status_;
+  each<engine::MovingRow>({}, {past_all_queues, {}, 0}, [this](const auto& key, const auto& row) {
     if (lacks_rows_) referenced_.push_back(row.id);
     ++found_[key.queue];
-    save_stored({.queue = key.target, .id = row.id, .group = row.group, .priority = row.priority});
+    save_stored({.queue = key.target,
+                 .id = row.id,
+                 .group = row.group,
+                 .priority = row.priority,
+                 .past = {.first_sent = row.first_sent, .dead_lettered = !row.redriven, .note = row.note}});
   });
   if (lacks_rows_) save_payloads_without_row();
-  each<engine::QueueRow>({past_all_queues}, [this](const auto& key, const auto& row) {
+  each<engine::QueueRow>({}, {past_all_queues}, [this](const auto& key, const auto& row) {
     if (row.live() <= found_[key.queue]) return;
     sink_.add_loss(key.queue, {},
                    fmt::format("{} more of its messages were not found", row.live() - found_[key.queue]));
@@ -68,10 +100,15 @@ void SalvagedTables::add_queue(const engine::QueueConfig& config) {
 }
 
 void SalvagedTables::save_settings() {
-  each<engine::GroupRow>({past_all_queues, 0}, [this](const auto& key, const auto& row) {
-    if ((row.paused || row.parked) && options_.contains(key.queue)) sink_.add_held_group(key.queue, row);
+  each<engine::GroupRow>({}, {past_all_queues, 0}, [this](const auto& key, const auto& row) {
+    if ((!row.paused && !row.parked) || !options_.contains(key.queue)) return;
+    engine::GroupRow group = row;
+    // A purge unparks every group, but leaves its row as it is.
+    const auto queue = tables_.find<engine::QueueRow>({key.queue});
+    if (queue && queue->purges != group.purges) group.parked = false;
+    sink_.add_held_group(key.queue, std::move(group));
   });
-  each<engine::ScheduleRow>({past_all_queues, {}}, [this](const auto& key, const auto& row) {
+  each<engine::ScheduleRow>({}, {past_all_queues, {}}, [this](const auto& key, const auto& row) {
     const auto body = tables_.find<engine::ScheduleBodyRow>(key);
     if (!body) return sink_.add_loss(key.queue, {}, fmt::format("the body of schedule {} is lost", key.name));
     sink_.add_schedule(key, row, SharedBytes::copy(as_bytes(body->payload)));
@@ -84,12 +121,30 @@ void SalvagedTables::save_row(const engine::MessageKey& key, const engine::Messa
   const auto lane = tables_.find<engine::LaneRow>({key.queue, key.sequence.lane()});
   if (lane && key.sequence.number() < lane->horizon) return;  // purged, or of a deleted queue
   ++found_[key.queue];
-  save_stored({.queue = key.queue,
-               .id = id,
-               .group = group_name(key.queue, row.group, id),
-               .priority = engine::detail::priority_of(key, row),
-               .due = row.state == engine::MessageState::delayed ? row.due : WallTime(),
-               .expires = row.dead_lettered ? WallTime() : row.expires});
+  SalvagedMessage message{.queue = key.queue,
+                          .id = id,
+                          .priority = engine::detail::priority_of(key, row),
+                          .due = row.state == engine::MessageState::delayed ? row.due : WallTime(),
+                          .expires = row.dead_lettered ? WallTime() : row.expires,
+                          .time_to_live = Milliseconds(row.time_to_live_ms),
+                          .retention_base = row.retention_base()};
+  if (!sink_.needs_contents()) {
+    status_ = sink_.add_message(std::move(message));
+    return;
+  }
+  message.group = group_name(key.queue, row.group, id);
+  message.past = past_of(key, row);
+  save_stored(std::move(message));
+}
+
+engine::MessagePast SalvagedTables::past_of(const engine::MessageKey& key, const engine::MessageRow& row) {
+  const auto note = row.has_note ? tables_.find<engine::NoteRow>(key) : std::optional(engine::NoteRow());
+  if (!note) sink_.add_loss(key.queue, row.id(key), "its source and failure history are lost");
+  return {.first_sent = row.first_sent,
+          .receive_count = row.receive_count,
+          .parked = row.state == engine::MessageState::parked,
+          .dead_lettered = row.dead_lettered,
+          .note = note.value_or(engine::NoteRow())};
 }
 
 /// A group whose name is lost stays together under another.
@@ -140,46 +195,55 @@ void SalvagedTables::save_payloads_without_row() {
   }
 }
 
-Result<void> SalvagedTables::save_unapplied(const engine::EntryView& entry) {
+void SalvagedTables::add_unapplied(const engine::EntryView& entry) {
   const WallTime now = entry.header.stamps.wall;
   for (const engine::Command& command : entry.commands) {
     if (const auto* configure = std::get_if<engine::Configure>(&command.body)) {
       if (!configure->removed) add_queue(configure->config);
     } else if (const auto* send = std::get_if<engine::Send>(&command.body)) {
-      save_sent(send->queue, send->items, now);
+      add_sent(send->queue, send->items, now);
     } else if (const auto* transact = std::get_if<engine::Transact>(&command.body)) {
-      for (const engine::Transact::Part& part : transact->parts) save_sent(part.queue, part.sends, now);
+      for (const engine::Transact::Part& part : transact->parts) add_sent(part.queue, part.sends, now);
     } else if (const auto* arrive = std::get_if<engine::Arrive>(&command.body)) {
-      const engine::SendItem item{.payload = arrive->payload,
-                                  .priority = arrive->priority,
-                                  .due = WallTime{1},
-                                  .time_to_live_ms = -1,
-                                  .group_id = arrive->group_id};
-      save_sent(arrive->queue, std::span(&item, 1), now);
+      add_arrived(*arrive);
     } else if (const auto* schedule = std::get_if<engine::PutSchedule>(&command.body)) {
       sink_.add_loss(schedule->queue, {},
                      fmt::format("the last change of schedule {} is lost", schedule->name));
     }
   }
-  return status_;
 }
 
-void SalvagedTables::save_sent(QueueId queue, std::span<const engine::SendItem> items, WallTime now) {
+void SalvagedTables::add_arrived(const engine::Arrive& arrive) {
+  engine::MessagePast past{.first_sent = arrive.first_sent, .dead_lettered = !arrive.redriven, .note = {}};
+  if (!engine::decode_row(arrive.note, past.note)) past.note = engine::NoteRow();
+  unapplied_[engine::part_of(arrive.queue)].push_back({.queue = arrive.queue,
+                                                       .payload = SharedBytes::copy(arrive.payload),
+                                                       .group = std::string(as_text(arrive.group_id)),
+                                                       .priority = arrive.priority,
+                                                       .past = std::move(past)});
+}
+
+void SalvagedTables::add_sent(QueueId queue, std::span<const engine::SendItem> items, WallTime now) {
   const QueueOptions& options = options_[queue];
   for (const engine::SendItem& item : items) {
-    if (!status_) return;
     const WallTime due = item.due.ms > 0
                              ? std::max(item.due, now)
                              : now + (item.due.ms < 0 ? Milliseconds(-item.due.ms) : options.delay);
     const Milliseconds time_to_live = item.time_to_live_ms != 0
                                           ? Milliseconds(item.time_to_live_ms)
                                           : options.time_to_live.value_or(Milliseconds(-1));
-    status_ = sink_.add_message({.queue = queue,
-                                 .payload = SharedBytes::copy(item.payload),
-                                 .group = std::string(as_text(item.group_id)),
-                                 .priority = item.priority,
-                                 .due = due > now ? due : WallTime(),
-                                 .expires = time_to_live.count() > 0 ? due + time_to_live : WallTime()});
+    engine::MessagePast past;
+    if (item.past.empty() || !engine::decode_row(item.past, past)) past = {.first_sent = now, .note = {}};
+    unapplied_[engine::part_of(queue)].push_back(
+        {.queue = queue,
+         .payload = SharedBytes::copy(item.payload),
+         .group = std::string(as_text(item.group_id)),
+         .priority = item.priority,
+         .due = due > now ? due : WallTime(),
+         .expires = time_to_live.count() > 0 ? due + time_to_live : WallTime(),
+         .time_to_live = time_to_live,
+         .retention_base = due,
+         .past = std::move(past)});
   }
 }
 

@@ -19,21 +19,30 @@ class SalvagedTables {
                  SalvageSink& sink)
       : shard_(shard), tables_(tables), snapshot_(snapshot), lacks_rows_(lacks_rows), sink_(sink) {}
 
-  /// Passes on what the tables hold.
-  Result<void> save();
-  /// Passes on the queues and messages of an entry that cannot be applied, because something before it is
-  /// lost. Its deletes are ignored: they name messages by numbers that depend on the lost part.
-  Result<void> save_unapplied(const engine::EntryView& entry);
+  // Call these in order.
+
+  /// Passes on the configurations.
+  void save_queues();
+  /// Takes the queues and messages of an entry that cannot be applied, because something before it is lost.
+  /// Its deletes are ignored: they name messages by numbers that depend on the lost part.
+  void add_unapplied(const engine::EntryView& entry);
+  /// Passes on the messages of the parts with this number. A queue that is not spread counts as part 0.
+  Result<void> save_part(std::uint32_t part);
+  /// Passes on the moving messages, the bodies without a row, the held groups and the schedules.
+  Result<void> save_rest();
 
  private:
   template <class Row, class Visit>
-  void each(const typename Row::Key& end, Visit visit) const;
+  void each(typename Row::Key from, const typename Row::Key& end, Visit visit) const;
+  void find_queues_with_messages();
   void add_queue(const engine::QueueConfig& config);
   void save_settings();
   void save_row(const engine::MessageKey& key, const engine::MessageRow& row);
   void save_stored(SalvagedMessage message);
   void save_payloads_without_row();
-  void save_sent(QueueId queue, std::span<const engine::SendItem> items, WallTime now);
+  void add_sent(QueueId queue, std::span<const engine::SendItem> items, WallTime now);
+  void add_arrived(const engine::Arrive& arrive);
+  engine::MessagePast past_of(const engine::MessageKey& key, const engine::MessageRow& row);
   std::string group_name(QueueId queue, std::uint64_t group, MessageId message);
 
   ShardId shard_;
@@ -44,6 +53,10 @@ class SalvagedTables {
   /// The first error of the sink. It ends all loops.
   Result<void> status_;
   std::map<QueueId, QueueOptions> options_;
+  /// The queues that have rows of messages, even if their configuration is lost.
+  std::vector<QueueId> queues_;
+  /// By part number: the messages of unapplied entries.
+  std::map<std::uint32_t, std::vector<SalvagedMessage>> unapplied_;
   /// By queue: the messages that were saved, or reported as lost.
   std::map<QueueId, std::uint64_t> found_;
   /// Only if `lacks_rows_`: the payloads to which a row refers.
