@@ -45,6 +45,9 @@ struct RestoreOptions {
   ProgressCallback progress = {};
   /// Ends the task with `cancelled` and removes the partial copy.
   std::stop_token stop = {};
+  /// Receives a warning, on the calling thread, for each queue with messages whose retention or time-to-live
+  /// has ended. They expire when the new directory is opened; `salvage` can keep them. It may be empty.
+  std::function<void(const std::string&)> on_warning = {};
 };
 
 struct BackupSummary {

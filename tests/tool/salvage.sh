@@ -1,6 +1,6 @@
 #!/bin/sh
-# Tests of a corrupt directory. See common.sh.
-# steps: corrupt_body
+# Tests of a corrupt directory and of an old backup. See common.sh.
+# steps: corrupt_body expired_backup
 . "$(dirname "$0")/common.sh"
 
 # A corrupt body is named by every command that meets it, and the rest can be saved.
@@ -23,6 +23,17 @@ corrupt_body() {
   expect 0 '' "$tool" --dir data cancel orders "$id"
   expect 0 '"messages":2' "$tool" --dir data export
   expect 0 '' "$tool" backup data copy
+}
+
+# A restore warns of expired messages, and its advice keeps them.
+expired_backup() {
+  expect 0 '' "$tool" --dir data queue create orders --time-to-live 3s
+  expect 0 'sent 2' "$tool" --dir data send orders first last
+  expect 0 '' "$tool" backup data copy
+  sleep 3
+  expect 0 'warning: queue orders: 2 of its messages .* peerq salvage --keep-expired copy' \
+    "$tool" restore copy restored
+  expect 0 '"messages":2,"losses":0' "$tool" --json salvage --keep-expired copy saved
 }
 
 "$step"

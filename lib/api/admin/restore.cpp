@@ -1,7 +1,11 @@
 // Restores a backup into a data directory with a new cluster identity (S58).
 
+#include <fmt/format.h>
+
 #include <algorithm>
+#include <map>
 #include <optional>
+#include <string>
 #include <utility>
 
 #include "api/admin/cluster_text.hpp"
@@ -10,9 +14,12 @@
 #include "api/admin/stored_shards.hpp"
 #include "api/open/peer.hpp"
 #include "peerq/backup.hpp"
+#include "runtime/system_clock.hpp"
 #include "security/system_entropy.hpp"
 #include "storage/backup/restored_directory.hpp"
 #include "storage/disk/system_file_system.hpp"
+#include "storage/salvage/salvage_directory.hpp"
+#include "wire/codec.hpp"
 
 namespace peerq {
 
@@ -66,6 +73,50 @@ Result<ClusterId> start_new_cluster(storage::RestoredDirectory& directory, const
   return identity.cluster;
 }
 
+/// Counts the messages whose retention or time-to-live has ended.
+class ExpiredMessageCounter final : public storage::SalvageSink {
+ public:
+  explicit ExpiredMessageCounter(WallTime now) : now_(now) {}
+
+  /// By the name of the queue.
+  const std::map<std::string, std::uint64_t>& counts() const noexcept { return counts_; }
+
+  bool needs_contents() const noexcept override { return false; }
+  void add_queue(const engine::QueueConfig& config) override { queues_[config.id] = config; }
+  Result<void> add_message(storage::SalvagedMessage message) override {
+    const auto queue = queues_.find(message.queue);
+    if (queue == queues_.end() || queue->second.name.starts_with("_sys.")) return {};
+    const auto& retention = queue->second.options.retention;
+    const bool is_past_retention = retention && message.retention_base + *retention <= now_;
+    const bool is_past_time_to_live = message.expires != WallTime() && message.expires <= now_;
+    if (is_past_retention || is_past_time_to_live) ++counts_[queue->second.name];
+    return {};
+  }
+  void add_user(engine::UserInfo) override {}
+  void add_held_group(QueueId, engine::GroupRow) override {}
+  void add_schedule(engine::ScheduleKey, engine::ScheduleRow, SharedBytes) override {}
+  void add_loss(QueueId, std::optional<MessageId>, std::string) override {}
+
+ private:
+  const WallTime now_;
+  std::map<QueueId, engine::QueueConfig> queues_;
+  std::map<std::string, std::uint64_t> counts_;
+};
+
+void warn_of_expired_messages(const std::string& from, const std::string& to, const RestoreOptions& options) {
+  ExpiredMessageCounter counter(runtime::make_system_clock()->wall());
+  const auto read = storage::salvage_directory(from, *wire::make_codec()->make_decoder(), counter, {});
+  if (!read)
+    options.on_warning("the backup could not be checked for expired messages: " + read.error().text());
+  for (const auto& [queue, count] : counter.counts()) {
+    options.on_warning(fmt::format(
+        "queue {}: {} of its messages will expire when {} is opened, because the retention or "
+        "time-to-live has ended; to keep them, create the directory with peerq salvage --keep-expired {} "
+        "NEW_DIRECTORY instead",
+        queue, count, to, from));
+  }
+}
+
 }  // namespace
 
 Result<RestoreSummary> restore(const std::string& from, const std::string& to,
@@ -80,6 +131,7 @@ Result<RestoreSummary> restore(const std::string& from, const std::string& to,
   const std::uint64_t bytes = (*directory)->manifest().bytes();
   const auto cluster = start_new_cluster(**directory, to, options);
   if (!cluster) return cluster.error();
+  if (options.on_warning) warn_of_expired_messages(from, to, options);
   return RestoreSummary{.bytes = bytes, .cluster_id = detail::text_of(*cluster)};
 }
 

@@ -22,6 +22,7 @@ struct CopyArguments {
   std::uint64_t bytes_per_second = 0;
   bool check = false;
   bool skip_check = false;
+  bool keep_expired = false;
 };
 
 volatile std::sig_atomic_t copy_interrupted_by = 0;
@@ -103,12 +104,14 @@ void back_up_server(const Common& common, const CopyArguments& wanted) {
 }
 
 void restore_backup(const Common& common, const CopyArguments& wanted) {
-  const auto made = run_copy("restoring", wanted, RestoreOptions(), &restore);
+  const RestoreOptions options{.on_warning = [&](const std::string& line) { warn(common, line); }};
+  const auto made = run_copy("restoring", wanted, options, &restore);
   print(common, Json{{"directory", wanted.to}, {"bytes", made.bytes}, {"cluster", made.cluster_id}});
 }
 
 void salvage_directory(const Common& common, const CopyArguments& wanted) {
-  const auto made = run_copy("salvaging", wanted, SalvageOptions(), &salvage);
+  const auto made =
+      run_copy("salvaging", wanted, SalvageOptions{.keep_expired = wanted.keep_expired}, &salvage);
   std::uint64_t messages = 0;
   std::vector<Json> queues;
   for (const SalvagedQueue& queue : made.queues) {
@@ -231,7 +234,9 @@ void add_copy_commands(CLI::App& app, const Common& common) {
     back_up_server(common, *wanted);
   });
 
-  auto* load = add_copy(app, "restore", "Create a data directory from a backup", "The backup", *wanted);
+  auto* load = add_copy(app, "restore",
+                        "Create a data directory from a backup, and warn of messages that have expired since",
+                        "The backup", *wanted);
   examples(load, {"peerq restore /backups/monday /var/lib/peerq"});
   load->callback([wanted, &common] { restore_backup(common, *wanted); });
 
@@ -247,7 +252,11 @@ void add_copy_commands(CLI::App& app, const Common& common) {
   rescue->add_option("directory", wanted->from, "The data directory or backup, which is only read")
       ->required();
   rescue->add_option("to", wanted->to, "The new data directory, which must be empty or absent")->required();
-  examples(rescue, {"peerq salvage /var/lib/peerq /var/lib/peerq.new"});
+  rescue->add_flag(
+      "--keep-expired", wanted->keep_expired,
+      "Restart the time-to-live of the messages for which it has ended. Retention always restarts");
+  examples(rescue, {"peerq salvage /var/lib/peerq /var/lib/peerq.new",
+                    "peerq salvage --keep-expired /backups/monday /var/lib/peerq"});
   rescue->callback([wanted, &common] { salvage_directory(common, *wanted); });
 }
 
