@@ -1,9 +1,7 @@
 // Several real processes on one data directory. A test forks them all before it opens anything itself.
 
 #include <fcntl.h>
-#include <sched.h>
 #include <sys/file.h>
-#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
@@ -25,6 +23,7 @@
 
 #include "integration/support/child_process.hpp"
 #include "integration/support/forked_process.hpp"
+#include "integration/support/shared_scene.hpp"
 #include "integration/support/temporary_directory.hpp"
 #include "os/close_on_fork.hpp"
 #include "peerq/peerq.hpp"
@@ -36,90 +35,6 @@ namespace {
 
 using namespace std::chrono_literals;
 using Catch::Matchers::ContainsSubstring;
-
-/// Unlike `eventually`, it allows for dozens of processes on a busy machine. It throws, so a fork can use it.
-template <class Condition>
-void await(Condition condition) {
-  const auto give_up = std::chrono::steady_clock::now() + 100s;
-  while (!condition()) {
-    if (std::chrono::steady_clock::now() > give_up)
-      throw std::runtime_error("the condition did not come true");
-    std::this_thread::sleep_for(2ms);
-  }
-}
-
-/// A data directory, and a number by which its processes take turns.
-struct Scene {
-  TemporaryDirectory parent;
-  std::string path = parent.inside("data");
-  SharedWithForks<std::atomic<int>> step;
-
-  Client open() const { return Client::open({.data_dir = path, .call_timeout = 100s}).value(); }
-  pid_t host() const { return storage::DirectoryLock::last_holder(path); }
-  void await_step(int number) const {
-    await([&] { return *step >= number; });
-  }
-
-  /// For a fork: becomes the host, reaches step 1, and closes at step 2.
-  void host_until_step_2() const {
-    Client client = open();
-    (void)client.declare_queue("jobs").value();
-    *step = 1;
-    await_step(2);
-    client.close().value();
-  }
-};
-
-/// Receives and deletes all messages.
-std::vector<std::string> drain_bodies(const Queue& queue) {
-  std::vector<std::string> bodies;
-  for (;;) {
-    // `receive_and_delete` would not be repeated if the client has yet to notice that its host has gone.
-    const auto deliveries = queue.receive({.max_messages = 100}).value();
-    if (deliveries.empty()) return bodies;
-    for (const Delivery& delivery : deliveries) bodies.emplace_back(delivery.body());
-    const auto results = queue.erase(deliveries).value();
-    for (const auto& erased : results) (void)erased.value();
-  }
-}
-
-std::vector<std::string> numbers_below(int count) {
-  std::vector<std::string> numbers;
-  for (int number = 0; number < count; ++number) numbers.push_back(std::to_string(number));
-  return numbers;
-}
-
-void send_once(const Scene& scene, const std::string& body) {
-  Client client = scene.open();
-  client.declare_queue("jobs").value().send(body).value();
-  client.close(100s).value();
-}
-
-void write_proc_file(const std::string& path, const std::string& text) {
-  if (!(std::ofstream(path) << text << std::flush)) throw std::runtime_error("cannot write " + path);
-}
-
-/// For a fork: runs `work` as process 1 of a new PID namespace, with the same user id.
-void in_pid_namespace(const std::function<void()>& work) {
-  const std::string uid = std::to_string(::geteuid());
-  const std::string gid = std::to_string(::getegid());
-  if (::unshare(CLONE_NEWPID) != 0) {
-    if (::unshare(CLONE_NEWUSER | CLONE_NEWPID) != 0)
-      throw std::runtime_error("cannot create a PID namespace");
-    write_proc_file("/proc/self/setgroups", "deny");
-    write_proc_file("/proc/self/uid_map", uid + " " + uid + " 1");
-    write_proc_file("/proc/self/gid_map", gid + " " + gid + " 1");
-  }
-  const pid_t first = ::fork();
-  if (first != 0) {
-    if (!crash::wait_for(first).clean()) throw std::runtime_error("process 1 has failed");
-    return;
-  }
-  ::prctl(PR_SET_PDEATHSIG, SIGKILL);
-  if (::getpid() != 1) ::_exit(1);
-  work();
-  ::_exit(0);
-}
 
 /// How often the threads of peerq in this process have gone to sleep.
 std::uint64_t library_wakeups(pid_t process) {
