@@ -2,17 +2,19 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <pthread.h>
 #include <sys/file.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <charconv>
 #include <chrono>
 #include <csignal>
+#include <map>
+#include <optional>
 #include <thread>
 #include <utility>
-
-#include "os/descriptors.hpp"
 
 namespace peerq::storage {
 
@@ -23,30 +25,75 @@ namespace {
 constexpr auto orphaned_lock_wait = std::chrono::seconds(1);
 constexpr auto orphaned_lock_poll = std::chrono::milliseconds(5);
 
+/// The marks besides `Sharing` and `HostMark`. They lie apart, because adjacent locks would merge. A failure
+/// to set one is ignored, so a file system without byte locks still has the `flock`.
+constexpr off_t claim_byte = 8;
+constexpr off_t holder_byte = 10;
+constexpr off_t reader_byte = 12;
+
+constexpr std::size_t lock_text_max = 4096;
+
+/// The locks that this process holds, by their directories. A forked child starts with none.
+class HeldLocks {
+ public:
+  static void add(FileIdentity directory, const std::shared_ptr<DirectoryLock>& lock) {
+    const std::lock_guard guard(instance().mutex_);
+    if (std::exchange(instance().is_inherited_, false)) instance().locks_.clear();
+    std::erase_if(instance().locks_, [](const auto& entry) { return entry.second.expired(); });
+    instance().locks_[directory] = lock;
+  }
+
+  static std::shared_ptr<DirectoryLock> find(FileIdentity directory) {
+    const std::lock_guard guard(instance().mutex_);
+    if (instance().is_inherited_) return nullptr;
+    const auto found = instance().locks_.find(directory);
+    return found == instance().locks_.end() ? nullptr : found->second.lock();
+  }
+
+ private:
+  /// Never destroyed: a node may outlive the static objects.
+  static HeldLocks& instance() {
+    static HeldLocks* const held = [] {
+      auto* const created = new HeldLocks;
+      ::pthread_atfork([] { instance().mutex_.lock(); }, [] { instance().mutex_.unlock(); }, enter_child);
+      return created;
+    }();
+    return *held;
+  }
+
+  /// Runs in the child of a multithreaded process, so it must not use the allocator.
+  static void enter_child() noexcept {
+    instance().is_inherited_ = true;
+    instance().mutex_.unlock();
+  }
+
+  std::mutex mutex_;
+  bool is_inherited_ = false;
+  std::map<FileIdentity, std::weak_ptr<DirectoryLock>> locks_;
+};
+
 bool has_exited(int process) noexcept { return process > 0 && kill(process, 0) != 0 && errno == ESRCH; }
 
-/// A holder locks the first bytes; see `Sharing`.
-constexpr off_t claim_byte = 8;
-
-/// A length of 0 means all bytes.
-struct flock byte_range(short type, off_t start, off_t length) noexcept {
-  struct flock range {};
-  range.l_type = type;
-  range.l_whence = SEEK_SET;
-  range.l_start = start;
-  range.l_len = length;
-  return range;
+/// The length of the marked range that covers this byte; 0 if there is none.
+off_t locked_length(const std::string& directory, off_t byte) {
+  auto lock = LockableFile(directory, O_RDONLY | O_DIRECTORY).other_lock(byte);
+  if (!lock) lock = LockableFile(directory + "/LOCK", O_RDONLY).other_lock(byte);
+  return lock ? lock->l_len : 0;
 }
 
-/// A failure is ignored: others then take the holder for one that does not share.
-void set_byte_lock(int descriptor, struct flock range) noexcept { fcntl(descriptor, F_OFD_SETLK, &range); }
+void mark_sharing(const LockableFile& file, Sharing sharing) noexcept {
+  if (sharing != Sharing::none) file.lock_bytes(F_RDLCK, 0, static_cast<off_t>(sharing));
+}
 
-/// The length of the locked range that covers this byte; 0 if there is none.
-off_t locked_length(const std::string& directory, off_t byte) {
-  const Descriptor file(os::open_file(directory + "/LOCK", O_RDONLY));
-  struct flock range = byte_range(F_WRLCK, byte, 1);
-  if (file.number() < 0 || fcntl(file.number(), F_OFD_GETLK, &range) != 0) return 0;
-  return range.l_type == F_UNLCK ? 0 : range.l_len;
+/// Earlier releases do not mark the directory, so without its LOCK such a node shows only by LMDB's lock. A
+/// backup that outlives its node holds that too, but then LOCK names another process.
+///
+/// No node of this process may have the directory open: closing the file would release its locks.
+bool has_unmarked_node(const std::string& directory) {
+  const auto lock = LockableFile(directory + "/log/lock.mdb", O_RDONLY).other_lock(0);
+  if (!lock || lock->l_pid < 0) return false;  // the lock of a `ReaderTable` has no process
+  const int holder = DirectoryLock::last_holder(directory);
+  return holder == 0 || holder == lock->l_pid;
 }
 
 /// Whether the holder is likely to be gone in a moment. A client tries again by itself.
@@ -59,13 +106,16 @@ bool is_worth_waiting(const std::string& directory, int holder, Sharing taker) {
 
 Error locked_error(const std::string& directory, int holder) {
   const bool is_shared = DirectoryLock::sharing_of(directory) != Sharing::none;
-  if (holder == getpid() && !is_shared) {
+  const bool is_held_here = DirectoryLock::held_here(directory) != nullptr;
+  if (is_held_here) holder = getpid();
+  if (is_held_here && !is_shared) {
     return {errc::data_dir_locked,
             fmt::format("{} is already open in this process ({}); close that node first", directory, holder)};
   }
   std::string detail = holder == 0 ? directory + " is locked by another process"
                                    : fmt::format("{} is locked by process {}", directory, holder);
   if (has_exited(holder)) detail += " of another PID namespace, or by a child that outlived that process";
+  if (holder == getpid() && !is_held_here) detail += " of another PID namespace, or by a salvage";
   detail += is_shared ? ", which shares it; meanwhile only Client::open and peerq --dir can use it"
                       : ", which does not share it; to allow other processes, it must use Client::open or "
                         "NodeOptions::shared";
@@ -74,50 +124,77 @@ Error locked_error(const std::string& directory, int holder) {
 
 }  // namespace
 
-DirectoryLock::DirectoryLock(const std::string& path, int flags)
-    : close_on_fork_(os::CloseOnFork::of_new([&] { return os::open_file(path, flags); })),
-      process_(getpid()) {
-  file_ = Descriptor(close_on_fork_.descriptor());
-}
-
-DirectoryLock::~DirectoryLock() {
-  // Closing is not enough while a new child still shares the open file. That child must not unlock it.
-  if (process_ != getpid() || file_.number() < 0) return;
-  flock(file_.number(), LOCK_UN);
-  set_byte_lock(file_.number(), byte_range(F_UNLCK, 0, 0));
-}
+DirectoryLock::DirectoryLock(std::string directory, int flags, Sharing sharing)
+    : directory_(std::move(directory)),
+      sharing_(sharing),
+      file_(std::make_unique<LockableFile>(directory_ + "/LOCK", flags)),
+      folder_(directory_, O_RDONLY | O_DIRECTORY) {}
 
 Result<std::shared_ptr<DirectoryLock>> DirectoryLock::take(const std::string& directory, Sharing sharing) {
-  const std::string path = directory + "/LOCK";
-  std::shared_ptr<DirectoryLock> lock(new DirectoryLock(path, O_RDWR | O_CREAT));
-  const int descriptor = lock->file_.number();
-  if (descriptor < 0) return file_error(errno, path, "cannot be opened");
-  // flock, not fcntl: it also excludes a second opener in this process, and it is what every version uses.
+  std::shared_ptr<DirectoryLock> lock(new DirectoryLock(directory, O_RDWR | O_CREAT, sharing));
+  if (const int code = lock->file_->open_error(); code != 0)
+    return file_error(code, directory + "/LOCK", "cannot be opened");
+  if (const int code = lock->folder_.open_error(); code != 0)
+    return file_error(code, directory, "cannot be opened");
+  const auto identity = lock->folder_.identity();
+  if (!identity) return file_error(errno, directory, "cannot be read");
   const auto deadline = std::chrono::steady_clock::now() + orphaned_lock_wait;
-  while (flock(descriptor, LOCK_EX | LOCK_NB) != 0) {
-    if (errno != EWOULDBLOCK) return file_error(errno, path, "cannot be locked");
+  for (;;) {
+    const auto is_taken = lock->try_lock();
+    if (!is_taken) return is_taken.error();
+    if (*is_taken) break;
     const int holder = last_holder(directory);
     if (!is_worth_waiting(directory, holder, sharing) || std::chrono::steady_clock::now() >= deadline)
       return locked_error(directory, holder);
     std::this_thread::sleep_for(orphaned_lock_poll);
   }
-  if (sharing != Sharing::none)
-    set_byte_lock(descriptor, byte_range(F_RDLCK, 0, static_cast<off_t>(sharing)));
+  mark_sharing(lock->folder_, sharing);
+  mark_sharing(*lock->file_, sharing);
   if (sharing == Sharing::client && is_claimed(directory))
     return Error(errc::data_dir_locked, directory + " is about to be opened by a node");
-  // The process id is only informative, so a write that fails on a full disk is ignored.
-  const std::string holder = fmt::format("{}\n", getpid());
-  if (ftruncate(descriptor, 0) == 0) {
-    [[maybe_unused]] const ssize_t written = pwrite(descriptor, holder.data(), holder.size(), 0);
-  }
+  HeldLocks::add(*identity, lock);
+  lock->set_notice({});
   return lock;
 }
 
+Result<bool> DirectoryLock::try_lock() {
+  const int code = file_->lock_file(LOCK_EX);
+  if (code == EWOULDBLOCK) return false;
+  if (code != 0) return file_error(code, directory_ + "/LOCK", "cannot be locked");
+  folder_.lock_bytes(F_RDLCK, holder_byte);
+  if (!folder_.other_lock(holder_byte) && !folder_.other_lock(reader_byte) && !has_unmarked_node(directory_))
+    return true;
+  folder_.unlock();
+  file_->unlock();
+  return false;
+}
+
+Result<std::shared_ptr<void>> DirectoryLock::take_for_reading(const std::string& directory) {
+  const std::shared_ptr<DirectoryLock> lock(new DirectoryLock(directory, O_RDONLY));
+  if (lock->file_->open_error() == EACCES) return file_error(EACCES, directory + "/LOCK", "cannot be opened");
+  lock->folder_.lock_bytes(F_RDLCK, reader_byte);
+  if (lock->file_->lock_file(LOCK_SH) == EWOULDBLOCK || lock->folder_.other_lock(holder_byte) ||
+      has_unmarked_node(directory))
+    return Error(errc::data_dir_locked, directory + " is in use; stop its node first");
+  return std::shared_ptr<void>(lock);
+}
+
 std::shared_ptr<void> DirectoryLock::claim(const std::string& directory) {
-  std::shared_ptr<DirectoryLock> lock(new DirectoryLock(directory + "/LOCK", O_RDONLY));
-  if (lock->file_.number() < 0) return nullptr;
-  set_byte_lock(lock->file_.number(), byte_range(F_RDLCK, claim_byte, 1));
+  std::shared_ptr<DirectoryLock> lock(new DirectoryLock(directory, O_RDONLY));
+  lock->folder_.lock_bytes(F_RDLCK, claim_byte);
+  lock->file_->lock_bytes(F_RDLCK, claim_byte);
   return lock;
+}
+
+std::shared_ptr<void> DirectoryLock::mark(const std::string& directory, HostMark mark) {
+  auto folder = std::make_shared<LockableFile>(directory, O_RDONLY | O_DIRECTORY);
+  if (!folder->lock_bytes(F_RDLCK, static_cast<off_t>(mark))) return nullptr;
+  return folder;
+}
+
+std::shared_ptr<DirectoryLock> DirectoryLock::held_here(const std::string& directory) {
+  const auto identity = file_identity(directory);
+  return identity ? HeldLocks::find(*identity) : nullptr;
 }
 
 Sharing DirectoryLock::sharing_of(const std::string& directory) {
@@ -130,11 +207,55 @@ bool DirectoryLock::is_claimed(const std::string& directory) {
   return locked_length(directory, claim_byte) != 0;
 }
 
+bool DirectoryLock::has_mark(const std::string& directory, HostMark mark) {
+  return locked_length(directory, static_cast<off_t>(mark)) != 0;
+}
+
 int DirectoryLock::last_holder(const std::string& directory) {
   const std::string text = read_short_file(directory + "/LOCK").value_or("");
   int process = 0;
   std::from_chars(text.data(), text.data() + text.size(), process);
   return process;
+}
+
+std::string DirectoryLock::notice_of(const std::string& directory) {
+  const std::string text = read_short_file(directory + "/LOCK", lock_text_max).value_or("");
+  const std::size_t line_end = text.find('\n');
+  return line_end == std::string::npos ? std::string() : text.substr(line_end + 1);
+}
+
+/// The text of LOCK is only informative, so a write that fails on a full disk is ignored.
+void DirectoryLock::set_notice(std::string_view notice) {
+  const std::string text = fmt::format("{}\n{}", getpid(), notice);
+  const std::lock_guard guard(mutex_);
+  const ssize_t written = pwrite(file_->descriptor(), text.data(), text.size(), 0);
+  [[maybe_unused]] const int failed = ftruncate(file_->descriptor(), std::max<ssize_t>(written, 0));
+}
+
+bool DirectoryLock::has_file() const {
+  const std::lock_guard guard(mutex_);
+  return file_->identity() == file_identity(directory_ + "/LOCK");
+}
+
+Result<void> DirectoryLock::restore_file() {
+  const std::string path = directory_ + "/LOCK";
+  auto file = std::make_unique<LockableFile>(path, O_RDWR | O_CREAT | O_NOFOLLOW);
+  if (const int code = file->open_error(); code != 0) return file_error(code, path, "cannot be opened");
+  const int code = file->lock_file(LOCK_EX);
+  if (code == EWOULDBLOCK) {
+    return Error(errc::data_dir_locked,
+                 path +
+                     " was replaced, and another process has locked it; if that is an earlier release of "
+                     "peerq, stop it at once");
+  }
+  if (code != 0) return file_error(code, path, "cannot be locked");
+  mark_sharing(*file, sharing_);
+  {
+    const std::lock_guard guard(mutex_);
+    file_.swap(file);
+  }
+  set_notice({});
+  return {};
 }
 
 }  // namespace peerq::storage

@@ -1,17 +1,25 @@
 #pragma once
-// The exclusive lock on a data directory.
+// The exclusive lock on a data directory (S89).
 //
-// The lock itself is an `flock` on the file LOCK. Read locks on bytes of the same file tell other processes
-// how the holder shares the directory, and whether a node is waiting for it. They are independent of the
-// `flock`, can be tested without being taken, and end with their process.
+// The lock has two parts. An `flock` on the file LOCK decides between openers, and is what every release
+// takes. A mark on the directory itself keeps them out even if that file is removed or replaced.
+//
+// A *mark* is a read lock on a byte: others can test it without taking it, and it ends with its process. A
+// directory cannot have write locks, so an opener sets its mark first and then looks for those of others. An
+// `flock` on the directory would not do, because whoever creates a socket in it takes that. Earlier releases
+// look for `Sharing` and claims on LOCK, so those are marked in both places.
+
+#include <sys/types.h>
 
 #include <cstdint>
 #include <memory>
+#include <mutex>
 #include <string>
+#include <string_view>
 
-#include "os/close_on_fork.hpp"
 #include "peerq/base/result.hpp"
 #include "storage/disk/files.hpp"
+#include "storage/disk/lockable_file.hpp"
 
 namespace peerq::storage {
 
@@ -22,34 +30,58 @@ enum class Sharing : std::uint8_t {
   client = 2,  ///< The host of `Client::open`, which leaves when a node claims the directory.
 };
 
+/// What the processes of `Client::open` tell each other. The value is the byte that they lock.
+enum class HostMark : std::uint8_t {
+  candidate = 16,  ///< A client that would take over from a yielding host.
+  offer = 18,      ///< The host would hand over to a candidate now.
+};
+
 /// Any other opener, in this process too, gets data_dir_locked. Forked children do not share the lock, so it
-/// ends with the process that took it.
+/// ends with the process that took it. **Thread** any.
 class DirectoryLock {
  public:
   /// **Errors** data_dir_locked, data_dir_unsupported, storage_full, limit_exceeded.
   static Result<std::shared_ptr<DirectoryLock>> take(const std::string& directory,
                                                      Sharing sharing = Sharing::none);
-  /// Keeps clients from taking the lock until the result is destroyed. Null if LOCK cannot be opened.
+  /// Keeps nodes out, but not other readers. Needs neither write access nor LOCK. **Errors** as `take`.
+  static Result<std::shared_ptr<void>> take_for_reading(const std::string& directory);
+  /// Keeps clients from taking the lock until the result is destroyed, if the directory exists.
   static std::shared_ptr<void> claim(const std::string& directory);
+  /// Sets the mark until the result is destroyed. Null if the directory cannot be opened.
+  static std::shared_ptr<void> mark(const std::string& directory, HostMark mark);
 
+  /// Null unless this process holds the lock. Process ids cannot tell, because each container has its own.
+  static std::shared_ptr<DirectoryLock> held_here(const std::string& directory);
   /// The process that took the lock last, according to LOCK; 0 = unknown.
   static int last_holder(const std::string& directory);
+  /// What that process has passed to `set_notice`.
+  static std::string notice_of(const std::string& directory);
   /// Also `none` if the lock is free, and for an instant after it was taken.
   static Sharing sharing_of(const std::string& directory);
   static bool is_claimed(const std::string& directory);
+  static bool has_mark(const std::string& directory, HostMark mark);
 
-  DirectoryLock(const DirectoryLock&) = delete;
-  DirectoryLock& operator=(const DirectoryLock&) = delete;
-  ~DirectoryLock();
+  /// Tells other processes why they cannot connect; empty if they can. It needs no new descriptor.
+  void set_notice(std::string_view notice);
+  /// Whether LOCK is still the file that was locked.
+  bool has_file() const;
+  /// Locks the current LOCK, and creates it if it is missing. **Errors** as `take`.
+  Result<void> restore_file();
 
  private:
-  /// Opens LOCK without locking it. On failure, `file_` is negative and `errno` has the cause.
-  DirectoryLock(const std::string& path, int flags);
+  /// Opens LOCK and the directory, as far as possible, without locking them.
+  DirectoryLock(std::string directory, int flags, Sharing sharing = Sharing::none);
 
-  Descriptor file_;
-  os::CloseOnFork close_on_fork_;
-  /// The process that took the lock. Only it may unlock.
-  int process_;
+  /// Returns false if the directory is in use.
+  Result<bool> try_lock();
+
+  const std::string directory_;
+  const Sharing sharing_;
+  /// Guards `file_` once the lock is taken.
+  mutable std::mutex mutex_;
+  std::unique_ptr<LockableFile> file_;
+  /// Released before `file_`, so that the next holder of the `flock` finds no mark.
+  const LockableFile folder_;
 };
 
 }  // namespace peerq::storage

@@ -1,17 +1,14 @@
 #include "storage/salvage/salvage_directory.hpp"
 
-#include <fcntl.h>
 #include <fmt/format.h>
-#include <sys/file.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <limits>
 #include <memory>
 #include <utility>
 
-#include "os/descriptors.hpp"
 #include "peerq/engine/catalog/catalog_engine.hpp"
+#include "storage/directory_lock.hpp"
 #include "storage/journal/journal_file.hpp"
 #include "storage/machines/machines.hpp"
 #include "storage/salvage/intact_log.hpp"
@@ -182,15 +179,6 @@ class StoreSalvage {
   std::vector<engine::QueueConfig> spread_queues_;
 };
 
-/// A shared lock, which needs no write access. A backup has no lock file.
-Result<Descriptor> keep_nodes_out(const std::string& directory) {
-  Descriptor file(os::open_file(directory + "/LOCK", O_RDONLY));
-  if (file.number() < 0 && errno == EACCES) return file_error(errno, directory + "/LOCK", "cannot be opened");
-  if (file.number() >= 0 && ::flock(file.number(), LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK)
-    return Error(errc::data_dir_locked, directory + " is in use; stop its node first");
-  return file;
-}
-
 /// While a replica is being replaced, a directory has two of the same shard.
 std::map<ShardId, const InspectedReplica*> most_advanced_replicas(const InspectedDirectory& directory) {
   const auto end_of = [](const InspectedReplica& replica) {
@@ -209,7 +197,7 @@ std::map<ShardId, const InspectedReplica*> most_advanced_replicas(const Inspecte
 
 Result<void> salvage_directory(const std::string& directory, port::EntryDecoder& decoder, SalvageSink& sink,
                                port::Look look) {
-  const auto lock = keep_nodes_out(directory);
+  const auto lock = DirectoryLock::take_for_reading(directory);
   if (!lock) return lock.error();
   const auto found = inspect_directory(
       directory,

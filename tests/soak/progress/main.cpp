@@ -10,6 +10,7 @@
 // - The node is ready before and after a send that fails; with `storage_full`, several times in a row.
 // - A lease ends early, or a message is altered, or is delivered after its delete or its refused send.
 // - Six hours later, with the disk and the limit unchanged, a queue cannot be drained or purged.
+// - A second process opens the directory after files were removed or replaced under the running node.
 // - After all faults have ended, an acknowledged message is missing, a session has not expired, or a new
 //   timer is not on time.
 

@@ -11,6 +11,7 @@
 #include "clocks.hpp"
 #include "drain.hpp"
 #include "harness/crash/process.hpp"
+#include "removed_files.hpp"
 #include "shared.hpp"
 #include "support/failing_allocations.hpp"
 #include "support/sandbox.hpp"
@@ -69,6 +70,8 @@ class Trial {
     finish("the drain under faults", [&](CheckedNode& node) { drain_under_faults(node, purge); });
     disk_.resize(2 * large_disk_mebibytes);
     max_disk_bytes_ = 0;
+    finish("the run that loses files",
+           [&](CheckedNode& node) { remove_live_files(node, directory_, random_.next()); });
     finish("the run after the faults", check_recovery);
     return {violation_, runs_, ledger_->acknowledged(), counts_->failed_allocations, counts_->full_disks};
   }
