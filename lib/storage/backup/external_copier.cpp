@@ -36,14 +36,21 @@ bool is_locked(const std::string& folder) {
 
 Result<void> await_node(const DataDirectory& directory) {
   const auto until = std::chrono::steady_clock::now() + start_time_max;
-  while (!is_locked(directory.log_folder()) || !is_locked(directory.state_folder())) {
+  for (;;) {
+    // LMDB cannot open the same environment twice in one process.
+    if (DirectoryLock::held_here(directory.path()) != nullptr) {
+      return Error(errc::data_dir_locked,
+                   directory.path() + ": a node of this process has it open; use Node::backup");
+    }
+    if (is_locked(directory.log_folder()) && is_locked(directory.state_folder())) return {};
     if (std::chrono::steady_clock::now() >= until) {
       return Error(errc::data_dir_locked,
-                   directory.path() + ": is locked by a process that is not running a node on it; try again");
+                   directory.path() +
+                       ": is locked by a process that is not running a node on it; try again, or "
+                       "restart the node if its lock.mdb was removed");
     }
     std::this_thread::sleep_for(start_poll);
   }
-  return {};
 }
 
 /// Checks the files of a closed directory, because LMDB trusts their pages. A running node has checked its
@@ -74,11 +81,6 @@ Result<ExternalCopier> make_external_copier(const std::string& path) {
   auto lock = DirectoryLock::take(path);
   if (!lock) {
     if (!(lock.error() == errc::data_dir_locked)) return std::move(lock).error();
-    const int holder = DirectoryLock::last_holder(path);
-    // LMDB cannot open the same environment twice in one process.
-    if (holder == 0 || holder == getpid()) {
-      return Error(errc::data_dir_locked, path + ": a node of this process has it open; use Node::backup");
-    }
     if (auto runs = await_node(directory); !runs) return std::move(runs).error();
   } else if (auto good = check_closed(directory); !good) {
     return std::move(good).error();

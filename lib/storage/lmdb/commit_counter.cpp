@@ -1,7 +1,6 @@
 #include "storage/lmdb/commit_counter.hpp"
 
 #include <fcntl.h>
-#include <pthread.h>
 #include <sys/mman.h>
 
 #include <atomic>
@@ -11,16 +10,6 @@
 #include "storage/disk/files.hpp"
 
 namespace peerq::storage {
-
-/// The start of the lock file of LMDB 0.9 on Linux.
-struct CommitCounter::Header {
-  static constexpr std::uint32_t lmdb_magic = 0xBEEFC0DE;
-
-  std::uint32_t magic;
-  std::uint32_t format;
-  pthread_mutex_t readers_mutex;
-  std::atomic<std::uint64_t> last_commit;
-};
 
 Result<std::unique_ptr<CommitCounter>> CommitCounter::map(const std::string& folder) {
   const std::string path = folder + "/lock.mdb";

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "peerq/base/result.hpp"
+#include "storage/lmdb/lock_file_layout.hpp"
 
 namespace peerq::storage {
 
@@ -26,7 +27,7 @@ class CommitCounter {
   void set(std::uint64_t commit) noexcept;
 
  private:
-  struct Header;
+  using Header = LmdbLockHeader;
 
   explicit CommitCounter(Header* header) noexcept : header_(header) {}
 

@@ -7,6 +7,8 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <chrono>
+#include <thread>
 
 #include "os/descriptors.hpp"
 #include "os/resource_limits.hpp"
@@ -91,7 +93,10 @@ Result<std::shared_ptr<LmdbEnvironment>> LmdbEnvironment::open(const Options& op
 }
 
 Result<std::shared_ptr<LmdbEnvironment>> LmdbEnvironment::join(const Options& options) {
-  return open_with(options, MDB_RDONLY);
+  auto readers = ReaderTable::join(options.folder);
+  auto joined = open_with(options, readers != nullptr ? MDB_RDONLY | MDB_NOLOCK : MDB_RDONLY);
+  if (joined) (*joined)->reader_table_ = std::move(readers);
+  return joined;
 }
 
 Result<std::shared_ptr<LmdbEnvironment>> LmdbEnvironment::open_with(const Options& options, unsigned flags) {
@@ -145,10 +150,30 @@ Result<LmdbTransaction> LmdbEnvironment::begin_write() {
 
 Result<LmdbTransaction> LmdbEnvironment::begin_read() const {
   if (auto made = made_by_this_process(); !made) return std::move(made).error();
+  if (reader_table_ != nullptr) return begin_joined_read();
   MDB_txn* transaction = nullptr;
   const int code = mdb_txn_begin(environment_, nullptr, MDB_RDONLY, &transaction);
   if (code != 0) return lmdb_error(code, folder_);
   return LmdbTransaction(transaction);
+}
+
+/// Without the lock file, LMDB reads the newest meta page, which may still be in the middle of its write. It
+/// is complete if its commit has been published, or if it is unchanged after a pause: its writer may have
+/// died.
+Result<LmdbTransaction> LmdbEnvironment::begin_joined_read() const {
+  for (std::uint64_t previous = 0;;) {
+    ReaderTable::Slot slot = reader_table_->take_slot();
+    if (slot == nullptr) return lmdb_error(MDB_READERS_FULL, folder_);
+    const std::uint64_t pinned = slot->commit;
+    MDB_txn* transaction = nullptr;
+    const int code = mdb_txn_begin(environment_, nullptr, MDB_RDONLY, &transaction);
+    if (code != 0) return lmdb_error(code, folder_);
+    LmdbTransaction reader(transaction, std::move(slot));
+    const std::uint64_t commit = mdb_txn_id(transaction);
+    if (reader_table_->last_commit() == pinned && (commit == pinned || commit == previous)) return reader;
+    previous = commit;
+    std::this_thread::sleep_for(std::chrono::milliseconds(1));
+  }
 }
 
 Result<MDB_dbi> LmdbEnvironment::table(const LmdbTransaction& transaction, const std::string& name,

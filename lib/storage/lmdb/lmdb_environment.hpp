@@ -18,6 +18,7 @@
 #include "peerq/base/result.hpp"
 #include "storage/integrity/page_guard.hpp"
 #include "storage/lmdb/commit_counter.hpp"
+#include "storage/lmdb/reader_table.hpp"
 
 namespace peerq::storage {
 
@@ -41,11 +42,13 @@ Error lmdb_error(int code, std::string_view what);
 class LmdbTransaction {
  public:
   LmdbTransaction() = default;
-  explicit LmdbTransaction(MDB_txn* transaction) noexcept : transaction_(transaction) {}
+  explicit LmdbTransaction(MDB_txn* transaction, ReaderTable::Slot slot = nullptr) noexcept
+      : transaction_(transaction), slot_(std::move(slot)) {}
   LmdbTransaction(LmdbTransaction&& other) noexcept
-      : transaction_(std::exchange(other.transaction_, nullptr)) {}
+      : transaction_(std::exchange(other.transaction_, nullptr)), slot_(std::move(other.slot_)) {}
   LmdbTransaction& operator=(LmdbTransaction&& other) noexcept {
     std::swap(transaction_, other.transaction_);
+    std::swap(slot_, other.slot_);
     return *this;
   }
   ~LmdbTransaction() {
@@ -57,6 +60,8 @@ class LmdbTransaction {
 
  private:
   MDB_txn* transaction_ = nullptr;
+  /// Null if LMDB has registered the reader itself.
+  ReaderTable::Slot slot_;
 };
 
 /// Owns a cursor. It must be closed or destroyed before its transaction ends.
@@ -184,6 +189,7 @@ class LmdbEnvironment {
   static Result<std::shared_ptr<LmdbEnvironment>> open_with(const Options& options, unsigned flags);
   LmdbEnvironment(MDB_env* environment, const Options& options);
   Result<void> made_by_this_process() const;
+  Result<LmdbTransaction> begin_joined_read() const;
   std::string commit_record(const LmdbTransaction& transaction, std::uint64_t contents) const;
 
   std::shared_ptr<void> keep_alive_;
@@ -197,6 +203,8 @@ class LmdbEnvironment {
   std::uint64_t page_size_ = 4096;
   std::unique_ptr<PageGuard> guard_;
   std::unique_ptr<CommitCounter> commit_counter_;
+  /// Set if `join` has found another process. LMDB then does not use the lock file.
+  std::unique_ptr<ReaderTable> reader_table_;
   std::atomic<bool> refuses_writes_{false};
   std::shared_ptr<const LmdbEnvironment> dependency_;
   /// Table names by handle. The vector is never resized, so other threads can read it while tables are added.
