@@ -24,6 +24,11 @@ inline std::shared_ptr<port::Transport> transport_for(
 
 /// The message for an address for which `transport_for` finds nothing.
 inline std::string no_transport_text(const std::string& address) {
+  if (scheme_of(address) == "inproc") {
+    return "no transport for the address " + address +
+           "; inproc:// works only within one C++ program, which must put the same object from "
+           "make_inproc_transport() into the option transports of both sides";
+  }
   return "no transport for the address " + address +
          "; it must begin with the scheme of a configured transport, as in tls://host:7400";
 }

@@ -46,6 +46,11 @@ const char* flaw_of(const Descriptor& file, std::size_t ring_bytes) {
 
 }  // namespace
 
+Result<void> check_shared_memory() {
+  if (make_file()) return {};
+  return system_error(errc::not_supported, "cannot create shared memory with memfd_create");
+}
+
 Memory::~Memory() {
   if (start_ != nullptr) ::munmap(start_, memory_bytes(ring_bytes_));
 }

@@ -37,4 +37,8 @@ class Memory {
   std::size_t ring_bytes_;
 };
 
+/// Whether this process may create shared memory, which a sandbox can forbid.
+/// **Errors** not_supported, limit_exceeded.
+Result<void> check_shared_memory();
+
 }  // namespace peerq::shm

@@ -9,6 +9,7 @@
 
 #include "dial.hpp"
 #include "listening.hpp"
+#include "memory.hpp"
 #include "os/listeners.hpp"
 #include "os/resource_limits.hpp"
 
@@ -36,6 +37,7 @@ class ShmTransport final : public port::Transport {
     const auto path = path_of(address);
     if (!path) return path.error();
     if (auto ready = prepare_to_dial(); !ready) return std::move(ready).error();
+    if (auto allowed = check_shared_memory(); !allowed) return std::move(allowed).error();
     // Root needs no permission.
     const bool is_for_all = std::ranges::any_of(users_.others, [](std::uint32_t uid) { return uid != 0; });
     auto file = SocketFile::make(*path, is_for_all);
