@@ -78,8 +78,8 @@ class PEERQ_API Client : public QueueService {
   /// own. Waiting for another host takes at most `call_timeout`, or 1 s if that is longer.
   /// If the path of the directory's `SOCKET` has more than 107 bytes, `/proc` must be mounted.
   /// **Errors** as `Node::open`; data_dir_locked: for 5 s the lock was held by a process that does not share;
-  /// timeout: the host does not answer; permission_denied: another system user owns the directory (root can
-  /// use that user's host, but does not become one); not_supported: `cluster` is set.
+  /// timeout: the host does not answer; permission_denied: another system user owns the directory, and this
+  /// is not root; not_supported: `cluster` is set, or the socket or shared memory cannot be created.
   static Result<Client> open(const NodeOptions& options);
 
   /// Connects to the first address that works, trying each once, in order. Addresses look like

@@ -75,13 +75,18 @@ struct NodeOptions {
   /// grows by 4 KiB per commit, and is truncated about once a minute. A backup or a snapshot transfer delays
   /// shrinking until it has ended.
   bool compact_files = true;
-  /// Lets other processes of the same system user, and root, use the directory through `Client::open` and
+  /// Lets other processes of the directory's owner, and root, use the directory through `Client::open` and
   /// `peerq --dir` while this node runs. If such a process is the host already, it hands the directory over
   /// within `call_timeout`. `Client::open` always shares.
   bool shared = false;
   /// Lets `Client::open` create `memory` queues, although they lose their messages whenever the host changes.
   /// A `Node` always can.
   bool allow_memory_queues = false;
+  /// For scripts that use `Client::open`: if this process is the host, it hands the directory over to any
+  /// process that opens it without this option, and goes on as a client. That keeps an application's queues
+  /// from running at a script's priority. The handover waits while a `memory` queue holds messages or
+  /// schedules (S88). A `Node` ignores it.
+  bool yield_host = false;
 };
 
 /// An open data directory. A node is movable. Its queue handles and deliveries may outlive it; their calls
@@ -124,8 +129,8 @@ class PEERQ_API Node : public QueueService {
   /// to replace it. No descriptor survives `exec`, but a program that another thread starts during `open`,
   /// `backup` or `restore` can inherit `data.mdb`.
   /// **Errors** invalid_argument, data_dir_unsupported, data_dir_locked, storage_full, corrupt,
-  /// version_mismatch, node_failed, limit_exceeded; not_supported: `shared` is set, but no socket can be
-  /// created in the directory. For a peer also in_use; config_insecure; timeout: the detail names the missing
+  /// version_mismatch, node_failed, limit_exceeded; not_supported: `shared` is set, but the socket or shared
+  /// memory cannot be created. For a peer also in_use; config_insecure; timeout: the detail names the missing
   /// members, or says that this peer was not added; peer_rejected: the cluster was formed without this
   /// directory.
   static Result<Node> open(const NodeOptions& options);

@@ -158,6 +158,8 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
 
   /// Call it before the node is given to the application.
   void attach(std::shared_ptr<DirectoryServer> server) noexcept { parts_.server = std::move(server); }
+  /// Null unless the node shares its directory.
+  DirectoryServer* directory_server() const noexcept { return parts_.server.get(); }
 
   Result<void> close(std::chrono::milliseconds timeout);
   /// Shuts down after a failed recovery, when no request has run yet.

@@ -179,6 +179,7 @@ int peerq_open(const char* directory, const peerq_options* options, peerq_servic
     OptionReader in(options);
     NodeOptions node = read_node_options(in, directory);
     in.flag("allow_memory_queues", node.allow_memory_queues);
+    in.flag("yield_host", node.yield_host);
     in.finish("a directory");
     out = service_handle(Client::open(node));
   });

@@ -49,7 +49,8 @@ inline void give_to_owner_of_parent(const std::string& path) noexcept {
   const int file = is_foreign ? ::openat(parent, &path[slash + 1], O_PATH | O_NOFOLLOW | O_CLOEXEC) : -1;
   struct stat status {};
   if (file >= 0 && ::fstat(file, &status) == 0 && status.st_uid == 0 &&
-      (S_ISDIR(status.st_mode) || (S_ISREG(status.st_mode) && status.st_nlink == 1))) {
+      (S_ISDIR(status.st_mode) ||
+       ((S_ISREG(status.st_mode) || S_ISSOCK(status.st_mode)) && status.st_nlink == 1))) {
     [[maybe_unused]] const int failed = ::fchownat(file, "", owner.st_uid, owner.st_gid, AT_EMPTY_PATH);
   }
   if (file >= 0) ::close(file);

@@ -21,6 +21,7 @@ endfunction()
 peerq_python_test("queues, messages, batches and transactions" "" python3 test_api.py)
 peerq_python_test("asyncio" "" python3 test_asyncio.py)
 peerq_python_test("fork, Ctrl-C and exit" "" python3 test_processes.py)
+peerq_python_test("which process hosts a directory" "" python3 test_hosts.py)
 peerq_python_test("clusters and connections" "" python3 test_cluster.py)
 peerq_python_test("the examples of the manual" docs python3 test_manual.py)
 # These need Debian's packages, which only Debian's interpreter sees.

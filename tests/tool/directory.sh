@@ -1,6 +1,6 @@
 #!/bin/sh
 # --dir on a data directory that other processes have open.
-# steps: beside_server beside_peer many_at_once server_takes_over
+# steps: beside_server beside_peer many_at_once server_takes_over beside_root
 . "$(dirname "$0")/common.sh"
 
 here() { "$tool" --dir data "$@"; }
@@ -54,6 +54,22 @@ server_takes_over() {
   wait "$other" || fail "the receive did not continue"
   other=
   grep -qx handed-over received || fail "received: $(cat received)"
+}
+
+beside_root() {
+  [ "$(id -u)" = 0 ] || { echo "not run: only root can switch users" && return; }
+  closed_directory
+  chmod 711 .
+  chown -R 12345:12346 data
+  cp "$tool" peerq
+  "$tool" --dir data receive orders --wait 20s >received &
+  other=$!
+  soon 0 "^$other\$" cat data/LOCK
+  expect 0 'sent 1' setpriv --reuid 12345 --regid 12346 --clear-groups ./peerq --dir data send orders admitted
+  wait "$other" || fail "the receive has failed"
+  other=
+  grep -qx admitted received || fail "received: $(cat received)"
+  [ -z "$(find data ! -uid 12345)" ] || fail "files of root: $(find data ! -uid 12345)"
 }
 
 "$step"

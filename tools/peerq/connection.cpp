@@ -20,6 +20,7 @@ namespace {
 struct HostObserver final : Observer {
   void event(NodeEvent event, std::string_view, std::uint64_t) noexcept override {
     if (event == NodeEvent::opened) is_host = true;
+    if (event == NodeEvent::closed) is_host = false;
   }
   std::atomic<bool> is_host = false;
 };
@@ -72,10 +73,11 @@ Reached open_data_directory(const Common& common) {
   // The queue may be meant for a server, which keeps its messages.
   NodeOptions options{.data_dir = common.directory,
                       .call_timeout = common.timeout.value_or(limits::timeout_default),
-                      .allow_memory_queues = true};
+                      .allow_memory_queues = true,
+                      .yield_host = true};
   options.observer = observer;
   auto client = Client::open(options);
-  // Without a host, root can still use another user's directory, and anyone a file system without sockets.
+  // A node of its own needs no socket or shared memory, and lets root use a directory that it may not host.
   const bool needs_node = client.error() == errc::not_supported ||
                           (client.error() == errc::permission_denied && ::geteuid() == 0);
   if (needs_node) return {need(Node::open(options)), {}, before_close};

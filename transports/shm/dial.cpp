@@ -1,5 +1,7 @@
 #include "dial.hpp"
 
+#include <unistd.h>
+
 #include <algorithm>
 
 #include "socket_file.hpp"
@@ -53,7 +55,9 @@ void Dial::begin() {
 
 void Dial::on_event(int, std::uint32_t) {
   loop_->forget(socket_.get());
-  auto wire = receive_welcome(std::move(socket_), users_.trust(peer_));
+  // A process that began as root may have become the server's user since.
+  const bool is_trusted = users_.trust(peer_) || (users_.own == 0 && peer_.uid == ::geteuid());
+  auto wire = receive_welcome(std::move(socket_), is_trusted);
   if (!wire) return finish(wire.error());
   loop_->clear_timer(*this);
   const auto link = std::exchange(link_, nullptr);

@@ -71,6 +71,20 @@ std::string make_free(const std::string& path, const Descriptor& probe) {
   return "cannot replace the existing socket: " + os::error_text(cause);
 }
 
+/// Does not follow a link, which the owner of the folder could put in the place of root's socket. Only
+/// without /proc does that leave a gap between the check and the change.
+bool set_socket_mode(const std::string& path, mode_t mode) {
+  const Descriptor file(os::open_file(path, O_PATH | O_NOFOLLOW));
+  struct stat status {};
+  if (!file || ::fstat(file.get(), &status) != 0) return false;
+  if (!S_ISSOCK(status.st_mode)) {
+    errno = ENOTSOCK;
+    return false;
+  }
+  const std::string opened = "/proc/thread-self/fd/" + std::to_string(file.get());
+  return ::chmod(opened.c_str(), mode) == 0 || ::chmod(path.c_str(), mode) == 0;
+}
+
 }  // namespace
 
 Result<std::string> path_of(const std::string& address) {
@@ -125,7 +139,7 @@ Result<SocketFile> SocketFile::make(const std::string& path, bool is_for_all) {
     file.inode_ = status.st_ino;
   }
   // No client can connect before `listen`, so these permissions apply to every client.
-  if (::chmod(path.c_str(), is_for_all ? 0666 : 0600) != 0 || ::listen(file.socket_.get(), backlog) != 0) {
+  if (!set_socket_mode(path, is_for_all ? 0666 : 0600) || ::listen(file.socket_.get(), backlog) != 0) {
     return system_error(errc::invalid_argument, failure);
   }
   return file;

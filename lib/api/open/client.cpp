@@ -13,6 +13,7 @@
 #include "api/open/client_dependencies.hpp"
 #include "api/open/directory_host.hpp"
 #include "api/open/directory_server.hpp"
+#include "api/open/host_succession.hpp"
 #include "api/open/identification.hpp"
 #include "api/open/make_executor.hpp"
 #include "calendar/system_calendar.hpp"
@@ -80,6 +81,7 @@ Result<Client> start_client(const std::vector<std::string>& addresses, const Cli
   if (Error error = detail::check_timeout(options.call_timeout); error.code != errc::ok) return error;
   auto identification = detail::make_identification(options.credentials);
   if (!identification) return std::move(identification).error();
+  if (host != nullptr && host->yields()) *identification = detail::make_yielding_identification();
   const bool uses_tls = !options.tls.authority_file.empty() || !options.tls.certificate_file.empty();
   std::vector<std::string> standard = addresses;
   for (std::string& address : standard) {
@@ -106,11 +108,16 @@ Result<Client> start_client(const std::vector<std::string>& addresses, const Cli
                                  standard, options);
 }
 
+/// The host runs as the directory's owner or as root.
+std::shared_ptr<port::Transport> make_transport_to_host(const std::string& directory) {
+  return make_shm_transport({.allowed_uids = {0, detail::owner_of(directory)}});
+}
+
 }  // namespace
 
 void detail::wake_host(const std::string& directory) {
   (void)start_client({socket_address(directory)},
-                     {.connect_timeout = host_wait_min, .transports = {make_shm_transport()}});
+                     {.connect_timeout = host_wait_min, .transports = {make_transport_to_host(directory)}});
 }
 
 Result<Client> Client::connect_over(const std::vector<std::string>& addresses, const ClientOptions& options) {
@@ -126,14 +133,14 @@ Result<Client> Client::open(const NodeOptions& options) try {
   const auto checked = detail::checked_options(options);
   if (!checked) return checked.error();
   const auto host = std::make_shared<detail::DirectoryHost>(*checked);
-  const ShmOptions shm{.allowed_uids = {detail::owner_of(checked->data_dir)}};
   auto client = start_client({detail::socket_address(checked->data_dir)},
                              {.connect_timeout = std::max(options.call_timeout, host_wait_min),
                               .observer = options.observer,
                               .executor = options.executor,
                               .call_timeout = options.call_timeout,
-                              .transports = {make_shm_transport(shm)}},
+                              .transports = {make_transport_to_host(checked->data_dir)}},
                              host);
+  if (client && !host->yields()) detail::await_handover(checked->data_dir, options.call_timeout);
   host->note_opened();
   return client;
 } catch (const std::bad_alloc&) {

@@ -24,18 +24,30 @@ namespace {
 constexpr auto exclusive_holder_wait = std::chrono::seconds(5);
 /// How long an opener that may not host waits for a host. One may be just taking over.
 constexpr auto other_user_wait = std::chrono::seconds(1);
+constexpr auto postponed_handover_interval = std::chrono::seconds(1);
 constexpr auto failed_host_pause = std::chrono::seconds(1);
 /// Even if the client has used up its deadline, the node gets this long to write what other processes sent.
 constexpr auto host_close_time_min = std::chrono::seconds(1);
 /// `Node::close` may take this much longer than its deadline.
 constexpr auto host_close_margin = std::chrono::milliseconds(100);
 
-/// Whether the descriptors suffice for both ends of a connection. A host that cannot even accept its own
-/// client would stall everyone.
+/// Whether the descriptors suffice for both ends of a connection, and the directory's watch. A host that
+/// cannot even accept its own client would stall everyone.
 bool can_accept_own_client() {
-  std::array<storage::Descriptor, 10> held;
+  std::array<storage::Descriptor, 11> held;
   for (storage::Descriptor& descriptor : held) descriptor = storage::Descriptor(os::open_placeholder());
   return held.back().number() >= 0 && os::has_descriptor_for_client();
+}
+
+std::string describe_silent_host(const std::string& directory) {
+  const int holder = storage::DirectoryLock::last_holder(directory);
+  const std::string process = holder == 0 ? "an unknown process" : fmt::format("process {}", holder);
+  const std::string host = fmt::format("the host of {} is {}", directory, process);
+  if (const std::string notice = storage::DirectoryLock::notice_of(directory); !notice.empty())
+    return host + ", which reports: " + notice;
+  if (!storage::path_exists(socket_path(directory)))
+    return host + ", but SOCKET is missing: the host is starting or closing, or the file was removed";
+  return host + ", which may be stopped, starting or overloaded";
 }
 
 }  // namespace
@@ -48,6 +60,24 @@ std::uint32_t owner_of(const std::string& directory) {
   }
   const bool is_free_to_use = errno != EACCES && ::geteuid() != 0;
   return !is_free_to_use && ::stat(directory.c_str(), &status) == 0 ? status.st_uid : ::geteuid();
+}
+
+/// What root creates is given to the owner of the directory, who must therefore own the other files too.
+Error check_may_host(const std::string& directory) {
+  const std::uint32_t file_owner = owner_of(directory);
+  const std::uint32_t user = ::geteuid();
+  if (file_owner == user) return {};
+  if (user != 0) {
+    return {errc::permission_denied,
+            fmt::format("{0} belongs to uid {1}, so uid {2} cannot open it; run as its owner, or stop its "
+                        "processes and run \"chown -R {2} {0}\"",
+                        directory, file_owner, user)};
+  }
+  if (struct stat status{}; ::stat(directory.c_str(), &status) == 0 && status.st_uid == file_owner) return {};
+  return {errc::permission_denied,
+          fmt::format("the data in {0} belongs to uid {1}, but the directory itself does not, so root cannot "
+                      "host it; run as that user, or run \"chown -R {1} {0}\"",
+                      directory, file_owner)};
 }
 
 /// Passes everything on to the application's observer, and wakes the thread when the node fails.
@@ -80,13 +110,22 @@ void DirectoryHost::Wakeup::raise() noexcept {
   raised_.notify_one();
 }
 
-void DirectoryHost::Wakeup::await() {
+void DirectoryHost::Wakeup::await(std::optional<Clock::duration> time_max) {
   std::unique_lock lock(mutex_);
-  raised_.wait(lock, [this] { return is_raised_; });
+  const auto is_raised = [this] { return is_raised_; };
+  if (time_max) {
+    raised_.wait_for(lock, *time_max, is_raised);
+  } else {
+    raised_.wait(lock, is_raised);
+  }
   is_raised_ = false;
 }
 
-DirectoryHost::DirectoryHost(NodeOptions options) : options_(std::move(options)) {}
+/// Root yields in another user's directory, so that the node has its privileges no longer than necessary.
+DirectoryHost::DirectoryHost(NodeOptions options)
+    : options_(std::move(options)),
+      yields_(options_.yield_host || owner_of(options_.data_dir) != ::geteuid()),
+      succession_(options_.data_dir, yields_) {}
 
 Result<void> DirectoryHost::start() {
   try_hosting();
@@ -100,19 +139,27 @@ Result<void> DirectoryHost::start() {
 void DirectoryHost::run() {
   std::optional<Clock::time_point> close_by;
   for (;;) {
-    wakeup_->await();
+    std::optional<Clock::duration> time_max;
+    if (succession_.is_postponed()) time_max = postponed_handover_interval;
+    wakeup_->await(time_max);
     {
       const std::lock_guard lock(mutex_);
       close_by = close_by_;
       if (is_stopping_) break;
     }
     try {
-      node_ ? maybe_step_down() : try_hosting();
+      if (node_) {
+        maybe_step_down();
+      } else {
+        try_hosting();
+      }
     } catch (const std::exception&) {
       // Memory is short. A client without a connection keeps waking this thread.
       node_.reset();
+      succession_.note_failure();
     }
   }
+  succession_.withdraw();
   Result<void> closed;
   try {
     if (node_ && close_by)
@@ -127,49 +174,64 @@ void DirectoryHost::run() {
   has_closed_.notify_one();
 }
 
+bool DirectoryHost::has_other_host() const {
+  return storage::DirectoryLock::sharing_of(options_.data_dir) != storage::Sharing::none ||
+         storage::DirectoryLock::is_claimed(options_.data_dir);
+}
+
 void DirectoryHost::try_hosting() {
-  using storage::DirectoryLock;
-  const auto has_other_host = [this] {
-    return DirectoryLock::sharing_of(options_.data_dir) != storage::Sharing::none ||
-           DirectoryLock::is_claimed(options_.data_dir);
-  };
-  if (has_other_host()) return set_obstacle({});
+  const std::string& directory = options_.data_dir;
+  Error refusal = check_may_host(directory);
+  // Whoever may not host, but can read the files, may still be admitted by a node that shares them.
+  const bool may_connect =
+      refusal.code == errc::ok || storage::read_short_file(directory + "/FORMAT").has_value();
+  if (may_connect && has_other_host()) {
+    succession_.note_other_host();
+    return set_obstacle({});
+  }
   if (Clock::now() < next_attempt_at_) return;
-  if (Error error = check_directory(); error.code != errc::ok)
-    return set_obstacle(std::move(error), other_user_wait);
+  if (refusal.code == errc::ok && !may_create_ && !storage::path_exists(directory + "/FORMAT"))
+    refusal = {errc::data_dir_unsupported, directory + " was removed while it was in use"};
+  if (refusal.code != errc::ok) {
+    succession_.note_failure();
+    return set_obstacle(std::move(refusal), other_user_wait);
+  }
+  if (!succession_.should_defer()) open_node();
+}
+
+void DirectoryHost::open_node() {
   NodeOptions options = options_;
   options.observer = observer_ = std::make_shared<NodeObserver>(options_.observer, wakeup_);
   options.executor = nullptr;  // other processes must not depend on how busy the application keeps it
-  auto node = open_serving_node(options, storage::Sharing::client, [wakeup = wakeup_] { wakeup->raise(); });
-  if (node.error() == errc::data_dir_locked)
+  wakeup_->has_ordinary_login = false;
+  auto node = open_serving_node(options, storage::Sharing::client, [wakeup = wakeup_](bool client_yields) {
+    if (!client_yields) wakeup->has_ordinary_login = true;
+    wakeup->raise();
+  });
+  if (node.error() == errc::data_dir_locked) {
+    succession_.note_other_host();
     return set_obstacle(has_other_host() ? Error() : std::move(node).error(), exclusive_holder_wait);
+  }
+  if (node) succession_.note_hosting();
   if (node && can_accept_own_client()) {
     node_ = std::move(*node);
     return set_obstacle({});
   }
+  succession_.note_failure();
   next_attempt_at_ = Clock::now() + failed_host_pause;
   set_obstacle(node ? os::shortage(EMFILE) : std::move(node).error());
 }
 
-Error DirectoryHost::check_directory() const {
-  const std::string& directory = options_.data_dir;
-  if (const std::uint32_t uid = owner_of(directory); uid != ::geteuid()) {
-    return {errc::permission_denied,
-            fmt::format("{} belongs to uid {}, so uid {} cannot open it; run as its owner", directory, uid,
-                        ::geteuid())};
-  }
-  if (!may_create_ && !storage::path_exists(directory + "/FORMAT"))
-    return {errc::data_dir_unsupported, directory + " was removed while it was in use"};
-  return {};
-}
-
-/// A node that has claimed the directory logs in, and so causes this call.
+/// A candidate, or a node that has claimed the directory, logs in and so causes this call.
 void DirectoryHost::maybe_step_down() {
   PEERQ_ASSERT(node_.has_value());
   if (observer_->has_failed()) {
     next_attempt_at_ = Clock::now() + failed_host_pause;
-  } else if (storage::DirectoryLock::is_claimed(options_.data_dir)) {
+    succession_.note_failure();
+  } else if (storage::DirectoryLock::is_claimed(options_.data_dir) ||
+             succession_.begin_handover(*node_, wakeup_->has_ordinary_login.exchange(false))) {
     (void)node_->close();  // whatever fails, the next host recovers from the log
+    succession_.withdraw();
   } else {
     return;
   }
@@ -189,10 +251,8 @@ Error DirectoryHost::failure(bool is_last_try) const {
 
 std::string DirectoryHost::describe_host() const {
   const std::string& directory = options_.data_dir;
-  if (storage::DirectoryLock::sharing_of(directory) != storage::Sharing::none) {
-    return fmt::format("the host of {} is process {}, which may be stopped, starting or overloaded",
-                       directory, storage::DirectoryLock::last_holder(directory));
-  }
+  if (storage::DirectoryLock::sharing_of(directory) != storage::Sharing::none)
+    return describe_silent_host(directory);
   if (Error error = failure(true); error.code != errc::ok) return std::move(error.detail);
   return "no process has taken over as the host of " + directory + " yet";
 }

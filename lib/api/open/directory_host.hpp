@@ -15,14 +15,17 @@
 #include <string>
 #include <thread>
 
+#include "api/open/host_succession.hpp"
 #include "call/request.hpp"
 #include "peerq/node.hpp"
 #include "remote/client/client_config.hpp"
 
 namespace peerq::detail {
 
-/// The system user who may host `directory`, so that all its files have one owner.
+/// The system user to whom the files of `directory` belong, or will belong.
 std::uint32_t owner_of(const std::string& directory);
+/// Only the owner and root may host, so that all files have one owner. **Errors** permission_denied.
+Error check_may_host(const std::string& directory);
 
 /// **Thread** any, except that `start`, `close` and `stop` are called one at a time.
 class DirectoryHost final : public remote::SharedDirectory {
@@ -44,6 +47,8 @@ class DirectoryHost final : public remote::SharedDirectory {
   void stop() noexcept;
 
   const NodeOptions& options() const noexcept { return options_; }
+  /// Whether this process hands the directory over to ordinary ones.
+  bool yields() const noexcept { return yields_; }
   /// Refuses to create a queue that would lose its messages at a change of host.
   Error check(const node::Request& request) const;
 
@@ -60,7 +65,10 @@ class DirectoryHost final : public remote::SharedDirectory {
   class Wakeup {
    public:
     void raise() noexcept;
-    void await();
+    void await(std::optional<Clock::duration> time_max);
+
+    /// Set before `raise` when a process that does not yield logs in, and cleared by the thread.
+    std::atomic<bool> has_ordinary_login{false};
 
    private:
     std::mutex mutex_;
@@ -77,16 +85,19 @@ class DirectoryHost final : public remote::SharedDirectory {
 
   void run();
   void try_hosting();
-  Error check_directory() const;
+  void open_node();
+  bool has_other_host() const;
   void maybe_step_down();
   void set_obstacle(Error error, Clock::duration grace = {});
 
   const NodeOptions options_;
+  const bool yields_;
   const std::shared_ptr<Wakeup> wakeup_ = std::make_shared<Wakeup>();
   std::atomic<bool> may_create_{true};
   std::thread thread_;
 
   // Only the thread uses these, once it runs.
+  HostSuccession succession_;
   std::optional<Node> node_;
   std::shared_ptr<NodeObserver> observer_;
   /// After a failure in this process, the others get the first chance.

@@ -5,14 +5,20 @@
 #include <algorithm>
 #include <filesystem>
 #include <new>
+#include <string_view>
 #include <utility>
 
 #include "api/node_state.hpp"
 #include "api/open/authenticator.hpp"
+#include "api/open/directory_host.hpp"
+#include "os/descriptors.hpp"
+#include "os/resource_limits.hpp"
 #include "peerq/transports/shm.hpp"
+#include "remote/login.hpp"
 #include "remote/server/server.hpp"
 #include "security/receipt_sealer.hpp"
 #include "security/system_entropy.hpp"
+#include "storage/data_directory.hpp"
 #include "wire/protocol.hpp"
 
 namespace peerq::detail {
@@ -22,35 +28,76 @@ namespace {
 /// A client repeats an unanswered call at the next host, so one that does not read is not worth a long wait.
 constexpr auto unsent_answers_time = std::chrono::milliseconds(250);
 
-std::string socket_path(const std::string& directory) { return directory + "/SOCKET"; }
+/// A login without credentials has no use for a user name, and earlier releases ignore it.
+constexpr std::string_view yielding_login_name = "(yield_host)";
+
+class YieldingIdentification final : public remote::Identification {
+ public:
+  Result<port::Login> login(const remote::Handshake&, const port::PeerIdentity&) const override {
+    port::Login named;
+    named.user = yielding_login_name;
+    return named;
+  }
+};
+
+/// A listener warns when it stops accepting, and logs at a lower level when it resumes. The processes that
+/// wait for it have no connection on which to learn the cause, so it becomes the notice of the lock.
+class ListenerNotices final : public Observer {
+ public:
+  ListenerNotices(std::shared_ptr<Observer> inner, std::weak_ptr<storage::DirectoryLock> lock)
+      : inner_(std::move(inner)), lock_(std::move(lock)) {}
+
+  void log(LogLevel level, std::string_view line) noexcept override {
+    inner_->log(level, line);
+    try {
+      if (const auto lock = lock_.lock()) lock->set_notice(level >= LogLevel::warning ? line : "");
+    } catch (const std::bad_alloc&) {
+      // The listener repeats its warning.
+    }
+  }
+
+ private:
+  const std::shared_ptr<Observer> inner_;
+  const std::weak_ptr<storage::DirectoryLock> lock_;
+};
 
 class ReportingAuthenticator final : public remote::ClientAuthenticator {
  public:
-  ReportingAuthenticator(std::shared_ptr<remote::ClientAuthenticator> inner, std::function<void()> on_login)
+  ReportingAuthenticator(std::shared_ptr<remote::ClientAuthenticator> inner, LoginCallback on_login)
       : inner_(std::move(inner)), on_login_(std::move(on_login)) {}
 
   void identify(const remote::Handshake& handshake, const port::Login& login,
                 const port::PeerIdentity& client, Answer answer) override {
     inner_->identify(handshake, login, client, std::move(answer));
-    if (on_login_) on_login_();
+    if (on_login_) on_login_(login.user == yielding_login_name);
   }
 
  private:
   const std::shared_ptr<remote::ClientAuthenticator> inner_;
-  const std::function<void()> on_login_;
+  const LoginCallback on_login_;
 };
 
 }  // namespace
+
+std::shared_ptr<const remote::Identification> make_yielding_identification() {
+  return std::make_shared<YieldingIdentification>();
+}
+
+std::string socket_path(const std::string& directory) { return directory + "/SOCKET"; }
 
 std::string socket_address(const std::string& directory) { return "shm://" + socket_path(directory); }
 
 Result<std::shared_ptr<DirectoryServer>> DirectoryServer::start(const NodeState& node,
                                                                 const std::string& directory,
-                                                                std::function<void()> on_login) {
+                                                                LoginCallback on_login) {
   const port::Identity& identity = *node.identity();
   auto started = std::make_shared<DirectoryServer>();
   started->clock_ = node.core().environment().clock;
-  started->transport_ = make_shm_transport({.allowed_uids = {0}});
+  started->directory_ = directory;
+  started->lock_ = storage::DirectoryLock::held_here(directory);
+  started->observer_ = node.core().environment().observer;
+  const std::uint32_t other_user = ::geteuid() == 0 ? owner_of(directory) : 0;
+  started->transport_ = make_shm_transport({.allowed_uids = {other_user}});
   // The transport admits only the users who need no login.
   auto authenticator = make_client_authenticator(node.service(), /*insecure=*/true);
   started->server_ = std::make_shared<remote::Server>(remote::ServerConfig{
@@ -63,17 +110,88 @@ Result<std::shared_ptr<DirectoryServer>> DirectoryServer::start(const NodeState&
       .cluster = identity.cluster,
       .peer = identity.peer,
       .polls_connections = false});
-  // Only the holder of the lock listens here, so an existing socket is stale, even if it is another user's.
-  const std::string path = socket_path(directory);
-  if (std::error_code ignored; std::filesystem::is_socket(path, ignored)) ::unlink(path.c_str());
-  const auto listening = started->server_->listen(started->transport_, socket_address(directory));
+  const auto listening = os::catch_shortage([server = started.get()] {
+    const std::lock_guard guard(server->mutex_);
+    server->watch_.emplace(
+        server->directory_, [server] { return server->needs_repair(); }, [server] { server->repair(); });
+    return server->listen();
+  });
   if (listening) return started;
   if (listening.error() == errc::limit_exceeded) return listening.error();
   return Error(errc::not_supported, "the directory cannot be shared: " + listening.error().detail);
 }
 
+Result<void> DirectoryServer::listen() {
+  server_->stop_listening();
+  socket_.reset();
+  // Only the holder of the lock listens here, so an existing socket is stale, even if it is another user's.
+  const std::string path = socket_path(directory_);
+  if (std::error_code ignored; std::filesystem::is_socket(path, ignored)) ::unlink(path.c_str());
+  const auto notices = std::make_shared<ListenerNotices>(observer_, lock_);
+  const auto listening = server_->listen(transport_, socket_address(directory_), notices);
+  if (!listening) return listening.error();
+  os::give_to_owner_of_parent(path);
+  socket_ = storage::file_identity(path);
+  return {};
+}
+
+bool DirectoryServer::has_socket() const {
+  return socket_ && socket_ == storage::file_identity(socket_path(directory_));
+}
+
+/// Null if the directory has been moved, or is being removed. Nothing is created at its path then.
+std::shared_ptr<storage::DirectoryLock> DirectoryServer::lock_if_in_place() const {
+  const storage::DataDirectory files(directory_);
+  if (!storage::path_exists(files.log_folder()) || !storage::path_exists(files.state_folder()))
+    return nullptr;
+  auto lock = lock_.lock();
+  if (lock != storage::DirectoryLock::held_here(directory_)) return nullptr;
+  return lock;
+}
+
+bool DirectoryServer::needs_repair() const {
+  const std::lock_guard guard(mutex_);
+  const auto lock = lock_if_in_place();
+  return lock != nullptr && !(lock->has_file() && has_socket());
+}
+
+void DirectoryServer::repair() {
+  const std::lock_guard guard(mutex_);
+  const auto lock = lock_if_in_place();
+  if (lock == nullptr) return;
+  if (!lock->has_file()) report("LOCK", lock->restore_file(), lock_failure_);
+  if (is_suspended_ || has_socket()) return;
+  report("SOCKET", listen(), socket_failure_);
+  if (storage::DirectoryLock::notice_of(directory_) != socket_failure_) lock->set_notice(socket_failure_);
+}
+
+void DirectoryServer::report(const std::string& file, const Result<void>& restored,
+                             std::string& last_failure) {
+  if (restored) {
+    observer_->log(LogLevel::warning, directory_ + ": restored " + file + ", which was removed or replaced");
+  } else if (restored.error().detail != last_failure) {
+    observer_->log(LogLevel::error, restored.error().detail);
+  }
+  last_failure = restored.error().detail;
+}
+
+void DirectoryServer::suspend() {
+  const std::lock_guard guard(mutex_);
+  is_suspended_ = true;
+  socket_.reset();
+  server_->stop_listening();
+  server_->disconnect_clients();
+}
+
+void DirectoryServer::resume() {
+  const std::lock_guard guard(mutex_);
+  is_suspended_ = false;
+  (void)listen();  // after a failure, `repair` tries again and reports the cause
+}
+
 /// `remote::Server::abandon` alone might refuse a client that is just connecting, which would fail its calls.
 void DirectoryServer::close(std::chrono::nanoseconds time) noexcept {
+  watch_->stop();
   try {
     server_->close(clock_->steady() + std::min<std::chrono::nanoseconds>(time, unsent_answers_time));
     server_->abandon();
@@ -83,6 +201,7 @@ void DirectoryServer::close(std::chrono::nanoseconds time) noexcept {
 }
 
 void DirectoryServer::shut() noexcept {
+  watch_.reset();
   transport_.reset();
   server_.reset();
 }

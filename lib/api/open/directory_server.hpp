@@ -4,14 +4,18 @@
 #include <chrono>
 #include <functional>
 #include <memory>
+#include <mutex>
+#include <optional>
 #include <string>
 
+#include "api/open/directory_watch.hpp"
 #include "peerq/node.hpp"
 #include "peerq/port/clock.hpp"
 #include "peerq/port/transport.hpp"
 #include "storage/directory_lock.hpp"
 
 namespace peerq::remote {
+class Identification;
 class Server;
 }  // namespace peerq::remote
 
@@ -19,32 +23,63 @@ namespace peerq::detail {
 
 class NodeState;
 
+std::string socket_path(const std::string& directory);
 /// The address of the socket in `directory`, which must be absolute.
 std::string socket_address(const std::string& directory);
 
-/// Admits the node's system user and root, who can read the files anyway, with every right.
+/// Is told of each login, and whether its process yields the host's role. It must not block.
+using LoginCallback = std::function<void(bool yields)>;
+/// The login of a process that yields.
+std::shared_ptr<const remote::Identification> make_yielding_identification();
+
+/// Admits the node's system user, the directory's owner and root, who can read the files anyway, with every
+/// right. Restores SOCKET and LOCK if they are removed or replaced (S89).
 /// **Thread** one at a time.
 class DirectoryServer {
  public:
-  /// `node` must hold the directory's lock. `on_login` may be null, and must not block.
-  /// **Errors** not_supported: the socket cannot be created; limit_exceeded.
+  /// `node` must hold the directory's lock. `on_login` may be null.
+  /// **Errors** not_supported: the socket or shared memory cannot be created; limit_exceeded.
   static Result<std::shared_ptr<DirectoryServer>> start(const NodeState& node, const std::string& directory,
-                                                        std::function<void()> on_login);
+                                                        LoginCallback on_login);
 
+  /// Disconnects the clients, and admits none until `resume`. No call is answered meanwhile.
+  void suspend();
+  void resume();
   /// Removes the socket and ends the connections. Waits at most `time` for answers that are still unsent.
   void close(std::chrono::nanoseconds time) noexcept;
   /// After `close`: stops the transport's thread, and releases the node.
   void shut() noexcept;
 
  private:
+  /// These three need `mutex_`, once `watch_` exists.
+  Result<void> listen();
+  bool has_socket() const;
+  void report(const std::string& file, const Result<void>& restored, std::string& last_failure);
+
+  std::shared_ptr<storage::DirectoryLock> lock_if_in_place() const;
+  bool needs_repair() const;
+  void repair();
+
+  std::string directory_;
+  std::weak_ptr<storage::DirectoryLock> lock_;
+  std::shared_ptr<Observer> observer_;
   std::shared_ptr<port::Clock> clock_;
   std::shared_ptr<port::Transport> transport_;
   std::shared_ptr<remote::Server> server_;
+
+  /// Guards the listener and the next four fields against the thread of `watch_`.
+  mutable std::mutex mutex_;
+  /// The file of the current listener; none if there is no listener.
+  std::optional<storage::FileIdentity> socket_;
+  bool is_suspended_ = false;
+  /// Why each file could not be restored. A repeated failure is logged once.
+  std::string lock_failure_;
+  std::string socket_failure_;
+  std::optional<DirectoryWatch> watch_;
 };
 
 /// Opens a node that has a `DirectoryServer`. Makes one attempt at the lock. **Errors** as `Node::open`.
-Result<Node> open_serving_node(const NodeOptions& options, storage::Sharing sharing,
-                               std::function<void()> on_login);
+Result<Node> open_serving_node(const NodeOptions& options, storage::Sharing sharing, LoginCallback on_login);
 
 /// The options with an absolute `data_dir`. **Errors** invalid_argument.
 Result<NodeOptions> checked_options(NodeOptions options);

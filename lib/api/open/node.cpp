@@ -315,7 +315,7 @@ Result<Node> open_shared(const NodeOptions& options) {
   const SteadyTime deadline = detail::deadline_after(clock->steady(), options.call_timeout);
   const auto must_displace = [&] {
     return DirectoryLock::sharing_of(directory) == storage::Sharing::client &&
-           detail::owner_of(directory) == ::geteuid() && clock->steady() < deadline;
+           detail::check_may_host(directory).code == errc::ok && clock->steady() < deadline;
   };
   for (;;) {
     const auto claim = DirectoryLock::claim(directory);
@@ -338,7 +338,7 @@ Result<NodeOptions> detail::checked_options(NodeOptions options) {
 }
 
 Result<Node> detail::open_serving_node(const NodeOptions& options, storage::Sharing sharing,
-                                       std::function<void()> on_login) {
+                                       LoginCallback on_login) {
   const std::string directory = absolute_path(options.data_dir);
   auto node = open_once(options, sharing);
   if (!node) return node;

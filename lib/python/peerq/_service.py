@@ -126,7 +126,8 @@ def _opener(function: Callable[..., int], target: bytes,
 def open(directory: Path, **options: Option) -> Service:
     """Opens or creates a data directory. Any number of processes may have it open at once.
 
-    Options: call_timeout, max_disk_bytes, memory_budget, max_waiting_bytes, allow_memory_queues, log.
+    Options: call_timeout, max_disk_bytes, memory_budget, max_waiting_bytes, allow_memory_queues, log, and
+    yield_host, with which a script hands the directory over to any process that opens it without that option.
     """
     path = _absolute(directory, "the directory")
     opener = _opener(library.peerq_open, c_text(os.fsencode(path), "the directory"), options)
@@ -137,7 +138,8 @@ def open_peer(directory: Path, *, address: str, peers: Iterable[str], **options:
     """Opens a directory as a peer of a cluster, and waits until the cluster has formed or added it.
 
     Options: key_file, listen, zone, auto_join, election_timeout, forming_timeout, plain_tcp, insecure,
-    tls_certificate, tls_key, tls_authority, shared, and those of `open` except allow_memory_queues.
+    tls_certificate, tls_key, tls_authority, shared, and those of `open` except allow_memory_queues and
+    yield_host.
     """
     def refuse() -> Handle:
         raise Forked(f"the peer {address} runs in the parent process; use peerq.connect in a forked child")

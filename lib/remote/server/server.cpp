@@ -23,13 +23,13 @@ constexpr auto closing_time = std::chrono::seconds(6);
 }  // namespace
 
 Result<std::string> Server::listen(const std::shared_ptr<port::Transport>& transport,
-                                   const std::string& address) {
+                                   const std::string& address, const std::shared_ptr<Observer>& observer) {
   auto acceptor = [weak = weak_from_this()](std::shared_ptr<port::Connection> connection) {
     const auto self = weak.lock();
     return self == nullptr ? nullptr : self->accept(std::move(connection));
   };
-  auto listener =
-      transport->listen(address, {.observer = service().environment().observer}, std::move(acceptor));
+  const port::ListenOptions options{.observer = observer ? observer : service().environment().observer};
+  auto listener = transport->listen(address, options, std::move(acceptor));
   if (!listener) return std::move(listener).error();
   std::string at = (*listener)->address();
   {
@@ -101,14 +101,18 @@ void Server::poll() {
   schedule_poll();
 }
 
-void Server::close(SteadyTime deadline) {
+void Server::stop_listening() {
   std::vector<std::unique_ptr<port::Listener>> listeners;
   {
     const std::lock_guard lock(mutex_);
     listeners.swap(listeners_);
   }
-  // A client that arrives meanwhile is accepted and then closed. A refusal would fail all of its calls.
   listeners.clear();
+}
+
+void Server::close(SteadyTime deadline) {
+  // A client that arrives meanwhile is accepted and then closed. A refusal would fail all of its calls.
+  stop_listening();
   {
     const std::lock_guard lock(mutex_);
     closed_ = true;

@@ -27,7 +27,13 @@ class Server : public std::enable_shared_from_this<Server> {
   explicit Server(ServerConfig config) : context_(std::move(config)) {}
 
   /// Returns the address in the form that clients dial. **Errors** as for `port::Transport::listen`.
-  Result<std::string> listen(const std::shared_ptr<port::Transport>& transport, const std::string& address);
+  /// The listener logs to `observer`, or to the node's if that is null.
+  Result<std::string> listen(const std::shared_ptr<port::Transport>& transport, const std::string& address,
+                             const std::shared_ptr<Observer>& observer = nullptr);
+  /// Ends all listeners, and keeps the connections. `listen` may be called again.
+  void stop_listening();
+  /// Closes the clients' connections. No further answer is sent on them.
+  void disconnect_clients() const;
   /// Stops listening, closes each connection after the answers already sent, and waits for that. The node
   /// treats unfinished calls as if their clients had disconnected. Connections that are left at the deadline
   /// go on closing.
@@ -45,7 +51,6 @@ class Server : public std::enable_shared_from_this<Server> {
   std::vector<std::shared_ptr<ServerConnection>> live_connections() const;
   void schedule_poll();
   void poll();
-  void disconnect_clients() const;
   node::Service& service() const noexcept { return *context_.config.service; }
 
   ServerContext context_;

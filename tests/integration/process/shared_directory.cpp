@@ -248,7 +248,8 @@ TEST_CASE("shared directory: neither the host nor a client polls while idle", "[
   CHECK(client.close());
 }
 
-TEST_CASE("shared directory: only its owner hosts, and root may be a client (S88)", "[process]") {
+TEST_CASE("shared directory: root is only a client where its files would not be the owner's (S88)",
+          "[process]") {
   if (::geteuid() != 0) {
     // Without the privilege to change users, a link has to stand in for a file of another user.
     const Scene own;
@@ -275,6 +276,8 @@ TEST_CASE("shared directory: only its owner hosts, and root may be a client (S88
   Client client = scene.open();
   const Queue jobs = client.open_queue("jobs").value();
   CHECK(jobs.send("from root"));
+  REQUIRE(::chmod(scene.path.c_str(), 0777) == 0);
+  REQUIRE(::chown(scene.path.c_str(), 0, 0) == 0);
   *scene.step = 2;
   REQUIRE(host.succeeds());
 

@@ -1,0 +1,111 @@
+#include "api/open/host_succession.hpp"
+
+#include <algorithm>
+#include <thread>
+#include <utility>
+
+#include "api/node_state.hpp"
+#include "api/open/directory_server.hpp"
+#include "storage/directory_lock.hpp"
+
+namespace peerq::detail {
+
+namespace {
+
+/// Twice the longest pause between two attempts of a client that has no host.
+constexpr auto candidate_head_start = std::chrono::milliseconds(500);
+/// After this time the opener goes on, and the handover only delays its calls.
+constexpr std::chrono::milliseconds host_handover_wait_max{5'000};
+constexpr auto host_handover_poll = std::chrono::milliseconds(2);
+
+/// An error counts as contents, here and below.
+bool queue_has_contents(Node& node, const std::string& name) {
+  const auto queue = node.open_queue(name);
+  if (!queue) return true;
+  const auto now = queue->statistics();
+  if (!now || now->ready + now->delayed + now->in_flight + now->parked + now->held + now->moving != 0)
+    return true;
+  const auto schedules = queue->schedules();
+  return !schedules || !schedules->empty();
+}
+
+bool has_contents_in_memory(Node& node) {
+  for (std::string after;;) {
+    const auto page = node.list_queues({.after = after});
+    if (!page) return true;
+    if (page->empty()) return false;
+    for (const QueueDescription& queue : *page) {
+      if (queue.options.durability == Durability::memory && queue_has_contents(node, queue.name)) return true;
+    }
+    after = page->back().name;
+  }
+}
+
+/// The first check spares the clients a disconnection. Only the second sees every acknowledged send.
+bool suspend_unless_contents_in_memory(Node& node) {
+  if (has_contents_in_memory(node)) return false;
+  DirectoryServer& server = *Access::state(node)->directory_server();
+  server.suspend();
+  if (!has_contents_in_memory(node)) return true;
+  server.resume();
+  return false;
+}
+
+bool has_host_candidate(const std::string& directory) {
+  return storage::DirectoryLock::has_mark(directory, storage::HostMark::candidate);
+}
+
+}  // namespace
+
+HostSuccession::HostSuccession(std::string directory, bool yields)
+    : directory_(std::move(directory)), yields_(yields) {}
+
+void HostSuccession::note_other_host() {
+  defers_until_.reset();
+  if (yields_ || has_failed_ || mark_ != nullptr) return;
+  mark_ = storage::DirectoryLock::mark(directory_, storage::HostMark::candidate);
+}
+
+void HostSuccession::note_hosting() {
+  withdraw();
+  defers_until_.reset();
+  has_failed_ = false;
+  if (yields_) mark_ = storage::DirectoryLock::mark(directory_, storage::HostMark::offer);
+}
+
+void HostSuccession::note_failure() noexcept {
+  withdraw();
+  has_failed_ = true;
+}
+
+void HostSuccession::withdraw() noexcept {
+  mark_.reset();
+  is_postponed_ = false;
+}
+
+bool HostSuccession::should_defer() {
+  if (!yields_ || !has_host_candidate(directory_)) return false;
+  if (!defers_until_) defers_until_ = Clock::now() + candidate_head_start;
+  return Clock::now() < *defers_until_;
+}
+
+bool HostSuccession::begin_handover(Node& node, bool has_ordinary_login) {
+  if (!yields_ || !(has_ordinary_login || is_postponed_)) return false;
+  if (!has_host_candidate(directory_)) {
+    if (is_postponed_) note_hosting();
+    return false;
+  }
+  if (suspend_unless_contents_in_memory(node)) return true;
+  mark_.reset();
+  is_postponed_ = true;
+  return false;
+}
+
+void await_handover(const std::string& directory, std::chrono::milliseconds time_max) {
+  const auto deadline = HostSuccession::Clock::now() + std::min(time_max, host_handover_wait_max);
+  while (storage::DirectoryLock::has_mark(directory, storage::HostMark::offer) &&
+         has_host_candidate(directory) && HostSuccession::Clock::now() < deadline)
+    std::this_thread::sleep_for(host_handover_poll);
+}
+
+}  // namespace peerq::detail

@@ -1,0 +1,130 @@
+// A host with `yield_host`, and the ordinary processes that it hands its directory over to.
+
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <atomic>
+#include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
+#include <csignal>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "integration/support/shared_scene.hpp"
+
+namespace peerq::test::shared_directory {
+namespace {
+
+Client open_as_script(const Scene& scene) {
+  return Client::open(
+             {.data_dir = scene.path, .call_timeout = 100s, .allow_memory_queues = true, .yield_host = true})
+      .value();
+}
+
+/// For a fork: becomes the host, reaches step 1, and closes at step 2.
+void run_script_until_step_2(const Scene& scene) {
+  Client script = open_as_script(scene);
+  (void)script.declare_queue("cache", {.durability = Durability::memory}).value();
+  const Queue jobs = script.declare_queue("jobs", {.durability = Durability::interval}).value();
+  jobs.send("0").value();
+  *scene.step = 1;
+  scene.await_step(2);
+  jobs.send("1").value();
+  script.close(100s).value();
+}
+
+TEST_CASE("yielding host: it hands over to an ordinary opener, and not to a script (S88)", "[process]") {
+  const Scene scene;
+  ForkedProcess script([&] { run_script_until_step_2(scene); });
+  scene.await_step(1);
+  Client other_script = open_as_script(scene);
+  const Queue jobs = other_script.open_queue("jobs").value();
+  CHECK(scene.host() == script.id());
+  Client application = scene.open();
+  await([&] { return scene.host() == ::getpid(); });
+  *scene.step = 2;
+  REQUIRE(script.succeeds());
+  CHECK(application.close(100s));
+  CHECK(drain_bodies(jobs) == numbers_below(2));
+  CHECK(other_script.close());
+}
+
+TEST_CASE("yielding host: it stays until its memory queues are empty (S88)", "[process]") {
+  const std::string held = GENERATE("ready", "leased", "delayed");
+  CAPTURE(held);
+  const Scene scene;
+  ForkedProcess script([&] { run_script_until_step_2(scene); });
+  scene.await_step(1);
+  Client sender = open_as_script(scene);
+  const Queue cache = sender.open_queue("cache").value();
+  REQUIRE(cache.send("kept", {.delay = held == "delayed" ? 10min : 0min}));
+  if (held == "leased") REQUIRE(cache.receive({.visibility_timeout = 1h}).value().size() == 1);
+  Client application = scene.open();
+  const QueueStatistics now = application.open_queue("cache").value().statistics().value();
+  CHECK(now.ready + now.in_flight + now.delayed == 1);
+  CHECK(scene.host() == script.id());
+  CHECK(sender.close());
+  REQUIRE(application.open_queue("cache").value().purge());
+  await([&] { return scene.host() == ::getpid(); });
+  CHECK(application.close(100s));
+}
+
+TEST_CASE("yielding host: a send to a memory queue that races with the handover is kept (S88)", "[process]") {
+  const Scene scene;
+  const SharedWithForks<std::atomic<int>> race;
+  ForkedProcess script([&] { run_script_until_step_2(scene); });
+  ForkedProcess application([&] {
+    await([&] { return *race == 1; });
+    *race = 2;
+    const Client client = scene.open();
+    *race = 3;
+    scene.await_step(2);
+  });
+  scene.await_step(1);
+  Client sender = open_as_script(scene);
+  const Queue cache = sender.open_queue("cache").value();
+  *race = 1;
+  await([&] { return *race >= 2; });
+  REQUIRE(cache.send("kept"));
+  await([&] { return *race == 3; });
+  CHECK(cache.statistics().value().ready == 1);
+  CHECK(sender.close());
+}
+
+TEST_CASE("yielding host: a stopped application delays scripts once, and takes over later (S88)",
+          "[process]") {
+  const Scene scene;
+  ForkedProcess host([&] { scene.host_until_step_2(); });
+  scene.await_step(1);
+  ForkedProcess application([&] {
+    const Client client = scene.open();
+    std::raise(SIGSTOP);
+    scene.await_step(2);
+  });
+  REQUIRE(::waitpid(application.id(), nullptr, WUNTRACED) == application.id());
+  host.kill();
+  struct OpenCounter final : Observer {
+    void event(NodeEvent event, std::string_view, std::uint64_t) noexcept override {
+      if (event == NodeEvent::opened) ++opens;
+    }
+    std::atomic<int> opens = 0;
+  };
+  const auto counter = std::make_shared<OpenCounter>();
+  const NodeOptions options{.data_dir = scene.path, .observer = counter, .yield_host = true};
+  Client first = Client::open(options).value();
+  Client second = Client::open(options).value();
+  const Queue jobs = second.open_queue("jobs").value();
+  for (const std::string& number : numbers_below(20)) REQUIRE(jobs.send(number));
+  CHECK(counter->opens == 1);
+  REQUIRE(::kill(application.id(), SIGCONT) == 0);
+  await([&] { return scene.host() == application.id(); });
+  CHECK(drain_bodies(jobs) == numbers_below(20));
+  CHECK(second.close());
+  CHECK(first.close());
+}
+
+}  // namespace
+}  // namespace peerq::test::shared_directory

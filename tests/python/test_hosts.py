@@ -1,0 +1,61 @@
+"""Which of the processes on a directory is its host."""
+
+import os
+import unittest
+
+from support import Case, bodies_in, wait_until
+
+
+class Hosts(Case):
+    def wait_for_host(self, pid):
+        lock = self.directory / "data/LOCK"
+        wait_until(lambda: lock.read_text() == f"{pid}\n", f"process {pid} to be the host")
+
+    def test_a_script_hands_over_to_the_application(self):
+        script = self.python("""
+            import sys, peerq
+            jobs = peerq.open("data", yield_host=True).queue("jobs")
+            jobs.send("as the host")
+            print("sent")
+            sys.stdin.read()
+            jobs.send("as a client")
+            """)
+        script.wait_for("sent")
+        jobs = self.open().open_queue("jobs")
+        self.wait_for_host(os.getpid())
+        script.finish()
+        self.assertEqual(bodies_in(jobs), ["as the host", "as a client"])
+
+    def test_the_tool_hands_over_to_the_application(self):
+        tool = os.environ["PEERQ_TEST_TOOL"], "--dir", "data"
+        self.start(*tool, "queue", "create", "jobs").finish()
+        receiver = self.start(*tool, "receive", "jobs", "--wait", "20s")
+        self.wait_for_host(receiver.pid)
+        jobs = self.open().open_queue("jobs")
+        self.wait_for_host(os.getpid())
+        jobs.send("handed over")
+        self.assertIn("handed over", receiver.finish())
+
+    def test_a_worker_that_gives_up_root_uses_the_queue_of_its_master(self):
+        if os.geteuid() != 0:
+            return  # only root can change users
+        self.directory.chmod(0o711)
+        data = self.directory / "data"
+        data.mkdir(0o700)
+        os.chown(data, 12345, 12345)
+        self.python("""
+            import os, sys, peerq
+            jobs = peerq.open("data").queue("jobs")
+            if os.fork() == 0:
+                os.setuid(12345)
+                jobs.send("from the worker")
+                sys.exit()
+            assert os.wait()[1] == 0
+            jobs.send("from the master")
+            """).finish()
+        self.assertEqual({path.stat().st_uid for path in data.rglob("*")}, {12345})
+        self.assertEqual(bodies_in(self.open().open_queue("jobs")), ["from the worker", "from the master"])
+
+
+if __name__ == "__main__":
+    unittest.main()
