@@ -41,7 +41,8 @@ in_heading { print "/// @{\n"; in_heading = 0; in_group = 1 }
 
 # What only keeps mistakes from compiling.
 /PointerPair.* = delete;/ { next }
-/^class / { sub(/ : private detail::[A-Za-z_:]+/, "") }
+/QueueCalls(<T>)?::/ { next }
+/^class / { sub(/ : private detail::[A-Za-z_:<>]+/, "") }
 
 # The topics at the top of peerq.h.
 /^ \* [A-Z][a-z]+  +[A-Z]/ { $0 = " *\n * **" $2 "**" substr($0, length($2) + 4) }

@@ -234,15 +234,15 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
   void statistics_async(UniqueFunction<void(Result<QueueStatistics>)> answer,
                         RunOn where = RunOn::callback_lane) const;
 
- private:
   using QueueCalls::send, QueueCalls::request, QueueCalls::send_request, QueueCalls::erase, QueueCalls::nack,
       QueueCalls::release, QueueCalls::reject, QueueCalls::extend, QueueCalls::done, QueueCalls::pause_group,
       QueueCalls::resume_group, QueueCalls::park_group, QueueCalls::resume_parked_group,
       QueueCalls::send_async, QueueCalls::request_async, QueueCalls::send_request_async,
       QueueCalls::done_async, QueueCalls::reject_async;
+
+ private:
   friend struct detail::Access;
   explicit Queue(std::shared_ptr<const detail::QueueHandle> handle) noexcept : handle_(std::move(handle)) {}
-
   std::shared_ptr<const detail::QueueHandle> handle_;
 };
 

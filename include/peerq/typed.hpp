@@ -7,6 +7,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -58,13 +59,23 @@ struct TypedForm {
   }
 };
 
+namespace refused {
+
+/// The deleted overload of `TypedQueue::send`; see pointer_pair.hpp. Unless `T` is text, the real function
+/// has the same parameters and hides it, so that its address can be taken.
+template <class T, bool IsText = std::same_as<T, std::string> || std::same_as<T, std::string_view>>
+struct TypedQueueCalls {
+  void send(std::conditional_t<IsText, PointerPair, const T&>, const SendOptions& = {}) const = delete;
+};
+
+}  // namespace refused
 }  // namespace detail
 
 /// A queue whose bodies are encoded `T`s. A message that cannot be decoded is rejected (dead-lettered or
 /// parked) and never reaches the caller.
 /// **Thread** any.
 template <class T, MessageCodec<T> Codec>
-class TypedQueue {
+class TypedQueue : private detail::refused::TypedQueueCalls<T> {
  public:
   static constexpr std::string_view undecodable = detail::undecodable_body;
 
@@ -77,9 +88,7 @@ class TypedQueue {
   Result<Sent> send(const T& value, const SendOptions& options = {}) const {
     return queue_.send(Codec::encode(value), options);
   }
-  void send(detail::PointerPair, const SendOptions& = {}) const
-    requires std::same_as<T, std::string> || std::same_as<T, std::string_view>
-  = delete;
+  using detail::refused::TypedQueueCalls<T>::send;
 
   /// Receives and decodes messages. Undecodable ones are rejected and left out of the result.
   /// **Errors** as `Queue::receive`.
