@@ -15,6 +15,7 @@
 #include "peerq/base/export.hpp"
 #include "peerq/base/limits.hpp"
 #include "peerq/base/result.hpp"
+#include "peerq/handle_state.ipp"
 #include "peerq/message.hpp"
 #include "peerq/pointer_pair.hpp"
 #include "peerq/session.hpp"
@@ -22,7 +23,6 @@
 namespace peerq {
 
 namespace detail {
-struct DeliveryState;
 struct Access;
 }  // namespace detail
 
@@ -211,7 +211,7 @@ class PEERQ_API Delivery {
   friend struct detail::Access;
   explicit Delivery(std::shared_ptr<detail::DeliveryState> state) noexcept : state_(std::move(state)) {}
 
-  std::shared_ptr<detail::DeliveryState> state_;
+  detail::HandleState<detail::DeliveryState> state_;
 };
 
 }  // namespace peerq

@@ -10,6 +10,7 @@
 
 #include "peerq/base/export.hpp"
 #include "peerq/base/result.hpp"
+#include "peerq/handle_state.ipp"
 #include "peerq/metrics.hpp"
 #include "peerq/node.hpp"
 
@@ -81,7 +82,7 @@ class PEERQ_API NodeAccess {
   void log(LogLevel level, std::string_view line) const noexcept;
 
  private:
-  std::shared_ptr<detail::NodeState> state_;
+  detail::HandleState<detail::NodeState> state_;
 };
 
 }  // namespace peerq

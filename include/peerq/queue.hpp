@@ -243,7 +243,7 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
  private:
   friend struct detail::Access;
   explicit Queue(std::shared_ptr<const detail::QueueHandle> handle) noexcept : handle_(std::move(handle)) {}
-  std::shared_ptr<const detail::QueueHandle> handle_;
+  detail::HandleState<const detail::QueueHandle> handle_;
 };
 
 }  // namespace peerq

@@ -7,13 +7,12 @@
 
 #include "peerq/base/export.hpp"
 #include "peerq/delivery.hpp"
+#include "peerq/handle_state.ipp"
 #include "peerq/pointer_pair.hpp"
 #include "peerq/request.hpp"
 #include "peerq/run_on.hpp"
 
 namespace peerq::detail {
-
-struct QueueHandle;
 
 // A namespace of its own, so that argument-dependent lookup on a `Queue` does not reach `detail`.
 namespace refused {

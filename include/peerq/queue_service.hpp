@@ -16,6 +16,7 @@
 #include "peerq/base/result.hpp"
 #include "peerq/base/spreading.hpp"
 #include "peerq/cluster_status.hpp"
+#include "peerq/handle_state.ipp"
 #include "peerq/queue.hpp"
 #include "peerq/queue_catalog.hpp"
 #include "peerq/queue_declaration.hpp"
@@ -23,10 +24,6 @@
 #include "peerq/users.hpp"
 
 namespace peerq {
-
-namespace detail {
-class NodeState;
-}  // namespace detail
 
 /// A queue for `QueueService::receive_from`, and its share of the deliveries.
 struct WeightedQueue {
@@ -43,7 +40,8 @@ struct NodeStatistics {
 };
 
 /// The queues of one data directory, in this process (`Node`) or on a server (`Client`). It is movable. Queue
-/// handles and deliveries may outlive it; their calls then get `closed`.
+/// handles and deliveries may outlive it; their calls then get `closed`, as do those of a handle that was
+/// moved from (S95).
 ///
 /// On a client, any call can also fail with `unreachable` (no server answered in time; nothing was done),
 /// `permission_denied`, or `outcome_unknown` (the connection was lost before the reply, and the call could
@@ -233,7 +231,7 @@ class PEERQ_API QueueService {
   explicit QueueService(std::shared_ptr<detail::NodeState> state) noexcept;
   ~QueueService();
 
-  std::shared_ptr<detail::NodeState> state_;
+  detail::HandleState<detail::NodeState> state_;
 };
 
 }  // namespace peerq

@@ -12,13 +12,13 @@
 #include "peerq/base/limits.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/base/time.hpp"
+#include "peerq/handle_state.ipp"
 
 namespace peerq {
 
 class Queue;
 
 namespace detail {
-class NodeState;
 struct Access;
 }  // namespace detail
 
@@ -78,7 +78,7 @@ class PEERQ_API Session {
   friend struct detail::Access;
   Session(std::shared_ptr<detail::NodeState> node, SessionId id) noexcept : node_(std::move(node)), id_(id) {}
 
-  std::shared_ptr<detail::NodeState> node_;
+  detail::HandleState<detail::NodeState> node_;
   SessionId id_;
 };
 

@@ -82,6 +82,8 @@ struct NodeStateDependencies {
   bool real_time = false;
   /// The identity of the data directory; a client has none.
   std::optional<port::Identity> identity = {};
+  /// Of a client: returns the cluster of its current or last server.
+  std::function<ClusterId()> server_cluster = nullptr;
   /// The timeout of calls that specify none.
   Milliseconds call_timeout = limits::timeout_default;
   /// Collects the node's metrics; null for a client.
@@ -107,6 +109,10 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   /// Null for a client.
   const port::Identity* identity() const noexcept {
     return root_.parts_.identity ? &*root_.parts_.identity : nullptr;
+  }
+  ClusterId cluster_id() const {
+    if (identity() != nullptr) return identity()->cluster;
+    return root_.parts_.server_cluster ? root_.parts_.server_cluster() : ClusterId();
   }
   NodeMonitor* monitor() const noexcept { return root_.parts_.monitor.get(); }
   Milliseconds call_timeout() const noexcept { return root_.parts_.call_timeout; }

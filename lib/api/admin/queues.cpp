@@ -172,14 +172,14 @@ QueueService::QueueService(QueueService&&) noexcept = default;
 
 QueueService& QueueService::operator=(QueueService&& other) noexcept {
   if (this != &other) {
-    if (state_ != nullptr) state_->abandon();
+    if (!state_.is_moved_from()) state_->abandon();
     state_ = std::move(other.state_);
   }
   return *this;
 }
 
 QueueService::~QueueService() {
-  if (state_ != nullptr) state_->abandon();
+  if (!state_.is_moved_from()) state_->abandon();
 }
 
 Result<Queue> QueueService::declare_queue(std::string_view name, const QueueDeclaration& declaration) {

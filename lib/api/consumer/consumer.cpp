@@ -32,20 +32,31 @@ Consumer& Consumer::operator=(Consumer&& other) noexcept {
 
 Consumer::~Consumer() { detail::ConsumerState::destroy(std::move(state_)); }
 
-void Consumer::stop(Milliseconds grace) { state_->stop(detail::deadline_after(state_->now(), grace)); }
+void Consumer::stop(Milliseconds grace) {
+  if (state_ == nullptr) return;
+  state_->stop(detail::deadline_after(state_->now(), grace));
+}
 
 Result<void> Consumer::stop_within(Milliseconds timeout, std::optional<Milliseconds> grace) {
+  if (state_ == nullptr) return errc::closed;
   const SteadyTime now = state_->now();
   const Milliseconds for_handlers = std::min(grace.value_or(timeout - timeout / 4), timeout);
   return state_->stop_within(detail::deadline_after(now, for_handlers), detail::deadline_after(now, timeout));
 }
 
 void Consumer::stop_async(Milliseconds grace, UniqueFunction<void(Result<void>)> answer) {
+  if (state_ == nullptr) return answer(errc::closed);
   state_->stop_async(detail::deadline_after(state_->now(), grace), std::move(answer));
 }
 
-Result<void> Consumer::status() const { return state_->status(); }
+Result<void> Consumer::status() const {
+  if (state_ == nullptr) return errc::closed;
+  return state_->status();
+}
 
-ConsumerStatistics Consumer::statistics() const { return state_->statistics(); }
+ConsumerStatistics Consumer::statistics() const {
+  if (state_ == nullptr) return {};
+  return state_->statistics();
+}
 
 }  // namespace peerq

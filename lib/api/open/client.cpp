@@ -49,6 +49,7 @@ Result<Client> detail::assemble_client(ClientDependencies parts, const std::vect
                                                    .allows_plain_secrets = options.credentials.insecure,
                                                    .directory = parts.host});
   if (parts.guard != nullptr) parts.guard->on_discard(client, std::mem_fn(&remote::Client::shut));
+  const auto server_cluster = [client] { return client->cluster_id(); };
   auto state = std::make_shared<NodeState>(NodeStateDependencies{.core = node::make_guarded_service(client),
                                                                  .executor = std::move(parts.executor),
                                                                  .sealer = security::make_carried_receipts(),
@@ -56,6 +57,7 @@ Result<Client> detail::assemble_client(ClientDependencies parts, const std::vect
                                                                  .keep_alive = options.executor,
                                                                  .real_time = parts.real_time,
                                                                  .identity = {},
+                                                                 .server_cluster = server_cluster,
                                                                  .call_timeout = options.call_timeout,
                                                                  .host = parts.host});
   const SteadyTime deadline = deadline_after(client->clock().steady(), options.connect_timeout);

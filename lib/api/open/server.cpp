@@ -86,8 +86,15 @@ Server::Server(Server&&) noexcept = default;
 Server& Server::operator=(Server&&) noexcept = default;
 Server::~Server() = default;
 
-const std::vector<std::string>& Server::addresses() const noexcept { return state_->addresses(); }
-std::size_t Server::connections() const { return state_->server().connections(); }
-void Server::close() { state_->server().close(); }
+const std::vector<std::string>& Server::addresses() const noexcept {
+  static const std::vector<std::string> none;
+  return state_ != nullptr ? state_->addresses() : none;
+}
+
+std::size_t Server::connections() const { return state_ != nullptr ? state_->server().connections() : 0; }
+
+void Server::close() {
+  if (state_ != nullptr) state_->server().close();
+}
 
 }  // namespace peerq

@@ -14,6 +14,7 @@
 #include <new>
 
 #include "api/arguments.hpp"
+#include "api/handles.hpp"
 #include "api/queue/receive.hpp"
 #include "api/queue/stoppable.hpp"
 #include "peerq/engine/wording.hpp"
@@ -54,9 +55,8 @@ Error check(const NodeState& node, std::span<const WeightedQueue> queues, const 
           fmt::format("queue \"{}\" was made by Queue::in; set the session request in the options instead",
                       queue.name())};
     }
-    if (Access::handle(queue)->node.get() != &node)
-      return {errc::invalid_argument,
-              fmt::format("queue \"{}\" was opened by another node or client", queue.name())};
+    if (Error error = detail::check_opened_by(node, *Access::handle(queue)); error.code != errc::ok)
+      return error;
   }
   if (!options.attempt_id.empty()) {
     return {errc::not_supported,

@@ -5,6 +5,7 @@
 #include <type_traits>
 
 #include "api/arguments.hpp"
+#include "api/handles.hpp"
 #include "api/node_state.hpp"
 #include "api/queue/outgoing.hpp"
 
@@ -91,6 +92,7 @@ Result<port::ReceiptParts> open_receipt(const QueueHandle& queue, std::string_vi
     if (const auto delivery = queue.node->receipts().find(receipt)) delivery->note(attempt_of(action));
   }
   if (action.error.code != errc::ok) return action.error;
+  if (Error error = detail::check_not_moved_from(*queue.node); error.code != errc::ok) return error;
   const auto parts = queue.node->sealer().open(receipt);
   if (!parts) return errc::invalid_receipt;
   if (parts->queue != queue.id)
@@ -121,6 +123,10 @@ MadeSettle batch_request(const QueueHandle& queue, std::span<const Delivery> del
   request->seals.reserve(deliveries.size());
   for (const auto& delivery : deliveries) {
     const DeliveryState& state = *Access::state(delivery);
+    if (state.queue->node != queue.node) {
+      if (Error error = detail::check_same_data(*queue.node, *state.queue); error.code != errc::ok)
+        return error;
+    }
     if (state.queue->id != queue.id)
       return Error(errc::invalid_receipt, "the batch contains a delivery from another queue");
     add_lease(queue, *request, action, state);
@@ -435,7 +441,10 @@ Result<Deleted> Queue::done(std::string_view receipt, std::string_view result,
 
 void Queue::done_async(const Delivery& delivery, std::string_view result, const Attributes& attributes,
                        UniqueFunction<void(Result<Deleted>)> answer, RunOn where) const {
-  auto request = done_request(*Access::state(delivery), result, attributes);
+  const DeliveryState& state = *Access::state(delivery);
+  if (Error error = detail::check_same_data(*handle_->node, *state.queue); error.code != errc::ok)
+    return handle_->node->respond(std::move(answer), std::move(error), where);
+  auto request = done_request(state, result, attributes);
   submit_settle(*handle_, std::move(request), done_result, std::move(answer), where);
 }
 

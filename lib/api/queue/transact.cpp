@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "api/arguments.hpp"
+#include "api/handles.hpp"
 #include "api/node_state.hpp"
 #include "api/queue/outgoing.hpp"
 #include "peerq/engine/commands/validate.hpp"
@@ -49,10 +50,7 @@ Error check_size(const Transaction& transaction) {
 
 /// All queues must belong to this node and to one shard, because a transaction is a single log entry.
 Error check_queue(const NodeState& node, const QueueHandle& queue, const BuiltTransaction& made) {
-  if (queue.node.get() != &node) {
-    return {errc::invalid_argument,
-            fmt::format("queue \"{}\" was opened by another node or client", queue.name)};
-  }
+  if (Error error = detail::check_opened_by(node, queue); error.code != errc::ok) return error;
   if (made.queues.empty()) return {};
   const QueueHandle& first = *made.queues.front();
   if (first.shard == queue.shard && first.home == queue.home) return {};
@@ -65,6 +63,7 @@ Error check_queue(const NodeState& node, const QueueHandle& queue, const BuiltTr
 
 /// Finds or adds the part for this queue. There are few parts, so the search is linear.
 Result<std::size_t> part_of(const NodeState& node, const HandlePointer& queue, BuiltTransaction& made) {
+  if (Error error = detail::check_same_data(node, *queue); error.code != errc::ok) return error;
   auto& parts = made.request->parts;
   for (std::size_t i = 0; i < parts.size(); ++i) {
     if (parts[i].queue == queue->id) return i;

@@ -337,6 +337,11 @@ std::vector<std::shared_ptr<Request>> Client::withdraw() {
   return requests;
 }
 
+ClusterId Client::cluster_id() const {
+  const std::lock_guard lock(mutex_);
+  return connections_.connector().link().cluster;
+}
+
 bool Client::is_stalled() const {
   const std::lock_guard lock(mutex_);
   return connections_.is_stalled();

@@ -43,6 +43,8 @@ class Client final : public node::Service, public DialListener, public std::enab
   std::vector<std::shared_ptr<node::Request>> withdraw();
   /// Whether the client has no connection, or its server has stopped reacting.
   bool is_stalled() const;
+  /// The cluster of the current or last server.
+  ClusterId cluster_id() const;
   /// For a forwarding peer: whether it has calls, and is stalled or was refused by its last server.
   bool finds_no_leader() const;
   /// Ends with `error` the calls that need not wait for a shard that is down.
