@@ -6,6 +6,7 @@
 
 #include "api/arguments.hpp"
 #include "api/calls.hpp"
+#include "call/retry_ids.hpp"
 #include "peerq/engine/commands/validate.hpp"
 #include "peerq/engine/wording.hpp"
 
@@ -45,12 +46,11 @@ Error check_may_cancel(const Queue& queue) {
   return queue.cancel(MessageId()).error();
 }
 
-/// A redriven message can return with the same id, but then with a later failure.
 std::string retry_deduplication_id(const MessageSummary& letter) {
   const auto& history = letter.failure.history;
   const auto failed_at = history.empty() ? letter.sent_at : history.back().at;
-  return fmt::format("retry-{}-{}-{}", to_string(letter.id), history.size(),
-                     std::chrono::duration_cast<Milliseconds>(failed_at.time_since_epoch()).count());
+  return node::make_retry_id(to_string(letter.id), history.size(),
+                             std::chrono::duration_cast<Milliseconds>(failed_at.time_since_epoch()).count());
 }
 
 }  // namespace

@@ -11,6 +11,7 @@
 
 #include "call/content_ids.hpp"
 #include "call/retries.hpp"
+#include "call/retry_ids.hpp"
 #include "peerq/base/plant.hpp"
 #include "peerq/engine/commands/partition.hpp"
 #include "routing/parts/assignment.hpp"
@@ -47,11 +48,13 @@ void steer(Router& router, SendRequest& send, const engine::QueueConfig& queue, 
 /// A duplicate in another group would go to another part, and not be found.
 Error check_deduplication(const engine::QueueConfig& queue, std::size_t generation,
                           const node::Outgoing& sent) {
-  const auto has_both = [](const engine::SendItem& item) {
-    return !item.group_id.empty() && !item.deduplication_id.empty();
+  const auto may_recur_in_other_group = [](const engine::SendItem& item) {
+    return !item.group_id.empty() && !item.deduplication_id.empty() &&
+           !node::is_retry_id(as_text(item.deduplication_id));
   };
   if (queue.options.deduplication_scope == DeduplicationScope::group ||
-      std::ranges::none_of(sent.items, has_both) || std::has_single_bit(active_parts(queue, generation)))
+      std::ranges::none_of(sent.items, may_recur_in_other_group) ||
+      std::has_single_bit(active_parts(queue, generation)))
     return {};
   return {errc::cross_shard,
           fmt::format(
