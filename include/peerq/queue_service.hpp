@@ -118,7 +118,8 @@ class PEERQ_API QueueService {
   /// `Delivery::queue_name` tells which queue a message came from.
   ///
   /// Queues of one durability are read in one log entry, and their weights are exact. Queues of different
-  /// durabilities are asked in turn, and each goes first in proportion to its weight.
+  /// durabilities are asked in turn, and each goes first in proportion to its weight. In a cluster, a queue
+  /// that does not answer for a second is passed over.
   /// **Errors** as `Queue::receive`; not_supported: an attempt id was given. To make the call repeatable, use
   /// a session request; all queues must then have the same durability (otherwise cross_shard).
   Result<std::vector<Delivery>> receive_from(std::span<const WeightedQueue> queues,

@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "api/queue/receive_shares.hpp"
+#include "api/queue/silent_shards.hpp"
 #include "call/request.hpp"
 #include "call/send_pool.hpp"
 #include "call/service.hpp"
@@ -159,6 +160,7 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   /// Returns a random session id, which is never 0 or the maximum.
   SessionId new_session_id();
   ReceiveShares& shares() noexcept { return root_.shares_; }
+  SilentShards& silent_shards() noexcept { return root_.silent_shards_; }
   IssuedReceipts& receipts() noexcept { return root_.receipts_; }
   node::SendPool& send_pool() noexcept { return *root_.send_pool_; }
 
@@ -215,6 +217,7 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   const pid_t owner_;
   std::atomic<bool> ended_{false};
   ReceiveShares shares_;
+  SilentShards silent_shards_;
   IssuedReceipts receipts_;
   std::unique_ptr<node::SendPool> send_pool_;
   /// Guards `consumers_`, `file_uses_` and the use of `entropy`. No other code is called while it is held.

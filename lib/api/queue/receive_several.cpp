@@ -5,6 +5,9 @@
 // shard. The shards are first polled in turn, starting with one chosen by weight. If all are empty, a request
 // waits on each, and the first to get messages cancels the others. Messages beyond `max_messages` and
 // `max_bytes` are released, which does not count as a receive.
+//
+// In a cluster, the shards can be on different peers. A request that stays unanswered becomes overdue, and
+// the receive continues without it. All requests share one deadline.
 
 #include <fmt/format.h>
 
@@ -12,11 +15,14 @@
 #include <atomic>
 #include <mutex>
 #include <new>
+#include <optional>
 
 #include "api/arguments.hpp"
+#include "api/deadline.hpp"
 #include "api/handles.hpp"
 #include "api/queue/receive.hpp"
 #include "api/queue/stoppable.hpp"
+#include "call/retries.hpp"
 #include "peerq/engine/wording.hpp"
 
 namespace peerq {
@@ -38,6 +44,10 @@ struct Part {
   std::vector<engine::WeightedQueue> weighted = {};
   /// The quota of each queue in this call.
   std::vector<engine::WeightedQueue> plan = {};
+  /// A recent call has passed it over.
+  bool is_silent = false;
+
+  detail::SilentShards::Key key() const { return {shard, home}; }
 };
 
 Error check(const NodeState& node, std::span<const WeightedQueue> queues, const ReceiveOptions& options) {
@@ -158,7 +168,18 @@ Result<Deliveries> part_result(NodeState& node, const Part& part, ReceiveRequest
   return got;
 }
 
-/// One receive from the queues of several shards. It keeps itself alive until it has answered.
+/// How long a receive waits for one shard before it continues with the others. The shards of a single node
+/// fail together, so it has no limit.
+std::optional<Milliseconds> shard_patience(const NodeState& node, const std::vector<Part>& parts,
+                                           const ReceiveOptions& options) {
+  constexpr Milliseconds patience_max{1'000};
+  if (node.forked() || std::ranges::all_of(parts, [](const Part& part) { return part.home == 0; }))
+    return std::nullopt;
+  return std::min<Milliseconds>(patience_max,
+                                options.timeout.value_or(node.call_timeout()) / std::ssize(parts));
+}
+
+/// One receive from the queues of several shards. Its requests keep it alive.
 /// **Thread** any: requests complete on arbitrary threads.
 class MultiShardReceive : public std::enable_shared_from_this<MultiShardReceive> {
  public:
@@ -169,23 +190,52 @@ class MultiShardReceive : public std::enable_shared_from_this<MultiShardReceive>
       : node_(std::move(node)),
         parts_(std::move(parts)),
         options_(options),
+        patience_(shard_patience(*node_, parts_, options)),
         wait_until_(detail::wait_until(*node_, options)),
+        deadline_(detail::deadline_after(now(), detail::whole_timeout(options, node_->call_timeout()))),
         answer_(std::move(answer)) {}
 
   void start() {
-    if (options_.stop.stop_possible()) {
-      on_stop_.emplace(options_.stop, OnStop{weak_from_this()});
+    if (patience_) {
+      for (Part& part : parts_) part.is_silent = node_->silent_shards().contains(part.key(), now());
+      std::stable_partition(parts_.begin(), parts_.end(), [](const Part& part) { return !part.is_silent; });
     }
-    poll(0);
+    on_stop_.emplace(options_.stop, Wake{weak_from_this()});
+    advance();
   }
 
  private:
-  struct OnStop {
+  /// In order. During `cancelling` the result is decided, and the open requests only need to finish.
+  enum class Phase : std::uint8_t { polling, waiting, cancelling, ended };
+
+  /// A request for one part.
+  struct Attempt {
+    const Part* part;
+    /// Null once it has finished.
+    std::shared_ptr<ReceiveRequest> request;
+    SteadyTime due;
+    bool is_overdue = false;
+    Error error = {};
+  };
+
+  /// What is to be done once the lock is released, because it may complete requests.
+  struct Actions {
+    /// With their indices in `attempts_`.
+    std::vector<std::pair<std::size_t, std::shared_ptr<ReceiveRequest>>> to_submit;
+    std::vector<std::shared_ptr<ReceiveRequest>> to_cancel;
+    bool ends = false;
+  };
+
+  /// The callback of the timer and of the stop token.
+  struct Wake {
     std::weak_ptr<MultiShardReceive> weak;
     void operator()() const {
-      if (const auto self = weak.lock()) self->stop();
+      if (const auto self = weak.lock()) self->step([&] { self->advance(); });
     }
   };
+
+  SteadyTime now() const { return node_->core().clock().steady(); }
+  SteadyTime due_after(SteadyTime time) const { return patience_ ? time + *patience_ : SteadyTime::never(); }
 
   /// If memory is short, the caller is answered at once, and the leases of what was received expire.
   template <class Step>
@@ -194,117 +244,176 @@ class MultiShardReceive : public std::enable_shared_from_this<MultiShardReceive>
       work();
     } catch (const std::bad_alloc&) {
       if (has_answered_.exchange(true)) throw;
+      {
+        const std::lock_guard lock(mutex_);
+        phase_ = Phase::ended;
+      }
       answer_(detail::out_of_memory());
-      cancel_running();
+      cancel_open_requests();
     }
   }
 
-  /// Receives from shard `index` without waiting.
-  void poll(std::size_t index) {
-    auto options = options_;
-    options.max_messages -= static_cast<std::uint32_t>(got_.size());
-    for (const auto& delivery : got_) options.max_bytes -= counted_bytes(delivery);
-    auto request = make_request(parts_[index], options);
+  void advance() {
+    Actions actions;
     {
       const std::lock_guard lock(mutex_);
-      if (stopped_ && got_.empty()) error_ = errc::cancelled;
-      running_.assign(1, request);
+      if (phase_ == Phase::ended) return;
+      decide(actions);
+      if (actions.ends) phase_ = Phase::ended;
+      if (patience_) set_timer();
     }
-    if (error_.code != errc::ok) return end();
+    for (const auto& [index, request] : actions.to_submit) submit(index, request);
+    for (const auto& request : actions.to_cancel) node_->cancel(request);
+    if (actions.ends) end();
+  }
+
+  void submit(std::size_t index, const std::shared_ptr<ReceiveRequest>& request) {
     request->on_done = [self = shared_from_this(), index](node::Request& done) {
-      self->step([&] { self->polled(index, done); });
+      self->step([&] { self->finished(index, done.get<ReceiveRequest>()); });
     };
-    node_->submit(std::move(request), detail::whole_timeout(options_, node_->call_timeout()),
-                  RunOn::any_thread);
+    const auto left = std::chrono::duration_cast<Milliseconds>(deadline_ - now());
+    node_->submit(request, std::max(left, limits::timeout_min), RunOn::any_thread);
   }
 
-  void polled(std::size_t index, node::Request& done) {
-    take(index, done);
-    const bool full = is_full();
-    if (full || (got_.empty() && error_.code != errc::ok)) return end();
-    if (index + 1 < parts_.size()) return poll(index + 1);
-    if (got_.empty() && wait_until_ > node_->core().clock().steady()) return wait();
-    end();
+  void finished(std::size_t index, ReceiveRequest& request) {
+    std::unique_lock lock(mutex_);
+    const Part& part = *attempts_[index].part;
+    lock.unlock();
+    auto result = detail::deliveries_of(request, part.queues);
+    if (result && patience_) node_->silent_shards().remove(part.key());
+    lock.lock();
+    if (phase_ == Phase::ended) {
+      lock.unlock();
+      if (result) release(*node_, *result);
+      return;
+    }
+    take(attempts_[index], std::move(result));
+    lock.unlock();
+    advance();
   }
 
-  /// The first message may be larger than `max_bytes`.
-  bool is_full() const {
+  // These require the lock.
+
+  void take(Attempt& attempt, Result<Deliveries> result) {
+    attempt.request = nullptr;
+    if (!result) {
+      attempt.error = std::move(result).error();
+      const bool is_passed_over = patience_ && node::is_unanswered(attempt.error);
+      if (!is_passed_over && error_ == errc::ok) error_ = attempt.error;
+      return;
+    }
+    for (Delivery& delivery : *result) {
+      if (patience_) return_by_ = std::min(return_by_, now() + delivery.lease_left() / 4);
+      got_.push_back(std::move(delivery));
+    }
+  }
+
+  void decide(Actions& actions) {
+    if (options_.stop.stop_requested() && error_ == errc::ok) error_ = errc::cancelled;
+    if (phase_ != Phase::cancelling && is_decided()) begin_cancelling(actions);
+    mark_overdue();
+    if (std::ranges::any_of(attempts_, is_awaited)) return;
+    if (phase_ == Phase::polling) {
+      const bool will_wait = got_.empty() && wait_until_ > now();
+      const std::size_t next = attempts_.size();
+      // A silent part is polled only if the call would otherwise end empty without having asked it.
+      if (next < parts_.size() && (!parts_[next].is_silent || (got_.empty() && !will_wait)))
+        return poll(parts_[next], actions);
+      if (will_wait) return wait(actions);
+    }
+    if (phase_ != Phase::cancelling && got_.empty()) {
+      for (const Attempt& attempt : std::span(attempts_).last(parts_.size())) {
+        if (may_pass_over(*attempt.part)) continue;
+        if (attempt.request != nullptr) return;
+        if (attempt.error != errc::ok) error_ = attempt.error;
+        if (error_ != errc::ok) break;
+      }
+    }
+    actions.ends = true;
+  }
+
+  /// Whether no further answer is wanted. The first message may be larger than `max_bytes`.
+  bool is_decided() const {
+    if (got_.empty()) return error_ != errc::ok;
+    return phase_ == Phase::waiting || error_ == errc::cancelled || now() >= return_by_ ||
+           got_.size() >= options_.max_messages || received_bytes() >= options_.max_bytes;
+  }
+
+  /// Whether the result may be empty without this part's answer. Replicated queues are awaited, so that a
+  /// failover stays invisible (S22).
+  bool may_pass_over(const Part& part) const {
+    const auto has_succeeded = [](const Attempt& one) {
+      return one.request == nullptr && one.error == errc::ok;
+    };
+    return part.home != 0 && std::ranges::any_of(attempts_, has_succeeded);
+  }
+
+  static bool is_awaited(const Attempt& attempt) { return attempt.request != nullptr && !attempt.is_overdue; }
+
+  std::uint64_t received_bytes() const {
     std::uint64_t bytes = 0;
     for (const auto& delivery : got_) bytes += counted_bytes(delivery);
-    return got_.size() >= options_.max_messages || bytes >= options_.max_bytes;
+    return bytes;
   }
 
-  /// All shards were empty: waits on all of them at once.
-  void wait() {
-    std::vector<std::shared_ptr<ReceiveRequest>> requests;
-    for (std::size_t i = 0; i < parts_.size(); ++i) {
-      auto request = make_request(parts_[i], options_);
+  /// Receives from the part without waiting.
+  void poll(const Part& part, Actions& actions) {
+    auto request = make_request(part, options_);
+    request->max_messages -= static_cast<std::uint32_t>(got_.size());
+    request->max_bytes -= received_bytes();
+    actions.to_submit.emplace_back(attempts_.size(), request);
+    attempts_.push_back({&part, std::move(request), due_after(now())});
+  }
+
+  /// No part had a message: waits on all of them at once.
+  void wait(Actions& actions) {
+    phase_ = Phase::waiting;
+    for (const Part& part : parts_) {
+      auto request = make_request(part, options_);
       request->wait_until = wait_until_;
-      request->on_done = [self = shared_from_this(), i](node::Request& done) {
-        self->step([&] { self->waited(i, done); });
-      };
-      requests.push_back(std::move(request));
-    }
-    bool stopped = false;
-    {
-      const std::lock_guard lock(mutex_);
-      running_ = requests;
-      waiting_ = requests.size();
-      stopped = stopped_;
-    }
-    for (const auto& request : requests) {
-      node_->submit(request, detail::whole_timeout(options_, node_->call_timeout()), RunOn::any_thread);
-    }
-    if (stopped) cancel_running();
-  }
-
-  void waited(std::size_t index, node::Request& done) {
-    bool won = false;
-    bool last = false;
-    {
-      const std::lock_guard lock(mutex_);
-      take(index, done);
-      won = !std::exchange(ending_, ending_ || !got_.empty() || error_.code != errc::ok) && ending_;
-      last = --waiting_ == 0;
-    }
-    if (won && !last) cancel_running();
-    if (last) end();
-  }
-
-  /// Collects the result of one request. Its error is ignored if another request has already ended the
-  /// receive.
-  void take(std::size_t index, node::Request& done) {
-    auto result = detail::deliveries_of(done.get<ReceiveRequest>(), parts_[index].queues);
-    if (result) {
-      for (auto& delivery : *result) got_.push_back(std::move(delivery));
-    } else if (error_.code == errc::ok && !ending_) {
-      error_ = result.error();
+      actions.to_submit.emplace_back(attempts_.size(), request);
+      attempts_.push_back({&part, std::move(request), due_after(wait_until_)});
     }
   }
 
-  void stop() {
-    {
-      const std::lock_guard lock(mutex_);
-      stopped_ = true;
+  void begin_cancelling(Actions& actions) {
+    phase_ = Phase::cancelling;
+    for (Attempt& attempt : attempts_) {
+      if (!is_awaited(attempt)) continue;
+      attempt.due = std::min(attempt.due, due_after(now()));
+      attempt.is_overdue = patience_ && node_->silent_shards().contains(attempt.part->key(), now());
+      if (!attempt.is_overdue) actions.to_cancel.push_back(attempt.request);
     }
-    cancel_running();
   }
 
-  void cancel_running() {
-    std::vector<std::shared_ptr<ReceiveRequest>> requests;
-    {
-      const std::lock_guard lock(mutex_);
-      requests = running_;
+  void mark_overdue() {
+    for (Attempt& attempt : attempts_) {
+      if (!is_awaited(attempt) || now() < std::min(attempt.due, return_by_)) continue;
+      attempt.is_overdue = true;
+      node_->silent_shards().add(attempt.part->key(), now());
     }
-    for (auto& request : requests) node_->cancel(std::move(request));
+  }
+
+  void set_timer() {
+    SteadyTime at = SteadyTime::never();
+    for (const Attempt& attempt : attempts_) {
+      if (is_awaited(attempt)) at = std::min({at, attempt.due, return_by_});
+    }
+    port::Executor& executor = node_->core().executor();
+    if (at == SteadyTime::never()) return executor.cancel_timer(this);
+    executor.set_timer(this, at, Wake{weak_from_this()});
+  }
+
+  // After the phase `ended` has begun, other threads change nothing.
+
+  void cancel_open_requests() {
+    for (const Attempt& attempt : attempts_) {
+      if (attempt.request != nullptr) node_->cancel(attempt.request);
+    }
   }
 
   void end() {
-    on_stop_.reset();
-    {
-      const std::lock_guard lock(mutex_);
-      running_.clear();
-    }
+    cancel_open_requests();
     const std::size_t kept = within(got_, options_);
     release(*node_, std::span(got_).subspan(kept));
     got_.erase(got_.begin() + static_cast<std::ptrdiff_t>(kept), got_.end());
@@ -312,25 +421,28 @@ class MultiShardReceive : public std::enable_shared_from_this<MultiShardReceive>
                                     ? Result<Deliveries>(std::move(error_))
                                     : Result<Deliveries>(std::move(got_));
     for (const Part& part : parts_) end_plan(*node_, part, result);
-    if (!has_answered_.exchange(true)) answer_(std::move(result));
+    if (!has_answered_.exchange(true)) std::exchange(answer_, {})(std::move(result));
   }
 
   const std::shared_ptr<NodeState> node_;
-  const std::vector<Part> parts_;
+  /// In the order of polling. Constant after `start`.
+  std::vector<Part> parts_;
   const ReceiveOptions options_;
+  const std::optional<Milliseconds> patience_;
   const SteadyTime wait_until_;
+  const SteadyTime deadline_;
   Answer answer_;
   std::atomic<bool> has_answered_{false};
-  std::optional<std::stop_callback<OnStop>> on_stop_;
-  /// Guards the fields below while several requests are in flight. Never held during a call that may complete
-  /// one.
+  std::optional<std::stop_callback<Wake>> on_stop_;
+  /// Guards the fields below. Never held during a call that may complete a request.
   std::mutex mutex_;
-  std::vector<std::shared_ptr<ReceiveRequest>> running_;
-  std::size_t waiting_ = 0;
-  bool stopped_ = false;
-  /// One request has received messages or failed, so the others only need to finish.
-  bool ending_ = false;
+  Phase phase_ = Phase::polling;
+  /// The polls in the order of `parts_`, and then a waiting request for each part.
+  std::vector<Attempt> attempts_;
   Deliveries got_;
+  /// When a quarter of the shortest lease in `got_` has passed.
+  SteadyTime return_by_ = SteadyTime::never();
+  /// The result if `got_` stays empty.
   Error error_;
 };
 
