@@ -54,7 +54,8 @@ class PEERQ_API QueueService {
   QueueService& operator=(QueueService&&) noexcept;
 
   /// Creates the queue, or changes only the options that `declaration` names, like `edit_queue` (S9). If they
-  /// have these values already, nothing is written. Use it when a program starts.
+  /// have these values already, nothing is written. Use it when a program starts. If the call finds no
+  /// quorum in time, but the peer's own catalog has these values, it logs a warning and succeeds (S48).
   /// **Errors** as `create_queue` and `edit_queue`, but never queue_exists. **Durable** on return.
   Result<Queue> declare_queue(std::string_view name, const QueueDeclaration& declaration = {});
   /// Creates the queue, or returns the existing one if its options are equal (S6).

@@ -256,6 +256,8 @@ struct QueryRequest final : Request {
   /// For `Question::available`, instead of the other fields of those two.
   Availability availability;
   /// For statistics, messages and groups: the answer may leave out parts, and then lists their shards (S85).
+  /// For a `find_queue` with `stale_ok`: the catalog answers even if a crash has left it, or the queue's
+  /// shard, at its last checkpoint (S48).
   bool allows_partial = false;
   std::vector<std::uint32_t> missing_shards;
 

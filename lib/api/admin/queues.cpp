@@ -61,9 +61,13 @@ Error prepare_options(const NodeState& state, std::string_view name, QueueOption
   return prepare_options(state.core().calendar(), name, options);
 }
 
+void log_queue_warning(const NodeState& state, std::string_view line) {
+  state.core().observer().log(LogLevel::warning, line);
+}
+
 void warn_about_options(const NodeState& state, std::string_view name, const QueueOptions& options) {
   const std::string warning = options_warning(name, options);
-  if (!warning.empty()) state.core().observer().log(LogLevel::warning, warning);
+  if (!warning.empty()) log_queue_warning(state, warning);
 }
 
 /// Stores the options of `changed`, unless the queue has changed since that version was read.
@@ -76,10 +80,40 @@ Result<void> update_if_unchanged(NodeState& state, const engine::QueueConfig& ch
   return detail::without_reply(std::move(updated));
 }
 
+/// The options that the queue has after the declaration.
+Result<QueueOptions> declared_options(const NodeState& state, const engine::QueueConfig& queue,
+                                      const QueueDeclaration& declaration) {
+  QueueOptions wanted = engine::at_home(queue.options, detail::with_declared(queue.options, declaration));
+  if (Error error = prepare_options(state, queue.name, wanted); error.code != errc::ok) return error;
+  return wanted;
+}
+
+/// Returns the queue if the catalog of the local or connected peer has it as declared, and otherwise
+/// `no_quorum`. A service that exited over that error would take its vote away from the cluster (S48).
+Result<engine::QueueConfig> declare_without_quorum(NodeState& state, std::string_view name,
+                                                   const QueueDeclaration& declaration,
+                                                   const Error& no_quorum) {
+  constexpr Milliseconds local_timeout{2'000};
+  const auto lookup = node::make_query({.question = Question::find_queue, .name = name, .stale_ok = true});
+  lookup->allows_partial = true;
+  state.call(lookup, std::min(local_timeout, state.call_timeout()));
+  if (lookup->error != errc::ok) return no_quorum;
+  engine::QueueConfig& queue = lookup->answer.configs.front();
+  const auto wanted = declared_options(state, queue, declaration);
+  if (!wanted || *wanted != queue.options) return no_quorum;
+  log_queue_warning(
+      state, fmt::format("queue {}: no leader has confirmed the declaration; it matches the peer's own "
+                         "catalog, which may be out of date",
+                         name));
+  return std::move(queue);
+}
+
 /// One attempt of `declare_queue`. **Errors** queue_exists, queue_deleted, in_use: another caller came first.
 Result<engine::QueueConfig> try_declare(NodeState& state, std::string_view name,
                                         const QueueDeclaration& declaration) {
   auto config = config_of(state, name);
+  if (config.error() == errc::no_quorum)
+    return declare_without_quorum(state, name, declaration, config.error());
   if (config.error() == errc::queue_not_found) {
     engine::CreateQueue create{name, detail::with_declared({}, declaration)};
     if (Error error = prepare_options(state, name, create.options); error.code != errc::ok) return error;
@@ -90,10 +124,10 @@ Result<engine::QueueConfig> try_declare(NodeState& state, std::string_view name,
     // If another caller has just created an equal queue, it may lack the tags (S6).
   }
   if (!config) return config;
-  QueueOptions wanted = engine::at_home(config->options, detail::with_declared(config->options, declaration));
-  if (Error error = prepare_options(state, name, wanted); error.code != errc::ok) return error;
-  if (wanted == config->options) return config;
-  config->options = std::move(wanted);
+  auto wanted = declared_options(state, *config, declaration);
+  if (!wanted) return std::move(wanted).error();
+  if (*wanted == config->options) return config;
+  config->options = std::move(*wanted);
   if (auto updated = update_if_unchanged(state, *config); !updated) return std::move(updated).error();
   return config;
 }
