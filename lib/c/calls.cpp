@@ -1,4 +1,5 @@
 #include "c/calls.hpp"
+#include "os/cancellation.hpp"
 
 #include <poll.h>
 #include <sys/eventfd.h>
@@ -44,6 +45,7 @@ void CallState::cancel() {
 }
 
 bool CallState::wait(int timeout_ms) const noexcept {
+  const os::CancellationDisabled no_cancellation;
   pollfd readable{.fd = descriptor_, .events = POLLIN, .revents = 0};
   return ::poll(&readable, 1, timeout_ms) > 0;
 }

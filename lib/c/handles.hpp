@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "os/cancellation.hpp"
 #include "os/process_id.hpp"
 #include "peerq.h"
 #include "peerq/base/result.hpp"
@@ -97,6 +98,7 @@ T& use_handle(const std::remove_pointer_t<typename T::Pointer>* pointer, std::st
 /// thread that does not exist here.
 template <class T>
 void free_handle(typename T::Pointer pointer) noexcept {
+  const os::CancellationDisabled no_cancellation;
   const T* const handle = find_handle<T>(pointer);
   if (handle != nullptr && !handle->is_borrowed && !handle->is_inherited()) delete handle;
 }
@@ -130,6 +132,7 @@ int report_exception(peerq_error** error) noexcept;
 /// Runs the body of a C function.
 template <class Work>
 int guarded(peerq_error** error, Work work) noexcept {
+  const os::CancellationDisabled no_cancellation;
   if (error != nullptr) *error = nullptr;
   try {
     work();

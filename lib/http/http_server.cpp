@@ -9,6 +9,7 @@
 #include "http/router.hpp"
 #include "http/server/web_server.hpp"
 #include "http/worker_pool.hpp"
+#include "os/cancellation.hpp"
 #include "os/process_id.hpp"
 #include "peerq/http.hpp"
 
@@ -157,6 +158,7 @@ class Module {
 
 Result<HttpServer> HttpServer::start(const Node& node, const std::vector<std::string>& addresses,
                                      const HttpOptions& options) {
+  const os::CancellationDisabled no_cancellation;
   auto module = std::make_unique<http::Module>(options);
   if (auto started = module->start_workers(); !started) return std::move(started).error();
   if (auto serving = module->serve(node); !serving) return std::move(serving).error();
@@ -165,6 +167,7 @@ Result<HttpServer> HttpServer::start(const Node& node, const std::vector<std::st
 }
 
 Result<HttpServer> HttpServer::listen(const std::vector<std::string>& addresses, const HttpOptions& options) {
+  const os::CancellationDisabled no_cancellation;
   auto module = std::make_unique<http::Module>(options);
   if (auto started = module->start_workers(); !started) return std::move(started).error();
   if (auto listening = module->listen(addresses); !listening) return std::move(listening).error();
@@ -176,6 +179,7 @@ void HttpServer::set_readiness(const Readiness& readiness) {
 }
 
 Result<void> HttpServer::serve(const Node& node) {
+  const os::CancellationDisabled no_cancellation;
   if (!module_) return errc::closed;
   return module_->serve(node);
 }
@@ -190,9 +194,11 @@ HttpServer& HttpServer::operator=(HttpServer&& other) noexcept {
 }
 
 HttpServer::~HttpServer() {
+  const os::CancellationDisabled no_cancellation;
   if (module_ && module_->is_in_forked_child()) {
     [[maybe_unused]] const http::Module* const abandoned = module_.release();
   }
+  module_.reset();
 }
 
 const std::vector<std::string>& HttpServer::addresses() const noexcept {
@@ -203,6 +209,7 @@ const std::vector<std::string>& HttpServer::addresses() const noexcept {
 std::size_t HttpServer::connections() const { return module_ ? module_->server().connections() : 0; }
 
 void HttpServer::close() {
+  const os::CancellationDisabled no_cancellation;
   if (module_) module_->close();
 }
 

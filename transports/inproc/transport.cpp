@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "link.hpp"
+#include "os/cancellation.hpp"
 #include "os/listeners.hpp"
 #include "peerq/transports/inproc.hpp"
 
@@ -118,6 +119,7 @@ class InprocTransport final : public port::Transport {
   explicit InprocTransport(const InprocOptions& options) : lane_(make_lane(options.executor)) {}
 
   ~InprocTransport() override {
+    const os::CancellationDisabled no_cancellation;
     for (auto host = names_->take_any(); host != nullptr; host = names_->take_any()) host->close();
     for_each_link(&Link::shut_down);
     lane_->finish();

@@ -9,6 +9,7 @@
 
 #include "dial.hpp"
 #include "listening.hpp"
+#include "os/cancellation.hpp"
 #include "os/listeners.hpp"
 #include "os/resource_limits.hpp"
 
@@ -22,7 +23,10 @@ class ShmTransport final : public port::Transport {
       : ring_bytes_(options.ring_bytes), users_(std::move(users)), loop_(std::make_shared<Loop>()) {}
   ShmTransport(const ShmTransport&) = delete;
   ShmTransport& operator=(const ShmTransport&) = delete;
-  ~ShmTransport() override { loop_->stop(); }
+  ~ShmTransport() override {
+    const os::CancellationDisabled no_cancellation;
+    loop_->stop();
+  }
 
   bool has_scheme(std::string_view asked) const noexcept override { return asked == "shm"; }
 

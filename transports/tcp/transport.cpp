@@ -11,6 +11,7 @@
 #include "listener.hpp"
 #include "loop.hpp"
 #include "names.hpp"
+#include "os/cancellation.hpp"
 #include "os/descriptors.hpp"
 #include "os/listeners.hpp"
 #include "peerq/transports/tcp.hpp"
@@ -38,6 +39,7 @@ class TcpTransport final : public port::Transport {
   TcpTransport(const TcpTransport&) = delete;
   TcpTransport& operator=(const TcpTransport&) = delete;
   ~TcpTransport() override {
+    const os::CancellationDisabled no_cancellation;
     names_->stop();
     loop_->stop();
   }

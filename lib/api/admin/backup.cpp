@@ -15,6 +15,7 @@
 #include "api/admin/stored_shards.hpp"
 #include "api/calls.hpp"
 #include "api/node_state.hpp"
+#include "os/cancellation.hpp"
 #include "peerq/client.hpp"
 #include "peerq/node.hpp"
 #include "storage/backup/directory_copier.hpp"
@@ -150,6 +151,7 @@ Result<BackupSummary> backup_from_leaders(detail::NodeState& service, const std:
 
 /// Another process cannot keep a running node from moving messages between its shards.
 Result<BackupSummary> backup(const std::string& from, const std::string& to, const BackupOptions& options) {
+  const os::CancellationDisabled no_cancellation;
   const auto root = storage::make_external_copier(from);
   if (!root) return root.error();
   if (!root->is_in_use)
@@ -166,6 +168,7 @@ Result<BackupSummary> backup(const std::string& from, const std::string& to, con
 
 /// Without spread shards, the calling thread reads the files itself.
 Result<BackupSummary> Node::backup(const std::string& directory, const BackupOptions& options) {
+  const os::CancellationDisabled no_cancellation;
   const auto state = state_;
   const detail::NodeState::FileUse file_use(*state);
   auto request = std::make_shared<node::BackupRequest>();
@@ -183,6 +186,7 @@ Result<BackupSummary> Node::backup(const std::string& directory, const BackupOpt
 }
 
 Result<BackupSummary> Client::backup(const std::string& directory, const BackupOptions& options) {
+  const os::CancellationDisabled no_cancellation;
   const auto state = state_;
   return backup_from_leaders(*state, directory, options);
 }

@@ -6,6 +6,7 @@
 #include "api/admin/cluster_text.hpp"
 #include "api/admin/progress.hpp"
 #include "api/node_state.hpp"
+#include "os/cancellation.hpp"
 #include "peerq/backup.hpp"
 #include "peerq/cluster.hpp"
 #include "peerq/engine/commands/spread_ids.hpp"
@@ -75,6 +76,7 @@ QueueInspection shown(const storage::InspectedQueue& queue, const storage::Inspe
 }  // namespace
 
 Result<Inspection> inspect(const std::string& directory, const InspectOptions& options) {
+  const os::CancellationDisabled no_cancellation;
   const auto found =
       storage::inspect_directory(directory, {.check = options.check,
                                              .damages_max = options.max_damages,
@@ -107,6 +109,7 @@ Result<Inspection> inspect(const std::string& directory, const InspectOptions& o
 }
 
 Result<std::uint64_t> peer_id_of(const std::string& directory) {
+  const os::CancellationDisabled no_cancellation;
   if (!storage::is_data_directory(directory)) {
     const auto drawn = storage::bootstrap_id(directory, *security::make_system_entropy());
     if (!drawn) return drawn.error();

@@ -7,6 +7,7 @@
 
 #include "api/calls.hpp"
 #include "api/deadline.hpp"
+#include "os/cancellation.hpp"
 #include "peerq/node.hpp"
 
 namespace peerq {
@@ -65,6 +66,7 @@ Result<void> check_no_home_queue(QueueService& service, std::uint64_t peer) {
 /// never receive that entry, and learns of it by being refused. A refusal alone proves nothing, because a
 /// wrong key causes one too.
 Result<void> Node::leave_cluster(Milliseconds timeout) {
+  const os::CancellationDisabled no_cancellation;
   auto status = cluster_status();
   if (!status) return std::move(status).error();
   node::Service& core = state_->core();

@@ -8,6 +8,7 @@
 
 #include "api/acting_user.hpp"
 #include "api/node_state.hpp"
+#include "os/cancellation.hpp"
 #include "security/credentials.hpp"
 
 namespace peerq {
@@ -73,6 +74,7 @@ Result<AccessKeyOwner> NodeAccess::find_access_key(std::string_view id) const {
 }
 
 Result<UserIdentity> NodeAccess::check_password(std::string_view user, std::string_view password) const {
+  const os::CancellationDisabled no_cancellation;
   const auto users = known_users(*state_);
   if (!users) return users.error();
   const auto found = (*users)->find(user);
@@ -83,6 +85,7 @@ Result<UserIdentity> NodeAccess::check_password(std::string_view user, std::stri
 }
 
 void NodeAccess::log(LogLevel level, std::string_view line) const noexcept {
+  const os::CancellationDisabled no_cancellation;
   if (!state_->forked() && !state_->ended()) state_->core().observer().log(level, line);
 }
 

@@ -12,6 +12,7 @@
 #include "calendar/spelling.hpp"
 #include "calendar/system_calendar.hpp"
 #include "call/reply_queues.hpp"
+#include "os/cancellation.hpp"
 #include "peerq/engine/commands/validate.hpp"
 #include "peerq/engine/wording.hpp"
 #include "peerq/tool_support.hpp"
@@ -49,6 +50,7 @@ Result<QueueId> id_of(NodeState& state, std::string_view name) {
 
 /// Also gives zones their exact names, which is how every version expects them in the log.
 Error prepare_options(const port::Calendar& known, std::string_view name, QueueOptions& options) {
+  const os::CancellationDisabled no_cancellation;
   for (DeliveryWindow& window : options.windows) window.zone = calendar::standard_zone(window.zone);
   if (Error error = engine::validate_name(name); error.code != errc::ok) return error;
   if (Error error = engine::validate(options); error.code != errc::ok) return error;
@@ -62,6 +64,7 @@ Error prepare_options(const NodeState& state, std::string_view name, QueueOption
 }
 
 void log_queue_warning(const NodeState& state, std::string_view line) {
+  const os::CancellationDisabled no_cancellation;
   state.core().observer().log(LogLevel::warning, line);
 }
 
@@ -205,6 +208,7 @@ QueueService::QueueService(std::shared_ptr<NodeState> state) noexcept : state_(s
 QueueService::QueueService(QueueService&&) noexcept = default;
 
 QueueService& QueueService::operator=(QueueService&& other) noexcept {
+  const os::CancellationDisabled no_cancellation;
   if (this != &other) {
     if (!state_.is_moved_from()) state_->abandon();
     state_ = std::move(other.state_);
@@ -213,6 +217,7 @@ QueueService& QueueService::operator=(QueueService&& other) noexcept {
 }
 
 QueueService::~QueueService() {
+  const os::CancellationDisabled no_cancellation;
   if (!state_.is_moved_from()) state_->abandon();
 }
 
@@ -355,6 +360,9 @@ void QueueService::statistics_async(UniqueFunction<void(Result<NodeStatistics>)>
 
 void Node::confirm_clock() { state_->confirm_clock(); }
 
-Result<void> QueueService::close(std::chrono::milliseconds deadline) { return state_->close(deadline); }
+Result<void> QueueService::close(std::chrono::milliseconds deadline) {
+  const os::CancellationDisabled no_cancellation;
+  return state_->close(deadline);
+}
 
 }  // namespace peerq

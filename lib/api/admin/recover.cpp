@@ -8,6 +8,7 @@
 #include "api/admin/new_epoch.hpp"
 #include "api/admin/stored_shards.hpp"
 #include "api/open/peer.hpp"
+#include "os/cancellation.hpp"
 #include "peerq/base/input.hpp"
 #include "peerq/cluster.hpp"
 #include "peerq/engine/catalog/members.hpp"
@@ -73,6 +74,7 @@ Result<ClusterId> start_new_cluster(storage::ClosedStore& store, detail::StoredS
 
 Result<RecoverySummary> recover_from_lost_majority(const std::string& directory,
                                                    const RecoveryOptions& options) {
+  const os::CancellationDisabled no_cancellation;
   storage::SystemFileSystem file_system;
   storage::DataDirectory data_directory(directory);
   storage::DiskSpace space{{}, file_system};

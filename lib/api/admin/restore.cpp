@@ -9,6 +9,7 @@
 #include "api/admin/progress.hpp"
 #include "api/admin/stored_shards.hpp"
 #include "api/open/peer.hpp"
+#include "os/cancellation.hpp"
 #include "peerq/backup.hpp"
 #include "security/system_entropy.hpp"
 #include "storage/backup/restored_directory.hpp"
@@ -70,6 +71,7 @@ Result<ClusterId> start_new_cluster(storage::RestoredDirectory& directory, const
 
 Result<RestoreSummary> restore(const std::string& from, const std::string& to,
                                const RestoreOptions& options) {
+  const os::CancellationDisabled no_cancellation;
   storage::SystemFileSystem file_system;
   auto directory =
       storage::RestoredDirectory::copy(from, to,

@@ -11,6 +11,7 @@
 
 #include "api/admin/progress.hpp"
 #include "api/calls.hpp"
+#include "os/cancellation.hpp"
 #include "peerq/node.hpp"
 #include "storage/backup/backup_directory.hpp"
 #include "storage/disk/files.hpp"
@@ -307,6 +308,7 @@ bool lies_within(const std::string& inner, const std::string& outer) {
 /// of the target and then moved up.
 Result<SalvageSummary> salvage(const std::string& from, const std::string& to,
                                const SalvageOptions& options) {
+  const os::CancellationDisabled no_cancellation;
   if (from.empty() || to.empty()) return Error(errc::invalid_argument, "a salvage needs two directories");
   if (lies_within(to, from))
     return Error(errc::invalid_argument, to + " is within " + from + ", which a salvage never changes");

@@ -6,6 +6,7 @@
 
 #include "api/arguments.hpp"
 #include "api/calls.hpp"
+#include "os/cancellation.hpp"
 #include "peerq/engine/commands/validate_users.hpp"
 #include "peerq/node.hpp"
 #include "security/credentials.hpp"
@@ -27,6 +28,7 @@ Result<std::vector<PublicKey>> parse(const std::vector<std::string>& texts) {
 }
 
 Result<void> put(detail::NodeState& node, std::string_view name, const UserChanges& changes, bool create) {
+  const os::CancellationDisabled no_cancellation;
   engine::PutUser command{.name = name, .create = create};
   auto keys = changes.keys ? parse(*changes.keys) : std::vector<PublicKey>();
   if (!keys) return std::move(keys).error();
@@ -86,6 +88,7 @@ Result<void> QueueService::remove_user(std::string_view name) {
 }
 
 Result<AccessKey> QueueService::add_access_key(std::string_view user, const AccessKeyOptions& options) {
+  const os::CancellationDisabled no_cancellation;
   AccessKey key = complete_access_key(options);
   const engine::AddAccessKey command{user, key.id, key.secret};
   if (Error error = engine::validate(command); error.code != errc::ok) return error;
@@ -118,12 +121,14 @@ Result<std::vector<UserDescription>> QueueService::list_users(const ListUsersOpt
 }
 
 Result<std::string> create_login_key(const std::string& path) {
+  const os::CancellationDisabled no_cancellation;
   auto key = security::create_key_file(path);
   if (!key) return std::move(key).error();
   return security::to_string(*key);
 }
 
 Result<std::string> public_key_of(const std::string& path) {
+  const os::CancellationDisabled no_cancellation;
   auto key = security::read_key_file(path);
   if (!key) return std::move(key).error();
   return security::to_string((*key)->public_key());

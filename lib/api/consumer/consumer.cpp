@@ -6,11 +6,13 @@
 
 #include "api/consumer/state.hpp"
 #include "api/deadline.hpp"
+#include "os/cancellation.hpp"
 
 namespace peerq {
 
 Consumer::Consumer(std::unique_ptr<detail::HandlerRunner> runner, const Queue& queue,
                    ConsumerOptions options) {
+  const os::CancellationDisabled no_cancellation;
   state_ = std::make_shared<detail::ConsumerState>(queue, std::move(options), std::move(runner));
   try {
     state_->start();
@@ -23,6 +25,7 @@ Consumer::Consumer(std::unique_ptr<detail::HandlerRunner> runner, const Queue& q
 Consumer::Consumer(Consumer&&) noexcept = default;
 
 Consumer& Consumer::operator=(Consumer&& other) noexcept {
+  const os::CancellationDisabled no_cancellation;
   if (this != &other) {
     detail::ConsumerState::destroy(std::move(state_));
     state_ = std::move(other.state_);
@@ -30,14 +33,19 @@ Consumer& Consumer::operator=(Consumer&& other) noexcept {
   return *this;
 }
 
-Consumer::~Consumer() { detail::ConsumerState::destroy(std::move(state_)); }
+Consumer::~Consumer() {
+  const os::CancellationDisabled no_cancellation;
+  detail::ConsumerState::destroy(std::move(state_));
+}
 
 void Consumer::stop(Milliseconds grace) {
+  const os::CancellationDisabled no_cancellation;
   if (state_ == nullptr) return;
   state_->stop(detail::deadline_after(state_->now(), grace));
 }
 
 Result<void> Consumer::stop_within(Milliseconds timeout, std::optional<Milliseconds> grace) {
+  const os::CancellationDisabled no_cancellation;
   if (state_ == nullptr) return errc::closed;
   const SteadyTime now = state_->now();
   const Milliseconds for_handlers = std::min(grace.value_or(timeout - timeout / 4), timeout);
@@ -45,6 +53,7 @@ Result<void> Consumer::stop_within(Milliseconds timeout, std::optional<Milliseco
 }
 
 void Consumer::stop_async(Milliseconds grace, UniqueFunction<void(Result<void>)> answer) {
+  const os::CancellationDisabled no_cancellation;
   if (state_ == nullptr) return answer(errc::closed);
   state_->stop_async(detail::deadline_after(state_->now(), grace), std::move(answer));
 }

@@ -6,6 +6,7 @@
 #include "api/deadline.hpp"
 #include "api/node_state.hpp"
 #include "call/meters.hpp"
+#include "os/cancellation.hpp"
 #include "peerq/node_access.hpp"
 
 namespace peerq {
@@ -60,6 +61,7 @@ Result<void> add_shard_metrics(const ShardProbe& probe, Metrics& out) {
 }
 
 Result<Metrics> metrics_of_node(NodeState& state, const MetricsOptions& options) {
+  const os::CancellationDisabled no_cancellation;
   if (state.forked()) return errc::forked;
   if (state.ended()) return errc::closed;
   auto metrics =
@@ -69,6 +71,7 @@ Result<Metrics> metrics_of_node(NodeState& state, const MetricsOptions& options)
 
 /// The reasons are shown without a login, so they name no paths or addresses.
 Readiness readiness_of_node(const NodeState& state) {
+  const os::CancellationDisabled no_cancellation;
   using node::Health;
   if (state.forked()) return {.reason = "the node belongs to the parent of this process"};
   if (state.has_failed() && !state.ended()) return {.reason = "the node has stopped after an exception"};

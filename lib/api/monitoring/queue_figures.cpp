@@ -11,6 +11,7 @@
 
 #include "api/calls.hpp"
 #include "api/monitoring/monitor.hpp"
+#include "os/cancellation.hpp"
 
 namespace peerq {
 namespace detail {
@@ -192,6 +193,7 @@ class FiguresReader {
 }  // namespace detail
 
 Result<std::vector<QueueFigures>> read_queue_figures(const NodeAccess& node, const std::stop_token& stop) {
+  const os::CancellationDisabled no_cancellation;
   const UserHandle owner = node.as({});
   const auto& state = detail::Access::state(owner);
   if (state->forked()) return errc::forked;

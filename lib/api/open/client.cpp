@@ -17,6 +17,7 @@
 #include "api/open/make_executor.hpp"
 #include "calendar/system_calendar.hpp"
 #include "call/guard/adapters.hpp"
+#include "os/cancellation.hpp"
 #include "peerq/base/input.hpp"
 #include "remote/client/client.hpp"
 #include "remote/transport_for.hpp"
@@ -116,10 +117,12 @@ void detail::wake_host(const std::string& directory) {
 }
 
 Result<Client> Client::connect_over(const std::vector<std::string>& addresses, const ClientOptions& options) {
+  const os::CancellationDisabled no_cancellation;
   return start_client(addresses, options);
 }
 
 Result<Client> Client::open(const NodeOptions& options) try {
+  const os::CancellationDisabled no_cancellation;
   if (options.cluster) {
     return Error(errc::not_supported,
                  "Client::open cannot start a peer of a cluster; use Node::open, with "

@@ -8,6 +8,7 @@
 #include "api/handles.hpp"
 #include "calendar/system_calendar.hpp"
 #include "call/completion.hpp"
+#include "os/cancellation.hpp"
 #include "runtime/system_clock.hpp"
 #include "security/body_digest.hpp"
 #include "security/receipt_sealer.hpp"
@@ -53,6 +54,7 @@ class MovedFromService final : public node::Service {
 
 struct MovedFromStates {
   MovedFromStates() {
+    const os::CancellationDisabled no_cancellation;
     const auto executor = std::make_shared<AlwaysStoppedExecutor>();
     node::Environment environment{.clock = runtime::make_system_clock(),
                                   .executor = executor,

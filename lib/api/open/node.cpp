@@ -24,6 +24,7 @@
 #include "calendar/system_calendar.hpp"
 #include "call/guard/adapters.hpp"
 #include "call/meters.hpp"
+#include "os/cancellation.hpp"
 #include "os/memory.hpp"
 #include "os/resource_limits.hpp"
 #include "peerq/base/input.hpp"
@@ -360,6 +361,7 @@ Result<void> detail::check_node_options(const NodeOptions& options) {
 }
 
 Result<Node> Node::open(const NodeOptions& options) try {
+  const os::CancellationDisabled no_cancellation;
   constexpr auto ending_node_wait = std::chrono::seconds(5);
   if (Error error = check(options); error.code != errc::ok) return error;
   const auto deadline = std::chrono::steady_clock::now() + ending_node_wait;

@@ -6,6 +6,7 @@
 
 #include "api/node_state.hpp"
 #include "api/open/authenticator.hpp"
+#include "os/cancellation.hpp"
 #include "os/resource_limits.hpp"
 #include "peerq/base/input.hpp"
 #include "remote/server/server.hpp"
@@ -54,6 +55,7 @@ class ServerState {
 
 Result<Server> Server::start_over(const Node& node, const std::vector<std::string>& addresses,
                                   const ServerOptions& options) {
+  const os::CancellationDisabled no_cancellation;
   if (addresses.empty())
     return Error(errc::invalid_argument, "the server needs at least one address to listen on");
   const auto& state = detail::Access::state(node);
@@ -83,8 +85,17 @@ Result<Server> Server::start_over(const Node& node, const std::vector<std::strin
 
 Server::Server(std::shared_ptr<detail::ServerState> state) noexcept : state_(std::move(state)) {}
 Server::Server(Server&&) noexcept = default;
-Server& Server::operator=(Server&&) noexcept = default;
-Server::~Server() = default;
+
+Server& Server::operator=(Server&& other) noexcept {
+  const os::CancellationDisabled no_cancellation;
+  state_ = std::move(other.state_);
+  return *this;
+}
+
+Server::~Server() {
+  const os::CancellationDisabled no_cancellation;
+  state_.reset();
+}
 
 const std::vector<std::string>& Server::addresses() const noexcept {
   static const std::vector<std::string> none;
@@ -94,6 +105,7 @@ const std::vector<std::string>& Server::addresses() const noexcept {
 std::size_t Server::connections() const { return state_ != nullptr ? state_->server().connections() : 0; }
 
 void Server::close() {
+  const os::CancellationDisabled no_cancellation;
   if (state_ != nullptr) state_->server().close();
 }
 

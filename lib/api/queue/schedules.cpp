@@ -5,6 +5,7 @@
 #include "api/queue/outgoing.hpp"
 #include "calendar/spelling.hpp"
 #include "calendar/system_calendar.hpp"
+#include "os/cancellation.hpp"
 #include "peerq/engine/commands/validate.hpp"
 #include "peerq/tool_support.hpp"
 
@@ -44,6 +45,7 @@ ScheduleSummary summary_of(engine::ScheduleInfo&& info) {
 }  // namespace
 
 Result<void> Queue::put_schedule(std::string_view name, const ScheduleOptions& options) const {
+  const os::CancellationDisabled no_cancellation;
   if (Error error = check(*handle_, name, options); error.code != errc::ok) return error;
   // A spelling that every version reads is stored as it was given; others are rewritten.
   const port::Calendar& known = handle_->node->core().calendar();
@@ -69,6 +71,7 @@ Result<void> Queue::put_schedule(std::string_view name, const ScheduleOptions& o
 }
 
 Result<std::vector<ScheduleSummary>> Queue::schedules() const {
+  const os::CancellationDisabled no_cancellation;
   std::vector<ScheduleSummary> out;
   for (std::string after;;) {
     auto answer = detail::query(*handle_, {.question = port::Question::schedules, .after = after});

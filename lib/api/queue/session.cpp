@@ -12,6 +12,7 @@
 #include <charconv>
 
 #include "api/node_state.hpp"
+#include "os/cancellation.hpp"
 #include "peerq/engine/wording.hpp"
 
 namespace peerq {
@@ -53,6 +54,7 @@ Error keep_everywhere(NodeState& node, SessionId session) {
 }  // namespace
 
 Result<Session> QueueService::open_session(const SessionOptions& options) {
+  const os::CancellationDisabled no_cancellation;
   const SessionId session = state_->new_session_id();
   for (const ShardId shard : shards) {
     Error error = call_shard(*state_, session, shard, Verb::open, options);

@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "call/request.hpp"
+#include "os/cancellation.hpp"
 #include "peerq/base/plant.hpp"
 #include "peerq/port/executor.hpp"
 #include "peerq/port/observer.hpp"
@@ -108,6 +109,7 @@ class ExceptionGuard {
     Scope(const Scope&) = delete;
     Scope& operator=(const Scope&) = delete;
 
+    const os::CancellationDisabled no_cancellation;
     ExceptionGuard& guard;
     Scope* const outer;
     const int exceptions;
