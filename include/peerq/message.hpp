@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <stop_token>
 #include <string>
 #include <string_view>
 
@@ -44,6 +45,10 @@ struct SendOptions {
   std::string deduplication_id = {};
   /// Timeout of the call, at least 1 ms. Defaults to the handle's (`Queue::within`).
   std::optional<Milliseconds> timeout = {};
+  /// Ends a send that waits, as for room in a full queue, with `cancelled`; the message is then not stored. A
+  /// send that is already being stored keeps its result. The token of any message stops its whole batch.
+  /// Transactions and schedules ignore it.
+  std::stop_token stop = {};
 };
 
 /// One message of a batch. The body is any bytes (S13). `options.timeout` is ignored in favor of the batch's.

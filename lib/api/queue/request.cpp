@@ -128,6 +128,7 @@ Result<RequestOutcome> Queue::request(std::string_view body, const RequestOption
 Result<Sent> Queue::send_request(std::string_view body, const RequestOptions& options) const {
   if (Error error = check(*handle_, body, options); error.code != errc::ok) return error;
   const auto send = make_send(*handle_, body, options);
+  const auto on_stop = detail::cancel_on_stop(handle_->node, send, options.message.stop);
   detail::call(*handle_->node, send, options.timeout.value_or(handle_->timeout), options.stop);
   return sent_by(*handle_, *send, options.stop);
 }
@@ -164,11 +165,15 @@ void Queue::send_request_async(std::string_view body, const RequestOptions& opti
   if (Error error = check(*handle_, body, options); error.code != errc::ok) {
     return handle_->node->respond(std::move(answer), std::move(error), where);
   }
-  auto sent = [queue = handle_, stop = options.stop, answer = std::move(answer)](SendRequest& send) mutable {
+  const auto request = make_send(*handle_, body, options);
+  auto sent = [queue = handle_, stop = options.stop, answer = std::move(answer),
+               on_stop = detail::cancel_on_stop(handle_->node, request, options.message.stop)](
+                  SendRequest& send) mutable {
+    on_stop.reset();
     detail::answer_with(answer, [&] { return sent_by(*queue, send, stop); });
   };
-  detail::submit(handle_->node, make_send(*handle_, body, options),
-                 options.timeout.value_or(handle_->timeout), options.stop, where, std::move(sent));
+  detail::submit(handle_->node, request, options.timeout.value_or(handle_->timeout), options.stop, where,
+                 std::move(sent));
 }
 
 void Queue::outcome_async(const MessageId& id, const OutcomeOptions& options,

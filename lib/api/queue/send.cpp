@@ -9,6 +9,7 @@
 #include "api/calls.hpp"
 #include "api/node_state.hpp"
 #include "api/queue/outgoing.hpp"
+#include "api/queue/stoppable.hpp"
 #include "peerq/engine/rows/message_past.hpp"
 #include "peerq/engine/wording.hpp"
 #include "peerq/tool_support.hpp"
@@ -27,6 +28,7 @@ void prepare(const QueueHandle& queue, std::size_t messages, SendRequest& reques
 
 Error check_single(const QueueHandle& queue, std::string_view body, const SendOptions& options) {
   if (Error error = detail::check_timeout(options.timeout); error.code != errc::ok) return error;
+  if (options.stop.stop_requested()) return errc::cancelled;
   return detail::check_message(queue, body, options);
 }
 
@@ -42,6 +44,8 @@ struct Batch {
   std::shared_ptr<SendRequest> request;
   /// One entry for each of the caller's messages; empty if all are valid.
   std::vector<Error> refused = {};
+  /// While these exist, the stop tokens of the messages cancel the request.
+  std::vector<std::shared_ptr<void>> on_stop = {};
 };
 
 /// Validates each message. In a FIFO queue, the later messages in the group of an invalid one fail with its
@@ -65,6 +69,14 @@ std::vector<Error> check_each(const QueueHandle& queue, std::span<const Message>
   return refused;
 }
 
+void watch_stop_tokens(const QueueHandle& queue, std::span<const Message> messages, Batch& batch) {
+  for (std::size_t i = 0; i < messages.size(); ++i) {
+    const std::stop_token& stop = messages[i].options.stop;
+    if (stop.stop_possible() && (i == 0 || stop != messages[i - 1].options.stop))
+      batch.on_stop.push_back(detail::cancel_on_stop(queue.node, batch.request, stop));
+  }
+}
+
 Result<Batch> make_batch(const QueueHandle& queue, std::span<const Message> messages,
                          const BatchOptions& options) {
   if (Error error = detail::check_timeout(options.timeout); error.code != errc::ok) return error;
@@ -73,6 +85,7 @@ Result<Batch> make_batch(const QueueHandle& queue, std::span<const Message> mess
   std::size_t bytes = 0;
   std::size_t good = 0;
   for (std::size_t i = 0; i < messages.size(); ++i) {
+    if (messages[i].options.stop.stop_requested()) return errc::cancelled;
     const bool is_good = batch.refused[i].code == errc::ok;
     if (!is_good && options.atomic) return std::move(batch.refused[i]);
     if (is_good) bytes += detail::size_of(messages[i].body, messages[i].options.attributes);
@@ -92,6 +105,7 @@ Result<Batch> make_batch(const QueueHandle& queue, std::span<const Message> mess
       detail::add_message(queue, messages[i].body, messages[i].options, *batch.request);
   }
   if (good == messages.size()) batch.refused.clear();
+  watch_stop_tokens(queue, messages, batch);
   return batch;
 }
 
@@ -229,7 +243,7 @@ Result<Sent> Queue::send(std::string_view body, const SendOptions& options) cons
   if (Error error = check_single(*handle_, body, options); error.code != errc::ok) return error;
   const auto request = std::make_shared<SendRequest>();
   fill_single(*handle_, body, options, *request);
-  handle_->node->call(request, options.timeout.value_or(handle_->timeout));
+  detail::call(*handle_->node, request, options.timeout.value_or(handle_->timeout), options.stop);
   return single_result(*handle_, *request);
 }
 
@@ -250,12 +264,18 @@ void Queue::send_async(std::string_view body, const SendOptions& options,
                        UniqueFunction<void(Result<Sent>)> answer, RunOn where) const {
   if (Error error = check_single(*handle_, body, options); error.code != errc::ok)
     return handle_->node->respond(std::move(answer), std::move(error), where);
-  auto request = handle_->node->send_pool().take();
+  // A stop token can still reach a request that has finished, so the pool must not reuse that one.
+  const bool is_stoppable = options.stop.stop_possible();
+  auto request = is_stoppable ? std::make_shared<SendRequest>() : handle_->node->send_pool().take();
   fill_single(*handle_, body, options, *request);
-  request->on_done = [queue = handle_, answer = std::move(answer)](node::Request& r) mutable {
+  auto ended = [queue = handle_, answer = std::move(answer)](node::Request& r) mutable {
     detail::answer_with(answer, [&] { return single_result(*queue, r); });
   };
-  handle_->node->submit(std::move(request), options.timeout.value_or(handle_->timeout), where);
+  const Milliseconds timeout = options.timeout.value_or(handle_->timeout);
+  if (is_stoppable)
+    return detail::submit(handle_->node, request, timeout, options.stop, where, std::move(ended));
+  request->on_done = std::move(ended);
+  handle_->node->submit(std::move(request), timeout, where);
 }
 
 void Queue::send_async(std::span<const Message> messages, const BatchOptions& options,
@@ -266,7 +286,9 @@ void Queue::send_async(std::span<const Message> messages, const BatchOptions& op
     return handle_->node->respond(std::move(answer),
                                   batch_result(*handle_, nullptr, std::move(batch->refused)), where);
   batch->request->on_done = [queue = handle_, refused = std::move(batch->refused),
+                             on_stop = std::move(batch->on_stop),
                              answer = std::move(answer)](node::Request& r) mutable {
+    on_stop.clear();
     detail::answer_with(answer,
                         [&] { return batch_result(*queue, &r.get<SendRequest>(), std::move(refused)); });
   };
