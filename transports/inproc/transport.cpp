@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "link.hpp"
-#include "os/cancellation.hpp"
 #include "os/listeners.hpp"
+#include "os/uncancellable.hpp"
 #include "peerq/transports/inproc.hpp"
 
 namespace peerq::inproc {
@@ -119,7 +119,6 @@ class InprocTransport final : public port::Transport {
   explicit InprocTransport(const InprocOptions& options) : lane_(make_lane(options.executor)) {}
 
   ~InprocTransport() override {
-    const os::CancellationDisabled no_cancellation;
     for (auto host = names_->take_any(); host != nullptr; host = names_->take_any()) host->close();
     for_each_link(&Link::shut_down);
     lane_->finish();
@@ -200,7 +199,7 @@ class InprocTransport final : public port::Transport {
 namespace peerq {
 
 std::shared_ptr<port::Transport> make_inproc_transport(const InprocOptions& options) {
-  return std::make_shared<inproc::InprocTransport>(options);
+  return os::make_uncancellable<inproc::InprocTransport>(options);
 }
 
 }  // namespace peerq

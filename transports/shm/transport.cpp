@@ -9,9 +9,9 @@
 
 #include "dial.hpp"
 #include "listening.hpp"
-#include "os/cancellation.hpp"
 #include "os/listeners.hpp"
 #include "os/resource_limits.hpp"
+#include "os/uncancellable.hpp"
 
 namespace peerq::shm {
 
@@ -23,10 +23,7 @@ class ShmTransport final : public port::Transport {
       : ring_bytes_(options.ring_bytes), users_(std::move(users)), loop_(std::make_shared<Loop>()) {}
   ShmTransport(const ShmTransport&) = delete;
   ShmTransport& operator=(const ShmTransport&) = delete;
-  ~ShmTransport() override {
-    const os::CancellationDisabled no_cancellation;
-    loop_->stop();
-  }
+  ~ShmTransport() override { loop_->stop(); }
 
   bool has_scheme(std::string_view asked) const noexcept override { return asked == "shm"; }
 
@@ -100,7 +97,7 @@ port::PeerIdentity identity_of(const Peer& peer, std::string address) {
 }
 
 std::shared_ptr<port::Transport> make_transport(const ShmOptions& options, Users users) {
-  return std::make_shared<ShmTransport>(options, std::move(users));
+  return os::make_uncancellable<ShmTransport>(options, std::move(users));
 }
 
 }  // namespace peerq::shm

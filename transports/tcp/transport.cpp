@@ -11,9 +11,9 @@
 #include "listener.hpp"
 #include "loop.hpp"
 #include "names.hpp"
-#include "os/cancellation.hpp"
 #include "os/descriptors.hpp"
 #include "os/listeners.hpp"
+#include "os/uncancellable.hpp"
 #include "peerq/transports/tcp.hpp"
 #include "tls.hpp"
 
@@ -39,7 +39,6 @@ class TcpTransport final : public port::Transport {
   TcpTransport(const TcpTransport&) = delete;
   TcpTransport& operator=(const TcpTransport&) = delete;
   ~TcpTransport() override {
-    const os::CancellationDisabled no_cancellation;
     names_->stop();
     loop_->stop();
   }
@@ -141,7 +140,7 @@ Result<std::unique_ptr<port::Listener>> TcpTransport::listen(const std::string& 
 }  // namespace tcp
 
 std::shared_ptr<port::Transport> make_tcp_transport(const TcpOptions& options) {
-  return std::make_shared<tcp::TcpTransport>(options);
+  return os::make_uncancellable<tcp::TcpTransport>(options);
 }
 
 }  // namespace peerq
