@@ -50,6 +50,7 @@ endif()
 if(CMAKE_BUILD_TYPE STREQUAL "Release" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND NOT PEERQ_SANITIZE
     AND NOT PEERQ_PLANTS)
   add_subdirectory(house)
+  add_subdirectory(interface)
   add_subdirectory(packaging)
   add_subdirectory(platforms)
   if(PEERQ_BUILD_TOOLS)

@@ -1,0 +1,25 @@
+# What a program written against a release can depend on: its C++ declarations, the tool's JSON keys and the
+# Python signatures. The files in pins/ are generated once for each release (docs/internals/testing.md).
+
+set(here "${CMAKE_CURRENT_SOURCE_DIR}")
+set(releases a7d0634)
+
+foreach(release IN LISTS releases)
+  set(pins "${here}/pins/${release}")
+  add_test(NAME "interface: every C++ form of ${release} compiles"
+    COMMAND "${CMAKE_CXX_COMPILER}" -std=c++20 -fsyntax-only -Werror=narrowing -Wno-invalid-offsetof
+      "-I${PROJECT_SOURCE_DIR}/include" -include "${here}/forms.inc" -include "${pins}.inc"
+      -x c++ "${here}/restored_forms.inc")
+  if(PEERQ_BUILD_TOOLS)
+    set(name "interface: the tool has the JSON keys of ${release}")
+    add_test(NAME "${name}"
+      COMMAND python3 -B "${here}/json_pins.py" $<TARGET_FILE:peerq_peerq> "${pins}_json.txt")
+    set_tests_properties("${name}" PROPERTIES LABELS tool TIMEOUT 300)
+  endif()
+  if(PEERQ_WITH_C)
+    set(name "interface: the Python package has the signatures of ${release}")
+    add_test(NAME "${name}" COMMAND python3 -B "${here}/python_pins.py" "${pins}_python.txt")
+    set_tests_properties("${name}" PROPERTIES LABELS python
+      ENVIRONMENT "PYTHONPATH=${PROJECT_SOURCE_DIR}/lib/python;PEERQ_LIBRARY=$<TARGET_FILE:peerq_c>")
+  endif()
+endforeach()

@@ -1,0 +1,183 @@
+"""Runs the tool's commands, and prints their JSON keys and exit statuses or checks them against pin files.
+
+Usage: json_pins.py TOOL [PIN_FILE...]
+
+New keys pass. A pin names the command as it is written here, so add commands and do not change them.
+"""
+
+import contextlib
+import json
+import os
+import shlex
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+from pin_files import print_or_check
+
+PATIENCE = 120  # seconds, for anything that must happen
+Rows = list[dict[str, Any]]
+
+
+def key_paths(value: object, path: str = "") -> Iterator[str]:
+    if isinstance(value, dict):
+        for key, inner in value.items():
+            yield f"{path}.{key}"
+            yield from key_paths(inner, f"{path}.{key}")
+    elif isinstance(value, list):
+        for inner in value:
+            yield from key_paths(inner, f"{path}[]")
+
+
+class Tool:
+    """Collects the facts about each command. Each {} in a command is replaced by one of the values."""
+
+    def __init__(self, program: Path) -> None:
+        self.program = program
+        self.facts: set[str] = set()
+        self.environment = {"PATH": os.environ["PATH"], "PEERQ_SERVER": address("a")}
+        self.environment.update({name: os.environ[name] for name in ("LD_LIBRARY_PATH", "TZDIR")
+                                 if name in os.environ})
+
+    def __call__(self, command: str, *values: object, until: Callable[[Rows], bool] | None = None) -> Rows:
+        """With `until`, repeats the command until it succeeds with such a result."""
+        arguments = shlex.split(command.format(*(shlex.quote(str(value)) for value in values)))
+        deadline = time.monotonic() + PATIENCE
+        while True:
+            ended = subprocess.run([self.program, "--json", *arguments], env=self.environment, text=True,
+                                   stdin=subprocess.DEVNULL, capture_output=True, timeout=PATIENCE)
+            lines = (ended.stdout + ended.stderr).splitlines()
+            rows = [json.loads(line) for line in lines if line.startswith("{")]
+            if until is None or (ended.returncode == 0 and until(rows)):
+                break
+            assert time.monotonic() < deadline, f"gave up waiting for {command}: {lines}"
+            time.sleep(0.1)
+        self.facts.add(f"{command}: exits with {ended.returncode}")
+        self.facts.update(f"{command}: {path}" for row in rows for path in key_paths(row))
+        return rows
+
+    @contextlib.contextmanager
+    def peer(self, name: str) -> Iterator[None]:
+        """Runs a peer of the cluster whose initial member is a, in the directory `name`."""
+        command = [str(self.program), "serve", name, "--listen", address(name), "--peer", address("a")]
+        with subprocess.Popen(command, env=self.environment, stdout=subprocess.DEVNULL) as server:
+            try:
+                yield
+            finally:
+                server.terminate()
+
+
+def address(peer: str) -> str:
+    return f"shm://{Path.cwd()}/{peer}.socket"
+
+
+def use_queues(tool: Tool) -> None:
+    tool("queue create jobs --dead-letter-queue failed --max-receives 9 --retention 1d")
+    tool("queue create ordered --type fifo")
+    tool("queue create wide --deduplication-window 0")
+    tool("queue update jobs --tag team=night")
+    tool("queue spread wide --shards 2 --wait 100s")
+    for verb in ("show", "pause", "resume", "purge"):
+        tool(f"queue {verb} jobs")
+    tool("queue create placed --placement spread --partitions 1")
+    tool("queue create nightly --beside placed --window '22:00-06:00 UTC mon'")
+    tool("queue show nightly")
+    tool("queue show missing")
+    tool("queue list")
+    tool("schedule set jobs rare 'every 300d' body")
+    tool("schedule list jobs")
+
+
+def use_messages(tool: Tool) -> None:
+    sent = tool("send jobs body -g one -a key=value --reply-to jobs --correlation-id 1 --ttl 1h")[0]["id"]
+    tool("peek jobs")
+    for command in ("nack jobs {} --delay 0 --reason why", "release jobs {}", "reject jobs {} --reason why"):
+        receipt = tool("receive jobs --keep --wait 100s")[0]["receipt"]
+        tool("extend jobs {} --for 10m", receipt)
+        tool("explain jobs {}", sent)
+        tool("get jobs {}", sent)
+        tool(command, receipt)
+    tool("list failed")
+    tool("get failed {}", sent)
+    tool("redrive failed --dry-run")
+    tool("redrive failed")
+    tool("redrive failed --status")
+    tool("redrive failed --stop")
+    tool("reject jobs {}", tool("receive jobs --keep --wait 100s")[0]["receipt"])
+    tool("export")
+    tool("retry failed {}", sent)
+    tool("delete jobs {}", tool("receive jobs --keep --wait 100s")[0]["receipt"])
+    tool("receive jobs")
+    binary = os.fsdecode(b"\xff")
+    delayed = tool("send jobs {0} -g {0} -a key={0} --correlation-id {0} --delay 1h", binary)[0]["id"]
+    tool("list jobs")
+    tool("explain jobs {}", delayed)
+    tool("export")
+    tool("cancel jobs {}", delayed)
+    tool("kick jobs --all")
+    tool("send ordered body -g one")
+    for verb in ("park", "unpark", "resume", "pause"):
+        tool(f"group {verb} ordered one")
+    tool("group list ordered")
+    tool("stats")
+    tool("export")
+    tool("export --output export.jsonl")
+    tool("schedule remove jobs rare")
+    tool("bench -n 10")
+
+
+def use_users(tool: Tool) -> None:
+    Path("password").touch(mode=0o600)
+    Path("password").write_text("a long password\n")
+    for command in ("key ann.key", "add ann", "update ann --administrator", "grant ann jobs send",
+                    "passwd ann --new-password-file password", "access-key add ann --id ann-1",
+                    "access-key list", "list", "show ann", "access-key remove ann ann-1",
+                    "revoke ann jobs send", "remove ann"):
+        tool(f"user {command}")
+
+
+def use_members(tool: Tool) -> None:
+    with tool.peer("b"):
+        tool("cluster add {} --learner --wait 100s", address("b"), until=bool)
+        tool("cluster promote {} --wait 100s", address("b"), until=bool)
+        tool("cluster transfer {}", address("a"), until=bool)
+        tool("cluster drain {} --end", address("b"), until=bool)
+        tool("cluster replace 7 {}", address("b"), until=bool)
+        tool("cluster remove {} --wait 100s", address("b"), until=bool)
+
+
+def use_directories(tool: Tool) -> None:
+    for command in ("cluster id a", "inspect a --check", "backup a closed", "inspect closed",
+                    "restore live restored", "salvage a salvaged", "cluster recover restored",
+                    "import --check export.jsonl", "--dir imported import export.jsonl",
+                    "--dir imported queue delete ordered", "version"):
+        tool(command)
+
+
+def tool_facts(program: Path) -> set[str]:
+    with tempfile.TemporaryDirectory() as directory:
+        os.chdir(directory)
+        tool = Tool(program)
+        with tool.peer("a"):
+            tool("health", until=bool)
+            use_members(tool)
+            use_queues(tool)
+            use_messages(tool)
+            use_users(tool)
+            tool("cluster shards")
+            tool("cluster status")
+            tool("backup --output live")
+        del tool.environment["PEERQ_SERVER"]
+        use_directories(tool)
+        return tool.facts
+
+
+if __name__ == "__main__":
+    if len(sys.argv) < 2:
+        sys.exit(__doc__)
+    pin_files = [os.path.abspath(file) for file in sys.argv[2:]]
+    print_or_check(tool_facts(Path(sys.argv[1]).resolve()), pin_files)
