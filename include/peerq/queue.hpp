@@ -53,8 +53,7 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
   // Sending. A send is durable on return (S12), unless the queue's durability is `interval` or `memory`.
 
   /// Sends one message. **Errors** invalid_argument (also for a FIFO send without `group_id`, S62),
-  /// message_too_large, queue_full, storage_full, timeout, cancelled, outcome_unknown; limit_exceeded
-  /// (async).
+  /// message_too_large, queue_full, storage_full, timeout, cancelled, outcome_unknown; limit_exceeded.
   Result<Sent> send(std::string_view body, const SendOptions& options = {}) const;
   /// Stores all the messages, or fails and stores none. **Errors** as for an `atomic` batch.
   Result<std::vector<Sent>> send_all(std::span<const Message> messages) const;
