@@ -1,4 +1,5 @@
 #include "shard/replica.hpp"
+#include "call/reply_queues.hpp"
 
 namespace peerq::node {
 
@@ -149,6 +150,12 @@ Result<void> Replica::apply(const InFlightEntry& entry, const engine::EntryView*
   raft.has_news = raft.has_news || is_configuration;
   const bool moves_peers = is_configuration && id == catalog_shard && entry.index > LogIndex(1);
   if (moves_peers || effects.members || !effects.users.empty()) unsaved.changes_access = true;
+  // After a crash, a peer declares its queues without a leader only if its checkpoint has them (S48).
+  const auto changes_queue = [](const engine::Reply& reply) {
+    return reply.config && !is_reply_queue(reply.config->name);
+  };
+  if (id == catalog_shard && std::ranges::any_of(effects.replies, changes_queue))
+    unsaved.changes_access = true;
   return {};
 }
 

@@ -69,7 +69,7 @@ struct Unsaved {
   bool has_changed = true;
   /// The last entry left rows to reclaim.
   bool reclaims = false;
-  /// Users or members have changed.
+  /// Users, members or the catalog's queues have changed.
   bool changes_access = false;
   /// A checkpoint is wanted now: space is short, or a peer needs a newer snapshot.
   bool is_pressed = false;
