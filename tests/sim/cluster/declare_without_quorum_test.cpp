@@ -44,6 +44,22 @@ TEST_CASE("the first peer back after a full stop can declare an unchanged queue,
   CHECK(jobs->receive({.wait = 10s}).value().at(0).body() == "before");
 }
 
+TEST_CASE("a client of a peer without a quorum can declare an unchanged queue (S48)") {
+  testkit::SimCluster cluster({.full_stack = true});
+  for (std::size_t peer = 0; peer < 3; ++peer) REQUIRE(cluster.start(peer));
+  REQUIRE(cluster.leader());
+  REQUIRE(cluster.node(0).add_user("ann", {.administrator = true}));
+  REQUIRE(cluster.node(0).declare_queue("jobs"));
+  cluster.scheduler().run_for(std::chrono::seconds(1));
+  for (std::size_t peer = 0; peer < 3; ++peer) REQUIRE(cluster.close(peer));
+  REQUIRE(cluster.start(0));
+  Client client = cluster.connect("ann", {0}).value();
+  const Error error = client.declare_queue("jobs").error();
+  INFO(error.text());
+  CHECK(error == errc::ok);
+  CHECK_FALSE(client.declare_queue("jobs", {.max_receives = 4}));
+}
+
 TEST_CASE("a peer whose catalog is out of date declares a queue at the leader (S48)") {
   testkit::SimCluster cluster({.full_stack = true});
   for (std::size_t peer = 0; peer < 3; ++peer) REQUIRE(cluster.start(peer));
