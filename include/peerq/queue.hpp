@@ -53,7 +53,7 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
   // Sending. A send is durable on return (S12), unless the queue's durability is `interval` or `memory`.
 
   /// Sends one message. **Errors** invalid_argument (also for a FIFO send without `group_id`, S62),
-  /// message_too_large, queue_full, storage_full, timeout, outcome_unknown; limit_exceeded (`send_async`).
+  /// message_too_large, queue_full, storage_full, timeout, cancelled, outcome_unknown; limit_exceeded.
   Result<Sent> send(std::string_view body, const SendOptions& options = {}) const;
   /// Stores all the messages, or fails and stores none. **Errors** as for an `atomic` batch.
   Result<std::vector<Sent>> send_all(std::span<const Message> messages) const;
@@ -234,16 +234,16 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
   void statistics_async(UniqueFunction<void(Result<QueueStatistics>)> answer,
                         RunOn where = RunOn::callback_lane) const;
 
- private:
   using QueueCalls::send, QueueCalls::request, QueueCalls::send_request, QueueCalls::erase, QueueCalls::nack,
       QueueCalls::release, QueueCalls::reject, QueueCalls::extend, QueueCalls::done, QueueCalls::pause_group,
       QueueCalls::resume_group, QueueCalls::park_group, QueueCalls::resume_parked_group,
       QueueCalls::send_async, QueueCalls::request_async, QueueCalls::send_request_async,
       QueueCalls::done_async, QueueCalls::reject_async;
+
+ private:
   friend struct detail::Access;
   explicit Queue(std::shared_ptr<const detail::QueueHandle> handle) noexcept : handle_(std::move(handle)) {}
-
-  std::shared_ptr<const detail::QueueHandle> handle_;
+  detail::HandleState<const detail::QueueHandle> handle_;
 };
 
 }  // namespace peerq

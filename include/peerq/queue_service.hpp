@@ -16,6 +16,7 @@
 #include "peerq/base/result.hpp"
 #include "peerq/base/spreading.hpp"
 #include "peerq/cluster_status.hpp"
+#include "peerq/handle_state.ipp"
 #include "peerq/queue.hpp"
 #include "peerq/queue_catalog.hpp"
 #include "peerq/queue_declaration.hpp"
@@ -23,10 +24,6 @@
 #include "peerq/users.hpp"
 
 namespace peerq {
-
-namespace detail {
-class NodeState;
-}  // namespace detail
 
 /// A queue for `QueueService::receive_from`, and its share of the deliveries.
 struct WeightedQueue {
@@ -43,7 +40,8 @@ struct NodeStatistics {
 };
 
 /// The queues of one data directory, in this process (`Node`) or on a server (`Client`). It is movable. Queue
-/// handles and deliveries may outlive it; their calls then get `closed`.
+/// handles and deliveries may outlive it; their calls then get `closed`, as do those of a handle that was
+/// moved from (S95).
 ///
 /// On a client, any call can also fail with `unreachable` (no server answered in time; nothing was done),
 /// `permission_denied`, or `outcome_unknown` (the connection was lost before the reply, and the call could
@@ -56,7 +54,8 @@ class PEERQ_API QueueService {
   QueueService& operator=(QueueService&&) noexcept;
 
   /// Creates the queue, or changes only the options that `declaration` names, like `edit_queue` (S9). If they
-  /// have these values already, nothing is written. Use it when a program starts.
+  /// have these values already, nothing is written. Use it when a program starts. If the call finds no
+  /// quorum in time, but the peer's own catalog has these values, it logs a warning and succeeds (S48).
   /// **Errors** as `create_queue` and `edit_queue`, but never queue_exists. **Durable** on return.
   Result<Queue> declare_queue(std::string_view name, const QueueDeclaration& declaration = {});
   /// Creates the queue, or returns the existing one if its options are equal (S6).
@@ -120,7 +119,8 @@ class PEERQ_API QueueService {
   /// `Delivery::queue_name` tells which queue a message came from.
   ///
   /// Queues of one durability are read in one log entry, and their weights are exact. Queues of different
-  /// durabilities are asked in turn, and each goes first in proportion to its weight.
+  /// durabilities are asked in turn, and each goes first in proportion to its weight. In a cluster, a queue
+  /// that does not answer for a second is passed over.
   /// **Errors** as `Queue::receive`; not_supported: an attempt id was given. To make the call repeatable, use
   /// a session request; all queues must then have the same durability (otherwise cross_shard).
   Result<std::vector<Delivery>> receive_from(std::span<const WeightedQueue> queues,
@@ -233,7 +233,7 @@ class PEERQ_API QueueService {
   explicit QueueService(std::shared_ptr<detail::NodeState> state) noexcept;
   ~QueueService();
 
-  std::shared_ptr<detail::NodeState> state_;
+  detail::HandleState<detail::NodeState> state_;
 };
 
 }  // namespace peerq

@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "api/queue/receive_shares.hpp"
+#include "api/queue/silent_shards.hpp"
 #include "call/request.hpp"
 #include "call/send_pool.hpp"
 #include "call/service.hpp"
@@ -83,6 +84,8 @@ struct NodeStateDependencies {
   bool real_time = false;
   /// The identity of the data directory; a client has none.
   std::optional<port::Identity> identity = {};
+  /// Of a client: returns the cluster of its current or last server.
+  std::function<ClusterId()> server_cluster = nullptr;
   /// The timeout of calls that specify none.
   Milliseconds call_timeout = limits::timeout_default;
   /// Collects the node's metrics; null for a client.
@@ -108,6 +111,10 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   /// Null for a client.
   const port::Identity* identity() const noexcept {
     return root_.parts_.identity ? &*root_.parts_.identity : nullptr;
+  }
+  ClusterId cluster_id() const {
+    if (identity() != nullptr) return identity()->cluster;
+    return root_.parts_.server_cluster ? root_.parts_.server_cluster() : ClusterId();
   }
   NodeMonitor* monitor() const noexcept { return root_.parts_.monitor.get(); }
   Milliseconds call_timeout() const noexcept { return root_.parts_.call_timeout; }
@@ -154,6 +161,7 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   /// Returns a random session id, which is never 0 or the maximum.
   SessionId new_session_id();
   ReceiveShares& shares() noexcept { return root_.shares_; }
+  SilentShards& silent_shards() noexcept { return root_.silent_shards_; }
   IssuedReceipts& receipts() noexcept { return root_.receipts_; }
   node::SendPool& send_pool() noexcept { return *root_.send_pool_; }
 
@@ -215,6 +223,7 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   const pid_t owner_;
   std::atomic<bool> ended_{false};
   ReceiveShares shares_;
+  SilentShards silent_shards_;
   IssuedReceipts receipts_;
   std::unique_ptr<node::SendPool> send_pool_;
   std::shared_ptr<ThreadRegistry> consumer_threads_;

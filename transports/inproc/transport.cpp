@@ -8,6 +8,7 @@
 
 #include "link.hpp"
 #include "os/listeners.hpp"
+#include "os/uncancellable.hpp"
 #include "peerq/transports/inproc.hpp"
 
 namespace peerq::inproc {
@@ -198,7 +199,7 @@ class InprocTransport final : public port::Transport {
 namespace peerq {
 
 std::shared_ptr<port::Transport> make_inproc_transport(const InprocOptions& options) {
-  return std::make_shared<inproc::InprocTransport>(options);
+  return os::make_uncancellable<inproc::InprocTransport>(options);
 }
 
 }  // namespace peerq

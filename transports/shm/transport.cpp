@@ -12,6 +12,7 @@
 #include "memory.hpp"
 #include "os/listeners.hpp"
 #include "os/resource_limits.hpp"
+#include "os/uncancellable.hpp"
 
 namespace peerq::shm {
 
@@ -98,7 +99,7 @@ port::PeerIdentity identity_of(const Peer& peer, std::string address) {
 }
 
 std::shared_ptr<port::Transport> make_transport(const ShmOptions& options, Users users) {
-  return std::make_shared<ShmTransport>(options, std::move(users));
+  return os::make_uncancellable<ShmTransport>(options, std::move(users));
 }
 
 }  // namespace peerq::shm

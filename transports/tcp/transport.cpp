@@ -13,6 +13,7 @@
 #include "names.hpp"
 #include "os/descriptors.hpp"
 #include "os/listeners.hpp"
+#include "os/uncancellable.hpp"
 #include "peerq/transports/tcp.hpp"
 #include "tls.hpp"
 
@@ -139,7 +140,7 @@ Result<std::unique_ptr<port::Listener>> TcpTransport::listen(const std::string& 
 }  // namespace tcp
 
 std::shared_ptr<port::Transport> make_tcp_transport(const TcpOptions& options) {
-  return std::make_shared<tcp::TcpTransport>(options);
+  return os::make_uncancellable<tcp::TcpTransport>(options);
 }
 
 }  // namespace peerq

@@ -13,6 +13,7 @@
 #include "api/admin/progress.hpp"
 #include "api/admin/stored_shards.hpp"
 #include "api/open/peer.hpp"
+#include "os/cancellation.hpp"
 #include "peerq/backup.hpp"
 #include "runtime/system_clock.hpp"
 #include "security/system_entropy.hpp"
@@ -121,6 +122,7 @@ void warn_of_expired_messages(const std::string& from, const std::string& to, co
 
 Result<RestoreSummary> restore(const std::string& from, const std::string& to,
                                const RestoreOptions& options) {
+  const os::CancellationDisabled no_cancellation;
   storage::SystemFileSystem file_system;
   auto directory =
       storage::RestoredDirectory::copy(from, to,

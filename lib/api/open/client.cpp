@@ -18,6 +18,7 @@
 #include "api/open/make_executor.hpp"
 #include "calendar/system_calendar.hpp"
 #include "call/guard/adapters.hpp"
+#include "os/cancellation.hpp"
 #include "peerq/base/input.hpp"
 #include "remote/client/client.hpp"
 #include "remote/transport_for.hpp"
@@ -50,6 +51,7 @@ Result<Client> detail::assemble_client(ClientDependencies parts, const std::vect
                                                    .allows_plain_secrets = options.credentials.insecure,
                                                    .directory = parts.host});
   if (parts.guard != nullptr) parts.guard->on_discard(client, std::mem_fn(&remote::Client::shut));
+  const auto server_cluster = [client] { return client->cluster_id(); };
   auto state = std::make_shared<NodeState>(NodeStateDependencies{.core = node::make_guarded_service(client),
                                                                  .executor = std::move(parts.executor),
                                                                  .sealer = security::make_carried_receipts(),
@@ -57,6 +59,7 @@ Result<Client> detail::assemble_client(ClientDependencies parts, const std::vect
                                                                  .keep_alive = options.executor,
                                                                  .real_time = parts.real_time,
                                                                  .identity = {},
+                                                                 .server_cluster = server_cluster,
                                                                  .call_timeout = options.call_timeout,
                                                                  .host = parts.host});
   const SteadyTime deadline = deadline_after(client->clock().steady(), options.connect_timeout);
@@ -121,10 +124,12 @@ void detail::wake_host(const std::string& directory) {
 }
 
 Result<Client> Client::connect_over(const std::vector<std::string>& addresses, const ClientOptions& options) {
+  const os::CancellationDisabled no_cancellation;
   return start_client(addresses, options);
 }
 
 Result<Client> Client::open(const NodeOptions& options) try {
+  const os::CancellationDisabled no_cancellation;
   if (options.cluster) {
     return Error(errc::not_supported,
                  "Client::open cannot start a peer of a cluster; use Node::open, with "
