@@ -24,6 +24,7 @@ case $name in
   *) archive=$name ;;
 esac
 tar -xzf "$golden/$archive.tar.gz" --no-same-owner
+[ "$archive" = "$name" ] || git apply "$golden/corrections.patch"
 
 # The build compiles the current examples, so those that have not changed since the release are skipped.
 is_current() { diff -rq "$1" "$here/../../$1" >/dev/null 2>&1; }
