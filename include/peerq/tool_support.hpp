@@ -18,7 +18,8 @@
 namespace peerq::detail {
 
 /// How long a worker that is stopping waits for a settlement, before it leaves the message to its lease.
-inline constexpr Milliseconds stopping_settlement_time{2'000};
+/// It is long enough for an election, and leaves the close a second of the 3 s that S93 allows.
+inline constexpr Milliseconds settlement_patience{2'000};
 
 /// Returns a copy of the handle. If `is_of_consumer` is set, closing does not wait for its asynchronous
 /// receives and settlements, or for those of its deliveries; the caller must have waited for them.

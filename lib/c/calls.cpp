@@ -41,7 +41,7 @@ void CallState::note_answer() {
 void CallState::limit_wait() {
   const std::lock_guard lock(mutex_);
   if (is_answered_ || give_up_at_) return;
-  give_up_at_ = Clock::now() + detail::stopping_settlement_time;
+  give_up_at_ = Clock::now() + detail::settlement_patience;
   changed_.notify_all();
 }
 
@@ -96,7 +96,7 @@ void CallHandle::stop() const {
     // Cancelling a receive that has ended would release its messages.
     if (call != nullptr && !call->wait(0)) call->cancel();
   };
-  node.call_at(node.core().clock().steady() + detail::stopping_settlement_time, cancel);
+  node.call_at(node.core().clock().steady() + detail::settlement_patience, cancel);
 }
 
 }  // namespace peerq::c

@@ -28,12 +28,9 @@
 #include "api/consumer/leases.hpp"
 #include "api/consumer/settlement.hpp"
 #include "api/consumer/threads.hpp"
+#include "peerq/tool_support.hpp"
 
 namespace peerq::detail {
-
-/// How long a stopping consumer waits for its requests once its handlers have ended. It is long enough for an
-/// election, and leaves the close a second of the 3 s that S93 allows.
-inline constexpr auto settlement_patience = std::chrono::seconds(2);
 
 /// What a consumer has in progress.
 struct ConsumerActivity {

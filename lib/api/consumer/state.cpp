@@ -35,12 +35,6 @@ Error check_consumer(const Queue& queue, const ConsumerOptions& options) {
   return check_receive({.visibility_timeout = options.visibility_timeout});
 }
 
-Queue copy_for_consumer(const Queue& queue) {
-  auto handle = std::make_shared<QueueHandle>(*Access::handle(queue));
-  handle->is_of_consumer = true;
-  return Access::queue(std::move(handle));
-}
-
 std::function<void(Task)> callback_lane_of(const NodeState& node) {
   return [executor = node.core().environment().executor](Task task) {
     executor->post(port::Lane::callback, std::move(task));
@@ -68,7 +62,7 @@ ConsumerState::ConsumerState(const Queue& queue, ConsumerOptions options,
       if (loop) threads_->post(std::move(loop));
     }
     pipeline_ = std::make_shared<ConsumerPipeline>(
-        PipelineDependencies{copy_for_consumer(queue), std::move(options), key_, host_, threads_, errors_},
+        PipelineDependencies{with_consumer_role(queue), std::move(options), key_, host_, threads_, errors_},
         std::move(runner));
   } catch (...) {
     if (host_ != nullptr) host_->stop();

@@ -152,7 +152,7 @@ class MessagePrinter {
     });
     while (output_.can_close() && future.wait_for(batch_time) != std::future_status::ready) {
       if (!give_up_at_ && output_.is_closed())
-        give_up_at_ = Clock::now() - batch_time + detail::stopping_settlement_time;
+        give_up_at_ = Clock::now() - batch_time + detail::settlement_patience;
       if (give_up_at_ && Clock::now() >= *give_up_at_) return std::nullopt;
     }
     return future.get();
