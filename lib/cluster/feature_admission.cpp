@@ -2,11 +2,14 @@
 
 #include <algorithm>
 #include <chrono>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "call/reply_queues.hpp"
+#include "cluster/voter_planner.hpp"
+#include "peerq/engine/catalog/members.hpp"
 
 namespace peerq::node {
 namespace {
@@ -24,14 +27,31 @@ bool wants_own_shards(const engine::CreateQueue& create, const ShardOptions& sha
                                                     : options.placement == QueuePlacement::spread;
 }
 
-/// A drained peer counts as unreachable, so it is chosen only if the others are too few.
+/// In a cluster with zones, a new peer must first report whether it has one (R40).
+bool may_get_replicas(const ShardRunner& catalog, const ClusterMembers& members, PeerId peer) {
+  if (!members.is_heard(peer) || members.is_drained(peer)) return false;
+  const auto has_zone = [](const engine::MemberInfo& member) { return !member.row.zone.empty(); };
+  const bool is_new =
+      engine::zone_of(members.desired(), peer).empty() && !catalog.view.catalog().shards->names(peer);
+  return !is_new || reported_zone(catalog, peer) != nullptr ||
+         std::ranges::none_of(members.desired(), has_zone);
+}
+
+/// The peers among which the command places replicas.
+std::span<const engine::ShardHolder> holders_in(const Request& request) {
+  if (const auto* create = command_if<engine::CreateQueue>(request)) return create->holders;
+  if (const auto* spread = command_if<engine::SpreadQueue>(request)) return spread->holders;
+  return {};
+}
+
+/// A peer that should get no replicas counts as unreachable, so it is chosen only if the others are too few.
 std::vector<engine::ShardHolder> holders_of(ShardRunner& catalog, const ClusterMembers& members) {
   const PeerId self = catalog.services.context.self;
   std::vector<engine::ShardHolder> holders;
   if (catalog.replica.group != nullptr) {
     for (const port::Server& server : catalog.replica.group->members()) {
       if (holds_shards(members.desired(), server.id))
-        holders.push_back({server.id, members.is_heard(server.id) && !members.is_drained(server.id)});
+        holders.push_back({server.id, may_get_replicas(catalog, members, server.id)});
     }
   }
   if (holders.empty()) holders.push_back({self, true});
@@ -102,7 +122,7 @@ bool FeatureAdmission::admit(const std::shared_ptr<CommandRequest>& request) {
                             Error(errc::not_supported, "this node's storage does not support spread queues"));
     return false;
   }
-  const auto obstacle = check_versions(*request);
+  const auto obstacle = find_obstacle(*request);
   if (!obstacle) return true;
   if (request->scope == Scope::users &&
       context_.results.refuse(request, catalog_.access.check_administrator(*request, "list or change users")))
@@ -132,8 +152,22 @@ std::uint16_t known_entry_version(ShardRunner& catalog) {
   return version;
 }
 
-std::optional<FeatureAdmission::Obstacle> FeatureAdmission::check_versions(const Request& request) {
-  const std::uint16_t needed = feature_of(request).version;
+std::optional<FeatureAdmission::Obstacle> FeatureAdmission::find_obstacle(const Request& request) {
+  if (auto obstacle = check_versions(request, feature_of(request).version)) return obstacle;
+  const auto holders = holders_in(request);
+  // With so few peers, each gets a replica whatever its zone.
+  if (holders.size() <= catalog_.view.catalog().shards->options.replicas) return std::nullopt;
+  // Zones are recorded only if all members are known to support them, which this call finds out.
+  if (check_versions(request, engine::entry_version_zones)) return std::nullopt;
+  for (const engine::ShardHolder& holder : holders) {
+    if (has_unrecorded_zone(catalog_, members_, holder.peer))
+      return Obstacle{.peer = holder.peer, .awaits_zone = true};
+  }
+  return std::nullopt;
+}
+
+std::optional<FeatureAdmission::Obstacle> FeatureAdmission::check_versions(const Request& request,
+                                                                           std::uint16_t needed) {
   Replica& catalog = catalog_.replica;
   if (request.scope == Scope::users &&
       std::ranges::any_of(catalog_.access.current().users(), has_monitor_right))
@@ -157,6 +191,11 @@ std::optional<FeatureAdmission::Obstacle> FeatureAdmission::check_versions(const
 }
 
 void FeatureAdmission::refuse(const RequestPointer& request, const Obstacle& obstacle) {
+  if (obstacle.awaits_zone) {
+    const std::string peer = context_.name_of_member(obstacle.peer);
+    return context_.results.finish(
+        request, Error(errc::timeout, "the zone of " + peer + " is not recorded yet; try again"));
+  }
   const char* const reason = obstacle.is_older ? " has reported an older one; upgrade it"
                                                : " has not reported its version; start or remove it";
   const std::string feature = feature_of(*request).name;
@@ -169,7 +208,7 @@ void FeatureAdmission::poll() {
   if (held_.empty()) return;
   const bool can_wait = catalog_.replica.serves && context_.life.is_running();
   std::erase_if(held_, [&](const Held& held) {
-    const auto obstacle = can_wait ? check_versions(*held.request) : std::nullopt;
+    const auto obstacle = can_wait ? find_obstacle(*held.request) : std::nullopt;
     if (!obstacle || held.request->cancelled) {
       context_.results.hand_back(Results::Next::route, held.request);
     } else if (obstacle->is_older || context_.now >= held.refuse_at) {

@@ -23,7 +23,8 @@ class FeatureAdmission {
 
   /// Decides whether a new queue is spread, and names the peers that can store it. Returns whether the
   /// command may go on. A command about shards or access keys is refused with `not_supported` if a member
-  /// could not read it, and is held while a member has not reported its version.
+  /// could not read it, and is held while a member has not reported its version. One that places replicas is
+  /// also held while a zone is being recorded (R40).
   bool admit(const std::shared_ptr<CommandRequest>& request);
   /// Routes the held commands again once they can be decided, and refuses those whose time is up.
   void poll();
@@ -31,20 +32,23 @@ class FeatureAdmission {
   void end_all();
 
  private:
-  /// A member that is not known to read a command.
+  /// A member that is not known to read a command, or whose zone the command needs.
   struct Obstacle {
     PeerId peer;
     /// It has reported an older version. Otherwise it has reported none.
     bool is_older = false;
+    /// It reads the command, but its zone is not recorded yet.
+    bool awaits_zone = false;
   };
   struct Held {
     RequestPointer request;
     SteadyTime refuse_at;
   };
 
+  std::optional<Obstacle> find_obstacle(const Request& request);
   /// Prefers an older member to a silent one. If there is neither, lets the log use entries of the version
-  /// that the request needs.
-  std::optional<Obstacle> check_versions(const Request& request);
+  /// `needed`.
+  std::optional<Obstacle> check_versions(const Request& request, std::uint16_t needed);
   void refuse(const RequestPointer& request, const Obstacle& obstacle);
 
   ShardRunner& catalog_;

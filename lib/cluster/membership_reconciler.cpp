@@ -1,9 +1,13 @@
 #include "cluster/membership_reconciler.hpp"
 
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
 #include <algorithm>
 #include <chrono>
 #include <utility>
 
+#include "call/automatic_replacement.hpp"
 #include "cluster/shard_recovery.hpp"
 #include "peerq/engine/catalog/members.hpp"
 #include "peerq/engine/catalog/shard_changes.hpp"
@@ -132,6 +136,10 @@ Error MembershipReconciler::check(const engine::ChangeMembers& change, const Ser
     if (Error error = context_.network->check(std::string(change.address)); error != errc::ok) return error;
   }
   if (!can_cost_majority(change, peer)) return {};
+  // This includes a predecessor that is leaving, because a new peer at its address ends the wait for it.
+  if (is_automatic_replacement(change)) {
+    if (Error error = check_automatic_replacement(change.peer); error != errc::ok) return error;
+  }
   auto after = members_.desired();
   // Two changes that are each safe may not be safe together. One that fails changes nothing.
   for (const engine::ChangeMembers* earlier : changes_in_flight())
@@ -142,6 +150,41 @@ Error MembershipReconciler::check(const engine::ChangeMembers& change, const Ser
     if (Error error = check_majority(change, actual, after); error != errc::ok) return error;
   }
   return stops ? check_shard_majorities(change, actual, after) : Error();
+}
+
+/// An empty directory does not prove that the predecessor's data is lost: its volume may not be mounted. A
+/// replacement shuts that data out for good, so each of its shards must have a majority without it (R39).
+Error MembershipReconciler::check_automatic_replacement(PeerId predecessor) const {
+  if (members_.is_heard(predecessor)) {
+    return {errc::peer_rejected,
+            fmt::format("peer {} was running a moment ago, and is not replaced yet", predecessor.value)};
+  }
+  const auto map = catalog_.view.catalog().shards;
+  const StatusBoard& board = catalog_.services.board;
+  if (map->names(predecessor) && !board.knows_stopped_replicas())
+    return {errc::peer_rejected, "the leader has not collected the status of the shards yet"};
+  // A peer that stopped together with the predecessor can still count as heard for a moment.
+  const auto stopped_at = members_.heard_at(predecessor);
+  const auto has_survived = [&](PeerId peer) {
+    if (peer == context_.self) return true;
+    return members_.is_heard(peer) &&
+           (!stopped_at || *members_.heard_at(peer) > *stopped_at + context_.election_timeout);
+  };
+  std::vector<std::uint32_t> dependent;
+  for (const engine::ShardPlace& shard : map->shards) {
+    if (shard.on(predecessor) == nullptr) continue;
+    const auto can_vote = [&](PeerId peer) {
+      return has_survived(peer) && !board.is_replica_stopped(shard.on(peer)->id);
+    };
+    if (!engine::keeps_majority(shard, can_vote)) dependent.push_back(shard.id.value);
+  }
+  if (dependent.empty()) return {};
+  return {
+      errc::in_use,
+      fmt::format("peer {} had this address, and is not replaced while these shards have no majority "
+                  "without it: {}; put its volume back or start their other peers or, if the data is lost "
+                  "for good, run peerq cluster recover-shard for each",
+                  predecessor.value, fmt::join(dependent, ", "))};
 }
 
 /// Each spread shard in which the peer votes must have a reachable majority once the peer has stopped. A peer
@@ -214,6 +257,7 @@ Error MembershipReconciler::check_majority(const engine::ChangeMembers& change, 
 }
 
 void MembershipReconciler::poll() {
+  planner_.publish_known_zones();
   if (leadership_.retry_transfer()) return;
   // A voter leaves only after its successor is chosen, so the logs wait for the changes in flight.
   const bool is_decided = changes_in_flight().empty() && !propose_own_change();

@@ -36,6 +36,7 @@ class MembershipReconciler {
   std::vector<const engine::ChangeMembers*> changes_in_flight() const;
   void push(const std::shared_ptr<CommandRequest>& request);
   Error check(const engine::ChangeMembers& change, const Servers& actual) const;
+  Error check_automatic_replacement(PeerId predecessor) const;
   Error check_majority(const engine::ChangeMembers& change, const Servers& actual,
                        const Members& after) const;
   Error check_shard_majorities(const engine::ChangeMembers& change, const Servers& actual,

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -73,6 +74,35 @@ std::optional<VoterChange> plan_voters(std::span<const VoterCandidate> members, 
   return spread_voters(members, leader);
 }
 
+const std::string* reported_zone(const ShardRunner& catalog, PeerId peer) {
+  const Context& context = catalog.services.context;
+  if (peer == context.self) return &context.zone;
+  const PeerReport* const report = catalog.replica.raft.peers.report_of(peer);
+  if (report == nullptr || !context.is_recent(report->at) || !report->status.may_lead) return nullptr;
+  return &report->status.zone;
+}
+
+bool has_unrecorded_zone(ShardRunner& catalog, const ClusterMembers& members, PeerId peer) {
+  const auto& desired = members.desired();
+  const std::string* const zone = reported_zone(catalog, peer);
+  if (zone == nullptr || *zone == engine::zone_of(desired, peer)) return false;
+  const auto is_it = [peer](const engine::MemberInfo& member) { return member.row.peer == peer; };
+  return (desired.empty() || std::ranges::any_of(desired, is_it)) &&
+         engine::validate_peer_zone(*zone) == errc::ok &&
+         known_entry_version(catalog) >= engine::entry_version_zones;
+}
+
+void VoterPlanner::publish_known_zones() {
+  if (catalog_.view.catalog().shards->shards.empty()) return;
+  std::set<PeerId> known;
+  for (const port::Server& server : catalog_.view.raft(catalog_shard).members) {
+    if (reported_zone(catalog_, server.id) != nullptr && !has_unrecorded_zone(catalog_, members_, server.id))
+      known.insert(server.id);
+  }
+  if (known != catalog_.view[catalog_shard].peers_with_known_zone)
+    catalog_.view.edit().peers_with_known_zone = std::move(known);
+}
+
 std::shared_ptr<CommandRequest> VoterPlanner::next_change() {
   const Term term = catalog_.replica.group->term();
   if (std::exchange(term_, term) != term) leads_since_ = context_.now;
@@ -82,15 +112,9 @@ std::shared_ptr<CommandRequest> VoterPlanner::next_change() {
 }
 
 std::shared_ptr<CommandRequest> VoterPlanner::record_zone() {
-  const auto& desired = members_.desired();
   for (const port::Server& server : catalog_.view.raft(catalog_shard).members) {
-    const bool is_self = server.id == context_.self;
-    const PeerReport* const report = members_.recent_report(catalog_shard, server.id);
-    if (!is_self && (report == nullptr || !report->status.may_lead)) continue;
-    const std::string& zone = is_self ? context_.zone : report->status.zone;
-    if (zone == engine::zone_of(desired, server.id) || engine::validate_peer_zone(zone) != errc::ok) continue;
-    const auto is_it = [&server](const engine::MemberInfo& member) { return member.row.peer == server.id; };
-    if (!desired.empty() && std::ranges::none_of(desired, is_it)) continue;
+    if (!has_unrecorded_zone(catalog_, members_, server.id)) continue;
+    const std::string& zone = *reported_zone(catalog_, server.id);
     return make_command(
         engine::ChangeMembers{.verb = engine::MemberVerb::set_zone, .peer = server.id, .zone = zone});
   }

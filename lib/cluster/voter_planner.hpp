@@ -41,6 +41,13 @@ struct VoterChange {
 std::optional<VoterChange> plan_voters(std::span<const VoterCandidate> members, std::size_t replicas,
                                        PeerId leader);
 
+/// On the catalog's leader: the zone that the peer has recently reported, or null. Empty means that it has
+/// none.
+const std::string* reported_zone(const ShardRunner& catalog, PeerId peer);
+
+/// Whether the peer has reported a zone that differs from the catalog's, and that the leader will record.
+bool has_unrecorded_zone(ShardRunner& catalog, const ClusterMembers& members, PeerId peer);
+
 /// **Thread** the catalog's strand.
 class VoterPlanner {
  public:
@@ -50,6 +57,8 @@ class VoterPlanner {
   /// The `engine::ChangeMembers` to propose now, or null. Only for the active leader, with no change in
   /// flight.
   std::shared_ptr<CommandRequest> next_change();
+  /// Updates `ShardStatus::peers_with_known_zone`. Only for the active leader.
+  void publish_known_zones();
 
  private:
   std::shared_ptr<CommandRequest> record_zone();

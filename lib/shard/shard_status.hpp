@@ -162,6 +162,8 @@ struct ShardStatus {
   std::shared_ptr<const RaftStatus> raft;
   /// Of the catalog.
   std::shared_ptr<const CatalogView> catalog = std::make_shared<const CatalogView>();
+  /// Of the catalog's leader, if there are spread shards: the peers that report the zone that `catalog` has.
+  std::set<PeerId> peers_with_known_zone;
   /// Of a shard of queues: those that it knows, and the number of their schedules.
   SharedMap<QueueId, std::monostate> queues;
   std::uint64_t schedules = 0;
@@ -201,20 +203,24 @@ class StatusBoard {
   }
 
   /// On the root's leader: the stopped replicas of spread shards on all peers, as of the planner's last
-  /// round.
-  void set_stopped_replicas(std::set<ReplicaId> replicas) {
+  /// round. They are unknown before its first one.
+  void set_stopped_replicas(std::optional<std::set<ReplicaId>> replicas) {
     const std::lock_guard lock(mutex_);
     stopped_replicas_ = std::move(replicas);
   }
   bool is_replica_stopped(ReplicaId replica) const {
     const std::lock_guard lock(mutex_);
-    return stopped_replicas_.contains(replica);
+    return stopped_replicas_ && stopped_replicas_->contains(replica);
+  }
+  bool knows_stopped_replicas() const {
+    const std::lock_guard lock(mutex_);
+    return stopped_replicas_.has_value();
   }
 
  private:
   mutable std::mutex mutex_;
   Statuses statuses_;
-  std::set<ReplicaId> stopped_replicas_;
+  std::optional<std::set<ReplicaId>> stopped_replicas_;
   std::function<void()> observer_;
   std::atomic<std::uint64_t> version_{1};
 };

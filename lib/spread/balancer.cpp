@@ -94,11 +94,12 @@ void Balancer::begin_round() {
 
 /// A step that is refused or lost is planned again in a later round.
 void Balancer::decide(const port::Answer& status) {
-  const auto catalog = router_->catalog();
+  const auto root = root_.board()->get(catalog_shard);
+  const auto& catalog = root->catalog;
   const engine::ShardMap& map = *catalog->shards;
   root_.board()->set_stopped_replicas(stopped_replicas_in(status.shards->shards));
   track_full_disks(status);
-  const auto peers = planned_peers(*status.cluster, *catalog);
+  const auto peers = planned_peers(*status.cluster, *root);
   const auto reports = planned_shards(status.shards->shards);
   for (const engine::ChangeShards& step : plan(map, peers, reports, judge_weights(peers))) {
     const std::string text = describe(step, *map.find(step.shard));
@@ -185,8 +186,9 @@ void Balancer::track_full_disks(const port::Answer& status) {
 }
 
 std::vector<PlannedPeer> Balancer::planned_peers(const port::ClusterView& cluster,
-                                                 const node::CatalogView& catalog) {
+                                                 const node::ShardStatus& root) {
   if (!is_clustered_) return {{.id = self_}};
+  const node::CatalogView& catalog = *root.catalog;
   const SteadyTime now = router_->now();
   std::vector<PlannedPeer> peers;
   for (const port::PeerView& peer : cluster.peers) {
@@ -198,13 +200,14 @@ std::vector<PlannedPeer> Balancer::planned_peers(const port::ClusterView& cluste
     const Presence missing = now - reached_at >= gone_after     ? Presence::gone
                              : now - reached_at >= absent_after ? Presence::absent
                                                                 : Presence::silent;
-    peers.push_back(
-        {.id = id,
-         .presence = is_reachable ? Presence::reachable : missing,
-         .is_drained = peer.drained,
-         .is_unfit = peer.problem != port::PeerProblem::none || peer.stage != port::PeerStage::member,
-         .lacks_space = avoided_until_.contains(id),
-         .zone = std::string(engine::zone_of(catalog.members, id))});
+    peers.push_back({.id = id,
+                     .presence = is_reachable ? Presence::reachable : missing,
+                     .is_drained = peer.drained,
+                     .is_unfit = peer.problem != port::PeerProblem::none ||
+                                 peer.stage != port::PeerStage::member ||
+                                 !root.peers_with_known_zone.contains(id),
+                     .lacks_space = avoided_until_.contains(id),
+                     .zone = std::string(engine::zone_of(catalog.members, id))});
   }
   // The number of peers decides the number of replicas, so it must not dip during a replacement. The status
   // may be older than the catalog, and a peer that is awaited at the old one's address has no id yet.
@@ -274,7 +277,7 @@ void Balancer::forget() {
   full_since_.clear();
   history_.clear();
   in_service_.clear();
-  root_.board()->set_stopped_replicas({});
+  root_.board()->set_stopped_replicas(std::nullopt);
 }
 
 void Balancer::end_round() {

@@ -57,7 +57,7 @@ class Balancer : public std::enable_shared_from_this<Balancer> {
   void submit(const engine::ChangeShards& step);
   void log_refused_recovery(ShardId shard, const Error& error);
   void track_full_disks(const port::Answer& status);
-  std::vector<PlannedPeer> planned_peers(const port::ClusterView& cluster, const node::CatalogView& catalog);
+  std::vector<PlannedPeer> planned_peers(const port::ClusterView& cluster, const node::ShardStatus& root);
   std::map<ShardId, PlannedShard> planned_shards(const std::vector<port::ShardView>& shards);
   Weights judge_weights(const std::vector<PlannedPeer>& peers);
   void forget();

@@ -33,7 +33,8 @@ struct PlannedPeer {
   Presence presence = Presence::reachable;
   /// It gives up its leaderships and keeps its replicas. It gets a new one only if no other peer can.
   bool is_drained = false;
-  /// It has a problem, such as a full disk, or is not a full member yet. It gets nothing new.
+  /// It has a problem, such as a full disk, is not a full member yet, or its zone is not known (R40). It gets
+  /// nothing new.
   bool is_unfit = false;
   /// A replica has recently not fit on its disk. It gets no new one, and moves to it are given up.
   bool lacks_space = false;

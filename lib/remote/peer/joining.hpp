@@ -21,8 +21,8 @@
 // 3. It joins through the other listed peers, and states its `address` in its login.
 // 4. If the claim is refused, the member first adds the address as a reserve that holds shards, or replaces
 //    the *predecessor*: the member that had the address when the hello arrived. It refuses while it is still
-//    connected to that one. These are the commands that an administrator would give. Each can be repeated, so
-//    all listed members act at once.
+//    connected to that one, and the leader refuses with `in_use` while a shard needs it (R39). Each command
+//    can be repeated, so all listed members act at once.
 
 #include <memory>
 #include <string>

@@ -5,6 +5,8 @@
 #include <chrono>
 #include <utility>
 
+#include "call/automatic_replacement.hpp"
+
 namespace peerq::remote {
 
 namespace {
@@ -39,7 +41,7 @@ class PeerAdmission final : public std::enable_shared_from_this<PeerAdmission> {
           {errc::peer_rejected, fmt::format("a new peer asks to join at {}, where peer {} is still running",
                                             request_.address, request_.predecessor.value)});
     }
-    submit({.verb = engine::MemberVerb::replace, .peer = request_.predecessor}, &PeerAdmission::on_replaced);
+    submit(node::automatic_replacement_of(request_.predecessor), &PeerAdmission::on_replaced);
   }
 
   /// A predecessor that has been removed needs no replacement.

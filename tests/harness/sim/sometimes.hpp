@@ -34,7 +34,8 @@ namespace peerq::test {
   X(spread_refused_before_upgrade) X(batch_failed_in_part) X(dead_letter_crossed_shards) \
   X(retry_after_session_refused) X(send_to_deleted_queue_refused) X(healthy_shard_served_during_fault) \
   X(instance_joined) X(instance_replaced_itself) X(zone_lost_directories) X(instance_left) \
-  X(two_left_at_once) X(leaver_lost_directory) X(voters_in_three_zones) X(all_listed_lost_directories)
+  X(two_left_at_once) X(leaver_lost_directory) X(voters_in_three_zones) X(all_listed_lost_directories) \
+  X(started_without_volumes)
 // clang-format on
 
 enum class Sometimes : std::uint8_t {

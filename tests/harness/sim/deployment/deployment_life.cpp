@@ -45,6 +45,7 @@ void DeploymentLife::run(std::uint64_t steps) {
 }
 
 void DeploymentLife::prove() {
+  if (violations_.empty()) start_without_volumes();
   if (violations_.empty()) load_.drain(*instances_.node(any_of(members_)));
   if (!violations_.empty()) return;
   if (*members_.rbegin() >= SimInstances::listed && random_.once_in(2))
@@ -108,6 +109,34 @@ void DeploymentLife::wipe_victim() {
   if (!wiped_.insert(victim).second && instances_.replica_count(victim) != 0) return;
   wipe(victim);
   if (!random_.once_in(3)) start(victim);
+}
+
+/// Two instances that share a shard start with empty directories. Neither may be replaced, because the shard
+/// needs one of their volumes.
+void DeploymentLife::start_without_volumes() {
+  settle();
+  const auto status = checks_.leader_status();
+  if (!violations_.empty() || !status || status->shards.empty()) return;
+  const ShardSummary& shard = status->shards[random_.below(status->shards.size())];
+  InstanceSet pair = members_;
+  std::erase_if(pair, [&](std::size_t member) {
+    const std::uint64_t id = instances_.identity(member)->peer.value;
+    return std::ranges::count(shard.replicas, id, &ReplicaSummary::peer) == 0;
+  });
+  pair.erase(any_of(pair));
+  if (!has_listed_member_beside(pair)) return;
+  for (const std::size_t member : pair) {
+    kill(member);
+    instances_.detach_volume(member);
+    start(member);
+  }
+  pass_time(Milliseconds(1 + random_.below(12'000)));
+  for (const std::size_t member : pair) {
+    kill(member);
+    instances_.attach_volume(member);
+  }
+  settle();
+  meet(Sometimes::started_without_volumes);
 }
 
 void DeploymentLife::take_step() {

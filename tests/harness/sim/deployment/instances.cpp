@@ -105,8 +105,16 @@ struct SimInstances::Process {
   std::optional<detail::PeerOpening> opening;
   Error error;
   bool is_killed = false;
-  bool is_ready_while_waiting = false;
+  Readiness while_waiting;
   std::optional<Node> node;
+};
+
+struct SimInstances::Volume {
+  /// Holds only the id that is drawn before the simulated disk is first opened.
+  std::string directory;
+  std::shared_ptr<testkit::SimDisk> disk;
+  std::shared_ptr<testkit::SimReplicas> replicas;
+  std::optional<port::Identity> identity;
 };
 
 struct SimInstances::Machine {
@@ -114,11 +122,8 @@ struct SimInstances::Machine {
   ClusterOptions options;
   std::shared_ptr<testkit::SeededEntropy> entropy;
   std::shared_ptr<InstanceLog> log;
-  /// Holds only the id that is drawn before the simulated disk is first opened.
-  std::string directory;
-  std::shared_ptr<testkit::SimDisk> disk;
-  std::shared_ptr<testkit::SimReplicas> replicas;
-  std::optional<port::Identity> identity;
+  Volume volume;
+  Volume detached;
   Error failure;
   std::unique_ptr<Process> process;
 };
@@ -162,11 +167,23 @@ void SimInstances::kill(std::size_t instance) { end(*machines_.at(instance)); }
 void SimInstances::wipe(std::size_t instance) {
   Machine& machine = *machines_.at(instance);
   end(machine);
-  machine.directory = directory_.inside(std::to_string(++disks_));
-  machine.disk = std::make_shared<testkit::SimDisk>(scheduler_);
-  machine.replicas = std::make_shared<testkit::SimReplicas>(scheduler_, simulation_, testkit::MachineTime(),
-                                                            machine.entropy);
-  machine.identity.reset();
+  machine.volume.directory = directory_.inside(std::to_string(++disks_));
+  machine.volume.disk = std::make_shared<testkit::SimDisk>(scheduler_);
+  machine.volume.replicas = std::make_shared<testkit::SimReplicas>(scheduler_, simulation_,
+                                                                   testkit::MachineTime(), machine.entropy);
+  machine.volume.identity.reset();
+}
+
+void SimInstances::detach_volume(std::size_t instance) {
+  Machine& machine = *machines_.at(instance);
+  machine.detached = machine.volume;
+  wipe(instance);
+}
+
+void SimInstances::attach_volume(std::size_t instance) {
+  Machine& machine = *machines_.at(instance);
+  end(machine);
+  machine.volume = std::exchange(machine.detached, {});
 }
 
 void SimInstances::isolate(std::size_t instance) {
@@ -182,7 +199,7 @@ void SimInstances::launch(Machine& machine) {
   Process& process = *machine.process;
   port::PeerIdentity shared_certificate;
   for (std::size_t i = 0; i < size(); ++i) shared_certificate.certificate_hosts.push_back(std::to_string(i));
-  process.disk = machine.disk;
+  process.disk = machine.volume.disk;
   process.transport = network_.attach(machine.number, shared_certificate);
   process.executor = std::make_shared<OpeningExecutor>(scheduler_);
   process.parts.clock = scheduler_.shared_clock();
@@ -192,7 +209,7 @@ void SimInstances::launch(Machine& machine) {
   process.parts.call_timeout = call_timeout_;
   ClusterOptions options = machine.options;
   options.transports = {process.transport};
-  options.on_waiting = [&process](const Readiness& now) { process.is_ready_while_waiting = now.ready; };
+  options.on_waiting = [&process](const Readiness& now) { process.while_waiting = now; };
   process.opening = detail::PeerOpening::begin(options).value();
   process.executor->begin([this, &machine, &process] { open_store(machine, process); });
 }
@@ -204,13 +221,14 @@ void SimInstances::open_store(Machine& machine, Process& process) {
     return step && !process.is_killed;
   };
   if (process.is_killed) return;
-  port::StoreOptions options{
-      .directory = machine.directory, .memory_budget = simulation_.node.memory_budget, .opens_damaged = true};
-  if (!machine.identity && !passes(process.opening->bootstrap(process.parts, options))) return;
+  port::StoreOptions options{.directory = machine.volume.directory,
+                             .memory_budget = simulation_.node.memory_budget,
+                             .opens_damaged = true};
+  if (!machine.volume.identity && !passes(process.opening->bootstrap(process.parts, options))) return;
   auto store = process.disk->open(options, *machine.entropy);
   if (!passes(store)) return;
   process.parts.store = std::move(*store);
-  machine.identity = process.parts.store->identity();
+  machine.volume.identity = process.parts.store->identity();
   if (passes(process.opening->prepare(*process.parts.store))) passes(process.opening->join(process.parts));
 }
 
@@ -222,7 +240,7 @@ void SimInstances::finish_opening(Machine& machine) {
     end(machine);
     return launch(machine);
   }
-  process.parts.spread = machine.replicas->start_process();
+  process.parts.spread = machine.volume.replicas->start_process();
   process.node = detail::assemble(std::move(process.parts)).value();
   process.opening->serve(*process.node, std::make_unique<NoPasswords>()).value();
 }
@@ -231,14 +249,14 @@ void SimInstances::end(Machine& machine) {
   auto process = std::move(machine.process);
   if (process == nullptr) return;
   process->is_killed = true;
-  machine.disk->kill();
+  machine.volume.disk->kill();
   process->transport->crash(false);
-  machine.replicas->end_process(false);
+  machine.volume.replicas->end_process(false);
   process->executor->stop();
   if (process->node) detail::Access::state(*process->node)->core().abandon();
   if (!process->executor->has_returned()) killed_.push_back(std::move(process));
   process.reset();
-  machine.replicas->release_executors();
+  machine.volume.replicas->release_executors();
 }
 
 void SimInstances::run_openings() {
@@ -281,20 +299,20 @@ Node* SimInstances::node(std::size_t instance) const {
   return process != nullptr && process->node ? &*process->node : nullptr;
 }
 
-bool SimInstances::is_ready(std::size_t instance) const {
+Readiness SimInstances::readiness(std::size_t instance) const {
   const auto& process = machines_.at(instance)->process;
-  return process != nullptr &&
-         (process->node ? process->node->readiness().ready : process->is_ready_while_waiting);
+  if (process == nullptr) return {};
+  return process->node ? process->node->readiness() : process->while_waiting;
 }
 
 const std::optional<port::Identity>& SimInstances::identity(std::size_t instance) const {
-  return machines_.at(instance)->identity;
+  return machines_.at(instance)->volume.identity;
 }
 
 const Error& SimInstances::failure(std::size_t instance) const { return machines_.at(instance)->failure; }
 
 std::size_t SimInstances::replica_count(std::size_t instance) const {
-  return machines_.at(instance)->replicas->names().size();
+  return machines_.at(instance)->volume.replicas->names().size();
 }
 
 std::string SimInstances::describe() const {
@@ -302,7 +320,8 @@ std::string SimInstances::describe() const {
   std::string text = fmt::format("seed {}, at {} ms\n", scheduler_.seed(), scheduler_.now().ns / 1'000'000);
   for (const auto& machine : machines_) {
     text += fmt::format(
-        "instance {}, peer {}: {}\n", machine->number, machine->identity ? machine->identity->peer.value : 0,
+        "instance {}, peer {}: {}\n", machine->number,
+        machine->volume.identity ? machine->volume.identity->peer.value : 0,
         node(machine->number) != nullptr ? node(machine->number)->readiness().reason : "not open");
     const auto& lines = machine->log->lines;
     for (std::size_t i = lines.size() - std::min(lines.size(), lines_max); i < lines.size(); ++i)

@@ -40,6 +40,9 @@ class SimInstances {
   void kill(std::size_t instance);
   /// Kills it and gives it an empty disk.
   void wipe(std::size_t instance);
+  /// As `wipe`, but keeps the disk for `attach_volume`, which kills the instance and puts that disk back.
+  void detach_volume(std::size_t instance);
+  void attach_volume(std::size_t instance);
   /// Cuts all links of the instance, until the network is healed.
   void isolate(std::size_t instance);
 
@@ -50,7 +53,8 @@ class SimInstances {
   /// Null unless it is open.
   Node* node(std::size_t instance) const;
   /// What its readiness probe answers.
-  bool is_ready(std::size_t instance) const;
+  bool is_ready(std::size_t instance) const { return readiness(instance).ready; }
+  Readiness readiness(std::size_t instance) const;
   /// Of its data directory, if it has one.
   const std::optional<port::Identity>& identity(std::size_t instance) const;
   /// Why it last failed to open.
@@ -62,6 +66,7 @@ class SimInstances {
  private:
   struct Machine;
   struct Process;
+  struct Volume;
 
   void launch(Machine& machine);
   void open_store(Machine& machine, Process& process);
