@@ -48,19 +48,27 @@ std::uint64_t surplus_of(const engine::QueueConfig& queue, std::size_t part,
 class SpreadDriver::Round : public std::enable_shared_from_this<Round> {
  public:
   Round(SpreadDriver& driver, JobPointer job, engine::QueueConfig own)
-      : queue(std::move(own)), started_at(driver.context_.now), driver_(driver), job_(std::move(job)) {}
+      : queue(std::move(own)),
+        started_at(driver.context_.now),
+        calls_all_parts(job->pages.empty()),
+        driver_(driver),
+        job_(std::move(job)) {}
 
   void visit_next_parent() {
     while (next_part_ < queue.shards.size()) {
       parent_ = next_part_++;
       if (spreading().hands_over(parent_, spreading().generation()))
         return read(limits::page_max, {}, &Round::pass_on_page);
+      if (calls_all_parts && parent_ < spreading().layouts[spreading().generation() - 1].parts())
+        return probe_unchanged_part();
     }
     driver_.round_ended(job_, *this);
   }
 
   const engine::QueueConfig queue;
   const SteadyTime started_at;
+  /// Other rounds call only the parents, and the successors for which something has changed.
+  const bool calls_all_parts;
   engine::PartSet failed = 0;
   bool has_changed = false;
   bool have_ids_expired = true;
@@ -92,6 +100,12 @@ class SpreadDriver::Round : public std::enable_shared_from_this<Round> {
     request->is_background = false;  // so that it ends at once if the shard is down
   }
   bool has_failed(std::size_t part) const noexcept { return (failed & engine::part_bit(part)) != 0; }
+
+  void probe_unchanged_part() {
+    if (has_failed(parent_)) return visit_next_parent();
+    call(make_query({.question = port::Question::facts}), parent_,
+         [this](const Request*) { visit_next_parent(); });
+  }
 
   void read(std::uint32_t max, std::string_view after, void (Round::*then)(const engine::HandoverReport&)) {
     if (has_failed(parent_)) return visit_next_parent();
@@ -205,8 +219,9 @@ void SpreadDriver::round_ended(const JobPointer& job, const Round& round) {
   engine::SpreadProgress now{before.stage, round.messages, round.groups};
   const bool has_new_figures =
       now.messages_left != before.messages_left || now.groups_left != before.groups_left;
-  job->pause =
-      std::clamp(round.has_changed ? Milliseconds(0) : 2 * job->pause, round_pause_min, round_pause_max);
+  // After a failure all pages are sent again, which is urgent only if groups are waiting.
+  const bool is_urgent = round.has_changed && (round.failed == 0 || round.groups != 0);
+  job->pause = std::clamp(is_urgent ? Milliseconds(0) : 2 * job->pause, round_pause_min, round_pause_max);
   // At most half of the time goes to rounds.
   job->next_at =
       context_.now + std::max<std::chrono::nanoseconds>(job->pause, context_.now - round.started_at);
@@ -219,6 +234,12 @@ void SpreadDriver::round_ended(const JobPointer& job, const Round& round) {
       (before.stage == SpreadStage::forwarding ? round.have_ids_expired : is_drained))
     now.stage = stage_after(before.stage);
   if (now.stage == SpreadStage::draining && before.stage != now.stage) {
+    // Direct sends wait for the relayed ones, so a part that is down would hold up the sends to all others.
+    if (!round.calls_all_parts) {
+      job->pages.clear();
+      job->next_at = context_.now + round_pause_min;
+      return;
+    }
     auto marks = round.marks;
     for (const auto& [session, number] : before.marks) {
       if (catalog_.view.sessions().contains(session)) marks[session] = std::max(marks[session], number);

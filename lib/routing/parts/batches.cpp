@@ -27,11 +27,23 @@ using node::SettleRequest;
 /// For each part, the positions of its items in the batch.
 using Positions = std::map<std::size_t, std::vector<std::size_t>>;
 
-/// The parts that the send's client should avoid instead; 0 if `chosen` are fine, or none are better.
-engine::PartSet parts_to_avoid(Router& router, const SendRequest& send, const engine::QueueConfig& queue,
-                               std::size_t generation, engine::PartSet chosen) {
+/// For a send without keys: returns an error, and tells its client which parts to avoid, if it would use an
+/// unavailable part although others are available. `chosen` are its parts in `generation`, which may relay it
+/// to their successors.
+Error check_availability(Router& router, SendRequest& send, const engine::QueueConfig& queue,
+                         std::size_t generation, engine::PartSet chosen) {
   const engine::PartSet suspects = send.is_steerable ? router.monitor().suspect_parts(queue) : 0;
-  return (suspects & chosen) != 0 && (active_parts(queue, generation) & ~suspects) != 0 ? suspects : 0;
+  if (suspects == 0) return {};
+  const auto has_choice = [&](std::size_t in) { return (active_parts(queue, in) & ~suspects) != 0; };
+  engine::PartSet avoidable = has_choice(generation) ? chosen & suspects : 0;
+  if (const std::size_t newest = queue.spreading.generation(); generation < newest && has_choice(newest)) {
+    Assignment relayed(router, send, queue, send.items, send.atomic);
+    relayed.choose(newest);
+    avoidable |= relayed.all() & suspects;
+  }
+  if (avoidable == 0) return {};
+  send.parts_to_avoid = suspects;
+  return router.monitor().error_for(queue.shards[static_cast<std::size_t>(std::countr_zero(avoidable))]);
 }
 
 /// The part of a numbered send depends on the call alone, so its client is told where to send the next ones.
@@ -286,11 +298,13 @@ void route_send(Router& router, RequestPointer request, const SpreadQueue& queue
   Assignment assignment(router, send, *queue, send.items, send.atomic);
   if (send.is_unordered && !is_superseded) steer(router, send, *queue, generation, assignment);
   assignment.choose(generation);
-  if (const engine::PartSet avoided =
-          send.is_unordered ? parts_to_avoid(router, send, *queue, generation, assignment.all()) : 0) {
-    send.parts_to_avoid = avoided;
-    const auto part = static_cast<std::size_t>(std::countr_zero(avoided & assignment.all()));
-    return router.end(request, router.monitor().error_for(queue->shards[part]));
+  if (send.is_unordered) {
+    if (Error error = check_availability(router, send, *queue, generation, assignment.all());
+        error != errc::ok)
+      return router.end(request, std::move(error));
+    // The send gets a session if it is forwarded, and the parent then avoids only the parts that it names.
+    if (is_superseded && send.origin.session == SessionId())
+      send.avoided_parts = router.monitor().suspect_parts(*queue);
   }
   send.may_relay = is_superseded;
   GenerationGate& gate = router.generation_gate();
