@@ -15,18 +15,19 @@ void Dialler::dial(const std::shared_ptr<Link>& link, const std::string& address
   link->limit(timeout);
   if (const auto numbers = in_numbers(parsed->host)) return connect(link, *parsed, {*numbers});
   link->await("the host name was not resolved");
-  names_->find(parsed->host, [self = shared_from_this(), weak = std::weak_ptr(link),
-                              address = *parsed](Result<Names::Addresses> found) mutable {
-    const auto waiting = weak.lock();
-    if (!waiting) return;
-    boost::asio::post(waiting->context(),
-                      [self, weak, address = std::move(address), found = std::move(found)] {
-                        const auto asking = weak.lock();
-                        if (!asking || asking->has_ended()) return;
-                        if (!found) return asking->fail(found.error());
-                        self->connect(asking, address, *found);
-                      });
-  });
+  names_->find(parsed->host, link,
+               [self = shared_from_this(), weak = std::weak_ptr(link),
+                address = *parsed](Result<Names::Addresses> found) mutable {
+                 const auto waiting = weak.lock();
+                 if (!waiting) return;
+                 boost::asio::post(waiting->context(),
+                                   [self, weak, address = std::move(address), found = std::move(found)] {
+                                     const auto asking = weak.lock();
+                                     if (!asking || asking->has_ended()) return;
+                                     if (!found) return asking->fail(found.error());
+                                     self->connect(asking, address, *found);
+                                   });
+               });
 }
 
 void Dialler::connect(const std::shared_ptr<Link>& link, const Address& address,

@@ -5,6 +5,7 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <exception>
+#include <optional>
 #include <utility>
 
 #include "address.hpp"
@@ -49,44 +50,54 @@ Result<Names::Addresses> ask(const LookUp& look_up, const std::string& name) {
 
 Names::Names(LookUp look_up) : look_up_(look_up ? std::move(look_up) : ask_system) {}
 
-void Names::find(const std::string& name, Done done) {
-  std::unique_lock lock(mutex_);
-  questions_.push_back({name, std::move(done)});
-  if (threads_count_ == threads_max) return;
-  ++threads_count_;
+void Names::find(const std::string& name, std::weak_ptr<const void> owner, Done done) {
+  const auto now = std::chrono::steady_clock::now();
+  {
+    const std::lock_guard lock(mutex_);
+    Pending& pending = pending_[name];
+    std::erase_if(pending.waiters, [](const Waiter& waiter) { return waiter.owner.expired(); });
+    pending.waiters.push_back({std::move(owner), std::move(done)});
+    if (now < pending.retry_at || pending.look_ups == look_ups_per_name_max) return;
+    ++pending.look_ups;
+    pending.retry_at = now + std::chrono::seconds(pending.look_ups);
+  }
   try {
-    os::start_thread("peerq-names", [self = shared_from_this()] { self->answer_questions(); }).detach();
+    os::start_thread("peerq-names", [self = shared_from_this(), own = name] { self->resolve(own); }).detach();
   } catch (const std::exception& error) {
-    if (--threads_count_ != 0) return;
-    Question question = std::move(questions_.back());
-    questions_.pop_back();
-    lock.unlock();
-    question.done(Error(errc::unreachable,
+    for (Waiter& waiter : end_look_up(name)) {
+      waiter.done(Error(errc::unreachable,
                         fmt::format("cannot resolve {}: cannot start a thread: {}", name, error.what())));
+    }
   }
 }
 
 void Names::stop() {
-  std::list<Question> forgotten;  // destroyed without the lock
+  std::map<std::string, Pending> dropped;  // destroyed without the lock
   const std::lock_guard lock(mutex_);
-  forgotten.swap(questions_);
+  dropped.swap(pending_);
 }
 
-void Names::answer_questions() {
-  std::unique_lock lock(mutex_);
-  while (!questions_.empty()) {
-    Question question = std::move(questions_.front());
-    questions_.pop_front();
-    lock.unlock();
-    try {
-      question.done(ask(look_up_, question.name));
-    } catch (...) {
-      // The question stays unanswered, and its dial times out.
-    }
-    question = {};
-    lock.lock();
+/// After an exception the waiters get no answer, and their dials time out.
+void Names::resolve(const std::string& name) {
+  std::optional<Result<Addresses>> found;
+  try {
+    found.emplace(ask(look_up_, name));
+    for (Waiter& waiter : end_look_up(name)) waiter.done(*found);
+  } catch (...) {
+    if (!found.has_value()) end_look_up(name);
   }
-  --threads_count_;
+}
+
+/// Returns the waiters, which the caller answers.
+std::vector<Names::Waiter> Names::end_look_up(const std::string& name) {
+  const std::lock_guard lock(mutex_);
+  const auto found = pending_.find(name);
+  if (found == pending_.end()) return {};
+  Pending& pending = found->second;
+  auto waiters = std::exchange(pending.waiters, {});
+  pending.retry_at = {};
+  if (--pending.look_ups == 0) pending_.erase(found);
+  return waiters;
 }
 
 }  // namespace peerq::tcp

@@ -1,10 +1,12 @@
 #pragma once
-// Look-ups of names. The system's way blocks, sometimes for long, and cannot be broken off: so it has threads
-// of its own, which end when nobody asks, and are left behind when the transport goes.
+// Host name resolution. The system's resolver blocks and cannot be cancelled, so each look-up has a thread of
+// its own, which may outlive the transport. The dials of one name share its look-ups, and no name waits for
+// another.
 
 #include <boost/asio/ip/address.hpp>
+#include <chrono>
 #include <functional>
-#include <list>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -24,30 +26,37 @@ class Names : public std::enable_shared_from_this<Names> {
   using Addresses = std::vector<boost::asio::ip::address>;
   using Done = UniqueFunction<void(Result<Addresses>)>;
 
-  /// An empty function stands for the system's way.
+  /// An empty function selects the system's resolver.
   explicit Names(LookUp look_up);
 
-  /// Calls `done` on a thread of its own, with at least one address, or `unreachable`.
-  void find(const std::string& name, Done done);
+  /// Calls `done` on another thread, with at least one address or `unreachable`. Once `owner` has expired,
+  /// `done` may be dropped instead.
+  void find(const std::string& name, std::weak_ptr<const void> owner, Done done);
 
-  /// Forgets who waits for its turn.
+  /// Drops the callbacks that are waiting.
   void stop();
 
  private:
-  struct Question {
-    std::string name;
+  struct Waiter {
+    std::weak_ptr<const void> owner;
     Done done;
   };
+  /// A name with look-ups in progress. The first one that returns answers all waiters.
+  struct Pending {
+    std::vector<Waiter> waiters;
+    int look_ups = 0;
+    /// From this time on a new waiter starts another look-up, because the earlier ones may hang.
+    std::chrono::steady_clock::time_point retry_at;
+  };
 
-  void answer_questions();
+  void resolve(const std::string& name);
+  std::vector<Waiter> end_look_up(const std::string& name);
 
-  /// A slow server of names holds up this many, then those behind them.
-  static constexpr std::size_t threads_max = 8;
+  static constexpr int look_ups_per_name_max = 8;
 
   const LookUp look_up_;
   std::mutex mutex_;
-  std::list<Question> questions_;
-  std::size_t threads_count_ = 0;
+  std::map<std::string, Pending> pending_;
 };
 
 }  // namespace peerq::tcp
