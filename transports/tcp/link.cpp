@@ -1,6 +1,7 @@
 #include "link.hpp"
 
 #include <fmt/format.h>
+#include <poll.h>
 
 #include <cstdint>
 #include <limits>
@@ -15,6 +16,15 @@ constexpr int turns_max = 16;
 
 /// Until what has come in time is read, when much else has come too.
 constexpr auto late_look_interval = std::chrono::milliseconds(500);
+
+bool has_hung_up(int socket) noexcept {
+  pollfd wanted{.fd = socket, .events = POLLRDHUP, .revents = 0};
+  return ::poll(&wanted, 1, 0) == 1;
+}
+
+Error closed_in_handshake() {
+  return {errc::unreachable, "the other side closed the connection during the handshake"};
+}
 
 Result<void> check_frame(std::span<const SharedBytes> parts) {
   const std::size_t size = size_of(parts);
@@ -119,21 +129,30 @@ void Link::begin(Socket socket, std::unique_ptr<Stream> stream) {
   close_on_fork_ = os::CloseOnFork(socket_.native_handle());
   stream_ = std::move(stream);
   if (options_.first_byte_time != Duration::zero()) awaited_ = "no data arrived";
-  if (!has_closed_) limit(options_.first_byte_time);
+  if (!has_closed_) limit(options_.is_dialled ? options_.handshake_time : options_.first_byte_time);
   handshake();
 }
 
 void Link::handshake() {
   if (!stream_->has_costly_handshake()) return handshake_step();
   is_step_queued_ = true;
-  loop_->post_costly([weak = weak_from_this()] {
-    const auto self = weak.lock();
-    if (self == nullptr) return;
-    self->is_step_queued_ = false;
-    boost::system::error_code ignored;
-    if (!self->has_ended_ && self->socket_.available(ignored) != 0) self->note_first_byte();
-    self->handshake_step();
-  });
+  auto step = [weak = weak_from_this()] {
+    if (const auto self = weak.lock()) self->costly_handshake_step();
+  };
+  loop_->post_costly(std::move(step), is_new_caller_);
+}
+
+/// A caller may give up while it waits for its turn. A server that still answered all such callers would
+/// fall further behind with each of their redials.
+void Link::costly_handshake_step() {
+  is_step_queued_ = false;
+  boost::system::error_code ignored;
+  if (!has_ended_ && socket_.available(ignored) != 0) {
+    note_first_byte();
+    if (std::exchange(is_new_caller_, false) && has_hung_up(socket_.native_handle()))
+      return fail(closed_in_handshake());
+  }
+  handshake_step();
 }
 
 void Link::handshake_step() {
@@ -143,8 +162,7 @@ void Link::handshake_step() {
     case Step::State::done: return opened();
     case Step::State::wants_read: return wait(Socket::wait_read, &Link::go_on_with_handshake);
     case Step::State::wants_write: return wait(Socket::wait_write, &Link::handshake);
-    case Step::State::ended:
-      return fail({errc::unreachable, "the other side closed the connection during the handshake"});
+    case Step::State::ended: return fail(closed_in_handshake());
     case Step::State::failed: return fail(step.why);
   }
 }
@@ -156,7 +174,7 @@ void Link::go_on_with_handshake() {
 
 void Link::note_first_byte() {
   awaited_ = "no TLS handshake";
-  if (!std::exchange(has_read_, true) && !has_closed_) limit(options_.handshake_time);
+  if (!std::exchange(has_read_, true) && !has_closed_ && !options_.is_dialled) limit(options_.handshake_time);
 }
 
 void Link::opened() {

@@ -31,10 +31,12 @@ class Link final : public port::Connection, public Member, public std::enable_sh
     /// Where it goes to or comes from.
     std::string address;
     Duration closing_time;
-    /// On the side that was dialled: until something comes, and until the handshake is over. 0 = no such
-    /// limit.
+    /// For an accepted connection: the time until its first byte. 0 = no limit.
     Duration first_byte_time{};
+    /// The time for the handshake: from the first byte if the connection was accepted, and otherwise from the
+    /// connect. 0 leaves the earlier limit in place.
     Duration handshake_time{};
+    bool is_dialled = false;
   };
 
   /// Must be added to the loop; `end` takes it off.
@@ -93,6 +95,7 @@ class Link final : public port::Connection, public Member, public std::enable_sh
   void wait(Socket::wait_type readiness, Turn turn);
   void unlimit();
   void handshake();
+  void costly_handshake_step();
   void handshake_step();
   void go_on_with_handshake();
   void note_first_byte();
@@ -135,6 +138,8 @@ class Link final : public port::Connection, public Member, public std::enable_sh
   bool has_new_bytes_ = false;
   /// A step of the handshake waits for its turn on the loop.
   bool is_step_queued_ = false;
+  /// It was accepted, and no step of the handshake has had input yet.
+  bool is_new_caller_ = !options_.is_dialled;
   bool has_opened_ = false;
   bool has_closed_ = false;
   bool has_ended_ = false;

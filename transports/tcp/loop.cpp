@@ -50,17 +50,20 @@ void Loop::remove(const Member* member) {
   removed = members_.extract(member);
 }
 
-void Loop::post_costly(Task task) {
-  costly_tasks_.push_back(std::move(task));
-  if (costly_tasks_.size() == 1) boost::asio::post(context_, [this] { run_next_costly(); });
+void Loop::post_costly(Task task, bool is_for_new_caller) {
+  std::deque<Task>& tasks = is_for_new_caller ? new_caller_tasks_ : costly_tasks_;
+  tasks.push_back(std::move(task));
+  if (costly_count() == 1) boost::asio::post(context_, [this] { run_next_costly(); });
 }
 
 // Asio polls the sockets before it runs a handler that another has posted.
 void Loop::run_next_costly() {
-  if (costly_tasks_.empty()) return;
-  Task task = std::move(costly_tasks_.front());
-  costly_tasks_.pop_front();
-  if (!costly_tasks_.empty()) boost::asio::post(context_, [this] { run_next_costly(); });
+  if (costly_count() == 0) return;
+  is_new_callers_turn_ = costly_tasks_.empty() || (!is_new_callers_turn_ && !new_caller_tasks_.empty());
+  std::deque<Task>& tasks = is_new_callers_turn_ ? new_caller_tasks_ : costly_tasks_;
+  Task task = std::move(tasks.front());
+  tasks.pop_front();
+  if (costly_count() != 0) boost::asio::post(context_, [this] { run_next_costly(); });
   task();
 }
 
@@ -98,6 +101,7 @@ void Loop::run() {
 /// Ends the connections, of which the owners may dial new ones meanwhile, and resumes the listeners.
 void Loop::recover() {
   costly_tasks_.clear();
+  new_caller_tasks_.clear();
   std::unique_lock lock(mutex_);
   if (is_stopping_) {
     lock.unlock();

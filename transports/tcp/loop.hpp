@@ -61,8 +61,10 @@ class Loop : public std::enable_shared_from_this<Loop> {
   }
 
   /// Queues a task that takes much CPU time. The loop serves all ready sockets between two such tasks, so
-  /// that any number of them cannot hold up the frames of open connections. **Thread** the loop's.
-  void post_costly(Task task);
+  /// that any number of them cannot hold up the frames of open connections. Tasks for new callers
+  /// take turns with the others, so that a handshake that has begun does not wait behind all of them.
+  /// **Thread** the loop's.
+  void post_costly(Task task, bool is_for_new_caller);
 
   /// Ends all members, and returns when the thread has ended; on that thread itself it ends soon after.
   void stop();
@@ -72,6 +74,7 @@ class Loop : public std::enable_shared_from_this<Loop> {
   void start_thread_once();
   void run();
   void run_next_costly();
+  std::size_t costly_count() const noexcept { return costly_tasks_.size() + new_caller_tasks_.size(); }
   void recover();
   void end_members();
 
@@ -85,8 +88,10 @@ class Loop : public std::enable_shared_from_this<Loop> {
   std::unordered_map<const Member*, std::shared_ptr<Member>> members_;
   std::thread thread_;
   bool is_stopping_ = false;
-  /// Of the loop's thread. `run_next_costly` is posted while there are any.
+  /// Of the loop's thread. `run_next_costly` is posted while there are tasks in either queue.
   std::deque<Task> costly_tasks_;
+  std::deque<Task> new_caller_tasks_;
+  bool is_new_callers_turn_ = false;
 };
 
 }  // namespace peerq::tcp

@@ -9,6 +9,7 @@
 #include <ctime>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 
 #include "peerq/base/result.hpp"
@@ -32,6 +33,8 @@ class Tls {
 
   /// What this side's certificate says. **Errors** as above.
   Result<port::PeerIdentity> own_identity();
+  /// See `port::Listener::certificate_validity`.
+  std::optional<port::CertificateValidity> validity();
 
   /// The side that was dialled. **Errors** as above.
   Result<std::unique_ptr<Stream>> accept(int socket);
@@ -61,6 +64,8 @@ class Tls {
   std::mutex mutex_;
   std::shared_ptr<ssl_ctx_st> context_;
   Stamps stamps_;
+  /// That of `context_`, once it has been asked for.
+  std::optional<port::CertificateValidity> validity_;
   std::chrono::steady_clock::time_point next_try_{};
   std::weak_ptr<Observer> observer_;
   /// Why the last reload failed, so that a cause is logged once; empty while the files are in use.

@@ -28,6 +28,20 @@ std::optional<boost::asio::ip::address> address_to_listen_on(const std::string& 
   return in_numbers(host);
 }
 
+/// Adds the certificate's validity to a listener.
+class TlsListener final : public port::Listener {
+ public:
+  TlsListener(std::unique_ptr<port::Listener> plain, std::shared_ptr<Tls> tls) noexcept
+      : plain_(std::move(plain)), tls_(std::move(tls)) {}
+
+  const std::string& address() const noexcept override { return plain_->address(); }
+  std::optional<port::CertificateValidity> certificate_validity() const override { return tls_->validity(); }
+
+ private:
+  const std::unique_ptr<port::Listener> plain_;
+  const std::shared_ptr<Tls> tls_;
+};
+
 class TcpTransport final : public port::Transport {
  public:
   explicit TcpTransport(TcpOptions options)
@@ -53,8 +67,11 @@ class TcpTransport final : public port::Transport {
   std::shared_ptr<port::Connection> dial(const std::string& address, const port::DialOptions& options,
                                          std::shared_ptr<port::ConnectionHandler> handler) override {
     os::reserve_standard_descriptors();  // Asio creates its own descriptors with the first socket
-    const auto link =
-        std::make_shared<Link>(loop_, Link::Options{options.limits, address, options_.closing_time});
+    const auto link = std::make_shared<Link>(loop_, Link::Options{.limits = options.limits,
+                                                                  .address = address,
+                                                                  .closing_time = options_.closing_time,
+                                                                  .handshake_time = options.handshake_timeout,
+                                                                  .is_dialled = true});
     link->set_handler(std::move(handler));
     tls_->log_to(options.observer);
     loop_->add(link);
@@ -128,10 +145,12 @@ Result<std::unique_ptr<port::Listener>> TcpTransport::listen(const std::string& 
     return Error(bound.error().code, fmt::format("cannot listen on {}: {}", address, bound.error().detail));
   loop_->add(listening);
   boost::asio::post(loop_->context(), [listening] { listening->accept_next(); });
-  return os::make_listener(*bound, [loop = loop_, listening] {
+  auto listener = os::make_listener(*bound, [loop = loop_, listening] {
     listening->stop();
     loop->remove(listening.get());
   });
+  if (parsed->is_tls) listener = std::make_unique<TlsListener>(std::move(listener), tls_);
+  return listener;
 }
 
 }  // namespace

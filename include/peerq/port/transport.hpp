@@ -21,6 +21,7 @@
 
 #include "peerq/base/bytes.hpp"
 #include "peerq/base/result.hpp"
+#include "peerq/base/time.hpp"
 #include "peerq/base/unique_function.hpp"
 #include "peerq/port/observer.hpp"
 
@@ -151,6 +152,12 @@ class Connection {
 /// Called on the transport's thread for each new connection. Returns its handler, or null to refuse it.
 using Acceptor = UniqueFunction<std::shared_ptr<ConnectionHandler>(std::shared_ptr<Connection>)>;
 
+/// The period in which a certificate is valid.
+struct CertificateValidity {
+  WallTime from;
+  WallTime until;
+};
+
 /// Listens on an address. The destructor stops listening immediately, waits for a running acceptor to return,
 /// and leaves existing connections open. The acceptor must not destroy the listener.
 class Listener {
@@ -158,6 +165,9 @@ class Listener {
   virtual ~Listener() = default;
   /// Returns the address in the form that `dial` accepts. Port 0 is replaced by the assigned port.
   virtual const std::string& address() const noexcept = 0;
+  /// If new connections are shown a certificate: the validity of the one in its chain that expires first.
+  /// May read files. **Thread** any.
+  virtual std::optional<CertificateValidity> certificate_validity() const { return std::nullopt; }
 };
 
 struct ListenOptions {
@@ -175,6 +185,9 @@ struct DialOptions {
   std::chrono::milliseconds timeout = std::chrono::seconds(5);
   /// As in `ListenOptions`.
   std::shared_ptr<Observer> observer = {};
+  /// If not 0, a transport may allow this time instead of the rest of `timeout` once the host has accepted
+  /// the connection. A busy server then gets more time than a host that does not answer.
+  std::chrono::milliseconds handshake_timeout{0};
 };
 
 /// Creates connections and listeners. **Thread** every method may be called from any thread.
