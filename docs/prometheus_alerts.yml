@@ -42,6 +42,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has no connection to peer {{ $labels.peer }}, which others reach"
+      - alert: PeerqCertificateExpiring
+        expr: peerq_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "A TLS certificate of {{ $labels.instance }} expires within 14 days"
       - alert: PeerqDiskSlow
         expr: peerq_disk_slow == 1
         for: 10m

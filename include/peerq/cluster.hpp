@@ -88,6 +88,10 @@ struct ClusterOptions {
   /// there is no sign of a cluster and an initial member has yet to start, so that instances can be started
   /// in order.
   std::function<void(const Readiness&)> on_waiting = {};
+  /// File with another cluster key that this peer accepts from the others, for a rotation without downtime.
+  /// This peer still identifies itself with `key_file`, which must be set. Restart the peers in turn three
+  /// times: with the new key here, with the two keys swapped, and without the old key.
+  std::string second_key_file = {};
 };
 
 /// Returns the peer id of `directory`. If it has no data yet, creates the directory and chooses a random id.

@@ -77,6 +77,9 @@ class PEERQ_API NodeAccess {
   /// As `Node::metrics` and `Node::readiness`.
   Result<Metrics> metrics(const MetricsOptions& options = {}) const;
   Readiness readiness() const;
+  /// When the first certificate expires that the node or one of its servers shows at a `tls://` address,
+  /// including those of its chain. `WallTime::never()` if there is none.
+  WallTime certificate_expiry() const;
   /// Writes a line to the node's `Observer`, unless the node is closed.
   void log(LogLevel level, std::string_view line) const noexcept;
 

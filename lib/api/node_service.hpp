@@ -88,6 +88,9 @@ class NodeService final : public node::Service,
   std::size_t standing_receives() const noexcept override;
   bool is_outsider() const override { return forwards() && connections_->known->is_outsider(); }
   bool was_member() const override { return connections_ != nullptr && connections_->known->was_member(); }
+  bool has_rival() const override {
+    return connections_ != nullptr && connections_->known->has_rival(clock().steady());
+  }
   std::optional<port::Server> leader() const override { return router_->root_route().leader(); }
   std::optional<port::Server> leader_of(ShardId shard) override;
   bool reaches_leader() const override;

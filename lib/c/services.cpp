@@ -123,6 +123,7 @@ void read_cluster_options(OptionReader& in, ClusterOptions& cluster) {
   in.text("listen", cluster.listen);
   for (const std::string_view list : in.all("peers")) append_addresses(list, cluster.peers);
   in.text("key_file", cluster.key_file);
+  in.text("second_key_file", cluster.second_key_file);
   in.text("zone", cluster.zone);
   in.flag("auto_join", cluster.auto_join);
   in.duration("election_timeout", cluster.election_timeout);

@@ -97,6 +97,22 @@ std::vector<std::pair<PrincipalId, const UserMeter*>> Meters::users() const {
   return out;
 }
 
+void Meters::set_certificate_expiry(const void* server, WallTime at) {
+  const std::lock_guard lock(mutex_);
+  if (at == WallTime::never()) {
+    certificate_expiries_.erase(server);
+  } else {
+    certificate_expiries_[server] = at;
+  }
+}
+
+WallTime Meters::certificate_expiry() const {
+  const std::lock_guard lock(mutex_);
+  WallTime earliest = WallTime::never();
+  for (const auto& [server, at] : certificate_expiries_) earliest = std::min(earliest, at);
+  return earliest;
+}
+
 void start_metering(Request& request, UserMeter* meter, SteadyTime now) noexcept {
   if (request.kind == Kind::notification || request.kind == Kind::session) return;
   request.meter = meter;

@@ -64,6 +64,10 @@ class Meters {
   UserMeter& of(PrincipalId user);
   std::vector<std::pair<PrincipalId, const UserMeter*>> users() const;
   SteadyTime now() const noexcept { return clock_->steady(); }
+  /// Each server of the node reports when its certificate expires. `never` removes its report.
+  void set_certificate_expiry(const void* server, WallTime at);
+  /// The earliest of those times, or `never`.
+  WallTime certificate_expiry() const;
 
   LatencyMeter send_latency;
   std::atomic<std::uint64_t> failed_sends{0};
@@ -76,6 +80,7 @@ class Meters {
   const std::shared_ptr<const port::Clock> clock_;
   mutable std::mutex mutex_;
   std::map<PrincipalId, UserMeter> users_;
+  std::map<const void*, WallTime> certificate_expiries_;
 };
 
 /// Null if `meters` is.

@@ -20,6 +20,11 @@ static_assert((feature_avoided_parts & port::features_supported) == 0);
 inline constexpr std::uint64_t feature_spreading = 64;
 static_assert((feature_spreading & port::features_supported) == 0);
 
+/// Feature bit, only in a hello: a member that is greeted by another cluster proves that it has the cluster
+/// key before it is refused (R41).
+inline constexpr std::uint64_t feature_rival_login = 128;
+static_assert((feature_rival_login & port::features_supported) == 0);
+
 /// The number in a `CancelCall` with which a peer starts over on a connection whose calls are all answered.
 /// The server then treats the next calls as those of a new connection. No forwarded call has this number.
 inline constexpr std::uint64_t restart_forwarding = 0;

@@ -42,7 +42,7 @@ X509* make_certificate(EVP_PKEY* key, X509* issuer, EVP_PKEY* issuer_key, const 
   X509_set_version(certificate, X509_VERSION_3);
   ASN1_INTEGER_set(X509_get_serialNumber(certificate), serial++);
   constexpr long day = 24 * 60 * 60;
-  X509_gmtime_adj(X509_getm_notBefore(certificate), -2 * day);
+  X509_gmtime_adj(X509_getm_notBefore(certificate), -wishes.age_days * day);
   X509_gmtime_adj(X509_getm_notAfter(certificate), wishes.is_expired ? -day : day);
   X509_set_pubkey(certificate, key);
   X509_NAME_add_entry_by_txt(X509_get_subject_name(certificate), "CN", MBSTRING_UTF8,

@@ -18,6 +18,8 @@ struct CertificateWishes {
   bool is_expired = false;
   /// "RSA", "ED25519", or the name of an elliptic curve.
   std::string key_type = "P-256";
+  /// It was issued this many days ago. Unless it has expired, it is valid for one more day.
+  long age_days = 2;
 };
 
 /// Of a peer of a cluster.

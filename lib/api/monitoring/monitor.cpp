@@ -95,6 +95,11 @@ Readiness readiness_of_node(const NodeState& state) {
     case Health::catching_up:
     case Health::good: break;
   }
+  if (state.core().has_rival()) {
+    return impaired(
+        "members of another cluster expect one of their peers at this address, so the cluster was formed "
+        "twice; the log says what to do");
+  }
   if (state.core().is_outsider()) return not_ready("this peer is not a member of the cluster");
   if (health == Health::no_quorum || !state.core().reaches_leader()) return lacks_quorum(no_quorum);
   if (health == Health::catching_up)
@@ -162,5 +167,10 @@ Result<Metrics> NodeAccess::metrics(const MetricsOptions& options) const {
 }
 
 Readiness NodeAccess::readiness() const { return detail::readiness_of_node(*state_); }
+
+WallTime NodeAccess::certificate_expiry() const {
+  if (state_->forked() || state_->ended()) return WallTime::never();
+  return state_->core().environment().meters->certificate_expiry();
+}
 
 }  // namespace peerq

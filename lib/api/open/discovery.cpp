@@ -38,24 +38,41 @@ std::shared_ptr<const remote::BootstrapPeer> provisional_peer(remote::PeerRules 
 }
 
 /// The reasons are shown without a login, so they name no addresses.
+const char* reason_to_wait(remote::Awaited awaited) {
+  switch (awaited) {
+    case remote::Awaited::initial_members:
+    case remote::Awaited::formation: break;
+    case remote::Awaited::admission: return "this peer is waiting to join the cluster";
+    case remote::Awaited::quorum:
+      return "this peer is waiting to join the cluster, which has no quorum; if this peer was a member, put "
+             "its volume back; if most voters are lost for good, run peerq cluster recover";
+    case remote::Awaited::shard_majority:
+      return "this peer has an empty directory, and a shard has no majority without its former data; put its "
+             "volume back or, if that is lost for good, run peerq cluster recover-shard";
+  }
+  return "this peer is waiting for the cluster to form";
+}
+
 Readiness readiness_while(remote::Awaited awaited, bool auto_join) {
   if (awaited == remote::Awaited::initial_members && auto_join) return {.alive = true, .ready = true};
-  return {.alive = true,
-          .reason = awaited == remote::Awaited::admission ? "this peer is waiting to join the cluster"
-                                                          : "this peer is waiting for the cluster to form"};
+  return {.alive = true, .reason = reason_to_wait(awaited)};
 }
 
 remote::BootstrapConfig discovery_config(const PeerSetup& setup, const NodeDependencies& parts,
                                          std::shared_ptr<const remote::BootstrapPeer> self) {
+  auto on_waiting = [&options = setup.options, observer = parts.observer, has_warned = false](
+                        remote::Awaited awaited, const std::string& responses) mutable {
+    if (awaited == remote::Awaited::shard_majority && !std::exchange(has_warned, true))
+      observer->log(LogLevel::warning, "cannot join the cluster yet: " + responses);
+    if (options.on_waiting) options.on_waiting(readiness_while(awaited, options.auto_join));
+  };
   return {.clock = parts.clock,
           .executor = parts.executor,
           .entropy = parts.entropy,
           .protocol = setup.protocol,
           .transports = setup.transports,
           .self = std::move(self),
-          .on_waiting = [&options = setup.options](remote::Awaited awaited) {
-            if (options.on_waiting) options.on_waiting(readiness_while(awaited, options.auto_join));
-          }};
+          .on_waiting = std::move(on_waiting)};
 }
 
 /// A server without a node, which answers only bootstrap queries.
@@ -129,7 +146,8 @@ remote::PeerRules PeerSetup::rules(ClusterId cluster, PeerId self) const {
           .key = key,
           .credentials = credentials,
           .insecure = options.insecure,
-          .auto_join = options.auto_join};
+          .auto_join = options.auto_join,
+          .second_key = second_key};
 }
 
 remote::PeerRules PeerSetup::provisional_rules(ClusterId cluster, PeerId self) const {
@@ -186,7 +204,7 @@ Result<port::BootstrapStatus> request_join(const PeerSetup& setup, const NodeDep
   std::erase(others, options.address);
   const auto config = discovery_config(
       setup, parts, provisional_peer(std::move(rules), remote::provisional_members(others), {.peer = self}));
-  config.on_waiting(remote::Awaited::admission);
+  config.on_waiting(remote::Awaited::admission, {});
   if (options.auto_join) {
     parts.observer->log(LogLevel::info, "joining the cluster as peer " + std::to_string(self.value) + " at " +
                                             options.address +

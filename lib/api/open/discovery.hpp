@@ -3,6 +3,7 @@
 // joins.
 
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "api/open/node_dependencies.hpp"
@@ -20,6 +21,7 @@ struct PeerSetup {
   std::shared_ptr<const port::LoginKey> key = nullptr;
   std::shared_ptr<const port::Credentials> credentials = nullptr;
   std::shared_ptr<const port::ProtocolCodec> protocol = nullptr;
+  std::optional<PublicKey> second_key = {};
 
   /// Whether this peer's address is among `peers`.
   bool is_listed() const;

@@ -143,6 +143,12 @@ Result<PeerOpening> PeerOpening::begin(const ClusterOptions& options) {
     if (!key) return std::move(key).error();
     out.setup_.key = std::move(*key);
   }
+  if (!options.second_key_file.empty()) {
+    if (options.key_file.empty()) return invalid("a peer with a second_key_file also needs a key_file");
+    const auto key = security::read_key_file(options.second_key_file);
+    if (!key) return key.error();
+    out.setup_.second_key = (*key)->public_key();
+  }
   out.setup_.credentials = security::make_credentials();
   out.setup_.protocol = wire::make_protocol_codec();
   return out;

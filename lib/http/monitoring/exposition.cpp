@@ -160,6 +160,15 @@ void add_shard_series(const ShardMetrics& shard, Families& out) {
 
 }  // namespace
 
+std::string certificate_exposition(WallTime expiry) {
+  const bool has_certificate = expiry != WallTime::never();
+  Families out;
+  out.add("certificate_expiry_timestamp_seconds",
+          "When the first certificate of a tls:// address expires, as Unix time; +Inf without one.",
+          has_certificate ? seconds_in(Milliseconds(expiry.ms)) : std::numeric_limits<double>::infinity());
+  return out.text();
+}
+
 std::string exposition_of(const Metrics& metrics, const Readiness& readiness, Totals totals,
                           const RefusalCounts::Counts& sqs_refusals) {
   Families out;

@@ -8,6 +8,9 @@
 
 namespace peerq::http::monitoring {
 
+/// The series for `NodeAccess::certificate_expiry`.
+std::string certificate_exposition(WallTime expiry);
+
 /// Which sums the reader may see.
 struct Totals {
   bool of_queues = false;

@@ -74,7 +74,8 @@ class MonitoringHandler final : public Handler {
     const Totals totals{.of_queues = may_monitor("*"), .of_users = user.administrator};
     return {200,
             "text/plain; version=0.0.4; charset=utf-8",
-            exposition_of(*metrics, node.readiness(), totals, context_.sqs_refusals->read()),
+            exposition_of(*metrics, node.readiness(), totals, context_.sqs_refusals->read()) +
+                certificate_exposition(node.certificate_expiry()),
             {{"Cache-Control", "no-store"}}};
   }
 

@@ -137,7 +137,8 @@ def open_peer(directory: Path, *, address: str, peers: Iterable[str], **options:
     """Opens a directory as a peer of a cluster, and waits until the cluster has formed or added it.
 
     Options: key_file, listen, zone, auto_join, election_timeout, forming_timeout, plain_tcp, insecure,
-    tls_certificate, tls_key, tls_authority, shared, and those of `open` except allow_memory_queues.
+    tls_certificate, tls_key, tls_authority, second_key_file, shared, and those of `open` except
+    allow_memory_queues.
     """
     def refuse() -> Handle:
         raise Forked(f"the peer {address} runs in the parent process; use peerq.connect in a forked child")

@@ -202,11 +202,14 @@ class ClusterDiscovery {
   /// The same for a joining peer, which is not listed itself. Any listed peer can admit it.
   std::optional<Result<port::BootstrapStatus>> join_round() {
     missing_.clear();
+    awaited_ = Awaited::admission;
     auto results = query_all();
     for (std::size_t i = 0; i < listed_.size(); ++i) {
       if (results[i] && results[i]->identity) return std::move(results[i]);
       const Error why = results[i] ? Error(errc::frame_invalid, "its response does not identify a cluster")
                                    : results[i].error();
+      if (why == errc::in_use) awaited_ = Awaited::shard_majority;
+      if (why == errc::no_quorum && awaited_ == Awaited::admission) awaited_ = Awaited::quorum;
       note_missing(describe_failure(
           listed_[i], why, config_.self->rules().auto_join ? rejected_at_auto_join : rejected_at_join));
     }
@@ -288,7 +291,7 @@ Result<port::BootstrapStatus> discover(
   const SteadyTime began = config.clock->steady();
   for (;;) {
     if (auto found = (discovery.*round)()) return std::move(*found);
-    if (config.on_waiting) config.on_waiting(discovery.awaited());
+    if (config.on_waiting) config.on_waiting(discovery.awaited(), discovery.missing());
     const SteadyTime now = config.clock->steady();
     if (now >= deadline) return Error(errc::timeout, failure + discovery.missing());
     const auto pause = std::clamp((now - began) / 10, round_pause_min, round_pause_max);

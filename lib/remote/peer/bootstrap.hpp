@@ -59,7 +59,9 @@ class BootstrapPeer {
 enum class Awaited : std::uint8_t {
   initial_members,  ///< Some do not answer, and nothing suggests that a cluster exists.
   formation,        ///< Anything else that keeps the initial members from forming the cluster.
-  admission         ///< It asks to join a cluster.
+  admission,        ///< It asks to join a cluster.
+  quorum,           ///< The same, and that cluster has no quorum.
+  shard_majority    ///< The same, and a spread shard needs the member that had this address (R39).
 };
 
 struct BootstrapConfig {
@@ -69,8 +71,8 @@ struct BootstrapConfig {
   std::shared_ptr<const port::ProtocolCodec> protocol;
   std::vector<std::shared_ptr<port::Transport>> transports;
   std::shared_ptr<const BootstrapPeer> self;
-  /// Called after each round of queries that has no result. May be empty.
-  std::function<void(Awaited)> on_waiting = {};
+  /// Called after each round of queries that has no result, with the peers' responses. May be empty.
+  std::function<void(Awaited, const std::string& responses)> on_waiting = {};
 };
 
 /// Queries the other initial members until the cluster's identity and members are known. Blocks.

@@ -1,6 +1,7 @@
 #include "remote/peer/known_peers.hpp"
 
 #include <algorithm>
+#include <chrono>
 #include <iterator>
 #include <utility>
 
@@ -100,6 +101,18 @@ bool KnownPeers::is_outsider() const {
 bool KnownPeers::was_member() const {
   const std::lock_guard lock(mutex_);
   return was_member_;
+}
+
+void KnownPeers::note_rival(SteadyTime now) {
+  const std::lock_guard lock(mutex_);
+  rival_called_at_ = now;
+}
+
+bool KnownPeers::has_rival(SteadyTime now) const {
+  // Three times the longest pause between the dials of a peer that is refused (peer_link.cpp).
+  constexpr auto memory = std::chrono::seconds(30);
+  const std::lock_guard lock(mutex_);
+  return rival_called_at_ && now - *rival_called_at_ < memory;
 }
 
 void KnownPeers::set_login_callback(std::function<void(PeerId)> callback) {

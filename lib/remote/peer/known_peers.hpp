@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "peerq/base/ids.hpp"
+#include "peerq/base/time.hpp"
 #include "peerq/port/membership.hpp"
 
 namespace peerq::remote {
@@ -48,6 +49,10 @@ class KnownPeers {
   /// joining.
   bool was_member() const;
 
+  /// Records the call of a rival (`PeerAuthenticator`). It counts until the next one is long overdue.
+  void note_rival(SteadyTime now);
+  bool has_rival(SteadyTime now) const;
+
   /// `callback` is called by `notify_login`, whenever a peer has logged in here and is thus known to be up.
   void set_login_callback(std::function<void(PeerId)> callback);
   void notify_login(PeerId peer) const;
@@ -59,6 +64,7 @@ class KnownPeers {
   mutable std::mutex mutex_;
   port::Membership committed_;
   bool was_member_ = false;
+  std::optional<SteadyTime> rival_called_at_;
   std::map<PeerId, port::Membership> reported_;
   /// Ids are never reused (S51).
   std::set<PeerId> removed_;

@@ -2,12 +2,17 @@
 
 #include <string>
 #include <utility>
+#include <vector>
+
+#include "remote/forwarding.hpp"
 
 namespace peerq::remote {
 
 namespace {
 
 Error rejected(std::string why) { return {errc::peer_rejected, std::move(why)}; }
+
+Error other_cluster_error() { return rejected("the server at this address belongs to another cluster"); }
 
 std::string peer_name(PeerId peer) { return "peer " + std::to_string(peer.value); }
 
@@ -34,8 +39,10 @@ class PeerIdentification final : public Identification {
 Result<port::Login> PeerAuthenticator::login(const Handshake& handshake, const port::PeerIdentity& other,
                                              PeerId expected) const {
   const port::Greeting& greeting = handshake.greeting;
-  if (greeting.cluster != rules_.cluster)
-    return rejected("the server at this address belongs to another cluster");
+  if (greeting.cluster != rules_.cluster) {
+    if ((handshake.hello.features & feature_rival_login) != 0) return rival_login(handshake, other, expected);
+    return other_cluster_error();
+  }
   if (expected == PeerId() ? !known_->has(greeting.peer) : greeting.peer != expected)
     return rejected("the server at this address is " + peer_name(greeting.peer) + ", not the expected peer");
   if (Error error = check_transport(other, greeting.peer); error.code != errc::ok) return error;
@@ -50,6 +57,7 @@ Result<port::Login> PeerAuthenticator::login(const Handshake& handshake, const p
 
 Error PeerAuthenticator::check(const Handshake& handshake, const port::PeerIdentity& other,
                                const port::Welcome& welcome) const {
+  if (handshake.greeting.cluster != rules_.cluster) return other_cluster_error();
   if (!needs_key(other)) return {};
   return check_signature(facts(handshake, other, rules_.self), port::PeerSide::dialled, welcome.proof);
 }
@@ -96,6 +104,28 @@ port::PeerLoginContext PeerAuthenticator::facts(const Handshake& handshake, cons
           .channel = other.channel_binding ? Bytes(*other.channel_binding) : Bytes()};
 }
 
+/// The expected peer is in another cluster only after `recover_from_lost_majority`, which has given this peer
+/// up on purpose. It gets no proof, and so stays ready.
+port::Login PeerAuthenticator::rival_login(const Handshake& handshake, const port::PeerIdentity& other,
+                                           PeerId expected) const {
+  port::Login login{.method = port::LoginMethod::peer, .user = {}, .proof = {}, .peer = rules_.self};
+  if (rules_.key != nullptr && handshake.greeting.peer != expected)
+    login.proof = as_text(rules_.key->sign(rival_text(handshake, other, rules_.self)));
+  return login;
+}
+
+bool PeerAuthenticator::is_rival(const Handshake& handshake, const port::PeerIdentity& other,
+                                 const port::Login& login) const {
+  return rules_.key != nullptr && is_signed(rival_text(handshake, other, login.peer), login.proof);
+}
+
+std::string PeerAuthenticator::rival_text(const Handshake& handshake, const port::PeerIdentity& other,
+                                          PeerId caller) const {
+  port::PeerLoginContext context = facts(handshake, other, caller);
+  context.cluster = handshake.greeting.cluster;
+  return "peerq rival 1" + port::peer_text(context, port::PeerSide::dialling);
+}
+
 /// Checks what the transport has verified about the other side. This is required even with a valid signature.
 Error PeerAuthenticator::check_transport(const port::PeerIdentity& other, PeerId claimed) const {
   if (other.same_process) return {};
@@ -121,13 +151,19 @@ std::string PeerAuthenticator::sign(const port::PeerLoginContext& facts, port::P
   return std::string(as_text(rules_.key->sign(port::peer_text(facts, side))));
 }
 
+bool PeerAuthenticator::is_signed(const std::string& text, const std::string& proof) const {
+  std::vector<PublicKey> keys(1, rules_.key->public_key());
+  if (rules_.second_key) keys.push_back(*rules_.second_key);
+  return rules_.credentials->is_signed(text, proof, keys);
+}
+
 Error PeerAuthenticator::check_signature(const port::PeerLoginContext& facts, port::PeerSide side,
                                          const std::string& proof) const {
-  const PublicKey& key = rules_.key->public_key();
-  if (rules_.credentials->is_signed(port::peer_text(facts, side), proof, {&key, 1})) return {};
+  if (is_signed(port::peer_text(facts, side), proof)) return {};
   return rejected(proof.empty()
                       ? "the other peer has no cluster key; give all peers the same key_file"
-                      : "the other peer has a different cluster key; give all peers the same key_file");
+                      : "the other peer has a different cluster key; give all peers the same key_file, "
+                        "or during a rotation the other key as second_key_file");
 }
 
 std::shared_ptr<const Identification> make_peer_identification(

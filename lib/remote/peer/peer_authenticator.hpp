@@ -8,9 +8,13 @@
 //    `port::peer_text` with Ed25519.
 // 4. The welcome carries the listener's proof, its list of members and the log index of that list
 //    (`KnownPeers`).
+//
+// A *rival* is a member of another cluster that has the same key, and that expects one of its own peers at
+// this address. It signs a text that is valid for no login, and is then refused (R41).
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "peerq/base/assert.hpp"
@@ -39,6 +43,8 @@ struct PeerRules {
   bool auto_join = false;
   /// For a peer that joins by itself: its address, which it states in its login.
   std::string joining_address = {};
+  /// The public half of `ClusterOptions::second_key_file`. Requires `key`.
+  std::optional<PublicKey> second_key = {};
 
   PeerCertificates certificates() const noexcept {
     return auto_join ? PeerCertificates::shared : PeerCertificates::own;
@@ -71,12 +77,17 @@ class PeerAuthenticator {
   /// The same for a peer at `address` that need not be known.
   Result<PeerId> identify_at(const std::string& address, const Handshake& handshake,
                              const port::PeerIdentity& other, const port::Login& login) const;
+  /// Accepting side, after a hello for another cluster: whether the login is that of a rival.
+  bool is_rival(const Handshake& handshake, const port::PeerIdentity& other, const port::Login& login) const;
   /// Accepting side: creates the welcome after a successful login.
   port::Welcome welcome(const Handshake& handshake, const port::PeerIdentity& other, PeerId caller) const;
 
  private:
   port::PeerLoginContext facts(const Handshake& handshake, const port::PeerIdentity& other,
                                PeerId caller) const;
+  port::Login rival_login(const Handshake& handshake, const port::PeerIdentity& other, PeerId expected) const;
+  std::string rival_text(const Handshake& handshake, const port::PeerIdentity& other, PeerId caller) const;
+  bool is_signed(const std::string& text, const std::string& proof) const;
   Error check_transport(const port::PeerIdentity& other, PeerId claimed) const;
   bool needs_key(const port::PeerIdentity& other) const noexcept;
   std::string sign(const port::PeerLoginContext& facts, port::PeerSide side) const;

@@ -30,6 +30,9 @@ constexpr milliseconds peer_silence_max{2'000};
 /// Short, so that a restored network is noticed soon. Every fourth attempt allows for slow name resolution.
 constexpr milliseconds dial_timeout_short{2'000};
 constexpr milliseconds dial_timeout_long{10'000};
+/// A host that has accepted the connection is up. It may be behind with the handshakes of many shards, and a
+/// new dial would start at the end of that queue.
+constexpr milliseconds peer_handshake_timeout{10'000};
 /// With more than this unsent, entries and snapshot chunks are dropped. The flow control of one shard stays
 /// below it, but that of several together may not.
 constexpr std::size_t messages_unsent_max = 16 * 1024 * 1024;
@@ -167,16 +170,18 @@ void PeerLink::dial(SteadyTime now) {
   stage_ = Stage::connecting;
   dialled_at_ = now;
   backlog_from_.reset();
-  silent_at_ = now + timeout + peer_silence_max;
-  DialHandler::Config handler{.link = ++link_id_,
-                              .hello = {.features = port::Hello().features | feature_avoided_parts,
-                                        .cluster = config_.authenticator->rules().cluster},
-                              .identification = make_peer_identification(config_.authenticator, to_.id),
-                              .clock = config_.clock,
-                              .frame_bytes_max = welcome_bytes_max};
-  connection_ = transport_->dial(to_.address, {.timeout = timeout},
-                                 std::make_shared<DialHandler>(weak_from_this(), std::move(handler),
-                                                               *config_.protocol, *config_.entropy));
+  silent_at_ = now + timeout + peer_handshake_timeout;
+  DialHandler::Config handler{
+      .link = ++link_id_,
+      .hello = {.features = port::Hello().features | feature_avoided_parts | feature_rival_login,
+                .cluster = config_.authenticator->rules().cluster},
+      .identification = make_peer_identification(config_.authenticator, to_.id),
+      .clock = config_.clock,
+      .frame_bytes_max = welcome_bytes_max};
+  connection_ =
+      transport_->dial(to_.address, {.timeout = timeout, .handshake_timeout = peer_handshake_timeout},
+                       std::make_shared<DialHandler>(weak_from_this(), std::move(handler), *config_.protocol,
+                                                     *config_.entropy));
 }
 
 std::shared_ptr<port::Connection> PeerLink::connection_of(std::uint64_t id) {
@@ -191,6 +196,14 @@ void PeerLink::send_on(std::uint64_t id, const port::ProtocolMessage& message) {
 void PeerLink::note_activity(std::uint64_t id) {
   const std::lock_guard lock(mutex_);
   if (id == link_id_) silent_at_ = config_.clock->steady() + peer_silence_max;
+}
+
+/// The other side has yet to finish its part of the handshake before it greets.
+void PeerLink::on_open(std::uint64_t id) {
+  const std::lock_guard lock(mutex_);
+  if (id != link_id_) return;
+  silent_at_ = config_.clock->steady() + dial_timeout_short + peer_silence_max;
+  alarm_(silent_at_);
 }
 
 Error PeerLink::on_greeting(std::uint64_t id, const port::Greeting& greeting) {

@@ -66,6 +66,7 @@ class PeerLink final : public DialListener, public std::enable_shared_from_this<
 
   std::shared_ptr<port::Connection> connection_of(std::uint64_t id) override;
   void send_on(std::uint64_t id, const port::ProtocolMessage& message) override;
+  void on_open(std::uint64_t id) override;
   Error on_greeting(std::uint64_t id, const port::Greeting& greeting) override;
   void on_welcome(std::uint64_t id, port::Welcome& welcome, SteadyTime login_sent_at) override;
   Error on_message(std::uint64_t id, port::ProtocolMessage& message) override;

@@ -6,6 +6,7 @@
 #include <variant>
 
 #include "peerq/engine/catalog/members.hpp"
+#include "remote/forwarding.hpp"
 #include "remote/frame_limits.hpp"
 #include "remote/peer/peer_certificate.hpp"
 
@@ -34,6 +35,7 @@ bool InboundPeer::on_hello(const port::Hello& hello, port::Greeting& greeting) {
   greeting.cluster = is_provisional() ? provisional_->rules().cluster : config().cluster;
   greeting.peer = is_provisional() ? provisional_->rules().self : config().peer;
   if (!hello.cluster || *hello.cluster == greeting.cluster) return true;
+  if ((hello.features & feature_rival_login) != 0 && listens_for_rivals()) return true;
   reject_other_cluster(*hello.cluster);
   return false;
 }
@@ -54,7 +56,34 @@ void InboundPeer::reject_other_cluster(ClusterId wanted) {
   channel_->connection().close();
 }
 
+/// Only initial members can have formed a cluster at the addresses of an earlier one.
+bool InboundPeer::listens_for_rivals() const {
+  const ServerConfig& own = config();
+  return own.peers != nullptr && own.peers->rules().key != nullptr && own.bootstrap != nullptr &&
+         std::ranges::count(own.bootstrap->status().members, own.peer, &port::Server::id) != 0;
+}
+
+void InboundPeer::on_rival_login(const Handshake& handshake, const port::Login& login) {
+  const port::PeerIdentity& caller = channel_->connection().peer();
+  if (config().peers->is_rival(handshake, caller, login)) {
+    KnownPeers& known = config().peers->known();
+    if (!known.has_rival(channel_->now())) {
+      channel_->service().observer().log(
+          LogLevel::error,
+          "peer " + std::to_string(login.peer.value) + " of another cluster with the same key calls from " +
+              caller.address +
+              " and expects a member here, so this peer is not ready. If the initial members formed this "
+              "cluster without their volumes, export its messages and put the volumes back; otherwise stop "
+              "the other cluster");
+    }
+    known.note_rival(channel_->now());
+  }
+  reject_other_cluster(*handshake.hello.cluster);
+}
+
 void InboundPeer::on_login(const Handshake& handshake, const port::Login& login) {
+  if (handshake.hello.cluster && *handshake.hello.cluster != handshake.greeting.cluster)
+    return on_rival_login(handshake, login);
   const PeerAuthenticator* const members = config().peer_listener == nullptr ? nullptr : config().peers.get();
   const PeerAuthenticator* const authenticator = is_provisional() ? provisional_ : members;
   if (authenticator == nullptr)

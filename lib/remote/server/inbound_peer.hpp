@@ -29,7 +29,7 @@ class InboundPeer {
   bool is_provisional() const noexcept { return provisional_ != nullptr; }
 
   /// Fills in the cluster and peer id of the greeting. Returns false, and ends the connection, if the hello
-  /// asks for another cluster.
+  /// asks for another cluster, unless it may come from a rival (`PeerAuthenticator`).
   bool on_hello(const port::Hello& hello, port::Greeting& greeting);
   void on_login(const Handshake& handshake, const port::Login& login);
   /// Returns false, and refuses the connection, if the member has been removed since its login.
@@ -43,6 +43,8 @@ class InboundPeer {
 
  private:
   void reject_other_cluster(ClusterId wanted);
+  bool listens_for_rivals() const;
+  void on_rival_login(const Handshake& handshake, const port::Login& login);
   void answer_initial_member();
   bool is_joining() const noexcept {
     return is_provisional() && provisional_->rules().cluster == joining_cluster();

@@ -36,6 +36,7 @@ Result<std::string> Server::listen(const std::shared_ptr<port::Transport>& trans
     const std::lock_guard lock(mutex_);
     if (closed_) return errc::closed;
     listeners_.push_back(std::move(*listener));
+    certificates_.check(listeners_);
     if (!context_.config.polls_connections || std::exchange(is_polling_, true)) return at;
   }
   schedule_poll();
@@ -82,6 +83,7 @@ void Server::poll() {
   {
     const std::lock_guard lock(mutex_);
     if (closed_) return;
+    certificates_.poll(listeners_);
   }
   const auto all = live_connections();
   const auto pending = std::ranges::count_if(all, [](const auto& one) { return one->awaits_login(); });
@@ -106,6 +108,7 @@ void Server::close(SteadyTime deadline) {
   {
     const std::lock_guard lock(mutex_);
     listeners.swap(listeners_);
+    certificates_.check({});
   }
   // A client that arrives meanwhile is accepted and then closed. A refusal would fail all of its calls.
   listeners.clear();
@@ -139,6 +142,7 @@ void Server::abandon() {
     const std::lock_guard lock(mutex_);
     closed_ = true;
     listeners.swap(listeners_);
+    certificates_.check({});
   }
   listeners.clear();
   for (const auto& one : live_connections()) one->connection().cancel();

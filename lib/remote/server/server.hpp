@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "peerq/port/transport.hpp"
+#include "remote/server/certificate_watch.hpp"
 #include "remote/server/server_context.hpp"
 
 namespace peerq::remote {
@@ -59,6 +60,7 @@ class Server : public std::enable_shared_from_this<Server> {
   bool closed_ = false;
   bool is_polling_ = false;
   std::vector<std::unique_ptr<port::Listener>> listeners_;
+  CertificateWatch certificates_{service().environment()};
   /// The connections that have not ended, by their numbers so that a simulation is reproducible.
   std::map<std::uint64_t, std::weak_ptr<ServerConnection>> connections_;
 };

@@ -122,7 +122,8 @@ std::optional<ClusterOptions> cluster_of(const Serve& wanted, const Common& comm
                         .election_timeout = Milliseconds(wanted.election_timeout_ms),
                         .forming_timeout = Milliseconds(wanted.forming_timeout_ms),
                         .zone = wanted.zone,
-                        .auto_join = wanted.auto_join};
+                        .auto_join = wanted.auto_join,
+                        .second_key_file = wanted.second_key_file};
 }
 
 NodeOptions node_options_of(const Serve& wanted, const Common& common, const Warn& warning) {
@@ -340,7 +341,7 @@ void serve(const Serve& wanted, const StartConfig& config, const Common& common,
   const auto log = std::make_shared<ServerLog>(common, command, wanted.log_level);
   const std::unique_ptr<ServerLog, void (*)(ServerLog*)> detach_at_end(log.get(),
                                                                        [](ServerLog* of) { of->detach(); });
-  for (const std::string& file : {wanted.tls.key_file, wanted.cluster_key_file}) {
+  for (const std::string& file : {wanted.tls.key_file, wanted.cluster_key_file, wanted.second_key_file}) {
     if (const std::string text = secret_file_warning(file); !text.empty()) log->log(LogLevel::warning, text);
   }
   std::optional<Node> node;
@@ -422,6 +423,10 @@ void add_cluster_options(CLI::App& command, Serve& wanted) {
   command
       .add_option("--cluster-key-file", wanted.cluster_key_file,
                   "The key that all peers share, from peerq user key; required for tcp://")
+      ->type_name("FILE");
+  command
+      .add_option("--second-key-file", wanted.second_key_file,
+                  "Another cluster key to accept from peers, while the key is being rotated")
       ->type_name("FILE");
   command
       .add_option("--zone", wanted.zone,

@@ -35,6 +35,7 @@ struct Serve {
   std::string address;
   std::vector<std::string> local_addresses;
   std::string cluster_key_file;
+  std::string second_key_file;
   std::int64_t election_timeout_ms = ClusterOptions().election_timeout.count();
   std::int64_t forming_timeout_ms = ClusterOptions().forming_timeout.count();
   std::string zone;

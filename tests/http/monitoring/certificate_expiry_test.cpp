@@ -1,0 +1,54 @@
+// The warning and the metric for a certificate that is about to expire.
+
+#include <catch2/catch_test_macros.hpp>
+#include <cmath>
+#include <ctime>
+#include <memory>
+#include <string>
+
+#include "http/support/served_node.hpp"
+#include "integration/support/eventually.hpp"
+#include "integration/support/recorded_log.hpp"
+#include "peerq/server.hpp"
+#include "support/certificates.hpp"
+
+namespace peerq::test {
+
+TEST_CASE("http monitoring: the expiry of a certificate is logged and reported, and follows the files") {
+  const auto log = std::make_shared<RecordedLog>();
+  ServedNode served({.insecure = true}, {.observer = log});
+  const auto days_left = [&served] {
+    const std::string name = "\npeerq_certificate_expiry_timestamp_seconds ";
+    const std::string page = served.get("/metrics").body;
+    REQUIRE(page.find(name) != std::string::npos);
+    const double expiry = std::stod(page.substr(page.find(name) + name.size()));
+    return std::round((expiry - static_cast<double>(std::time(nullptr))) / 86'400);
+  };
+  const ScratchDirectory directory;
+  const Authority authority(directory.path(), "authority");
+  const auto serve = [&](const CertificateWishes& wishes) {
+    const CertificateFiles files = authority.issue("server", wishes);
+    return Server::start(served.node, {"tls://127.0.0.1:0"}, {.tls = {files.certificate, files.key}}).value();
+  };
+  CHECK(std::isinf(days_left()));
+
+  SECTION("a third of its lifetime is left") {
+    const Server server = serve({});
+    CHECK(days_left() == 1);
+    CHECK(log->count(LogLevel::warning, "certificate") == 0);
+  }
+  SECTION("its last day of a year") {
+    const Server server = serve({.age_days = 364});
+    CHECK(log->count(LogLevel::warning, "expires within 24 h") == 1);
+  }
+  SECTION("it has expired, and is renewed") {
+    const Server server = serve({.is_expired = true});
+    CHECK(days_left() == -1);
+    authority.issue("server");
+    CHECK(eventually([&] { return days_left() == 1; }));
+    CHECK(log->count(LogLevel::error, "has expired") == 1);
+  }
+  CHECK(std::isinf(days_left()));
+}
+
+}  // namespace peerq::test

@@ -1,0 +1,94 @@
+// Instances that start with an empty directory although the cluster still needs their data.
+
+#include <algorithm>
+#include <catch2/catch_test_macros.hpp>
+#include <catch2/matchers/catch_matchers_string.hpp>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "sim/deployment/settled_instances.hpp"
+
+namespace peerq::test {
+
+TEST_CASE("auto join: peers without their volumes are not replaced while a shard needs them (R39)") {
+  using namespace std::chrono_literals;
+  using Catch::Matchers::ContainsSubstring;
+  SettledInstances instances(2, 5);
+  Node& node = *instances.node(0);
+  REQUIRE(node.configure_shards({.replicas_per_peer = 3}));
+  const Queue queue =
+      node.create_queue("events", {.partitions = 5, .placement = QueuePlacement::spread}).value();
+  for (int i = 0; i < 20; ++i) REQUIRE(queue.send("event", {.group_id = std::to_string(i)}));
+  instances.run_for(2s);
+
+  const std::vector<std::size_t> pair{3, 4};
+  const std::vector<std::uint64_t> ids{instances.identity(3)->peer.value, instances.identity(4)->peer.value};
+  auto shards = node.cluster_status().value().shards;
+  std::erase_if(shards, [&ids](const ShardSummary& shard) {
+    return std::ranges::any_of(ids, [&shard](std::uint64_t id) {
+      return std::ranges::count(shard.replicas, id, &ReplicaSummary::peer) == 0;
+    });
+  });
+  REQUIRE_FALSE(shards.empty());
+  for (const std::size_t i : pair) {
+    instances.detach_volume(i);
+    instances.start(i);
+  }
+  instances.run_for(12s);
+  for (const std::size_t i : pair) {
+    REQUIRE_FALSE(instances.identity(i));
+    CHECK_FALSE(instances.is_ready(i));
+    for (const std::string& text : {instances.readiness(i).reason, instances.failure(i).detail})
+      CHECK_THAT(text, ContainsSubstring("volume back") && ContainsSubstring("recover-shard"));
+  }
+
+  SECTION("both volumes are put back") {
+    for (const std::size_t i : pair) instances.attach_volume(i);
+  }
+  SECTION("one volume is put back, so the other peer can be replaced") { instances.attach_volume(3); }
+  SECTION("the shards are recovered") {
+    for (const ShardSummary& shard : shards) REQUIRE(node.recover_shard(shard.id));
+  }
+  instances.settle();
+  CHECK(queue.statistics().value().ready == 20);
+}
+
+TEST_CASE("auto join: a second cluster is unready while members of the first one call it (R41)") {
+  using namespace std::chrono_literals;
+  SettledInstances instances(3, 4);
+  const auto ready_count = [&instances] {
+    std::size_t count = 0;
+    for (std::size_t i = 0; i < SimInstances::listed; ++i)
+      count += instances.node(i) != nullptr && instances.is_ready(i) ? 1U : 0U;
+    return count;
+  };
+  instances.isolate(3);
+  for (std::size_t i = 0; i < SimInstances::listed; ++i) {
+    instances.wipe(i);
+    instances.start(i);
+  }
+  REQUIRE(instances.run_until([&] { return ready_count() == 3; }));
+  REQUIRE((instances.identity(0)->cluster != instances.identity(3)->cluster));
+
+  SECTION("a caller with the cluster key") {
+    instances.network().heal();
+    REQUIRE(instances.run_until([&] { return ready_count() == 0; }, 5s));
+    CHECK_THAT(instances.readiness(0).reason, Catch::Matchers::ContainsSubstring("another cluster"));
+    // Long enough for the caller to reach its longest pause.
+    CHECK_FALSE(instances.run_until([&] { return ready_count() != 0; }, 70s));
+    instances.kill(3);
+    CHECK(instances.run_until([&] { return ready_count() == 3; }));
+  }
+  SECTION("a caller with another key has no effect") {
+    instances.kill(3);
+    instances.options(3).key_file = instances.make_key("other.key");
+    instances.start(3);
+    instances.network().heal();
+    CHECK_FALSE(instances.run_until([&] { return ready_count() != 3; }, 5s));
+  }
+}
+
+}  // namespace peerq::test
