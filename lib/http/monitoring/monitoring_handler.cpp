@@ -106,7 +106,8 @@ class MonitoringHandler final : public Handler {
     return {200,
             "text/plain; version=0.0.4; charset=utf-8",
             exposition_of(*metrics, node.readiness(), totals, context_.refusals->counts(),
-                          context_.sqs_refusals->counts()),
+                          context_.sqs_refusals->counts()) +
+                certificate_exposition(node.certificate_expiry()),
             {{"Cache-Control", "no-store"}}};
   }
 
