@@ -2,10 +2,13 @@
 
 #include <fmt/format.h>
 #include <pthread.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <functional>
+#include <map>
 #include <mutex>
 #include <stdexcept>
 #include <system_error>
@@ -24,6 +27,51 @@ const date::time_zone* find_in(const date::tzdb& database, std::string_view name
   const auto& zones = database.zones;
   const auto place = std::ranges::lower_bound(zones, name, {}, &date::time_zone::name);
   return place != zones.end() && place->name() == name ? &*place : nullptr;
+}
+
+/// The source of the system's database. Empty if it cannot be read.
+std::string read_zone_source() {
+  std::string text(std::size_t{1} << 20, '\0');  // nine times its size in 2025
+  const int file = os::open_file("/usr/share/zoneinfo/tzdata.zi", O_RDONLY);
+  if (file < 0 && (errno == EMFILE || errno == ENFILE))
+    throw std::system_error(errno, std::generic_category());
+  if (file < 0) return {};
+  const ssize_t size = ::read(file, text.data(), text.size());
+  ::close(file);
+  text.resize(size < 0 ? 0 : static_cast<std::size_t>(size));
+  return text;
+}
+
+using ZoneLinks = std::map<std::string, std::string, std::less<>>;
+
+/// Maps older names such as US/Eastern to their zones. Some systems have no files for them, but the source
+/// still has a line `L target name` for each. The caller holds `reading()`.
+const ZoneLinks& zone_links() {
+  static ZoneLinks links;
+  if (!links.empty()) return links;
+  ZoneLinks found;
+  const std::string source = read_zone_source();
+  for (auto at = source.find("\nL "); at != std::string::npos; at = source.find("\nL ", at + 1)) {
+    const std::string_view line =
+        std::string_view(source).substr(at + 3, source.find('\n', at + 3) - (at + 3));
+    const std::size_t space = line.find(' ');
+    if (space != std::string_view::npos) found.emplace(line.substr(space + 1), line.substr(0, space));
+  }
+  links.swap(found);
+  return links;
+}
+
+/// A link may lead to another link.
+const date::time_zone* find_through_links(const date::tzdb& database, std::string_view name) {
+  constexpr int links_max = 8;
+  for (int i = 0; i < links_max; ++i) {
+    if (const date::time_zone* zone = find_in(database, name)) return zone;
+    const ZoneLinks& links = zone_links();
+    const auto link = links.find(name);
+    if (link == links.end()) break;
+    name = link->second;
+  }
+  return nullptr;
 }
 
 /// Files that lie beside the zones under names that no zone has: the machine's own zone, and tables, at which
@@ -98,6 +146,9 @@ std::string Zones::standard_name(std::string_view name) const {
     for (const date::time_zone& zone : database.zones) {
       if (detail::input::folded(zone.name()) == wanted) return zone.name();
     }
+    for (const auto& [link, target] : zone_links()) {
+      if (detail::input::folded(link) == wanted) return link;
+    }
   } catch (const std::runtime_error&) {
     // `find` reports that there is no database.
   }
@@ -113,13 +164,14 @@ Result<const date::time_zone*> Zones::find(std::string_view field, std::string_v
     if (database.zones.empty()) return unusable("is empty");
     if (!lists_our_days(database))
       return unusable("is in the unsupported 'slim' format ('zic -b fat' builds the supported one)");
-    const date::time_zone* zone = is_zone_name(name) ? find_in(database, name) : nullptr;
+    const date::time_zone* zone = is_zone_name(name) ? find_through_links(database, name) : nullptr;
     if (zone == nullptr) {
       return Error(
           errc::invalid_argument,
-          fmt::format("{}: zone '{}' is not in the zone database; use a name of the IANA database, such "
-                      "as 'Europe/Berlin' or 'UTC'",
-                      field, name.substr(0, limits::zone_size_max)));
+          fmt::format(
+              "{}: zone '{}' is not in the zone database; use a name of the IANA database, such "
+              "as 'Europe/Berlin' or 'UTC'. If it is one, update the package tzdata or install tzdata-legacy",
+              field, name.substr(0, limits::zone_size_max)));
     }
     (void)zone->get_info(date::sys_seconds());  // reads its file
     return zone;

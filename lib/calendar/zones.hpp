@@ -49,7 +49,8 @@ class Zones {
   /// open, so a first use during a shortage of file descriptors would leave the list empty for good.
   void preload() const;
 
-  /// The zone of exactly this name, read: no later use of it fails. It lives as long as the process.
+  /// The zone that has exactly this name or link, read: no later use of it fails. It lives as long as the
+  /// process.
   /// **Errors** `invalid_argument` for an unknown name, with `field` in front; `not_supported` without a
   /// database; `limit_exceeded` when there is no file descriptor to read the zone with.
   Result<const date::time_zone*> find(std::string_view field, std::string_view name) const;

@@ -57,8 +57,13 @@ Error prepare_options(const port::Calendar& known, std::string_view name, QueueO
   return checked ? Error() : std::move(checked).error();
 }
 
-Error prepare_options(const NodeState& state, std::string_view name, QueueOptions& options) {
-  return prepare_options(state.core().calendar(), name, options);
+/// The windows that the queue already has pass even if their zone is missing.
+Error prepare_options(NodeState& state, std::string_view name, QueueOptions& options) {
+  Error error = prepare_options(state.core().calendar(), name, options);
+  if (error == errc::ok || options.windows.empty()) return error;
+  const auto current = config_of(state, name);
+  if (current && current->options.windows == options.windows) return engine::validate(options);
+  return error;
 }
 
 void warn_about_options(const NodeState& state, std::string_view name, const QueueOptions& options) {

@@ -9,6 +9,18 @@
 #include "node/disk/backup_source.hpp"
 
 namespace peerq::node {
+namespace {
+
+/// Unchanged windows are not checked, so that a zone that has gone missing blocks no other change.
+Error check_changed_windows(Context& context, const Request& request) {
+  const QueueOptions* const options = options_of(request);
+  if (options == nullptr || options->windows.empty()) return {};
+  const auto current = context.catalog().find(subject_of(request));
+  if (current && current->options.windows == options->windows) return {};
+  return context.calendar->check(options->windows).error();
+}
+
+}  // namespace
 
 void Dispatcher::dispatch(const RequestPointer& request) {
   PEERQ_ASSERT(shard_.services.strand.is_current());
@@ -73,6 +85,7 @@ void Dispatcher::admit_to_catalog(const RequestPointer& request) {
       !to_.catalog->cluster.feature_admission().admit(pointer_as<CommandRequest>(request)))
     return;
   if (request->scope == Scope::users) return to_.catalog->host.admit_users(request);
+  if (context_.results.refuse(request, check_changed_windows(context_, *request))) return;
   to_.catalog->host.admit_queues(request);
 }
 

@@ -318,13 +318,8 @@ class RequestMaker {
   RequestPointer change_queue(const Command& command) {
     const std::string_view name = command.name;
     require(node::is_reply_queue(name) ? engine::validate_any_name(name) : engine::validate_name(name));
-    if constexpr (requires { command.options; }) check_options(command.options);
+    if constexpr (requires { command.options; }) require(engine::validate(command.options));
     return accept(command);
-  }
-  void check_options(const QueueOptions& options) {
-    require(engine::validate(options));
-    if (options.windows.empty()) return;
-    if (auto known = context_.calendar.check(options.windows); !known) require(known.error());
   }
 
   /// Internal commands are rejected.

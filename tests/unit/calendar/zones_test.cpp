@@ -13,13 +13,14 @@ using namespace peerq;
 
 TEST_CASE("a zone has exactly its name in the IANA database") {
   const calendar::Zones zones;
-  for (const std::string_view good :
-       {"UTC", "Etc/GMT+5", "Europe/Berlin", "America/Argentina/Ushuaia", "GMT0"}) {
+  for (const std::string_view good : {"UTC", "Etc/GMT+5", "Europe/Berlin", "America/Argentina/Ushuaia"}) {
     INFO(good);
     const auto zone = zones.find("zone", good);
     REQUIRE(zone);
     CHECK((*zone)->name() == good);
   }
+  for (const std::string_view older : {"GMT0", "US/Eastern", "Asia/Calcutta"})
+    CHECK(zones.find("zone", older));
   const std::string long_name(100, 'x');
   for (const std::string& bad : std::vector<std::string>{
            "", "utc", "europe/berlin", " UTC", "UTC ", "Europe", "Europe/", "../zoneinfo/UTC",

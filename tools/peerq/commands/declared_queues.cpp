@@ -86,7 +86,7 @@ std::vector<DeclaredChange> plan_declared(QueuePlan& plan, const DeclaredQueues&
         warnings.push_back(
             warning_at(declared.path, line_named_by(text, queue.section), queue.section, text));
       wanted = plan.as_update(name, std::move(wanted));
-      need(detail::check_queue_options(name, wanted));
+      plan.check_options(name, wanted);
       if (now == nullptr || wanted != *now) changes.push_back({&queue, now == nullptr});
       plan.add(name, std::move(wanted));
     });

@@ -88,8 +88,16 @@ std::vector<std::string> QueuePlan::check_placement(const std::string& name, con
   return ignored;
 }
 
-void QueuePlan::add(const std::string& name, QueueOptions wanted) {
+void QueuePlan::check_options(const std::string& name, QueueOptions& wanted) {
+  const QueueOptions* const now = find(name);
+  const bool keeps_windows = now != nullptr && now->windows == wanted.windows;
+  if (keeps_windows) wanted.windows.clear();
   need(detail::check_queue_options(name, wanted));
+  if (keeps_windows) wanted.windows = now->windows;
+}
+
+void QueuePlan::add(const std::string& name, QueueOptions wanted) {
+  check_options(name, wanted);
   const Planned* const now = find_planned(name);
   Planned queue = now != nullptr ? *now : Planned{.options = {}, .family = name};
   const bool has_new_link = now == nullptr || now->options.dead_letter_queue != wanted.dead_letter_queue;

@@ -23,6 +23,8 @@ class QueuePlan {
   const QueueOptions* find(const std::string& name);
   /// Plans to create the queue or to change its options.
   void add(const std::string& name, QueueOptions wanted);
+  /// Checks the options by themselves. Unchanged windows pass even if their zone is missing.
+  void check_options(const std::string& name, QueueOptions& wanted);
   /// `wanted`, with the existing values of the options that only say how to create the queue.
   QueueOptions as_update(const std::string& name, QueueOptions wanted);
   /// Checks the options that `as_update` replaces. Returns a warning for each that may have been right until

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 
+#include "peerq/tool_support.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 #include "tools/peerq/commands/send.hpp"
 
@@ -23,13 +24,31 @@ struct ScheduleArguments {
 /// In the order of `MissedRuns`.
 constexpr std::array<std::string_view, 3> missed_runs_words{"one", "none", "all"};
 
+/// The zones of another machine are unknown here, so a missing one shows only when the planned runs are used
+/// up.
+bool lacks_zone(const Common& common, const ScheduleSummary& schedule) {
+  const auto is_local = [](const std::string& address) { return address.starts_with("shm:"); };
+  if (!std::ranges::all_of(common.servers, is_local))
+    return !schedule.next && !schedule.specification.starts_with("every");
+  return !detail::check_schedule_options(schedule.name,
+                                         {.specification = schedule.specification, .zone = schedule.zone});
+}
+
 Json schedule_as_row(const Common& common, const ScheduleSummary& schedule) {
   Json row{{"schedule", schedule.name},
            {"when", schedule.specification},
            {"zone", schedule.zone},
            {"missed", missed_runs_words.at(static_cast<std::size_t>(schedule.missed))}};
+  if (lacks_zone(common, schedule)) {
+    warn(common,
+         fmt::format("schedule {} gets no further runs while its zone {} is missing; update the package "
+                     "tzdata or install tzdata-legacy, and restart the node",
+                     schedule.name, schedule.zone));
+    if (common.json) row["zone_missing"] = true;
+    if (!common.json) row["zone"] = schedule.zone + " (missing)";
+  }
   if (!common.json)
-    row["next"] = schedule.next ? text_of(*schedule.next) : "never";
+    row["next"] = schedule.next ? text_of(*schedule.next) : "unknown";
   else if (schedule.next)
     put_time_point(row, "next", *schedule.next);
   row.update(Json{{"sent", schedule.sent}, {"lost", schedule.lost}, {"missed_runs", schedule.missed_runs}});
