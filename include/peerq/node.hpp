@@ -130,8 +130,8 @@ class PEERQ_API Node : public QueueService {
   /// directory.
   static Result<Node> open(const NodeOptions& options);
 
-  /// Confirms that a wall clock jump of more than a day was correct, so that time-to-live and retention
-  /// resume (S64).
+  /// Confirms that a wall clock jump of more than a day was time that really passed (S64). Messages from
+  /// before the jump grow older by it, and may expire or fall due. Later messages are not affected.
   void confirm_clock();
 
   /// Returns this peer's figures for monitoring. It asks no other peer, so it also answers without a quorum.

@@ -62,7 +62,7 @@ class ViewCopier {
   }
   void operator()(OneOf<engine::Tick, engine::Purge, engine::StopRedrive, engine::Moved, engine::Configure,
                         engine::Configured, engine::NewEpoch, engine::ChangeShards, engine::AdvanceSpreading,
-                        engine::AwaitGroups> auto&) {}
+                        engine::AwaitGroups, engine::SetClockLag> auto&) {}
   void operator()(OneOf<engine::Send, engine::Receive, engine::ReceiveSeveral, engine::Settle,
                         engine::Transact, engine::OpenSession, engine::CloseSession> auto&) {
     PEERQ_ASSERT(false);  // these have request classes of their own
@@ -97,7 +97,7 @@ Scope scope_of(const engine::CommandBody& body) {
       return Scope::users;
     if (OneOf<Command, ChangeMembers, ChangeShards>) return Scope::members;
     if (OneOf<Command, Tick, Arrive, Moved, SetWindow, ExtendSchedule, Configure, Configured, NewEpoch,
-              AdvanceSpreading, AwaitGroups>)
+              AdvanceSpreading, AwaitGroups, SetClockLag>)
       return Scope::internal;
     return Scope::queue;
   };

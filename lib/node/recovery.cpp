@@ -141,7 +141,8 @@ Result<void> recover_shards(Runners shards) {
   std::int64_t now_ms = 0;
   for (ShardRunner* shard : shards) {
     Replica& replica = shard->replica;
-    now_ms = std::max(now_ms, replica.stamper->peek().wall.ms);
+    if (replica.queues != nullptr)  // the catalog's stamps can go back
+      now_ms = std::max(now_ms, replica.stamper->peek().wall.ms + replica.stamper->lag().confirmed_ms);
     replica.committed = replica.machine->applied();
     replica.durable = replica.group == nullptr ? replica.committed : replica.replicator->last();
     replica.serves = replica.group == nullptr;

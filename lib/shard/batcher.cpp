@@ -44,8 +44,10 @@ bool Batcher::propose() {
   InFlightEntry entry;
   engine::EntryHeader& header = entry.header;
   header.stamps = replica_.stamper->stamp();
+  // The catalog has no timers, and its times are reported as they are stored.
+  if (replica_.queues == nullptr)
+    header.stamps.wall = header.stamps.wall + -replica_.stamper->stamped_offset().lasting();
   header.proposer = context.self;
-  header.expiry_halted = context.clock_suspect;
   header.storage_full = is_written && !services_.storage.accepts_sends();
   header.reclaim_rests = replica_.reclaim_yields();
   entry.stamped_at = replica_.stamper->steady_at(header.stamps.lease);
@@ -58,6 +60,11 @@ bool Batcher::propose() {
     // For a request that was answered before, only the origin counts: the engine repeats the reply.
     const bool is_tick = request->answered || request->is_skipped;
     commands_.push_back({origin_of(*request), is_tick ? engine::Tick{} : request->command()});
+  }
+  if (replica_.must_log_lag()) {
+    replica_.logged_lag = replica_.stamper->lag();
+    commands_.insert(commands_.begin(), engine::Command{{}, engine::SetClockLag{replica_.logged_lag}});
+    entry.requests.insert(entry.requests.begin(), nullptr);
   }
   if (commands_.empty()) {
     building_bytes.set(0);

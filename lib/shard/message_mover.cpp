@@ -53,9 +53,13 @@ bool is_of_stopped_redrive(port::QueueMachine& source, const engine::MovingMessa
 }
 
 /// `after`: the transfer number of the message before it in its batch; 0 for the first.
-std::shared_ptr<CommandRequest> make_arrive(const engine::MovingMessage& message, std::uint64_t after) {
+/// The command has the clock's times, because the target's lag may differ from the source's `lag`.
+std::shared_ptr<CommandRequest> make_arrive(const engine::MovingMessage& message, std::uint64_t after,
+                                            Milliseconds lag) {
+  engine::NoteRow by_clock = message.row.note;
+  show_by_clock(by_clock, -lag);
   std::string note;
-  engine::encode_row(message.row.note, note);
+  engine::encode_row(by_clock, note);
   return make_routed_command(engine::Arrive{.queue = message.key.target,
                                             .id = message.row.id,
                                             .from = message.key.queue,
@@ -66,7 +70,7 @@ std::shared_ptr<CommandRequest> make_arrive(const engine::MovingMessage& message
                                             .counted_bytes = message.row.counted_bytes,
                                             .priority = message.row.priority,
                                             .attempt = message.row.attempt,
-                                            .first_sent = message.row.first_sent,
+                                            .first_sent = message.row.first_sent + lag,
                                             .time_to_live_ms = message.row.time_to_live_ms,
                                             .redriven = message.row.redriven,
                                             .group_id = as_bytes(message.row.group),
@@ -238,7 +242,8 @@ void MessageMover::offer(Batch& batch, Messages messages, std::uint64_t after) {
   if (after == 0) later.assign(messages.begin() + 1, messages.end());
   messages.resize(messages.size() - later.size());
   for (const auto& message : messages) {
-    const auto arrive = make_arrive(message, std::exchange(after, message.key.transfer));
+    const auto arrive = make_arrive(message, std::exchange(after, message.key.transfer),
+                                    Milliseconds(replica_.stamper->lag().total_ms));
     arrive->shard = batch.target;
     arrive->deadline = context_.now + arrive_timeout;
     shard_.call(arrive, unless_reset([this, &batch, key = message.key, later](const Request& ended) {

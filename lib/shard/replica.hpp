@@ -207,6 +207,14 @@ class Replica {
     return std::max(group->last(), raft.repair.lost_through.value_or(LogIndex()));
   }
   port::PeerProgress progress() const { return {group->term(), machine->applied(), machine->digest()}; }
+  /// Whether every peer can read the entries that follow a step of the clock.
+  bool can_log_clock_steps() const noexcept {
+    return group == nullptr || raft.entry_version >= engine::entry_version_clock_steps;
+  }
+  /// Whether the next entry must record the stamper's lag (S64).
+  bool must_log_lag() const noexcept {
+    return stamper->lag() != logged_lag && queues != nullptr && can_log_clock_steps();
+  }
   /// Whether the first entry of this run is not durable yet.
   bool is_opening() const noexcept { return durable < opening.index; }
   /// Whether reclaiming pauses so that a running checkpoint can end first.
@@ -236,6 +244,8 @@ class Replica {
   Error stopped;
   /// Set from recovery on.
   std::optional<Stamper> stamper;
+  /// The lag that the shard will have stored once its log is applied. Valid while it serves.
+  engine::ClockLag logged_lag;
 
   InFlightLog log;
   LogIndex committed;

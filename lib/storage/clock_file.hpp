@@ -9,7 +9,8 @@
 // offset of a time namespace. The checksum is XXH3-64 of the first 56 bytes, seeded with the shard's id.
 //
 // A shard overwrites its record when it starts and when the wall clock jumps, unless it has other voters.
-// Slot 0 records the last `confirm_clock`. A missing or corrupt record is ignored.
+// Slot 0 records the last `confirm_clock`, and the memory shard's slot the time that the root accepts.
+// A missing or corrupt record is ignored.
 
 #include <memory>
 #include <string>

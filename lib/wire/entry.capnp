@@ -14,6 +14,7 @@
 #            `changeMembers`, with `zone` and `reserve`; `duplicateOf` and `pasts` of a send; the right
 #            `monitor`; `sqsRules` (S87), which is ignored in an older entry. Two rules: `createPlacedQueue`
 #            leaves out shards without a majority, and a session's settlement can take several entries (S44).
+#   8        `setClockLag` and `replanSchedule`.
 @0x85d25a62806e87d8;
 
 using Cxx = import "/capnp/c++.capnp";
@@ -83,6 +84,9 @@ struct Command {
     # The layout of engine::GroupRange.
     awaitGroups @41 :Data;
     configurePart @42 :ConfigurePart;
+    setClockLag @43 :ClockLag;
+    # The runs replace the planned ones.
+    replanSchedule @44 :ExtendSchedule;
   }
 }
 
@@ -306,6 +310,11 @@ struct ExtendSchedule {
   # So many runs between afterMs, the last one known, and the first of runsMs were missed and only count.
   missed @3 :UInt64;
   afterMs @4 :Int64;
+}
+
+struct ClockLag {
+  totalMs @0 :Int64;
+  confirmedMs @1 :Int64;
 }
 
 struct PutUser {

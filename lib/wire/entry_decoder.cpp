@@ -262,11 +262,23 @@ void Decoder::read_second_body(schema::Command::Reader command, CommandBody& out
     }
     case schema::Command::MOVED: return void(out = read_moved(queue, command.getMoved()));
     case schema::Command::PUT_SCHEDULE: return void(out = read_schedule(queue, command.getPutSchedule()));
-    case schema::Command::EXTEND_SCHEDULE: {
-      const auto extend = command.getExtendSchedule();
-      return void(out = engine::ExtendSchedule{queue, from_text(extend.getName()), extend.getVersion(),
-                                               read_times(extend.getRunsMs()), extend.getMissed(),
-                                               extend.getAfterMs()});
+    case schema::Command::EXTEND_SCHEDULE:
+    case schema::Command::REPLAN_SCHEDULE: {
+      const bool replaces = command.isReplanSchedule();
+      const auto extend = replaces ? command.getReplanSchedule() : command.getExtendSchedule();
+      out = engine::ExtendSchedule{queue,
+                                   from_text(extend.getName()),
+                                   extend.getVersion(),
+                                   read_times(extend.getRunsMs()),
+                                   extend.getMissed(),
+                                   extend.getAfterMs(),
+                                   replaces};
+      return;
+    }
+    case schema::Command::SET_CLOCK_LAG: {
+      const auto lag = command.getSetClockLag();
+      out = engine::SetClockLag{{lag.getTotalMs(), lag.getConfirmedMs()}};
+      return;
     }
     case schema::Command::REMOVE_SCHEDULE:
       return void(out = engine::RemoveSchedule{queue, from_text(command.getRemoveSchedule())});

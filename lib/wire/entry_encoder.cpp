@@ -187,12 +187,17 @@ class Writer {
     out.setElsewhere(put.elsewhere);
   }
   void operator()(const engine::ExtendSchedule& extend) {
-    auto out = to_.initExtendSchedule();
+    auto out = extend.replaces ? to_.initReplanSchedule() : to_.initExtendSchedule();
     if (!extend.name.empty()) fill(out.initName(list_size(extend.name)), extend.name);
     out.setVersion(extend.version);
     if (!extend.runs_ms.empty()) set_each(out.initRunsMs(list_size(extend.runs_ms)), extend.runs_ms);
     out.setMissed(extend.missed);
     out.setAfterMs(extend.after_ms);
+  }
+  void operator()(const engine::SetClockLag& set) {
+    auto out = to_.initSetClockLag();
+    out.setTotalMs(set.lag.total_ms);
+    out.setConfirmedMs(set.lag.confirmed_ms);
   }
   void operator()(const engine::RemoveSchedule& remove) {
     auto room = to_.initRemoveSchedule(list_size(remove.name));

@@ -169,6 +169,7 @@ std::size_t body_words(const engine::RemoveUser& remove) { return words_of(remov
 
 std::size_t body_words(const engine::Moved&) { return schema_words<schema::Moved>; }
 std::size_t body_words(const engine::Configured&) { return schema_words<schema::Configured>; }
+std::size_t body_words(const engine::SetClockLag&) { return schema_words<schema::ClockLag>; }
 std::size_t body_words(const engine::NewEpoch&) { return schema_words<schema::NewEpoch>; }
 std::size_t body_words(const engine::Tick&) { return 0; }
 std::size_t body_words(const engine::Purge&) { return 0; }

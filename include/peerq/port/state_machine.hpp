@@ -156,6 +156,8 @@ class QueueMachine : public StateMachine {
       const engine::ScheduleKey& key) = 0;
   /// The number of schedules in all queues of the shard.
   virtual std::uint64_t schedule_count() = 0;
+  /// By how much the stored times are behind the clock (S64).
+  virtual engine::ClockLag clock_lag() { return {}; }
   /// Every queue of the shard with its version. Recovery compares them with the catalog.
   virtual std::vector<std::pair<QueueId, std::uint64_t>> queues() = 0;
 };

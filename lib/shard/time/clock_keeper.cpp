@@ -13,6 +13,8 @@ namespace {
 
 /// The catalog has no timers, so its slot holds the last `confirm_clock`.
 constexpr ShardId confirmation_slot = catalog_shard;
+/// The memory shard keeps nothing, so its slot holds the clock reading that the root considers plausible.
+constexpr ShardId root_clock_slot = memory_shard;
 
 /// None unless both were read in the same boot.
 std::optional<Microseconds> time_between(const port::ClockRecord& record, const port::ClockRecord& now) {
@@ -71,8 +73,9 @@ void ClockKeeper::open(const Stamper* model) {
   if (PEERQ_PLANTED(delay_ignored_on_restart)) newest.wall = newest.wall + limits::delay_max;
   applied_ = newest.lease;
   applied_at_ = ticker_.stamped_at = context_.now;
+  if (replica_.queues != nullptr) replica_.logged_lag = replica_.queues->clock_lag();
   if (replica_.group != nullptr) {
-    replica_.stamper.emplace(*context_.clock, newest);
+    replica_.stamper.emplace(*context_.clock, newest, Downtime(), replica_.logged_lag);
     return;
   }
   // A new spread shard must not start from a clock that the root knows to be far behind.
@@ -82,7 +85,7 @@ void ClockKeeper::open(const Stamper* model) {
   } else if (model != nullptr && (replica_.queues == nullptr || newest == Stamps())) {
     replica_.stamper = *model;
   } else {
-    replica_.stamper.emplace(*context_.clock, newest, read_record(newest));
+    start_stamper(newest, read_record(newest));
   }
   catch_up();
 }
@@ -91,32 +94,51 @@ void ClockKeeper::open(const Stamper* model) {
 void ClockKeeper::begin_serving() {
   note_stamps();
   const Stamps newest = replica_.machine->stamps();
+  if (replica_.queues != nullptr) replica_.logged_lag = replica_.queues->clock_lag();
   Downtime downtime = read_record(newest);
   if (!PEERQ_PLANTED(lease_time_stands_still)) {
     downtime.elapsed =
         std::max(downtime.elapsed, std::chrono::duration_cast<Microseconds>(context_.now - applied_at_));
   }
-  replica_.stamper.emplace(*context_.clock, newest, downtime);
+  start_stamper(newest, downtime);
   catch_up();
+}
+
+/// Deleting the file CLOCK confirms the steps that the shard has stored.
+void ClockKeeper::start_stamper(Stamps newest, const Downtime& downtime) {
+  const engine::ClockLag lag = replica_.logged_lag;
+  replica_.stamper.emplace(*context_.clock, newest, downtime, lag);
+  if (lag.total_ms == lag.confirmed_ms || !keeps_record() || context_.clock_records->read(slot())) return;
+  replica_.stamper->confirm(root_wall().value_or(context_.clock->wall()));
 }
 
 /// If something has fallen due, reads wait for the entry that handles it.
 void ClockKeeper::catch_up() {
   take_confirmation();
-  if (keeps_record()) write_record(slot(), replica_.stamper->plausible());
+  write_records();
   ticker_.stamped_at = context_.now;
   ticker_.invalidate();
   const engine::NextDue due = replica_.machine->next_due();
   const Stamps now = replica_.stamper->peek();
-  if (due.lease > now.lease && due.wall > now.wall) return;
+  const bool has_stepped =
+      replica_.queues != nullptr && replica_.stamper->offset().lag.count() != replica_.logged_lag.total_ms;
+  if (due.lease <= now.lease || due.wall <= now.wall || has_stepped || replica_.must_log_lag())
+    hold_reads_for_tick();
+}
+
+void ClockKeeper::hold_reads_for_tick() {
   ticker_.wants_tick = true;
   replica_.raft.read_barrier = std::max(replica_.raft.read_barrier, next(replica_.machine->applied()));
 }
 
 void ClockKeeper::poll() {
   if (replica_.group != nullptr) note_stamps();
-  if (context_.clock_suspect) take_confirmation();
+  if (context_.clock_suspect && context_.is_spread()) take_confirmation();
   const Stamper::Observation seen = replica_.stamper->observe();
+  if (replica_.serves) {
+    resolver_.follow_offset(seen.lasting);
+    if (replica_.must_log_lag()) ticker_.wants_tick = true;
+  }
   const bool has_changed = std::exchange(context_.clock_suspect, seen.is_suspect) != seen.is_suspect;
   if (!has_changed && seen.jump.count() == 0) return;
   // In a cluster, only the shards of this peer alone keep their stampers.
@@ -126,24 +148,22 @@ void ClockKeeper::poll() {
       context_.observer->event(seen.is_suspect ? NodeEvent::clock_suspect : NodeEvent::clock_confirmed, "",
                                1);
   }
-  if (keeps_record()) write_record(slot(), replica_.stamper->plausible());
-  if (replica_.stamper->offset().is_lasting || replica_.stamper->stamped_offset().is_lasting)
-    resolver_.resume();
+  write_records();
   ticker_.invalidate();
-  if (has_changed) ticker_.wants_tick = true;  // the engine learns of it from the next entry
 }
 
 void ClockKeeper::confirm() {
   const WallTime clock = context_.clock->wall();
   replica_.stamper->confirm(clock);
+  if (replica_.serves && replica_.must_log_lag()) hold_reads_for_tick();
   if (context_.clock_records == nullptr) return;
   if (replica_.id == catalog_shard) write_record(confirmation_slot, {LeaseTime(), clock});
-  if (keeps_record()) write_record(slot(), replica_.stamper->plausible());
+  write_records();
 }
 
-/// A spread shard may not have been running when the clock was confirmed.
+/// The shard may not have been running or leading when the clock was confirmed, or may not have logged it.
 void ClockKeeper::take_confirmation() {
-  if (!context_.is_spread() || context_.clock_records == nullptr) return;
+  if (context_.clock_records == nullptr) return;
   const auto confirmed = context_.clock_records->read(confirmation_slot);
   const auto passed = confirmed ? time_between(*confirmed, read_clocks()) : std::nullopt;
   if (passed) replica_.stamper->confirm(later_by(confirmed->clock, *passed));
@@ -159,21 +179,34 @@ bool ClockKeeper::keeps_record() const {
 
 Downtime ClockKeeper::read_record(Stamps newest) const {
   if (!keeps_record()) return {};
-  const port::ClockRecord now = read_clocks();
+  port::ClockRecord now = read_clocks();
   auto record = context_.clock_records->read(slot());
   const bool had_other_leader =
       record && now.term != record->term && now.term.value != record->term.value + 1;
   if (had_other_leader) record.reset();
+  const auto root = root_wall();
+  const bool root_suspects = root && now.clock - *root > limits::clock_suspect_jump;
+  const Milliseconds lag(replica_.logged_lag.total_ms);
+  now.clock = now.clock + -lag;
+  if (record) record->clock = record->clock + -lag;
   Downtime downtime = downtime_since(newest, record, now);
-  if (!downtime.wall) downtime.wall = root_wall();
+  if (!downtime.wall && root_suspects) downtime.wall = *root + -lag;
   if (PEERQ_PLANTED(lease_time_stands_still)) downtime.elapsed = {};
   return downtime;
 }
 
-/// For a spread shard, which a short run may never open: the wall time that the root considers plausible.
+/// For a spread shard, which a short run may never open: the time that the root considers plausible.
 std::optional<WallTime> ClockKeeper::root_wall() const {
   if (!context_.is_spread() || context_.clock_records == nullptr) return std::nullopt;
-  return downtime_since({}, context_.clock_records->read(interval_shard), read_clocks()).wall;
+  return downtime_since({}, context_.clock_records->read(root_clock_slot), read_clocks()).wall;
+}
+
+void ClockKeeper::write_records() const {
+  if (!keeps_record()) return;
+  const Stamps now = replica_.stamper->plausible();
+  write_record(slot(), now);
+  if (slot() != interval_shard) return;
+  write_record(root_clock_slot, {now.lease, now.wall + Milliseconds(replica_.stamper->lag().confirmed_ms)});
 }
 
 /// `stamps` is older than the uptime that is read here, so the record never shows too much lease time.
@@ -207,8 +240,8 @@ void ClockKeeper::report(Stamper::Observation seen) const {
                      (seen.jump.count() > 0 ? " forward" : " back") + " since this node last read it";
   if (seen.is_suspect) {
     text +=
-        ", which the boot clock contradicts, so nothing expires. Correct the clock; if it is right, call "
-        "confirm_clock, or delete the file CLOCK from the closed data directory";
+        ", which the boot clock contradicts, so older messages keep their remaining time. If that much "
+        "time has really passed, call confirm_clock, or delete the file CLOCK from the closed data directory";
   }
   context_.observer->log(LogLevel::warning, text);
 }

@@ -40,8 +40,11 @@ class ClockKeeper {
   bool keeps_record() const;
   Downtime read_record(Stamps newest) const;
   std::optional<WallTime> root_wall() const;
+  void write_records() const;
   void write_record(ShardId slot, Stamps stamps) const;
   port::ClockRecord read_clocks() const;
+  void start_stamper(Stamps newest, const Downtime& downtime);
+  void hold_reads_for_tick();
   void note_stamps();
   void take_confirmation();
   void catch_up();

@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "peerq/engine/rows/layout.hpp"
+#include "peerq/engine/rows/message_past.hpp"
 #include "peerq/port/protocol.hpp"
 
 namespace peerq::node {
@@ -29,27 +30,46 @@ void shift_back(engine::MessageInfo& message, Milliseconds lead) {
   shift_back(message.note, lead);
 }
 
+void shift_back(engine::MessagePast& past, Milliseconds lead) {
+  shift_back(past.first_sent, lead);
+  shift_back(past.note, lead);
+}
+
 }  // namespace
 
 /// Slowed wall time is rounded down, so one more millisecond keeps a timer from being early.
 WallTime ClockOffset::wall_at(WallTime time) const noexcept {
+  time = time + -lag;
   if (is_lasting) return time + lead;
-  if (time <= clock) return time;
+  if (time <= clock || lead < converted_lead_min) return time;
   return std::max(time, clock + lead + (time - clock) / 2 + Milliseconds(1));
 }
 
 Milliseconds ClockOffset::wall_during(Milliseconds delay) const noexcept {
-  return wall_at(clock + delay) - (clock + lead);
+  return lead < converted_lead_min ? delay : wall_at(clock + lag + delay) - (clock + lead);
+}
+
+template <class Row>
+Bytes TimerConverter::without_lag(Bytes row, Milliseconds lag) {
+  Row decoded;
+  if (row.empty() || lag.count() == 0 || !engine::decode_row(row, decoded)) return row;
+  shift_back(decoded, lag);
+  engine::encode_row(decoded, rows_.emplace_back());
+  return as_bytes(rows_.back());
 }
 
 void TimerConverter::convert(std::span<engine::Command> commands, const ClockOffset& offset) {
   sends_.clear();
   nacks_.clear();
   parts_.clear();
-  if (offset.lead < converted_lead_min) return;
+  rows_.clear();
+  if (offset.lead < converted_lead_min && offset.lag.count() == 0) return;
   for (engine::Command& command : commands) {
     if (auto* send = std::get_if<engine::Send>(&command.body)) {
       send->items = converted(send->items, offset);
+    } else if (auto* arrive = std::get_if<engine::Arrive>(&command.body)) {
+      arrive->first_sent = arrive->first_sent + -offset.lag;
+      arrive->note = without_lag<engine::NoteRow>(arrive->note, offset.lag);
     } else if (auto* transact = std::get_if<engine::Transact>(&command.body)) {
       auto& parts = parts_.emplace_back(transact->parts.begin(), transact->parts.end());
       for (engine::Transact::Part& part : parts) part.sends = converted(part.sends, offset);
@@ -70,10 +90,11 @@ void TimerConverter::convert(std::span<engine::Command> commands, const ClockOff
 std::span<const engine::SendItem> TimerConverter::converted(std::span<const engine::SendItem> items,
                                                             const ClockOffset& offset) {
   auto& copies = sends_.emplace_back(items.begin(), items.end());
-  const WallTime latest = offset.clock + offset.lead + limits::delay_max;
+  const WallTime latest = offset.clock + offset.lag + offset.lead + limits::delay_max;
   for (engine::SendItem& item : copies) {
+    item.past = without_lag<engine::MessagePast>(item.past, offset.lag);
     if (item.due.ms > 0 && item.due <= latest) {
-      item.due = offset.wall_at(item.due);
+      item.due = std::max(offset.wall_at(item.due), WallTime{1});
     } else if (item.due.ms < 0 && item.due.ms >= -limits::delay_max.count()) {
       item.due.ms = -offset.wall_during(Milliseconds(-item.due.ms)).count();
     }
@@ -100,6 +121,8 @@ void show_by_clock(port::Answer& answer, Milliseconds lead) {
     for (WallTime& run : schedule.row.runs) shift_back(run, lead);
   }
 }
+
+void show_by_clock(engine::NoteRow& note, Milliseconds lead) { shift_back(note, lead); }
 
 void show_by_clock(std::span<engine::Grant> grants, Milliseconds lead) {
   if (lead.count() == 0) return;

@@ -7,23 +7,22 @@
 namespace peerq::node {
 namespace {
 
-constexpr auto unreadable_zone_retry = std::chrono::seconds(60);
+constexpr auto resolver_retry = std::chrono::seconds(60);
 /// The pause after a failure or after many missed runs, in which the strand serves requests.
 constexpr auto resolver_pause = std::chrono::milliseconds(10);
 constexpr std::size_t schedules_page = 100;
 /// A known run was converted with an earlier reading of the wall time's lead. This margin keeps it from being
 /// listed again, and skips no other, because cron runs are a minute apart.
 constexpr Milliseconds lead_variation_max = std::chrono::seconds(30);
+/// Planned runs that are off by no more than this are kept.
+constexpr Milliseconds plan_error_max = std::chrono::seconds(1);
+/// The start of 2020. A clock that shows an earlier time has not been set since the machine booted.
+constexpr WallTime set_clock_min{1'577'836'800'000};
+/// A new leader first learns the clocks and versions of the other peers.
+constexpr auto replicated_plan_delay = std::chrono::seconds(2);
 
-void find_short_schedules(port::QueueMachine& machine, QueueId queue, std::set<engine::ScheduleKey>& found) {
-  for (std::string after;;) {
-    const auto page = machine.schedules(queue, after, schedules_page);
-    if (!page || page->empty()) return;
-    for (const auto& [name, row, payload] : *page) {
-      if (row.runs.size() < limits::schedule_runs_low) found.insert({queue, name});
-    }
-    after = page->back().name;
-  }
+bool is_interval_schedule(std::string_view specification) {
+  return specification.find("every") != std::string_view::npos;
 }
 
 }  // namespace
@@ -41,10 +40,42 @@ void ScheduleResolver::note_applied() {
 
 void ScheduleResolver::resume() {
   if (replica_.queues == nullptr || !replica_.serves) return;
+  planned_lead_ = replica_.stamper->offset().lasting();
   for (const auto& [queue, version] : replica_.queues->queues()) {
     due_.windows.insert(queue);
-    find_short_schedules(*replica_.queues, queue, due_.schedules);
+    find_schedules(queue);
   }
+  if (replica_.group == nullptr || due_.plans.empty()) return;
+  postponed_.plans.merge(std::exchange(due_.plans, {}));
+  retry_at_ = std::min(retry_at_, context_.now + replicated_plan_delay);
+}
+
+void ScheduleResolver::find_schedules(QueueId queue) {
+  for (std::string after;;) {
+    const auto page = replica_.queues->schedules(queue, after, schedules_page);
+    if (!page || page->empty()) return;
+    for (const auto& [name, row, payload] : *page) {
+      if (row.runs.size() < limits::schedule_runs_low) due_.schedules.insert({queue, name});
+      if (!is_interval_schedule(row.specification)) due_.plans.insert({queue, name});
+    }
+    after = page->back().name;
+  }
+}
+
+void ScheduleResolver::follow_offset(Milliseconds lead) {
+  const Milliseconds step_back = lead - planned_lead_;
+  if (std::chrono::abs(step_back) <= plan_error_max || replica_.queues == nullptr) return;
+  if (replica_.is_stopped() || !context_.life.is_running()) return;
+  const bool is_small = std::chrono::abs(step_back) <= limits::clock_suspect_jump;
+  repeats_until_ =
+      is_small ? std::max(repeats_until_, replica_.stamper->peek().wall) + step_back : WallTime();
+  resume();
+  // Commands that were resolved for the old offset may still be in flight, so check again behind them.
+  const auto barrier = make_command(engine::Tick{});
+  barrier->on_outcome = [this](const CommandRequest& ended) {
+    if (ended.error == errc::ok) resume();
+  };
+  intake_.push(barrier, 64);
 }
 
 void ScheduleResolver::poll() {
@@ -52,6 +83,7 @@ void ScheduleResolver::poll() {
     retry_at_ = SteadyTime::never();
     due_.windows.merge(std::exchange(postponed_.windows, {}));
     due_.schedules.merge(std::exchange(postponed_.schedules, {}));
+    due_.plans.merge(std::exchange(postponed_.plans, {}));
   }
   if (!due_.empty() && replica_.serves && !replica_.is_stopped() && context_.life.is_running()) resolve();
 }
@@ -71,6 +103,10 @@ void ScheduleResolver::resolve() {
   while (!due_.schedules.empty() && context_.now >= resume_at_) {
     auto key = due_.schedules.extract(due_.schedules.begin());
     if (extend_schedule(key.value()) != errc::ok) postponed_.schedules.insert(std::move(key));
+  }
+  while (!due_.plans.empty() && context_.now >= resume_at_) {
+    auto key = due_.plans.extract(due_.plans.begin());
+    if (!check_plan(key.value())) postponed_.plans.insert(std::move(key));
   }
 }
 
@@ -96,10 +132,10 @@ Result<std::shared_ptr<CommandRequest>> ScheduleResolver::resolve_windows(QueueI
 
 Result<std::vector<WallTime>> ScheduleResolver::runs(std::string_view specification, std::string_view zone,
                                                      WallTime anchor, WallTime after, std::size_t max) const {
-  const bool is_interval = specification.find("every") != std::string_view::npos;
+  const bool is_interval = is_interval_schedule(specification);
   const Milliseconds lead = is_interval ? Milliseconds(0) : replica_.stamper->offset().lasting();
   if (lead.count() != 0) after = after + (after == anchor ? -lead : lead_variation_max - lead);
-  auto found = context_.calendar->runs(specification, zone, anchor, after, max);
+  auto found = context_.calendar->runs(specification, zone, anchor, std::max(after, WallTime()), max);
   if (!found) return found;
   for (WallTime& run : *found) run = run + lead;
   return found;
@@ -122,6 +158,42 @@ Error ScheduleResolver::extend_schedule(const engine::ScheduleKey& key) {
   return {};
 }
 
+/// Replaces the planned runs of a cron schedule if they are not those of the clock. Returns false if that
+/// must be tried again later.
+bool ScheduleResolver::check_plan(const engine::ScheduleKey& key) {
+  const auto found = replica_.queues->schedule(key);
+  if (!found || !*found || is_interval_schedule((*found)->specification)) return true;
+  const engine::ScheduleRow& row = **found;
+  const WallTime now = replica_.stamper->peek().wall;
+  if (now + -planned_lead_ < set_clock_min)
+    return true;  // the plan will tell which runs the outage has missed
+  const auto planned = std::ranges::upper_bound(row.runs, now);
+  if (planned == row.runs.end()) return true;
+  // Rounding must neither list a run that was just sent, nor omit one that is about to be.
+  const WallTime after = std::max(std::min(now + plan_error_max, *planned + -plan_error_max), repeats_until_);
+  const auto wanted = runs(row.specification, row.zone, after, after, limits::schedule_runs);
+  if (!wanted) {
+    failed("schedule " + key.name, wanted.error());
+    return false;
+  }
+  runs_examined_ += wanted->size();
+  pause_after_many_runs();
+  const auto is_same = [](WallTime a, WallTime b) { return std::chrono::abs(a - b) <= plan_error_max; };
+  if (std::mismatch(planned, row.runs.end(), wanted->begin(), wanted->end(), is_same).first == row.runs.end())
+    return true;
+  if (!replica_.can_log_clock_steps()) {
+    retry_at_ = std::min(retry_at_, context_.now + resolver_retry);
+    return false;
+  }
+  intake_.push(make_command(engine::ExtendSchedule{.queue = key.queue,
+                                                   .name = key.name,
+                                                   .version = row.version,
+                                                   .runs_ms = milliseconds_of(*wanted),
+                                                   .replaces = true}),
+               1024);
+  return true;
+}
+
 /// The time after which runs are listed. Missed runs that would only be counted are added to `missed`
 /// instead, so that a short interval catches up with a long outage at once. The last of them is listed: the
 /// message for all of them is sent when the engine reaches it.
@@ -141,17 +213,20 @@ Result<WallTime> ScheduleResolver::skip_missed(const engine::ScheduleRow& row, s
     runs_examined_ += page;
     more = count == page && runs_examined_ < limits::schedule_pass_max;
   }
-  if (runs_examined_ >= limits::schedule_pass_max) {
-    runs_examined_ = 0;
-    resume_at_ = context_.now + resolver_pause;
-  }
+  pause_after_many_runs();
   return after;
+}
+
+void ScheduleResolver::pause_after_many_runs() {
+  if (runs_examined_ < limits::schedule_pass_max) return;
+  runs_examined_ = 0;
+  resume_at_ = context_.now + resolver_pause;
 }
 
 Error ScheduleResolver::failed(const std::string& what, const Error& error) {
   context_.observer->log(LogLevel::error, "cannot compute the next times of " + what + ": " + error.text());
   resume_at_ = context_.now + resolver_pause;
-  retry_at_ = std::min(retry_at_, context_.now + unreadable_zone_retry);
+  retry_at_ = std::min(retry_at_, context_.now + resolver_retry);
   return error;
 }
 

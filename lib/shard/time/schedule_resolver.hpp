@@ -24,8 +24,11 @@ class ScheduleResolver {
 
   /// Takes what the shard's last entry reported.
   void note_applied();
-  /// Resolves all windows again, because the zones' rules may have changed, and finds the short schedules.
+  /// Resolves all windows again and checks all schedules, because the zones' rules or the clock may have
+  /// changed.
   void resume();
+  /// Takes the current `ClockOffset::lasting`, and plans again if it has changed (S91).
+  void follow_offset(Milliseconds lead);
   /// This peer no longer serves the shard.
   void reset() { due_ = postponed_ = {}; }
   void poll();
@@ -41,14 +44,19 @@ class ScheduleResolver {
  private:
   struct Items {
     std::unordered_set<QueueId> windows;
+    /// Schedules that need more runs, and those whose planned runs must be compared with the clock.
     std::set<engine::ScheduleKey> schedules;
+    std::set<engine::ScheduleKey> plans;
 
-    bool empty() const noexcept { return windows.empty() && schedules.empty(); }
+    bool empty() const noexcept { return windows.empty() && schedules.empty() && plans.empty(); }
   };
 
+  void find_schedules(QueueId queue);
   void resolve();
   Result<std::shared_ptr<CommandRequest>> resolve_windows(QueueId queue);
   Error extend_schedule(const engine::ScheduleKey& key);
+  bool check_plan(const engine::ScheduleKey& key);
+  void pause_after_many_runs();
   Result<WallTime> skip_missed(const engine::ScheduleRow& row, std::uint64_t& missed);
   Error failed(const std::string& what, const Error& error);
 
@@ -56,12 +64,16 @@ class ScheduleResolver {
   const Replica& replica_;
   Intake& intake_;
   Items due_;
-  /// Their zones could not be read. They wait for `retry_at_`, so that they hold up no others.
+  /// They could not be resolved yet, and wait for `retry_at_`, so that they hold up no others.
   Items postponed_;
   /// Nothing is resolved before this time.
   SteadyTime resume_at_;
   SteadyTime retry_at_ = SteadyTime::never();
-  /// Missed runs computed since the last pause.
+  /// The offset for which everything was last resolved.
+  Milliseconds planned_lead_{0};
+  /// After a small step back, the clock repeats times until this wall time. Their runs were already sent.
+  WallTime repeats_until_;
+  /// Runs computed since the last pause.
   std::size_t runs_examined_ = 0;
 };
 

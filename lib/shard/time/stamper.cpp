@@ -5,39 +5,48 @@
 #include "peerq/base/limits.hpp"
 
 namespace peerq::node {
+namespace {
 
-Stamper::Stamper(const port::Clock& clock, Stamps newest, const Downtime& downtime) noexcept
+/// A smaller difference is rounding or the delay of a peer's report, and is not worth a change of the lag.
+constexpr Milliseconds lag_step_min = std::chrono::seconds(1);
+
+}  // namespace
+
+Stamper::Stamper(const port::Clock& clock, Stamps newest, const Downtime& downtime,
+                 engine::ClockLag lag) noexcept
     : clock_(&clock),
       steady_base_(clock.steady()),
       lease_base_(newest.lease + downtime.elapsed),
       newest_(newest),
+      lag_(lag),
       anchor_(newest),
       stamped_(newest),
-      observed_({lease_base_, downtime.clock.value_or(clock.wall())}),
-      accepted_(std::max(stamped_, Line({lease_base_, downtime.wall.value_or(clock.wall())}))),
+      observed_({lease_base_, downtime.clock ? *downtime.clock + Milliseconds(lag.total_ms) : clock.wall()}),
+      accepted_(std::max(
+          stamped_, Line({lease_base_, downtime.wall.value_or(clock.wall() + Milliseconds(-lag.total_ms))}))),
       trusted_(accepted_) {
   PEERQ_ASSERT(downtime.elapsed.count() >= 0);
-  if (const Stamps now = read(); !is_suspect(now)) accepted_ = trusted_ = std::max(stamped_, Line(now));
+  const Reading now = read();
+  if (now.lag.count() <= lag.total_ms) accepted_ = trusted_ = std::max(stamped_, Line({now.lease, now.wall}));
 }
 
 Stamps Stamper::stamp() noexcept {
-  const Stamps now = read();
+  const Reading now = read();
   const Stamps stamps = stamps_at(now);
   PEERQ_ASSERT(stamps.lease >= newest_.lease && stamps.wall >= newest_.wall);
+  lag_.total_ms = now.lag.count();
   const bool keeps_line = is_far_behind(now);
   if (keeps_line || stamps.wall == trusted_clock(now)) anchor_ = stamps;
   if (!keeps_line) stamped_ = Line(stamps);
-  if (!is_suspect(now)) {
-    trusted_ = stamped_;
-    accepted_ = std::min(accepted_, std::max(stamped_, Line(now)));
-  }
+  trusted_ = stamped_;
+  accepted_ = std::min(accepted_, std::max(stamped_, Line({now.lease, now.wall})));
   stamped_offset_ = offset_of(stamps.wall, now);
   newest_ = stamps;
   return stamps;
 }
 
 Stamps Stamper::plausible() const noexcept {
-  const Stamps now = read();
+  const Reading now = read();
   return {now.lease, std::max(stamped_.at(now.lease), trusted_clock(now))};
 }
 
@@ -47,49 +56,85 @@ SteadyTime Stamper::steady_at(LeaseTime time) const noexcept {
 }
 
 ClockOffset Stamper::offset() const noexcept {
-  const Stamps now = read();
+  const Reading now = read();
   return offset_of(stamps_at(now).wall, now);
 }
 
 Stamper::Observation Stamper::observe() noexcept {
-  const Stamps now = read();
-  const Milliseconds jump = now.wall - observed_.at(now.lease);
-  observed_ = Line(now);
-  return {std::chrono::abs(jump) > limits::clock_lead_max ? jump : Milliseconds(0), is_suspect(now)};
+  const Reading now = read();
+  lag_.total_ms = now.lag.count();
+  const WallTime clock = now.wall + now.lag;
+  const Milliseconds jump = clock - observed_.at(now.lease);
+  observed_ = Line({now.lease, clock});
+  const Milliseconds unconfirmed = clock - accepted_.at(now.lease) - Milliseconds(lag_.confirmed_ms);
+  return {.jump = std::chrono::abs(jump) > limits::clock_lead_max ? jump : Milliseconds(0),
+          .is_suspect = unconfirmed > limits::clock_suspect_jump,
+          .lasting = offset_of(stamps_at(now).wall, now).lasting()};
 }
 
-void Stamper::confirm(WallTime wall) noexcept { accepted_ = std::max(accepted_, Line({read().lease, wall})); }
-
-Stamps Stamper::read() const noexcept {
-  const auto running = std::chrono::duration_cast<Microseconds>(clock_->steady() - steady_base_);
-  return {lease_base_ + running, clock_->wall()};
+void Stamper::confirm(WallTime wall) noexcept {
+  const Reading now = read();
+  const WallTime clock = agreed_clock(now.lease, now.wall + now.lag);
+  if (std::chrono::abs(clock - wall) > limits::clock_suspect_jump) return;
+  // Nothing has been stamped since a step that is seen only now, so wall time can simply make that step.
+  const Milliseconds lag = std::min(now.lag, Milliseconds(lag_.total_ms));
+  const WallTime confirmed = clock + -lag;
+  // A clock that has fallen far behind since is no evidence for the earlier steps.
+  if (stamped_.at(now.lease) - confirmed > limits::clock_suspect_jump) return;
+  lag_ = {lag.count(), lag.count()};
+  accepted_ = std::max(accepted_, Line({now.lease, confirmed}));
 }
 
-bool Stamper::is_suspect(Stamps now) const noexcept {
-  return now.wall - accepted_.at(now.lease) > limits::clock_suspect_jump;
+Stamper::Reading Stamper::read() const noexcept {
+  const LeaseTime lease =
+      lease_base_ + std::chrono::duration_cast<Microseconds>(clock_->steady() - steady_base_);
+  const WallTime clock = clock_->wall();
+  const Milliseconds lag = lag_at(lease, agreed_clock(lease, clock));
+  return {lease, clock + -lag, lag};
 }
 
-WallTime Stamper::trusted_clock(Stamps now) const noexcept {
-  const WallTime own = is_suspect(now) ? trusted_.at(now.lease) : now.wall;
+Milliseconds Stamper::lag_at(LeaseTime lease, WallTime clock) const noexcept {
+  const Milliseconds total(lag_.total_ms);
+  const Milliseconds confirmed(lag_.confirmed_ms);
+  if (clock - accepted_.at(lease) - total > limits::clock_suspect_jump) {
+    // Stamps from before and after the step must differ, because a confirmation tells messages apart by them.
+    const Milliseconds stepped = clock - std::max(trusted_.at(lease), newest_.wall + Milliseconds(1));
+    return stepped - total > lag_step_min ? stepped : total;
+  }
+  if (total == confirmed) return total;
+  // A large step back corrects the unconfirmed steps, unless it goes far beyond them, as a boot in 1970 does.
+  const Milliseconds left = clock - stamped_.at(lease);
+  const bool is_corrected =
+      total - left > limits::clock_suspect_jump && confirmed - left <= limits::clock_suspect_jump;
+  if (!is_corrected) return total;
+  return left - confirmed > lag_step_min ? left : confirmed;
+}
+
+WallTime Stamper::agreed_clock(LeaseTime lease, WallTime own) const noexcept {
   if (!median_) return own;
-  const WallTime middle = median_->at(now.lease);
-  return own - middle > limits::clock_lead_max ? middle : own;
+  const WallTime middle = median_->at(lease);
+  return std::chrono::abs(own - middle) > limits::clock_lead_max ? middle : own;
 }
 
-bool Stamper::is_far_behind(Stamps now) const noexcept {
+WallTime Stamper::trusted_clock(Reading now) const noexcept {
+  return std::min(now.wall, agreed_clock(now.lease, now.wall + now.lag) + -now.lag);
+}
+
+bool Stamper::is_far_behind(Reading now) const noexcept {
   return stamped_.at(now.lease) - trusted_clock(now) > limits::clock_suspect_jump;
 }
 
-Stamps Stamper::stamps_at(Stamps now) const noexcept {
+Stamps Stamper::stamps_at(Reading now) const noexcept {
   if (is_far_behind(now)) return {now.lease, stamped_.at(now.lease)};
   const auto half = std::chrono::duration_cast<Milliseconds>((now.lease - anchor_.lease) / 2);
   return {now.lease, std::max({trusted_clock(now), anchor_.wall + half, newest_.wall})};
 }
 
 /// A leader whose own clock is behind the others' must not shift the times of callers.
-ClockOffset Stamper::offset_of(WallTime wall, Stamps now) const noexcept {
-  const WallTime clock = std::max(trusted_clock(now), median_ ? median_->at(now.lease) : WallTime());
-  return {clock, std::max(wall - clock, Milliseconds(0)), is_far_behind(now)};
+ClockOffset Stamper::offset_of(WallTime wall, Reading now) const noexcept {
+  WallTime clock = trusted_clock(now);
+  if (median_) clock = std::max(clock, median_->at(now.lease) + -now.lag);
+  return {clock, std::max(wall - clock, Milliseconds(0)), is_far_behind(now), now.lag};
 }
 
 }  // namespace peerq::node

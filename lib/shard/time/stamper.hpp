@@ -3,14 +3,15 @@
 //
 // Lease time runs at the speed of the monotonic clock. Wall time follows the wall clock, with exceptions:
 // - A clock that is far ahead of the other peers' is replaced by the median of all.
-// - A clock that jumps more than a day ahead is suspect. Wall time follows the monotonic clock meanwhile.
+// - A step of more than a day forward is added to the *lag*, which is subtracted from every later reading.
+//   The clock is suspect until the step is undone or confirmed. A confirmed step stays in the lag.
 // - A clock that is behind by up to a day is awaited: wall time advances at half speed.
 // - A clock that is further behind is not awaited: wall time follows the monotonic clock, and stays ahead.
 //
-// A suspect clock is ignored and not just flagged, because one wrong stamp would expire messages. Wall time
-// is not rewound after a correction: that would strand the delays that were set under the fast clock, and if
-// the correction is the mistake, new messages would expire when it is undone. `ClockOffset` converts the
-// times of callers instead.
+// Wall time does not follow a large step forward, because one wrong stamp would expire messages. It is not
+// rewound after a step back either: that would strand the delays that were set under the fast clock, and if
+// the step is the mistake, new messages would expire when it is undone. In both cases `ClockOffset` converts
+// the times of callers.
 
 #include <algorithm>
 #include <cstdint>
@@ -18,6 +19,7 @@
 #include <vector>
 
 #include "peerq/base/assert.hpp"
+#include "peerq/engine/rows/clock_state.hpp"
 #include "peerq/port/clock.hpp"
 #include "shard/time/clock_offset.hpp"
 
@@ -36,15 +38,17 @@ struct Downtime {
   Microseconds elapsed{0};
   /// The wall time now, according to the boot clock. A wall clock far beyond it is suspect.
   std::optional<WallTime> wall = {};
-  /// What the wall clock should read now. Another reading is reported as a jump.
+  /// What the wall clock should read now, less the lag. Another reading is reported as a jump.
   std::optional<WallTime> clock = {};
 };
 
 /// **Thread** the strand.
 class Stamper {
  public:
-  /// Continues from `newest`, the newest stamps in the shard's log.
-  Stamper(const port::Clock& clock, Stamps newest, const Downtime& downtime = {}) noexcept;
+  /// Continues from `newest`, the newest stamps in the shard's log, and from the lag that the shard has
+  /// stored.
+  Stamper(const port::Clock& clock, Stamps newest, const Downtime& downtime = {},
+          engine::ClockLag lag = {}) noexcept;
 
   /// The stamps for a new entry.
   Stamps stamp() noexcept;
@@ -55,18 +59,22 @@ class Stamper {
   /// The local time at which the lease clock will show `time`.
   SteadyTime steady_at(LeaseTime time) const noexcept;
 
-  /// How far wall time is ahead of the clock: now, and at the last `stamp`.
+  /// How wall time differs from the clock: now, and at the last `stamp`.
   ClockOffset offset() const noexcept;
   const ClockOffset& stamped_offset() const noexcept { return stamped_offset_; }
+  /// The lag at the last `stamp`, `observe` or `confirm`.
+  engine::ClockLag lag() const noexcept { return lag_; }
 
   struct Observation {
     /// By how much the wall clock was set since the last call; 0 if by little.
     Milliseconds jump{0};
     /// The wall clock is more than a day ahead of the monotonic clock (S64).
     bool is_suspect = false;
+    /// The current `ClockOffset::lasting`.
+    Milliseconds lasting{0};
   };
   Observation observe() noexcept;
-  /// Accepts that the wall clock has reached `wall`. Jumps are measured from there.
+  /// Accepts the wall clock if it is within a day of `wall`. Jumps are measured from there.
   void confirm(WallTime wall) noexcept;
 
   /// Sets the median of the voters' wall clocks. It advances with the monotonic clock until the next call, so
@@ -85,19 +93,30 @@ class Stamper {
     std::int64_t origin_us_;
   };
 
-  /// The lease time and the wall clock's reading. The other private methods take such a pair.
-  Stamps read() const noexcept;
-  bool is_suspect(Stamps now) const noexcept;
-  /// The wall clock as far as it is trusted.
-  WallTime trusted_clock(Stamps now) const noexcept;
-  bool is_far_behind(Stamps now) const noexcept;
-  Stamps stamps_at(Stamps now) const noexcept;
-  ClockOffset offset_of(WallTime wall, Stamps now) const noexcept;
+  struct Reading {
+    LeaseTime lease;
+    /// The wall clock less `lag`.
+    WallTime wall;
+    Milliseconds lag;
+  };
+
+  /// Reads the clocks. The lag includes a step or correction that has not been recorded in `lag_` yet.
+  Reading read() const noexcept;
+  /// The lag at a moment when the clock shows `clock`.
+  Milliseconds lag_at(LeaseTime lease, WallTime clock) const noexcept;
+  /// `own`, or the voters' median if that differs by much.
+  WallTime agreed_clock(LeaseTime lease, WallTime own) const noexcept;
+  /// The wall clock less the lag, as far as it is trusted.
+  WallTime trusted_clock(Reading now) const noexcept;
+  bool is_far_behind(Reading now) const noexcept;
+  Stamps stamps_at(Reading now) const noexcept;
+  ClockOffset offset_of(WallTime wall, Reading now) const noexcept;
 
   const port::Clock* clock_;
   SteadyTime steady_base_;
   LeaseTime lease_base_;
   Stamps newest_;
+  engine::ClockLag lag_;
   /// Slowed wall time counts from here, so that stamps in quick succession do not each round their step to
   /// zero.
   Stamps anchor_;
@@ -105,9 +124,9 @@ class Stamper {
   Line stamped_;
   /// Continues the last reading of the wall clock.
   Line observed_;
-  /// A clock more than a day beyond this line is suspect.
+  /// A clock more than a day beyond this line has made a large step.
   Line accepted_;
-  /// Replaces a suspect clock.
+  /// Wall time continues on this line after a large step forward.
   Line trusted_;
   /// None on a single node, and before this peer leads.
   std::optional<Line> median_;

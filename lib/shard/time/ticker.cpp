@@ -18,13 +18,11 @@ SteadyTime Ticker::due_at() {
   if (due_at_) return *due_at_;
   const SteadyTime now = context_.now;
   const engine::NextDue due = replica_.machine->next_due();
-  SteadyTime at = SteadyTime::never();
-  if (due.lease != LeaseTime::never())
-    at = std::min(replica_.stamper->steady_at(due.lease), stamped_at + limits::stamp_interval);
+  SteadyTime at = replica_.stamper->steady_at(due.lease);
+  if (due.needs_stamps) at = std::min(at, stamped_at + limits::stamp_interval);
   if (due.wall != WallTime::never()) {
-    const bool is_halted = context_.clock_suspect && due.wall <= replica_.machine->stamps().wall;  // S64
     const auto left = std::max(due.wall - replica_.stamper->peek().wall, Milliseconds(0));
-    at = std::min(at, is_halted || left > wall_clock_poll ? now + wall_clock_poll : now + left);
+    at = std::min(at, left > wall_clock_poll ? now + wall_clock_poll : now + left);
   }
   const bool waits_for_checkpoint = due.only_reclaims && replica_.reclaim_yields();
   due_at_ =

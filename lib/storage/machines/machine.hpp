@@ -211,6 +211,9 @@ class QueueMachineOver final
   Result<std::optional<engine::ScheduleInfo>> schedule_with_message(const engine::ScheduleKey& key) override {
     return this->guarded([&] { return this->engine_.schedule_with_message(key); });
   }
+  engine::ClockLag clock_lag() override {
+    return this->guarded_or(engine::ClockLag{}, [&] { return this->engine_.clock_lag(); });
+  }
   std::uint64_t schedule_count() override {
     return this->guarded_or(std::uint64_t{0}, [&] { return this->engine_.schedule_count(); });
   }

@@ -83,13 +83,14 @@ void SalvagedTables::save_row(const engine::MessageKey& key, const engine::Messa
   if (lacks_rows_) referenced_.push_back(id);
   const auto lane = tables_.find<engine::LaneRow>({key.queue, key.sequence.lane()});
   if (lane && key.sequence.number() < lane->horizon) return;  // purged, or of a deleted queue
+  const Milliseconds lag(tables_.find<engine::EpochRow>({}).value_or(engine::EpochRow()).clock.lag.total_ms);
   ++found_[key.queue];
   save_stored({.queue = key.queue,
                .id = id,
                .group = group_name(key.queue, row.group, id),
                .priority = engine::detail::priority_of(key, row),
-               .due = row.state == engine::MessageState::delayed ? row.due : WallTime(),
-               .expires = row.dead_lettered ? WallTime() : row.expires});
+               .due = row.state == engine::MessageState::delayed ? row.due + lag : WallTime(),
+               .expires = row.dead_lettered || row.expires.ms == 0 ? WallTime() : row.expires + lag});
 }
 
 /// A group whose name is lost stays together under another.

@@ -126,12 +126,21 @@ TEST_CASE("the ticker requests no tick for an idle shard, and an immediate one i
   CHECK(ticker.next_deadline() == SteadyTime::never());
 }
 
-TEST_CASE("while a lease-time timer is pending, the ticker requests an entry every stamp interval (S2)") {
+TEST_CASE("while a lease is live, the ticker requests an entry every stamp interval (S2)") {
   WorkingShards test;
   Ticker& ticker = test.memory.runner.ticker;
   const auto open = std::make_shared<SessionRequest>();
   open->session = SessionId(5);
   test.memory.apply(open);
+  CHECK(ticker.next_deadline() == test.now() + limits::session_idle_default);
+  test.configure_jobs();
+  const auto send = std::make_shared<SendRequest>();
+  send->queue = WorkingShards::jobs;
+  send->items = {test.item()};
+  test.memory.apply(send);
+  const auto receive = std::make_shared<ReceiveRequest>();
+  receive->queue = WorkingShards::jobs;
+  test.memory.apply(receive);
   CHECK(ticker.next_deadline() == test.now() + 10s);
   test.advance(9'999ms);
   ticker.poll();

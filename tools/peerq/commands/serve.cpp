@@ -74,7 +74,7 @@ class ServerLog final : public Observer {
       case NodeEvent::storage_freed: return log(LogLevel::info, "storage_freed: sends are accepted again");
       case NodeEvent::clock_suspect:
         return log(LogLevel::error,
-                   "clock_suspect: the wall clock jumped more than a day ahead, so expiry is suspended");
+                   "clock_suspect: the wall clock jumped more than a day ahead, which older messages ignore");
       case NodeEvent::clock_confirmed: return log(LogLevel::info, "clock_confirmed: expiry has resumed");
       case NodeEvent::node_failed:
         node_failed_ = true;

@@ -3,6 +3,7 @@
 // entry's bytes and the decoder that produced it. The codec port converts between bytes and commands.
 #include "peerq/base/header_begin.ipp"
 
+#include <algorithm>
 #include <cstdint>
 #include <span>
 #include <string>
@@ -16,13 +17,14 @@
 #include "peerq/base/time.hpp"
 #include "peerq/engine/commands/catalog_commands.hpp"
 #include "peerq/engine/commands/config.hpp"
+#include "peerq/engine/rows/clock_state.hpp"
 
 namespace peerq::engine {
 inline namespace v1 {
 
 /// The newest version of the state machine's rules. A rule may change only under a new version, and an entry
 /// of a version above this one is refused (S53).
-inline constexpr std::uint16_t entry_version = 7;
+inline constexpr std::uint16_t entry_version = 8;
 /// The version of an entry that needs no newer rule (`version_needed`), so that older releases can read it.
 inline constexpr std::uint16_t entry_version_base = 3;
 /// From this version on, a redrive is refunded for a message that its target refuses.
@@ -49,6 +51,8 @@ inline constexpr std::uint16_t entry_version_paced_settles = 7;
 /// From this version on, sends and settlements can follow the rules of SQS (S87). In an older entry the
 /// request for them is ignored, as older releases ignore it.
 inline constexpr std::uint16_t entry_version_sqs_rules = 7;
+/// From this version on, a shard stores its clock lag, and planned runs can be replaced (S64, S91).
+inline constexpr std::uint16_t entry_version_clock_steps = 8;
 
 /// The entry versions that the peers of a cluster can read. The leader writes no version that a peer cannot
 /// read.
@@ -71,7 +75,7 @@ struct EntryHeader {
   std::uint16_t version = entry_version_base;
   Stamps stamps;
   PeerId proposer;
-  /// The proposer's wall clock is suspect, so time-to-live and retention are suspended (S64).
+  /// Suspends time-to-live and retention. Only older releases set it, while their clock is suspect (S64).
   bool expiry_halted = false;
   /// The proposer's disk is full. Schedule runs are lost; redrives and expiry into dead-letter queues are
   /// suspended (S54, S79).
@@ -326,6 +330,8 @@ struct ExtendSchedule {
   std::uint64_t missed = 0;
   /// The last known run before the skipped ones. Used only if `missed` is not 0.
   std::int64_t after_ms = 0;
+  /// The runs take the place of all planned runs that are not due yet (S91).
+  bool replaces = false;
 };
 
 struct RemoveSchedule {
@@ -363,6 +369,11 @@ struct NewEpoch {
   std::uint64_t number_floor = 0;
 };
 
+/// Records a step of the clock, its correction or its confirmation (S64). It comes first in its entry.
+struct SetClockLag {
+  ClockLag lag;
+};
+
 /// Does nothing. It gives an entry a reason to exist, so that its timestamps fire due timers.
 struct Tick {};
 
@@ -372,7 +383,7 @@ using CommandBody =
                  StartRedrive, StopRedrive, Arrive, Moved, OpenSession, CloseSession, PutSchedule,
                  ExtendSchedule, RemoveSchedule, SetWindow, PutUser, RemoveUser, GrantRights, RevokeRights,
                  ChangeMembers, ChangeShards, AddAccessKey, RemoveAccessKey, SpreadQueue, AdvanceSpreading,
-                 AwaitGroups>;
+                 AwaitGroups, SetClockLag>;
 
 struct Command {
   Origin origin;
@@ -436,25 +447,33 @@ inline bool asks_for_sqs_rules(const CommandBody& body) noexcept {
   return false;
 }
 
-/// The lowest entry version under which these commands follow the current rules.
+inline bool concerns_clock_steps(const CommandBody& body) noexcept {
+  if (const auto* extend = std::get_if<ExtendSchedule>(&body)) return extend->replaces;
+  return std::holds_alternative<SetClockLag>(body);
+}
+
+/// The lowest entry version under which the command follows the current rules.
+inline std::uint16_t version_needed_by(const CommandBody& body) noexcept {
+  if (concerns_clock_steps(body)) return entry_version_clock_steps;
+  if (asks_for_sqs_rules(body)) return entry_version_sqs_rules;
+  if (is_shard_recovery(body)) return entry_version_shard_recovery;
+  if (concerns_zones(body)) return entry_version_zones;
+  if (concerns_spreading(body)) return entry_version_spreading;
+  if (concerns_monitor_right(body)) return entry_version_monitor_right;
+  const auto* send = std::get_if<Send>(&body);
+  if (send != nullptr && have_pasts(send->items)) return entry_version_message_pasts;
+  const auto* create = std::get_if<CreateQueue>(&body);
+  if (create != nullptr && !create->holders.empty()) return entry_version_live_shards;
+  if (concerns_access_keys(body)) return entry_version_access_keys;
+  if (concerns_shards(body)) return entry_version_shards;
+  const auto* moved = std::get_if<Moved>(&body);
+  return moved != nullptr && moved->refused != errc::ok ? entry_version_refunds : entry_version_base;
+}
+
+/// The highest version that any of the commands needs.
 inline std::uint16_t version_needed(std::span<const Command> commands) noexcept {
   std::uint16_t version = entry_version_base;
-  for (const Command& command : commands) {
-    if (asks_for_sqs_rules(command.body)) return entry_version_sqs_rules;
-    if (is_shard_recovery(command.body)) return entry_version_shard_recovery;
-    if (concerns_zones(command.body)) return entry_version_zones;
-    if (concerns_spreading(command.body)) return entry_version_spreading;
-    if (concerns_monitor_right(command.body)) return entry_version_monitor_right;
-    const auto* send = std::get_if<Send>(&command.body);
-    if (send != nullptr && have_pasts(send->items)) return entry_version_message_pasts;
-    const auto* create = std::get_if<CreateQueue>(&command.body);
-    if (create != nullptr && !create->holders.empty()) return entry_version_live_shards;
-    if (concerns_access_keys(command.body)) version = entry_version_access_keys;
-    if (concerns_shards(command.body) && version < entry_version_shards) version = entry_version_shards;
-    const auto* moved = std::get_if<Moved>(&command.body);
-    if (moved != nullptr && moved->refused != errc::ok && version < entry_version_refunds)
-      version = entry_version_refunds;
-  }
+  for (const Command& command : commands) version = std::max(version, version_needed_by(command.body));
   return version;
 }
 

@@ -24,15 +24,17 @@ inline namespace v1 {
 
 /// When the shard next needs an entry even if no request arrives.
 struct NextDue {
-  /// The earliest timer in lease time (lease, rate, redrive or session), or `never()`. While there is one, a
-  /// timestamp is logged every 10 s (S2).
+  /// The earliest timer in lease time (lease, rate, redrive or session), or `never()`.
   LeaseTime lease = LeaseTime::never();
   /// The earliest wall-clock timer, or `never()`.
   WallTime wall = WallTime::never();
   /// Rows wait to be reclaimed or an entry stopped at a limit, so an entry is needed as soon as convenient.
   bool more = false;
-  /// The only work behind `more` is reclaiming rows and placing groups, which can wait for a checkpoint.
+  /// The only work behind `more` is reclaiming rows, placing groups and aging messages, which can wait for a
+  /// checkpoint.
   bool only_reclaims = false;
+  /// A timer in lease time other than a session's is pending, so a timestamp is logged every 10 s (S2).
+  bool needs_stamps = false;
 };
 
 /// The log position that a finished checkpoint covers, and the Raft configuration at that position.

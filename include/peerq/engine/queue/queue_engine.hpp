@@ -30,6 +30,7 @@
 #include "peerq/engine/commands/query.hpp"
 #include "peerq/engine/commands/reply.hpp"
 #include "peerq/engine/queue/browser.hpp"
+#include "peerq/engine/queue/clock_steps.hpp"
 #include "peerq/engine/queue/handovers.hpp"
 #include "peerq/engine/queue/inspector.hpp"
 #include "peerq/engine/queue/message_admin.hpp"
@@ -69,6 +70,8 @@ class QueueEngine {
 
   /// When the shard next needs an entry even if no request arrives.
   NextDue next_due() const;
+  /// By how much the stored times are behind the clock (S64).
+  ClockLag clock_lag() const;
 
   /// Empties the queue cache if it has grown too large. Returns the number of queues still cached.
   std::size_t trim() noexcept;
@@ -147,6 +150,7 @@ class QueueEngine {
   detail::MessageAdmin<T> message_admin_{state_};
   detail::Transactions<T> transactions_{state_, sender_, settler_};
   detail::Schedules<T> schedules_{state_, sender_};
+  detail::ClockSteps<T> clock_steps_{state_, schedules_};
   detail::Redrives<T> redrives_{state_};
   detail::Transfers<T> transfers_{state_, redrives_};
   detail::Reclaimer<T> reclaimer_{state_};
@@ -184,6 +188,7 @@ void QueueEngine<T>::apply(LogIndex index, const EntryView& entry, Effects& effe
 #ifdef PEERQ_PLANTS
   state_.dead_letters.release_held_back();
 #endif
+  clock_steps_.run_slice();
   sweeper_.sweep();
   state_.entry.followers_left =
       state_.entry.paces_settles() ? limits::followers_per_paced_entry : limits::followers_per_entry;
@@ -227,6 +232,11 @@ void QueueEngine<T>::dispatch(const Command& command, Reply& reply) {
       [&](const SetWindow& body) { state_.windows.set(body, reply); },
       [&](const AwaitGroups& body) { handovers_.await_groups(body, reply); },
       [&](const NewEpoch& body) { state_.queues.new_epoch(body, reply); },
+      [&](const SetClockLag& body) {
+        clock_steps_.set(body.lag, reply);
+        clock_steps_.run_slice();
+        sweeper_.sweep();  // the entry's other commands see what a confirmation has made due
+      },
       [&](const auto&) {
         detail::fail(reply, errc::invalid_argument, "a command of the catalog in a shard of queues");
       }};
@@ -250,11 +260,17 @@ void QueueEngine<T>::write_back() {
 template <Tables T>
 NextDue QueueEngine<T>::next_due() const {
   NextDue due = state_.timers.next_due();
+  due.needs_stamps = due.lease != LeaseTime::never();
   due.lease = std::min(due.lease, sessions_.next_due());
   due.wall = std::min({due.wall, schedules_.next_due(), state_.outcomes.next_due()});
-  due.more = state_.entry.more_due || reclaimer_.has_work();
+  due.more = state_.entry.more_due || reclaimer_.has_work() || clock_steps_.has_work();
   due.only_reclaims = !state_.entry.more_due;
   return due;
+}
+
+template <Tables T>
+ClockLag QueueEngine<T>::clock_lag() const {
+  return state_.queues.epoch().clock.lag;
 }
 
 template <Tables T>

@@ -103,6 +103,7 @@ class Schedules {
     auto row = tables_.template find<ScheduleRow>(key);
     if (!row || row->version != command.version) return;
     disarm(key, *row);
+    if (command.replaces) std::erase_if(row->runs, [this](WallTime run) { return run > entry_.wall(); });
     if (command.missed == 0 || may_skip_runs(*row, command, entry_.wall())) {
       row->missed_runs += command.missed;
       add_runs(*row, command.runs_ms);
@@ -129,6 +130,30 @@ class Schedules {
       from = found->key;
       erase(from, found->row);
     }
+  }
+
+  /// Moves each schedule back by `age_of(its last run)`, and drops its planned runs. The proposer then finds
+  /// the runs that a confirmed step of the clock has skipped (S91).
+  void rewind_all(const auto& age_of) {
+    auto count = tables_.template find<ScheduleCountRow>(SingleKey{});
+    if (!count) return;
+    const ScheduleKey end{QueueId{~std::uint64_t{0}}, {}};
+    ScheduleKey from;
+    while (auto found = tables_.template first<ScheduleRow>(from, end)) {
+      from = found->key;
+      from.name.push_back('\0');
+      ScheduleRow& row = found->row;
+      const Milliseconds age = age_of(row.last);
+      if (age.count() == 0) continue;
+      disarm(found->key, row);
+      row.version = ++count->version;
+      row.anchor = std::max(row.anchor + -age, WallTime{1});
+      row.last = std::max(row.last + -age, WallTime{1});
+      row.runs.clear();
+      arm(found->key, row);
+      tables_.template update<ScheduleRow>(found->key, row);
+    }
+    tables_.template update<ScheduleCountRow>(SingleKey{}, *count);
   }
 
   /// Sends the runs that are due, within the entry's budgets.

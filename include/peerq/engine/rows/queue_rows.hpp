@@ -8,6 +8,7 @@
 #include "peerq/base/ids.hpp"
 #include "peerq/base/time.hpp"
 #include "peerq/engine/commands/config.hpp"
+#include "peerq/engine/rows/clock_state.hpp"
 #include "peerq/engine/rows/deduplication_rows.hpp"
 #include "peerq/engine/rows/group_rows.hpp"
 #include "peerq/engine/rows/rows.hpp"
@@ -207,7 +208,7 @@ struct LaneRow {
   }
 };
 
-/// What `NewEpoch` set for the whole shard; absent = epoch 0, floor 1.
+/// What `NewEpoch` and `SetClockLag` set for the whole shard; absent = epoch 0, floor 1, no lag.
 struct EpochRow {
   using Key = SingleKey;
   static constexpr TableId table = TableId::epoch;
@@ -217,11 +218,13 @@ struct EpochRow {
   std::uint32_t receipt_epoch = 0;
   /// A lane whose next number is lower continues from here.
   std::uint64_t number_floor = 1;
+  ClockState clock = {};
 
   friend bool operator==(const EpochRow&, const EpochRow&) = default;
   static void layout(auto& archive, auto& row) {
     archive.field(row.receipt_epoch);
     archive.field(row.number_floor);
+    if (archive.more(row.clock != ClockState())) ClockState::layout(archive, row.clock);
   }
 };
 

@@ -70,7 +70,7 @@ struct EntryContext {
     return true;
   }
 
-  /// Nothing expires while the wall clock is suspect (S64). On a full disk the same holds for a queue that
+  /// Nothing expires in an entry that has `expiry_halted`. On a full disk the same holds for a queue that
   /// dead-letters expired messages, because a dead letter needs more space than the message did (S54).
   bool is_expiry_suspended(const QueueContext& queue) const noexcept {
     return header.expiry_halted || (header.storage_full && queue.keeps_expired());

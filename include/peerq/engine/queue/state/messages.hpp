@@ -143,6 +143,23 @@ class Messages {
     tables_.template update<MessageRow>(key, row);
   }
 
+  /// Replaces `before` by `row`, which differs only in its wall times.
+  void move_times(QueueContext& queue, const MessageKey& key, const MessageRow& before,
+                  const MessageRow& row) {
+    tables_.template update<MessageRow>(key, row);
+    if (row.state == MessageState::in_flight) return;
+    if (before.expires.ms != 0)
+      timers_.erase_message_timer({before.expires, key.queue, key.sequence, WallDue::time_to_live});
+    if (row.state == MessageState::ready || row.state == MessageState::parked) {
+      tables_.template erase<AgedRow>({key.queue, before.retention_base(), key.sequence});
+      return insert_expiry_rows(queue, key, row);
+    }
+    arm_time_to_live(key, row);
+    if (row.state != MessageState::delayed) return timers_.arm_retention(queue, row.retention_base());
+    timers_.erase_message_timer({before.due, key.queue, key.sequence, WallDue::delay});
+    timers_.insert_message_timer({row.due, key.queue, key.sequence, WallDue::delay});
+  }
+
   /// Deletes a message that was taken out, including its payload.
   void discard(QueueContext& queue, const MessageKey& key, const MessageRow& row) {
     queue.row.bytes -= row.counted_bytes;

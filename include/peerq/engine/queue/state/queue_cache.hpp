@@ -119,6 +119,10 @@ class QueueCache {
     EpochRow row = epoch();
     ++row.receipt_epoch;
     row.number_floor = std::max(row.number_floor, command.number_floor);
+    store_epoch(row);
+  }
+
+  void store_epoch(const EpochRow& row) {
     const bool stored = tables_.template find<EpochRow>(SingleKey{}).has_value();
     write_row<EpochRow>(tables_, stored, SingleKey{}, row);
     epoch_ = row;

@@ -3,8 +3,7 @@
 //
 // Timers more than `limits::far_due_span` ahead wait in buckets, in message order. Exact keys would be
 // written at random, and LMDB keeps every dirty page in memory; a timer wheel would need memory for every
-// message. One cost is accepted: while the wall clock is suspect (S64), each new delay makes the next sweep
-// pass over all near times-to-live.
+// message.
 #include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
@@ -175,7 +174,7 @@ class Timers {
     return {~std::uint64_t{0}, QueueId{0}, Sequence{0}, WallDue::delay};
   }
 
-  /// Returns whether timers of this kind are halted while the wall clock is suspect (S64).
+  /// Returns whether timers of this kind are halted by `EntryHeader::expiry_halted`.
   static bool is_expiry(WallDue kind) noexcept {
     return kind == WallDue::time_to_live || kind == WallDue::retention;
   }
