@@ -2,6 +2,7 @@
 
 #include <dlfcn.h>
 
+#include <atomic>
 #include <ctime>
 
 namespace peerq::progress {
@@ -9,7 +10,7 @@ namespace peerq::progress {
 namespace {
 
 std::chrono::nanoseconds skipped_time{0};
-std::chrono::nanoseconds wall_clock_error{0};
+std::atomic<std::chrono::nanoseconds> wall_clock_error{std::chrono::nanoseconds(0)};
 
 std::chrono::nanoseconds duration_of(const timespec& time) noexcept {
   return std::chrono::seconds(time.tv_sec) + std::chrono::nanoseconds(time.tv_nsec);
@@ -42,7 +43,7 @@ extern "C" __attribute__((visibility("default"))) int clock_gettime(clockid_t cl
   static const auto real =
       reinterpret_cast<int (*)(clockid_t, timespec*)>(::dlsym(RTLD_NEXT, "clock_gettime"));
   const int result = real(clock, time);
-  if (result == 0 && clock == CLOCK_REALTIME) advance(*time, skipped_time + wall_clock_error);
+  if (result == 0 && clock == CLOCK_REALTIME) advance(*time, skipped_time + wall_clock_error.load());
   if (result == 0 && clock == CLOCK_BOOTTIME) advance(*time, skipped_time);
   return result;
 }

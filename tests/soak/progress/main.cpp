@@ -9,6 +9,7 @@
 // - Opening, reading, receiving, deleting or purging is refused for lack of space.
 // - The node is ready before and after a send that fails; with `storage_full`, several times in a row.
 // - A lease ends early, or a message is altered, or is delivered after its delete or its refused send.
+// - A message that is sent after a step of the clock is late, or a remedy expires or releases it.
 // - Six hours later, with the disk and the limit unchanged, a queue cannot be drained or purged.
 // - After all faults have ended, an acknowledged message is missing, a session has not expired, or a new
 //   timer is not on time.

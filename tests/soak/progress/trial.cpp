@@ -8,6 +8,7 @@
 #include <optional>
 
 #include "checked_node.hpp"
+#include "clock_steps.hpp"
 #include "clocks.hpp"
 #include "drain.hpp"
 #include "harness/crash/process.hpp"
@@ -70,6 +71,7 @@ class Trial {
     disk_.resize(2 * large_disk_mebibytes);
     max_disk_bytes_ = 0;
     finish("the run after the faults", check_recovery);
+    if (faults_.clocks && holds() && random_.chance(1, 2)) step_clocks();
     return {violation_, runs_, ledger_->acknowledged(), counts_->failed_allocations, counts_->full_disks};
   }
 
@@ -155,6 +157,14 @@ class Trial {
           node.close();
         },
         stage);
+  }
+
+  void step_clocks() {
+    const auto work = [this, seed = random_.next()] {
+      CheckedNode node(*ledger_, false);
+      check_clock_steps(node, directory_ + "-clock", seed);
+    };
+    in_process({}, work, "the steps of the clock");
   }
 
   /// Runs `work` in a child process, and ends it if a call overruns its deadline.
