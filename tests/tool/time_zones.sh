@@ -20,7 +20,7 @@ use_zone() {
   cp -L "$system/Asia/Kolkata" zones/Asia
   cp zones/Asia/Kolkata "zones/$1"
   mount --bind zones "$system"
-  mount --bind zones /usr/share/zoneinfo
+  [ "$system" = /usr/share/zoneinfo ] || mount --bind zones /usr/share/zoneinfo
   expect 0 q peerq queue create q --window "09:00-17:00 $1"
   expect 0 '21:30:00' peerq schedule set q nightly '0 3 * * *' x --zone "$1"
 }

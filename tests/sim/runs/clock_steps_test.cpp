@@ -255,6 +255,19 @@ TEST_CASE("S64 windows and reported times follow a step forward at once, also af
   }
 }
 
+TEST_CASE("S64 a confirmation ages a memory queue, and a move to another shard keeps the time of the send") {
+  Device device;
+  device.create("dead");
+  device.create("q", {.durability = Durability::memory, .retention = 48h, .dead_letter_queue = "dead"});
+  const TimePoint sent = device.now();
+  device.queue().send("old").value();
+  device.step(some_days);
+  device.queue().send("new").value();
+  device.follow_up(Sequel::confirmed);
+  CHECK(device.counts().ready == 1);
+  CHECK(is_near(device.queue("dead").receive().value().at(0).sent_at(), sent));
+}
+
 TEST_CASE("S91 a schedule that was set in 1970 runs at its hour once the clock is set") {
   Device device(true);
   device.create("q").put_schedule("s", {.specification = "0 3 * * *"}).value();

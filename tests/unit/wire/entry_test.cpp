@@ -141,10 +141,10 @@ TEST_CASE("a batch of deletes takes 16 bytes a receipt") {
 
 TEST_CASE("an entry of a newer version is refused before anything else in it is looked at") {
   auto decoder = test::codec().make_decoder();
-  for (const std::uint16_t version : {8, 9, 0xffff}) {
+  for (const std::uint16_t version : {9, 10, 0xffff}) {
     CHECK(decoder->decode(entry_of_version(version)).error() == errc::version_mismatch);
   }
-  const auto newer = entry_of_version(8);
+  const auto newer = entry_of_version(9);
   auto* pointer = const_cast<std::byte*>(newer.bytes().data()) + 8 + 4 * 8;
   std::memset(pointer, 0x77, 8);
   CHECK(decoder->decode(newer).error() == errc::version_mismatch);
