@@ -17,7 +17,7 @@ from ._queue import Queue
 from ._transaction import Transaction
 from ._turns import drain_turns
 
-_FILE_OPTIONS = ("key_file", "tls_authority", "tls_certificate", "tls_key")
+_FILE_OPTIONS = ("key_file", "second_key_file", "tls_authority", "tls_certificate", "tls_key")
 
 
 class Service:

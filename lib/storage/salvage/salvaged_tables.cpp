@@ -23,6 +23,22 @@ void step_past(engine::MovingRow::Key& key) { ++key.transfer; }
 void step_past(engine::GroupKey& key) { ++key.group; }
 void step_past(engine::ScheduleKey& key) { key.name.push_back('\0'); }
 
+/// Stored times are behind the clock by the shard's lag (S64).
+SalvagedMessage message_by_clock(SalvagedMessage message, const DeltaTables<DiskBase>& tables) {
+  const auto epoch = tables.find<engine::EpochRow>({});
+  if (!epoch) return message;
+  const auto add_lag = [&epoch](WallTime& time) {
+    if (time != WallTime()) time.ms += epoch->clock.lag.total_ms;
+  };
+  add_lag(message.due);
+  add_lag(message.expires);
+  add_lag(message.retention_base);
+  add_lag(message.past.first_sent);
+  add_lag(message.past.note.dead_lettered_at);
+  for (engine::PastFailure& failure : message.past.note.history) add_lag(failure.at);
+  return message;
+}
+
 }  // namespace
 
 /// Only a damaged sorted run, or a row that is intact but malformed, ends a table early.
@@ -68,7 +84,7 @@ Result<void> SalvagedTables::save_part(std::uint32_t part) {
                              [this](const auto& key, const auto& row) { save_row(key, row); });
   }
   for (SalvagedMessage& message : unapplied_[part]) {
-    if (status_) status_ = sink_.add_message(std::move(message));
+    if (status_) status_ = sink_.add_message(message_by_clock(std::move(message), tables_));
   }
   return status_;
 }
@@ -129,7 +145,7 @@ void SalvagedTables::save_row(const engine::MessageKey& key, const engine::Messa
                           .time_to_live = Milliseconds(row.time_to_live_ms),
                           .retention_base = row.retention_base()};
   if (!sink_.needs_contents()) {
-    status_ = sink_.add_message(std::move(message));
+    status_ = sink_.add_message(message_by_clock(std::move(message), tables_));
     return;
   }
   message.group = group_name(key.queue, row.group, id);
@@ -167,7 +183,7 @@ void SalvagedTables::save_stored(SalvagedMessage message) {
   auto bytes = payload.cold != nullptr ? payload.cold->fetch() : Result<SharedBytes>(payload.bytes);
   if (!bytes) return sink_.add_loss(message.queue, message.id, "its body is corrupt or missing");
   message.payload = std::move(*bytes);
-  status_ = sink_.add_message(std::move(message));
+  status_ = sink_.add_message(message_by_clock(std::move(message), tables_));
 }
 
 /// The id of a payload names the queue to which its message was first sent.
