@@ -42,5 +42,23 @@ TEST_CASE("S64 confirm_clock also reaches the spread shards that have not starte
   CHECK(test.node.open_queue("q").value().statistics().value().expired == (confirms ? 1 : 0));
 }
 
+TEST_CASE("S64 a confirmation keeps the first messages of a spread shard that starts after the step") {
+  const bool is_new = GENERATE(false, true);
+  CAPTURE(is_new);
+  VirtualSpreadNode test;
+  if (!is_new) test.create_spread("q", {.retention = 48h}).send("old").value();
+  REQUIRE(test.node.close());
+  test.simulation.clock()->jump_wall(72h);
+  test.reopen();
+  const Queue queue =
+      is_new ? test.create_spread("q", {.retention = 48h}) : test.node.open_queue("q").value();
+  queue.send("new").value();
+  test.simulation.run_for(5s);
+  test.node.confirm_clock();
+  test.simulation.run_for(5s);
+  CHECK(queue.statistics().value().ready == 1);
+  CHECK(queue.statistics().value().expired == (is_new ? 0 : 1));
+}
+
 }  // namespace
 }  // namespace peerq::test
