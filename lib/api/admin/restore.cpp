@@ -83,6 +83,7 @@ class ExpiredMessageCounter final : public storage::SalvageSink {
   const std::map<std::string, std::uint64_t>& counts() const noexcept { return counts_; }
 
   bool needs_contents() const noexcept override { return false; }
+  WallTime now() const override { return now_; }
   void add_queue(const engine::QueueConfig& config) override { queues_[config.id] = config; }
   Result<void> add_message(storage::SalvagedMessage message) override {
     const auto queue = queues_.find(message.queue);

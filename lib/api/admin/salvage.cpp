@@ -17,6 +17,7 @@
 #include "os/cancellation.hpp"
 #include "peerq/node.hpp"
 #include "peerq/tool_support.hpp"
+#include "runtime/system_clock.hpp"
 #include "storage/backup/backup_directory.hpp"
 #include "storage/disk/files.hpp"
 #include "storage/salvage/salvage_directory.hpp"
@@ -79,6 +80,7 @@ class SalvageLoader final : public storage::SalvageSink {
       : node_(node), keeps_expired_(keeps_expired), look_(std::move(look)) {}
 
   bool needs_contents() const noexcept override { return true; }
+  WallTime now() const override { return runtime::make_system_clock()->wall(); }
 
   /// The options of a part have only its share of the limits, so they never replace the catalog's.
   void add_queue(const engine::QueueConfig& config) override {

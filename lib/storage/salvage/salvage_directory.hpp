@@ -52,8 +52,11 @@ struct SalvagedMessage {
 class SalvageSink {
  public:
   virtual ~SalvageSink() = default;
-  /// If false, the files are taken to be intact, and messages may come with only their queue and times.
+  /// If false, the files are taken to be intact, and messages may come with only their queue and the times
+  /// that they would have after a restore.
   virtual bool needs_contents() const noexcept = 0;
+  /// Reads the clock to which the times of messages are converted.
+  virtual WallTime now() const = 0;
   /// It may come in several versions, the catalog's first. All come before the messages.
   virtual void add_queue(const engine::QueueConfig& config) = 0;
   virtual void add_user(engine::UserInfo user) = 0;

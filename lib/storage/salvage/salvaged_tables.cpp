@@ -23,12 +23,9 @@ void step_past(engine::MovingRow::Key& key) { ++key.transfer; }
 void step_past(engine::GroupKey& key) { ++key.group; }
 void step_past(engine::ScheduleKey& key) { key.name.push_back('\0'); }
 
-/// Stored times are behind the clock by the shard's lag (S64).
-SalvagedMessage message_by_clock(SalvagedMessage message, const DeltaTables<DiskBase>& tables) {
-  const auto epoch = tables.find<engine::EpochRow>({});
-  if (!epoch) return message;
-  const auto add_lag = [&epoch](WallTime& time) {
-    if (time != WallTime()) time.ms += epoch->clock.lag.total_ms;
+SalvagedMessage message_by_clock(SalvagedMessage message, Milliseconds lag) {
+  const auto add_lag = [lag](WallTime& time) {
+    if (time != WallTime()) time = time + lag;
   };
   add_lag(message.due);
   add_lag(message.expires);
@@ -63,6 +60,34 @@ void SalvagedTables::save_queues() {
     if (!reclaim || !reclaim->removed) add_queue(row.config);
   });
   find_queues_with_messages();
+  read_clock_state();
+}
+
+void SalvagedTables::read_clock_state() {
+  const auto epoch = tables_.find<engine::EpochRow>({});
+  if (!epoch) return;
+  periods_ = epoch->clock.periods;
+  WallTime newest = tables_.find<engine::ShardRow>({}).value_or(engine::ShardRow()).stamps.wall;
+  if (!periods_.empty()) newest = std::max(newest, periods_.back().end);
+  set_lag(epoch->clock.lag, newest);
+}
+
+/// A clock that is now far behind the stamp `newest` has been corrected, which takes back the unconfirmed
+/// lag.
+void SalvagedTables::set_lag(engine::ClockLag stored, WallTime newest) {
+  lag_ = Milliseconds(stored.total_ms);
+  const Milliseconds confirmed(stored.confirmed_ms);
+  const Milliseconds left = sink_.now() - newest;
+  if (lag_ - left > limits::clock_suspect_jump && confirmed - left <= limits::clock_suspect_jump)
+    lag_ = std::max(left, confirmed);
+}
+
+/// A restore confirms every step, so a message keeps only the lag under which it arrived.
+Milliseconds SalvagedTables::lag_after_restore(WallTime arrived) const {
+  for (const engine::LagPeriod& period : periods_) {
+    if (arrived < period.end) return std::min(lag_, Milliseconds(period.lag_ms));
+  }
+  return lag_;
 }
 
 void SalvagedTables::find_queues_with_messages() {
@@ -84,7 +109,7 @@ Result<void> SalvagedTables::save_part(std::uint32_t part) {
                              [this](const auto& key, const auto& row) { save_row(key, row); });
   }
   for (SalvagedMessage& message : unapplied_[part]) {
-    if (status_) status_ = sink_.add_message(message_by_clock(std::move(message), tables_));
+    if (status_) status_ = sink_.add_message(message_by_clock(std::move(message), lag_));
   }
   return status_;
 }
@@ -145,7 +170,7 @@ void SalvagedTables::save_row(const engine::MessageKey& key, const engine::Messa
                           .time_to_live = Milliseconds(row.time_to_live_ms),
                           .retention_base = row.retention_base()};
   if (!sink_.needs_contents()) {
-    status_ = sink_.add_message(message_by_clock(std::move(message), tables_));
+    status_ = sink_.add_message(message_by_clock(std::move(message), lag_after_restore(row.arrived)));
     return;
   }
   message.group = group_name(key.queue, row.group, id);
@@ -183,7 +208,7 @@ void SalvagedTables::save_stored(SalvagedMessage message) {
   auto bytes = payload.cold != nullptr ? payload.cold->fetch() : Result<SharedBytes>(payload.bytes);
   if (!bytes) return sink_.add_loss(message.queue, message.id, "its body is corrupt or missing");
   message.payload = std::move(*bytes);
-  status_ = sink_.add_message(message_by_clock(std::move(message), tables_));
+  status_ = sink_.add_message(message_by_clock(std::move(message), lag_));
 }
 
 /// The id of a payload names the queue to which its message was first sent.
@@ -222,6 +247,8 @@ void SalvagedTables::add_unapplied(const engine::EntryView& entry) {
       for (const engine::Transact::Part& part : transact->parts) add_sent(part.queue, part.sends, now);
     } else if (const auto* arrive = std::get_if<engine::Arrive>(&command.body)) {
       add_arrived(*arrive);
+    } else if (const auto* step = std::get_if<engine::SetClockLag>(&command.body)) {
+      set_lag(step->lag, now);
     } else if (const auto* schedule = std::get_if<engine::PutSchedule>(&command.body)) {
       sink_.add_loss(schedule->queue, {},
                      fmt::format("the last change of schedule {} is lost", schedule->name));

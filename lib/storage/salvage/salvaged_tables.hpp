@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "peerq/engine/rows/clock_state.hpp"
 #include "storage/salvage/salvage_directory.hpp"
 #include "storage/tables/delta_tables.hpp"
 #include "storage/tables/disk_base.hpp"
@@ -35,6 +36,9 @@ class SalvagedTables {
   template <class Row, class Visit>
   void each(typename Row::Key from, const typename Row::Key& end, Visit visit) const;
   void find_queues_with_messages();
+  void read_clock_state();
+  void set_lag(engine::ClockLag stored, WallTime newest);
+  Milliseconds lag_after_restore(WallTime arrived) const;
   void add_queue(const engine::QueueConfig& config);
   void save_settings();
   void save_row(const engine::MessageKey& key, const engine::MessageRow& row);
@@ -52,6 +56,9 @@ class SalvagedTables {
   SalvageSink& sink_;
   /// The first error of the sink. It ends all loops.
   Result<void> status_;
+  /// By how much the stored times are behind the clock, and by how much they were before each step (S64).
+  Milliseconds lag_{0};
+  std::vector<engine::LagPeriod> periods_;
   std::map<QueueId, QueueOptions> options_;
   /// The queues that have rows of messages, even if their configuration is lost.
   std::vector<QueueId> queues_;

@@ -35,5 +35,44 @@ TEST_CASE("S64 messages from after a step keep their times when the directory is
   CHECK(std::chrono::abs(messages[0].expires_at.value() - (now + 2h)) < 1min);
 }
 
+/// Creates a directory in which one message was sent while the clock was `first` ahead of the real one, and
+/// another after it had stepped to `second` ahead.
+void send_around_clock_step(const std::string& directory, Milliseconds first, Milliseconds second) {
+  const auto now = std::chrono::floor<Milliseconds>(std::chrono::system_clock::now());
+  testkit::Simulation simulation;
+  simulation.clock()->jump_wall(now.time_since_epoch() + first - Milliseconds(simulation.clock()->wall().ms));
+  Node node = open_in_virtual_time(simulation, {.directory = directory}).value();
+  const Queue queue = node.create_queue("q", {.retention = 48h}).value();
+  queue.send("old", {.delay = 1h}).value();
+  simulation.clock()->jump_wall(second - first);
+  queue.send("new", {.delay = 1h}).value();
+  REQUIRE(node.close());
+}
+
+TEST_CASE("S64 a restore warns of the messages that expire because it confirms a step") {
+  const ScratchDirectory scratch;
+  const std::string directory = scratch.path() + "/data";
+  send_around_clock_step(directory, -72h, 0h);
+  REQUIRE(backup(directory, directory + "-copy"));
+  std::string warnings;
+  const RestoreOptions options{.on_warning = [&](const std::string& line) { warnings += line; }};
+  REQUIRE(restore(directory + "-copy", directory + "-restored", options));
+  CHECK(warnings.starts_with("queue q: 1 of its messages will expire"));
+  Node node = Node::open({.data_dir = directory + "-restored"}).value();
+  CHECK(node.open_queue("q").value().statistics().value().expired == 1);
+}
+
+TEST_CASE("S64 a salvage leaves out a step that was corrected while the node was closed") {
+  const ScratchDirectory scratch;
+  const std::string directory = scratch.path() + "/data";
+  send_around_clock_step(directory, 0h, 365 * 24h);
+  REQUIRE(salvage(directory, directory + "-salvaged"));
+  Node node = Node::open({.data_dir = directory + "-salvaged"}).value();
+  const auto messages = node.open_queue("q").value().list().value().messages;
+  REQUIRE(messages.size() == 2);
+  for (const auto& message : messages)
+    CHECK(std::chrono::abs(message.due_at.value() - (std::chrono::system_clock::now() + 1h)) < 10min);
+}
+
 }  // namespace
 }  // namespace peerq::test
