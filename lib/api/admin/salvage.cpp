@@ -8,7 +8,6 @@
 #include <chrono>
 #include <filesystem>
 #include <map>
-#include <thread>
 #include <utility>
 
 #include "api/admin/progress.hpp"
@@ -30,9 +29,6 @@ namespace {
 
 /// A slow disk is no reason to give up.
 constexpr auto salvage_call_timeout = std::chrono::minutes(10);
-/// A new shard refuses the pasts of messages with `not_supported` until its first heartbeat.
-constexpr auto first_heartbeat_wait = std::chrono::seconds(30);
-constexpr auto first_heartbeat_poll = std::chrono::milliseconds(20);
 
 /// Options under which the queue accepts every message as it is.
 QueueOptions options_while_salvaging(QueueOptions options) {
@@ -169,7 +165,6 @@ class SalvageLoader final : public storage::SalvageSink {
     bool is_begun = false;
     std::optional<Queue> queue;
     bool is_fifo = false;
-    std::chrono::steady_clock::time_point created_at;
     std::uint64_t messages = 0;
   };
   /// Messages of one queue. The three lists have the same length.
@@ -242,7 +237,6 @@ class SalvageLoader final : public storage::SalvageSink {
     }
     if (!queue) return std::move(queue).error();
     target.queue = std::move(*queue);
-    target.created_at = std::chrono::steady_clock::now();
     target.is_fifo = config.options.type == QueueType::fifo;
     return {};
   }
@@ -271,35 +265,18 @@ class SalvageLoader final : public storage::SalvageSink {
     for (Message& message : batch.messages) {
       if (target.is_fifo && message.options.group_id.empty()) message.options.group_id = "salvaged";
     }
-    for (;;) {
-      if (auto sent = send_once(target, batch); !sent || batch.messages.empty()) return sent;
-      std::this_thread::sleep_for(first_heartbeat_poll);
-    }
-  }
-
-  /// Leaves in `batch` the messages whose shard is not ready for them. A shard refuses all or none of its
-  /// messages for that reason, so groups keep their order.
-  Result<void> send_once(Target& target, Batch& batch) {
-    const bool is_new = std::chrono::steady_clock::now() < target.created_at + first_heartbeat_wait;
     const auto results = detail::send_with_pasts(*target.queue, batch.messages, batch.pasts, {});
-    if (is_new && results.error() == errc::not_supported) return {};
     if (!results) return results.error();
-    Batch rest{batch.queue, {}, {}, {}, batch.bytes};
     for (std::size_t i = 0; i < results->size(); ++i) {
       const Result<Sent>& sent = (*results)[i];
       if (sent) {
         ++target.messages;
-      } else if (is_new && sent.error() == errc::not_supported) {
-        rest.messages.push_back(std::move(batch.messages[i]));
-        rest.pasts.push_back(std::move(batch.pasts[i]));
-        rest.ids.push_back(batch.ids[i]);
       } else if (refuses_one_item(sent.error())) {
         add_loss(batch.queue, batch.ids[i], sent.error().text());
       } else {
         return sent.error();
       }
     }
-    batch = std::move(rest);
     return {};
   }
 
