@@ -74,7 +74,8 @@ int main(int count, char** arguments) {
     const peerq::ClientOptions connecting{.credentials = {.insecure = true}, .observer = log};
     run_command(peerq::Client::connect({target}, connecting).value(), command);
   } else if (role == "node") {
-    options.shared = true;  // so that the test can look at the queue
+    // Sharing lets the test look at the queue, but it delays a close, which could hide dropped sends.
+    options.shared = command != "send";
     run_command(peerq::Node::open(options).value(), command);
   } else {
     run_command(peerq::Client::open(options).value(), command);
