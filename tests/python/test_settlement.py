@@ -169,6 +169,37 @@ class Turns(Case, unittest.IsolatedAsyncioTestCase):
                                for number in range(400)))
         self.assertEqual(bodies_in(jobs), list(map(str, range(400))))
 
+    async def test_a_close_on_any_thread_finishes_the_waiting_sends_in_order(self) -> None:
+        for name in ("blocking", "threaded"):
+            service = self.open()
+            jobs = service.queue(name)
+            sends = [asyncio.create_task(jobs.send_async(str(number))) for number in range(400)]
+            invalid = asyncio.create_task(jobs.send_async("invalid", priority=99))
+            late = asyncio.create_task(jobs.send_async("late", timeout="1ms"))
+            cancelled = asyncio.create_task(jobs.send_async("cancelled"))
+            await asyncio.sleep(0)
+            cancelled.cancel()
+            time.sleep(0.002)
+            if name == "blocking":
+                service.close()
+            else:
+                await asyncio.to_thread(service.close)
+            results = await asyncio.gather(*sends, invalid, late, return_exceptions=True)
+            self.assertEqual(set(map(type, results[:400])), {peerq.Sent})
+            self.assertEqual(list(map(type, results[400:])), [peerq.InvalidArgument, peerq.Timeout])
+            self.assertEqual(bodies_in(self.open().queue(name)), list(map(str, range(400))))
+
+    async def test_a_close_gives_up_on_the_sends_that_wait_for_a_full_queue(self) -> None:
+        service = self.open()
+        jobs = service.queue("jobs", max_messages=1, overflow="block")
+        sends = [asyncio.create_task(jobs.send_async("job", timeout="1h")) for _ in range(300)]
+        await asyncio.sleep(0)
+        with contextlib.suppress(peerq.Timeout):
+            service.close()
+        results = await asyncio.gather(*sends, return_exceptions=True)
+        self.assertEqual(sum(isinstance(result, peerq.Sent) for result in results), 1)
+        self.assertIsInstance(results[-1], peerq.Closed)
+
     async def test_the_wait_of_a_receive_includes_the_wait_for_a_turn(self) -> None:
         jobs = self.open().queue("jobs")
         began = time.monotonic()

@@ -21,13 +21,12 @@ P = ParamSpec("P")
 T = TypeVar("T")
 
 
-def _wait_until_readable(descriptor: int) -> None:
+def _wait_until_readable(descriptor: int, seconds: float | None = None) -> bool:
     if not hasattr(select, "poll"):  # eventlet removes it, and makes `select` cooperative.
-        select.select([descriptor], [], [])
-        return
+        return bool(select.select([descriptor], [], [], seconds)[0])
     poller = select.poll()
     poller.register(descriptor, select.POLLIN)
-    poller.poll()
+    return bool(poller.poll(None if seconds is None else seconds * 1_000))
 
 
 class Call(Generic[T]):
@@ -54,6 +53,10 @@ class Call(Generic[T]):
     def stop(self) -> None:
         """Ends the wait after the short time that the library allows during a shutdown."""
         library.peerq_call_stop(self._handle)
+
+    def ends_within(self, seconds: float) -> bool:
+        descriptor = library.peerq_call_fd(self._handle)
+        return descriptor < 0 or _wait_until_readable(descriptor, seconds)
 
     def wait(self) -> T:
         try:

@@ -15,6 +15,7 @@ from ._fork import PerProcess
 from ._message import ACTIONS, Batch, Message, take_messages
 from ._native import Handle, c_text, create, decode, invoke, library, record_items
 from ._options import Body, Duration, Option, duration_text, make_options, to_bytes
+from ._sends import awaitable_send
 
 if TYPE_CHECKING:
     from ._service import Service
@@ -162,9 +163,9 @@ class Queue:
                                    timeout=timeout)
 
     send = blocking(_send)
-    send_async = awaitable(_send)
+    send_async = awaitable_send(_send)
     send_batch = blocking(_send_batch)
-    send_batch_async = awaitable(_send_batch)
+    send_batch_async = awaitable_send(_send_batch)
     receive = blocking(_receive)
     receive_async = awaitable(_receive)
     receive_batch = blocking(_receive_batch)

@@ -14,8 +14,8 @@ from ._fork import PerProcess, close_when_worker_exits
 from ._native import Handle, c_text, create, invoke, library, record_items
 from ._options import Option, Path, make_options
 from ._queue import Queue
+from ._sends import WaitingSends, waiting_sends_of
 from ._transaction import Transaction
-from ._turns import drain_turns
 
 _FILE_OPTIONS = ("key_file", "second_key_file", "tls_authority", "tls_certificate", "tls_key")
 
@@ -38,6 +38,7 @@ class Service:
 
         self._name = name
         self._closed = closed
+        self._waiting_sends: dict[int, WaitingSends] = {}  # by process id
         self._handle = PerProcess(handle, reopen_unless_closed)
         # None for a cluster peer, which no other process can open.
         self._opener = reopen if isinstance(reopen, _Opener) else None
@@ -87,10 +88,16 @@ class Service:
                                   self._handle.get()))
 
     def close(self) -> None:
-        """Closes the service in this process. Consumer loops end, and other calls raise Closed."""
+        """Closes the service in this process. Consumer loops end, and later calls raise Closed.
+
+        Sends that have begun are finished first, including asynchronous ones that wait for their turn.
+        """
         self._closed.set()
         if handle := self._handle.existing():
-            interruptibly(invoke, library.peerq_close, handle)
+            try:
+                waiting_sends_of(self).finish()
+            finally:
+                interruptibly(invoke, library.peerq_close, handle)
 
     def __enter__(self) -> Service:
         return self
@@ -106,10 +113,7 @@ class Service:
         import asyncio
 
         with not_hiding(exception):
-            try:
-                await drain_turns(self, Queue._send, Queue._send_batch)
-            finally:
-                await asyncio.to_thread(self.close)
+            await asyncio.to_thread(self.close)
 
 
 def _absolute(path: Path, what: str) -> str:

@@ -18,13 +18,39 @@ from ._options import duration_seconds
 if TYPE_CHECKING:
     import asyncio
 
-_RUNNING_MAX = 128
-_DRAIN_PATIENCE_SECONDS = 2
+RUNNING_MAX = 128
 
 
 def _wake(waiter: asyncio.Future[bool], has_turn: bool) -> None:
     if not waiter.done():
         waiter.set_result(has_turn)
+
+
+class CallTime:
+    """The time of a call that begins to wait for its turn. `limit` is in seconds, or None for no limit."""
+
+    def __init__(self, options: dict[str, Any], default_timeout: object) -> None:
+        self._options = options
+        self._wait = 0 if options.get("wait") is None else duration_seconds(options["wait"], "wait")
+        timeout = default_timeout if options.get("timeout") is None else options["timeout"]
+        self.limit = None if timeout is None else self._wait + duration_seconds(timeout, "timeout")
+        self._began = time.monotonic()
+
+    def remaining_options(self) -> dict[str, Any]:
+        """Deducts the time so far from `wait`, and then from `timeout`. Raises Timeout if none is left."""
+        waited = time.monotonic() - self._began
+        options = dict(self._options)
+        if self._wait:
+            options["wait"] = max(self._wait - waited, 0)
+        if self.limit is not None:
+            if waited >= self.limit:
+                raise self.timeout_error()
+            options["timeout"] = max(self.limit - max(self._wait, waited), 0.001)
+        return options
+
+    def timeout_error(self) -> Timeout:
+        waited = time.monotonic() - self._began
+        return Timeout(f"the call was not made, because it waited {waited:.3f}s for earlier ones to end")
 
 
 class Turns:
@@ -36,15 +62,19 @@ class Turns:
         # A task stays here until it runs again, so that no later one overtakes it.
         self._waiters: collections.OrderedDict[asyncio.Future[bool], None] = collections.OrderedDict()
 
-    def _is_free(self) -> bool:
-        return self._running < _RUNNING_MAX and not self._waiters
+    def is_free(self) -> bool:
+        return self._running < RUNNING_MAX and not self._waiters
 
-    async def acquire(self, seconds: float | None = None) -> bool:
+    def new_waiter(self) -> asyncio.Future[bool]:
+        """Returns a future for `acquire`, which shows at once that the waiting task was cancelled."""
+        return self._loop.create_future()
+
+    async def acquire(self, seconds: float | None = None, waiter: asyncio.Future[bool] | None = None) -> bool:
         """Returns False if there was no turn within this time."""
-        if self._is_free():
+        if self.is_free():
             self._running += 1
             return True
-        waiter: asyncio.Future[bool] = self._loop.create_future()
+        waiter = waiter or self.new_waiter()
         self._waiters[waiter] = None
         timer = None if seconds is None else self._loop.call_later(seconds, _wake, waiter, False)
         try:
@@ -59,24 +89,18 @@ class Turns:
             self._wake_next()
 
     async def acquire_for_call(self, options: dict[str, Any], default_timeout: object) -> None:
-        """Waits for a turn, and deducts that time from the call's `wait`, and then from its `timeout`."""
-        if self._is_free():
+        """Waits for a turn, and deducts that time from the call's options."""
+        if self.is_free():
             self._running += 1
             return
-        wait = 0 if options.get("wait") is None else duration_seconds(options["wait"], "wait")
-        timeout = default_timeout if options.get("timeout") is None else options["timeout"]
-        limit = None if timeout is None else wait + duration_seconds(timeout, "timeout")
-        began = time.monotonic()
-        has_turn = await self.acquire(limit)
-        waited = time.monotonic() - began
-        if not has_turn or (limit is not None and waited >= limit):
-            if has_turn:
-                self.release()
-            raise Timeout(f"the call was not made, because it waited {waited:.3f}s for earlier ones to end")
-        if wait:
-            options["wait"] = max(wait - waited, 0)
-        if limit is not None:
-            options["timeout"] = max(limit - max(wait, waited), 0.001)
+        call_time = CallTime(options, default_timeout)
+        if not await self.acquire(call_time.limit):
+            raise call_time.timeout_error()
+        try:
+            options.update(call_time.remaining_options())
+        except Timeout:
+            self.release()
+            raise
 
     def release(self) -> None:
         assert self._running > 0
@@ -89,16 +113,8 @@ class Turns:
     async def __aexit__(self, *exception: object) -> None:
         self.release()
 
-    async def drain(self) -> None:
-        """Waits until the tasks that are waiting have had their turns, as long as their number falls."""
-        while waiting := len(self._waiters):
-            if await self.acquire(_DRAIN_PATIENCE_SECONDS):
-                return self.release()
-            if len(self._waiters) >= waiting:
-                return
-
     def _wake_next(self) -> None:
-        for waiter in itertools.islice(self._waiters, _RUNNING_MAX - self._running):
+        for waiter in itertools.islice(self._waiters, RUNNING_MAX - self._running):
             _wake(waiter, True)
 
 
@@ -111,13 +127,3 @@ def turns_of(*kind: object) -> Turns:
 
     loop = asyncio.get_running_loop()
     return _turns.get((loop, *kind)) or _turns.setdefault((loop, *kind), Turns(loop))
-
-
-async def drain_turns(service: object, *methods: object) -> None:
-    """Lets the tasks that are waiting in these methods of a service's queues start their calls."""
-    import asyncio
-
-    kinds = [(asyncio.get_running_loop(), service, method) for method in methods]
-    # Unlike `values`, this is safe while the event loop of another thread adds an entry.
-    found = [reference() for reference in _turns.valuerefs() if reference.key[:3] in kinds]
-    await asyncio.gather(*(turns.drain() for turns in found if turns is not None))
