@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <exception>
@@ -51,9 +52,11 @@ Result<Names::Addresses> ask(const LookUp& look_up, const std::string& name) {
 Names::Names(LookUp look_up) : look_up_(look_up ? std::move(look_up) : ask_system) {}
 
 void Names::find(const std::string& name, std::weak_ptr<const void> owner, Done done) {
+  join_finished_workers();
   const auto now = std::chrono::steady_clock::now();
   {
     const std::lock_guard lock(mutex_);
+    if (is_stopped_) return;
     Pending& pending = pending_[name];
     std::erase_if(pending.waiters, [](const Waiter& waiter) { return waiter.owner.expired(); });
     pending.waiters.push_back({std::move(owner), std::move(done)});
@@ -62,7 +65,7 @@ void Names::find(const std::string& name, std::weak_ptr<const void> owner, Done 
     pending.retry_at = now + std::chrono::seconds(pending.look_ups);
   }
   try {
-    os::start_thread("peerq-names", [self = shared_from_this(), own = name] { self->resolve(own); }).detach();
+    start_worker(name);
   } catch (const std::exception& error) {
     for (Waiter& waiter : end_look_up(name)) {
       waiter.done(Error(errc::unreachable,
@@ -73,8 +76,41 @@ void Names::find(const std::string& name, std::weak_ptr<const void> owner, Done 
 
 void Names::stop() {
   std::map<std::string, Pending> dropped;  // destroyed without the lock
-  const std::lock_guard lock(mutex_);
+  std::unique_lock lock(mutex_);
+  is_stopped_ = true;
   dropped.swap(pending_);
+  // A callback may have released the transport, so the caller can be one of the workers.
+  const auto is_awaited = [](const Worker& worker) {
+    return !worker.is_finished && worker.thread.get_id() != std::this_thread::get_id();
+  };
+  worker_finished_.wait_for(lock, stop_wait_max, [&] { return std::ranges::none_of(workers_, is_awaited); });
+  for (Worker& worker : workers_) {
+    if (!worker.is_finished && worker.thread.joinable()) worker.thread.detach();
+  }
+  lock.unlock();
+  join_finished_workers();
+}
+
+void Names::start_worker(const std::string& name) {
+  std::list<Worker> started(1);
+  Worker* const worker = &started.front();
+  const std::lock_guard lock(mutex_);
+  if (is_stopped_) return;
+  worker->thread = os::start_thread("peerq-names", [self = shared_from_this(), own = name, worker] {
+    self->resolve(own);
+    const std::lock_guard finishing(self->mutex_);
+    worker->is_finished = true;
+    self->worker_finished_.notify_all();
+  });
+  workers_.splice(workers_.end(), started);
+}
+
+void Names::join_finished_workers() {
+  const std::lock_guard lock(mutex_);
+  for (Worker& worker : workers_) {
+    if (worker.is_finished && worker.thread.joinable()) worker.thread.join();
+  }
+  std::erase_if(workers_, [](const Worker& worker) { return worker.is_finished; });
 }
 
 /// After an exception the waiters get no answer, and their dials time out.

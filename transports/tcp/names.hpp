@@ -1,15 +1,18 @@
 #pragma once
 // Host name resolution. The system's resolver blocks and cannot be cancelled, so each look-up has a thread of
-// its own, which may outlive the transport. The dials of one name share its look-ups, and no name waits for
-// another.
+// its own, which outlives the transport only if it hangs. The dials of one name share its look-ups, and no
+// name waits for another.
 
 #include <boost/asio/ip/address.hpp>
 #include <chrono>
+#include <condition_variable>
 #include <functional>
+#include <list>
 #include <map>
 #include <memory>
 #include <mutex>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "peerq/base/result.hpp"
@@ -33,7 +36,8 @@ class Names : public std::enable_shared_from_this<Names> {
   /// `done` may be dropped instead.
   void find(const std::string& name, std::weak_ptr<const void> owner, Done done);
 
-  /// Drops the callbacks that are waiting.
+  /// Drops the callbacks that are waiting and those of later calls. Joins the threads that finish within
+  /// `stop_wait_max`, and detaches the others. It must be called before the object is released.
   void stop();
 
  private:
@@ -49,14 +53,27 @@ class Names : public std::enable_shared_from_this<Names> {
     std::chrono::steady_clock::time_point retry_at;
   };
 
+  struct Worker {
+    std::thread thread;
+    /// The thread has run all callbacks, and takes the lock no more.
+    bool is_finished = false;
+  };
+
+  void start_worker(const std::string& name);
+  void join_finished_workers();
   void resolve(const std::string& name);
   std::vector<Waiter> end_look_up(const std::string& name);
 
   static constexpr int look_ups_per_name_max = 8;
+  static constexpr std::chrono::milliseconds stop_wait_max{500};
 
   const LookUp look_up_;
   std::mutex mutex_;
   std::map<std::string, Pending> pending_;
+  /// Each thread refers to its entry until it is finished, even after it was detached.
+  std::list<Worker> workers_;
+  std::condition_variable worker_finished_;
+  bool is_stopped_ = false;
 };
 
 }  // namespace peerq::tcp

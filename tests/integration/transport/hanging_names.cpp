@@ -1,4 +1,4 @@
-// Name look-ups that do not return.
+// Name look-ups that do not return, and the end of the threads that run them.
 
 #include <atomic>
 #include <catch2/catch_test_macros.hpp>
@@ -6,6 +6,7 @@
 #include <future>
 #include <memory>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "integration/support/eventually.hpp"
@@ -39,6 +40,24 @@ TEST_CASE("look-ups that hang delay no other name, and not their own once it res
   *is_back = true;
   CHECK(eventually(
       [&] { return dial(*transport, "tcp://dead-0" + port, {.timeout = 500ms}).recorder->opens(); }));
+}
+
+TEST_CASE("the thread of a finished look-up ends before its transport does") {
+  static std::atomic<bool> has_exited = false;
+  struct SlowExit {
+    ~SlowExit() {
+      std::this_thread::sleep_for(std::chrono::milliseconds(300));
+      has_exited = true;
+    }
+  };
+  const auto look_up = [](const std::string&) {
+    thread_local const SlowExit at_exit;
+    return Result<std::vector<std::string>>(Error(errc::unreachable, "no such name"));
+  };
+  auto transport = make_tcp_transport({.look_up = look_up});
+  REQUIRE(dial(*transport, "tcp://unknown:1").recorder->end() == errc::unreachable);
+  transport.reset();
+  CHECK(has_exited);
 }
 
 }  // namespace peerq::test
