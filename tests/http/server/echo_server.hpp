@@ -27,7 +27,7 @@ bool comes_true(Condition condition) {
   return true;
 }
 
-class RecordedLog final : public Observer {
+class WebServerLog final : public Observer {
  public:
   void log(LogLevel, std::string_view line) noexcept override {
     const std::lock_guard lock(mutex_);
@@ -94,7 +94,7 @@ class EchoServer final : http::Handler {
     return taken;
   }
 
-  const std::shared_ptr<RecordedLog> log = std::make_shared<RecordedLog>();
+  const std::shared_ptr<WebServerLog> log = std::make_shared<WebServerLog>();
   std::unique_ptr<http::WebServer> server;
 
  private:

@@ -52,7 +52,7 @@ void pass_jobs(peerq::QueueService& service) {
 }
 
 void race_with(const std::string& place, peerq::QueueService& service) {
-  static long unprotected = 0;
+  [[maybe_unused]] static long unprotected = 0;
   std::atomic<int> turn = 0;  // relaxed accesses do not synchronize
   const auto await_turn = [&](int own) {
     while (turn.load(std::memory_order_relaxed) != own) std::this_thread::yield();
