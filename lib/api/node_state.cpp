@@ -146,8 +146,9 @@ void NodeState::add(const std::shared_ptr<ConsumerState>& consumer) {
   root_.consumers_.push_back(consumer);
 }
 
-/// The handlers get three quarters of the time, and their last requests up to half of the rest.
-void NodeState::stop_consumers(Milliseconds timeout) {
+/// The handlers get three quarters of the time, and their last requests up to half of the rest. Returns
+/// whether the caller can wait for the consumers' threads.
+bool NodeState::stop_consumers(Milliseconds timeout) {
   const SteadyTime began = core().clock().steady();
   const SteadyTime handled_by = deadline_after(began, timeout - timeout / 4);
   std::vector<std::weak_ptr<ConsumerState>> consumers;
@@ -155,8 +156,12 @@ void NodeState::stop_consumers(Milliseconds timeout) {
     const std::lock_guard lock(mutex_);
     consumers.swap(consumers_);
   }
+  bool can_join = true;
   for (const auto& weak : consumers) {
-    if (const auto consumer = weak.lock()) consumer->begin_stop();
+    const auto consumer = weak.lock();
+    if (consumer == nullptr) continue;
+    consumer->begin_stop();
+    if (consumer->thread_needs_caller()) can_join = false;
   }
   for (const auto& weak : consumers) {
     if (const auto consumer = weak.lock()) consumer->end_handlers(handled_by);
@@ -166,6 +171,7 @@ void NodeState::stop_consumers(Milliseconds timeout) {
   for (const auto& weak : consumers) {
     if (const auto consumer = weak.lock()) consumer->end_requests(settled_by);
   }
+  return can_join;
 }
 
 void NodeState::count_file_uses(int change) {
@@ -194,7 +200,8 @@ Result<void> NodeState::close(std::chrono::milliseconds timeout) {
   if (ended_.exchange(true)) return errc::closed;
   const SteadyTime now = core().clock().steady();
   const SteadyTime until = deadline_after(now, timeout);
-  contain([&] { stop_consumers(timeout); });
+  bool can_join = true;
+  contain([&] { can_join = stop_consumers(timeout); });
   await_file_uses(until);
   if (parts_.server != nullptr) parts_.server->close((until - core().clock().steady()) / 4);
   auto closed = core().close(until);
@@ -216,7 +223,8 @@ Result<void> NodeState::close(std::chrono::milliseconds timeout) {
                  "the node is closed, but a completion handler is still "
                  "running; the directory stays locked until it returns");
   }
-  if (closed && !consumer_threads_->join(ThreadRegistry::all_groups, ended_by - core().clock().steady()))
+  if (closed && can_join &&
+      !consumer_threads_->join(ThreadRegistry::all_groups, ended_by - core().clock().steady()))
     return Error(errc::timeout, "the node is closed, but a consumer's handler is still running");
   return closed;
 }

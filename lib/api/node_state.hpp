@@ -204,7 +204,7 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   void report_exception() const;
   Error check_request(const node::Request& request) const;
   void prepare(node::Request& request, Milliseconds timeout) const;
-  void stop_consumers(Milliseconds timeout);
+  bool stop_consumers(Milliseconds timeout);
   void count_file_uses(int change);
   void await_file_uses(SteadyTime until);
   bool end(SteadyTime until) noexcept;

@@ -230,6 +230,11 @@ Result<void> ConsumerState::status() const {
   return node_->has_failed() ? node_->failure() : pipeline_->status();
 }
 
+bool ConsumerState::thread_needs_caller() const {
+  const auto is_idle = [](const ConsumerActivity& activity) { return activity.handlers == 0; };
+  return !threads_->empty() && !can_resume() && !pipeline_->wait(now(), is_idle);
+}
+
 ConsumerStatistics ConsumerState::statistics() const {
   return node_->forked() ? ConsumerStatistics() : pipeline_->statistics();
 }

@@ -29,6 +29,8 @@ class ConsumerState : public std::enable_shared_from_this<ConsumerState> {
 
   ConsumerStatistics statistics() const;
   Result<void> status() const;
+  /// Whether the consumer's thread cannot end before a coroutine that needs the calling thread has ended.
+  bool thread_needs_caller() const;
   SteadyTime now() const noexcept { return node_->core().clock().steady(); }
 
  private:

@@ -7,6 +7,7 @@
 #include <boost/asio/use_awaitable.hpp>
 #include <boost/asio/use_future.hpp>
 #include <catch2/catch_test_macros.hpp>
+#include <future>
 #include <optional>
 #include <set>
 #include <thread>
@@ -93,6 +94,20 @@ TEST_CASE("a coroutine handler runs on the consumer's executor", "[api][consumer
                           });
   REQUIRE(eventually([&] { return queue.statistics().value().deleted == 1; }));
   CHECK(on_pool);
+}
+
+TEST_CASE("a coroutine handler on the consumer's executor can close the node", "[api][consumer][asio]") {
+  Opened opened;
+  auto queue = opened.node.create_queue("jobs").value();
+  REQUIRE(queue.send("job"));
+  std::promise<errc> closed;
+  asio::thread_pool pool(1);
+  const Consumer consumer(queue, {.executor = [&](Task task) { asio::post(pool, std::move(task)); }},
+                          [&](const Delivery&) -> asio::awaitable<void> {
+                            closed.set_value(opened.node.close(20s).error().code);
+                            co_return;
+                          });
+  CHECK(closed.get_future().get() == errc::ok);
 }
 
 TEST_CASE("an asynchronous stop cancels a coroutine after the grace period and keeps its message",
