@@ -81,6 +81,9 @@ class PEERQ_API NodeAccess {
   /// When the first certificate expires that the node or one of its servers shows at a `tls://` address,
   /// including those of its chain. `WallTime::never()` if there is none.
   WallTime certificate_expiry() const;
+  /// How many connections of clients and peers the node's servers have refused or ended with an error. The
+  /// log has the causes. HTTP is not counted, nor are the refusals that are a normal part of joining.
+  std::uint64_t refused_connections() const;
   /// Writes a line to the node's `Observer`, unless the node is closed.
   void log(LogLevel level, std::string_view line) const noexcept;
 

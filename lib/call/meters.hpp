@@ -72,6 +72,8 @@ class Meters {
   LatencyMeter send_latency;
   std::atomic<std::uint64_t> failed_sends{0};
   LatencyMeter commit_latency;
+  /// See `NodeAccess::refused_connections`.
+  std::atomic<std::uint64_t> refused_connections{0};
   /// Sees each command that enters this peer through the API or from a client, and may set its `audit`.
   /// Neither function may throw. It is set before the first request.
   std::function<void(CommandRequest&)> on_command;

@@ -176,4 +176,9 @@ WallTime NodeAccess::certificate_expiry() const {
   return state_->core().environment().meters->certificate_expiry();
 }
 
+std::uint64_t NodeAccess::refused_connections() const {
+  if (state_->forked() || state_->ended()) return 0;
+  return state_->core().environment().meters->refused_connections.load();
+}
+
 }  // namespace peerq

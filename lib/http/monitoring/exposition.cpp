@@ -160,9 +160,11 @@ void add_shard_series(const ShardMetrics& shard, Families& out) {
 
 }  // namespace
 
-std::string certificate_exposition(WallTime expiry) {
+std::string listener_exposition(WallTime expiry, std::uint64_t refused_connections) {
   const bool has_certificate = expiry != WallTime::never();
   Families out;
+  out.add("connections_refused_total", "Native connections that were refused or ended with an error.",
+          refused_connections);
   out.add("certificate_expiry_timestamp_seconds",
           "When the first certificate of a tls:// address expires, as Unix time; +Inf without one.",
           has_certificate ? seconds_in(Milliseconds(expiry.ms)) : std::numeric_limits<double>::infinity());

@@ -8,8 +8,8 @@
 
 namespace peerq::http::monitoring {
 
-/// The series for `NodeAccess::certificate_expiry`.
-std::string certificate_exposition(WallTime expiry);
+/// The series of the node's native listeners, from `NodeAccess`.
+std::string listener_exposition(WallTime expiry, std::uint64_t refused_connections);
 
 /// Which sums the reader may see.
 struct Totals {

@@ -107,7 +107,7 @@ class MonitoringHandler final : public Handler {
             "text/plain; version=0.0.4; charset=utf-8",
             exposition_of(*metrics, node.readiness(), totals, context_.refusals->counts(),
                           context_.sqs_refusals->counts()) +
-                certificate_exposition(node.certificate_expiry()),
+                listener_exposition(node.certificate_expiry(), node.refused_connections()),
             {{"Cache-Control", "no-store"}}};
   }
 

@@ -6,6 +6,8 @@
 #include <string>
 #include <utility>
 
+#include "call/meters.hpp"
+
 namespace peerq::remote {
 
 namespace {
@@ -33,6 +35,8 @@ std::string escaped(std::string_view text) {
 void RefusalLog::record(std::string_view address, std::string_view user, const Error& why, RefusalKind kind) {
   std::optional<LogLevel> level = LogLevel::warning;
   if (kind == RefusalKind::transient) level = note_transient(why.detail);
+  const auto& meters = service_->environment().meters;
+  if (level == LogLevel::warning && meters != nullptr) ++meters->refused_connections;
   if (!level || !may_write()) return;
   std::string line = address.empty() ? "a client" : "client " + escaped(address);
   if (!user.empty()) line += fmt::format(", user \"{}\"", escaped(user));
