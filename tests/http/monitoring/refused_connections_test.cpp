@@ -14,7 +14,8 @@ TEST_CASE("http monitoring: a refused native login is counted, and a successful 
   served.node.add_user("ann", {.password = "the right password"}).value();
   const Server server = Server::start(served.node, {"tcp://127.0.0.1:0"}).value();
   const auto log_in = [&server](const char* password) {
-    return Client::connect(server.addresses(), {.credentials = {.user = "ann", .password = password}});
+    return Client::connect(server.addresses(),
+                           {.credentials = {.user = "ann", .password = password, .insecure = true}});
   };
   const auto refused = [&served] {
     const std::string name = "\npeerq_connections_refused_total ";
