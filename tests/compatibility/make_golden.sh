@@ -37,7 +37,17 @@ pack() {
 
 tool() { LD_PRELOAD=$work/clock.so "$programs/peerq" "$@"; }
 
-for name in node cluster; do (cd $name && "$program" write$suffix $name); done
+# From the third release on, lease time counts a machine's uptime between two runs (S2). The files must read
+# the same at any time, so they are written under the ids of no real machine or boot.
+on_other_machine() {
+  cat /proc/sys/kernel/random/uuid >"$work/boot_id"
+  tr -d - <"$work/boot_id" >"$work/machine-id"
+  unshare --map-root-user --mount sh -ec 'mount --bind "$0/machine-id" /etc/machine-id
+    mount --bind "$0/boot_id" /proc/sys/kernel/random/boot_id
+    exec "$@"' "$work" "$@"
+}
+
+for name in node cluster; do (cd $name && on_other_machine "$program" write$suffix $name); done
 if [ "$1" != first ]; then
   mv node/backup backup
   "${CXX:-c++}" -std=c++20 -shared -fPIC -o clock.so "$here/clock_preload.cpp" "$here/program/wall_clock.cpp"

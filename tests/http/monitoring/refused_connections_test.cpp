@@ -12,7 +12,7 @@ namespace peerq::test {
 TEST_CASE("http monitoring: a refused native login is counted, and a successful one is not") {
   ServedNode served({.insecure = true});
   served.node.add_user("ann", {.password = "the right password"}).value();
-  const Server server = Server::start(served.node, {"tcp://127.0.0.1:0"}).value();
+  const Server server = Server::start(served.node, {"tcp://127.0.0.1:0"}, {.insecure = true}).value();
   const auto log_in = [&server](const char* password) {
     return Client::connect(server.addresses(),
                            {.credentials = {.user = "ann", .password = password, .insecure = true}});
