@@ -92,13 +92,17 @@ endif()
 include(PeerqDependencies)
 include(PeerqForwardingHeaders)
 
+# A private header is included without the folder of its layer, as "wire/codec.hpp".
+set(PEERQ_PRIVATE_ROOTS lib lib/adapters lib/node lib/bindings)
+list(TRANSFORM PEERQ_PRIVATE_ROOTS PREPEND "${PROJECT_SOURCE_DIR}/")
+
 add_subdirectory(lib)
 add_subdirectory(transports)
 if(PEERQ_WITH_HTTP)
   add_subdirectory(lib/http)
 endif()
 if(PEERQ_WITH_C)
-  add_subdirectory(lib/c)
+  add_subdirectory(lib/bindings/c)
 endif()
 
 # peerq::peerq is the core, the transports and what the header-only edges (peerq/asio.hpp) need.

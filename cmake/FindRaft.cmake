@@ -17,7 +17,7 @@ endif()
 
 # The development branch also calls itself 0.22.1, so its behaviour is probed. Where the probe cannot run
 # (an installed peerq, cross-compiling), the same probe in Node::open is the only check.
-set(_raft_probe "${CMAKE_CURRENT_LIST_DIR}/../lib/replication/raft_probe.h")
+set(_raft_probe "${CMAKE_CURRENT_LIST_DIR}/../lib/adapters/replication/raft_probe.h")
 if(RAFT_SUPPORTED AND RAFT_LIBRARY AND EXISTS "${_raft_probe}" AND NOT CMAKE_CROSSCOMPILING)
   try_run(_raft_status _raft_compiled
     SOURCE_FROM_CONTENT raft_probe.c

@@ -96,8 +96,8 @@ if(PEERQ_RAFT_IS_BUNDLED)
   peerq_bundle_raft()
 endif()
 
-# What must stand before Cap'n Proto's own headers (lib/wire/compat).
+# What must stand before Cap'n Proto's own headers (lib/adapters/wire/compat).
 set(PEERQ_CAPNP_COMPAT "")
 if(CapnProto_VERSION VERSION_LESS 1.0.1)
-  set(PEERQ_CAPNP_COMPAT "${PROJECT_SOURCE_DIR}/lib/wire/compat")
+  set(PEERQ_CAPNP_COMPAT "${PROJECT_SOURCE_DIR}/lib/adapters/wire/compat")
 endif()

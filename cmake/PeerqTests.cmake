@@ -26,7 +26,7 @@ function(peerq_test_support)
     target_compile_options(peerq_test_support PRIVATE $<$<CONFIG:Release>:-O1>)
   endif()
   target_include_directories(peerq_test_support PUBLIC
-    "${PROJECT_SOURCE_DIR}/lib" "${PROJECT_SOURCE_DIR}/tests" "${PROJECT_SOURCE_DIR}")
+    ${PEERQ_PRIVATE_ROOTS} "${PROJECT_SOURCE_DIR}/tests" "${PROJECT_SOURCE_DIR}")
   target_include_directories(peerq_test_support SYSTEM BEFORE PUBLIC ${PEERQ_CAPNP_COMPAT})
   # On one unit, so that a compiler cache serves all others to every tree.
   set_property(SOURCE "${PROJECT_SOURCE_DIR}/tests/support/paths.cpp" PROPERTY COMPILE_DEFINITIONS

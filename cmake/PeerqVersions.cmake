@@ -16,7 +16,7 @@ function(peerq_header_version header prefix last_part result)
 endfunction()
 
 # peerq reads LMDB's files itself. The development branches have another lock file, and 1.0 also has another
-# page format. The same check at run time: lib/storage/lmdb/lmdb_version.cpp.
+# page format. The same check at run time: lib/adapters/storage/lmdb/lmdb_version.cpp.
 function(peerq_check_lmdb header version problem)
   peerq_header_version("${header}" MDB PATCH found)
   set(${version} "${found}" PARENT_SCOPE)

@@ -1,5 +1,5 @@
-# peerq_core is one library out of all folders here but testkit, http and c. Each folder names its own sources
-# and the foreign library that it alone may use. Inside lib/, headers are included as "wire/codec.hpp".
+# peerq_core is one library out of os, adapters, node and api. Each adapter names the third-party library that
+# it alone may use.
 
 file(WRITE "${CMAKE_CURRENT_BINARY_DIR}/empty.cpp.new" "")
 file(COPY_FILE "${CMAKE_CURRENT_BINARY_DIR}/empty.cpp.new" "${CMAKE_CURRENT_BINARY_DIR}/empty.cpp"
@@ -12,7 +12,7 @@ function(peerq_library target output)
     VERSION ${PROJECT_VERSION} SOVERSION ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR})
   target_include_directories(${target}
     PUBLIC $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>
-    PRIVATE ${PROJECT_SOURCE_DIR}/lib)
+    PRIVATE ${PEERQ_PRIVATE_ROOTS})
   if(PEERQ_PLANTS)
     target_compile_definitions(${target} PUBLIC PEERQ_PLANTS)
   endif()
@@ -42,10 +42,12 @@ endif()
 target_link_libraries(peerq_core PRIVATE fmt::fmt PUBLIC Threads::Threads)
 target_include_directories(peerq_core INTERFACE $<BUILD_INTERFACE:${PEERQ_GENERATED_INCLUDE_DIR}>)
 
-foreach(folder checksum wire storage replication security calendar runtime
-    call host shard cluster catalog node remote routing spread api parameters)
-  add_subdirectory(${folder})
+add_subdirectory(os/checksum)
+foreach(adapter wire storage replication security calendar runtime)
+  add_subdirectory(adapters/${adapter})
 endforeach()
+add_subdirectory(node)
+add_subdirectory(api)
 
 if(PEERQ_WITH_TESTKIT)
   peerq_library(peerq_testkit peerq_testkit)

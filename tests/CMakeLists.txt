@@ -19,7 +19,7 @@ elseif(PEERQ_SANITIZE MATCHES "thread")
 endif()
 
 peerq_test_support()
-peerq_test_suite(unit RECURSE THREADS "calendar/times|remote/|runtime/|transports/")
+peerq_test_suite(unit RECURSE THREADS "adapters/calendar/times|node/remote/|adapters/runtime/|transports/")
 peerq_test_suite(conformance RECURSE COMPUTES release THREADS "transport_")
 if(NOT PEERQ_SANITIZE MATCHES "thread") # these have one thread
   if(NOT PEERQ_SANITIZE_EXCEPT) # the preset asan_full has them, in ./run soak --only matrix

@@ -16,7 +16,7 @@ std::vector<std::string> python_senders_command(const std::vector<std::string>& 
   std::vector<std::string> command{
       "env",
       fmt::format("PEERQ_LIBRARY={}", PEERQ_C_LIBRARY),
-      fmt::format("PYTHONPATH={}/lib/python:{}/../huey", PEERQ_SOURCE_DIR, PEERQ_BINARY_DIR),
+      fmt::format("PYTHONPATH={}/lib/bindings/python:{}/../huey", PEERQ_SOURCE_DIR, PEERQ_BINARY_DIR),
       peers::environment_value("PEERQ_BENCH_PYTHON").value_or("/usr/bin/python3"),
       "-B",
       fmt::format("{}/benchmarks/programs/python_senders.py", PEERQ_SOURCE_DIR)};

@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "host/log_writer.hpp"
 #include "runtime/system_clock.hpp"
+#include "scheduler/log_writer.hpp"
 #include "storage/disk/system_file_system.hpp"
 #include "storage/log/lmdb_log.hpp"
 

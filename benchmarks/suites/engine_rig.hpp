@@ -41,7 +41,7 @@ class MemoryShard final : public Shard {
 };
 
 /// A durable shard of a node without its log: delta tables over LMDB, checkpoints on a thread of their own,
-/// entries waiting when the delta is over its budget, as in lib/node.
+/// entries waiting when the delta is over its budget, as in lib/node/loop.
 class DurableShard final : public Shard {
  public:
   explicit DurableShard(const std::filesystem::path& folder);

@@ -9,10 +9,10 @@
 #include <optional>
 #include <vector>
 
+#include "placement/balancer.hpp"
+#include "placement/replica_keeper.hpp"
 #include "remote/peer/peer_links.hpp"
 #include "remote/server/server.hpp"
-#include "spread/balancer.hpp"
-#include "spread/replica_keeper.hpp"
 
 namespace peerq::detail {
 

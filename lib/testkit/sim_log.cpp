@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <optional>
 
-#include "checksum/checksum.hpp"
+#include "os/checksum/checksum.hpp"
 #include "peerq/engine/rows/layout.hpp"
 
 namespace peerq::testkit {

@@ -57,7 +57,8 @@ build_typed_library() {
     prototypes | sed 's/$/ { __builtin_trap(); }/'
     grep -o 'PEERQ_[A-Z_]* = ' "$header" | sed 's/\(.*\) = /char value_of_\1[\1 + 1];/'
   } >"$work/typed.c"
-  { cat "$source_dir/lib/c/exports.map" && echo 'CONSTANTS { global: value_of_*; };'; } >"$work/exports.map"
+  { cat "$source_dir/lib/bindings/c/exports.map" && echo 'CONSTANTS { global: value_of_*; };'; } \
+    >"$work/exports.map"
   (cd "$work" && cc -std=c99 -g -fPIC -shared -o "$soname" typed.c \
     -Wl,-soname,$soname,--version-script=exports.map)
 }

@@ -44,7 +44,7 @@ elif [ "$name" = c ]; then
   ./program messages settling queues batches transactions calls cancelling lifetimes arguments bad_options
 elif [ "$name" = python ]; then
   # The release's tests and the programs of its manual, on the current package.
-  ln -s "$here/../../lib" lib
+  ln -s "$here/../../lib/bindings" lib
   cp "$here/../../include/peerq.h" include
   for script in api asyncio manual; do PEERQ_LIBRARY=$1 python3 -B tests/python/test_$script.py; done
 else

@@ -29,7 +29,7 @@ MISTAKES = {
     "`--plain-tpc`": "no command has the option --plain-tpc",
     "```sh\nid=$(peerq cluster id data \\\n  --nope)\n```": "lists no option --nope",
     "```sh\necho a | peerk send q\n```": "unknown program peerk",
-    "`lib/storage/absent.hpp`": "there is no file lib/storage/absent.hpp",
+    "`lib/adapters/storage/absent.hpp`": "there is no file lib/adapters/storage/absent.hpp",
     "```sh\nopenssl req -newkey ed25519\n```": "browsers refuse",
     "`./run tset`": "lists no command tset",
     "`./run bench local --markdown`": "has no option --markdown",

@@ -43,14 +43,15 @@ if(NOT PEERQ_SANITIZE)
     peerq_header_target(peerq_headers_examples "${PROJECT_SOURCE_DIR}/examples")
   endif()
   if(TARGET peerq_headers_lib)
-    target_include_directories(peerq_headers_lib PRIVATE "${PROJECT_BINARY_DIR}/lib/wire/generated")
+    target_include_directories(peerq_headers_lib
+      PRIVATE "${PROJECT_BINARY_DIR}/lib/adapters/wire/generated")
     add_dependencies(peerq_headers_lib peerq_wire_generated)
   endif()
 endif()
 
 # Sources that only other configurations and projects build. This target puts them into
 # compile_commands.json, and so under clang-tidy.
-file(GLOB other_sources CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/lib/*/disabled/*.cpp"
+file(GLOB other_sources CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/lib/adapters/*/disabled/*.cpp"
   "${PROJECT_SOURCE_DIR}/transports/*/disabled/*.cpp" "${PROJECT_SOURCE_DIR}/tests/packaging/*/*.cpp"
   "${PROJECT_SOURCE_DIR}/tests/fuzz/*.cpp" "${PROJECT_SOURCE_DIR}/tests/platforms/*/*.cpp"
   "${PROJECT_SOURCE_DIR}/tests/python/*.cpp" "${PROJECT_SOURCE_DIR}/tests/ways/*.cpp"

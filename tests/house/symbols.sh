@@ -17,7 +17,7 @@ foreign() {
     name ~ /5boost|8nlohmann|^(boost_|asio_|XXH)/ { print name; next }
     $2 ~ /^[Uvw]$/ || name ~ /peerq/ { next }
     shared { if (name !~ /^(_init|_fini|_edata|_end|__bss_start)$/) print name; next }
-    # Names with C linkage: those of the compiler, and of lib/replication/raft_engine.h.
+    # Names with C linkage: those of the compiler, and of lib/adapters/replication/raft_engine.h.
     name !~ /^_Z/ { if (name !~ /^(__|raft_engine_)/) print name; next }
     # The outermost name is not std, which is mangled without a length.
     name ~ /^_Z[A-Z]*[0-9]/ && name !~ /^_Z[A-Z]*([0-9]+__|3fmt|2kj|5capnp|4date|10prometheus)/ { print name }

@@ -20,6 +20,6 @@ foreach(release IN LISTS releases)
     set(name "interface: the Python package has the signatures of ${release}")
     add_test(NAME "${name}" COMMAND python3 -B "${here}/python_pins.py" "${pins}_python.txt")
     set_tests_properties("${name}" PROPERTIES LABELS python
-      ENVIRONMENT "PYTHONPATH=${PROJECT_SOURCE_DIR}/lib/python;PEERQ_LIBRARY=$<TARGET_FILE:peerq_c>")
+      ENVIRONMENT "PYTHONPATH=${PROJECT_SOURCE_DIR}/lib/bindings/python;PEERQ_LIBRARY=$<TARGET_FILE:peerq_c>")
   endif()
 endforeach()

@@ -7,8 +7,8 @@
 #include <iostream>
 #include <string_view>
 
-#include "checksum/checksum.hpp"
 #include "harness/model/log_run.hpp"
+#include "os/checksum/checksum.hpp"
 
 namespace peerq::model {
 

@@ -1,4 +1,4 @@
-# Tests of the Python package in lib/python, on this tree's C library (see support.py).
+# Tests of the Python package in lib/bindings/python, on this tree's C library (see support.py).
 
 add_executable(peerq_python_consumer consumer.cpp)
 peerq_target(peerq_python_consumer)

@@ -20,7 +20,7 @@ ROOT = Path(__file__).resolve().parents[2]
 PATIENCE = 120  # seconds, for anything that must happen
 IS_LONG = bool(os.environ.get("PEERQ_TEST_LONG"))
 
-sys.path.insert(0, str(ROOT / "lib/python"))
+sys.path.insert(0, str(ROOT / "lib/bindings/python"))
 os.environ.update(PYTHONPATH=sys.path[0], PYTHONDONTWRITEBYTECODE="1", PYTHONUNBUFFERED="1")
 # A shell starts background jobs with Ctrl-C ignored, and the programs of the tests would inherit that.
 signal.signal(signal.SIGINT, signal.default_int_handler)

@@ -8,14 +8,14 @@ function layer_of(path) {
   if (path ~ /^include\/peerq\/engine\//) return 1
   if (path ~ /^include\/peerq\/port\//) return 2
   if (path ~ /^include\/peerq\/transports\//) return 2
-  if (path ~ /^lib\/(checksum|os|wire|storage|replication|runtime|security|calendar)\//) return 3
+  if (path ~ /^lib\/(os|adapters)\//) return 3
   if (path ~ /^transports\//) return 3
   if (folder(path) in rank) return 4
   if (path ~ /^include\/peerq\/(asio|fmt|typed|peerq)\.[hi]pp$/) return 6
   if (path ~ /^(include\/peerq|lib)\/testkit\//) return 6
   if (path ~ /^(include\/peerq\/http\.hpp$|lib\/http\/)/) return 6
-  if (path ~ /^(include\/peerq\.h$|lib\/c\/)/) return 6
-  if (path ~ /^include\/peerq\/[^\/]*$/ || path ~ /^lib\/(api|parameters)\//) return 5
+  if (path ~ /^(include\/peerq\.h$|lib\/bindings\/)/) return 6
+  if (path ~ /^include\/peerq\/[^\/]*$/ || path ~ /^lib\/api\//) return 5
   if (path ~ /^(tools|examples|benchmarks|tests)\//) return 6
   return -1
 }
@@ -41,6 +41,9 @@ function resolve(name, quoted, directory, candidate) {
   }
   if (("include/" name) in known) return "include/" name
   if (normal("lib/" name) in known) return normal("lib/" name)
+  if (("lib/adapters/" name) in known) return "lib/adapters/" name
+  if (("lib/node/" name) in known) return "lib/node/" name
+  if (("lib/bindings/" name) in known) return "lib/bindings/" name
   if (normal("tests/" name) in known) return normal("tests/" name)
   if (normal(name) in known) return normal(name)
   return ""
@@ -57,11 +60,11 @@ function own_include(target, source_layer, target_layer) {
     finding("a public header includes the private " target)
   if (FILENAME ~ /^(tools|examples)\// && target !~ /^include\// && folder(target) != folder(FILENAME))
     finding("tools and examples use only what is public, not " target)
-  if (FILENAME ~ /^lib\/http\// && target !~ /^(include|lib\/(http|os))\//)
+  if (FILENAME ~ /^lib\/http\// && target !~ /^(include\/|lib\/http\/|lib\/os\/[^\/]*$)/)
     finding("the HTTP module uses only what is public and lib/os, not " target)
   if (target_layer > source_layer)
     finding("layer " source_layer " includes " target " of layer " target_layer)
-  if (target ~ /^lib\/(checksum|os)\// && FILENAME ~ /^(lib|transports)\//) return
+  if (target ~ /^lib\/os\// && FILENAME ~ /^(lib|transports)\//) return
   if (source_layer == 3 && target_layer == 3 && folder(target) != folder(FILENAME))
     finding("an adapter includes the other adapter " target)
   if (source_layer == 4 && target_layer == 3)
@@ -72,13 +75,14 @@ function own_include(target, source_layer, target_layer) {
 
 # Within layer 4, a folder uses only those before it, and the client and server use only requests.
 function may_use(source, target) {
-  if (source == "lib/remote") return target == source || target == "lib/call"
+  if (source == "lib/node/remote") return target == source || target == "lib/node/call"
   return rank[target] <= rank[source]
 }
 
-# The first two parts of a path.
+# The module of a file: the first two parts of its path, or three in a layer with several modules.
 function folder(path, parts) {
   split(path, parts, "/")
+  if (path ~ /^lib\/(adapters|node)\//) return parts[1] "/" parts[2] "/" parts[3]
   return parts[1] "/" parts[2]
 }
 
@@ -101,22 +105,23 @@ function foreign_include(name) {
   # Tests, benchmarks, examples and the demo may use what they test, compare with, or show.
   if (FILENAME ~ /^(tests|benchmarks|examples|tools\/demo)\//) return
   if (FILENAME ~ /^lib\/http\// && http_may_include(name)) return
-  if (name ~ /^lmdb\.h$/) only_in(name, "^lib/storage/")
-  else if (name ~ /^raft(\.h$|\/)/) only_in(name, "^lib/replication/")
-  else if (name ~ /^(capnp|kj)\// || name ~ /\.capnp\.h$/) only_in(name, "^lib/wire/")
+  if (name ~ /^lmdb\.h$/) only_in(name, "^lib/adapters/storage/")
+  else if (name ~ /^raft(\.h$|\/)/) only_in(name, "^lib/adapters/replication/")
+  else if (name ~ /^(capnp|kj)\// || name ~ /\.capnp\.h$/) only_in(name, "^lib/adapters/wire/")
   else if (name ~ /^boost\//) only_in(name, "^(transports/tcp/|include/peerq/asio\\.[hi]pp$)")
-  else if (name ~ /^(openssl\/|sodium)/) only_in(name, "^(lib/security/|transports/tcp/[^/]*tls[^/]*$)")
+  else if (name ~ /^(openssl\/|sodium)/)
+    only_in(name, "^(lib/adapters/security/|transports/tcp/[^/]*tls[^/]*$)")
   else if (name ~ /^prometheus\//) only_in(name, "^lib/http/monitoring/")
-  else if (name ~ /^xxhash/) only_in(name, "^lib/checksum/")
-  else if (name ~ /^date\//) only_in(name, "^lib/calendar/")
+  else if (name ~ /^xxhash/) only_in(name, "^lib/os/checksum/")
+  else if (name ~ /^date\//) only_in(name, "^lib/adapters/calendar/")
   else if (name ~ /^fmt\//) only_in(name, "^((lib|transports)/.*\\.cpp$|tools/|include/peerq/fmt\\.hpp$)")
   else if (name ~ /^(CLI|nlohmann)\//) only_in(name, "^tools/")
   else if (name ~ /^(sqlite3|catch2|rapidcheck|benchmark)/) only_in(name, "^nowhere$")
 }
 
 BEGIN {
-  count = split("call host shard cluster catalog node remote routing spread", names, " ")
-  for (i = 1; i <= count; ++i) rank["lib/" names[i]] = i
+  count = split("call scheduler shard cluster catalog loop remote routing placement", names, " ")
+  for (i = 1; i <= count; ++i) rank["lib/node/" names[i]] = i
   impure = "^(thread|mutex|shared_mutex|condition_variable|future|atomic|stop_token|" \
            "semaphore|latch|barrier|random|" \
            "iostream|fstream|cstdio|filesystem|ctime|locale|clocale|unordered_map|unordered_set|cmath)$"

@@ -1,7 +1,7 @@
 # ./run package; sourced by run. It makes the Debian packages, the self-contained tool with its licences, an
 # OCI image of that tool, and the Python wheel.
 
-c_library=lib/c/libpeerq_c.so.1
+c_library=lib/bindings/c/libpeerq_c.so.1
 
 # unpack_debian_sources DIRECTORY PACKAGE...: puts the source of each installed package in DIRECTORY/PACKAGE.
 unpack_debian_sources() (

@@ -18,8 +18,11 @@ function resolve(file, name, directory) {
   if ((directory name) in sum) return directory name
   if (("include/" name) in sum) return "include/" name
   if (("lib/" name) in sum) return "lib/" name
+  if (("lib/adapters/" name) in sum) return "lib/adapters/" name
+  if (("lib/node/" name) in sum) return "lib/node/" name
+  if (("lib/bindings/" name) in sum) return "lib/bindings/" name
   if (("tests/" name) in sum) return "tests/" name
-  if (("lib/wire/compat/" name) in sum) return "lib/wire/compat/" name
+  if (("lib/adapters/wire/compat/" name) in sum) return "lib/adapters/wire/compat/" name
   return ""
 }
 

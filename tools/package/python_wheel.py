@@ -1,4 +1,4 @@
-"""Makes the wheel of the Python package in lib/python. It uses only Python's standard library.
+"""Makes the wheel of the Python package in lib/bindings/python. It uses only Python's standard library.
 
 As pip's build backend (PEP 517), it compiles the C library with CMake. That wheel uses the libraries of the
 machine that built it. PEERQ_CMAKE_ARGS may hold further arguments for CMake.
@@ -61,7 +61,7 @@ def output_of(*command: str | Path) -> str:
 
 def write_wheel(directory: Path, libraries: Path, platform_tag: str, licences: bytes) -> str:
     """Packs the Python files and the folder `libraries`, and returns the wheel's name."""
-    package = ROOT / "lib/python/peerq"
+    package = ROOT / "lib/bindings/python/peerq"
     tag, info = f"py3-none-{platform_tag}", f"peerq-{version()}.dist-info"
     files = {f"peerq/{path.name}": path.read_bytes() for path in sorted(package.glob("*.py"))}
     files["peerq/py.typed"] = b""
@@ -142,7 +142,7 @@ def compile_library(tree: Path) -> Path:
     for arguments in (configure, ["--build", str(tree), "--target", "peerq_c"]):
         if subprocess.run(["cmake", *arguments], cwd=ROOT, env=environment).returncode != 0:
             sys.exit("peerq: CMake failed; its messages are above")
-    return tree / "lib/c" / SONAME
+    return tree / "lib/bindings/c" / SONAME
 
 
 def build_wheel(wheel_directory: str, config_settings: object = None,

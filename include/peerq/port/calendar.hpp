@@ -1,7 +1,7 @@
 #pragma once
 // Calculations that need the time zone database: when delivery windows open and close, and when schedules
 // run. The proposer resolves these to wall-clock times and writes them to the log, so the engine needs no
-// time zones (S78, S79). The only implementation uses the system's database (lib/calendar).
+// time zones (S78, S79). The only implementation uses the system's database (lib/adapters/calendar).
 #include "peerq/base/header_begin.ipp"
 
 #include <cstddef>

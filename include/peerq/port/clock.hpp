@@ -1,6 +1,6 @@
 #pragma once
-// The source of time. The implementations are the system clock (lib/runtime) and the test kit's virtual
-// clock.
+// The source of time. The implementations are the system clock (lib/adapters/runtime) and the test kit's
+// virtual clock.
 #include "peerq/base/header_begin.ipp"
 
 #include "peerq/base/time.hpp"

@@ -1,6 +1,6 @@
 #pragma once
 // What a node remembers of the machine's clocks from one run to the next (S2, S64).
-// Implementations: the directory's CLOCK file (lib/storage) and the test kit's simulated machine.
+// Implementations: the directory's CLOCK file (lib/adapters/storage) and the test kit's simulated machine.
 #include "peerq/base/header_begin.ipp"
 
 #include <cstdint>

@@ -1,5 +1,5 @@
 #pragma once
-// Authentication by password or by key. The only implementation uses libsodium (lib/security).
+// Authentication by password or by key. The only implementation uses libsodium (lib/adapters/security).
 // **Source** docs/internals/protocol.md, login.
 #include "peerq/base/header_begin.ipp"
 

@@ -1,6 +1,6 @@
 #pragma once
-// The source of randomness. The implementations are the system's generator (lib/security) and the test kit's
-// seeded generator.
+// The source of randomness. The implementations are the system's generator (lib/adapters/security) and the
+// test kit's seeded generator.
 #include "peerq/base/header_begin.ipp"
 
 #include <cstddef>

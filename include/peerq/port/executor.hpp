@@ -1,6 +1,6 @@
 #pragma once
 // Runs a node's tasks. The implementations use the library's threads or the application's executor
-// (lib/runtime), or a single thread in virtual time (the test kit).
+// (lib/adapters/runtime), or a single thread in virtual time (the test kit).
 #include "peerq/base/header_begin.ipp"
 
 #include <atomic>

@@ -1,6 +1,6 @@
 #pragma once
 // Checks a file system and reserves space before data is written to it. The implementations are the system's
-// (lib/storage) and one in the tests, which simulates a network file system or a full disk.
+// (lib/adapters/storage) and one in the tests, which simulates a network file system or a full disk.
 #include "peerq/base/header_begin.ipp"
 
 #include <cstdint>

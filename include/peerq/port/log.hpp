@@ -1,6 +1,6 @@
 #pragma once
-// The durable log of all shards except the in-memory one. Implementations: LMDB (lib/storage), and the test
-// kit's, which loses and tears writes that were not synced. Both pass tests/conformance.
+// The durable log of all shards except the in-memory one. Implementations: LMDB (lib/adapters/storage), and
+// the test kit's, which loses and tears writes that were not synced. Both pass tests/conformance.
 //
 // The port is a blocking group commit; the node's log writer makes it asynchronous
 // (docs/internals/rationale.md).

@@ -1,8 +1,8 @@
 #pragma once
 // A receipt is the text form of a lease. Its seal, a MAC, prevents it from being guessed or used for another
-// queue or principal. There are two implementations (lib/security). The server's has the key for libsodium's
-// short-input MAC. The client's has no key: it formats and parses the same text with the seals that the
-// server sent.
+// queue or principal. There are two implementations (lib/adapters/security). The server's has the key for
+// libsodium's short-input MAC. The client's has no key: it formats and parses the same text with the seals
+// that the server sent.
 #include "peerq/base/header_begin.ipp"
 
 #include <cstdint>

@@ -1,6 +1,7 @@
 #pragma once
 // The stores of a node's replicas of spread shards. Each replica has a store of its own, of which it uses
-// only the data shard. Implementations: folders of the data directory (lib/storage) and simulated disks.
+// only the data shard. Implementations: folders of the data directory (lib/adapters/storage) and simulated
+// disks.
 #include "peerq/base/header_begin.ipp"
 
 #include <compare>

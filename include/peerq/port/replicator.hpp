@@ -1,7 +1,7 @@
 #pragma once
 // Commits the entries of one shard. Each event produces an update for the caller to carry out; a replicator
-// has no I/O, clock or threads. The implementations (lib/replication) are SingleReplicator, for a shard on
-// one peer, and RaftReplicator, which is also a `Consensus`.
+// has no I/O, clock or threads. The implementations (lib/adapters/replication) are SingleReplicator, for a
+// shard on one peer, and RaftReplicator, which is also a `Consensus`.
 #include "peerq/base/header_begin.ipp"
 
 #include <vector>

@@ -1,6 +1,6 @@
 #pragma once
 // A shard's state machine: the engine and its tables behind an interface, so that the node does not depend on
-// storage. Implementations (lib/storage): over DeltaTables and LMDB, and over MemoryTables.
+// storage. Implementations (lib/adapters/storage): over DeltaTables and LMDB, and over MemoryTables.
 #include "peerq/base/header_begin.ipp"
 
 #include <cstddef>
@@ -20,7 +20,8 @@
 
 namespace peerq::port {
 
-/// A snapshot of a shard in chunks, to be sent to another peer (lib/storage/snapshot/snapshot_chunk.hpp).
+/// A snapshot of a shard in chunks, to be sent to another peer
+/// (lib/adapters/storage/snapshot/snapshot_chunk.hpp).
 class StateStream {
  public:
   virtual ~StateStream() = default;

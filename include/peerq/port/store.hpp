@@ -1,6 +1,6 @@
 #pragma once
 // An open data directory: the log, and the shards' state as of their last checkpoints.
-// Implementations: the directory (lib/storage) and the test kit's simulated disk.
+// Implementations: the directory (lib/adapters/storage) and the test kit's simulated disk.
 #include "peerq/base/header_begin.ipp"
 
 #include <array>

@@ -1,5 +1,5 @@
 #pragma once
-// Copies a store while it is in use. The implementation is the data directory's (lib/storage).
+// Copies a store while it is in use. The implementation is the data directory's (lib/adapters/storage).
 #include "peerq/base/header_begin.ipp"
 
 #include <array>

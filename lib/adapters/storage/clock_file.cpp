@@ -12,7 +12,7 @@
 #include <sstream>
 #include <utility>
 
-#include "checksum/checksum.hpp"
+#include "os/checksum/checksum.hpp"
 #include "os/descriptors.hpp"
 #include "storage/disk/files.hpp"
 #include "storage/log/little_endian.hpp"

@@ -6,7 +6,7 @@
 #include <array>
 #include <optional>
 
-#include "checksum/checksum.hpp"
+#include "os/checksum/checksum.hpp"
 #include "peerq/base/limits.hpp"
 #include "wire/segment.hpp"
 

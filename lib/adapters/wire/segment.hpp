@@ -1,6 +1,6 @@
 #pragma once
 // Single segments without a segment table: the only form of Cap'n Proto bytes that peerq keeps.
-// Every exception of kj ends here; none leaves lib/wire.
+// Every exception of kj ends here; none leaves lib/adapters/wire.
 
 #include <capnp/generated-header-support.h>
 #include <capnp/message.h>

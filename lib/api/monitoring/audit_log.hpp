@@ -4,7 +4,7 @@
 
 #include <memory>
 
-#include "node/local_node.hpp"
+#include "loop/local_node.hpp"
 
 namespace peerq::detail {
 

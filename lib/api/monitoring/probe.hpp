@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "node/local_node.hpp"
+#include "loop/local_node.hpp"
 #include "peerq/metrics.hpp"
 
 namespace peerq::detail {

@@ -1,5 +1,5 @@
 #pragma once
-// Takes the requests that this peer cannot serve to the peer that can (implemented in lib/routing).
+// Takes the requests that this peer cannot serve to the peer that can (implemented in lib/node/routing).
 
 #include "call/request.hpp"
 

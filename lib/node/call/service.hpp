@@ -1,5 +1,6 @@
 #pragma once
-// What takes the requests of the public API: the node in this process, or a client of a server (lib/remote).
+// What takes the requests of the public API: the node in this process, or a client of a server
+// (lib/node/remote).
 
 #include <atomic>
 #include <cstdint>

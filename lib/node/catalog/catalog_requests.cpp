@@ -1,4 +1,4 @@
-#include "catalog/catalog_host.hpp"
+#include "catalog/catalog_requests.hpp"
 
 #include <algorithm>
 #include <string>

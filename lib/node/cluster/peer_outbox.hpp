@@ -7,8 +7,8 @@
 #include <iterator>
 #include <utility>
 
-#include "host/context.hpp"
-#include "host/strand.hpp"
+#include "scheduler/context.hpp"
+#include "scheduler/strand.hpp"
 
 namespace peerq::node {
 

@@ -1,4 +1,4 @@
-#include "cluster/raft_host.hpp"
+#include "cluster/raft_driver.hpp"
 
 #include <algorithm>
 #include <chrono>

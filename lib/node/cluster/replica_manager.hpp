@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "cluster/leader_placement.hpp"
-#include "cluster/raft_host.hpp"
+#include "cluster/raft_driver.hpp"
 #include "cluster/snapshots/quarantine.hpp"
 
 namespace peerq::node {

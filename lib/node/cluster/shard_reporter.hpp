@@ -1,7 +1,7 @@
 #pragma once
 // Answers `Question::shard` at the leader of a spread shard.
 
-#include "cluster/raft_host.hpp"
+#include "cluster/raft_driver.hpp"
 
 namespace peerq::node {
 

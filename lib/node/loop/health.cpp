@@ -1,11 +1,11 @@
-#include "node/health.hpp"
+#include "loop/health.hpp"
 
 #include <algorithm>
 #include <chrono>
 
 #include "cluster/cluster_members.hpp"
-#include "node/local_node.hpp"
-#include "node/shared_parts.hpp"
+#include "loop/local_node.hpp"
+#include "loop/shared_parts.hpp"
 #include "shard/node_view.hpp"
 
 namespace peerq::node {

@@ -1,4 +1,4 @@
-#include "node/local_node.hpp"
+#include "loop/local_node.hpp"
 
 #include <algorithm>
 #include <utility>

@@ -7,8 +7,8 @@
 #include <mutex>
 #include <vector>
 
-#include "node/replica_network.hpp"
-#include "node/store_host.hpp"
+#include "loop/replica_network.hpp"
+#include "loop/store_runner.hpp"
 
 namespace peerq::node {
 

@@ -1,4 +1,4 @@
-#include "node/recovery.hpp"
+#include "loop/recovery.hpp"
 
 #include <algorithm>
 #include <cstdint>

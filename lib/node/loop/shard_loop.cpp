@@ -1,4 +1,4 @@
-#include "node/shard_loop.hpp"
+#include "loop/shard_loop.hpp"
 
 #include <algorithm>
 #include <chrono>

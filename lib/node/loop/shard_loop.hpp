@@ -9,12 +9,12 @@
 #include <utility>
 #include <vector>
 
-#include "node/admission/dispatcher.hpp"
-#include "node/disk/backup_source.hpp"
-#include "node/disk/checkpointer.hpp"
-#include "node/disk/end_recorder.hpp"
-#include "node/disk/shrinker.hpp"
-#include "node/shared_parts.hpp"
+#include "loop/admission/dispatcher.hpp"
+#include "loop/disk/backup_source.hpp"
+#include "loop/disk/checkpointer.hpp"
+#include "loop/disk/end_recorder.hpp"
+#include "loop/disk/shrinker.hpp"
+#include "loop/shared_parts.hpp"
 #include "shard/message_mover.hpp"
 
 namespace peerq::node {

@@ -6,7 +6,7 @@
 
 #include "call/snapshot_limits.hpp"
 #include "cluster/peer_contacts.hpp"
-#include "host/scheduler.hpp"
+#include "scheduler/scheduler.hpp"
 #include "shard/shard_status.hpp"
 
 namespace peerq::node {

@@ -1,4 +1,4 @@
-#include "node/shutdown.hpp"
+#include "loop/shutdown.hpp"
 
 #include <algorithm>
 #include <utility>

@@ -9,7 +9,7 @@
 #include <memory>
 #include <vector>
 
-#include "node/shard_loop.hpp"
+#include "loop/shard_loop.hpp"
 
 namespace peerq::node {
 

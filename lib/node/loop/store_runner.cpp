@@ -1,4 +1,4 @@
-#include "node/store_host.hpp"
+#include "loop/store_runner.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -6,8 +6,8 @@
 #include <thread>
 
 #include "call/guard/exception_guard.hpp"
-#include "node/recovery.hpp"
-#include "node/shutdown.hpp"
+#include "loop/recovery.hpp"
+#include "loop/shutdown.hpp"
 
 namespace peerq::node {
 

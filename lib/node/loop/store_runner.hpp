@@ -8,10 +8,10 @@
 #include <vector>
 
 #include "call/forwarder.hpp"
-#include "host/node_parts.hpp"
-#include "host/scheduler.hpp"
-#include "node/health.hpp"
+#include "loop/health.hpp"
 #include "os/testkit_api.hpp"
+#include "scheduler/node_parts.hpp"
+#include "scheduler/scheduler.hpp"
 #include "shard/shard_status.hpp"
 
 namespace peerq::node {

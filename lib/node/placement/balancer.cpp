@@ -1,4 +1,4 @@
-#include "spread/balancer.hpp"
+#include "placement/balancer.hpp"
 
 #include <fmt/format.h>
 

@@ -8,8 +8,8 @@
 #include <memory>
 #include <vector>
 
+#include "placement/planner.hpp"
 #include "routing/router.hpp"
-#include "spread/planner.hpp"
 
 namespace peerq::spread {
 

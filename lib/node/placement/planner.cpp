@@ -1,4 +1,4 @@
-#include "spread/planner.hpp"
+#include "placement/planner.hpp"
 
 #include <algorithm>
 #include <optional>

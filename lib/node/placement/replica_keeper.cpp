@@ -1,4 +1,4 @@
-#include "spread/replica_keeper.hpp"
+#include "placement/replica_keeper.hpp"
 
 #include <fmt/format.h>
 

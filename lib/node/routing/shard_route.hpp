@@ -24,7 +24,7 @@
 #include <string>
 #include <vector>
 
-#include "node/local_node.hpp"
+#include "loop/local_node.hpp"
 #include "remote/client/client.hpp"
 #include "remote/peer/known_peers.hpp"
 #include "routing/request_gate.hpp"

@@ -6,10 +6,10 @@
 #include <string>
 #include <vector>
 
-#include "host/forward_queue.hpp"
-#include "host/lifecycle.hpp"
-#include "host/node_parts.hpp"
-#include "host/results.hpp"
+#include "scheduler/forward_queue.hpp"
+#include "scheduler/lifecycle.hpp"
+#include "scheduler/node_parts.hpp"
+#include "scheduler/results.hpp"
 
 namespace peerq::node {
 

@@ -1,4 +1,4 @@
-#include "host/disk_health.hpp"
+#include "scheduler/disk_health.hpp"
 
 #include <algorithm>
 

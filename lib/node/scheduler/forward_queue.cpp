@@ -1,4 +1,4 @@
-#include "host/forward_queue.hpp"
+#include "scheduler/forward_queue.hpp"
 
 #include "call/completion.hpp"
 #include "call/submit_batch.hpp"

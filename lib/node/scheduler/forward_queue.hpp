@@ -9,7 +9,7 @@
 
 #include "call/forwarder.hpp"
 #include "call/service.hpp"
-#include "host/mailbox.hpp"
+#include "scheduler/mailbox.hpp"
 
 namespace peerq::node {
 

@@ -1,4 +1,4 @@
-#include "host/log_writer.hpp"
+#include "scheduler/log_writer.hpp"
 
 #include <algorithm>
 #include <chrono>

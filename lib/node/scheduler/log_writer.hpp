@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "call/service.hpp"
-#include "host/lifecycle.hpp"
 #include "peerq/port/log.hpp"
+#include "scheduler/lifecycle.hpp"
 
 namespace peerq::node {
 

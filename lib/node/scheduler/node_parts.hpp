@@ -8,9 +8,9 @@
 
 #include "call/node_budgets.hpp"
 #include "call/service.hpp"
-#include "host/disk_health.hpp"
 #include "peerq/port/clock_records.hpp"
 #include "peerq/port/consensus.hpp"
+#include "scheduler/disk_health.hpp"
 
 namespace peerq::node {
 

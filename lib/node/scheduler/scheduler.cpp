@@ -1,4 +1,4 @@
-#include "host/scheduler.hpp"
+#include "scheduler/scheduler.hpp"
 
 #include <algorithm>
 #include <utility>

@@ -22,9 +22,9 @@
 #include <utility>
 #include <vector>
 
-#include "host/forward_queue.hpp"
-#include "host/storage_monitor.hpp"
-#include "host/strand.hpp"
+#include "scheduler/forward_queue.hpp"
+#include "scheduler/storage_monitor.hpp"
+#include "scheduler/strand.hpp"
 
 namespace peerq::node {
 

@@ -1,4 +1,4 @@
-#include "host/storage_monitor.hpp"
+#include "scheduler/storage_monitor.hpp"
 
 #include <algorithm>
 #include <chrono>

@@ -7,10 +7,10 @@
 #include <mutex>
 
 #include "call/gauge.hpp"
-#include "host/log_writer.hpp"
-#include "host/node_parts.hpp"
-#include "host/table_lock.hpp"
 #include "peerq/port/peer_network.hpp"
+#include "scheduler/log_writer.hpp"
+#include "scheduler/node_parts.hpp"
+#include "scheduler/table_lock.hpp"
 
 namespace peerq::node {
 

@@ -1,6 +1,6 @@
-#include "host/strand.hpp"
+#include "scheduler/strand.hpp"
 
-#include "host/scheduler.hpp"
+#include "scheduler/scheduler.hpp"
 
 namespace peerq::node {
 

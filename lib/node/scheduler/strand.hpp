@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "call/completion.hpp"
-#include "host/mailbox.hpp"
+#include "scheduler/mailbox.hpp"
 
 namespace peerq::node {
 

@@ -1,4 +1,4 @@
-#include "host/table_lock.hpp"
+#include "scheduler/table_lock.hpp"
 
 namespace peerq::node {
 

@@ -12,8 +12,8 @@
 #include <utility>
 #include <vector>
 
-#include "host/lifecycle.hpp"
 #include "peerq/base/ids.hpp"
+#include "scheduler/lifecycle.hpp"
 
 namespace peerq::node {
 

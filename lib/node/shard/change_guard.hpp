@@ -25,8 +25,8 @@
 #include <unordered_set>
 #include <variant>
 
-#include "host/context.hpp"
 #include "peerq/engine/commands/command.hpp"
+#include "scheduler/context.hpp"
 #include "shard/in_flight_log.hpp"
 
 namespace peerq::node {

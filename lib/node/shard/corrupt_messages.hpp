@@ -15,7 +15,7 @@ namespace peerq::node {
 class ShardRunner;
 
 /// The error that names a message whose payload could not be read because of `cause`. Clients recognise
-/// it by its first word (lib/remote/encodings.hpp).
+/// it by its first word (lib/node/remote/encodings.hpp).
 Error corrupt_message_error(std::string_view queue, MessageId id, const Error& cause);
 
 /// A message of a request that has met a corrupt payload.

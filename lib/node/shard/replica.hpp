@@ -12,10 +12,10 @@
 #include <type_traits>
 #include <vector>
 
-#include "host/context.hpp"
-#include "host/storage_monitor.hpp"
-#include "host/strand.hpp"
 #include "peerq/engine/commands/config.hpp"
+#include "scheduler/context.hpp"
+#include "scheduler/storage_monitor.hpp"
+#include "scheduler/strand.hpp"
 #include "shard/in_flight_log.hpp"
 #include "shard/restart_horizon.hpp"
 #include "shard/shard_status.hpp"

@@ -1,4 +1,4 @@
-#include "checksum/variants.hpp"
+#include "os/checksum/variants.hpp"
 
 #ifdef PEERQ_X86_VARIANTS
 

@@ -1,6 +1,6 @@
-#include "checksum/checksum.hpp"
+#include "os/checksum/checksum.hpp"
 
-#include "checksum/variants.hpp"
+#include "os/checksum/variants.hpp"
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>

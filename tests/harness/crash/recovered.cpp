@@ -7,7 +7,7 @@
 #include <thread>
 
 #include "api/open/node_dependencies.hpp"
-#include "checksum/checksum.hpp"
+#include "os/checksum/checksum.hpp"
 #include "peerq/port/codec.hpp"
 #include "security/system_entropy.hpp"
 #include "storage/disk/system_file_system.hpp"

@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "node/shared_parts.hpp"
+#include "loop/shared_parts.hpp"
 #include "peerq/testkit/simulation.hpp"
 #include "replication/single_replicator.hpp"
 #include "shard/shard_runner.hpp"

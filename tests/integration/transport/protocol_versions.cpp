@@ -1,5 +1,5 @@
 // Clients of other protocol versions against this server. The exact bytes that the first version sent are in
-// tests/unit/wire/golden/protocol_1.
+// tests/unit/adapters/wire/golden/protocol_1.
 
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>
@@ -15,7 +15,7 @@
 #include "peerq/transports/inproc.hpp"
 #include "remote/forwarding.hpp"
 #include "support/joined.hpp"
-#include "unit/wire/golden.hpp"
+#include "unit/adapters/wire/golden.hpp"
 #include "wire/protocol.hpp"
 
 namespace peerq::test {

@@ -1,4 +1,4 @@
-// Elections while heartbeats are queued behind a large frame (lib/cluster/leader_contact.hpp).
+// Elections while heartbeats are queued behind a large frame (lib/node/cluster/leader_contact.hpp).
 #include <catch2/catch_test_macros.hpp>
 
 #include <memory>

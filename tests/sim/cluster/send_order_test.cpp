@@ -15,7 +15,7 @@
 #include "harness/sim/cluster_clients.hpp"
 #include "harness/sim/made_send.hpp"
 #include "harness/sim/one_peer.hpp"
-#include "node/local_node.hpp"
+#include "loop/local_node.hpp"
 #include "peerq/testkit/cluster.hpp"
 
 using namespace peerq;

@@ -4,7 +4,7 @@
 #include <cstddef>
 #include <variant>
 
-#include "node/local_node.hpp"
+#include "loop/local_node.hpp"
 #include "peerq/testkit/cluster.hpp"
 
 namespace peerq::test {

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "node/local_node.hpp"
+#include "loop/local_node.hpp"
 #include "peerq/testkit/cluster.hpp"
 
 namespace peerq::test {

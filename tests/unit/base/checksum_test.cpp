@@ -1,12 +1,12 @@
 // The checksum must not depend on the processor that computes it.
-#include "checksum/checksum.hpp"
+#include "os/checksum/checksum.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <cstdint>
 #include <string>
 #include <vector>
 
-#include "checksum/variants.hpp"
+#include "os/checksum/variants.hpp"
 
 using namespace peerq;
 

@@ -80,7 +80,7 @@ struct ItemReply {
 struct Reply {
   errc code = errc::ok;
   /// Names the field, limit or queue at fault, or is empty. A session stores the details of `QueueEngine`, so
-  /// their wording must not change; lib/call/replies.cpp rewords them for users.
+  /// their wording must not change; lib/node/call/replies.cpp rewords them for users.
   std::string detail;
   std::vector<ItemReply> items;
   std::vector<Grant> grants;

@@ -10,7 +10,7 @@
 #include <locale>
 #include <sstream>
 
-#include "checksum/checksum.hpp"
+#include "os/checksum/checksum.hpp"
 #include "os/descriptors.hpp"
 #include "storage/data_directory.hpp"
 #include "storage/disk/files.hpp"

@@ -9,7 +9,7 @@
 #include <cstring>
 #include <thread>
 
-#include "checksum/checksum.hpp"
+#include "os/checksum/checksum.hpp"
 #include "os/descriptors.hpp"
 #include "storage/inspect/table_reader.hpp"
 

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "checksum/checksum.hpp"
+#include "os/checksum/checksum.hpp"
 #include "storage/backup/copy_file.hpp"
 #include "storage/data_directory.hpp"
 #include "storage/journal/journal_log.hpp"

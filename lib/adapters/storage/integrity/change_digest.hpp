@@ -14,7 +14,7 @@
 #include <string_view>
 #include <type_traits>
 
-#include "checksum/checksum.hpp"
+#include "os/checksum/checksum.hpp"
 #include "peerq/base/bytes.hpp"
 #include "peerq/base/ids.hpp"
 #include "peerq/engine/rows/layout.hpp"

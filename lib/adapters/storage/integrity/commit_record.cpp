@@ -1,6 +1,6 @@
 #include "storage/integrity/commit_record.hpp"
 
-#include "checksum/checksum.hpp"
+#include "os/checksum/checksum.hpp"
 #include "peerq/engine/rows/layout.hpp"
 
 namespace peerq::storage {

@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "checksum/checksum.hpp"
+#include "os/checksum/checksum.hpp"
 #include "peerq/base/plant.hpp"
 
 namespace peerq::storage {

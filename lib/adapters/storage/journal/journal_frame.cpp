@@ -6,7 +6,7 @@
 #include <string_view>
 #include <utility>
 
-#include "checksum/checksum.hpp"
+#include "os/checksum/checksum.hpp"
 #include "peerq/base/assert.hpp"
 #include "storage/log/little_endian.hpp"
 #include "storage/log/log_record.hpp"

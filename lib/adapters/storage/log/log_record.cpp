@@ -3,7 +3,7 @@
 #include <array>
 #include <cstring>
 
-#include "checksum/checksum.hpp"
+#include "os/checksum/checksum.hpp"
 #include "peerq/base/plant.hpp"
 #include "peerq/engine/rows/layout.hpp"
 #include "storage/log/little_endian.hpp"

@@ -1,6 +1,6 @@
 #include "storage/runs/run_filter.hpp"
 
-#include "checksum/checksum.hpp"
+#include "os/checksum/checksum.hpp"
 #include "os/prefetch.hpp"
 #include "peerq/engine/rows/layout.hpp"
 

@@ -3,7 +3,7 @@
 #include <cstring>
 #include <type_traits>
 
-#include "checksum/checksum.hpp"
+#include "os/checksum/checksum.hpp"
 
 namespace peerq::storage {
 

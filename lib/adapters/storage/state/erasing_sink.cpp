@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "checksum/checksum.hpp"
+#include "os/checksum/checksum.hpp"
 #include "peerq/base/plant.hpp"
 #include "storage/integrity/row_checksum.hpp"
 

@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "checksum/checksum.hpp"
+#include "os/checksum/checksum.hpp"
 #include "os/prefetch.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/engine/rows/deduplication_rows.hpp"

@@ -1,4 +1,4 @@
-#include "node/admission/admission.hpp"
+#include "loop/admission/admission.hpp"
 
 #include <fmt/format.h>
 #include <algorithm>
@@ -10,7 +10,7 @@
 
 #include "call/content_ids.hpp"
 #include "call/replies.hpp"
-#include "node/admission/imported_messages.hpp"
+#include "loop/admission/imported_messages.hpp"
 #include "peerq/engine/commands/partition.hpp"
 #include "peerq/engine/wording.hpp"
 #include "shard/time/schedule_resolver.hpp"

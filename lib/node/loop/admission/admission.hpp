@@ -4,9 +4,9 @@
 
 #include <optional>
 
-#include "node/admission/handover.hpp"
-#include "node/admission/send_sequencer.hpp"
-#include "node/admission/session_keeper.hpp"
+#include "loop/admission/handover.hpp"
+#include "loop/admission/send_sequencer.hpp"
+#include "loop/admission/session_keeper.hpp"
 
 namespace peerq::node {
 

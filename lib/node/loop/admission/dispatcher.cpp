@@ -1,4 +1,4 @@
-#include "node/admission/dispatcher.hpp"
+#include "loop/admission/dispatcher.hpp"
 
 #include <fmt/format.h>
 
@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "call/replies.hpp"
-#include "node/disk/backup_source.hpp"
+#include "loop/disk/backup_source.hpp"
 
 namespace peerq::node {
 namespace {

@@ -6,17 +6,17 @@
 #include <set>
 
 #include "catalog/access_barrier.hpp"
-#include "catalog/catalog_host.hpp"
 #include "catalog/catalog_publisher.hpp"
+#include "catalog/catalog_requests.hpp"
 #include "catalog/queue_configurator.hpp"
 #include "catalog/spread_driver.hpp"
 #include "cluster/cluster_manager.hpp"
-#include "cluster/raft_host.hpp"
+#include "cluster/raft_driver.hpp"
 #include "cluster/replica_manager.hpp"
 #include "cluster/shard_reporter.hpp"
-#include "node/admission/admission.hpp"
-#include "node/admission/session_copier.hpp"
-#include "node/disk/table_collector.hpp"
+#include "loop/admission/admission.hpp"
+#include "loop/admission/session_copier.hpp"
+#include "loop/disk/table_collector.hpp"
 
 namespace peerq::node {
 

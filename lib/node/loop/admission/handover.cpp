@@ -1,4 +1,4 @@
-#include "node/admission/handover.hpp"
+#include "loop/admission/handover.hpp"
 
 #include <algorithm>
 #include <memory>

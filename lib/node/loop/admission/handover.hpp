@@ -14,7 +14,7 @@
 #include <map>
 #include <optional>
 
-#include "node/admission/send_sequencer.hpp"
+#include "loop/admission/send_sequencer.hpp"
 
 namespace peerq::node {
 

@@ -1,4 +1,4 @@
-#include "node/admission/imported_messages.hpp"
+#include "loop/admission/imported_messages.hpp"
 
 #include <algorithm>
 #include <string>

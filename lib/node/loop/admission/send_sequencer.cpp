@@ -1,4 +1,4 @@
-#include "node/admission/send_sequencer.hpp"
+#include "loop/admission/send_sequencer.hpp"
 
 #include <memory>
 #include <utility>

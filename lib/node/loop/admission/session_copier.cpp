@@ -1,11 +1,11 @@
-#include "node/admission/session_copier.hpp"
+#include "loop/admission/session_copier.hpp"
 
 #include <algorithm>
 #include <chrono>
 #include <memory>
 
 #include "call/retries.hpp"
-#include "node/admission/session_keeper.hpp"
+#include "loop/admission/session_keeper.hpp"
 #include "peerq/base/plant.hpp"
 
 namespace peerq::node {

@@ -17,7 +17,7 @@
 #include <utility>
 #include <vector>
 
-#include "node/admission/send_sequencer.hpp"
+#include "loop/admission/send_sequencer.hpp"
 
 namespace peerq::node {
 

@@ -1,4 +1,4 @@
-#include "node/admission/session_keeper.hpp"
+#include "loop/admission/session_keeper.hpp"
 
 #include <algorithm>
 #include <chrono>

@@ -1,4 +1,4 @@
-#include "node/disk/backup_source.hpp"
+#include "loop/disk/backup_source.hpp"
 
 #include <algorithm>
 #include <chrono>

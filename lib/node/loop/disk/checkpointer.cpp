@@ -1,4 +1,4 @@
-#include "node/disk/checkpointer.hpp"
+#include "loop/disk/checkpointer.hpp"
 
 #include <chrono>
 #include <utility>

@@ -1,4 +1,4 @@
-#include "node/disk/end_recorder.hpp"
+#include "loop/disk/end_recorder.hpp"
 
 #include <algorithm>
 #include <chrono>

@@ -1,4 +1,4 @@
-#include "node/disk/shrinker.hpp"
+#include "loop/disk/shrinker.hpp"
 
 #include <algorithm>
 #include <chrono>

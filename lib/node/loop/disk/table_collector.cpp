@@ -1,4 +1,4 @@
-#include "node/disk/table_collector.hpp"
+#include "loop/disk/table_collector.hpp"
 
 #include <chrono>
 

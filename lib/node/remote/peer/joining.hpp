@@ -29,7 +29,7 @@
 #include <string_view>
 #include <vector>
 
-#include "checksum/checksum.hpp"
+#include "os/checksum/checksum.hpp"
 #include "peerq/port/membership.hpp"
 #include "peerq/port/store.hpp"
 #include "remote/peer/bootstrap.hpp"

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "harness/sim/cluster_clients.hpp"
-#include "node/local_node.hpp"
+#include "loop/local_node.hpp"
 #include "wire/codec.hpp"
 
 namespace peerq::test {

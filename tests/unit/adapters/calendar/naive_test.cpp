@@ -7,7 +7,7 @@
 
 #include "calendar/system_calendar.hpp"
 #include "support/sanitized.hpp"
-#include "unit/calendar/times.hpp"
+#include "unit/adapters/calendar/times.hpp"
 
 using namespace peerq;
 using tests::ShownMinutes;

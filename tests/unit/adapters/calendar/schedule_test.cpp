@@ -4,7 +4,7 @@
 #include "calendar/spelling.hpp"
 #include "calendar/system_calendar.hpp"
 #include "peerq/base/limits.hpp"
-#include "unit/calendar/times.hpp"
+#include "unit/adapters/calendar/times.hpp"
 
 using namespace peerq;
 using namespace std::chrono_literals;

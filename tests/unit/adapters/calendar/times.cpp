@@ -1,4 +1,4 @@
-#include "unit/calendar/times.hpp"
+#include "unit/adapters/calendar/times.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <cstdlib>

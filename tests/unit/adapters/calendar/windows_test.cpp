@@ -2,7 +2,7 @@
 #include <catch2/catch_test_macros.hpp>
 
 #include "calendar/system_calendar.hpp"
-#include "unit/calendar/times.hpp"
+#include "unit/adapters/calendar/times.hpp"
 
 using namespace peerq;
 using namespace std::chrono_literals;

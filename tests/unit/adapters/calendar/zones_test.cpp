@@ -7,7 +7,7 @@
 
 #include "calendar/system_calendar.hpp"
 #include "calendar/zones.hpp"
-#include "unit/calendar/times.hpp"
+#include "unit/adapters/calendar/times.hpp"
 
 using namespace peerq;
 

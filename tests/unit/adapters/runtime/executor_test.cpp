@@ -14,7 +14,7 @@
 
 #include "runtime/system_clock.hpp"
 #include "runtime/task_queue.hpp"
-#include "unit/runtime/executors.hpp"
+#include "unit/adapters/runtime/executors.hpp"
 
 using namespace peerq;
 using namespace std::chrono_literals;

@@ -1,4 +1,4 @@
-#include "unit/runtime/executors.hpp"
+#include "unit/adapters/runtime/executors.hpp"
 
 #include <condition_variable>
 #include <deque>

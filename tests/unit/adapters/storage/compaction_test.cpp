@@ -6,9 +6,9 @@
 #include <filesystem>
 #include <string>
 
-#include "checksum/checksum.hpp"
 #include "harness/storage/lmdb_workload.hpp"
 #include "harness/storage/scratch_directory.hpp"
+#include "os/checksum/checksum.hpp"
 #include "storage/shrink/compaction.hpp"
 
 namespace peerq::storage {

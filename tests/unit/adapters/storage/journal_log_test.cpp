@@ -19,7 +19,7 @@
 #include "os/huge_page.hpp"
 #include "storage/backup/backup_directory.hpp"
 #include "storage/inspect/inspected_store.hpp"
-#include "unit/wire/golden.hpp"
+#include "unit/adapters/wire/golden.hpp"
 
 namespace peerq::test::journal {
 namespace {

@@ -1,5 +1,5 @@
 // A write that the disk lost leaves an older page in its place, whole and with good seals: it is found by the
-// sums (lib/storage/integrity/bucket_checksum.hpp), never served.
+// sums (lib/adapters/storage/integrity/bucket_checksum.hpp), never served.
 #include <catch2/catch_test_macros.hpp>
 #include <functional>
 #include <optional>

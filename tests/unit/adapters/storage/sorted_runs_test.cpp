@@ -375,7 +375,7 @@ TEST_CASE("sorted runs are byte for byte what format 5 says") {
     append_hex(as_bytes(last), ' ');
     append_hex(snapshot->get(data_shard, storage::runs_table, as_bytes(last)).value(), '\n');
   }
-  CHECK(text == read_file(source_dir() + "tests/unit/storage/golden/runs_5.txt"));
+  CHECK(text == read_file(source_dir() + "tests/unit/adapters/storage/golden/runs_5.txt"));
 }
 
 }  // namespace

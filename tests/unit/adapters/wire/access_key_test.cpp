@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "support/joined.hpp"
-#include "unit/wire/protocol_samples.hpp"
-#include "unit/wire/samples.hpp"
+#include "unit/adapters/wire/protocol_samples.hpp"
+#include "unit/adapters/wire/samples.hpp"
 
 namespace peerq::test {
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "peerq/engine/rows/queue_rows.hpp"
-#include "unit/wire/samples.hpp"
+#include "unit/adapters/wire/samples.hpp"
 
 namespace peerq::test {
 

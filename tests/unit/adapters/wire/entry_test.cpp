@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "unit/wire/samples.hpp"
+#include "unit/adapters/wire/samples.hpp"
 
 using namespace peerq;
 

@@ -27,7 +27,7 @@ inline std::string hex(Bytes bytes, std::size_t per_line) {
 }
 
 inline std::string golden_path(const std::string& name) {
-  return source_dir() + "tests/unit/wire/golden/" + name;
+  return source_dir() + "tests/unit/adapters/wire/golden/" + name;
 }
 
 inline std::string read_golden(const std::string& name) {

@@ -17,8 +17,8 @@
 #include "peerq/engine/rows/user_rows.hpp"
 #include "replication/configuration.hpp"
 #include "support/paths.hpp"
-#include "unit/wire/golden.hpp"
-#include "unit/wire/samples.hpp"
+#include "unit/adapters/wire/golden.hpp"
+#include "unit/adapters/wire/samples.hpp"
 
 namespace peerq::engine {
 

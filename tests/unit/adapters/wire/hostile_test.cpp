@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "checksum/checksum.hpp"
-#include "unit/wire/samples.hpp"
+#include "os/checksum/checksum.hpp"
+#include "unit/adapters/wire/samples.hpp"
 #include "wire/entry.hpp"
 
 using namespace peerq;

@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "peerq/base/limits.hpp"
-#include "unit/wire/samples.hpp"
+#include "unit/adapters/wire/samples.hpp"
 
 using namespace peerq;
 

@@ -11,7 +11,7 @@
 
 #include "peerq/port/framing.hpp"
 #include "support/joined.hpp"
-#include "unit/wire/protocol_samples.hpp"
+#include "unit/adapters/wire/protocol_samples.hpp"
 
 namespace peerq::test {
 namespace {

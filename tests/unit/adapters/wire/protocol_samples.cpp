@@ -1,4 +1,4 @@
-#include "unit/wire/protocol_samples.hpp"
+#include "unit/adapters/wire/protocol_samples.hpp"
 
 #include <algorithm>
 #include <deque>
@@ -8,7 +8,7 @@
 #include <tuple>
 #include <type_traits>
 
-#include "unit/wire/samples.hpp"
+#include "unit/adapters/wire/samples.hpp"
 #include "wire/protocol.hpp"
 
 namespace peerq::test {

@@ -9,9 +9,9 @@
 
 #include "harness/fuzz/fuzz.hpp"
 #include "support/joined.hpp"
-#include "unit/wire/golden.hpp"
-#include "unit/wire/protocol_samples.hpp"
-#include "unit/wire/samples.hpp"
+#include "unit/adapters/wire/golden.hpp"
+#include "unit/adapters/wire/protocol_samples.hpp"
+#include "unit/adapters/wire/samples.hpp"
 #include "wire/entry.hpp"
 
 using namespace peerq;

@@ -1,4 +1,4 @@
-#include "unit/wire/samples.hpp"
+#include "unit/adapters/wire/samples.hpp"
 
 #include <algorithm>
 #include <chrono>

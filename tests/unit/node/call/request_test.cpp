@@ -7,9 +7,9 @@
 #include <vector>
 
 #include "call/tasks.hpp"
-#include "host/forward_queue.hpp"
-#include "host/results.hpp"
 #include "peerq/testkit/simulation.hpp"
+#include "scheduler/forward_queue.hpp"
+#include "scheduler/results.hpp"
 #include "shard/in_flight_log.hpp"
 
 namespace peerq::node {

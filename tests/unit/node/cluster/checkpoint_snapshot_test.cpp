@@ -19,8 +19,8 @@
 #include "cluster/snapshots/snapshot_receiver.hpp"
 #include "cluster/snapshots/snapshot_sender.hpp"
 #include "harness/sim/bare_shards.hpp"
-#include "node/disk/checkpointer.hpp"
-#include "node/disk/table_collector.hpp"
+#include "loop/disk/checkpointer.hpp"
+#include "loop/disk/table_collector.hpp"
 
 namespace peerq::node {
 namespace {

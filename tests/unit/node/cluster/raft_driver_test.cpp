@@ -1,6 +1,6 @@
 // The components around a shard's Raft group: heartbeats, votes, status reports and the cluster manager.
 
-#include "cluster/raft_host.hpp"
+#include "cluster/raft_driver.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>

@@ -10,10 +10,10 @@
 #include <vector>
 
 #include "harness/sim/bare_shards.hpp"
-#include "node/admission/admission.hpp"
-#include "node/admission/dispatcher.hpp"
-#include "node/admission/send_sequencer.hpp"
-#include "node/admission/session_keeper.hpp"
+#include "loop/admission/admission.hpp"
+#include "loop/admission/dispatcher.hpp"
+#include "loop/admission/send_sequencer.hpp"
+#include "loop/admission/session_keeper.hpp"
 #include "shard/batcher.hpp"
 
 namespace peerq::node {

@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "calendar/system_calendar.hpp"
-#include "checksum/checksum.hpp"
+#include "os/checksum/checksum.hpp"
 #include "peerq/testkit/simulation.hpp"
 #include "remote/server/server.hpp"
 #include "security/receipt_sealer.hpp"

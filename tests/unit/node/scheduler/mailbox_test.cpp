@@ -1,4 +1,4 @@
-#include "host/mailbox.hpp"
+#include "scheduler/mailbox.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <thread>

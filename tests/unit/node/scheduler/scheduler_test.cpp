@@ -1,6 +1,6 @@
 // The scheduler and its strands, with steps that only run tasks: in virtual time, and on real threads.
 
-#include "host/scheduler.hpp"
+#include "scheduler/scheduler.hpp"
 
 #include <array>
 #include <atomic>

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "call/reply_queues.hpp"
-#include "catalog/catalog_host.hpp"
+#include "catalog/catalog_requests.hpp"
 #include "catalog/queue_configurator.hpp"
 #include "harness/sim/bare_shards.hpp"
 #include "shard/message_mover.hpp"

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "cluster/cluster_members.hpp"
-#include "node/shared_parts.hpp"
+#include "loop/shared_parts.hpp"
 #include "peerq/testkit/simulation.hpp"
 #include "replication/configuration.hpp"
 #include "replication/single_replicator.hpp"

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "harness/sim/bare_shards.hpp"
-#include "host/storage_monitor.hpp"
-#include "host/table_lock.hpp"
+#include "scheduler/storage_monitor.hpp"
+#include "scheduler/table_lock.hpp"
 #include "shard/node_view.hpp"
 #include "shard/shared_map.hpp"
 
