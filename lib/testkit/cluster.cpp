@@ -112,7 +112,7 @@ struct SimCluster::Machine {
   std::shared_ptr<SimTransport> transport;
   std::optional<Node> node;
   /// Valid while there is a `node`.
-  const node::StoreHost* root = nullptr;
+  const node::StoreRunner* root = nullptr;
   /// Of the process that ended: something of it may stand still on the stack until the next one starts.
   std::optional<Node> ended;
   std::weak_ptr<port::PeerListener> listener;

@@ -141,10 +141,10 @@ Result<std::shared_ptr<port::Store>> open_replica_store(port::ReplicaStores& sto
 }
 
 /// The result is the root, or a replica if `resources.spread` is set.
-Result<std::shared_ptr<node::StoreHost>> make_store_host(std::shared_ptr<node::Scheduler> scheduler,
-                                                         node::NodeResources resources,
-                                                         std::shared_ptr<port::Entropy> entropy,
-                                                         LogCache cache) {
+Result<std::shared_ptr<node::StoreRunner>> make_store_host(std::shared_ptr<node::Scheduler> scheduler,
+                                                           node::NodeResources resources,
+                                                           std::shared_ptr<port::Entropy> entropy,
+                                                           LogCache cache) {
   const node::ReopenShard reopen = [entropy = std::move(entropy), cache = std::move(cache)](
                                        const node::NodeResources& own, ShardId id, node::ShardParts& shard) {
     return open_raft_group(own, id, *entropy, cache, shard);
@@ -163,18 +163,18 @@ Result<std::shared_ptr<node::StoreHost>> make_store_host(std::shared_ptr<node::S
     if (auto opened = open_replicator(resources, ShardId(id.value++), reopen, shard); !opened)
       return std::move(opened).error();
   }
-  auto made = std::make_shared<node::StoreHost>(std::move(scheduler), std::move(resources), std::move(shards),
-                                                reopen);
+  auto made = std::make_shared<node::StoreRunner>(std::move(scheduler), std::move(resources),
+                                                  std::move(shards), reopen);
   // Before anything else owns the host, and may keep its store open after an exception.
   if (const auto& guard = made->environment().guard)
-    guard->on_discard(made, [](node::StoreHost& failed) { failed.discard(); });
+    guard->on_discard(made, [](node::StoreRunner& failed) { failed.discard(); });
   return made;
 }
 
 /// `resources` are those of the root, without its store.
 spread::ReplicaFactory replica_factory(const NodeDependencies& parts, node::NodeResources resources,
                                        const std::shared_ptr<node::Scheduler>& scheduler,
-                                       node::StoreHost& root) {
+                                       node::StoreRunner& root) {
   const SpreadDependencies& spread = *parts.spread;
   port::StoreOptions options = spread.store_options;
   options.memory_budget =

@@ -41,7 +41,7 @@ bool changes_own_password(const Request& request, const port::Permissions& users
 
 }  // namespace
 
-void CatalogHost::admit_queues(const RequestPointer& request) {
+void CatalogRequests::admit_queues(const RequestPointer& request) {
   PEERQ_ASSERT(catalog_.services.strand.is_current());
   Results& results = context_.results;
   if (results.refuse(request, catalog_.replica.stopped) ||
@@ -68,7 +68,7 @@ void CatalogHost::admit_queues(const RequestPointer& request) {
   results.finish(request, request->reply.config ? Error() : std::move(no_room));
 }
 
-std::optional<engine::QueueConfig> CatalogHost::find_equal(const engine::CreateQueue& command) const {
+std::optional<engine::QueueConfig> CatalogRequests::find_equal(const engine::CreateQueue& command) const {
   auto found = context_.catalog().find(command.name);
   if (!found) return std::nullopt;
   const QueueOptions wanted = engine::as_placed(*found, command.options, command.any_home);
@@ -79,7 +79,7 @@ std::optional<engine::QueueConfig> CatalogHost::find_equal(const engine::CreateQ
 
 /// A queue is listed as soon as the catalog has it, so the leader must not say that it does not exist. But a
 /// handle is of no use before the queue's shard has it too.
-void CatalogHost::find_queue(const RequestPointer& request) {
+void CatalogRequests::find_queue(const RequestPointer& request) {
   auto& query = request->get<QueryRequest>();
   auto found = context_.catalog().find(query.ask.name);
   if (!found) return catalog_.finish_read(request, engine::no_such_queue(query.ask.name));
@@ -98,7 +98,7 @@ void CatalogHost::find_queue(const RequestPointer& request) {
 /// The node's own queues are listed only for an administrator who asks for their prefix. Other users see the
 /// queues on which they have a right. The rest is skipped by name, so the work is bounded by what they were
 /// granted.
-void CatalogHost::list_queues(QueryRequest& query) const {
+void CatalogRequests::list_queues(QueryRequest& query) const {
   constexpr std::string_view own = "_sys.";
   const bool is_administrator = access_.current().administrator(query.origin.principal);
   const auto user = access_.current().find(query.origin.principal);
@@ -126,7 +126,7 @@ void CatalogHost::list_queues(QueryRequest& query) const {
   }
 }
 
-void CatalogHost::admit_users(const RequestPointer& request) {
+void CatalogRequests::admit_users(const RequestPointer& request) {
   PEERQ_ASSERT(catalog_.services.strand.is_current() && request->scope == Scope::users);
   Results& results = context_.results;
   if (catalog_.stop_if_damaged()) return results.finish(request, catalog_.replica.stopped);
@@ -144,7 +144,7 @@ void CatalogHost::admit_users(const RequestPointer& request) {
     catalog_.intake.push(request, change_bytes);
 }
 
-void CatalogHost::list_users(QueryRequest& query) const {
+void CatalogRequests::list_users(QueryRequest& query) const {
   constexpr std::size_t page_patterns_max = 10'000;
   const auto& all = access_.current().users();
   const auto is_before = [&](const auto& user) { return user->name() <= query.ask.after; };

@@ -9,9 +9,9 @@
 namespace peerq::node {
 
 /// **Thread** the catalog's strand.
-class CatalogHost {
+class CatalogRequests {
  public:
-  CatalogHost(ShardRunner& catalog, QueueConfigurator& configurator) noexcept
+  CatalogRequests(ShardRunner& catalog, QueueConfigurator& configurator) noexcept
       : context_(catalog.services.context),
         catalog_(catalog),
         configurator_(configurator),

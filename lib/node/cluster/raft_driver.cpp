@@ -44,8 +44,8 @@ ReadRecords read_wanted(port::Log& log, ShardId shard, const port::RecordsWanted
 
 }  // namespace
 
-RaftHost::RaftHost(ShardRunner& shard, PeerContacts& contacts, SnapshotLimits& snapshot_limits,
-                   PeerOutbox* outbox, ReopenShard reopen)
+RaftDriver::RaftDriver(ShardRunner& shard, PeerContacts& contacts, SnapshotLimits& snapshot_limits,
+                       PeerOutbox* outbox, ReopenShard reopen)
     : members(shard.services.context, shard.view, contacts),
       heartbeat(shard.services.context.election_timeout),
       sender(shard, members, snapshot_limits),
@@ -61,7 +61,7 @@ RaftHost::RaftHost(ShardRunner& shard, PeerContacts& contacts, SnapshotLimits& s
   learner_heartbeat_.slow_down(context_.now, learner_heartbeat_period);
 }
 
-void RaftHost::receive(PeerFrame& frame) {
+void RaftDriver::receive(PeerFrame& frame) {
   PEERQ_ASSERT(shard_.services.strand.is_current());
   // This step may have spent a long time applying entries. An election timer must not count that as silence.
   const SteadyTime now = context_.clock->steady();
@@ -75,14 +75,14 @@ void RaftHost::receive(PeerFrame& frame) {
 }
 
 /// The regular question for a shard's status wakes only a replica that it finds without a leader.
-void RaftHost::note_request(const Request& request) {
+void RaftDriver::note_request(const Request& request) {
   const bool needs_leader = request.scope != Scope::node && !request.stale_ok;
   if (!context_.is_spread() || !needs_leader) return;
   const bool knows_leader = replica_.takes_part() && replica_.group->leader() != PeerId();
   if (!knows_leader || !asks(request, port::Question::shard)) idle.wake();
 }
 
-void RaftHost::dispatch(PeerId from, port::PeerEnvelope& message, SteadyTime now) {
+void RaftDriver::dispatch(PeerId from, port::PeerEnvelope& message, SteadyTime now) {
   const auto* report = std::get_if<port::StatusReport>(&message.what);
   if (report != nullptr && report->problem != port::PeerProblem::none) idle.wake();
   if (replica_.is_stopped()) {
@@ -118,7 +118,7 @@ void RaftHost::dispatch(PeerId from, port::PeerEnvelope& message, SteadyTime now
   receive_raft(std::move(raft), now);
 }
 
-void RaftHost::receive_raft(port::PeerMessage&& message, SteadyTime now) {
+void RaftDriver::receive_raft(port::PeerMessage&& message, SteadyTime now) {
   const PeerId from = message.peer;
   const auto received =
       replica_.drive([&](auto& update) { return replica_.group->receive(now, std::move(message), update); });
@@ -129,7 +129,7 @@ void RaftHost::receive_raft(port::PeerMessage&& message, SteadyTime now) {
 
 /// A follower whose disk does not keep up drops new entries and takes the message as a heartbeat; the leader
 /// sends them again later. It must accept them if its own entries only wait to be committed.
-bool RaftHost::is_overloaded() const {
+bool RaftDriver::is_overloaded() const {
   if (!replica_.has_too_much_unapplied()) return false;
   return shard_.services.writer.has_writes_of(replica_.id) ||
          replica_.log.entries().front().index <= replica_.committed;
@@ -137,7 +137,7 @@ bool RaftHost::is_overloaded() const {
 
 /// A peer that has lost a shard, or votes on only one, campaigns only if nobody else is elected: it may have
 /// the newest entries. It transfers leadership as soon as another peer has them.
-bool RaftHost::may_campaign() {
+bool RaftDriver::may_campaign() {
   shard_.view.update_raft();
   return (shard_.view.can_lead() && members.votes_on_all(context_.self)) ||
          members.is_leaderless(replica_.id);
@@ -145,7 +145,7 @@ bool RaftHost::may_campaign() {
 
 /// The first election of a spread shard is left to its preferred leader for a while. Another winner would
 /// soon transfer its leadership, and each peer that forwards to it would have to connect twice.
-bool RaftHost::waits_for_preferred(PeerId candidate) {
+bool RaftDriver::waits_for_preferred(PeerId candidate) {
   if (has_had_leader_ || !context_.is_spread()) return false;
   const engine::ShardPlace* const place = shard_.view.place();
   const engine::ReplicaPlace* const preferred = place != nullptr ? place->on(place->leader) : nullptr;
@@ -155,13 +155,13 @@ bool RaftHost::waits_for_preferred(PeerId candidate) {
 
 /// A leader has a step with each heartbeat. After a longer pause the others may have elected another one, so
 /// reads wait for an entry, which commits only if this peer still leads.
-void RaftHost::note_step(SteadyTime previous) {
+void RaftDriver::note_step(SteadyTime previous) {
   if (context_.now - previous >= context_.election_timeout / 2)
     replica_.raft.read_barrier = next(replica_.group->last());
 }
 
 /// A follower that is down needs no heartbeats. When it returns, its vote request wakes the others.
-bool RaftHost::has_nothing_to_do() const {
+bool RaftDriver::has_nothing_to_do() const {
   const port::Consensus& group = *replica_.group;
   if (!idle.may_idle() || !replica_.serves || !shard_.idle() || !group.takes_entries()) return false;
   return std::ranges::all_of(group.members(), [&](const port::Server& server) {
@@ -170,7 +170,7 @@ bool RaftHost::has_nothing_to_do() const {
   });
 }
 
-void RaftHost::send_heartbeats() {
+void RaftDriver::send_heartbeats() {
   port::Consensus& group = *replica_.group;
   const std::vector<PeerId> skipped = take_skipped_learners();
   replica_.drive([&](port::ReplicatorUpdate& update) { group.send_heartbeats(context_.now, update); });
@@ -182,7 +182,7 @@ void RaftHost::send_heartbeats() {
 
 /// In a large group, a learner that has the whole log gets only every third heartbeat. It never campaigns,
 /// and still answers twice in an election timeout.
-std::vector<PeerId> RaftHost::take_skipped_learners() {
+std::vector<PeerId> RaftDriver::take_skipped_learners() {
   std::vector<PeerId> out;
   const bool is_for_all = learner_heartbeat_.take_due(context_.now);
   const port::Consensus& group = *replica_.group;
@@ -195,7 +195,7 @@ std::vector<PeerId> RaftHost::take_skipped_learners() {
   return out;
 }
 
-bool RaftHost::poll() {
+bool RaftDriver::poll() {
   if (!replica_.takes_part() || context_.life.is_closing() || replica_.group->leader() == PeerId())
     idle.wake();
   const bool is_due = heartbeat.take_due(context_.now);
@@ -218,7 +218,7 @@ bool RaftHost::poll() {
   return is_replaced;
 }
 
-void RaftHost::flush() {
+void RaftDriver::flush() {
   for (const auto& wanted : std::exchange(replica_.raft.records_wanted, {})) {
     if (replica_.takes_part()) read_records(wanted);
   }
@@ -233,7 +233,7 @@ void RaftHost::flush() {
 
 /// Drops the vote requests of a peer that must not campaign. Adds a status report to each granted vote, so
 /// that the winner knows the wall clocks of a majority before it stamps its first entry.
-void RaftHost::filter_votes(std::vector<port::PeerEnvelope>& messages) {
+void RaftDriver::filter_votes(std::vector<port::PeerEnvelope>& messages) {
   for (auto at = messages.begin(); at != messages.end();) {
     const auto* raft = std::get_if<port::PeerMessage>(&at->what);
     const auto* vote = raft != nullptr ? std::get_if<port::VoteResult>(&raft->body) : nullptr;
@@ -249,7 +249,7 @@ void RaftHost::filter_votes(std::vector<port::PeerEnvelope>& messages) {
 
 /// A leader that cannot read what a follower needs would keep it behind for ever. It truncates nothing in its
 /// term, so every requested record must be there.
-void RaftHost::read_records(const port::RecordsWanted& wanted) {
+void RaftDriver::read_records(const port::RecordsWanted& wanted) {
   shard_.services.strand.offload(
       port::Lane::helper,
       [log = &context_.store->log(), id = replica_.id, wanted] { return read_wanted(*log, id, wanted); },
@@ -263,7 +263,7 @@ void RaftHost::read_records(const port::RecordsWanted& wanted) {
       });
 }
 
-SteadyTime RaftHost::next_deadline() const {
+SteadyTime RaftDriver::next_deadline() const {
   SteadyTime at = context_.life.is_running() ? sender.next_deadline() : SteadyTime::never();
   // The other shards learn from the next status that there may be space again.
   if (const SteadyTime until = replica_.raft.repair.lacks_space_until; until > context_.now)
@@ -272,7 +272,7 @@ SteadyTime RaftHost::next_deadline() const {
   return std::min({at, replica_.group->wake_at(), replica_.group->leading() ? heartbeat.next_at() : at});
 }
 
-void RaftHost::shut_down() {
+void RaftDriver::shut_down() {
   sender.reset();
   receiver.reset();
 }

@@ -113,11 +113,11 @@ struct PeerFrame {
 };
 
 /// **Thread** the shard's strand.
-class RaftHost {
+class RaftDriver {
  public:
   /// `outbox` is null for a spread shard.
-  RaftHost(ShardRunner& shard, PeerContacts& contacts, SnapshotLimits& snapshot_limits, PeerOutbox* outbox,
-           ReopenShard reopen);
+  RaftDriver(ShardRunner& shard, PeerContacts& contacts, SnapshotLimits& snapshot_limits, PeerOutbox* outbox,
+             ReopenShard reopen);
 
   void receive(PeerFrame& frame);
   /// A request has reached the shard, whether or not this peer serves it.

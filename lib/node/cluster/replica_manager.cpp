@@ -21,7 +21,7 @@ std::vector<port::Server> servers_of(const std::vector<engine::ReplicaPlace>& re
   return servers;
 }
 
-ReplicaManager::ReplicaManager(ShardRunner& shard, RaftHost& raft)
+ReplicaManager::ReplicaManager(ShardRunner& shard, RaftDriver& raft)
     : shard_(shard),
       context_(shard.services.context),
       raft_(raft),

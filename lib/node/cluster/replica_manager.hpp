@@ -19,7 +19,7 @@ std::vector<port::Server> servers_of(const std::vector<engine::ReplicaPlace>& re
 /// **Thread** the shard's strand.
 class ReplicaManager {
  public:
-  ReplicaManager(ShardRunner& shard, RaftHost& raft);
+  ReplicaManager(ShardRunner& shard, RaftDriver& raft);
 
   void poll();
   SteadyTime next_deadline() const { return quarantine_.next_deadline(); }
@@ -31,7 +31,7 @@ class ReplicaManager {
 
   ShardRunner& shard_;
   Context& context_;
-  RaftHost& raft_;
+  RaftDriver& raft_;
   LeaderPlacement leadership_;
   Quarantine quarantine_;
   /// The members that the network was last told of.

@@ -9,7 +9,7 @@ namespace peerq::node {
 class ShardReporter {
  public:
   /// `raft` is null on a single node.
-  ShardReporter(ShardRunner& shard, const RaftHost* raft) noexcept : shard_(shard), raft_(raft) {}
+  ShardReporter(ShardRunner& shard, const RaftDriver* raft) noexcept : shard_(shard), raft_(raft) {}
 
   void answer(const RequestPointer& query);
 
@@ -17,7 +17,7 @@ class ShardReporter {
   void add_replicas(port::ShardView& view) const;
 
   ShardRunner& shard_;
-  const RaftHost* const raft_;
+  const RaftDriver* const raft_;
 };
 
 /// What the shard map says of a shard.

@@ -20,7 +20,8 @@ std::vector<std::vector<port::PeerEnvelope>> split_by_group(std::vector<port::Pe
   return runs;
 }
 
-LocalNode::LocalNode(std::shared_ptr<Scheduler> scheduler, std::shared_ptr<StoreHost> root, bool is_clustered)
+LocalNode::LocalNode(std::shared_ptr<Scheduler> scheduler, std::shared_ptr<StoreRunner> root,
+                     bool is_clustered)
     : scheduler_(std::move(scheduler)),
       root_(std::move(root)),
       board_(root_->board()),

@@ -14,7 +14,7 @@ namespace peerq::node {
 
 struct RunningReplica {
   port::ReplicaName name;
-  std::shared_ptr<StoreHost> host;
+  std::shared_ptr<StoreRunner> host;
   /// See `NodeResources::own_lanes`.
   std::shared_ptr<port::Executor> lanes;
   /// Null on a single node.
@@ -25,21 +25,21 @@ struct RunningReplica {
 class LocalNode final : public port::PeerListener {
  public:
   /// `root` has yet to recover.
-  LocalNode(std::shared_ptr<Scheduler> scheduler, std::shared_ptr<StoreHost> root, bool is_clustered);
+  LocalNode(std::shared_ptr<Scheduler> scheduler, std::shared_ptr<StoreRunner> root, bool is_clustered);
 
   /// Where the requests go that shards make of other shards. Call it before the root recovers.
   void set_front(const std::weak_ptr<Service>& front);
 
   const Environment& environment() const noexcept { return root_->environment(); }
   Scheduler& scheduler() const noexcept { return *scheduler_; }
-  const std::shared_ptr<StoreHost>& root() const noexcept { return root_; }
+  const std::shared_ptr<StoreRunner>& root() const noexcept { return root_; }
   PeerId self() const noexcept { return self_; }
   bool is_clustered() const noexcept { return is_clustered_; }
   /// The newest that this peer has applied.
   std::shared_ptr<const CatalogView> catalog() const { return board_->get(catalog_shard)->catalog; }
 
   /// Recovers the replica and adds it, abandoned if the others are. Blocks on the disk.
-  /// **Errors** as `StoreHost::recover`; the caller must then `shut` it.
+  /// **Errors** as `StoreRunner::recover`; the caller must then `shut` it.
   Result<void> start(const RunningReplica& replica);
   /// Stops the replica's lanes, releases its store and removes it. It must be quiet. Blocks.
   void shut(const RunningReplica& replica);
@@ -65,7 +65,7 @@ class LocalNode final : public port::PeerListener {
   void deliver(PeerId from, std::vector<port::PeerEnvelope>&& messages) const;
 
   const std::shared_ptr<Scheduler> scheduler_;
-  const std::shared_ptr<StoreHost> root_;
+  const std::shared_ptr<StoreRunner> root_;
   const std::shared_ptr<const StatusBoard> board_;
   const PeerId self_;
   const bool is_clustered_;

@@ -26,7 +26,7 @@ ShardComponents::ShardComponents(ShardId id, ShardParts&& parts, SharedParts& sh
              {context, strand, shared.writer, shared.storage, shared.tables, shared.board}, runners,
              guard.get()),
       raft(runner.replica.group != nullptr
-               ? std::make_unique<RaftHost>(runner, shared.contacts, shared.snapshot_limits, outbox, reopen)
+               ? std::make_unique<RaftDriver>(runner, shared.contacts, shared.snapshot_limits, outbox, reopen)
                : nullptr),
       catalog(guard != nullptr ? std::make_unique<CatalogServices>(runner, *guard, shared.contacts)
                                : nullptr),
@@ -90,7 +90,7 @@ void ShardLoop::step(Round& round) {
     return pass_on_finished(round);
   }
   const SteadyTime previous = std::exchange(context_.now, context_.clock->steady());
-  RaftHost* const raft = parts.raft.get();
+  RaftDriver* const raft = parts.raft.get();
   if (raft != nullptr) raft->note_step(previous);
   see_others();
   take_written();

@@ -30,7 +30,7 @@ struct ShardComponents {
   const std::unique_ptr<ChangeGuard> guard;
   ShardRunner runner;
   /// Null if no other peer has the shard.
-  const std::unique_ptr<RaftHost> raft;
+  const std::unique_ptr<RaftDriver> raft;
   const std::unique_ptr<CatalogServices> catalog;
   /// Null in a root.
   const std::unique_ptr<SpreadServices> spread;

@@ -11,7 +11,7 @@
 
 namespace peerq::node {
 
-struct StoreHost::Parts {
+struct StoreRunner::Parts {
   Parts(Scheduler& scheduler, NodeResources resources, std::vector<ShardParts>&& shards,
         const ReopenShard& reopen)
       : first(resources.spread != nullptr ? data_shard : catalog_shard),
@@ -56,28 +56,28 @@ struct StoreHost::Parts {
   Shutdown shutdown;
 };
 
-StoreHost::StoreHost(std::shared_ptr<Scheduler> scheduler, NodeResources resources,
-                     std::vector<ShardParts> shards, const ReopenShard& reopen)
+StoreRunner::StoreRunner(std::shared_ptr<Scheduler> scheduler, NodeResources resources,
+                         std::vector<ShardParts> shards, const ReopenShard& reopen)
     : scheduler_(std::move(scheduler)),
       parts_(std::make_unique<Parts>(*scheduler_, std::move(resources), std::move(shards), reopen)) {}
 
-StoreHost::~StoreHost() = default;
+StoreRunner::~StoreRunner() = default;
 
-void StoreHost::set_forwarder(std::weak_ptr<Forwarder> forwarder) {
+void StoreRunner::set_forwarder(std::weak_ptr<Forwarder> forwarder) {
   parts_->shared.forwards.connect(std::move(forwarder));
 }
 
-void StoreHost::set_front(std::weak_ptr<Service> front) {
+void StoreRunner::set_front(std::weak_ptr<Service> front) {
   parts_->shared.forwards.connect_front(std::move(front));
 }
 
-std::shared_ptr<StatusBoard> StoreHost::board() { return {shared_from_this(), &parts_->shared.board}; }
+std::shared_ptr<StatusBoard> StoreRunner::board() { return {shared_from_this(), &parts_->shared.board}; }
 
-const Environment& StoreHost::environment() const noexcept { return parts_->shared.resources; }
+const Environment& StoreRunner::environment() const noexcept { return parts_->shared.resources; }
 
-const StrandGroup& StoreHost::strands() const noexcept { return parts_->shared.strands; }
+const StrandGroup& StoreRunner::strands() const noexcept { return parts_->shared.strands; }
 
-Result<void> StoreHost::recover() {
+Result<void> StoreRunner::recover() {
   StrandGroup& strands = parts_->shared.strands;
   strands.set_owner(weak_from_this());
   if (auto recovered = recover_shards(parts_->own_runners()); !recovered) return recovered;
@@ -93,14 +93,14 @@ Result<void> StoreHost::recover() {
   return {};
 }
 
-Strand& StoreHost::strand_of(const Request& request) const noexcept {
+Strand& StoreRunner::strand_of(const Request& request) const noexcept {
   if (!parts_->is_root() || request.scope == Scope::node) return parts_->shard(data_shard).strand;
   const ShardId shard = request.scope == Scope::queue ? request.shard.load() : catalog_shard;
   PEERQ_ASSERT(!engine::is_spread(shard));
   return parts_->shard(shard).strand;
 }
 
-void StoreHost::submit_all(std::span<RequestPointer> requests) {
+void StoreRunner::submit_all(std::span<RequestPointer> requests) {
   std::vector<Strand*> strands;
   for (RequestPointer& request : requests) {
     Strand* const strand = &strand_of(*request);
@@ -110,13 +110,13 @@ void StoreHost::submit_all(std::span<RequestPointer> requests) {
   parts_->poke_from_network(strands);
 }
 
-void StoreHost::flush(Task then) {
+void StoreRunner::flush(Task then) {
   ShardComponents& data = parts_->shard(data_shard);
   data.strand.post(Task(
       [&data, then = std::move(then)]() mutable { data.context.forwards.emplace_back(std::move(then)); }));
 }
 
-void StoreHost::find_held_calls(const std::shared_ptr<std::atomic<bool>>& found) {
+void StoreRunner::find_held_calls(const std::shared_ptr<std::atomic<bool>>& found) {
   for (const auto& loop : parts_->loops) {
     ShardComponents& shard = loop->parts;
     shard.strand.post(Task([&shard, found] {
@@ -127,7 +127,7 @@ void StoreHost::find_held_calls(const std::shared_ptr<std::atomic<bool>>& found)
   }
 }
 
-void StoreHost::cancel(Cancellation cancellation) {
+void StoreRunner::cancel(Cancellation cancellation) {
   Strand& strand = strand_of(*cancellation.target);
   const auto has_strand = [&strand](const auto& loop) { return &loop->parts.strand == &strand; };
   Dispatcher& dispatcher = (*std::ranges::find_if(parts_->loops, has_strand))->parts.dispatcher;
@@ -136,36 +136,36 @@ void StoreHost::cancel(Cancellation cancellation) {
   }));
 }
 
-void StoreHost::begin_close() { scheduler_->begin_closing(parts_->shared.strands); }
+void StoreRunner::begin_close() { scheduler_->begin_closing(parts_->shared.strands); }
 
-Result<void> StoreHost::close(SteadyTime deadline) {
+Result<void> StoreRunner::close(SteadyTime deadline) {
   begin_close();
   return quiet(deadline) ? parts_->shutdown.result() : errc::timeout;
 }
 
-void StoreHost::abandon() {
+void StoreRunner::abandon() {
   parts_->shutdown.request_abandon();
   begin_close();
 }
 
-bool StoreHost::quiet(SteadyTime deadline) {
+bool StoreRunner::quiet(SteadyTime deadline) {
   return scheduler_->await_closed(parts_->shared.strands, deadline);
 }
 
 /// Only callers' threads are left, and they release their strands soon.
-void StoreHost::shut() {
+void StoreRunner::shut() {
   const auto step = [this] { scheduler_->run_stopped(parts_->shared.strands); };
   while (guarded(environment().guard.get(), step) && !parts_->shutdown.has_released_store())
     std::this_thread::yield();
   scheduler_->leave(parts_->shared.strands);
 }
 
-void StoreHost::discard() {
+void StoreRunner::discard() {
   for (const auto& loop : parts_->loops) loop->discard();
   parts_->shared.resources.store.reset();
 }
 
-void StoreHost::confirm_clock() {
+void StoreRunner::confirm_clock() {
   std::vector<Strand*> strands;
   for (ShardRunner* runner : parts_->own_runners()) {
     strands.push_back(&runner->services.strand);
@@ -174,19 +174,19 @@ void StoreHost::confirm_clock() {
   scheduler_->poke(strands);
 }
 
-void StoreHost::stop_shard(ShardId shard, Error damage) {
+void StoreRunner::stop_shard(ShardId shard, Error damage) {
   ShardRunner& runner = parts_->shard(shard).runner;
   runner.services.strand.post(Task([&runner, damage = std::move(damage)] { runner.stop(damage); }));
 }
 
 /// Messages for shards that are not replicated here are dropped.
-void StoreHost::on_messages(PeerId from, std::vector<port::PeerEnvelope>&& messages) {
+void StoreRunner::on_messages(PeerId from, std::vector<port::PeerEnvelope>&& messages) {
   parts_->shared.contacts.note_heard(from, environment().clock->steady());
   // Only a follower needs to hear of the other shard's reports, which would double the steps of a leader.
   const bool follows = !serves_queues();
   std::vector<Strand*> strands;
   for (const auto& loop : parts_->loops) {
-    RaftHost* const raft = loop->parts.raft.get();
+    RaftDriver* const raft = loop->parts.raft.get();
     if (raft == nullptr) continue;
     PeerFrame frame{.from = from, .is_partial = messages.empty()};
     for (port::PeerEnvelope& message : messages) {
@@ -204,14 +204,14 @@ void StoreHost::on_messages(PeerId from, std::vector<port::PeerEnvelope>&& messa
   parts_->poke_from_network(strands);
 }
 
-void StoreHost::visit(ShardId shard, UniqueFunction<void(ShardRunner&)> visitor) {
+void StoreRunner::visit(ShardId shard, UniqueFunction<void(ShardRunner&)> visitor) {
   ShardRunner& runner = parts_->shard(shard).runner;
   Task task = [&runner, visitor = std::move(visitor)]() mutable { visitor(runner); };
   guarded(environment().guard.get(), [&] { runner.services.strand.post(std::move(task)); });
 }
 
 /// Otherwise only a refused send would look for space, and a node that is not ready gets no sends.
-Health StoreHost::check_health() {
+Health StoreRunner::check_health() {
   constexpr auto space_check_pause = std::chrono::milliseconds(250);
   const Health health = health_of(parts_->shared, parts_->self);
   if (health != Health::disk_full) return health;
@@ -225,7 +225,7 @@ Health StoreHost::check_health() {
   return health;
 }
 
-bool StoreHost::has_spare_capacity() const noexcept {
+bool StoreRunner::has_spare_capacity() const noexcept {
   constexpr std::uint64_t state_bytes_max = std::uint64_t{32} << 20;
   const StorageMonitor& storage = parts_->shared.storage;
   const std::uint64_t unapplied = parts_->shard(data_shard).runner.replica.log.bytes().value();
@@ -233,10 +233,10 @@ bool StoreHost::has_spare_capacity() const noexcept {
          storage.state_bytes() < std::min(state_bytes_max, storage.send_room() / 16);
 }
 
-bool StoreHost::serves_queues() const noexcept {
+bool StoreRunner::serves_queues() const noexcept {
   return parts_->shard(data_shard).sequencer.is_active_leader();
 }
 
-port::Store& StoreHost::store() const noexcept { return *parts_->shared.resources.store; }
+port::Store& StoreRunner::store() const noexcept { return *parts_->shared.resources.store; }
 
 }  // namespace peerq::node

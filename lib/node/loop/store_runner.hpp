@@ -19,12 +19,12 @@ namespace peerq::node {
 class ShardRunner;
 
 /// A `ShardId` here is the shard's id in the store, which is `data_shard` for a spread shard. **Thread** any.
-class PEERQ_TESTKIT_API StoreHost : public std::enable_shared_from_this<StoreHost> {
+class PEERQ_TESTKIT_API StoreRunner : public std::enable_shared_from_this<StoreRunner> {
  public:
   /// `shards` is in the order of the ids.
-  StoreHost(std::shared_ptr<Scheduler> scheduler, NodeResources resources, std::vector<ShardParts> shards,
-            const ReopenShard& reopen);
-  ~StoreHost();
+  StoreRunner(std::shared_ptr<Scheduler> scheduler, NodeResources resources, std::vector<ShardParts> shards,
+              const ReopenShard& reopen);
+  ~StoreRunner();
 
   /// For a peer of a cluster; call before `recover`.
   void set_forwarder(std::weak_ptr<Forwarder> forwarder);

@@ -65,7 +65,7 @@ class Balancer : public std::enable_shared_from_this<Balancer> {
 
   const std::shared_ptr<routing::Router> router_;
   const std::shared_ptr<port::Executor> executor_;
-  node::StoreHost& root_ = *router_->node().root();
+  node::StoreRunner& root_ = *router_->node().root();
   const PeerId self_ = router_->node().self();
   const bool is_clustered_ = router_->node().is_clustered();
   /// A round is running or scheduled.

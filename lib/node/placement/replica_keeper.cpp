@@ -100,7 +100,7 @@ void ReplicaKeeper::poll_shard(const engine::ShardPlace& place, bool is_map_rest
 }
 
 void ReplicaKeeper::poll_running(const engine::ShardPlace& place, const engine::ReplicaPlace& own,
-                                 node::StoreHost& replica) {
+                                 node::StoreRunner& replica) {
   if (replica.board()->get(data_shard)->role.is_beyond_repair) {
     if (!own.is_lost && admit_replacement({place.id, own.id}))
       report({.verb = engine::ShardVerb::lose, .shard = place.id, .replica = own.id});

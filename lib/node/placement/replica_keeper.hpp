@@ -52,7 +52,7 @@ class ReplicaKeeper : public std::enable_shared_from_this<ReplicaKeeper> {
 
   void poll_shard(const engine::ShardPlace& place, bool is_map_restored);
   void poll_running(const engine::ShardPlace& place, const engine::ReplicaPlace& own,
-                    node::StoreHost& replica);
+                    node::StoreRunner& replica);
   bool admit_replacement(port::ReplicaName name);
   void report(const engine::ChangeShards& change);
   void start(const engine::ShardPlace& place, port::ReplicaName name);

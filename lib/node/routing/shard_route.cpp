@@ -103,7 +103,7 @@ void ShardRoute::deliver(RequestPointer request, Caller caller) {
 }
 
 /// One thread serves all connections, so it must not do the work of every spread shard.
-void ShardRoute::submit_to(node::StoreHost& replica, RequestPointer request, Caller caller) const {
+void ShardRoute::submit_to(node::StoreRunner& replica, RequestPointer request, Caller caller) const {
   node::Scheduler& scheduler = replica.strands().scheduler;
   node::Strand& strand = replica.strand_of(*request);
   if (caller == Caller::blocking) return scheduler.begin_call(strand, request);
@@ -112,7 +112,7 @@ void ShardRoute::submit_to(node::StoreHost& replica, RequestPointer request, Cal
   scheduler.poke_on_lane(strand);
 }
 
-std::shared_ptr<node::StoreHost> ShardRoute::running_replica() const {
+std::shared_ptr<node::StoreRunner> ShardRoute::running_replica() const {
   const std::lock_guard lock(mutex_);
   return is_running_ ? replica_ : nullptr;
 }
@@ -206,7 +206,7 @@ void ShardRoute::pause(Task then) {
   });
 }
 
-void ShardRoute::set_replica(std::shared_ptr<node::StoreHost> replica) {
+void ShardRoute::set_replica(std::shared_ptr<node::StoreRunner> replica) {
   {
     const std::lock_guard lock(mutex_);
     PEERQ_ASSERT(!is_root() && (replica == nullptr || replica_ == nullptr));

@@ -82,7 +82,7 @@ class ShardRoute final : public node::Forwarder {
 
   /// As `node::Service::leader_of`. Without a local replica it is the preferred leader.
   std::optional<port::Server> leader() const;
-  /// Whether the local replica serves the shard, and `node::StoreHost::has_spare_capacity`.
+  /// Whether the local replica serves the shard, and `node::StoreRunner::has_spare_capacity`.
   bool leads_with_spare_capacity() const;
   /// Whether forwarded calls get no answers, or there is no connection for them.
   bool is_stalled() const { return client_ != nullptr && client_->is_stalled(); }
@@ -99,7 +99,7 @@ class ShardRoute final : public node::Forwarder {
   /// Calls `then` once every earlier request has reached the replica, or the client if it was handed back.
   void pause(Task then);
   /// `replica` may be null. If it is not, it need not have recovered yet.
-  void set_replica(std::shared_ptr<node::StoreHost> replica);
+  void set_replica(std::shared_ptr<node::StoreRunner> replica);
   /// Without a replica, the requests of a single node end with `failure`.
   void resume(Error failure = {});
 
@@ -120,8 +120,8 @@ class ShardRoute final : public node::Forwarder {
  private:
   bool is_root() const noexcept { return gate_ == nullptr; }
   void deliver(RequestPointer request, Caller caller);
-  void submit_to(node::StoreHost& replica, RequestPointer request, Caller caller) const;
-  std::shared_ptr<node::StoreHost> running_replica() const;
+  void submit_to(node::StoreRunner& replica, RequestPointer request, Caller caller) const;
+  std::shared_ptr<node::StoreRunner> running_replica() const;
   std::shared_ptr<remote::Client> client_for(const node::Request& request) const;
   std::vector<std::shared_ptr<remote::Client>> clients() const;
   void refuse_requests();
@@ -142,7 +142,7 @@ class ShardRoute final : public node::Forwarder {
 
   mutable std::mutex mutex_;
   /// Constant for the root.
-  std::shared_ptr<node::StoreHost> replica_;
+  std::shared_ptr<node::StoreRunner> replica_;
   /// `replica_` has recovered.
   bool is_running_ = is_root();
   bool is_closed_ = false;

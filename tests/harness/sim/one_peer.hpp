@@ -15,7 +15,7 @@ inline std::shared_ptr<detail::NodeService> service_of(testkit::SimCluster& clus
   return std::static_pointer_cast<detail::NodeService>(detail::Access::state(cluster.node(peer))->service());
 }
 
-inline std::shared_ptr<node::StoreHost> root_of(testkit::SimCluster& cluster, std::size_t peer) {
+inline std::shared_ptr<node::StoreRunner> root_of(testkit::SimCluster& cluster, std::size_t peer) {
   return service_of(cluster, peer)->local_node().root();
 }
 

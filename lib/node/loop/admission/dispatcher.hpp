@@ -23,7 +23,7 @@ namespace peerq::node {
 /// The components that only a spread shard has.
 struct SpreadServices {
   /// `raft` is null on a single node, and then so is `manager`.
-  SpreadServices(ShardRunner& shard, RaftHost* raft)
+  SpreadServices(ShardRunner& shard, RaftDriver* raft)
       : manager(raft != nullptr ? std::make_unique<ReplicaManager>(shard, *raft) : nullptr),
         reporter(shard, raft),
         collector(shard.services, shard.replica.id) {}
@@ -49,7 +49,7 @@ struct CatalogServices {
   CatalogPublisher publisher;
   QueueConfigurator configurator;
   SpreadDriver spreader;
-  CatalogHost host;
+  CatalogRequests host;
   AccessBarrier barrier;
   ClusterManager cluster;
   TableCollector collector;
@@ -67,7 +67,7 @@ struct Destinations {
   /// Null for a shard of queues.
   CatalogServices* catalog;
   /// Null if no other peer has the shard.
-  RaftHost* raft;
+  RaftDriver* raft;
   /// Null in a root.
   SpreadServices* spread = nullptr;
   /// Null except for the data shard.

@@ -86,7 +86,7 @@ struct HostedCatalog : test::BareShards {
   }
 
   PeerOutbox outbox{shared.strands, *network};
-  RaftHost host{catalog.runner, shared.contacts, shared.snapshot_limits, &outbox, nullptr};
+  RaftDriver host{catalog.runner, shared.contacts, shared.snapshot_limits, &outbox, nullptr};
 };
 
 TEST_CASE("a granted vote is followed by a status report, unlike a pre-vote or a refusal") {
@@ -128,7 +128,8 @@ TEST_CASE("the question for its status wakes an idle shard only if that has no l
   test::BareShards shards;
   shards.data.context.spread = std::make_shared<SpreadReplica>();
   PeerOutbox outbox(shards.shared.strands, *shards.network);
-  RaftHost host(shards.data.runner, shards.shared.contacts, shards.shared.snapshot_limits, &outbox, nullptr);
+  RaftDriver host(shards.data.runner, shards.shared.contacts, shards.shared.snapshot_limits, &outbox,
+                  nullptr);
   const auto wakes = [&](port::Question question, std::uint64_t leader) {
     shards.data.group().leader_id = PeerId(leader);
     host.idle.set_idle(true);

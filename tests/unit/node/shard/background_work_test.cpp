@@ -395,7 +395,7 @@ TEST_CASE("a close mark survives encoding, and an empty barrier is none") {
 TEST_CASE("the catalog host answers a lookup once the queue's shard has it, also on a full disk (S6)") {
   WorkingShards test;
   QueueConfigurator configurator(test.catalog.runner);
-  CatalogHost host(test.catalog.runner, configurator);
+  CatalogRequests host(test.catalog.runner, configurator);
   const auto admit = [&host](const RequestPointer& request) {
     host.admit_queues(request);
     REQUIRE(request->stage == Stage::finished);
@@ -431,7 +431,7 @@ TEST_CASE("the catalog host lists queues in pages, and the node's own only under
     const auto query =
         make_query({.question = port::Question::list_queues, .name = prefix, .after = after, .max = max});
     QueueConfigurator configurator(test.catalog.runner);
-    CatalogHost(test.catalog.runner, configurator).admit_queues(query);
+    CatalogRequests(test.catalog.runner, configurator).admit_queues(query);
     Names names;
     for (const auto& config : query->answer.configs) names.push_back(config.name);
     return names;
