@@ -81,7 +81,10 @@ void run_in_one_process() {
 
 int main(int argc, char** argv) try {
   const std::vector<std::string> arguments(argv + 1, argv + argc);
-  if (arguments.empty()) return run_in_one_process(), 0;
+  if (arguments.empty()) {
+    run_in_one_process();
+    return 0;
+  }
   serve(std::stoul(arguments.front()), {arguments.begin() + 1, arguments.end()});
 } catch (const std::exception& error) {
   fmt::print(stderr, "cluster: {}\n", error.what());

@@ -33,7 +33,10 @@ class PairConnection final : public port::Connection {
   }
   PairConnection(const PairConnection&) = delete;
   PairConnection& operator=(const PairConnection&) = delete;
-  ~PairConnection() override { ::close(socket_), ::close(wake_); }
+  ~PairConnection() override {
+    ::close(socket_);
+    ::close(wake_);
+  }
 
   Result<void> send(std::span<const SharedBytes> parts) override {
     std::size_t size = 0;
@@ -41,17 +44,25 @@ class PairConnection final : public port::Connection {
     if (size == 0) return errc::invalid_argument;
     const std::lock_guard lock(mutex_);
     if (end_reason_ || close_deadline_) return errc::closed;
-    if (unsent_ + size > limits_.unsent_bytes_max) return wake(), *(end_reason_ = errc::slow_consumer);
+    if (unsent_ + size > limits_.unsent_bytes_max) {
+      wake();
+      end_reason_ = errc::slow_consumer;
+      return *end_reason_;
+    }
     outgoing_.push_back(SharedBytes::copy(port::frame_head(size)));
     outgoing_.insert(outgoing_.end(), parts.begin(), parts.end());
     outgoing_.push_back(SharedBytes::copy(std::vector<std::byte>(port::padding_of(size))));
     unsent_ += size + port::frame_head_size + port::padding_of(size);
     backpressured_ = backpressured_ || unsent_ > limits_.unsent_bytes_low;
-    return wake(), Result<void>();
+    wake();
+    return Result<void>();
   }
   std::size_t unsent_bytes() const noexcept override { return unsent_; }
   void pause_reading() override { paused_ = true; }
-  void resume_reading() override { paused_ = false, wake(); }
+  void resume_reading() override {
+    paused_ = false;
+    wake();
+  }
   void allow_frames(std::size_t frame_bytes_max) override { frame_bytes_max_ = frame_bytes_max; }
   const port::PeerIdentity& peer() const noexcept override { return peer_; }
   void close() override {
@@ -104,14 +115,25 @@ class PairConnection final : public port::Connection {
   /// Writes from the first queued part. Returns whether it made progress.
   bool write(port::ConnectionHandler& handler) {
     std::unique_lock lock(mutex_);
-    if (outgoing_.empty()) return close_deadline_ && ::shutdown(socket_, SHUT_WR), false;
+    if (outgoing_.empty()) {
+      if (close_deadline_) ::shutdown(socket_, SHUT_WR);
+      return false;
+    }
     const auto part = outgoing_.front().bytes().subspan(written_);
     const ssize_t count = ::send(socket_, part.data(), part.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
     if (count < 0 && errno == EAGAIN) return false;
-    if (count < 0) return outgoing_.clear(), written_ = unsent_ = 0, false;  // `read` reports the error
+    if (count < 0) {
+      // `read` reports the error.
+      outgoing_.clear();
+      written_ = unsent_ = 0;
+      return false;
+    }
     written_ += static_cast<std::size_t>(count);
     unsent_ -= static_cast<std::size_t>(count);
-    if (written_ == outgoing_.front().size()) outgoing_.pop_front(), written_ = 0;
+    if (written_ == outgoing_.front().size()) {
+      outgoing_.pop_front();
+      written_ = 0;
+    }
     if (!backpressured_ || unsent_ > limits_.unsent_bytes_low) return true;
     backpressured_ = false;
     lock.unlock();
@@ -121,11 +143,17 @@ class PairConnection final : public port::Connection {
 
   /// Delivers the complete frames, then reads from the socket. Returns whether it made progress.
   bool read(port::ConnectionHandler& handler) {
-    const auto closing = [this] { return std::lock_guard(mutex_), close_deadline_.has_value(); };
+    const auto closing = [this] {
+      const std::lock_guard lock(mutex_);
+      return close_deadline_.has_value();
+    };
     while (!paused_ && !closing() && !ended()) {
       splitter_.allow_frames(frame_bytes_max_);
       auto frame = splitter_.next();
-      if (!frame) return end(frame.error()), false;
+      if (!frame) {
+        end(frame.error());
+        return false;
+      }
       if (!*frame) break;
       handler.on_frame(std::move(**frame));
     }
@@ -135,7 +163,10 @@ class PairConnection final : public port::Connection {
     const ssize_t count = ::recv(socket_, buffer.data(), buffer.size(), MSG_DONTWAIT);
     if (count < 0 && errno == EAGAIN) return false;
     const bool complete = count == 0 && !splitter_.is_inside_frame();
-    if (count <= 0) return end(discard || complete ? errc::closed : errc::unreachable), false;
+    if (count <= 0) {
+      end(discard || complete ? errc::closed : errc::unreachable);
+      return false;
+    }
     if (!discard) splitter_.filled(static_cast<std::size_t>(count));
     return true;
   }
@@ -170,7 +201,10 @@ struct Binding {
     auto handler = acceptor(std::move(connection));
     if (handler == nullptr) return nullptr;
     ++connections;  // decremented when the handler is released
-    return {handler.get(), [this, handler](auto*) mutable { handler = nullptr, --connections; }};
+    return {handler.get(), [this, handler](auto*) mutable {
+              handler = nullptr;
+              --connections;
+            }};
   }
 };
 

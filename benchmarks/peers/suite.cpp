@@ -135,8 +135,11 @@ void run_pairing(Session& session, const Pairing& pairing) {
         settings, workload.kind,
         [&](double seconds) { return own.emplace_back(workload.measure(*ours, seconds)).value; },
         [&](double seconds) { return workload.measure(*theirs, seconds).value; });
-    workload.kind == Kind::rate ? session.report(of, rounds, limits_of(settings, own))
-                                : session.report(of, rounds);
+    if (workload.kind == Kind::rate) {
+      session.report(of, rounds, limits_of(settings, own));
+    } else {
+      session.report(of, rounds);
+    }
   }
 }
 

@@ -107,7 +107,11 @@ bool Session::begins(const std::string& name) const {
 
 void Session::finish_suite() {
   if (rows_.empty()) return;
-  settings_.markdown ? print_markdown() : print_table();
+  if (settings_.markdown) {
+    print_markdown();
+  } else {
+    print_table();
+  }
   std::fflush(stdout);
   rows_.clear();
 }

@@ -25,7 +25,10 @@ void write_one(engine::RowWriter& out, const port::LogWrite& write) {
     out.text(as_text(record.body.bytes()));
   }
   out.field(write.hard.has_value());
-  if (write.hard) out.field(write.hard->term), out.field(write.hard->vote);
+  if (write.hard) {
+    out.field(write.hard->term);
+    out.field(write.hard->vote);
+  }
   out.field(write.snapshot.has_value());
   if (!write.snapshot) return;
   out.field(write.snapshot->index);
@@ -123,7 +126,10 @@ SimLogLosses SimJournal::tear(const std::function<bool(std::uint64_t)>& survives
   }
   const bool torn = whole < frames_.size() && any;
   auto losses = keep_first(whole);
-  if (torn) losses.torn = 1, losses.lost -= 1;
+  if (torn) {
+    losses.torn = 1;
+    losses.lost -= 1;
+  }
   return losses;
 }
 

@@ -94,7 +94,13 @@ void SimTransport::set_frozen(bool frozen) {
 void SimTransport::crash(bool loses_power) {
   if (std::exchange(is_dead_, true)) return;
   if (loses_power) network_.hosts_[host_].has_power = false;
-  for (const auto& socket : sockets_) loses_power ? socket->vanish() : socket->cancel();
+  for (const auto& socket : sockets_) {
+    if (loses_power) {
+      socket->vanish();
+    } else {
+      socket->cancel();
+    }
+  }
 }
 
 }  // namespace peerq::testkit

@@ -25,7 +25,13 @@ detail::SpreadDependencies SimReplicas::start_process() {
 
 void SimReplicas::end_process(bool loses_power) {
   is_running_ = false;
-  for (const auto& [name, disk] : disks_) loses_power ? disk->cut_power() : disk->kill();
+  for (const auto& [name, disk] : disks_) {
+    if (loses_power) {
+      disk->cut_power();
+    } else {
+      disk->kill();
+    }
+  }
   // A copy, because the destructors of dropped tasks run code of the process.
   for (const auto& executor : std::vector(executors_)) executor->stop();
 }

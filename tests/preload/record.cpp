@@ -81,7 +81,10 @@ class Recording {
     if (path[0] != '/') whole = base_of(directory) + "/";
     whole += path;
     const std::string clean = cleaned(whole);
-    if (clean == root_) return out.clear(), true;
+    if (clean == root_) {
+      out.clear();
+      return true;
+    }
     if (clean.size() <= root_.size() || clean.compare(0, root_.size(), root_) != 0) return false;
     if (clean[root_.size()] != '/') return false;
     out = clean.substr(root_.size() + 1);

@@ -230,7 +230,10 @@ bool Link::deliver() {
   }
   if (has_burst) handler_->on_burst_end();
   if (is_stopped) return is_reading_ = false;
-  if (!frame) return fail(frame.error()), false;
+  if (!frame) {
+    fail(frame.error());
+    return false;
+  }
   if (std::exchange(has_new_bytes_, false) && splitter_.is_inside_frame()) handler_->on_partial_frame();
   return true;
 }

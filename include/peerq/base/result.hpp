@@ -85,21 +85,51 @@ class [[nodiscard]] Result {
   }
   Result& operator=(Result&& other) noexcept(
       std::is_nothrow_move_constructible_v<T>&& std::is_nothrow_move_assignable_v<T>);  // NOLINT
-  ~Result() { has_value_ ? value_.~T() : error_.~Error(); }
+  ~Result() {
+    if (has_value_) {
+      value_.~T();
+    } else {
+      error_.~Error();
+    }
+  }
 
   bool has_value() const noexcept { return has_value_; }
   explicit operator bool() const noexcept { return has_value_; }
 
-  T& value() & { return check(), value_; }
-  const T& value() const& { return check(), value_; }
+  T& value() & {
+    check();
+    return value_;
+  }
+  const T& value() const& {
+    check();
+    return value_;
+  }
   /// An rvalue returns the value, not a reference, so `for (auto& d : queue.receive().value())` is safe.
-  T value() && { return check(), std::move(value_); }
+  T value() && {
+    check();
+    return std::move(value_);
+  }
 
-  T& operator*() & noexcept { return need(), value_; }
-  const T& operator*() const& noexcept { return need(), value_; }
-  T operator*() && noexcept { return need(), std::move(value_); }
-  T* operator->() noexcept { return need(), __builtin_addressof(value_); }
-  const T* operator->() const noexcept { return need(), __builtin_addressof(value_); }
+  T& operator*() & noexcept {
+    need();
+    return value_;
+  }
+  const T& operator*() const& noexcept {
+    need();
+    return value_;
+  }
+  T operator*() && noexcept {
+    need();
+    return std::move(value_);
+  }
+  T* operator->() noexcept {
+    need();
+    return __builtin_addressof(value_);
+  }
+  const T* operator->() const noexcept {
+    need();
+    return __builtin_addressof(value_);
+  }
 
   const Error& error() const& noexcept { return has_value_ ? detail::no_error() : error_; }
   Error error() && noexcept { return has_value_ ? Error() : std::move(error_); }

@@ -78,14 +78,22 @@ constexpr std::string_view name_of(NodeEvent event) noexcept {
 class Observer {
  public:
   virtual ~Observer() = default;
-  virtual void log(LogLevel level, std::string_view line) noexcept { (void)level, (void)line; }
+  virtual void log(LogLevel level, std::string_view line) noexcept {
+    (void)level;
+    (void)line;
+  }
   /// Reports an event that affected `count` items. `subject` names the queue, shard or file, if any.
   virtual void event(NodeEvent event, std::string_view subject, std::uint64_t count) noexcept {
-    (void)event, (void)subject, (void)count;
+    (void)event;
+    (void)subject;
+    (void)count;
   }
   /// Reports that a counter increased by `by`. The ratio of `log.bytes` and `log.commits` shows how well
   /// writes are batched, and `disk.shrinks` counts how often the node has returned disk space.
-  virtual void counter(std::string_view name, std::uint64_t by) noexcept { (void)name, (void)by; }
+  virtual void counter(std::string_view name, std::uint64_t by) noexcept {
+    (void)name;
+    (void)by;
+  }
 };
 
 }  // namespace peerq

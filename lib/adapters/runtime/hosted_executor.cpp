@@ -63,8 +63,13 @@ class Strand : public LaneTasks, public std::enable_shared_from_this<Strand> {
 
   void hand_to_host() {
     const auto turn = [self = shared_from_this()] { self->run(); };
-    const bool is_taken =
-        ask_host([&] { lane_ == port::Lane::core ? host_.post(turn) : host_.post_blocking(turn); });
+    const bool is_taken = ask_host([&] {
+      if (lane_ == port::Lane::core) {
+        host_.post(turn);
+      } else {
+        host_.post_blocking(turn);
+      }
+    });
     if (!is_taken && lane_ == port::Lane::callback) turn();
   }
 

@@ -53,7 +53,11 @@ class PasswordChecks : public std::enable_shared_from_this<PasswordChecks> {
     lock.unlock();
     for (Worker& worker : workers_) {
       if (!worker.thread.joinable()) continue;
-      worker.thread.get_id() == std::this_thread::get_id() ? worker.thread.detach() : worker.thread.join();
+      if (worker.thread.get_id() == std::this_thread::get_id()) {
+        worker.thread.detach();
+      } else {
+        worker.thread.join();
+      }
     }
     for (PasswordCheck& check : waiting) respond(check, errc::closed);
   }

@@ -205,14 +205,15 @@ void Decoder::read_body(schema::Command::Reader command, CommandBody& out) {
   const QueueId queue(command.getQueue());
   switch (command.which()) {
     case schema::Command::TICK: return;
-    case schema::Command::SEND: return void(out = read_send(queue, command.getSend()));
-    case schema::Command::RECEIVE: return void(out = read_receive(queue, command.getReceive()));
-    case schema::Command::SETTLE: return void(out = read_settle(queue, command.getSettle()));
+    case schema::Command::SEND: out = read_send(queue, command.getSend()); return;
+    case schema::Command::RECEIVE: out = read_receive(queue, command.getReceive()); return;
+    case schema::Command::SETTLE: out = read_settle(queue, command.getSettle()); return;
     case schema::Command::KICK: {
       const auto kick = command.getKick();
-      return void(out = engine::Kick{queue, read_ids(kick.getIds()), kick.getMaxMessages()});
+      out = engine::Kick{queue, read_ids(kick.getIds()), kick.getMaxMessages()};
+      return;
     }
-    case schema::Command::PURGE: return void(out = engine::Purge{queue});
+    case schema::Command::PURGE: out = engine::Purge{queue}; return;
     case schema::Command::CONFIGURE:
       return read_configure(queue, command.getConfigure(), out.emplace<engine::Configure>());
     case schema::Command::CREATE_QUEUE:
@@ -224,16 +225,15 @@ void Decoder::read_body(schema::Command::Reader command, CommandBody& out) {
     case schema::Command::DELETE_QUEUE:
       return read_named(queue, command.getDeleteQueue(), out.emplace<engine::DeleteQueue>());
     case schema::Command::CONFIGURED:
-      return void(out = engine::Configured{queue, command.getConfigured().getVersion()});
-    case schema::Command::NEW_EPOCH:
-      return void(out = engine::NewEpoch{command.getNewEpoch().getNumberFloor()});
-    case schema::Command::CANCEL:
-      return void(out = engine::Cancel{queue, read_ids(command.getCancel().getIds())});
-    case schema::Command::CHANGE_GROUP: return void(out = read_change(queue, command.getChangeGroup()));
+      out = engine::Configured{queue, command.getConfigured().getVersion()};
+      return;
+    case schema::Command::NEW_EPOCH: out = engine::NewEpoch{command.getNewEpoch().getNumberFloor()}; return;
+    case schema::Command::CANCEL: out = engine::Cancel{queue, read_ids(command.getCancel().getIds())}; return;
+    case schema::Command::CHANGE_GROUP: out = read_change(queue, command.getChangeGroup()); return;
     case schema::Command::SET_WINDOW: {
       const auto window = command.getSetWindow();
-      return void(out = engine::SetWindow{queue, window.getVersion(), window.getOpen(),
-                                          read_times(window.getTurnsMs())});
+      out = engine::SetWindow{queue, window.getVersion(), window.getOpen(), read_times(window.getTurnsMs())};
+      return;
     }
     default: return read_second_body(command, out);
   }
@@ -243,25 +243,28 @@ void Decoder::read_body(schema::Command::Reader command, CommandBody& out) {
 void Decoder::read_second_body(schema::Command::Reader command, CommandBody& out) {
   const QueueId queue(command.getQueue());
   switch (command.which()) {
-    case schema::Command::RECEIVE_SEVERAL: return void(out = read_several(command.getReceiveSeveral()));
-    case schema::Command::TRANSACT: return void(out = read_transact(command.getTransact()));
+    case schema::Command::RECEIVE_SEVERAL: out = read_several(command.getReceiveSeveral()); return;
+    case schema::Command::TRANSACT: out = read_transact(command.getTransact()); return;
     case schema::Command::OPEN_SESSION:
-      return void(out = engine::OpenSession{SessionId(command.getOpenSession())});
+      out = engine::OpenSession{SessionId(command.getOpenSession())};
+      return;
     case schema::Command::OPEN_IDLE_SESSION: {
       const auto open = command.getOpenIdleSession();
-      return void(out = engine::OpenSession{SessionId(open.getSession()), open.getIdleMs()});
+      out = engine::OpenSession{SessionId(open.getSession()), open.getIdleMs()};
+      return;
     }
     case schema::Command::CLOSE_SESSION:
-      return void(out = engine::CloseSession{SessionId(command.getCloseSession())});
-    case schema::Command::START_REDRIVE: return void(out = read_redrive(queue, command.getStartRedrive()));
-    case schema::Command::STOP_REDRIVE: return void(out = engine::StopRedrive{queue});
+      out = engine::CloseSession{SessionId(command.getCloseSession())};
+      return;
+    case schema::Command::START_REDRIVE: out = read_redrive(queue, command.getStartRedrive()); return;
+    case schema::Command::STOP_REDRIVE: out = engine::StopRedrive{queue}; return;
     case schema::Command::ARRIVE: {
       auto& arrive = out.emplace<engine::Arrive>(read_arrive(queue, command.getArrive()));
       arrive.own = share_of(arrive.payload);
       return;
     }
-    case schema::Command::MOVED: return void(out = read_moved(queue, command.getMoved()));
-    case schema::Command::PUT_SCHEDULE: return void(out = read_schedule(queue, command.getPutSchedule()));
+    case schema::Command::MOVED: out = read_moved(queue, command.getMoved()); return;
+    case schema::Command::PUT_SCHEDULE: out = read_schedule(queue, command.getPutSchedule()); return;
     case schema::Command::EXTEND_SCHEDULE:
     case schema::Command::REPLAN_SCHEDULE: {
       const bool replaces = command.isReplanSchedule();
@@ -281,26 +284,30 @@ void Decoder::read_second_body(schema::Command::Reader command, CommandBody& out
       return;
     }
     case schema::Command::REMOVE_SCHEDULE:
-      return void(out = engine::RemoveSchedule{queue, from_text(command.getRemoveSchedule())});
-    case schema::Command::PUT_USER: return void(out = read_user(command.getPutUser()));
-    case schema::Command::REMOVE_USER:
-      return void(out = engine::RemoveUser{from_text(command.getRemoveUser())});
+      out = engine::RemoveSchedule{queue, from_text(command.getRemoveSchedule())};
+      return;
+    case schema::Command::PUT_USER: out = read_user(command.getPutUser()); return;
+    case schema::Command::REMOVE_USER: out = engine::RemoveUser{from_text(command.getRemoveUser())}; return;
     case schema::Command::GRANT_RIGHTS:
-      return void(out = read_rights<engine::GrantRights>(command.getGrantRights()));
+      out = read_rights<engine::GrantRights>(command.getGrantRights());
+      return;
     case schema::Command::REVOKE_RIGHTS:
-      return void(out = read_rights<engine::RevokeRights>(command.getRevokeRights()));
-    case schema::Command::CHANGE_MEMBERS: return void(out = read_members(command.getChangeMembers()));
+      out = read_rights<engine::RevokeRights>(command.getRevokeRights());
+      return;
+    case schema::Command::CHANGE_MEMBERS: out = read_members(command.getChangeMembers()); return;
     case schema::Command::CREATE_PLACED_QUEUE:
       return read_placed(command.getCreatePlacedQueue(), out.emplace<engine::CreateQueue>());
-    case schema::Command::CHANGE_SHARDS: return void(out = read_shard_change(command.getChangeShards()));
+    case schema::Command::CHANGE_SHARDS: out = read_shard_change(command.getChangeShards()); return;
     case schema::Command::ADD_ACCESS_KEY: {
       const auto key = command.getAddAccessKey();
-      return void(out = engine::AddAccessKey{from_text(key.getUser()), from_text(key.getId()),
-                                             from_text(key.getSecret())});
+      out =
+          engine::AddAccessKey{from_text(key.getUser()), from_text(key.getId()), from_text(key.getSecret())};
+      return;
     }
     case schema::Command::REMOVE_ACCESS_KEY: {
       const auto key = command.getRemoveAccessKey();
-      return void(out = engine::RemoveAccessKey{from_text(key.getUser()), from_text(key.getId())});
+      out = engine::RemoveAccessKey{from_text(key.getUser()), from_text(key.getId())};
+      return;
     }
     default: return read_spreading_body(command, out);
   }
@@ -314,10 +321,11 @@ void Decoder::read_spreading_body(schema::Command::Reader command, CommandBody& 
   switch (command.which()) {
     case schema::Command::SPREAD_QUEUE: {
       const auto spread = command.getSpreadQueue();
-      return void(out = engine::SpreadQueue{from_text(spread.getName()),
-                                            queue,
-                                            {spread.getShards(), spread.getDeduplicateByGroup()},
-                                            read_holders(spread.getHolders())});
+      out = engine::SpreadQueue{from_text(spread.getName()),
+                                queue,
+                                {spread.getShards(), spread.getDeduplicateByGroup()},
+                                read_holders(spread.getHolders())};
+      return;
     }
     case schema::Command::ADVANCE_SPREADING: {
       auto& advance = out.emplace<engine::AdvanceSpreading>();

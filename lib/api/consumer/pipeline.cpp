@@ -91,7 +91,11 @@ void ConsumerPipeline::start() {
     needs_limit = intake_.should_read_limit(node().core().clock().steady());
     intake_.set_paused(needs_limit);
   }
-  needs_limit ? read_limit(true) : advance();
+  if (needs_limit) {
+    read_limit(true);
+  } else {
+    advance();
+  }
 }
 
 /// Called after every change of state: starts whatever has become possible.
@@ -123,7 +127,11 @@ void ConsumerPipeline::read_limit(bool is_first) {
       const std::lock_guard lock(self->mutex_);
       self->intake_.set_limit(options->max_receives);
     }
-    is_first ? self->resume_receiving() : self->advance();
+    if (is_first) {
+      self->resume_receiving();
+    } else {
+      self->advance();
+    }
   });
 }
 
@@ -389,7 +397,11 @@ void ConsumerPipeline::lose(const HeldPtr& held) {
       if (one->settled || std::exchange(one->lost, true)) return;
       ++statistics_.leases_lost;
       // Before a handler has the token, no stop callback can be registered.
-      one->begun ? interrupted.push_back(one) : void(one->stop.request_stop());
+      if (one->begun) {
+        interrupted.push_back(one);
+      } else {
+        (void)one->stop.request_stop();
+      }
     };
     mark(held);
     if (held->group_lease() != nullptr) {

@@ -128,7 +128,11 @@ void read_queue_options(const Queue& queue, UniqueFunction<void(const Result<Que
   request->on_done = [id = handle.id, answer = std::move(answer)](node::Request& ended) mutable {
     if (ended.error.code != errc::ok) return answer(ended.error);
     const auto& config = ended.get<node::QueryRequest>().answer.configs.front();
-    config.id == id ? answer(config.options) : answer(errc::queue_deleted);
+    if (config.id == id) {
+      answer(config.options);
+    } else {
+      answer(errc::queue_deleted);
+    }
   };
   handle.node->submit(std::move(request), handle.timeout, RunOn::any_thread);
 }

@@ -55,7 +55,11 @@ void History::record(const Sample& sample) {
     if (weight_of(queue) == 0) continue;
     slot.total += point_of(queue);
     const auto kept = series_.find(queue.figures.name);
-    kept != series_.end() ? add_to(kept->second, queue) : candidates.push_back(&queue);
+    if (kept != series_.end()) {
+      add_to(kept->second, queue);
+    } else {
+      candidates.push_back(&queue);
+    }
   }
   admit(std::move(candidates));
   PEERQ_ASSERT(series_.size() <= queues_max);

@@ -26,7 +26,11 @@ class CompletionBatch {
   /// Runs `task` when the calling thread's batch ends, or now if it has none.
   static void at_end(Task task) {
     CompletionBatch* const batch = innermost();
-    batch != nullptr ? batch->tasks_.push_back(std::move(task)) : task();
+    if (batch != nullptr) {
+      batch->tasks_.push_back(std::move(task));
+    } else {
+      task();
+    }
   }
 
  private:

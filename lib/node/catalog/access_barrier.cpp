@@ -41,8 +41,11 @@ void AccessBarrier::poll() {
   std::erase_if(changes_, [this](const Change& change) {
     const auto peer = awaited_peer(change);
     if (peer && context_.now < change.request->deadline) return false;
-    peer ? give_up(change, context_.name_of_member(*peer) + " has not applied it yet; check that peer")
-         : context_.results.finish(change.request);
+    if (peer) {
+      give_up(change, context_.name_of_member(*peer) + " has not applied it yet; check that peer");
+    } else {
+      context_.results.finish(change.request);
+    }
     return true;
   });
 }

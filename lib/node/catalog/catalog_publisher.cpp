@@ -82,7 +82,11 @@ void CatalogPublisher::note_applied(const engine::Effects& effects) {
       set_queue(edited(), *reply.config);
     for (const auto& [queue, removed] : reply.to_configure) {
       if (view_.catalog().queues.contains(queue.id) != removed) continue;
-      removed ? erase_queue(edited(), queue) : set_queue(edited(), queue);
+      if (removed) {
+        erase_queue(edited(), queue);
+      } else {
+        set_queue(edited(), queue);
+      }
     }
   }
   if (const QueueId id = context_.catalog().next_queue(); id > view_.catalog().next_queue)

@@ -92,7 +92,11 @@ void CatalogRequests::find_queue(const RequestPointer& request) {
   query.answer.created.push_back(context_.catalog().created(query.ask.name));
   if (found->spreading.is_used()) query.answer.spreading = {engine::spread_status_of(*found)};
   const engine::QueueConfig& queue = query.answer.configs.emplace_back(std::move(*found));
-  is_usable ? catalog_.finish_read(request, {}) : configurator_.finish_when_usable(request, queue);
+  if (is_usable) {
+    catalog_.finish_read(request, {});
+  } else {
+    configurator_.finish_when_usable(request, queue);
+  }
 }
 
 /// The node's own queues are listed only for an administrator who asks for their prefix. Other users see the

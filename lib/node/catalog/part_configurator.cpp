@@ -193,7 +193,11 @@ void PartConfigurator::poll() {
   for (auto at = jobs_.begin(); at != jobs_.end();) {
     Job& job = (at++)->second;
     if (job.open_calls != 0) continue;
-    continues ? attempt(job) : answer(jobs_.extract(job.command.config.id).mapped(), errc::no_quorum);
+    if (continues) {
+      attempt(job);
+    } else {
+      answer(jobs_.extract(job.command.config.id).mapped(), errc::no_quorum);
+    }
   }
 }
 

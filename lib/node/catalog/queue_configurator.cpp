@@ -53,7 +53,11 @@ void QueueConfigurator::finish_when_usable(const RequestPointer& lookup, const e
 
 OnConfigured QueueConfigurator::callback_for(std::uint64_t change, QueueId queue) {
   return [this, change, queue](const Error& error) {
-    error == errc::ok ? confirm(change) : fail(change, error, parts_.has_down_shard(queue));
+    if (error == errc::ok) {
+      confirm(change);
+    } else {
+      fail(change, error, parts_.has_down_shard(queue));
+    }
   };
 }
 

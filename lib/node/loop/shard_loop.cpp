@@ -108,8 +108,11 @@ void ShardLoop::step(Round& round) {
   if (parts.catalog != nullptr) parts.catalog->collector.poll();
   if (parts.spread != nullptr) parts.spread->collector.poll();
   if (raft != nullptr) {
-    parts.catalog != nullptr ? parts.catalog->publisher.set_freshness(raft->status.freshness())
-                             : raft->health.poll();
+    if (parts.catalog != nullptr) {
+      parts.catalog->publisher.set_freshness(raft->status.freshness());
+    } else {
+      raft->health.poll();
+    }
   }
   if (context_.life.is_closing()) end_waiting();
   if (parts.dispatcher.drain() || parts.sequencer.can_release()) parts.strand.run_again();
@@ -296,7 +299,11 @@ void ShardLoop::update_role() {
 
 void ShardLoop::end_waiting() {
   const Lifecycle& life = context_.life;
-  life.abandoned ? runner_.end_all(errc::closed) : runner_.end_waiting(errc::closed);
+  if (life.abandoned) {
+    runner_.end_all(errc::closed);
+  } else {
+    runner_.end_waiting(errc::closed);
+  }
   if (parts.catalog != nullptr) parts.catalog->cluster.leadership().end_transfers();
   if (parts.copier != nullptr) parts.copier->reset();
 }

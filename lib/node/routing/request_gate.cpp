@@ -28,7 +28,10 @@ Error too_many_held() { return engine::limit_reached(limits::waiters_max, "calls
 
 RequestGate::Entry RequestGate::enter(const RequestPointer& request) {
   const std::lock_guard lock(mutex_);
-  if (is_open_) return ++inside_, Entry::passed;
+  if (is_open_) {
+    ++inside_;
+    return Entry::passed;
+  }
   if (held_.size() >= limits::waiters_max) return Entry::full;
   held_.push_back(request);
   if (!std::exchange(is_expiring_, true)) schedule_expiry();

@@ -186,8 +186,14 @@ void Router::route(RequestPointer request, Caller caller) {
   if (node::asks(*request, port::Question::cluster)) return answer_cluster(*this, request);
   if (node::asks(*request, port::Question::usage)) return answer_usage(*this, request);
   // With spread shards, the caller asks the leader of each shard instead.
-  if (request->kind == node::Kind::backup)
-    return catalog()->shards->shards.empty() ? send(std::move(request)) : end(request, errc::cross_shard);
+  if (request->kind == node::Kind::backup) {
+    if (catalog()->shards->shards.empty()) {
+      send(std::move(request));
+    } else {
+      end(request, errc::cross_shard);
+    }
+    return;
+  }
   if (node::asks(*request, port::Question::backup)) {
     const ShardId named = request->get<node::QueryRequest>().ask.backup.shard;
     request->shard = engine::is_spread(named) ? named : data_shard;
@@ -242,7 +248,10 @@ void Router::dispatch_receive(RequestPointer request, const node::CatalogView& c
   request->get<node::ReceiveRequest>().visit_queues([&](QueueId queue) {
     const node::QueuePlace* const place = catalog.queues.find(queue);
     if (error != errc::ok) return;
-    if (place == nullptr || place->shard != data_shard) return void(error = errc::queue_deleted);
+    if (place == nullptr || place->shard != data_shard) {
+      error = errc::queue_deleted;
+      return;
+    }
     if (first == nullptr) first = place->spread;
     is_on_one_shard = is_on_one_shard && place->spread != nullptr && place->parts() == 1 &&
                       place->spread->shards == first->shards;
@@ -400,7 +409,11 @@ void Router::update_routes() {
   lock.unlock();
   for (const auto& [shard, route] : routes) {
     const engine::ShardPlace* const place = map->find(shard);
-    place != nullptr ? route->update(*place) : route->shut();
+    if (place != nullptr) {
+      route->update(*place);
+    } else {
+      route->shut();
+    }
   }
 }
 

@@ -44,7 +44,11 @@ class Router : public std::enable_shared_from_this<Router> {
   // For callers.
 
   void submit(RequestPointer request, Caller caller) {
-    is_for_root(*request) ? root_->submit(std::move(request), caller) : route(std::move(request), caller);
+    if (is_for_root(*request)) {
+      root_->submit(std::move(request), caller);
+    } else {
+      route(std::move(request), caller);
+    }
   }
   /// For requests from the network; moves from them.
   void submit_all(std::span<RequestPointer> requests);

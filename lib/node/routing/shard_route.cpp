@@ -121,7 +121,11 @@ void ShardRoute::cancel(const node::Cancellation& cancellation) {
   if (!is_root() && gate_->remove(*cancellation.target))
     return end_request(*completions_, cancellation.target, errc::cancelled);
   if (const auto replica = running_replica()) return replica->cancel(cancellation);
-  client_ != nullptr ? client_->cancel(cancellation) : void(cancellation.target->cancelled = true);
+  if (client_ != nullptr) {
+    client_->cancel(cancellation);
+  } else {
+    cancellation.target->cancelled = true;
+  }
 }
 
 void ShardRoute::update(const engine::ShardPlace& place) {
@@ -202,7 +206,11 @@ SteadyTime ShardRoute::admit_relay(PeerId from, SteadyTime now) {
 
 void ShardRoute::pause(Task then) {
   gate_->close([replica = running_replica(), then = std::move(then)]() mutable {
-    replica != nullptr ? replica->flush(std::move(then)) : then();
+    if (replica != nullptr) {
+      replica->flush(std::move(then));
+    } else {
+      then();
+    }
   });
 }
 

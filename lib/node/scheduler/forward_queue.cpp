@@ -28,7 +28,11 @@ void ForwardQueue::push(Cancellation&& cancellation) {
 void ForwardQueue::push(LeaderChange&& change) {
   published_.push(Task([this, change = std::move(change)]() mutable {
     const auto forwarder = forwarder_.lock();
-    forwarder != nullptr ? forwarder->leader_changed(std::move(change)) : change.done();
+    if (forwarder != nullptr) {
+      forwarder->leader_changed(std::move(change));
+    } else {
+      change.done();
+    }
   }));
 }
 
@@ -36,7 +40,11 @@ void ForwardQueue::push(LeaderChange&& change) {
 void ForwardQueue::push(OutboundCall&& call) {
   published_.push(Task([this, request = std::move(call.request)] {
     const auto front = front_.lock();
-    front != nullptr ? front->submit(request) : void(request->on_done = {});
+    if (front != nullptr) {
+      front->submit(request);
+    } else {
+      request->on_done = {};
+    }
   }));
 }
 

@@ -284,7 +284,10 @@ void MessageMover::refuse(Batch& batch, const Messages& messages, errc code) {
 
 /// Tells the source that the message has arrived, or why it stays.
 void MessageMover::confirm(Batch& batch, const engine::MovingRow::Key& key, errc code) {
-  if (replica_.is_stopped()) return void(--batch.in_flight);
+  if (replica_.is_stopped()) {
+    --batch.in_flight;
+    return;
+  }
   const auto moved = make_command(engine::Moved{key.queue, key.target, key.transfer, code});
   moved->on_outcome = unless_reset([&batch](const CommandRequest&) { --batch.in_flight; });
   shard_.intake.push(moved, move_bytes);

@@ -105,15 +105,23 @@ void NodeView::note_applied(std::span<const engine::Command> commands) {
 
 void NodeView::update_queue(QueueId queue) {
   const bool is_known = replica_.queues->config(queue) != nullptr;
-  if (is_known != own_.queues.contains(queue))
-    is_known ? edit().queues.set(queue, {}) : edit().queues.erase(queue);
+  if (is_known != own_.queues.contains(queue)) {
+    if (is_known) {
+      edit().queues.set(queue, {});
+    } else {
+      edit().queues.erase(queue);
+    }
+  }
 }
 
 void NodeView::update_session(SessionId session) {
   if (replica_.id != data_shard) return;
   const auto row = replica_.queues->session(session);
-  row ? edit().sessions.set(session, {row->principal, Milliseconds(row->idle_ms)})
-      : edit().sessions.erase(session);
+  if (row) {
+    edit().sessions.set(session, {row->principal, Milliseconds(row->idle_ms)});
+  } else {
+    edit().sessions.erase(session);
+  }
 }
 
 }  // namespace peerq::node

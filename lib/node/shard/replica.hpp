@@ -34,7 +34,11 @@ class SyncIntervals {
   }
   /// `config` is null for a queue that was deleted.
   void update(QueueId queue, const engine::QueueConfig* config) {
-    config != nullptr ? set(queue, config->options.sync_interval) : erase(queue);
+    if (config != nullptr) {
+      set(queue, config->options.sync_interval);
+    } else {
+      erase(queue);
+    }
   }
 
   void erase(QueueId queue) {

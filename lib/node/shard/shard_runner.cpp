@@ -163,8 +163,13 @@ Result<void> ShardRunner::apply(const InFlightEntry& entry) {
   // Backups fail until a checkpoint has taken the corrupt payload out of the tables.
   if (has_corrupt_message && std::ranges::any_of(decoded->commands, may_remove_parked))
     replica.unsaved.is_pressed = true;
-  if (applied)
-    guard_ != nullptr ? guard_->note_applied(decoded->commands) : view.note_applied(decoded->commands);
+  if (applied) {
+    if (guard_ != nullptr) {
+      guard_->note_applied(decoded->commands);
+    } else {
+      view.note_applied(decoded->commands);
+    }
+  }
   return applied;
 }
 
@@ -273,7 +278,11 @@ void ShardRunner::finish_with_payloads(const RequestPointer& request) {
     if (const auto* config = replica.queues->config(queue)) names.emplace(queue, config->name);
   };
   const auto* receive = request->as<ReceiveRequest>();
-  receive != nullptr ? receive->visit_queues(add_name) : add_name(request->queue);
+  if (receive != nullptr) {
+    receive->visit_queues(add_name);
+  } else {
+    add_name(request->queue);
+  }
   auto task = [this, alive = services.strand.keep_alive(), request = request,
                names = std::move(names)](bool is_stopped) {
     std::vector<FetchedMessage> messages;
@@ -328,7 +337,11 @@ void ShardRunner::cancel(const RequestPointer& request) {
   if (const auto* receive = request->as<ReceiveRequest>()) return receivers.cancel(*receive);
   if (const auto* send = request->as<SendRequest>()) return senders.end(*send, errc::cancelled);
   const auto& query = request->get<QueryRequest>();
-  asks(query, port::Question::outcome) ? outcomes.end(query, errc::cancelled) : watchers.cancel(query);
+  if (asks(query, port::Question::outcome)) {
+    outcomes.end(query, errc::cancelled);
+  } else {
+    watchers.cancel(query);
+  }
 }
 
 void ShardRunner::remove_pending(const RequestPointer& request, errc code) {

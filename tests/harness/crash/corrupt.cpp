@@ -133,16 +133,20 @@ class Opener {
   void wrong(const std::string& what) { verdict_->say(Verdict::Kind::wrong, what); }
 
   bool is_truth(const Recovered& recovered) {
-    if (recovered.names != truth_->names) return wrong("silent: other queues"), false;
+    if (recovered.names != truth_->names) {
+      wrong("silent: other queues");
+      return false;
+    }
     for (const auto& [shard, truth] : truth_->shards) {
       const auto& found = recovered.shards.at(shard);
       if (found.applied != truth.applied) {
-        return wrong(
-                   fmt::format("silent: shard {} is at {}, was at {}", shard, found.applied, truth.applied)),
-               false;
+        wrong(fmt::format("silent: shard {} is at {}, was at {}", shard, found.applied, truth.applied));
+        return false;
       }
-      if (found.digest != truth.digest)
-        return wrong(fmt::format("silent: shard {} holds something else", shard)), false;
+      if (found.digest != truth.digest) {
+        wrong(fmt::format("silent: shard {} holds something else", shard));
+        return false;
+      }
     }
     return true;
   }
@@ -153,15 +157,24 @@ class Opener {
     for (std::uint64_t i = 1; queue && i <= 40; ++i) {
       const history::BodyTag tag{900'000, i};
       auto sent = queue->send(history::make_body(tag, i % 10 == 0 ? 20'000 : 200));
-      if (!sent) return refused("send", sent.error()), false;
+      if (!sent) {
+        refused("send", sent.error());
+        return false;
+      }
       expected_[tag] = "plain";
     }
     for (const auto& name : truth_->names) {
       auto drained = drain(node, name);
-      if (!drained) return refused("drain", drained.error()), false;
+      if (!drained) {
+        refused("drain", drained.error());
+        return false;
+      }
       for (const auto& message : *drained) {
         const bool known = message.body && expected_.contains(*message.body);
-        if (!known) return wrong("served an altered or unknown message"), false;
+        if (!known) {
+          wrong("served an altered or unknown message");
+          return false;
+        }
         expected_.erase(*message.body);
       }
     }
@@ -171,7 +184,10 @@ class Opener {
   /// Exactly the messages that were not drained remain, except for those that expired meanwhile.
   bool holds_expected(const Recovered& after) {
     for (const auto& [tag, queue] : messages_of(after)) {
-      if (!expected_.contains(tag)) return wrong("a message is back after work"), false;
+      if (!expected_.contains(tag)) {
+        wrong("a message is back after work");
+        return false;
+      }
       expected_.erase(tag);
     }
     for (const auto& [tag, queue] : expected_) {
@@ -179,9 +195,8 @@ class Opener {
       // A queue that was half deleted at the time of the corruption is gone now.
       const bool known = std::find(truth_->names.begin(), truth_->names.end(), queue) != truth_->names.end();
       if (queue == "memory" || !known) continue;
-      return wrong(fmt::format("silent: message {}:{} of {} is lost after work", tag.producer, tag.number,
-                               queue)),
-             false;
+      wrong(fmt::format("silent: message {}:{} of {} is lost after work", tag.producer, tag.number, queue));
+      return false;
     }
     return true;
   }
@@ -231,7 +246,10 @@ class DamageCampaign {
       return 0;
     });
     const auto ended = wait_for(child, open_time_max);
-    if (!ended) kill_hard(child), wait_for(child);
+    if (!ended) {
+      kill_hard(child);
+      wait_for(child);
+    }
     judge(number, position, what, ended);
     ++counts_->runs;
   }

@@ -82,35 +82,50 @@ struct Notes {
 int verify(const std::string& store, const Notes& notes,
            const std::function<void(const std::string&)>& wrong) {
   const auto check = [&](const Result<Recovered>& recovered) {
-    if (!recovered) return wrong("does not open afterwards: " + recovered.error().text()), 1;
+    if (!recovered) {
+      wrong("does not open afterwards: " + recovered.error().text());
+      return 1;
+    }
     int status = 0;
     std::set<std::uint64_t> there;
     for (const auto& queue : recovered->queues) {
       if (queue.name != "orders" && queue.name != "dead") continue;
       for (const auto& message : queue.messages) {
         const bool known = message.body && notes.begun.contains(message.body->number);
-        if (!known) status = 1, wrong("a message from nowhere, or altered, in " + queue.name);
+        if (!known) {
+          status = 1;
+          wrong("a message from nowhere, or altered, in " + queue.name);
+        }
         if (known && !there.insert(message.body->number).second) {
-          status = 1, wrong(fmt::format("message {} is there twice", message.body->number));
+          status = 1;
+          wrong(fmt::format("message {} is there twice", message.body->number));
         }
       }
     }
     for (const auto number : notes.sent) {
       if (there.contains(number) || notes.erasing.contains(number)) continue;
-      status = 1, wrong(fmt::format("message {} was acknowledged and is lost", number));
+      status = 1;
+      wrong(fmt::format("message {} was acknowledged and is lost", number));
     }
     for (const auto number : notes.erased) {
-      if (there.contains(number))
-        status = 1, wrong(fmt::format("message {} was deleted and is back", number));
+      if (there.contains(number)) {
+        status = 1;
+        wrong(fmt::format("message {} was deleted and is back", number));
+      }
     }
     return status;
   };
   if (const int status = check(recover_store(store)); status != 0) return status;
   auto node = Node::open({.data_dir = store});
-  if (!node) return wrong("no node opens afterwards: " + node.error().text()), 1;
+  if (!node) {
+    wrong("no node opens afterwards: " + node.error().text());
+    return 1;
+  }
   if (const int status = check(list_node(*node)); status != 0) return status;
-  if (auto closed = node->close(); !closed)
-    return wrong("does not close afterwards: " + closed.error().text()), 1;
+  if (auto closed = node->close(); !closed) {
+    wrong("does not close afterwards: " + closed.error().text());
+    return 1;
+  }
   return 0;
 }
 
@@ -182,7 +197,10 @@ class IoErrorRun {
                         .output = directory + "/output"};
     const pid_t child = start(task, launch);
     const auto ended = wait_for(child, scenario_time_max);
-    if (!ended) kill_hard(child), wait_for(child);
+    if (!ended) {
+      kill_hard(child);
+      wait_for(child);
+    }
     std::uint64_t calls = 0;
     std::string struck = "?";
     std::istringstream(test::read_file(directory + "/report")) >> calls >> struck;
@@ -204,7 +222,10 @@ class IoErrorRun {
     if (struck == "-" && notes.sent.empty()) wrong("no call failed, and no send was acknowledged");
     const pid_t opener = start_fork([&] { return verify(store, notes, wrong); });
     const auto verified = wait_for(opener, scenario_time_max);
-    if (!verified) kill_hard(opener), wait_for(opener);
+    if (!verified) {
+      kill_hard(opener);
+      wait_for(opener);
+    }
     if (!verified || verified->signal != 0)
       wrong(verified ? "the opener ended with " + verified->text() : "the opener hangs");
     if (verified && !verified->clean()) fine = false;

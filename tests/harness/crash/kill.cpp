@@ -86,7 +86,10 @@ class KillRun : AnyKillRun {
     const auto process = static_cast<std::uint32_t>(options_->cycles + 1);
     const pid_t child = start(task("heal", process, 1), {.output = paths_.log});
     const auto ended = wait_for(child, std::chrono::minutes(5));
-    if (!ended) kill_hard(child), wait_for(child);
+    if (!ended) {
+      kill_hard(child);
+      wait_for(child);
+    }
     if (!has_healed(ended)) return;
     check_durable();
     check_interval();

@@ -74,9 +74,18 @@ bool parse_word(std::string_view word, Operation& o) {
     if (key == "empty") return o.empty = true;
     return false;
   }
-  if (key == "q") return o.queue = value, true;
-  if (key == "m") return o.message = value, true;
-  if (key == "src") return o.source = value, true;
+  if (key == "q") {
+    o.queue = value;
+    return true;
+  }
+  if (key == "m") {
+    o.message = value;
+    return true;
+  }
+  if (key == "src") {
+    o.source = value;
+    return true;
+  }
   if (key == "n") return parse(value, o.attempt);
   if (key == "c") return parse(value, o.receive_count);
   if (key == "v") return parse(value, o.lease_ms);

@@ -108,7 +108,14 @@ void LogMaker::add(Dice& dice) {
   if (roll < 87) return add_cancel(dice);
   if (roll < 91) return add_change_group(dice);
   if (roll < 93) return add_window(dice);
-  if (roll < 94) return dice.chance(60) ? push(dice, engine::Purge{some_queue(dice)}) : add_receive(dice);
+  if (roll < 94) {
+    if (dice.chance(60)) {
+      push(dice, engine::Purge{some_queue(dice)});
+    } else {
+      add_receive(dice);
+    }
+    return;
+  }
   if (roll < 98) return add_configure(dice);
   if (dice.chance(10)) return push(dice, engine::NewEpoch{dice.below(100)});
   push(dice, engine::Tick{});

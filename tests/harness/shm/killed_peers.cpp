@@ -76,7 +76,10 @@ class Survivor {
 
     void on_open() override {
       is_open_ = true;
-      survivor_.note([&](auto& result) { ++survivor_.open_, ++result.connections; });
+      survivor_.note([&](auto& result) {
+        ++survivor_.open_;
+        ++result.connections;
+      });
       const auto [greeting, room] = SharedBytes::allocate(greeting_bytes);
       std::memset(room.data(), 1, room.size());
       static_cast<void>(connection_->send({&greeting, 1}));

@@ -206,8 +206,10 @@ bool AdminWorkload::wait_for_room(Node& node) {
   dock.receive_and_delete({.max_messages = dock_capacity}).value();
   auto& scheduler = world_.scheduler();
   // Its peer may be paused for a while.
-  if (!scheduler.run_until([&] { return late->has_value(); }, scheduler.now() + 20s))
-    return world_.violation("S15: a sender waiting for capacity got no reply"), false;
+  if (!scheduler.run_until([&] { return late->has_value(); }, scheduler.now() + 20s)) {
+    world_.violation("S15: a sender waiting for capacity got no reply");
+    return false;
+  }
   (*late)->value();
   return now.ready == dock_capacity;
 }

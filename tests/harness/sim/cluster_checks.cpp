@@ -32,10 +32,16 @@ bool erase_drained(ClusterWorld& world, const Queue& queue, const std::vector<De
     given.start_us = world.now_us();
   }
   const auto erased = queue.erase(deliveries);
-  if (!erased) return world.violation("drain: " + erased.error().text()), false;
+  if (!erased) {
+    world.violation("drain: " + erased.error().text());
+    return false;
+  }
   for (std::size_t i = 0; i < erased->size(); ++i) {
     const auto& one = (*erased)[i];
-    if (!one) return world.violation("drain: " + one.error().text()), false;
+    if (!one) {
+      world.violation("drain: " + one.error().text());
+      return false;
+    }
     erasures[i].already_gone = one->already_gone;
     erasures[i].end_us = world.now_us();
     world.record(std::move(erasures[i]));

@@ -240,7 +240,13 @@ void ClusterConsumer::begin() {
   receive();
 }
 
-void ClusterConsumer::retry() { held_.empty() ? receive() : settle(); }
+void ClusterConsumer::retry() {
+  if (held_.empty()) {
+    receive();
+  } else {
+    settle();
+  }
+}
 
 void ClusterConsumer::receive() {
   const auto from = queue(queue_);

@@ -111,7 +111,11 @@ void ClusterDrills::fail_over(bool freezes) {
   if (!leader) return;
   if (!await_pipeliners(30s)) return world_.violation("a client is not served by a healthy cluster");
   if (!cluster.serves(*leader)) return;
-  freezes ? cluster.set_paused(*leader, true) : test::cut_off(cluster, *leader);
+  if (freezes) {
+    cluster.set_paused(*leader, true);
+  } else {
+    test::cut_off(cluster, *leader);
+  }
   const auto is_replaced = [&] {
     return std::any_of(members_.here().begin(), members_.here().end(),
                        [&](std::size_t peer) { return peer != *leader && cluster.serves(peer); });

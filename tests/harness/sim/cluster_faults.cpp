@@ -125,8 +125,12 @@ void ClusterFaults::strike(Fault fault, std::size_t peer) {
     case Fault::damage: return damage(peer);
     case Fault::brief_cut: return cut_leader_briefly();
     case Fault::slow_link: return cluster.set_rate(peer, 125'000U << world_.scheduler().below(6));
-    case Fault::slow_catch_up: return make_healthy() ? drills_.catch_up_slowly() : void();
-    case Fault::failover: return make_healthy() ? drills_.fail_over(random_() % 2 == 0) : void();
+    case Fault::slow_catch_up:
+      if (make_healthy()) drills_.catch_up_slowly();
+      return;
+    case Fault::failover:
+      if (make_healthy()) drills_.fail_over(random_() % 2 == 0);
+      return;
     case Fault::count: return;
   }
 }
@@ -150,7 +154,13 @@ void ClusterFaults::crash(std::size_t peer, bool power) {
 /// Cuts power peer by peer, or everywhere at once right after a send was acknowledged.
 void ClusterFaults::cut_power_of_all() {
   const bool at_once = random_() % 3 != 0 && await_answer();
-  for (const std::size_t peer : members_.here()) at_once ? die(peer, true) : crash(peer, true);
+  for (const std::size_t peer : members_.here()) {
+    if (at_once) {
+      die(peer, true);
+    } else {
+      crash(peer, true);
+    }
+  }
   if (at_once) world_.meet(Sometimes::power_cut_after_answer);
 }
 
@@ -182,7 +192,11 @@ void ClusterFaults::die(std::size_t peer, bool power) {
   if (!cluster.runs(peer)) return;
   ++crashes_;
   watch_.note_death(peer);
-  power ? cluster.cut_power(peer) : cluster.kill(peer);
+  if (power) {
+    cluster.cut_power(peer);
+  } else {
+    cluster.kill(peer);
+  }
 }
 
 void ClusterFaults::close(std::size_t peer) {

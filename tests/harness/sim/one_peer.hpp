@@ -22,7 +22,10 @@ inline std::shared_ptr<node::StoreRunner> root_of(testkit::SimCluster& cluster, 
 /// Isolates the peer in both directions until `SimCluster::heal`.
 inline void cut_off(testkit::SimCluster& cluster, std::size_t peer) {
   for (std::size_t i = 0; i < cluster.size(); ++i) {
-    if (i != peer) cluster.cut(peer, i), cluster.cut(i, peer);
+    if (i != peer) {
+      cluster.cut(peer, i);
+      cluster.cut(i, peer);
+    }
   }
 }
 

@@ -127,7 +127,9 @@ class LmdbWorkload {
         return put(random_key(), below(std::size_t{3} << 20));
       case 5: return erase(random_key(), below(200));
       case 6: return erase("0", below(2'000));
-      case 7: return below(3) == 0 ? require(mdb_drop(writer_.get(), table_, 0)) : void();
+      case 7:
+        if (below(3) == 0) require(mdb_drop(writer_.get(), table_, 0));
+        return;
       default: return put(random_key(), below(10));
     }
   }

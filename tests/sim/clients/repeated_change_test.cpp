@@ -36,7 +36,10 @@ std::vector<Revertible> revertible_queue_changes() {
           {"pause", pause, [](Node& node) { return node.open_queue("orders").value().resume(); },
            [](Node& node) { return node.list_queues().value().at(0).paused; }},
           {"delete by name", node::make_command(engine::DeleteQueue{.name = "orders", .queue = {}}),
-           [](Node& node) { return node.create_queue("orders").value(), Result<void>(); },
+           [](Node& node) {
+             node.create_queue("orders").value();
+             return Result<void>();
+           },
            [](Node& node) { return node.list_queues().value().empty(); }}};
 }
 

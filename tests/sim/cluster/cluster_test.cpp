@@ -283,11 +283,15 @@ TEST_CASE("a new leader whose wall clock is an hour ahead uses the other peers' 
   for (std::size_t i = 0; i < cluster.size(); ++i) cluster.kill(i);
   cluster.set_calendar(ahead, 1h);
   // Only this peer can win: the others are partitioned from each other, and their logs look empty to it.
-  cluster.cut(1, 2), cluster.cut(2, 1);
+  cluster.cut(1, 2);
+  cluster.cut(2, 1);
   cluster.set_links({.alter = [](std::size_t to, port::PeerEnvelope& word) {
     auto* const message = std::get_if<port::PeerMessage>(&word.what);
     auto* const vote = message == nullptr ? nullptr : std::get_if<port::RequestVote>(&message->body);
-    if (to == ahead && vote != nullptr) vote->last = {}, vote->last_term = {};
+    if (to == ahead && vote != nullptr) {
+      vote->last = {};
+      vote->last_term = {};
+    }
   }});
   start_all(cluster);
   REQUIRE(cluster.leader() == ahead);

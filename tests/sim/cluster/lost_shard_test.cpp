@@ -334,7 +334,8 @@ TEST_CASE(
   cluster.scheduler().run_for(1s);
   leave_damaged(cluster);
   lose(cluster, without_data, data_shard);
-  cluster.cut(first, healthy), cluster.cut(healthy, first);
+  cluster.cut(first, healthy);
+  cluster.cut(healthy, first);
   queue.send_async("newest", {}, [](const Result<Sent>&) {});
   cluster.scheduler().run_for(100ms);
   lose(cluster, first, catalog_shard);

@@ -46,7 +46,11 @@ struct RestartedPeer {
       const std::function<bool()>& applied, const std::function<void()>& change = [] {}) {
     // From an event: blocking calls do not return while a simulated write is in progress.
     std::function<void()> poll = [&] {
-      applied() ? cluster.kill(peer) : cluster.scheduler().after(10us, poll);
+      if (applied()) {
+        cluster.kill(peer);
+      } else {
+        cluster.scheduler().after(10us, poll);
+      }
     };
     poll();
     change();

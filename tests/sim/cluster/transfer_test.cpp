@@ -170,7 +170,11 @@ TEST_CASE("a peer that restarts during a snapshot transfer starts the transfer a
   PeerAway stage;
   stage.leave();
   stage.begin_transfer();
-  power ? stage.cluster.cut_power(stage.away) : stage.cluster.kill(stage.away);
+  if (power) {
+    stage.cluster.cut_power(stage.away);
+  } else {
+    stage.cluster.kill(stage.away);
+  }
   stage.cluster.scheduler().run_for(100ms);
   REQUIRE(stage.cluster.start(stage.away));
   become_even(stage.cluster);

@@ -113,7 +113,13 @@ TEST_CASE("the loss of any of three zones pauses sends for under 3 s, also on id
   REQUIRE(std::ranges::all_of(cluster.status().shards, &ShardSummary::is_idle));
 
   for (std::size_t peer = 0; peer < zones.size(); ++peer) {
-    if (zones[peer] == lost) freezes ? cluster.set_paused(peer, true) : cluster.kill(peer);
+    if (zones[peer] == lost) {
+      if (freezes) {
+        cluster.set_paused(peer, true);
+      } else {
+        cluster.kill(peer);
+      }
+    }
   }
   const auto lost_at = cluster.scheduler().now();
   CHECK(parts_among(send_all(jobs, one_per_group(60))) == 6);

@@ -268,7 +268,13 @@ TEST_CASE("while one peer's disk is slow or full, only a revocation can fail (S8
   for (const port::ReplicaName name : test.cluster.replicas(degraded))
     disks.push_back(test.cluster.replica_disk(degraded, name));
   check_callers_at(test, 2, 15s, [&] {
-    for (testkit::SimDisk* disk : disks) is_full ? disk->set_full(true) : disk->set_log_sync({500ms, 500ms});
+    for (testkit::SimDisk* disk : disks) {
+      if (is_full) {
+        disk->set_full(true);
+      } else {
+        disk->set_log_sync({500ms, 500ms});
+      }
+    }
     // A full disk refuses sends until it has been noticed.
     if (is_full) (void)test.wide().send(one_per_group(40));
     if (is_full) test.run_for(10s);

@@ -72,7 +72,11 @@ TEST_CASE("sends without a key fail only in the first three seconds of an outage
   };
   send_for(500ms);
   const SteadyTime began = test.now();
-  is_unplugged ? test.unplug_victims() : test.kill_victims();
+  if (is_unplugged) {
+    test.unplug_victims();
+  } else {
+    test.kill_victims();
+  }
   send_for(7s);
   test.run_for(1s);
   for (const KeylessSender& sender : senders) {

@@ -177,7 +177,14 @@ void slow_leader_disk(Trial& trial) {
 
 void full_leader_disk(Trial& trial) {
   degrade_disk(
-      trial, [&](bool is_full) { is_full ? trial.small_disk->fill() : trial.small_disk->make_room(); },
+      trial,
+      [&](bool is_full) {
+        if (is_full) {
+          trial.small_disk->fill();
+        } else {
+          trial.small_disk->make_room();
+        }
+      },
       [](const PeerStatus& peer) { return peer.problem == PeerProblem::disk_full; });
 }
 

@@ -68,7 +68,13 @@ Hosts Cluster::running() {
 
 void Cluster::form() {
   for (const Host server : members_) start(server);
-  for (const Host server : members_) shape_.auto_join ? await_ready(server) : void(owner_of(server));
+  for (const Host server : members_) {
+    if (shape_.auto_join) {
+      await_ready(server);
+    } else {
+      (void)owner_of(server);
+    }
+  }
   if (!shape_.has_zones) return;
   wait_until("all members and their zones are recorded", [&] {
     const ClusterStatus status = status_of(coordinator()).value_or(ClusterStatus());
@@ -120,7 +126,11 @@ void Cluster::wipe(Host server) {
 
 void Cluster::set_slow_disk(Host server, bool is_slow) const {
   const std::string marker = disk_of(directory_, server) + ".slow";
-  is_slow ? std::ofstream(marker).close() : void(std::filesystem::remove(marker));
+  if (is_slow) {
+    std::ofstream(marker).close();
+  } else {
+    (void)std::filesystem::remove(marker);
+  }
 }
 
 void Cluster::make_leader(Host server) {

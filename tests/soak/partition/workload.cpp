@@ -216,7 +216,11 @@ void run_streams(const ClientPlan& plan, Recorder& recorder, Client& client) {
   std::vector<std::jthread> consumers;
   for (const auto& source : sources)
     consumers.emplace_back([&] { consume(recorder, source.first, plan.load, source.second); });
-  plan.load.blocks ? send_blocking(plan, senders) : send_pipelined(plan, senders);
+  if (plan.load.blocks) {
+    send_blocking(plan, senders);
+  } else {
+    send_pipelined(plan, senders);
+  }
 }
 
 void run_bulk_load(const ClientPlan& plan, Recorder& recorder, const Queue& queue) {

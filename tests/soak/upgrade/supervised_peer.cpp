@@ -31,8 +31,10 @@ SupervisedPeer::SupervisedPeer(const std::string& directory, const std::string& 
         if (wanted_ == Wanted::stopped && !std::exchange(is_signalled, true)) child.signal(SIGTERM);
         std::this_thread::sleep_for(std::chrono::milliseconds(10));
       }
-      if (known_aborts == nullptr || !ends_with_known_abort(child.log()))
-        return static_cast<void>(child.finish());
+      if (known_aborts == nullptr || !ends_with_known_abort(child.log())) {
+        static_cast<void>(child.finish());
+        return;
+      }
       ++*known_aborts;
     }
   });

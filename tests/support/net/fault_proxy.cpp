@@ -185,7 +185,13 @@ void FaultProxy::run(const std::function<void()>& task) {
 void FaultProxy::become(Network network) {
   run([&] {
     state_->network = network;
-    state_->for_each([&](Pair& pair) { network == Network::refusing ? pair.reset() : pair.go_on(); });
+    state_->for_each([&](Pair& pair) {
+      if (network == Network::refusing) {
+        pair.reset();
+      } else {
+        pair.go_on();
+      }
+    });
   });
 }
 

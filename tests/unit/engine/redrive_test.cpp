@@ -217,7 +217,8 @@ TEST_CASE("S74 in FIFO queues a redrive puts a message at the tail of its group"
     item.group_id = as_bytes(std::string_view("g"));
     REQUIRE(shard.send_batch(QueueId{5}, {item}).items[0].code == errc::ok);
   };
-  send("a"), send("b");
+  send("a");
+  send("b");
   shard.reject(QueueId{5}, shard.receive_one(QueueId{5}).lease);
   REQUIRE(shard.apply(StartRedrive{.queue = QueueId{4}}).code == errc::ok);
   shard.tick();

@@ -163,7 +163,10 @@ TEST_CASE("S80 a queue has 1 to 64 partitions; others are refused by name") {
 
 TEST_CASE("S82 only queues that are not on all peers have a home") {
   CHECK(changed([](auto& o) { o.home = 7; }) == errc::invalid_argument);
-  const auto in_memory = [](auto& o) { o.home = 7, o.durability = Durability::memory; };
+  const auto in_memory = [](auto& o) {
+    o.home = 7;
+    o.durability = Durability::memory;
+  };
   CHECK(changed(in_memory).code == errc::ok);
 }
 

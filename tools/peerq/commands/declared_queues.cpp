@@ -180,7 +180,11 @@ void QueueDeclarer::run() {
   std::optional<DeclaredQueues> replaced;
   for (bool retries = false;;) {
     std::unique_lock lock(mutex_);
-    retries ? void(changed_.wait_for(lock, retry_interval, has_news)) : changed_.wait(lock, has_news);
+    if (retries) {
+      (void)changed_.wait_for(lock, retry_interval, has_news);
+    } else {
+      changed_.wait(lock, has_news);
+    }
     if (is_stopped_) return;
     lock.unlock();
     const std::lock_guard attempting(attempt_mutex_);

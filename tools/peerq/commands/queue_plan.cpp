@@ -139,7 +139,10 @@ void QueuePlan::place(Planned& queue) {
     refuse_plan(fmt::format("beside is queue {}, which {}", options.beside, why));
   };
   const Planned* const other = find_planned(options.beside);
-  if (other == nullptr) return service_ != nullptr ? refuse("does not exist") : void();
+  if (other == nullptr) {
+    if (service_ != nullptr) refuse("does not exist");
+    return;
+  }
   const QueuePlacement placement = other->options.placement;
   if (other->options.durability != Durability::sync) refuse("does not have durability sync");
   if (options.placement != QueuePlacement::unset && placement != QueuePlacement::unset &&

@@ -64,7 +64,11 @@ void CatalogEngine<T>::count_parts(ShardMap map, const std::vector<ShardId>& par
     if (!is_spread(id)) continue;
     ShardPlace* const shard = map.find(id);
     if (shard == nullptr) throw TablesFailure{Error(errc::corrupt, "the catalog refers to a missing shard")};
-    is_added ? ++shard->queues : --shard->queues;
+    if (is_added) {
+      ++shard->queues;
+    } else {
+      --shard->queues;
+    }
   }
   save_shards(std::move(map));
 }

@@ -169,7 +169,10 @@ class MemberChange {
                         .replaces = command_.peer,
                         .holds_shards = old->row.holds_shards,
                         .is_reserve = old->row.is_reserve};
-    if (existing == old) return old->row = row, Error();
+    if (existing == old) {
+      old->row = row;
+      return Error();
+    }
     if (existing != nullptr) return invalid("the cluster already has a peer at " + existing->address);
     return insert(row);
   }

@@ -65,7 +65,10 @@ class Handovers {
       if (!range.last.empty() && name > range.last) return;
       from.name = name + '\0';
       if (std::ranges::binary_search(range.names, name)) continue;
-      if (released++ == limits::page_max) return void(reply.count = 1);
+      if (released++ == limits::page_max) {
+        reply.count = 1;
+        return;
+      }
       set_waiting(*queue, name, false);
     }
   }

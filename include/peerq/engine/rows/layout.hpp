@@ -164,7 +164,10 @@ class Reader {
  private:
   template <std::unsigned_integral U>
   bool get(U& number) noexcept {
-    if (!ok_ || in_.size() < sizeof(U)) return refuse(), false;
+    if (!ok_ || in_.size() < sizeof(U)) {
+      refuse();
+      return false;
+    }
     U stored = 0;
     std::memcpy(&stored, in_.data(), sizeof(U));
     in_ = in_.subspan(sizeof(U));

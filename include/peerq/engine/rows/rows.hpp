@@ -196,10 +196,19 @@ struct MessageRow {
     if (present & 0x0010) archive.field(row.first_sent);
     if (present & 0x0020) archive.field(row.due);
     if (present & 0x0040) archive.field(row.expires);
-    if (present & 0x0080) archive.field(row.deadline), archive.field(row.latest_deadline);
+    if (present & 0x0080) {
+      archive.field(row.deadline);
+      archive.field(row.latest_deadline);
+    }
     if (present & 0x0100) archive.field(row.attempt_token);
-    if (present & 0x0200) archive.field(row.foreign_id.incarnation), archive.field(row.foreign_id.sequence);
-    if (present & 0x0400) archive.field(row.group), archive.field(row.priority);
+    if (present & 0x0200) {
+      archive.field(row.foreign_id.incarnation);
+      archive.field(row.foreign_id.sequence);
+    }
+    if (present & 0x0400) {
+      archive.field(row.group);
+      archive.field(row.priority);
+    }
     if (present & 0x0800) archive.field(row.group_lease);
     if (present & 0x2000) archive.field(row.session);
     if (present & 0x4000) archive.field(row.time_to_live_ms);

@@ -118,7 +118,10 @@ class BackupWriter {
       done = finish(copy_file(copy, StoreFile::journal, "log/journal", limiter), limiter, out.journal);
     if (!done) return done;
     copy.source.reset();
-    if (!copy.is_root()) return manifest_.replicas.push_back(out), done;
+    if (!copy.is_root()) {
+      manifest_.replicas.push_back(out);
+      return done;
+    }
     manifest_.format = copy.files.format;
     manifest_.log = out.log;
     manifest_.state = out.state;

@@ -82,7 +82,10 @@ class LogInspection {
       // A full check finds this corruption again when it reads all records.
       if (!check) file_->damaged(tree.root, fmt::format("log of shard {}: its end is damaged", shard.value));
     };
-    if (!row) return tree.rows == 0 ? void() : unreadable();
+    if (!row) {
+      if (tree.rows != 0) unreadable();
+      return;
+    }
     add_contents(row->value);
     const auto index = number_key<LogIndex>(row->key);
     if (!index || *index <= log.snapshot.index) return;  // trimmed, not yet removed

@@ -134,7 +134,11 @@ void TableReader::seek(Bytes from) {
     while (low < high) {
       const std::size_t middle = low + (high - low) / 2;
       const int order = key_order(page.key(middle), from, numbers_);
-      (leaf ? order < 0 : order <= 0) ? low = middle + 1 : high = middle;
+      if (leaf ? order < 0 : order <= 0) {
+        low = middle + 1;
+      } else {
+        high = middle;
+      }
     }
     here.at = leaf ? low : low - 1;
     // If the child is corrupt, reading continues with the next child.

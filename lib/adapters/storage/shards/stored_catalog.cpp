@@ -111,7 +111,11 @@ class CatalogReader {
       Row row;
       const bool is_good =
           bytes && read_disk_key<Row>(stored.key, key) && engine::decode_row<Row>(*bytes, row);
-      is_good && !tables_->find<Row>(key) ? tables_->insert<Row>(key, row) : file.damaged(stored.page, name);
+      if (is_good && !tables_->find<Row>(key)) {
+        tables_->insert<Row>(key, row);
+      } else {
+        file.damaged(stored.page, name);
+      }
     });
   }
 

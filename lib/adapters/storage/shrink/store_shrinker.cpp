@@ -52,7 +52,11 @@ void StoreShrinker::release_memory() const {
     release_page_buffers(*dependencies_.log, log_page_buffers_max);
   }
   if (!dependencies_.options.trim_heap) return;
-  follows_backlog_ ? os::release_free_memory() : os::release_regrown_memory();
+  if (follows_backlog_) {
+    os::release_free_memory();
+  } else {
+    os::release_regrown_memory();
+  }
 }
 
 Result<port::ShrinkProgress> StoreShrinker::step() {

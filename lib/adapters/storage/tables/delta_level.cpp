@@ -87,7 +87,11 @@ Result<void> DeltaLevel::write_to(ShardId shard, RowSink& sink) const {
 template <class Row>
 void DeltaLevel::absorb_row(const typename Row::Key& key, const Row* row, bool exists_below) {
   if (row == nullptr) return erase<Row>(key);
-  exists_below ? update<Row>(key, *row) : insert<Row>(key, *row);
+  if (exists_below) {
+    update<Row>(key, *row);
+  } else {
+    insert<Row>(key, *row);
+  }
 }
 
 void DeltaLevel::absorb(const DeltaLevel& above) {

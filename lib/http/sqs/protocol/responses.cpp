@@ -118,7 +118,11 @@ class JsonWriter {
       char separator = '{';
       for (const auto& [key, item] : value.get_ref<const nlohmann::json::object_t&>()) {
         text_ += std::exchange(separator, ',');
-        is_utf8(key) ? write_string(key) : write(nlohmann::json(key));
+        if (is_utf8(key)) {
+          write_string(key);
+        } else {
+          write(nlohmann::json(key));
+        }
         text_ += ':';
         write(item);
       }

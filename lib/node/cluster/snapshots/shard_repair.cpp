@@ -35,8 +35,10 @@ bool ShardRepair::poll() {
   receiver_.poll();
   if (!replica_.raft.installing || !replica_.raft.is_install_logged) return false;
   // A stopped shard's log is opened again, so no write may be on its way.
-  if (replica_.is_stopped() && services_.writer.has_writes_of(replica_.id))
-    return services_.writer.hurry(), false;
+  if (replica_.is_stopped() && services_.writer.has_writes_of(replica_.id)) {
+    services_.writer.hurry();
+    return false;
+  }
   if (!services_.tables.try_lock(replica_.id)) return false;
   const bool is_installed = install();
   services_.tables.unlock(true);
@@ -47,10 +49,16 @@ bool ShardRepair::install() {
   const port::SnapshotMeta snapshot = *replica_.raft.installing;
   auto installed = services_.context.store->take_over(replica_.id, snapshot);
   receiver_.reset();
-  if (installed.error() == errc::node_failed) return services_.context.fail_node(installed.error()), false;
+  if (installed.error() == errc::node_failed) {
+    services_.context.fail_node(installed.error());
+    return false;
+  }
   if (installed) replica_.attach_machine();
   if (installed && replica_.is_stopped()) installed = restart();
-  if (!installed) return give_up(installed.error()), false;
+  if (!installed) {
+    give_up(installed.error());
+    return false;
+  }
   replica_.raft.horizon.snapshot_installed();
   replica_.saved = snapshot;
   replica_.unsaved.log_bytes = replica_.log.bytes().value();

@@ -121,7 +121,11 @@ void SnapshotReceiver::store(Incoming& incoming) {
         if (!stored) return failed(stored.error());
         transfer->is_storing = false;
         transfer->stored += count;
-        *stored ? log_install(**stored) : request_chunks(*transfer);
+        if (*stored) {
+          log_install(**stored);
+        } else {
+          request_chunks(*transfer);
+        }
       });
 }
 
@@ -141,9 +145,11 @@ void SnapshotReceiver::log_install(const port::SnapshotMeta& snapshot) {
   auto& incoming = current();
   PEERQ_ASSERT(incoming && incoming->has_all);
   const bool is_taken = replica_.drive([&](port::ReplicatorUpdate& update) {
-    replica_.is_stopped()
-        ? replica_.group->rebuild_from(snapshot, update)
-        : replica_.group->install(context.now, incoming->from, incoming->term, snapshot, update);
+    if (replica_.is_stopped()) {
+      replica_.group->rebuild_from(snapshot, update);
+    } else {
+      replica_.group->install(context.now, incoming->from, incoming->term, snapshot, update);
+    }
     return update.install;
   });
   if (!is_taken) return incoming.reset();  // the log has caught up, or the leader has changed

@@ -198,13 +198,19 @@ std::optional<Error> Admission::dispatch(const RequestPointer& request) {
   port::QueueMachine* const machine = shard_.replica.queues;
   if (machine == nullptr)
     return Error(errc::invalid_argument, "the request names a shard that holds no queues");
-  if (request->kind == Kind::session)
-    return sessions_.admit(pointer_as<SessionRequest>(request)), std::nullopt;
+  if (request->kind == Kind::session) {
+    sessions_.admit(pointer_as<SessionRequest>(request));
+    return std::nullopt;
+  }
   if (auto* backup = request->as<BackupRequest>()) {
     backup->copier = context_.store->copier();
-    return shard_.intake.push(request), std::nullopt;
+    shard_.intake.push(request);
+    return std::nullopt;
   }
-  if (holds<engine::Configure>(*request)) return handover_.configure(request), std::nullopt;
+  if (holds<engine::Configure>(*request)) {
+    handover_.configure(request);
+    return std::nullopt;
+  }
   // Handles come from the catalog, so an unknown queue was deleted. A transaction reports which of its
   // queues.
   const engine::QueueConfig* const queue = machine->config(request->queue);
@@ -219,7 +225,10 @@ std::optional<Error> Admission::dispatch(const RequestPointer& request) {
     sessions_.touch(*request);
     // Its reply is known, whatever is full or empty now.
     request->answered = machine->remembers(request->origin);
-    if (request->answered) return shard_.intake.push(request), std::nullopt;
+    if (request->answered) {
+      shard_.intake.push(request);
+      return std::nullopt;
+    }
   }
   if (shard_.services.storage.awaits_purge() && request->kind != Kind::query &&
       !holds<engine::Purge>(*request)) {
@@ -353,9 +362,14 @@ Error Admission::complete_schedule(CommandRequest& request, engine::PutSchedule&
 
 std::optional<Error> Admission::admit_query(const RequestPointer& request) {
   auto& query = request->get<QueryRequest>();
-  if (asks(query, port::Question::outcome))
-    return shard_.outcomes.admit(pointer_as<QueryRequest>(request)), std::nullopt;
-  if (!shard_.replica.may_read_for(query)) return shard_.intake.push(request), std::nullopt;
+  if (asks(query, port::Question::outcome)) {
+    shard_.outcomes.admit(pointer_as<QueryRequest>(request));
+    return std::nullopt;
+  }
+  if (!shard_.replica.may_read_for(query)) {
+    shard_.intake.push(request);
+    return std::nullopt;
+  }
   if (asks(query, port::Question::available)) return shard_.watchers.admit(pointer_as<QueryRequest>(request));
   if (Error error = answer_from_state(shard_.replica, query); error != errc::ok) return error;
   name_redrive_target(shard_.view.catalog(), query.answer);

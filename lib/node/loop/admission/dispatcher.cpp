@@ -51,8 +51,12 @@ void Dispatcher::dispatch(const RequestPointer& request) {
 
 void Dispatcher::admit_to_queues(const RequestPointer& request) {
   if (asks(*request, port::Question::backup)) {
-    return to_.backups != nullptr ? to_.backups->admit(request)
-                                  : context_.results.finish(request, errc::invalid_argument);
+    if (to_.backups != nullptr) {
+      to_.backups->admit(request);
+    } else {
+      context_.results.finish(request, errc::invalid_argument);
+    }
+    return;
   }
   if (to_.spread != nullptr && asks(*request, port::Question::shard))
     return to_.spread->reporter.answer(request);
@@ -156,7 +160,11 @@ void Dispatcher::forward_to_leader(const RequestPointer& request) {
   if (!to_.forwards.has_forwarder() || request->is_forwarded || is_internal || is_partly_applied(*request))
     return results.finish(request, errc::no_quorum);
   request->renew();
-  to_.sequencer.must_wait(*request) ? to_.sequencer.hold(request) : forward(request);
+  if (to_.sequencer.must_wait(*request)) {
+    to_.sequencer.hold(request);
+  } else {
+    forward(request);
+  }
 }
 
 void Dispatcher::forward(const RequestPointer& request) {
@@ -238,7 +246,11 @@ void Dispatcher::applied(const RequestPointer& request) {
   }
   if (results.refuse(request, result_of_reply(*request))) return;
   if (request->scope == Scope::users) return to_.catalog->barrier.applied(request);
-  request->scope == Scope::catalog ? to_.catalog->configurator.changed(request) : results.finish(request);
+  if (request->scope == Scope::catalog) {
+    to_.catalog->configurator.changed(request);
+  } else {
+    results.finish(request);
+  }
 }
 
 }  // namespace peerq::node

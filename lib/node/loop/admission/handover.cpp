@@ -90,8 +90,11 @@ bool Handover::admit(const RequestPointer& request) {
                  engine::part_of(queue) == 0;
     });
   }
-  is_whole ? relay_receive(pointer_as<ReceiveRequest>(request))
-           : results.finish(request, route_is_outdated());
+  if (is_whole) {
+    relay_receive(pointer_as<ReceiveRequest>(request));
+  } else {
+    results.finish(request, route_is_outdated());
+  }
   return true;
 }
 

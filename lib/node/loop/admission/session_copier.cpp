@@ -65,7 +65,11 @@ bool SessionCopier::await_opening(Key key, const RequestPointer& request) {
   if (!is_new) return false;
   waiting_order_.push_back(key);
   waiting->second.known_by = context_.now + session_patience;
-  asks_leader_ ? keep_at_root(key) : context_.note_deadline(waiting->second.known_by);
+  if (asks_leader_) {
+    keep_at_root(key);
+  } else {
+    context_.note_deadline(waiting->second.known_by);
+  }
   return false;
 }
 

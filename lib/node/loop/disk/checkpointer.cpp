@@ -48,7 +48,11 @@ void Checkpointer::start_due() {
   if (retry_at_ ? *retry_at_ > context.now && !saves_all_ : !is_due()) return;
   const CheckpointState running = services_.tables.checkpoint;
   is_waiting_ = true;
-  running == CheckpointState::none ? start() : services_.tables.wait(replica_.id);
+  if (running == CheckpointState::none) {
+    start();
+  } else {
+    services_.tables.wait(replica_.id);
+  }
 }
 
 void Checkpointer::start() {
@@ -120,11 +124,19 @@ void Checkpointer::written(const Result<void>& result) {
                     .term = saved->term,
                     .configuration_index = saved->configuration_index,
                     .configuration = std::move(saved->configuration)};
-  sender_ != nullptr ? sender_->trim_log() : replica_.trim_log(replica_.saved.index);
+  if (sender_ != nullptr) {
+    sender_->trim_log();
+  } else {
+    replica_.trim_log(replica_.saved.index);
+  }
   take_pressure();
   if (std::exchange(replica_.unsaved.is_pressed, false) || saves_all_ || !storage.accepts_sends())
     services_.writer.hurry();
-  retry_at_ ? end_postponement() : storage.refresh();
+  if (retry_at_) {
+    end_postponement();
+  } else {
+    storage.refresh();
+  }
 }
 
 void Checkpointer::postpone() {

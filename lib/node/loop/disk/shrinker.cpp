@@ -31,7 +31,11 @@ void Shrinker::poll() {
     if (services_.storage.await_surplus(2 * residue_)) watch();
   }
   if (context.now < due_at_) return;
-  phase_ == Phase::watching ? decide() : step();
+  if (phase_ == Phase::watching) {
+    decide();
+  } else {
+    step();
+  }
 }
 
 void Shrinker::watch() {
@@ -63,7 +67,11 @@ void Shrinker::step() {
   services_.strand.offload(
       port::Lane::checkpoint, [store = services_.context.store.get()] { return store->shrink(); },
       [this](const Result<port::ShrinkProgress>& progress) {
-        progress ? stepped(*progress) : failed(progress.error());
+        if (progress) {
+          stepped(*progress);
+        } else {
+          failed(progress.error());
+        }
         services_.tables.unlock(!progress || *progress != port::ShrinkProgress::blocked);
       });
 }

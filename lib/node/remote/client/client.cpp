@@ -101,7 +101,11 @@ void Client::submit(std::shared_ptr<Request> request) {
     effects.done.push_back(std::move(request));
   });
   if (!flushes) return;
-  is_batched ? node::SubmitBatch::defer(this, [self = shared_from_this()](bool) { self->flush(); }) : flush();
+  if (is_batched) {
+    node::SubmitBatch::defer(this, [self = shared_from_this()](bool) { self->flush(); });
+  } else {
+    flush();
+  }
 }
 
 Error Client::admit(const std::shared_ptr<Request>& request, node::Done& done) {

@@ -29,7 +29,13 @@ class ShardTally {
     if (shard != node::undecided_shard) ++calls_[engine::is_spread(shard) ? shard : ShardId()];
     if (++total_ < calls_max) return;
     total_ /= 2;
-    for (auto at = calls_.begin(); at != calls_.end();) (at->second /= 2) == 0 ? at = calls_.erase(at) : ++at;
+    for (auto at = calls_.begin(); at != calls_.end();) {
+      if ((at->second /= 2) == 0) {
+        at = calls_.erase(at);
+      } else {
+        ++at;
+      }
+    }
   }
 
   /// The other peer that leads the shards of most calls, and of twice as many as this one. The margin keeps a

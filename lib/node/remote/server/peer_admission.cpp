@@ -45,10 +45,20 @@ class PeerAdmission final : public std::enable_shared_from_this<PeerAdmission> {
   }
 
   /// A predecessor that has been removed needs no replacement.
-  void on_replaced(const Error& error) { error == errc::invalid_argument ? add() : on_address_added(error); }
+  void on_replaced(const Error& error) {
+    if (error == errc::invalid_argument) {
+      add();
+    } else {
+      on_address_added(error);
+    }
+  }
 
   void on_address_added(const Error& error) {
-    error == errc::ok ? claim(&PeerAdmission::finish) : finish(error);
+    if (error == errc::ok) {
+      claim(&PeerAdmission::finish);
+    } else {
+      finish(error);
+    }
   }
 
   void finish(const Error& error) {

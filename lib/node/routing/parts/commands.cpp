@@ -70,7 +70,11 @@ class CommandRouter {
   void operator()(const engine::StopRedrive& command) const { to_all(command); }
   void operator()(const engine::RemoveSchedule& command) const { to_all(command); }
   void operator()(const engine::Kick& command) const {
-    command.ids.empty() ? kick_from(router_, whole_, queue_, {}) : to_all(command);
+    if (command.ids.empty()) {
+      kick_from(router_, whole_, queue_, {});
+    } else {
+      to_all(command);
+    }
   }
   /// The parts that had the group before may still have messages of it.
   void operator()(const engine::ChangeGroup& command) const {
@@ -136,7 +140,11 @@ void route_command(Router& router, const RequestPointer& request, const SpreadQu
     return run();
   find_earlier_attempt(router, request, *queue, [&router, request, queue, run](engine::PartSet applied) {
     const std::size_t older_parts = queue->spreading.layouts[queue->spreading.generation() - 1].parts();
-    applied == 0 || (applied >> older_parts) != 0 ? run() : router.end(request, partly_applied());
+    if (applied == 0 || (applied >> older_parts) != 0) {
+      run();
+    } else {
+      router.end(request, partly_applied());
+    }
   });
 }
 

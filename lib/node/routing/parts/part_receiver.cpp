@@ -85,7 +85,11 @@ void PartReceiver::receive(const RequestPointer& request, const node::CatalogVie
     for (const engine::WeightedQueue& one : weighted)
       receive->queues.push_back(queue_for(one.queue, *catalog.queues.find(one.queue), actions));
     const bool may_be_repeat = node::is_repeatable(*request) && !receive->request->is_first_try;
-    may_be_repeat ? probe(receive, true, actions) : advance(receive, actions);
+    if (may_be_repeat) {
+      probe(receive, true, actions);
+    } else {
+      advance(receive, actions);
+    }
   });
 }
 
@@ -142,7 +146,11 @@ void PartReceiver::advance(const ReceivePointer& receive, Actions& actions) {
   }
   if (const auto source = pick(*receive)) return try_part(receive, *source, actions);
   if (router_.now() < std::min(request.wait_until, request.deadline)) return wait(receive, actions);
-  receive->has_probed ? finish(receive, result_if_empty(*receive), actions) : probe(receive, false, actions);
+  if (receive->has_probed) {
+    finish(receive, result_if_empty(*receive), actions);
+  } else {
+    probe(receive, false, actions);
+  }
 }
 
 bool PartReceiver::is_unavailable(const Source& source) const {
@@ -437,8 +445,11 @@ bool PartReceiver::cancel(const node::Cancellation& cancellation) {
       return advance(receive, actions);
     }
     actions.emplace_back([this, cancellation, trying = receive->trying] {
-      trying != nullptr ? router_.cancel_sent({trying, cancellation.may_ask_again})
-                        : void(router_.cancel_split(cancellation));
+      if (trying != nullptr) {
+        router_.cancel_sent({trying, cancellation.may_ask_again});
+      } else {
+        (void)router_.cancel_split(cancellation);
+      }
     });
   });
   return is_here;

@@ -99,7 +99,14 @@ class RedriveStarter : public std::enable_shared_from_this<RedriveStarter> {
     if (applied == 0 && is_running)
       return router_.end(whole_, {errc::in_use, "a redrive of this queue is running; stop it first"});
     if (applied == parts_.size() || (!is_limited() && command_.rate == 0)) return start_undivided();
-    if (applied == 0 || !is_limited()) return is_counted_ ? start_divided() : read_pages();
+    if (applied == 0 || !is_limited()) {
+      if (is_counted_) {
+        start_divided();
+      } else {
+        read_pages();
+      }
+      return;
+    }
     router_.end(whole_, partly_applied());
   }
 

@@ -26,7 +26,10 @@ void CommitDelay::end_step(SteadyTime now) noexcept {
   const std::size_t answered = std::exchange(answered_, 0);
   if (answered == 0) return;
   if (const auto late = std::exchange(latecomers_, std::nullopt)) judge(*late <= answered / 5);
-  if (pause_left_ > 0) return void(--pause_left_);
+  if (pause_left_ > 0) {
+    --pause_left_;
+    return;
+  }
   awaited_ = expected_ = (now < until() ? expected_ : 0) + answered;
   next_by_ = now + commit_time_ * 3 / 2;
   if (!is_holding_) all_by_ = now + std::min(commit_time_ * 3, delay_max);
@@ -36,7 +39,11 @@ bool CommitDelay::holds(SteadyTime now) noexcept {
   end_step(now);
   if (expected_ != 0 && now < until()) return is_holding_ = true;
   if (!std::exchange(is_holding_, false)) return false;
-  expected_ <= awaited_ / 4 ? void(latecomers_ = 0) : judge(false);
+  if (expected_ <= awaited_ / 4) {
+    latecomers_ = 0;
+  } else {
+    judge(false);
+  }
   return false;
 }
 

@@ -39,7 +39,10 @@ void AvailabilityWatchers::poll() {
     Watched& watched = at->second;
     if (watched.check_at <= context_.now) answer(at->first, watched);
     std::erase_if(watched.watches, [this](const Watch& watch) {
-      if (watch.until <= context_.now) return context_.results.finish(watch.query), true;
+      if (watch.until <= context_.now) {
+        context_.results.finish(watch.query);
+        return true;
+      }
       next_deadline_ = std::min(next_deadline_, watch.until);
       return false;
     });

@@ -210,7 +210,11 @@ void ReceiveWaiters::found_nothing(const Receive& receive) {
   if (receive->answered || context_.life.is_closing()) return context_.results.finish(receive);
   if (receive->wait_until > context_.now) return wait(receive);
   // An empty answer is given only if the queue really has nothing.
-  may_have_more ? propose(receive) : context_.results.finish(receive);
+  if (may_have_more) {
+    propose(receive);
+  } else {
+    context_.results.finish(receive);
+  }
 }
 
 /// The release may be forwarded to the next leader, which needs the epochs.

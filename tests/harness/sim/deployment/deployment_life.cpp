@@ -190,7 +190,11 @@ void DeploymentLife::wipe_all_listed(std::size_t witness) {
   const std::size_t reached = any_of(listed);
   for (std::size_t i = 0; i < instances_.size(); ++i) {
     if (i == witness) continue;
-    i < SimInstances::listed ? wipe(i) : kill(i);
+    if (i < SimInstances::listed) {
+      wipe(i);
+    } else {
+      kill(i);
+    }
     if (i != reached) cut_both_ways(witness, i);
   }
   for (InstanceSet stopped{0, 1, 2}; !stopped.empty();) {

@@ -36,8 +36,10 @@ void LocalPipeliner::send_next(Burst& burst, Microseconds gap) {
   testkit::SimCluster& cluster = world_.cluster();
   const std::size_t call = burst.outcomes.size();
   if (call == sends_per_burst || world_.is_ending() || !cluster.runs(burst.peer) ||
-      burst.process.lock() != detail::Access::state(cluster.node(burst.peer)))
-    return void(--open_);
+      burst.process.lock() != detail::Access::state(cluster.node(burst.peer))) {
+    --open_;
+    return;
+  }
   burst.outcomes.push_back(history::Outcome::info);
   const history::BodyTag body{number_, burst.number * sends_per_burst + call};
   SendOptions options{.group_id = fmt::format("burst {}", burst.number)};
@@ -46,7 +48,10 @@ void LocalPipeliner::send_next(Burst& burst, Microseconds gap) {
   world_.queue(cluster.node(burst.peer), ClusterPipeliner::target, burst.timeout)
       .send_async(history::make_body(body), options, [this, &burst, call](const Result<Sent>& sent) {
         --open_;
-        if (sent) return void(burst.outcomes[call] = history::Outcome::ok);
+        if (sent) {
+          burst.outcomes[call] = history::Outcome::ok;
+          return;
+        }
         if (sent.error().happened() == Happened::no) burst.outcomes[call] = history::Outcome::fail;
         if (!is_of_failover(sent.error()) && world_.violations().empty())
           world_.violation(fmt::format("burst {}, send {}: {}", burst.number, call, sent.error().text()));

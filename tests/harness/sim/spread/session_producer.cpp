@@ -78,7 +78,11 @@ void SessionProducer::answered(const Result<std::vector<Result<Sent>>>& sent) {
   if (error != errc::ok) {
     world_.violation(doing() + ": " + error.text());
   } else {
-    call_->ids.empty() ? take_first_answer(*sent) : check_repeat(*sent);
+    if (call_->ids.empty()) {
+      take_first_answer(*sent);
+    } else {
+      check_repeat(*sent);
+    }
   }
   rest();
 }

@@ -92,7 +92,7 @@ void ShardFaults::strike(Kind kind, std::size_t peer) {
       for (testkit::SimDisk* disk : disks_of(peer)) disk->set_full(true);
       full_peers_.insert(peer);
       return;
-    case Kind::stale_root: return void(stale_until_[peer] = draw_end());
+    case Kind::stale_root: stale_until_[peer] = draw_end(); return;
     case Kind::silent_shard: return silence_shard();
     case Kind::damaged_replica: return damage_replica(peer);
     case Kind::lost_replica: return lose_replica(peer);
@@ -110,8 +110,13 @@ void ShardFaults::crash(std::size_t peer, bool loses_power) {
   if (!cluster.runs(peer)) return;
   ++crashes_;
   const auto delay = world_.scheduler().draw({0us, 5ms});
-  world_.scheduler().after(
-      delay, [&cluster, peer, loses_power] { loses_power ? cluster.cut_power(peer) : cluster.kill(peer); });
+  world_.scheduler().after(delay, [&cluster, peer, loses_power] {
+    if (loses_power) {
+      cluster.cut_power(peer);
+    } else {
+      cluster.kill(peer);
+    }
+  });
   world_.scheduler().run_for(delay + 1us);
 }
 

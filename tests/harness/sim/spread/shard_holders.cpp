@@ -142,8 +142,7 @@ void ShardHolders::finish() {
   switch (change.verb) {
     case MemberVerb::add: return world_.meet(Sometimes::shard_holder_added);
     case MemberVerb::replace: return world_.meet(Sometimes::shard_holder_replaced);
-    case MemberVerb::drain:
-      return void(change_ = Change{.verb = MemberVerb::resume, .subject = change.subject});
+    case MemberVerb::drain: change_ = Change{.verb = MemberVerb::resume, .subject = change.subject}; return;
     case MemberVerb::resume: return world_.meet(Sometimes::shard_holder_drained);
     default: world_.meet(Sometimes::shard_holder_removed);
   }

@@ -60,9 +60,19 @@ void LateCaller::act(const std::vector<std::size_t>& peers) {
   const std::size_t peer = peers[scheduler.below(peers.size())];
   if (!world_.cluster().runs(peer) || world_.cluster().is_paused(peer)) return;
   const bool uses_ended = !scheduler.once_in(3);
-  if (scheduler.once_in(3))
-    return uses_ended && !deleted_.empty() ? send_to_deleted(peer) : create_and_delete(peer);
-  uses_ended && !ended_.empty() ? repeat_send(peer) : send_and_close(peer);
+  if (scheduler.once_in(3)) {
+    if (uses_ended && !deleted_.empty()) {
+      send_to_deleted(peer);
+    } else {
+      create_and_delete(peer);
+    }
+    return;
+  }
+  if (uses_ended && !ended_.empty()) {
+    repeat_send(peer);
+  } else {
+    send_and_close(peer);
+  }
 }
 
 bool LateCaller::succeeded(const char* call, const Error& error) {

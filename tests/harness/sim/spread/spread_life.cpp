@@ -59,7 +59,11 @@ SpreadLife::SpreadLife(std::uint64_t seed, std::size_t peers)
   watch_.begin();
   try {
     const bool upgrades = cluster_.scheduler().once_in(3);
-    upgrades ? start_and_upgrade() : faults_.heal();
+    if (upgrades) {
+      start_and_upgrade();
+    } else {
+      faults_.heal();
+    }
     create_queues(upgrades);
     start_clients();
   } catch (const BadResult& bad) {
@@ -103,7 +107,11 @@ void SpreadLife::start_and_upgrade() {
       return world_.violation("S53: a spread queue is not refused before the upgrade: " +
                               early.error().text());
     world_.meet(Sometimes::spread_refused_before_upgrade);
-    cluster_.scheduler().once_in(2) ? cluster_.kill(peer) : cluster_.close(peer).value();
+    if (cluster_.scheduler().once_in(2)) {
+      cluster_.kill(peer);
+    } else {
+      cluster_.close(peer).value();
+    }
     cluster_.set_versions(peer, {});
     holders_.start(peer);
     cluster_.scheduler().run_for(2s);
@@ -198,7 +206,11 @@ void SpreadLife::run(std::uint64_t steps) {
   const bool checks_progress = options_.seed % 3 != 2;
   for (; steps > 0 && violations().empty(); --steps) {
     const Milliseconds pause(scheduler.below(pause_ms));
-    spreads_later_ ? growth_.run_for(pause) : scheduler.run_for(pause);
+    if (spreads_later_) {
+      growth_.run_for(pause);
+    } else {
+      scheduler.run_for(pause);
+    }
     late_caller_.act(holders_.peers());
     if (scheduler.once_in(3)) {
       for (ClusterPipeliner& one : pipeliners_) one.send_for(Milliseconds(500 + scheduler.below(2'000)));

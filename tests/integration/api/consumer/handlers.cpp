@@ -58,7 +58,10 @@ TEST_CASE("a handler's own nack stands, however it is made", "[api][consumer][wa
   Opened opened;
   for (const auto& entry : calls) {
     INFO(entry.first);
-    const auto then_done = [&](const Queue& q, const Delivery& d) { return entry.second(q, d), done; };
+    const auto then_done = [&](const Queue& q, const Delivery& d) {
+      entry.second(q, d);
+      return done;
+    };
     for (const auto& queue :
          {after_one_attempt(opened, {}, entry.second), after_one_attempt(opened, {}, then_done)}) {
       CHECK(queue.statistics().value().deleted == 0);
@@ -70,8 +73,16 @@ TEST_CASE("a handler's own nack stands, however it is made", "[api][consumer][wa
 TEST_CASE("a handler's own release, reject or extend(0) stands", "[api][consumer][ways]") {
   // Paused, so that the message is not delivered again.
   const std::map<std::string, OwnCall> calls{
-      {"release", [](const Queue& q, const Delivery& d) { (void)q.pause(), (void)d.release(); }},
-      {"extend", [](const Queue& q, const Delivery& d) { (void)q.pause(), (void)d.extend(0ms); }},
+      {"release",
+       [](const Queue& q, const Delivery& d) {
+         (void)q.pause();
+         (void)d.release();
+       }},
+      {"extend",
+       [](const Queue& q, const Delivery& d) {
+         (void)q.pause();
+         (void)d.extend(0ms);
+       }},
       {"reject", [](const Queue&, const Delivery& d) { (void)d.reject("no"); }},
       {"receipt", [](const Queue& q, const Delivery& d) { (void)q.reject(d.receipt(), "no"); }}};
   Opened opened;
@@ -86,7 +97,8 @@ TEST_CASE("a handler's own release, reject or extend(0) stands", "[api][consumer
 TEST_CASE("reading the receipt or extending the lease does not keep a message", "[api][consumer][ways]") {
   Opened opened;
   const auto handler = [](const Queue& q, const Delivery& d) {
-    (void)q.extend(d.receipt(), 1min), (void)d.extend(1min);
+    (void)q.extend(d.receipt(), 1min);
+    (void)d.extend(1min);
   };
   CHECK(after_one_attempt(opened, {}, handler).statistics().value().deleted == 1);
 }
@@ -117,7 +129,10 @@ TEST_CASE("a handler's failed transaction keeps the message unless it returns do
   };
   CHECK(after_one_attempt(opened, {}, forward).statistics().value().deleted == 1);
   CHECK(after_one_attempt(opened, {}, forward).statistics().value().delayed == 1);
-  const auto then_done = [&](const Queue& q, const Delivery& d) { return forward(q, d), done; };
+  const auto then_done = [&](const Queue& q, const Delivery& d) {
+    forward(q, d);
+    return done;
+  };
   CHECK(after_one_attempt(opened, {}, then_done).statistics().value().deleted == 1);
 }
 

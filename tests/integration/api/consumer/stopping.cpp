@@ -117,7 +117,11 @@ TEST_CASE("a callback may stop or destroy a consumer", "[api][consumer][ways]") 
   REQUIRE(eventually([&] { return handler.begun == 1; }));
   std::promise<int> ended;
   const auto stop = [&](const auto&) {
-    destroys ? consumer.reset() : consumer->stop(10ms);
+    if (destroys) {
+      consumer.reset();
+    } else {
+      consumer->stop(10ms);
+    }
     ended.set_value(handler.ended);
   };
   other.receive_async({.wait = 5ms}, stop, where);
@@ -136,7 +140,11 @@ TEST_CASE("on_error may stop or destroy its consumer", "[api][consumer][ways]") 
   std::latch constructed(1);
   const auto stop = [&](const Error&) {
     constructed.wait();
-    destroys ? consumer.reset() : consumer->stop();
+    if (destroys) {
+      consumer.reset();
+    } else {
+      consumer->stop();
+    }
     returned.set_value();
   };
   consumer.emplace(queue, ConsumerOptions{.concurrency = 2, .on_error = stop},
@@ -156,7 +164,11 @@ TEST_CASE("a handler may stop or destroy its consumer", "[api][consumer][ways]")
   for (const char* body : {"1", "2", "3"}) REQUIRE(queue.send(body));
   consumer.emplace(queue, ConsumerOptions{.prefetch = 4}, [&](const Delivery&) {
     constructed.wait();
-    destroys ? consumer.reset() : consumer->stop();
+    if (destroys) {
+      consumer.reset();
+    } else {
+      consumer->stop();
+    }
     in_flight = queue.statistics().value().in_flight;
   });
   constructed.count_down();

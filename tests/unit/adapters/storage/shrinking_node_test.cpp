@@ -134,7 +134,11 @@ TEST_CASE("a node returns its disk space after a purge or the deletion of a queu
   ShrinkingNode::fill(queue);
   other.send("old").value();
   test.simulation.run_for(1min);
-  deletes_queue ? test.node.delete_queue("orders").value() : (void)queue.purge().value();
+  if (deletes_queue) {
+    test.node.delete_queue("orders").value();
+  } else {
+    (void)queue.purge().value();
+  }
   REQUIRE(test.settles());
   CHECK(other.receive().value().at(0).body() == "old");
 }

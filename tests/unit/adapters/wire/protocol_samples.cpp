@@ -236,7 +236,10 @@ class Filler {
     fill(value.first);
     fill(value.second);
   }
-  void fill(std::string_view& value) { fill(texts_.emplace_back()), value = texts_.back(); }
+  void fill(std::string_view& value) {
+    fill(texts_.emplace_back());
+    value = texts_.back();
+  }
   template <class T>
   void fill(std::optional<T>& value) {
     if (has()) fill(value.emplace());

@@ -27,7 +27,11 @@ void lease_and_die(Simulation& sim, std::chrono::seconds used, bool cuts_power) 
   queue.send("x").value();
   REQUIRE(queue.receive().value().size() == 1);
   sim.run_for(used);
-  cuts_power ? sim.cut_power() : sim.kill();
+  if (cuts_power) {
+    sim.cut_power();
+  } else {
+    sim.kill();
+  }
 }
 
 TEST_CASE("S2 a lease ends on time after a kill, and at most 10 s and the outage later after a power cut") {

@@ -88,7 +88,10 @@ TEST_CASE("each waiting sender and requester ends at its own deadline, or when i
   for (int i = 0; i < count; ++i) {
     const Milliseconds timeout = 20s + Milliseconds(i % 2 == 0 ? i : 2 * count - i);
     const auto ended = [&, i](errc code, errc expected) {
-      if (code == errc::cancelled) return void(++stopped);
+      if (code == errc::cancelled) {
+        ++stopped;
+        return;
+      }
       CHECK(code == expected);
       late.push_back(i);
     };

@@ -153,7 +153,11 @@ TEST_CASE("planner: after any changes every shard is whole and the peers store e
     PlannedCluster cluster(3 + random() % 8, 1 + random() % 20);
     for (int change = 0; change < 8; ++change) {
       change_at_random(cluster, random);
-      random() % 2 == 0 ? cluster.settle() : void(cluster.plan_all());
+      if (random() % 2 == 0) {
+        cluster.settle();
+      } else {
+        (void)cluster.plan_all();
+      }
     }
     cluster.settle();
     cluster.check_whole();
@@ -281,7 +285,11 @@ TEST_CASE("planner: after any changes of peers, zones and weights it ends with t
         if (random() % 2 == 0) peer.zone = zones[random() % zones.size()];
       }
       for (auto& [id, report] : cluster.reports) report.weight = 1'000 + random() % 9'000;
-      random() % 2 == 0 ? cluster.settle() : void(cluster.plan_all());
+      if (random() % 2 == 0) {
+        cluster.settle();
+      } else {
+        (void)cluster.plan_all();
+      }
     }
     cluster.settle();
     cluster.check_whole();

@@ -140,7 +140,11 @@ TEST_CASE("a delete is durable only after its caller's earlier sends to a floode
   CAPTURE(is_same_caller);
   FloodedNode test;
   const Delivery delivery = test.light.receive().value().at(0);
-  is_same_caller ? test.flood(100) : test.flood_as_another_caller(100);
+  if (is_same_caller) {
+    test.flood(100);
+  } else {
+    test.flood_as_another_caller(100);
+  }
   std::size_t stored_before = 0;
   const auto erased = [&](const Result<Deleted>& result) {
     CHECK(result);

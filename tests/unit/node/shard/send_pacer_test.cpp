@@ -186,10 +186,18 @@ struct PacedTraffic {
     const auto then = [this](const Result<std::vector<Delivery>>& deliveries) {
       received += deliveries ? deliveries->size() : 0;
       if (!deliveries || !is_running) return;
-      shape.awaits_delete ? queue.erase_async(*deliveries, [this](const auto&) { receive(); }) : receive();
+      if (shape.awaits_delete) {
+        queue.erase_async(*deliveries, [this](const auto&) { receive(); });
+      } else {
+        receive();
+      }
     };
     const ReceiveOptions options{.max_messages = shape.batch, .wait = 1h};
-    shape.awaits_delete ? queue.receive_async(options, then) : queue.receive_and_delete_async(options, then);
+    if (shape.awaits_delete) {
+      queue.receive_async(options, then);
+    } else {
+      queue.receive_and_delete_async(options, then);
+    }
   }
 
   const Queue& queue;

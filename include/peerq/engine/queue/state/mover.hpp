@@ -150,8 +150,12 @@ class Mover {
     if (incoming.came_back) {
       if (row.group == 0) queue.lanes[key.sequence.lane()].row.add_other();
       tables_.template insert<MessageRow>(key, row);
-      return incoming.parked ? messages_.enter_parked(queue, key, row)
-                             : messages_.enter_ready(queue, key, row);
+      if (incoming.parked) {
+        messages_.enter_parked(queue, key, row);
+      } else {
+        messages_.enter_ready(queue, key, row);
+      }
+      return;
     }
     if (incoming.redriven) {
       // Only a schedule's run that was passed on has no past. It is a new message, and gets the queue's
