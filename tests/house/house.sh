@@ -140,9 +140,9 @@ test_symbols() {
 }
 
 test_text() {
-  for limit in lib/a.cpp=600 include/peerq/a.hpp=250 include/peerq/engine/a.hpp=600 tests/b.cpp=900; do
-    text_of . 0 "${limit%=*}" "$(seq "${limit#*=}")\n"
-    text_of "the limit is ${limit#*=}" 1 "${limit%=*}" "$(seq 0 "${limit#*=}")\n"
+  for file in lib/a.cpp include/peerq/a.hpp tests/b.cpp; do
+    text_of . 0 $file "$(seq 1000)\n"
+    text_of 'the limit is 1000' 1 $file "$(seq 1001)\n"
   done
   text_of . 0 lib/a.cpp "$(printf '%0110d' 0)\n"
   text_of '^lib/a.cpp:1: the line is longer' 1 lib/a.cpp "$(printf '%0111d' 0)\n"

@@ -12,15 +12,9 @@ search() {
 
 code='\.(hpp|ipp|cpp|c|h|capnp|sh|awk|cmake)$|CMakeLists\.txt$|^run$'
 search "$code" "the line is longer than 110 characters" '^.{111}'
+limit=1000
 grep -E "$code" "$list" | xargs -r wc -l | while read -r lines file; do
-  case $file in
-    total) continue ;;
-    tests/*) limit=900 ;;
-    include/peerq/engine/*) limit=600 ;;
-    include/*.hpp) limit=250 ;;
-    *) limit=600 ;;
-  esac
-  [ "$lines" -le "$limit" ] || echo "$file: $lines lines, the limit is $limit"
+  [ "$file" = total ] || [ "$lines" -le "$limit" ] || echo "$file: $lines lines, the limit is $limit"
 done
 
 # The brackets keep this file from matching its own patterns.
