@@ -158,6 +158,28 @@ test_text() {
   text_of 'no test has S1 ' 1 tests/a.cpp 'TEST_CASE("S12") {}\n'
 }
 
+# steps_of PATTERN COUNT CODE...: the findings for each piece of code, as the body of a void function.
+steps_of() {
+  finding=$1 && times=$2 && shift 2
+  for code in "$@"; do
+    put a.cpp "void run() {\n  $code\n}\n"
+    expect "$times" "$finding" python3 -B "$tools/check_steps.py" a.cpp
+  done
+}
+
+test_steps() {
+  steps_of '^a.cpp:2: a \?: stands in' 1 'c ? a() : b();' 'if (d) c ? x = 1 : ++y;' \
+    'if (d) { return c ? a() : b(); }' 'post([&] { c ? a() : b(); });' 'case A::b: c ? a() : b();'
+  steps_of '^a.cpp:2: .* comma' 1 'return a = b, true;' 'x = c ? (f(), y) : z;' 'if (c) a(), b();' \
+    'while (a(), c) b();' 'x = a < b, y = c > d;'
+  steps_of '^a.cpp:2: .* cast to void' 1 'return void(x = y);' 'return static_cast<void>(f());' \
+    'return (void)f();'
+  steps_of . 0 'x = c ? a() : b();' 'f(c ? a : b, d);' '(c ? a : b).clear();' 'int a = 1, b = 2;' \
+    'post([&] { return c ? 1 : 2; });' '(f(values), ...);' 'for (a = 0; a < b; ++a, --b) f();' \
+    '(void)f();' 'case 1: (void)f();' 'static_cast<void>(f());' 'std::function<void(int, int)> f;' \
+    'x = std::pair<int, int>{1, 2};' 'f("a(), b();");  // c ? a() : b();'
+}
+
 # tidy_says BODY: the findings of the lint on a small project, with a clang-tidy that does this.
 tidy_says() {
   program tidy "[ \"\$1\" != --version ] || exit 0\n$1"

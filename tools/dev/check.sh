@@ -31,6 +31,8 @@ grep "\.py$" "$work/all" | grep -v "^tests/" |
 progress layers and text
 xargs awk -f tools/dev/check_layers.awk "$work/all" <"$work/sources" >>"$findings"
 tools/dev/check_text.sh "$work/all" >>"$findings"
+xargs "$python" tools/dev/check_steps.py <"$work/sources" >>"$findings" ||
+  echo "check_steps.py failed (messages are above)" >>"$findings"
 
 # The lint tree gives clang-tidy its translation units and the generated headers.
 progress headers
