@@ -137,7 +137,7 @@ bool NodeService::await_admission(SteadyTime deadline) {
   do {
     const auto is_held = std::make_shared<std::atomic<bool>>(router_->holds_owed_call());
     node_.root()->find_held_calls(is_held);
-    for (const node::RunningReplica& replica : node_.replicas()) replica.host->find_held_calls(is_held);
+    for (const node::RunningReplica& replica : node_.replicas()) replica.runner->find_held_calls(is_held);
     while (is_held.use_count() > 1) {
       if (!sleep_briefly()) return false;
     }

@@ -123,7 +123,7 @@ Result<Metrics> NodeMonitor::collect(const MetricsOptions& options, SteadyTime d
   for (const ShardId shard : {data_shard, interval_shard, memory_shard})
     queue_shards.push_back({root, shard, deadline});
   for (const node::RunningReplica& replica : parts_.node->replicas()) {
-    const ShardProbe probe{replica.host, data_shard, deadline};
+    const ShardProbe probe{replica.runner, data_shard, deadline};
     const auto added = add_shard_metrics(probe, out);
     if (added.error() == errc::closed) continue;  // it has moved to another peer
     if (!added) return added.error();
@@ -150,7 +150,7 @@ Result<Metrics> NodeMonitor::collect(const MetricsOptions& options, SteadyTime d
 node::Health NodeMonitor::health() {
   node::Health gravest = parts_.node->root()->check_health();
   for (const node::RunningReplica& replica : parts_.node->replicas())
-    gravest = std::max(gravest, replica.host->check_health());
+    gravest = std::max(gravest, replica.runner->check_health());
   if (gravest != node::Health::good || has_caught_up_.load()) return gravest;
   if (!node::has_caught_up(*parts_.node)) return node::Health::catching_up;
   has_caught_up_.store(true);

@@ -19,15 +19,15 @@ Result<Value> read_on_strand(const ShardProbe& probe, Read read) {
     std::optional<Value> value;
     std::atomic<std::uint32_t> is_done{0};
   };
-  const node::Environment& environment = probe.host->environment();
+  const node::Environment& environment = probe.runner->environment();
   const auto slot = std::make_shared<Slot>();
   // The slot is done when the function releases it: after it has run, or when a closed node destroys it.
   const auto finish = [slot, executor = std::weak_ptr(environment.executor)](Slot*) {
     slot->is_done.store(1, std::memory_order_release);
     if (const auto alive = executor.lock()) alive->wake(slot->is_done);
   };
-  probe.host->visit(probe.shard, [open = std::shared_ptr<Slot>(slot.get(), finish),
-                                  read = std::move(read)](node::ShardRunner& runner) mutable {
+  probe.runner->visit(probe.shard, [open = std::shared_ptr<Slot>(slot.get(), finish),
+                                    read = std::move(read)](node::ShardRunner& runner) mutable {
     open->value = read(runner);
     open.reset();
   });

@@ -37,7 +37,7 @@ struct ShardProbe {
   /// the catalog has stopped.
   Result<std::vector<engine::QueueConfig>> list_queues(std::string after, std::size_t max) const;
 
-  std::shared_ptr<node::StoreRunner> host;
+  std::shared_ptr<node::StoreRunner> runner;
   ShardId shard;
   SteadyTime deadline;
 };

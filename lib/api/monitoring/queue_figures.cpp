@@ -84,10 +84,10 @@ class FiguresReader {
     return queue.options.durability == Durability::sync ? 0 : queue.options.home;
   }
 
-  /// The host is null if this peer has no replica of the shard.
+  /// The runner is null if this peer has no replica of the shard.
   ShardProbe probe_of(ShardId shard) const {
     const SteadyTime deadline = state_->core().clock().steady() + local_figures_timeout;
-    if (engine::is_spread(shard)) return {node_.find(shard).host, data_shard, deadline};
+    if (engine::is_spread(shard)) return {node_.find(shard).runner, data_shard, deadline};
     return {node_.root(), shard, deadline};
   }
 
@@ -110,7 +110,7 @@ class FiguresReader {
     }
     for (auto& [shard, batch] : batches) {
       const ShardProbe probe = probe_of(shard);
-      if (probe.host == nullptr) continue;
+      if (probe.runner == nullptr) continue;
       Result<std::vector<std::optional<QueueReading>>> readings = errc::timeout;
       if (!slow_.contains(shard)) readings = probe.read_queues(std::move(batch.parts));
       if (readings.error() == errc::timeout) {

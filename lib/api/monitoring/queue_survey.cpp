@@ -66,7 +66,7 @@ Result<void> QueueSurvey::run(std::span<const ShardProbe> shards, const node::Ca
 void QueueSurvey::list_queues(std::span<const ShardProbe> shards, const node::CatalogView& catalog) {
   std::vector<std::pair<QueueId, std::size_t>> stored;
   for (std::size_t i = 0; i < shards.size(); ++i) {
-    shards[i].host->board()->get(shards[i].shard)->queues.visit_keys([&](QueueId id) {
+    shards[i].runner->board()->get(shards[i].shard)->queues.visit_keys([&](QueueId id) {
       const node::QueuePlace* const place = catalog.find_part(id);
       if (place != nullptr && !place->name.starts_with("_sys.")) stored.emplace_back(id, i);
     });

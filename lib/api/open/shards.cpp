@@ -141,10 +141,10 @@ Result<std::shared_ptr<port::Store>> open_replica_store(port::ReplicaStores& sto
 }
 
 /// The result is the root, or a replica if `resources.spread` is set.
-Result<std::shared_ptr<node::StoreRunner>> make_store_host(std::shared_ptr<node::Scheduler> scheduler,
-                                                           node::NodeResources resources,
-                                                           std::shared_ptr<port::Entropy> entropy,
-                                                           LogCache cache) {
+Result<std::shared_ptr<node::StoreRunner>> make_store_runner(std::shared_ptr<node::Scheduler> scheduler,
+                                                             node::NodeResources resources,
+                                                             std::shared_ptr<port::Entropy> entropy,
+                                                             LogCache cache) {
   const node::ReopenShard reopen = [entropy = std::move(entropy), cache = std::move(cache)](
                                        const node::NodeResources& own, ShardId id, node::ShardParts& shard) {
     return open_raft_group(own, id, *entropy, cache, shard);
@@ -165,7 +165,7 @@ Result<std::shared_ptr<node::StoreRunner>> make_store_host(std::shared_ptr<node:
   }
   auto made = std::make_shared<node::StoreRunner>(std::move(scheduler), std::move(resources),
                                                   std::move(shards), reopen);
-  // Before anything else owns the host, and may keep its store open after an exception.
+  // Before anything else owns the runner, and may keep its store open after an exception.
   if (const auto& guard = made->environment().guard)
     guard->on_discard(made, [](node::StoreRunner& failed) { failed.discard(); });
   return made;
@@ -194,7 +194,7 @@ spread::ReplicaFactory replica_factory(const NodeDependencies& parts, node::Node
        make_lanes = spread.make_executor, entropy = parts.entropy, cache_bytes = parts.log_cache_bytes,
        replicas = std::make_shared<std::atomic<std::size_t>>(0)](
           port::ReplicaName name, std::shared_ptr<port::Store> store) -> Result<node::RunningReplica> {
-    node::RunningReplica replica{.name = name, .host = nullptr, .lanes = make_lanes(), .network = nullptr};
+    node::RunningReplica replica{.name = name, .runner = nullptr, .lanes = make_lanes(), .network = nullptr};
     if (resources.network != nullptr)
       replica.network = std::make_shared<node::ReplicaNetwork>(resources.network, name);
     node::NodeResources own = resources;
@@ -203,10 +203,10 @@ spread::ReplicaFactory replica_factory(const NodeDependencies& parts, node::Node
     own.network = replica.network;
     own.spread = std::make_shared<node::SpreadReplica>(node::SpreadReplica{name.shard, self, board});
     const auto share = std::make_shared<CacheShare>(cache_bytes, replicas);
-    auto host = make_store_host(scheduler, std::move(own), entropy,
-                                {cache_bytes / 2, [share] { return share->bytes(); }});
-    if (!host) return std::move(host).error();
-    replica.host = std::move(*host);
+    auto runner = make_store_runner(scheduler, std::move(own), entropy,
+                                    {cache_bytes / 2, [share] { return share->bytes(); }});
+    if (!runner) return std::move(runner).error();
+    replica.runner = std::move(*runner);
     return replica;
   };
   return {spread.stores, std::move(open_store), std::move(make_replica)};
@@ -217,7 +217,7 @@ spread::ReplicaFactory replica_factory(const NodeDependencies& parts, node::Node
 Result<std::shared_ptr<NodeService>> make_node_service(node::NodeResources resources,
                                                        NodeDependencies& parts) {
   const auto scheduler = std::make_shared<node::Scheduler>(resources);
-  const auto root = make_store_host(scheduler, resources, parts.entropy, {parts.log_cache_bytes});
+  const auto root = make_store_runner(scheduler, resources, parts.entropy, {parts.log_cache_bytes});
   if (!root) return root.error();
   resources.store = nullptr;
   const auto local = std::make_shared<node::LocalNode>(scheduler, *root, resources.network != nullptr);

@@ -85,8 +85,8 @@ bool has_caught_up(const LocalNode& node) {
     const engine::ReplicaPlace* const own = shard.on(node.self());
     if (own == nullptr || own->is_lost) continue;
     const RunningReplica replica = node.find(shard.id);
-    if (replica.host == nullptr || replica.name.replica != own->id) return false;
-    const auto status = replica.host->board()->get(data_shard);
+    if (replica.runner == nullptr || replica.name.replica != own->id) return false;
+    const auto status = replica.runner->board()->get(data_shard);
     if (is_caught_up(*status) || status->role.is_stopped()) continue;
     if (status->raft == nullptr || now - status->raft->led_at < readiness_patience) return false;
   }

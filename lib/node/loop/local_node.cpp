@@ -34,24 +34,24 @@ void LocalNode::set_front(const std::weak_ptr<Service>& front) {
 }
 
 Result<void> LocalNode::start(const RunningReplica& replica) {
-  replica.host->set_front(front_);
-  if (auto recovered = replica.host->recover(); !recovered) return recovered;
+  replica.runner->set_front(front_);
+  if (auto recovered = replica.runner->recover(); !recovered) return recovered;
   std::unique_lock lock(mutex_);
   const bool is_new = replicas_.emplace(replica.name.shard, replica).second;
   PEERQ_ASSERT(is_new);  // a peer runs at most one replica of a shard
   const bool is_abandoned = is_abandoned_;
   lock.unlock();
-  if (is_abandoned) replica.host->abandon();
+  if (is_abandoned) replica.runner->abandon();
   return {};
 }
 
 void LocalNode::shut(const RunningReplica& replica) {
   replica.lanes->stop();
-  replica.host->shut();
+  replica.runner->shut();
   std::unique_lock lock(mutex_);
   const auto removed = replicas_.extract(replica.name.shard);
   lock.unlock();
-  PEERQ_ASSERT(removed.empty() || removed.mapped().host == replica.host);
+  PEERQ_ASSERT(removed.empty() || removed.mapped().runner == replica.runner);
 }
 
 RunningReplica LocalNode::find(ShardId shard) const {
@@ -73,7 +73,7 @@ void LocalNode::on_messages(PeerId from, std::vector<port::PeerEnvelope>&& messa
   if (messages.empty()) {
     for (const RunningReplica& replica : replicas()) {
       if (const ReplicaId sender = replica.network->replica_on(from); sender != ReplicaId())
-        replica.host->on_messages(port::member_id(sender), {});
+        replica.runner->on_messages(port::member_id(sender), {});
     }
   }
   if (std::ranges::all_of(messages, is_root_message)) return root_->on_messages(from, std::move(messages));
@@ -87,34 +87,35 @@ void LocalNode::deliver(PeerId from, std::vector<port::PeerEnvelope>&& messages)
   const RunningReplica replica = find(first.shard);
   const ReplicaId sender = first.sender;
   const bool is_for_it = first.receiver == replica.name.replica || PEERQ_PLANTED(replica_id_ignored);
-  if (replica.host == nullptr || !is_for_it || sender == ReplicaId() || !replica.network->learn(sender, from))
+  if (replica.runner == nullptr || !is_for_it || sender == ReplicaId() ||
+      !replica.network->learn(sender, from))
     return;
   for (port::PeerEnvelope& message : messages) message.shard = data_shard;
-  replica.host->on_messages(port::member_id(sender), std::move(messages));
+  replica.runner->on_messages(port::member_id(sender), std::move(messages));
 }
 
 void LocalNode::confirm_clock() const {
   root_->confirm_clock();
-  for (const RunningReplica& replica : replicas()) replica.host->confirm_clock();
+  for (const RunningReplica& replica : replicas()) replica.runner->confirm_clock();
 }
 
 /// Corruption in a message from another peer says nothing about the local store.
 void LocalNode::report_damage(ShardId shard, Error damage) const {
   const bool is_spread = engine::is_spread(shard);
-  const auto host = is_spread ? find(shard).host : root_;
+  const auto runner = is_spread ? find(shard).runner : root_;
   const bool is_replicated = is_clustered_ && shard != interval_shard && shard != memory_shard;
-  if (host != nullptr && (!is_replicated || host->serves_queues()))
-    return host->stop_shard(is_spread ? data_shard : shard, std::move(damage));
+  if (runner != nullptr && (!is_replicated || runner->serves_queues()))
+    return runner->stop_shard(is_spread ? data_shard : shard, std::move(damage));
   environment().observer->log(LogLevel::error,
                               "received a damaged message from another peer: " + damage.text());
 }
 
 Result<void> LocalNode::close_replicas(SteadyTime deadline) const {
   const auto running = replicas();
-  for (const RunningReplica& replica : running) replica.host->begin_close();
+  for (const RunningReplica& replica : running) replica.runner->begin_close();
   Result<void> result;
   for (const RunningReplica& replica : running) {
-    auto closed = replica.host->close(deadline);
+    auto closed = replica.runner->close(deadline);
     if (result || closed.error() == errc::timeout) result = std::move(closed);
   }
   return result;
@@ -125,12 +126,12 @@ void LocalNode::abandon() {
     const std::lock_guard lock(mutex_);
     is_abandoned_ = true;
   }
-  for (const RunningReplica& replica : replicas()) replica.host->abandon();
+  for (const RunningReplica& replica : replicas()) replica.runner->abandon();
   root_->abandon();
 }
 
 bool LocalNode::quiet(SteadyTime deadline) const {
-  const auto is_quiet = [deadline](const RunningReplica& replica) { return replica.host->quiet(deadline); };
+  const auto is_quiet = [deadline](const RunningReplica& replica) { return replica.runner->quiet(deadline); };
   return std::ranges::all_of(replicas(), is_quiet) && root_->quiet(deadline);
 }
 

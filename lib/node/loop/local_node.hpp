@@ -14,7 +14,7 @@ namespace peerq::node {
 
 struct RunningReplica {
   port::ReplicaName name;
-  std::shared_ptr<StoreRunner> host;
+  std::shared_ptr<StoreRunner> runner;
   /// See `NodeResources::own_lanes`.
   std::shared_ptr<port::Executor> lanes;
   /// Null on a single node.
@@ -43,7 +43,7 @@ class LocalNode final : public port::PeerListener {
   Result<void> start(const RunningReplica& replica);
   /// Stops the replica's lanes, releases its store and removes it. It must be quiet. Blocks.
   void shut(const RunningReplica& replica);
-  /// `host` is null if this peer runs no replica of the shard.
+  /// `runner` is null if this peer runs no replica of the shard.
   RunningReplica find(ShardId shard) const;
   std::vector<RunningReplica> replicas() const;
   /// Gives each replica a step, in which it reads the root's new status.

@@ -36,7 +36,7 @@ class PEERQ_TESTKIT_API StoreRunner : public std::enable_shared_from_this<StoreR
 
   const Environment& environment() const noexcept;
   const StrandGroup& strands() const noexcept;
-  /// The statuses of the shards. It keeps this host alive.
+  /// The statuses of the shards. It keeps this runner alive.
   std::shared_ptr<StatusBoard> board();
   /// Valid until `shut`.
   port::Store& store() const noexcept;
@@ -59,7 +59,7 @@ class PEERQ_TESTKIT_API StoreRunner : public std::enable_shared_from_this<StoreR
   void find_held_calls(const std::shared_ptr<std::atomic<bool>>& found);
   /// As `port::PeerListener::on_messages`. `from` is the sender's id in the store's Raft groups.
   void on_messages(PeerId from, std::vector<port::PeerEnvelope>&& messages);
-  /// Calls `visitor` on the shard's strand. A host that has released its store destroys it instead.
+  /// Calls `visitor` on the shard's strand. A runner that has released its store destroys it instead.
   void visit(ShardId shard, UniqueFunction<void(ShardRunner&)> visitor);
   void confirm_clock();
   void stop_shard(ShardId shard, Error damage);

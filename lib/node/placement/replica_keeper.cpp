@@ -81,8 +81,8 @@ void ReplicaKeeper::poll_shard(const engine::ShardPlace& place, bool is_map_rest
   const engine::ReplicaPlace* const own = place.on(node_.self());
   if (own == nullptr || busy_.contains(place.id)) return;
   const port::ReplicaName name{place.id, own->id};
-  if (const node::RunningReplica running = node_.find(place.id); running.host != nullptr) {
-    if (running.name == name) poll_running(place, *own, *running.host);
+  if (const node::RunningReplica running = node_.find(place.id); running.runner != nullptr) {
+    if (running.name == name) poll_running(place, *own, *running.runner);
     return;
   }
   const auto failure = failures_.find(name);
@@ -142,7 +142,7 @@ void ReplicaKeeper::start(const engine::ShardPlace& place, port::ReplicaName nam
   const auto route = router_->route_to(name.shard);
   if (route == nullptr) return;
   const bool was_idle = busy_.insert(name.shard).second;
-  PEERQ_ASSERT(was_idle && node_.find(name.shard).host == nullptr);
+  PEERQ_ASSERT(was_idle && node_.find(name.shard).runner == nullptr);
   stored_.insert(name);
   const auto opened = [this, name, route](Result<std::shared_ptr<port::Store>> store) {
     route->pause([self = shared_from_this(), name, route, store = std::move(store)]() mutable {
@@ -163,9 +163,9 @@ Error ReplicaKeeper::run(port::ReplicaName name, std::shared_ptr<port::Store> st
                          const std::shared_ptr<routing::ShardRoute>& route) {
   const auto replica = factory_.make_replica(name, std::move(store));
   if (!replica) return replica.error();
-  if (node_.is_clustered()) replica->host->set_forwarder(route);
-  watch_for_failure(*replica->host->board());
-  route->set_replica(replica->host);
+  if (node_.is_clustered()) replica->runner->set_forwarder(route);
+  watch_for_failure(*replica->runner->board());
+  route->set_replica(replica->runner);
   auto started = node_.start(*replica);
   if (started) return {};
   route->set_replica(nullptr);
@@ -209,8 +209,8 @@ void ReplicaKeeper::stop_replica(const node::RunningReplica& replica) {
 }
 
 void ReplicaKeeper::await_stopped(const node::RunningReplica& replica) {
-  replica.host->abandon();
-  if (!replica.host->quiet(router_->now()))
+  replica.runner->abandon();
+  if (!replica.runner->quiet(router_->now()))
     return executor_->set_timer(
         nullptr, router_->now() + stop_poll,
         node::while_alive(*this, [replica](ReplicaKeeper& self) { self.await_stopped(replica); }));

@@ -189,8 +189,8 @@ TEST_CASE("dashboard: a shard that does not answer leaves only its own queue inc
       .value();
   const auto& state = detail::Access::state(served.node);
   const ShardId shard = detail::find_queue(*state, "wide", 2min).value().shards.at(0);
-  const auto host = state->monitor()->local_node().find(shard).host;
-  REQUIRE(host != nullptr);
+  const auto runner = state->monitor()->local_node().find(shard).runner;
+  REQUIRE(runner != nullptr);
 
   // The visitor occupies the shard until `release` is destroyed. It may run on the thread that posts it.
   std::future<void> posting;
@@ -201,8 +201,8 @@ TEST_CASE("dashboard: a shard that does not answer leaves only its own queue inc
     begun.set_value();
     released.wait();
   };
-  posting = std::async(std::launch::async, [host, block = std::move(visitor)]() mutable {
-    host->visit(data_shard, std::move(block));
+  posting = std::async(std::launch::async, [runner, block = std::move(visitor)]() mutable {
+    runner->visit(data_shard, std::move(block));
   });
   has_entered.wait();
 

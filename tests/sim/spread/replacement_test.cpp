@@ -57,7 +57,7 @@ struct FailingReplicas {
   }
   ReplicaId id_on(std::size_t peer) { return replica_on(peer).name.replica; }
   void stop(std::size_t peer, errc why = errc::node_failed) {
-    replica_on(peer).host->stop_shard(data_shard, Error(why, "by a test"));
+    replica_on(peer).runner->stop_shard(data_shard, Error(why, "by a test"));
   }
   void check_whole() {
     const ShardSummary summary = shard();

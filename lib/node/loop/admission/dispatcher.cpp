@@ -88,9 +88,9 @@ void Dispatcher::admit_to_catalog(const RequestPointer& request) {
   if (request->kind == Kind::command &&
       !to_.catalog->cluster.feature_admission().admit(pointer_as<CommandRequest>(request)))
     return;
-  if (request->scope == Scope::users) return to_.catalog->host.admit_users(request);
+  if (request->scope == Scope::users) return to_.catalog->requests.admit_users(request);
   if (context_.results.refuse(request, check_changed_windows(context_, *request))) return;
-  to_.catalog->host.admit_queues(request);
+  to_.catalog->requests.admit_queues(request);
 }
 
 /// Handles a request for a queue that one peer stores, unless that is this peer and it is ready. Returns

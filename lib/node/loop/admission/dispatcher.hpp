@@ -40,7 +40,7 @@ struct CatalogServices {
         publisher(catalog.services.context, catalog.view),
         configurator(catalog),
         spreader(catalog, configurator),
-        host(catalog, configurator),
+        requests(catalog, configurator),
         barrier(catalog, contacts),
         cluster(catalog, contacts),
         collector(catalog.services) {}
@@ -49,7 +49,7 @@ struct CatalogServices {
   CatalogPublisher publisher;
   QueueConfigurator configurator;
   SpreadDriver spreader;
-  CatalogRequests host;
+  CatalogRequests requests;
   AccessBarrier barrier;
   ClusterManager cluster;
   TableCollector collector;

@@ -191,7 +191,7 @@ void ShardFaults::damage_replica(std::size_t peer) {
   if (replicas.empty()) return;
   const port::ReplicaName name = replicas[scheduler.below(replicas.size())];
   const engine::ShardPlace* const place = watch_.map().find(name.shard);
-  const auto replica = local_node_of(cluster, peer)->find(name.shard).host;
+  const auto replica = local_node_of(cluster, peer)->find(name.shard).runner;
   if (place == nullptr || place->is_moving() || replica == nullptr || replica->serves_queues()) return;
   const auto rebuilds = [&] { return cluster.observer(peer).times(NodeEvent::shard_rebuilt); };
   const std::uint64_t before = rebuilds();

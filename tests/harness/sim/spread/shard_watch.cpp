@@ -112,7 +112,7 @@ void ShardWatch::look() {
     const auto catalog = local->catalog();
     for (const node::RunningReplica& replica : local->replicas()) {
       compare_state(replica);
-      if (replica.host->serves_queues() && *catalog->shards != *map_)
+      if (replica.runner->serves_queues() && *catalog->shards != *map_)
         world_.meet(Sometimes::shard_leader_with_stale_root);
     }
   }
@@ -152,7 +152,7 @@ void ShardWatch::check_placement(const engine::QueueConfig& queue) {
 }
 
 void ShardWatch::compare_state(const node::RunningReplica& replica) {
-  const port::QueueMachine& machine = replica.host->store().queues(data_shard);
+  const port::QueueMachine& machine = replica.runner->store().queues(data_shard);
   if (machine.damage() != errc::ok) return;
   const StateDigest digest = machine.digest();
   if (digests_.try_emplace({replica.name.shard, machine.applied()}, digest).first->second != digest)
@@ -187,7 +187,7 @@ void ShardWatch::check_deletions() {
 std::optional<std::size_t> ShardWatch::leader_of(ShardId shard) const {
   for (std::size_t peer = 0; peer < world_.cluster().size(); ++peer) {
     const node::LocalNode* const local = local_node_of(world_.cluster(), peer);
-    const auto replica = local != nullptr ? local->find(shard).host : nullptr;
+    const auto replica = local != nullptr ? local->find(shard).runner : nullptr;
     if (replica != nullptr && replica->serves_queues()) return peer;
   }
   return std::nullopt;
@@ -203,7 +203,7 @@ bool ShardWatch::is_whole(const std::vector<std::size_t>& peers, std::size_t fac
       const node::LocalNode* const local = local_node_of(cluster, place.peer.value - 1);
       const auto replica = local != nullptr ? local->find(shard.id) : node::RunningReplica();
       if (replica.name.replica != place.id) return false;
-      applied.insert(replica.host->store().queues(data_shard).applied());
+      applied.insert(replica.runner->store().queues(data_shard).applied());
     }
     return shard.replicas.size() == factor && !shard.is_moving() && applied.size() == 1 &&
            leader_of(shard.id);

@@ -53,7 +53,7 @@ TEST_CASE("after nine reports without an AppendEntries, a peer's frames stand fo
   CHECK(contact.on_partial_frame(PeerId(2), Term(3), zero + 3s, 50ms).has_value());
 }
 
-/// The catalog's host on peer 1, which leads. Its log has ten entries, of which one is applied.
+/// The catalog's driver on peer 1, which leads. Its log has ten entries, of which one is applied.
 struct HostedCatalog : test::BareShards {
   HostedCatalog() {
     catalog.group().last_index = LogIndex(10);
@@ -62,7 +62,7 @@ struct HostedCatalog : test::BareShards {
 
   /// Ends the step. Returns the messages that reach the network, each after the peer that it is for.
   MessageNames flush() {
-    host.flush();
+    driver.flush();
     settle();
     MessageNames out;
     for (const auto& [peer, messages] : std::exchange(network->frames, {})) {
@@ -86,7 +86,7 @@ struct HostedCatalog : test::BareShards {
   }
 
   PeerOutbox outbox{shared.strands, *network};
-  RaftDriver host{catalog.runner, shared.contacts, shared.snapshot_limits, &outbox, nullptr};
+  RaftDriver driver{catalog.runner, shared.contacts, shared.snapshot_limits, &outbox, nullptr};
 };
 
 TEST_CASE("a granted vote is followed by a status report, unlike a pre-vote or a refusal") {
@@ -117,10 +117,10 @@ TEST_CASE("after a pause of half an election timeout, a leader's reads wait for 
   HostedCatalog test;
   const SteadyTime previous = test.now();
   test.advance(150ms - 1ns);
-  test.host.note_step(previous);
+  test.driver.note_step(previous);
   CHECK(test.catalog.replica.raft.read_barrier == LogIndex());
   test.advance(1ns);
-  test.host.note_step(previous);
+  test.driver.note_step(previous);
   CHECK(test.catalog.replica.raft.read_barrier == LogIndex(11));
 }
 
@@ -128,12 +128,12 @@ TEST_CASE("the question for its status wakes an idle shard only if that has no l
   test::BareShards shards;
   shards.data.context.spread = std::make_shared<SpreadReplica>();
   PeerOutbox outbox(shards.shared.strands, *shards.network);
-  RaftDriver host(shards.data.runner, shards.shared.contacts, shards.shared.snapshot_limits, &outbox,
-                  nullptr);
+  RaftDriver driver(shards.data.runner, shards.shared.contacts, shards.shared.snapshot_limits, &outbox,
+                    nullptr);
   const auto wakes = [&](port::Question question, std::uint64_t leader) {
     shards.data.group().leader_id = PeerId(leader);
-    host.idle.set_idle(true);
-    host.note_request(*make_query({.question = question}));
+    driver.idle.set_idle(true);
+    driver.note_request(*make_query({.question = question}));
     return !shards.data.replica.raft.is_idle;
   };
   CHECK_FALSE(wakes(port::Question::shard, 1));
@@ -145,7 +145,7 @@ TEST_CASE("the question for its status wakes an idle shard only if that has no l
 TEST_CASE("a leader's status report tells each follower what it has acknowledged") {
   HostedCatalog test;
   test.catalog.group().matches = {{PeerId(2), LogIndex(7)}, {PeerId(3), LogIndex(9)}};
-  test.host.status.send_reports();
+  test.driver.status.send_reports();
   const port::StatusReport report = test.take_report(2);
   CHECK(report.term == Term(1));
   CHECK(report.last == LogIndex(10));
@@ -166,8 +166,8 @@ TEST_CASE("in a group of eight, a learner that has the whole log gets every thir
     group.matches = {{PeerId(2), LogIndex(10)}, {PeerId(4), LogIndex(10)}, {PeerId(5), LogIndex(9)}};
     std::vector<std::size_t> counts(3);
     for (int i = 0; i < 6; ++i) {
-      test.advance(test.host.heartbeat.interval());
-      test.host.poll();
+      test.advance(test.driver.heartbeat.interval());
+      test.driver.poll();
       const auto outgoing = std::exchange(test.catalog.context.outgoing, {});
       counts[0] += outgoing.count(PeerId(2));
       counts[1] += outgoing.count(PeerId(4));
@@ -184,11 +184,11 @@ TEST_CASE("a leader stops when a majority has another digest, and not when one f
   HostedCatalog test;
   StateDigest other = test.catalog.replica.machine->digest();
   ++other.low;
-  test.host.status.on_report(PeerId(2), {.compared_at = LogIndex(1), .digest = other});
-  test.host.status.send_reports();
+  test.driver.status.on_report(PeerId(2), {.compared_at = LogIndex(1), .digest = other});
+  test.driver.status.send_reports();
   CHECK(test.flush() == MessageNames{"2: report", "3: report"});
-  test.host.status.on_report(PeerId(3), {.compared_at = LogIndex(1), .digest = other});
-  test.host.status.send_reports();
+  test.driver.status.on_report(PeerId(3), {.compared_at = LogIndex(1), .digest = other});
+  test.driver.status.send_reports();
   CHECK(test.flush().empty());
   CHECK(test.catalog.replica.stopped.text() ==
         "corrupt: the state of this peer differs from that of the majority at entry 1; keep the directory "
@@ -198,7 +198,7 @@ TEST_CASE("a leader stops when a majority has another digest, and not when one f
 TEST_CASE("a follower that lacks an entry which it has acknowledged stops, to be rebuilt") {
   HostedCatalog test;
   const auto hear = [&test](std::uint64_t from, std::uint64_t acknowledged) {
-    test.host.status.on_report(
+    test.driver.status.on_report(
         PeerId(from), {.term = Term(1), .last = LogIndex(20), .acknowledged = LogIndex(acknowledged)});
     return test.flush();
   };

@@ -392,12 +392,12 @@ TEST_CASE("a close mark survives encoding, and an empty barrier is none") {
   CHECK_FALSE(CloseMark::decode({}).has_value());
 }
 
-TEST_CASE("the catalog host answers a lookup once the queue's shard has it, also on a full disk (S6)") {
+TEST_CASE("the catalog answers a lookup once the queue's shard has it, also on a full disk (S6)") {
   WorkingShards test;
   QueueConfigurator configurator(test.catalog.runner);
-  CatalogRequests host(test.catalog.runner, configurator);
-  const auto admit = [&host](const RequestPointer& request) {
-    host.admit_queues(request);
+  CatalogRequests requests(test.catalog.runner, configurator);
+  const auto admit = [&requests](const RequestPointer& request) {
+    requests.admit_queues(request);
     REQUIRE(request->stage == Stage::finished);
     return request;
   };
@@ -405,7 +405,7 @@ TEST_CASE("the catalog host answers a lookup once the queue's shard has it, also
   const auto queue = test.create("jobs");
   test.fill_disk(true);
   const auto early = make_query(find);
-  host.admit_queues(early);
+  requests.admit_queues(early);
   test.settle();
   CHECK(early->stage != Stage::finished);
   CHECK(admit(make_command(engine::CreateQueue{"jobs", {}}))->error == Error(errc::storage_full));
@@ -422,7 +422,7 @@ TEST_CASE("the catalog host answers a lookup once the queue's shard has it, also
         Error(errc::storage_full));
 }
 
-TEST_CASE("the catalog host lists queues in pages, and the node's own only under their prefix") {
+TEST_CASE("the catalog lists queues in pages, and the node's own only under their prefix") {
   using Names = std::vector<std::string>;
   WorkingShards test;
   const std::string own = reply_queue_name(SessionId(5));
