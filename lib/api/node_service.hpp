@@ -46,8 +46,8 @@ class PeerConnections {
 struct ShardManagement {
   /// The keeper and the balancer run on it, so that opening a store does not delay the root's reads.
   std::shared_ptr<port::Executor> executor;
-  std::shared_ptr<spread::ReplicaKeeper> keeper;
-  std::shared_ptr<spread::Balancer> balancer;
+  std::shared_ptr<placement::ReplicaKeeper> keeper;
+  std::shared_ptr<placement::Balancer> balancer;
   /// Called last, when that executor and those of the replicas have stopped. May be null.
   std::function<void()> stop_threads;
 };

@@ -172,9 +172,9 @@ Result<std::shared_ptr<node::StoreRunner>> make_store_runner(std::shared_ptr<nod
 }
 
 /// `resources` are those of the root, without its store.
-spread::ReplicaFactory replica_factory(const NodeDependencies& parts, node::NodeResources resources,
-                                       const std::shared_ptr<node::Scheduler>& scheduler,
-                                       node::StoreRunner& root) {
+placement::ReplicaFactory replica_factory(const NodeDependencies& parts, node::NodeResources resources,
+                                          const std::shared_ptr<node::Scheduler>& scheduler,
+                                          node::StoreRunner& root) {
   const SpreadDependencies& spread = *parts.spread;
   port::StoreOptions options = spread.store_options;
   options.memory_budget =
@@ -227,9 +227,9 @@ Result<std::shared_ptr<NodeService>> make_node_service(node::NodeResources resou
   if (parts.spread) {
     const auto executor = parts.spread->make_executor();
     shards = {executor,
-              std::make_shared<spread::ReplicaKeeper>(
+              std::make_shared<placement::ReplicaKeeper>(
                   router, executor, replica_factory(parts, std::move(resources), scheduler, **root)),
-              std::make_shared<spread::Balancer>(router, executor), parts.spread->stop_threads};
+              std::make_shared<placement::Balancer>(router, executor), parts.spread->stop_threads};
   }
   return NodeService::make(router, std::move(parts.connections), std::move(shards));
 }

@@ -14,7 +14,7 @@
 #include "peerq/engine/catalog/shard_changes.hpp"
 #include "routing/node_queries.hpp"
 
-namespace peerq::spread {
+namespace peerq::placement {
 namespace {
 
 constexpr auto round_pause = std::chrono::seconds(1);
@@ -286,4 +286,4 @@ void Balancer::end_round() {
   poll();
 }
 
-}  // namespace peerq::spread
+}  // namespace peerq::placement

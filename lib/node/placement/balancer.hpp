@@ -11,7 +11,7 @@
 #include "placement/planner.hpp"
 #include "routing/router.hpp"
 
-namespace peerq::spread {
+namespace peerq::placement {
 
 /// How long a peer is unreachable before a move to it is given up, and before its replicas are replaced.
 inline constexpr auto absent_after = std::chrono::seconds(15);
@@ -81,4 +81,4 @@ class Balancer : public std::enable_shared_from_this<Balancer> {
   SteadyTime in_service_since_;
 };
 
-}  // namespace peerq::spread
+}  // namespace peerq::placement

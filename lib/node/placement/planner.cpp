@@ -8,7 +8,7 @@
 
 #include "peerq/engine/catalog/shard_changes.hpp"
 
-namespace peerq::spread {
+namespace peerq::placement {
 namespace {
 
 using engine::ReplicaPlace;
@@ -294,4 +294,4 @@ std::vector<engine::ChangeShards> plan(engine::ShardMap map, std::span<const Pla
   return steps;
 }
 
-}  // namespace peerq::spread
+}  // namespace peerq::placement

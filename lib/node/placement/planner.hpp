@@ -17,7 +17,7 @@
 #include "peerq/engine/commands/command.hpp"
 #include "peerq/engine/rows/shard_map.hpp"
 
-namespace peerq::spread {
+namespace peerq::placement {
 
 /// How long a peer has been unreachable.
 enum class Presence : std::uint8_t {
@@ -74,4 +74,4 @@ std::vector<engine::ChangeShards> plan(engine::ShardMap map, std::span<const Pla
                                        const std::map<ShardId, PlannedShard>& reports,
                                        Weights weights = Weights::settled);
 
-}  // namespace peerq::spread
+}  // namespace peerq::placement

@@ -8,7 +8,7 @@
 
 #include "call/tasks.hpp"
 
-namespace peerq::spread {
+namespace peerq::placement {
 namespace {
 
 constexpr auto keeper_retry_pause = std::chrono::seconds(2);
@@ -268,4 +268,4 @@ void ReplicaKeeper::poll_after(std::chrono::nanoseconds delay) {
                        }));
 }
 
-}  // namespace peerq::spread
+}  // namespace peerq::placement

@@ -18,7 +18,7 @@
 
 #include "routing/router.hpp"
 
-namespace peerq::spread {
+namespace peerq::placement {
 
 /// How the composition root opens replicas.
 struct ReplicaFactory {
@@ -90,4 +90,4 @@ class ReplicaKeeper : public std::enable_shared_from_this<ReplicaKeeper> {
   std::atomic<std::uint32_t> offloaded_{0};
 };
 
-}  // namespace peerq::spread
+}  // namespace peerq::placement

@@ -18,7 +18,7 @@ using engine::ReplicaPlace;
 using engine::ReplicaStage;
 using engine::ShardPlace;
 using engine::ShardVerb;
-using spread::Presence;
+using placement::Presence;
 
 struct PlannedCluster {
   PlannedCluster(std::size_t peer_count, std::size_t shards, ShardOptions options = {}) {
@@ -31,13 +31,13 @@ struct PlannedCluster {
     }
   }
 
-  PeerId add_peer() { return peers.emplace_back(spread::PlannedPeer{PeerId(++last_peer)}).id; }
+  PeerId add_peer() { return peers.emplace_back(placement::PlannedPeer{PeerId(++last_peer)}).id; }
 
   /// Applies steps until there is none. Moves stay in progress.
   std::size_t plan_all() {
     std::size_t steps = 0;
-    for (auto round = spread::plan(map, peers, reports); !round.empty();
-         round = spread::plan(map, peers, reports)) {
+    for (auto round = placement::plan(map, peers, reports); !round.empty();
+         round = placement::plan(map, peers, reports)) {
       for (const engine::ChangeShards& step : round) {
         REQUIRE(engine::apply_change(step, map) == errc::ok);
         REQUIRE(++steps < 10'000);
@@ -50,13 +50,13 @@ struct PlannedCluster {
 
   void check_step(const engine::ChangeShards& step) const {
     if (step.verb != ShardVerb::move || step.peer == PeerId()) return;
-    const auto target = std::ranges::find(peers, step.peer, &spread::PlannedPeer::id);
+    const auto target = std::ranges::find(peers, step.peer, &placement::PlannedPeer::id);
     REQUIRE((target != peers.end() && target->presence == Presence::reachable && !target->is_unfit));
     const auto joins = [&](const ShardPlace& shard) {
       return shard.on(step.peer) != nullptr && shard.on(step.peer)->stage == ReplicaStage::joining;
     };
     REQUIRE(std::ranges::count_if(map.shards, joins) <=
-            static_cast<std::ptrdiff_t>(spread::moves_per_peer_max));
+            static_cast<std::ptrdiff_t>(placement::moves_per_peer_max));
   }
 
   /// Lets every move succeed, until the planner has nothing more to do.
@@ -79,7 +79,7 @@ struct PlannedCluster {
       std::set<PeerId> holders;
       for (const ReplicaPlace& replica : shard.replicas) {
         CHECK((replica.stage == ReplicaStage::member && !replica.is_lost));
-        CHECK(std::ranges::count(peers, replica.peer, &spread::PlannedPeer::id) == 1);
+        CHECK(std::ranges::count(peers, replica.peer, &placement::PlannedPeer::id) == 1);
         holders.insert(replica.peer);
       }
       CHECK(shard.replicas.size() == engine::replica_target(map.options, peers.size()));
@@ -89,8 +89,8 @@ struct PlannedCluster {
   }
 
   engine::ShardMap map;
-  std::vector<spread::PlannedPeer> peers;
-  std::map<ShardId, spread::PlannedShard> reports;
+  std::vector<placement::PlannedPeer> peers;
+  std::map<ShardId, placement::PlannedShard> reports;
   std::uint64_t last_peer = 0;
   std::size_t moves = 0;
 };
@@ -137,7 +137,7 @@ TEST_CASE("a new queue avoids the shards of lost peers that were removed, and pl
   PlannedCluster cluster(6, 1);
   std::vector<engine::ShardHolder> holders;
   std::vector<engine::MemberInfo> members;
-  for (const spread::PlannedPeer& peer : cluster.peers) {
+  for (const placement::PlannedPeer& peer : cluster.peers) {
     holders.push_back({peer.id, peer.id > PeerId(4)});
     if (peer.id > PeerId(4)) members.push_back({"", {.peer = peer.id, .replaces = {}}});
   }
@@ -192,7 +192,7 @@ TEST_CASE("planner: doubling the peers moves half of the replicas, and each peer
   for (int i = 0; i < 3; ++i) cluster.add_peer();
   cluster.settle();
   CHECK(cluster.moves == 9);
-  for (const spread::PlannedPeer& peer : cluster.peers) {
+  for (const placement::PlannedPeer& peer : cluster.peers) {
     CHECK(cluster.stored(peer.id) == 3);
     CHECK(std::ranges::count(cluster.map.shards, peer.id, &ShardPlace::leader) == 1);
   }
@@ -222,7 +222,7 @@ TEST_CASE("planner: a rolling restart with drains moves leaders and no replica")
   PlannedCluster cluster(5, 10);
   cluster.settle();
   cluster.moves = 0;
-  for (spread::PlannedPeer& peer : cluster.peers) {
+  for (placement::PlannedPeer& peer : cluster.peers) {
     peer.is_drained = true;
     cluster.settle();
     CHECK(std::ranges::count(cluster.map.shards, peer.id, &ShardPlace::leader) == 0);
@@ -241,21 +241,21 @@ TEST_CASE("planner: uncertain weights move replicas only to a peer that has too 
   for (const ShardPlace& shard : cluster.map.shards) {
     if (shard.on(PeerId(1)) != nullptr) cluster.reports[shard.id].weight = 3'000;
   }
-  const auto moves = [&](spread::Weights weights) {
-    const auto steps = spread::plan(cluster.map, cluster.peers, cluster.reports, weights);
+  const auto moves = [&](placement::Weights weights) {
+    const auto steps = placement::plan(cluster.map, cluster.peers, cluster.reports, weights);
     return std::ranges::count(steps, ShardVerb::move, &engine::ChangeShards::verb);
   };
-  CHECK(moves(spread::Weights::settled) > 0);
-  CHECK(moves(spread::Weights::uncertain) == 0);
+  CHECK(moves(placement::Weights::settled) > 0);
+  CHECK(moves(placement::Weights::uncertain) == 0);
   cluster.add_peer();
-  CHECK(moves(spread::Weights::uncertain) == 2);
+  CHECK(moves(placement::Weights::uncertain) == 2);
 }
 
 /// The most replicas of the shard that one zone has.
 std::size_t most_in_one_zone(const PlannedCluster& cluster, const ShardPlace& shard) {
   std::map<std::string, std::size_t> counts;
   std::size_t most = 1;
-  for (const spread::PlannedPeer& peer : cluster.peers) {
+  for (const placement::PlannedPeer& peer : cluster.peers) {
     if (!peer.zone.empty() && shard.on(peer.id) != nullptr) most = std::max(most, ++counts[peer.zone]);
   }
   return most;
@@ -266,7 +266,7 @@ std::size_t least_in_one_zone(const PlannedCluster& cluster) {
   for (std::size_t limit = 1;; ++limit) {
     std::map<std::string, std::size_t> counts;
     std::size_t places = 0;
-    for (const spread::PlannedPeer& peer : cluster.peers) {
+    for (const placement::PlannedPeer& peer : cluster.peers) {
       if (peer.zone.empty() || ++counts[peer.zone] <= limit) ++places;
     }
     if (places >= engine::replica_target(cluster.map.options, cluster.peers.size())) return limit;
@@ -281,7 +281,7 @@ TEST_CASE("planner: after any changes of peers, zones and weights it ends with t
     PlannedCluster cluster(3 + random() % 7, 1 + random() % 12);
     for (int change = 0; change < 4; ++change) {
       change_at_random(cluster, random);
-      for (spread::PlannedPeer& peer : cluster.peers) {
+      for (placement::PlannedPeer& peer : cluster.peers) {
         if (random() % 2 == 0) peer.zone = zones[random() % zones.size()];
       }
       for (auto& [id, report] : cluster.reports) report.weight = 1'000 + random() % 9'000;
@@ -302,7 +302,7 @@ TEST_CASE("planner: the replicas of a zone that is gone are rebuilt in the other
   PlannedCluster cluster(6, 12);
   for (std::size_t i = 0; i < 6; ++i) cluster.peers[i].zone = std::to_string(i / 2);
   cluster.settle();
-  for (const spread::PlannedPeer& peer : cluster.peers) CHECK(cluster.stored(peer.id) == 6);
+  for (const placement::PlannedPeer& peer : cluster.peers) CHECK(cluster.stored(peer.id) == 6);
   cluster.peers[0].presence = cluster.peers[1].presence = Presence::gone;
   cluster.settle();
   cluster.check_whole();
@@ -316,7 +316,7 @@ TEST_CASE("new shards are placed in different zones, as far as those have reacha
   PlannedCluster cluster(6, 0);
   std::vector<engine::ShardHolder> holders;
   std::vector<engine::MemberInfo> members;
-  for (spread::PlannedPeer& peer : cluster.peers) {
+  for (placement::PlannedPeer& peer : cluster.peers) {
     peer.zone = std::to_string(holders.size() / 2);
     holders.push_back({peer.id});
     members.push_back({"", {.peer = peer.id, .replaces = {}, .zone = peer.zone}});
@@ -324,7 +324,7 @@ TEST_CASE("new shards are placed in different zones, as far as those have reacha
   SECTION("all are reachable") {
     REQUIRE(engine::choose_shards(cluster.map, holders, 12, members).size() == 12);
     for (const ShardPlace& shard : cluster.map.shards) CHECK(most_in_one_zone(cluster, shard) == 1);
-    for (const spread::PlannedPeer& peer : cluster.peers) CHECK(cluster.stored(peer.id) == 6);
+    for (const placement::PlannedPeer& peer : cluster.peers) CHECK(cluster.stored(peer.id) == 6);
   }
   SECTION("one zone is down") {
     holders[0].is_reachable = holders[1].is_reachable = false;
@@ -350,7 +350,7 @@ TEST_CASE("planner: a move to a peer that has fallen silent is turned back") {
 TEST_CASE("planner: an unfit peer gets no new replica, and moves to it end only if it lacks space") {
   PlannedCluster cluster(3, 6);
   const PeerId added = cluster.add_peer();
-  spread::PlannedPeer& peer = cluster.peers.back();
+  placement::PlannedPeer& peer = cluster.peers.back();
   peer.is_unfit = true;
   cluster.settle();
   CHECK(cluster.moves == 0);
@@ -430,7 +430,7 @@ TEST_CASE("planner: no step of a round is accepted for a shard that has changed 
   PlannedCluster cluster(5, 1);
   const ShardPlace shard = cluster.map.shards[0];
   cluster.peers[0].presence = cluster.peers[1].presence = Presence::gone;
-  const auto round = spread::plan(cluster.map, cluster.peers, cluster.reports);
+  const auto round = placement::plan(cluster.map, cluster.peers, cluster.reports);
   REQUIRE_FALSE(round.empty());
   REQUIRE(engine::apply_change({.verb = ShardVerb::lose, .shard = shard.id, .replica = shard.replicas[2].id},
                                cluster.map) == errc::ok);
