@@ -5,12 +5,17 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <sys/resource.h>
+#include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <atomic>
+#include <cerrno>
 #include <chrono>
+#include <cstddef>
 #include <cstdlib>
+#include <cstring>
 #include <filesystem>
 #include <functional>
 #include <future>
@@ -18,18 +23,46 @@
 #include <map>
 #include <mutex>
 #include <optional>
+#include <string_view>
 
+#include "peerq/base/result.hpp"
 #include "peerq/base/secret_file.hpp"
 #include "peerq/tool_support.hpp"
 #include "peerq/version.hpp"
 #include "tools/peerq/cli/command_line.hpp"
 #include "tools/peerq/commands/declared_queues.hpp"
 #include "tools/peerq/commands/listeners.hpp"
-#include "tools/peerq/commands/systemd.hpp"
 
 namespace peerq::tool {
 
 namespace {
+
+/// The service notification protocol of systemd; see sd_notify(3).
+///
+/// Sends a state such as "READY=1" to the socket named by NOTIFY_SOCKET. Does nothing if that is not set.
+Result<void> notify_systemd(std::string_view state) {
+  const char* variable = std::getenv("NOTIFY_SOCKET");
+  const std::string_view path = variable == nullptr ? "" : variable;
+  if (path.empty()) return {};
+  const auto failed = [path](int number) {
+    return Error(errc::unreachable,
+                 fmt::format("cannot notify systemd at {}: {}", path, std::strerror(number)));
+  };
+  sockaddr_un address{};
+  if (path.size() >= sizeof address.sun_path) return failed(ENAMETOOLONG);
+  address.sun_family = AF_UNIX;
+  path.copy(address.sun_path, path.size());
+  if (path.front() == '@') address.sun_path[0] = '\0';  // the abstract namespace
+  const int socket = ::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+  if (socket < 0) return failed(errno);
+  const auto sent =
+      ::sendto(socket, state.data(), state.size(), MSG_NOSIGNAL, reinterpret_cast<const sockaddr*>(&address),
+               static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + path.size()));
+  const int number = errno;
+  ::close(socket);
+  if (sent < 0) return failed(number);
+  return {};
+}
 
 using Warn = std::function<void(std::string_view)>;
 

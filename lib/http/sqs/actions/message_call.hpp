@@ -1,7 +1,11 @@
 #pragma once
 // The actions that send, receive and settle messages. They hold no thread while the node works.
 
+#include <algorithm>
+#include <chrono>
+#include <functional>
 #include <memory>
+#include <mutex>
 #include <span>
 #include <string>
 #include <utility>
@@ -9,10 +13,39 @@
 
 #include "http/context.hpp"
 #include "http/sqs/actions/errors.hpp"
-#include "http/sqs/actions/first_receives.hpp"
 #include "http/sqs/actions/queue_cache.hpp"
+#include "peerq/delivery.hpp"
 
 namespace peerq::http::sqs {
+
+/// When messages were first received through this server. The node does not store that time.
+///
+/// A table of fixed size, in which a new message replaces any other with the same hash. **Thread** any.
+class FirstReceives {
+ public:
+  using TimePoint = std::chrono::system_clock::time_point;
+
+  /// Records a first delivery. Returns the time of the message's first delivery if it is known, and otherwise
+  /// the time at which it was sent.
+  TimePoint note(const Delivery& delivery) {
+    const MessageId id = delivery.id();
+    const std::lock_guard lock(mutex_);
+    Entry& entry = entries_[std::hash<MessageId>()(id) % entries_.size()];
+    if (entry.id == id) return entry.time;
+    if (delivery.receive_count() > 1 || !delivery.failure().history.empty()) return delivery.sent_at();
+    entry = {id, std::max(std::chrono::system_clock::now(), delivery.sent_at())};
+    return entry.time;
+  }
+
+ private:
+  struct Entry {
+    MessageId id = {};
+    TimePoint time = {};
+  };
+
+  std::mutex mutex_;
+  std::vector<Entry> entries_ = std::vector<Entry>(32'768);
+};
 
 /// What the calls of one server share. It may be destroyed as soon as the last call has finished.
 struct ActionState {
