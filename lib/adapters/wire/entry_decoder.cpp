@@ -32,6 +32,7 @@ class Decoder final : public port::EntryDecoder {
   Result<engine::EntryView> read(schema::Entry::Reader entry, SharedBytes bytes);
   void read_body(schema::Command::Reader command, CommandBody& out);
   void read_second_body(schema::Command::Reader command, CommandBody& out);
+  void read_users_body(schema::Command::Reader command, CommandBody& out);
   void read_spreading_body(schema::Command::Reader command, CommandBody& out);
   engine::Send read_send(QueueId queue, schema::Send::Reader send);
   engine::Settle read_settle(QueueId queue, schema::Settle::Reader settle);
@@ -286,6 +287,16 @@ void Decoder::read_second_body(schema::Command::Reader command, CommandBody& out
     case schema::Command::REMOVE_SCHEDULE:
       out = engine::RemoveSchedule{queue, from_text(command.getRemoveSchedule())};
       return;
+    case schema::Command::CHANGE_MEMBERS: out = read_members(command.getChangeMembers()); return;
+    case schema::Command::CREATE_PLACED_QUEUE:
+      return read_placed(command.getCreatePlacedQueue(), out.emplace<engine::CreateQueue>());
+    case schema::Command::CHANGE_SHARDS: out = read_shard_change(command.getChangeShards()); return;
+    default: return read_users_body(command, out);
+  }
+}
+
+void Decoder::read_users_body(schema::Command::Reader command, CommandBody& out) {
+  switch (command.which()) {
     case schema::Command::PUT_USER: out = read_user(command.getPutUser()); return;
     case schema::Command::REMOVE_USER: out = engine::RemoveUser{from_text(command.getRemoveUser())}; return;
     case schema::Command::GRANT_RIGHTS:
@@ -294,10 +305,6 @@ void Decoder::read_second_body(schema::Command::Reader command, CommandBody& out
     case schema::Command::REVOKE_RIGHTS:
       out = read_rights<engine::RevokeRights>(command.getRevokeRights());
       return;
-    case schema::Command::CHANGE_MEMBERS: out = read_members(command.getChangeMembers()); return;
-    case schema::Command::CREATE_PLACED_QUEUE:
-      return read_placed(command.getCreatePlacedQueue(), out.emplace<engine::CreateQueue>());
-    case schema::Command::CHANGE_SHARDS: out = read_shard_change(command.getChangeShards()); return;
     case schema::Command::ADD_ACCESS_KEY: {
       const auto key = command.getAddAccessKey();
       out =
