@@ -168,7 +168,7 @@ steps_of() {
 }
 
 test_steps() {
-  steps_of '^a.cpp:2: a \?: stands in' 1 'c ? a() : b();' 'if (d) c ? x = 1 : ++y;' \
+  steps_of '^a.cpp:2: a \?: stands in' 1 'c ? a() : b();' 'c && d ? a() : b();' 'if (d) c ? x = 1 : ++y;' \
     'if (d) { return c ? a() : b(); }' 'post([&] { c ? a() : b(); });' 'case A::b: c ? a() : b();'
   steps_of '^a.cpp:2: .* comma' 1 'return a = b, true;' 'x = c ? (f(), y) : z;' 'if (c) a(), b();' \
     'while (a(), c) b();' 'x = a < b, y = c > d;'

@@ -109,7 +109,7 @@ def check_statement(nodes: list[Node], in_void_function: bool) -> Iterator[Findi
     texts = texts_of(nodes)
     if "," in texts and not is_declaration(texts):
         yield COMMA, nodes
-    elif "?" in texts and not is_declaration(texts):
+    elif "?" in texts and texts[0] != "throw":
         if texts[0] in RETURNS:
             if in_void_function:
                 yield CONDITIONAL, nodes

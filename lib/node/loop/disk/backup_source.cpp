@@ -87,7 +87,11 @@ void BackupSource::pin(const RequestPointer& request, Backup& backup) {
   if (has_passed && backup.pinned_through == LogIndex())
     backup.pinned_through = shard_.replica.machine->applied();
   const bool is_durable = shard_.replica.group == nullptr || shard_.replica.durable >= backup.pinned_through;
-  has_passed&& is_durable ? offload(request, backup) : shard_.intake.push(request);
+  if (has_passed && is_durable) {
+    offload(request, backup);
+  } else {
+    shard_.intake.push(request);
+  }
 }
 
 void BackupSource::offload(const RequestPointer& request, const Backup& backup) {

@@ -30,8 +30,11 @@ void Intake::push(RequestPointer request, std::size_t bytes) {
   attempts.add(request);
   const bool is_shared = replica_.persistence != Persistence::memory && request->scope == Scope::queue;
   if (is_shared && is_continued(*request)) return pending.push_continued(std::move(request), bytes);
-  is_shared&& goes_to_backlog(*request, bytes) ? pending.push_backlog(std::move(request), bytes)
-                                               : pending.push(std::move(request), bytes);
+  if (is_shared && goes_to_backlog(*request, bytes)) {
+    pending.push_backlog(std::move(request), bytes);
+  } else {
+    pending.push(std::move(request), bytes);
+  }
 }
 
 bool Intake::goes_to_backlog(const Request& request, std::size_t bytes) {
