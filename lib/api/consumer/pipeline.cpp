@@ -33,13 +33,12 @@ class ConsumerPipeline::HandlerCall {
   HandlerCall& operator=(const HandlerCall&) = delete;
 
   void finish(const Verdict& verdict) {
-    if (const auto held = std::exchange(held_, nullptr))
-      pipeline_->finished(held, verdict, runner_->is_interruptible());
+    if (const auto held = std::exchange(held_, nullptr)) pipeline_->finished(held, verdict, runner_);
   }
 
  private:
   const std::shared_ptr<ConsumerPipeline> pipeline_;
-  const std::shared_ptr<HandlerRunner> runner_;
+  std::shared_ptr<HandlerRunner> runner_;
   HeldPtr held_;
 };
 
@@ -301,16 +300,18 @@ void ConsumerPipeline::run_next() {
     runner = runner_;
     ++activity_.handlers;
   }
-  run_handler(runner, held);
+  run_handler(std::move(runner), held);
 }
 
-void ConsumerPipeline::run_handler(const std::shared_ptr<HandlerRunner>& runner, const HeldPtr& held) {
+void ConsumerPipeline::run_handler(std::shared_ptr<HandlerRunner> runner, const HeldPtr& held) {
   std::shared_ptr<HandlerCall> call;
   contain([&] { call = std::make_shared<HandlerCall>(shared_from_this(), runner, held); });
-  if (call == nullptr) return finished(held, {.outcome = release}, false);
+  if (call == nullptr) return finished(held, {.outcome = release}, runner);
+  HandlerRunner& handler = *runner;
+  if (with_.host == nullptr) runner.reset();  // `call` has the reference that `finished` gives up
   const UserCode scope(with_.key, with_.host == nullptr ? UserCode::Kind::handler : UserCode::Kind::other);
   try {
-    runner->run(held->delivery, held->stop.get_token(),
+    handler.run(held->delivery, held->stop.get_token(),
                 [call](const Verdict& verdict) { call->finish(verdict); });
   } catch (...) {
     call->finish({.exception = std::current_exception()});
@@ -319,10 +320,13 @@ void ConsumerPipeline::run_handler(const std::shared_ptr<HandlerRunner>& runner,
 
 // Settling
 
-void ConsumerPipeline::finished(const HeldPtr& held, const Verdict& verdict, bool is_interruptible) {
+/// Resets `runner` if this thread may go on to wait for the disk, so that the consumer's destructor can
+/// destroy the handler without waiting for the thread.
+void ConsumerPipeline::finished(const HeldPtr& held, const Verdict& verdict,
+                                std::shared_ptr<HandlerRunner>& runner) {
   if (verdict.ignored_number != 0) contain([&] { warn_of_number(verdict.ignored_number); });
   Interruption interruption = Interruption::none;
-  if (is_interruptible && held->stop.stop_requested()) {
+  if (runner->is_interruptible() && held->stop.stop_requested()) {
     const std::lock_guard lock(mutex_);
     interruption = stopping_ ? Interruption::consumer_stopped : Interruption::lease_lost;
   }
@@ -339,6 +343,7 @@ void ConsumerPipeline::finished(const HeldPtr& held, const Verdict& verdict, boo
         held->is_leaving && order_.ready() == 0 && !with_.options.executor && with_.host == nullptr;
     held->settled = true;
     leases_->forget(held);
+    if (with_.host == nullptr && runner_ != nullptr) runner.reset();  // never the last reference
     --activity_.handlers;
     ++activity_.requests;
     ++statistics_.handled;

@@ -118,8 +118,8 @@ class ConsumerPipeline : public std::enable_shared_from_this<ConsumerPipeline> {
   std::size_t startable() const;
   void call_executor();
   void run_next();
-  void run_handler(const std::shared_ptr<HandlerRunner>& runner, const HeldPtr& held);
-  void finished(const HeldPtr& held, const Verdict& verdict, bool is_interruptible);
+  void run_handler(std::shared_ptr<HandlerRunner> runner, const HeldPtr& held);
+  void finished(const HeldPtr& held, const Verdict& verdict, std::shared_ptr<HandlerRunner>& runner);
   void warn_of_number(double number);
   void settled(const HeldPtr& held, const Settlement& settlement);
   void lose(const HeldPtr& held);

@@ -158,8 +158,14 @@ void ConsumerState::stop(SteadyTime until) {
   }
   const bool is_settled = wait_for_requests(SteadyTime::never());
   errors_->flush();
-  // Otherwise a handler's thread may still be waiting for the disk.
-  if (is_settled) threads_->join();
+  if (is_settled) join_threads(is_settled);
+}
+
+/// After the handlers have ended. Their threads also run commits, so one may be waiting for the disk. The
+/// thread of coroutines runs no commit, and may still use the handler.
+void ConsumerState::join_threads(bool is_settled) {
+  if (host_ != nullptr) return threads_->join();
+  threads_->join(is_settled ? settlement_patience : Milliseconds(0));
 }
 
 /// Every wait has the deadline, so none can deadlock. Stop callbacks run elsewhere, because they may block.
@@ -219,8 +225,7 @@ void ConsumerState::shut_down() {
   const bool is_settled = wait_for_requests(blocks && have_ended ? SteadyTime::never() : short_deadline());
   if (blocks) errors_->flush();
   errors_->close(short_wait);
-  // A thread that is still waiting for the disk owns the handler, so it is awaited if the caller may block.
-  if (have_ended && (is_settled || blocks)) threads_->join();
+  if (have_ended && (is_settled || blocks)) join_threads(is_settled);
   pipeline_->drop_handler();
   end_failure_watch();
 }

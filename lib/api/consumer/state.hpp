@@ -42,6 +42,7 @@ class ConsumerState : public std::enable_shared_from_this<ConsumerState> {
   SteadyTime short_deadline() const;
   bool wait_for_handlers(SteadyTime until);
   bool wait_for_requests(SteadyTime until);
+  void join_threads(bool is_settled);
 
   const std::shared_ptr<NodeState> node_;
   const std::shared_ptr<CoroutineHost> host_;

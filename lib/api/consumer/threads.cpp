@@ -72,8 +72,8 @@ void HandlerThreads::stop() {
   has_work_.notify_all();
 }
 
-void HandlerThreads::join() {
-  if (!empty()) registry_->join(this, std::chrono::nanoseconds::max());
+void HandlerThreads::join(std::chrono::nanoseconds patience) {
+  if (!empty()) registry_->join(this, patience);
 }
 
 }  // namespace peerq::detail

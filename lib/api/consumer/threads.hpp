@@ -1,6 +1,7 @@
 #pragma once
 // The threads on which a consumer without an executor runs its handlers.
 
+#include <chrono>
 #include <condition_variable>
 #include <cstddef>
 #include <deque>
@@ -26,8 +27,9 @@ class HandlerThreads : public std::enable_shared_from_this<HandlerThreads> {
   void post(Task task);
   /// The threads exit when no task is left.
   void stop();
-  /// After `stop`: waits for all threads except the calling one.
-  void join();
+  /// After `stop`: waits for all threads except the calling one. The node's `close` joins those that are
+  /// late.
+  void join(std::chrono::nanoseconds patience = std::chrono::nanoseconds::max());
 
  private:
   /// Blocks. Empty when the thread should exit.

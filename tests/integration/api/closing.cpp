@@ -5,9 +5,11 @@
 #include <catch2/generators/catch_generators.hpp>
 #include <chrono>
 #include <latch>
+#include <memory>
 #include <optional>
 #include <stop_token>
 #include <string>
+#include <thread>
 
 #include "integration/support/clustered.hpp"
 #include "integration/support/eventually.hpp"
@@ -108,6 +110,26 @@ TEST_CASE("close does not succeed while a handler still occupies a thread (S93)"
   began.wait();
   CHECK(opened.node.close(1s).error() == errc::timeout);
   may_finish.count_down();
+}
+
+TEST_CASE("a consumer's destructor destroys the handler and returns while a sync hangs (S93)",
+          "[api][consumer]") {
+  OpenedNode opened;
+  const FaultsUntilEnd end;
+  const Queue queue = opened.node.create_queue("jobs").value();
+  REQUIRE(queue.send("job"));
+  const auto capture = std::make_shared<int>();
+  {
+    const Consumer consumer(queue, [capture](const Delivery&) {
+      std::this_thread::sleep_for(50ms);  // the log becomes idle, so this thread commits the delete
+      faults().syncs_hang = true;
+    });
+    REQUIRE(eventually([] { return faults().hanging_syncs != 0; }));
+  }
+  CHECK(faults().syncs_hang);
+  CHECK(capture.use_count() == 1);
+  faults().syncs_hang = false;
+  CHECK(opened.node.close(60s));
 }
 
 TEST_CASE("stop and close do not wait for the call timeout when the server is gone (S93)",

@@ -27,7 +27,18 @@ Function next(const char* name) {
   return reinterpret_cast<Function>(::dlsym(RTLD_NEXT, name));
 }
 
+void hang_in_sync() {
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(15);
+  ++faults().hanging_syncs;
+  while (faults().syncs_hang) {
+    if (std::chrono::steady_clock::now() >= deadline) faults().syncs_hang = false;
+    std::this_thread::sleep_for(std::chrono::milliseconds(5));
+  }
+  --faults().hanging_syncs;
+}
+
 void delay_sync() {
+  if (faults().syncs_hang) hang_in_sync();
   const auto delay = faults().sync_delay.load();
   if (delay.count() != 0) std::this_thread::sleep_for(delay);
 }

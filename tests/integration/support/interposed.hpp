@@ -14,6 +14,9 @@ struct Faults {
   std::atomic<long> file_system_type{0};
   /// How much longer `fdatasync` and `msync` take.
   std::atomic<std::chrono::milliseconds> sync_delay{std::chrono::milliseconds(0)};
+  /// While this is set, they block and count in `hanging_syncs`. One that has blocked for 15 s clears it.
+  std::atomic<bool> syncs_hang{false};
+  std::atomic<int> hanging_syncs{0};
   /// Threads that are started while this is set count in `watched_threads`, and exit 50 ms late.
   std::atomic<bool> watches_threads{false};
   std::atomic<int> watched_threads{0};
@@ -30,6 +33,7 @@ struct FaultsUntilEnd {
     faults().threads_left = -1;
     faults().watches_threads = false;
     faults().file_system_type = 0;
+    faults().syncs_hang = false;
     faults().sync_delay = std::chrono::milliseconds(0);
   }
 };
