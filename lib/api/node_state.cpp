@@ -86,9 +86,13 @@ void NodeState::prepare(node::Request& request, Milliseconds timeout) const {
 }
 
 /// Rejects a call from a forked child, a user's call at a peer whose copy of the rights is no longer updated,
-/// a queue that would not survive a change of host, and a call with an invalid session request number.
+/// a queue that would not survive a change of host, and a call with an invalid session request number. A
+/// closing node takes only settlements, with which a receive that is ending releases its messages.
 Error NodeState::check_request(const node::Request& request) const {
   if (forked()) return errc::forked;
+  if (root_.refuses_calls_.load(std::memory_order_relaxed) && request.kind != node::Kind::notification &&
+      request.kind != node::Kind::settle && !has_failed())
+    return errc::closed;
   if (user_ != PrincipalId() && request.kind != node::Kind::notification && !ended() && core().is_outsider())
     return not_a_member();
   if (parts_.host != nullptr) {
@@ -202,6 +206,7 @@ Result<void> NodeState::close(std::chrono::milliseconds timeout) {
   const SteadyTime until = deadline_after(now, timeout);
   bool can_join = true;
   contain([&] { can_join = stop_consumers(timeout); });
+  refuses_calls_ = true;
   await_file_uses(until);
   if (parts_.server != nullptr) parts_.server->close((until - core().clock().steady()) / 4);
   auto closed = core().close(until);

@@ -222,6 +222,8 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   NodeStateDependencies parts_;
   const pid_t owner_;
   std::atomic<bool> ended_{false};
+  /// Set by `close` once the handlers have had their time, so that new calls cannot prolong it.
+  std::atomic<bool> refuses_calls_{false};
   ReceiveShares shares_;
   SilentShards silent_shards_;
   IssuedReceipts receipts_;

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <stop_token>
 #include <string>
@@ -154,6 +155,27 @@ TEST_CASE("a closing peer stores the sends that it has accepted, wherever they g
   Node& other = test.cluster.node((closing + 1) % 3);
   for (const Queue& queue : queues)
     CHECK(other.open_queue(queue.name()).value().statistics().value().ready == 20);
+}
+
+TEST_CASE("a closing peer refuses new sends, so a busy producer cannot prolong the close (S93)") {
+  ThreeParts test;
+  const std::size_t closing = (test.peer + GENERATE(0U, 1U)) % 3;
+  Node& node = test.cluster.node(closing);
+  const Queue busy = node.create_queue("shared").value();
+  // The close waits for this send while the new queue's parts learn of the session.
+  const Session session = node.open_session().value();
+  const Queue spread = node.create_queue("new", spread_over(3)).value();
+  spread.in(session.request(1)).send_async("earlier", {}, [](const Result<Sent>& sent) { CHECK(sent); });
+  std::vector<errc> results;
+  std::function<void()> send_next = [&] {
+    busy.send_async("job", {}, [&](const Result<Sent>& sent) {
+      results.push_back(sent.error().code);
+      if (sent) send_next();
+    });
+  };
+  send_next();
+  CHECK(test.cluster.close(closing));
+  CHECK(results == std::vector{errc::ok, errc::closed});
 }
 
 TEST_CASE("a closing peer that cannot store an accepted send does not report success (S93)") {
