@@ -11,6 +11,7 @@
 
 #include "address.hpp"
 #include "os/descriptors.hpp"
+#include "os/keep_loaded.hpp"
 #include "os/threads.hpp"
 
 namespace peerq::tcp {
@@ -85,7 +86,9 @@ void Names::stop() {
   };
   worker_finished_.wait_for(lock, stop_wait_max, [&] { return std::ranges::none_of(workers_, is_awaited); });
   for (Worker& worker : workers_) {
-    if (!worker.is_finished && worker.thread.joinable()) worker.thread.detach();
+    if (worker.is_finished || !worker.thread.joinable()) continue;
+    os::keep_library_loaded();
+    worker.thread.detach();
   }
   lock.unlock();
   join_finished_workers();
