@@ -18,6 +18,7 @@ static void check_service_calls(void* bad, const char* problem) {
   peerq_queue* opened = queue;
   peerq_record* record = bad;
   INVALID(problem, peerq_close(bad, E));
+  INVALID(problem, peerq_close_within(bad, 0, E));
   INVALID(problem, peerq_declare_queue(bad, "q", NULL, &opened, E));
   CHECK(opened == NULL);
   INVALID(problem, peerq_open_queue(bad, "q", &opened, E));

@@ -166,8 +166,10 @@ void test_lifetimes(void) {
   OK(peerq_open_queue(service, "jobs", &queue, E));
   OK(peerq_receive(queue, WITH("keep_alive", "true"), &message, E));
   OK(peerq_receive_start(queue, WITH("wait", "1h"), &call, E));
+  FAILS(PEERQ_INVALID_ARGUMENT, "negative", peerq_close_within(service, -1, E));
   OK(peerq_close(service, E));
   OK(peerq_close(service, E));
+  OK(peerq_close_within(service, 0, E));
   CHECK(is_closed() && body_is(message, "b") && is(field(message, "receive_count"), "1"));
   FAILS(PEERQ_CLOSED, "", peerq_call_finish(call, &results, E));
   peerq_call_free(call);

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <cstdlib>
@@ -19,9 +20,6 @@
 namespace peerq::c {
 
 namespace {
-
-/// The default deadline of `QueueService::close`.
-constexpr auto lease_calls_close_time = std::chrono::seconds(10);
 
 /// Closes the services that are still open when the process exits, so that `interval` queues are written and
 /// a connection's session ends at once. **Thread** any.
@@ -177,7 +175,7 @@ void OpenService::add_lease_call(const SharedCall& call) {
 }
 
 /// Returns false if a settlement that was neither stopped nor cancelled got no answer.
-bool OpenService::await_lease_calls() {
+bool OpenService::await_lease_calls(std::chrono::steady_clock::time_point deadline) {
   std::vector<std::weak_ptr<CallState>> calls;
   {
     const std::lock_guard lock(lease_calls_mutex_);
@@ -189,7 +187,6 @@ bool OpenService::await_lease_calls() {
     call->limit_wait();
     call->end_long_poll();
   }
-  const auto deadline = CallState::Clock::now() + lease_calls_close_time;
   bool are_answered = true;
   for (const auto& weak : calls) {
     const SharedCall call = weak.lock();
@@ -198,10 +195,13 @@ bool OpenService::await_lease_calls() {
   return are_answered;
 }
 
-Result<void> OpenService::close() {
+/// Receives and settlements get three quarters of the time, as the handlers of a consumer do.
+Result<void> OpenService::close(Milliseconds timeout) {
   const std::lock_guard lock(closing_);
-  const bool are_answered = await_lease_calls();
-  auto closed = queues_->close();
+  const auto deadline = CallState::Clock::now() + timeout;
+  const bool are_answered = await_lease_calls(deadline - timeout / 4);
+  const auto left = std::chrono::ceil<Milliseconds>(deadline - CallState::Clock::now());
+  auto closed = queues_->close(std::max(left, timeout / 4));
   if (closed && !are_answered)
     return Error(errc::timeout, "the service is closed, but the outcome of some settlements is unknown");
   return closed.error() == errc::closed ? Result<void>() : closed;
@@ -254,6 +254,14 @@ int peerq_create_key(const char* path, peerq_error** error) {
 
 int peerq_close(peerq_service* service, peerq_error** error) {
   return guarded(error, [&] { use_handle<ServiceHandle>(service, "service").service->close().value(); });
+}
+
+int peerq_close_within(peerq_service* service, int timeout_ms, peerq_error** error) {
+  return guarded(error, [&] {
+    OpenService& opened = *use_handle<ServiceHandle>(service, "service").service;
+    if (timeout_ms < 0) refuse_argument("timeout_ms", "is negative");
+    opened.close(Milliseconds(timeout_ms)).value();
+  });
 }
 
 void peerq_service_free(peerq_service* service) { free_handle<ServiceHandle>(service); }

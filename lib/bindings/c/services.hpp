@@ -1,6 +1,7 @@
 #pragma once
 // The handles of an open service and of its queues.
 
+#include <chrono>
 #include <memory>
 #include <mutex>
 #include <utility>
@@ -24,14 +25,15 @@ class OpenService {
   OpenService& operator=(const OpenService&) = delete;
 
   QueueService& queues() const noexcept { return *queues_; }
-  /// Returns when the service is closed, even if another thread began that.
-  Result<void> close();
+  /// Returns when the service is closed, even if another thread began that. The default is that of
+  /// `QueueService::close`.
+  Result<void> close(Milliseconds timeout = std::chrono::seconds(10));
   /// Notes a receive or a settlement. They use a consumer's handle, which the node or client does not wait
   /// for, so `close` waits for them itself.
   void add_lease_call(const std::shared_ptr<CallState>& call);
 
  private:
-  bool await_lease_calls();
+  bool await_lease_calls(std::chrono::steady_clock::time_point deadline);
 
   const std::shared_ptr<QueueService> queues_;
   std::mutex closing_;
