@@ -6,6 +6,7 @@ import os
 import signal
 import time
 import unittest
+from unittest import mock
 
 from support import PATIENCE, Case, bodies_in
 
@@ -158,6 +159,37 @@ class SilentHost(Case):
         """)
         self.assertIn("happened: False", guest.finish(timeout=18))
 
+    def test_the_default_timeout_includes_the_wait_for_a_turn(self) -> None:
+        (guest,) = self.start_guests("""
+            peerq._turns.DEFAULT_TIMEOUT_SECONDS = 1
+            async def main():
+                running = [jobs.send_async("job", timeout=1) for _ in range(128)]
+                waiting = [jobs.send_async("job") for _ in range(128 * 20)]
+                for error in await asyncio.gather(*running, *waiting, return_exceptions=True):
+                    assert isinstance(error, (peerq.Timeout, peerq.OutcomeUnknown)), error
+                os._exit(0)
+            asyncio.run(main())
+        """)
+        guest.finish(timeout=18)
+
+    def test_a_close_has_one_deadline_for_waiting_sends_settlements_and_running_sends(self) -> None:
+        (guest,) = self.start_guests("""
+            async def main():
+                calls = [message.ack_async()]
+                for _ in range(130):
+                    calls += [jobs.send_async("job"), jobs.send_batch_async(["job"])]
+                tasks = list(map(asyncio.create_task, calls))
+                await asyncio.sleep(0)
+                began = time.monotonic()
+                try:
+                    service.close(timeout=1)
+                except peerq.Timeout:
+                    print("in time:", time.monotonic() - began < 4)
+                await asyncio.gather(*tasks, return_exceptions=True)
+            asyncio.run(main())
+        """)
+        self.assertIn("in time: True", guest.finish())
+
 
 class Turns(Case, unittest.IsolatedAsyncioTestCase):
     async def asyncSetUp(self) -> None:
@@ -194,11 +226,23 @@ class Turns(Case, unittest.IsolatedAsyncioTestCase):
         jobs = service.queue("jobs", max_messages=1, overflow="block")
         sends = [asyncio.create_task(jobs.send_async("job", timeout="1h")) for _ in range(300)]
         await asyncio.sleep(0)
-        with contextlib.suppress(peerq.Timeout):
-            service.close()
+        self.assertRaises(peerq.Timeout, service.close, timeout=4)
         results = await asyncio.gather(*sends, return_exceptions=True)
         self.assertEqual(sum(isinstance(result, peerq.Sent) for result in results), 1)
         self.assertIsInstance(results[-1], peerq.Closed)
+
+    @mock.patch("peerq._turns.RUNNING_MAX", 1)
+    @mock.patch("peerq._turns.DEFAULT_TIMEOUT_SECONDS", 2)
+    async def test_sends_may_wait_beyond_the_default_timeout_while_earlier_ones_succeed(self) -> None:
+        jobs = self.open().queue("jobs", max_messages=1, overflow="block")
+
+        async def receive_slowly() -> None:
+            for _ in range(25):
+                async with await jobs.receive_async(wait=PATIENCE):
+                    await asyncio.sleep(0.1)
+
+        await asyncio.gather(receive_slowly(), *(jobs.send_async("job") for _ in range(25)))
+        self.assertEqual(jobs.statistics().deleted, 25)
 
     async def test_the_wait_of_a_receive_includes_the_wait_for_a_turn(self) -> None:
         jobs = self.open().queue("jobs")

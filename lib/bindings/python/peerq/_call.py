@@ -153,9 +153,11 @@ def awaitable(start: Callable[P, Call[T]]) -> Callable[P, Coroutine[Any, Any, T]
         # Only a Queue has a service and a name.
         service = getattr(arguments[0], "_service", None)
         turns = turns_of(service, start, getattr(arguments[0], "name", None))
-        await turns.acquire_for_call(keywords, None if service is None else service._call_timeout)
+        await turns.acquire_for_call(keywords, service)
         try:
-            return await start(*arguments, **keywords).wait_async()
+            result = await start(*arguments, **keywords).wait_async()
+            turns.note_progress()
+            return result
         finally:
             turns.release()
 

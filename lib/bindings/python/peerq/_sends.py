@@ -11,6 +11,7 @@ import contextlib
 import functools
 import os
 import threading
+import time
 from collections.abc import Callable, Coroutine, Iterator
 from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar
 
@@ -50,18 +51,19 @@ class _WaitingSend(Generic[T]):
             self.outcome.set_exception(error.with_traceback(None))  # A traceback would hold a descriptor.
 
 
-def _finish_in_order(sends: list[_WaitingSend[Any]]) -> None:
-    """Gives up when a send gets no answer in time, as from a full queue or a silent server."""
+def _finish_in_order(sends: list[_WaitingSend[Any]], deadline: float) -> None:
+    """Gives up at the deadline, or when a send gets no answer, as from a full queue or a silent server."""
     waiting = collections.deque(sends)
     running: collections.deque[tuple[_WaitingSend[Any], Call[Any]]] = collections.deque()
     try:
-        while waiting or running:
+        while (waiting or running) and (left := deadline - time.monotonic()) > 0:
             if waiting and len(running) < RUNNING_MAX:
                 send = waiting.popleft()
                 if not send.waiter.cancelled():
+                    send.turns.note_progress()  # The blocked event loop cannot report any.
                     with send.passing_errors_to_task():
                         running.append((send, send.start()))
-            elif running[0][1].ends_within(_CLOSE_PATIENCE_SECONDS):
+            elif running[0][1].ends_within(min(_CLOSE_PATIENCE_SECONDS, left)):
                 send, call = running.popleft()
                 with send.passing_errors_to_task():
                     send.outcome.set_result(Call.finished(call.wait()))
@@ -92,7 +94,9 @@ class WaitingSends:
             if call is None:
                 handed_over = await asyncio.wrap_future(send.outcome)
                 return await handed_over.wait_async()
-            return await call.wait_async()
+            result = await call.wait_async()
+            send.turns.note_progress()
+            return result
         finally:
             with self._lock:
                 self._sends.pop(send, False)
@@ -107,8 +111,8 @@ class WaitingSends:
                 raise send.time.timeout_error()
             return send.start()
 
-    def finish(self) -> None:
-        """Makes the calls on this thread. Those that it cannot make fail with Closed."""
+    def finish(self, deadline: float) -> int:
+        """Makes the calls on this thread. Returns how many it could not make; those fail with Closed."""
         with self._lock:
             taken, self._sends = self._sends, {}
         try:
@@ -116,7 +120,8 @@ class WaitingSends:
             for send in taken:
                 by_turns[send.turns].append(send)
             for sends in by_turns.values():
-                _finish_in_order(sends)
+                _finish_in_order(sends, deadline)
+            return sum(not send.outcome.done() and not send.waiter.cancelled() for send in taken)
         finally:
             for send in taken:
                 if not send.outcome.done():
@@ -141,7 +146,7 @@ def awaitable_send(start: Callable[P, Call[T]]) -> Callable[P, Coroutine[Any, An
         turns = turns_of(service, start, queue.name)
         if turns.is_free():
             return await at_once(*arguments, **keywords)
-        call_time = CallTime(keywords, service._call_timeout)
+        call_time = CallTime(keywords, service, turns)
         send = _WaitingSend(turns, functools.partial(start, *arguments), call_time)
         return await waiting_sends_of(service).run(send)
 

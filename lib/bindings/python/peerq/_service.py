@@ -5,18 +5,20 @@ from __future__ import annotations
 import dataclasses
 import os
 import threading
+import time
 from collections.abc import Callable, Iterable, Mapping
 from multiprocessing.reduction import ForkingPickler
 
 from ._call import interruptibly
-from ._errors import Closed, Forked, InvalidArgument, not_hiding
+from ._errors import Closed, Forked, InvalidArgument, Timeout, not_hiding
 from ._fork import PerProcess, close_when_worker_exits
 from ._native import Handle, c_text, create, invoke, library, record_items
-from ._options import Option, Path, make_options
+from ._options import Duration, Option, Path, duration_seconds, make_options
 from ._queue import Queue
 from ._sends import WaitingSends, waiting_sends_of
 from ._transaction import Transaction
 
+_C_INT_MAX = 2 ** 31 - 1
 _FILE_OPTIONS = ("key_file", "second_key_file", "tls_authority", "tls_certificate", "tls_key")
 
 
@@ -87,17 +89,26 @@ class Service:
         return Transaction(create(library.peerq_transaction_new, library.peerq_transaction_free,
                                   self._handle.get()))
 
-    def close(self) -> None:
+    def close(self, *, timeout: Duration = 10) -> None:
         """Closes the service in this process. Consumer loops end, and later calls raise Closed.
 
-        Sends that have begun are finished first, including asynchronous ones that wait for their turn.
+        Sends that have begun are finished first, including asynchronous ones that wait for their turn. If
+        that is not possible within `timeout`, it raises Timeout, and the service is closed anyway.
         """
+        seconds = duration_seconds(timeout, "timeout")
+        deadline = time.monotonic() + seconds
         self._closed.set()
-        if handle := self._handle.existing():
-            try:
-                waiting_sends_of(self).finish()
-            finally:
-                interruptibly(invoke, library.peerq_close, handle)
+        handle = self._handle.existing()
+        if not handle:
+            return
+        reserved_for_library = seconds / 4
+        try:
+            unsent = waiting_sends_of(self).finish(deadline - reserved_for_library)
+        finally:
+            left = max(deadline - time.monotonic(), reserved_for_library)
+            interruptibly(invoke, library.peerq_close_within, handle, min(round(left * 1_000), _C_INT_MAX))
+        if unsent:
+            raise Timeout(f"the service is closed, but {unsent} of its waiting sends did not get a turn")
 
     def __enter__(self) -> Service:
         return self

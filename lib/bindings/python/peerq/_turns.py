@@ -18,7 +18,11 @@ from ._options import duration_seconds
 if TYPE_CHECKING:
     import asyncio
 
+    from ._service import Service
+
 RUNNING_MAX = 128
+# The library's default for `call_timeout`.
+DEFAULT_TIMEOUT_SECONDS = 30
 
 
 def _wake(waiter: asyncio.Future[bool], has_turn: bool) -> None:
@@ -27,10 +31,17 @@ def _wake(waiter: asyncio.Future[bool], has_turn: bool) -> None:
 
 
 class CallTime:
-    """The time of a call that begins to wait for its turn. `limit` is in seconds, or None for no limit."""
+    """The time of a call that begins to wait for its turn. `limit` is in seconds, or None for no limit.
 
-    def __init__(self, options: dict[str, Any], default_timeout: object) -> None:
+    The default timeout sets no limit, because a program may gather more sends than fit into it. It counts
+    only the time since an earlier call last succeeded. Settlements and commits have no `service`.
+    """
+
+    def __init__(self, options: dict[str, Any], service: Service | None, turns: Turns) -> None:
         self._options = options
+        self._turns = turns
+        self._knows_default = service is not None
+        default_timeout = None if service is None else service._call_timeout
         self._wait = 0 if options.get("wait") is None else duration_seconds(options["wait"], "wait")
         timeout = default_timeout if options.get("timeout") is None else options["timeout"]
         self.limit = None if timeout is None else self._wait + duration_seconds(timeout, "timeout")
@@ -46,6 +57,11 @@ class CallTime:
             if waited >= self.limit:
                 raise self.timeout_error()
             options["timeout"] = max(self.limit - max(self._wait, waited), 0.001)
+        elif self._knows_default:
+            stalled = min(waited - self._wait, time.monotonic() - self._turns.progressed_at)
+            if stalled >= DEFAULT_TIMEOUT_SECONDS:
+                raise self.timeout_error()
+            options["timeout"] = max(DEFAULT_TIMEOUT_SECONDS - max(stalled, 0), 0.001)
         return options
 
     def timeout_error(self) -> Timeout:
@@ -59,8 +75,13 @@ class Turns:
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop = loop
         self._running = 0
+        self.progressed_at = time.monotonic()
         # A task stays here until it runs again, so that no later one overtakes it.
         self._waiters: collections.OrderedDict[asyncio.Future[bool], None] = collections.OrderedDict()
+
+    def note_progress(self) -> None:
+        """Restarts the default timeout of the waiting calls."""
+        self.progressed_at = time.monotonic()
 
     def is_free(self) -> bool:
         return self._running < RUNNING_MAX and not self._waiters
@@ -88,12 +109,12 @@ class Turns:
                 timer.cancel()
             self._wake_next()
 
-    async def acquire_for_call(self, options: dict[str, Any], default_timeout: object) -> None:
+    async def acquire_for_call(self, options: dict[str, Any], service: Service | None) -> None:
         """Waits for a turn, and deducts that time from the call's options."""
         if self.is_free():
             self._running += 1
             return
-        call_time = CallTime(options, default_timeout)
+        call_time = CallTime(options, service, self)
         if not await self.acquire(call_time.limit):
             raise call_time.timeout_error()
         try:
