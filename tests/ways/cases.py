@@ -19,6 +19,7 @@ Commands:
 
 import contextlib
 import functools
+import itertools
 import os
 import re
 import resource
@@ -40,8 +41,7 @@ import peerq  # noqa: E402
 
 WORKERS = {"C++": [os.environ["PEERQ_TEST_CPP_WORKER"]], "C": [os.environ["PEERQ_TEST_C_WORKER"]],
            "Python": [sys.executable, HERE / "worker.py"], "tool": [HERE / "worker.sh"]}
-WAYS = [("C++", "node"), ("C++", "host"), ("C++", "guest"), ("C++", "client"), ("C", "host"), ("C", "client"),
-        ("Python", "host"), ("Python", "guest"), ("Python", "client"), ("tool", "guest"), ("tool", "client")]
+WAYS = [("C++", "node"), *itertools.product(WORKERS, ["host", "guest", "client"])]
 # A stop takes at most 3 s. This leaves room for a busy machine, and is below the timeouts of close and calls.
 STOP_SECONDS = 9
 
@@ -53,6 +53,8 @@ class Way(contextlib.ExitStack):
         super().__init__()
         self._language = language
         self._role = role
+        # Of the tool's commands, only `serve` has --max-disk.
+        self.can_limit_disk = (language, role) != ("tool", "host")
         self.data = Path(self.enter_context(tempfile.TemporaryDirectory(prefix="peerq."))) / "data"
         # The process that runs the node, unless the worker does.
         self.server: Process | None = None
@@ -135,6 +137,8 @@ class Busy(unittest.TestCase):
 
     @in_every_way
     def test_a_failed_job_returns_on_a_full_disk(self, way: Way) -> None:
+        if not way.can_limit_disk:
+            return
         with peerq.open(way.data) as service:
             service.queue("ballast").send_batch([bytes(100_000)] * 20)
         jobs = self.check_backoff(way, max_disk_bytes=1 << 20)
