@@ -4,6 +4,10 @@
 The peers are `peerq serve` processes on loopback that share one core with a busy loop. A cluster serves when
 each peer has committed a change in every shard and has accepted a send to a shared and to a spread queue.
 The exit status is 1 if a cluster does not serve in time, or if tls needs more than twice as long as tcp.
+
+With --zone-return, six peers in three zones share a quota of one core instead. One zone is killed and
+started again. The figure is the longest gap between the acknowledged sends of any producer at the other
+peers, from the zone's start on. A gap of up to two seconds always passes.
 """
 
 import argparse
@@ -14,6 +18,7 @@ import statistics
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
@@ -21,6 +26,10 @@ from pathlib import Path
 
 PEERS = 3
 RATIO_MAX = 2.0
+ZONES = 3
+PRODUCER_GROUPS = 8
+QUOTA_PERIOD_SECONDS = 0.1
+HARMLESS_GAP_SECONDS = 2.0
 
 
 def run(*command: object) -> str:
@@ -45,16 +54,17 @@ def kill(process: "subprocess.Popen[bytes]") -> None:
 
 class Cluster:
     def __init__(self, options: argparse.Namespace, scheme: str, directory: Path) -> None:
+        self.peers = range(2 * ZONES if options.zone_return else PEERS)
         self.options = options
         self.directory = directory
-        self.addresses = [f"{scheme}://127.0.0.1:{port}" for port in free_ports(PEERS)]
+        self.addresses = [f"{scheme}://127.0.0.1:{port}" for port in free_ports(len(self.peers))]
         self.credentials = self.make_certificates() if scheme == "tls" else self.make_key()
-        self.processes: list["subprocess.Popen[bytes]"] = []
+        self.processes: dict[int, "subprocess.Popen[bytes]"] = {}
 
     def make_key(self) -> list[list[object]]:
         key = self.directory / "cluster.key"
         run(self.options.tool, "user", "key", key)
-        return [["--cluster-key-file", key]] * PEERS
+        return [["--cluster-key-file", key]] * len(self.peers)
 
     def make_certificates(self) -> list[list[object]]:
         def issue(name: str, *more: object) -> tuple[Path, Path]:
@@ -66,7 +76,7 @@ class Cluster:
 
         authority, authority_key = issue("authority")
         credentials: list[list[object]] = []
-        for peer in range(PEERS):
+        for peer in self.peers:
             peer_id = run(self.options.tool, "cluster", "id", self.directory / f"data.{peer}")
             certificate, key = issue(f"peer{peer}", "-CA", authority, "-CAkey", authority_key,
                                      "-addext", "basicConstraints=CA:FALSE",
@@ -79,16 +89,39 @@ class Cluster:
         return f"shm://{self.directory}/socket.{peer}"
 
     def start(self) -> None:
+        """Starts the peers that are not running."""
         for peer, address in enumerate(self.addresses):
+            if peer in self.processes:
+                continue
             command = ["taskset", "-c", self.options.core, self.options.tool, "serve",
                        self.directory / f"data.{peer}", "--peer", ",".join(self.addresses),
                        "--listen", address, "--listen", self.local_address(peer), *self.credentials[peer]]
+            if self.options.zone_return:
+                command += ["--zone", f"zone{peer % ZONES}"]
             with open(self.directory / f"log.{peer}", "ab") as log:
-                self.processes.append(subprocess.Popen(list(map(str, command)), stdout=log, stderr=log))
+                self.processes[peer] = subprocess.Popen(list(map(str, command)), stdout=log, stderr=log)
 
     def kill(self) -> None:
         while self.processes:
-            kill(self.processes.pop())
+            kill(self.processes.popitem()[1])
+
+    def throttle(self, ended: threading.Event) -> None:
+        """Pauses the peers for a part of each period, as the CPU quota of a container does."""
+        steps = [(signal.SIGSTOP, 1 - self.options.quota), (signal.SIGCONT, self.options.quota)]
+        while not ended.is_set():
+            for number, share in steps:
+                for process in list(self.processes.values()):
+                    process.send_signal(number)
+                time.sleep(share * QUOTA_PERIOD_SECONDS)
+
+    def longest_gap(self, peer: int, until: float, *target: object) -> float:
+        """Sends a few messages a second, each after the previous one is acknowledged."""
+        longest = 0.0
+        while (began := time.monotonic()) < until:
+            time.sleep(0.2)
+            self.call(peer, "send", *target, "message")
+            longest = max(longest, time.monotonic() - began)
+        return longest
 
     def call(self, peer: int, *words: object) -> None:
         """Repeats a command until it succeeds, as the owner of the peer."""
@@ -98,7 +131,8 @@ class Cluster:
                 run(self.options.tool, "--server", self.local_address(peer), "--timeout", "30s", *words)
                 return
             except RuntimeError as error:
-                has_ended = any(process.poll() is not None for process in self.processes)
+                processes = list(self.processes.values())
+                has_ended = not processes or any(process.poll() is not None for process in processes)
                 if has_ended or time.monotonic() >= deadline:
                     log = (self.directory / f"log.{peer}").read_text().splitlines()
                     raise RuntimeError("\n".join([str(error), *log[-10:]])) from None
@@ -110,8 +144,43 @@ class Cluster:
             self.call(peer, "send", "spread", "message")
             self.call(peer, "send", "shared", "message")
 
-        with ThreadPoolExecutor(PEERS) as pool:
-            list(pool.map(use, range(PEERS)))
+        with ThreadPoolExecutor(len(self.peers)) as pool:
+            list(pool.map(use, self.processes))
+
+
+def measure_zone_return(options: argparse.Namespace, scheme: str) -> dict[str, float]:
+    with ExitStack() as stack:
+        directory = stack.enter_context(tempfile.TemporaryDirectory(dir=options.dir))
+        cluster = Cluster(options, scheme, Path(directory).resolve())
+        targets = [["shared"], *(["spread", "--group", str(group)] for group in range(PRODUCER_GROUPS))]
+        pool = stack.enter_context(ThreadPoolExecutor(len(targets) + 1))
+        stack.callback(cluster.kill)
+        cluster.start()
+        for peer in cluster.peers:  # All must have joined before the shards are placed.
+            cluster.call(peer, "queue", "create", "shared")
+        # A shard has one replica in each zone of two peers.
+        cluster.call(0, "cluster", "shards", "--replicas-per-peer", (options.shards + 1) // 2)
+        cluster.call(0, "queue", "create", "spread", "--placement", "spread", "--partitions", options.shards)
+        cluster.await_service()
+        shards = {path.name for path in cluster.directory.glob("data.*/shards/*")}
+        if len(shards) < options.shards:
+            raise RuntimeError(f"the cluster has {len(shards)} shards instead of {options.shards}")
+
+        for peer in cluster.peers[::ZONES]:
+            kill(cluster.processes.pop(peer))
+        survivors = list(cluster.processes)
+        cluster.await_service()
+
+        ended = threading.Event()
+        stack.callback(ended.set)
+        pool.submit(cluster.throttle, ended)
+        cluster.start()
+        until = time.monotonic() + options.seconds
+        gaps = [pool.submit(cluster.longest_gap, survivors[index % len(survivors)], until, *target)
+                for index, target in enumerate(targets)]
+        cluster.await_service()  # The returned peers now connect to the leader of each shard.
+        longest = max(gap.result() for gap in gaps)
+    return {"gap": longest}
 
 
 def measure(options: argparse.Namespace, scheme: str) -> dict[str, float]:
@@ -149,23 +218,30 @@ def main() -> int:
     parser.add_argument("--core", type=int, default=max(os.sched_getaffinity(0)), help="default: the last")
     parser.add_argument("--timeout", type=float, default=120, help="seconds for each command; default: 120")
     parser.add_argument("--dir", default=os.environ.get("PEERQ_BENCH_DIR"), help="where the peers store data")
+    parser.add_argument("--zone-return", action="store_true", help="measure the gaps when a zone returns")
+    parser.add_argument("--quota", type=float, default=0.3, help="its share of the core; default: 0.3")
+    parser.add_argument("--seconds", type=float, default=30, help="how long its producers run; default: 30")
     options = parser.parse_args()
+    if not 0 < options.quota <= 1:
+        parser.error("--quota must be above 0 and at most 1")
     options.tool = options.tool.resolve()
     # SIGTERM must end the child processes too.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
 
+    scenario = measure_zone_return if options.zone_return else measure
     times: dict[str, list[dict[str, float]]] = {"tcp": [], "tls": []}
     for number in range(1, options.rounds + 1):
         for scheme, rounds in times.items():
-            rounds.append(measure(options, scheme))
+            rounds.append(scenario(options, scheme))
             figures = ", ".join(f"{phase} {seconds:.2f} s" for phase, seconds in rounds[-1].items())
             print(f"round {number}, {scheme}: {figures}", flush=True)
     ratios = []
-    for phase in ("creation", "restart"):
+    for phase in times["tcp"][0]:
         tcp, tls = (statistics.median(one[phase] for one in times[scheme]) for scheme in ("tcp", "tls"))
-        ratios.append(tls / tcp)
+        if phase != "gap" or tls > HARMLESS_GAP_SECONDS:
+            ratios.append(tls / tcp)
         print(f"{phase}, {options.shards} shards: tcp {tcp:.2f} s, tls {tls:.2f} s, ratio {tls / tcp:.2f}")
-    return 0 if max(ratios) <= RATIO_MAX else 1
+    return 0 if max(ratios, default=0) <= RATIO_MAX else 1
 
 
 if __name__ == "__main__":
