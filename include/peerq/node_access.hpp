@@ -78,8 +78,8 @@ class PEERQ_API NodeAccess {
   /// As `Node::metrics` and `Node::readiness`.
   Result<Metrics> metrics(const MetricsOptions& options = {}) const;
   Readiness readiness() const;
-  /// When the first certificate expires that the node or one of its servers shows at a `tls://` address,
-  /// including those of its chain. `WallTime::never()` if there is none.
+  /// When the first certificate expires that the node or one of its servers shows at a `tls://` or
+  /// `https://` address, including those of its chain. `WallTime::never()` if there is none.
   WallTime certificate_expiry() const;
   /// How many connections of clients and peers the node's servers have refused or ended with an error. The
   /// log has the causes. HTTP is not counted, nor are the refusals that are a normal part of joining.

@@ -1,10 +1,11 @@
 #pragma once
-// What the command line tool needs to consume, export, import and declare queues. It is not part of the
-// stable API.
+// What the command line tool needs to consume, export, import and declare queues, and what the HTTP module
+// needs beyond `NodeAccess`. It is not part of the stable API.
 #include "peerq/base/header_begin.ipp"
 
 #include <chrono>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -14,6 +15,10 @@
 #include "peerq/base/export.hpp"
 #include "peerq/node.hpp"
 #include "peerq/queue.hpp"
+
+namespace peerq::port {
+class Listener;
+}
 
 namespace peerq::detail {
 
@@ -63,6 +68,11 @@ PEERQ_API Result<void> check_schedule_options(std::string_view name, const Sched
 
 /// Returns a warning if the secret of a user's access key is short enough to be guessed, or an empty string.
 PEERQ_API std::string access_key_warning(std::string_view user, std::string_view secret);
+
+/// While the result exists, the node warns before the listener's certificate expires, and includes it in
+/// `NodeAccess::certificate_expiry`.
+PEERQ_API std::shared_ptr<void> watch_certificate(const QueueService& node,
+                                                  std::unique_ptr<port::Listener> listener);
 
 /// Checks the options as `Node::open` does before it looks at the data directory. It reads key files.
 PEERQ_API Result<void> check_node_options(const NodeOptions& options);

@@ -7,11 +7,13 @@
 
 #include "http/monitoring/monitoring_handler.hpp"
 #include "http/router.hpp"
+#include "http/server/https_certificate.hpp"
 #include "http/server/web_server.hpp"
 #include "http/worker_pool.hpp"
 #include "os/cancellation.hpp"
 #include "os/process_id.hpp"
 #include "peerq/http.hpp"
+#include "peerq/tool_support.hpp"
 
 namespace peerq {
 
@@ -119,6 +121,7 @@ class Module {
     auto server = WebServer::start(addresses, options_, front_, log_, {}, refusals_);
     if (!server) return std::move(server).error();
     server_ = std::move(*server);
+    watch_certificate();
     return {};
   }
 
@@ -138,6 +141,7 @@ class Module {
         Context{NodeAccess(node), options_, workers_, password_workers_, response_workers_, refusals_});
     router_ = make_router(*context_);
     front_.pass_to(*router_);
+    watch_certificate();
     return {};
   }
 
@@ -152,6 +156,7 @@ class Module {
     workers_.close();
     response_workers_.close();
     router_.reset();
+    certificate_watch_.reset();
   }
 
   const WebServer& server() const noexcept { return *server_; }
@@ -159,6 +164,17 @@ class Module {
   bool is_in_forked_child() const noexcept { return os::process_id() != process_; }
 
  private:
+  /// It needs both the listeners and the node, which come in either order.
+  void watch_certificate() {
+    if (!server_ || !context_) return;
+    for (const std::string& address : server_->addresses()) {
+      if (!address.starts_with("https://")) continue;
+      auto certificate = server::make_https_certificate(address, options_.tls);
+      certificate_watch_ = peerq::detail::watch_certificate(context_->node.as({}), std::move(certificate));
+      return;  // all addresses have the same certificate
+    }
+  }
+
   const pid_t process_ = os::process_id();
   const HttpOptions options_;
   const std::shared_ptr<NodeLog> log_ = std::make_shared<NodeLog>();
@@ -170,6 +186,7 @@ class Module {
   std::unique_ptr<Handler> router_;
   StartupHandler front_{*log_, *refusals_};
   std::unique_ptr<WebServer> server_;
+  std::shared_ptr<void> certificate_watch_;
   std::mutex close_mutex_;
   bool is_closed_ = false;
 };

@@ -1,14 +1,19 @@
-// NodeAccess: credentials, rights, and handles that act as a user.
+// NodeAccess: credentials, rights, and handles that act as a user. Also watches the HTTP module's
+// certificate.
 
 #include "peerq/node_access.hpp"
 
 #include <functional>
 #include <memory>
 #include <string>
+#include <utility>
 
 #include "api/acting_user.hpp"
 #include "api/node_state.hpp"
+#include "call/tasks.hpp"
 #include "os/cancellation.hpp"
+#include "peerq/tool_support.hpp"
+#include "remote/server/certificate_watch.hpp"
 #include "security/credentials.hpp"
 
 namespace peerq {
@@ -42,7 +47,36 @@ UserIdentity identity_of_user(const port::User& user) {
           .password_version = hash.empty() ? 0 : std::hash<std::string>()(hash) | 1U};
 }
 
+/// **Thread** each `poll` runs after the previous one has set its timer.
+class WatchedListener : public std::enable_shared_from_this<WatchedListener> {
+ public:
+  WatchedListener(std::shared_ptr<detail::NodeState> state, std::unique_ptr<port::Listener> listener)
+      : state_(std::move(state)), listener_(std::move(listener)), watch_(state_->core().environment()) {}
+  ~WatchedListener() { watch_.check({}); }
+  WatchedListener(const WatchedListener&) = delete;
+  WatchedListener& operator=(const WatchedListener&) = delete;
+
+  void poll() {
+    if (state_->forked() || state_->ended()) return;
+    watch_.check({&listener_, 1});
+    state_->call_at(state_->core().clock().steady() + remote::certificate_check_interval,
+                    node::while_alive(*this, &WatchedListener::poll));
+  }
+
+ private:
+  const std::shared_ptr<detail::NodeState> state_;
+  const std::unique_ptr<port::Listener> listener_;
+  remote::CertificateWatch watch_;
+};
+
 }  // namespace
+
+std::shared_ptr<void> detail::watch_certificate(const QueueService& node,
+                                                std::unique_ptr<port::Listener> listener) {
+  auto watched = std::make_shared<WatchedListener>(Access::state(node), std::move(listener));
+  watched->poll();
+  return watched;
+}
 
 NodeAccess::NodeAccess(const Node& node) : state_(detail::Access::state(node)) {}
 

@@ -166,7 +166,7 @@ std::string listener_exposition(WallTime expiry, std::uint64_t refused_connectio
   out.add("connections_refused_total", "Native connections that were refused or ended with an error.",
           refused_connections);
   out.add("certificate_expiry_timestamp_seconds",
-          "When the first certificate of a tls:// address expires, as Unix time; +Inf without one.",
+          "When the first tls:// or https:// certificate expires, as Unix time; +Inf without one.",
           has_certificate ? seconds_in(Milliseconds(expiry.ms)) : std::numeric_limits<double>::infinity());
   return out.text();
 }

@@ -48,6 +48,23 @@ TEST_CASE("http monitoring: the expiry of a certificate is logged and reported, 
     CHECK(eventually([&] { return days_left() == 1; }));
     CHECK(log->count(LogLevel::error, "has expired") == 1);
   }
+  SECTION("only https uses it") {
+    const CertificateFiles files = authority.issue("server", {.age_days = 364});
+    const HttpServer server =
+        HttpServer::start(served.node, {"https://127.0.0.1:0"}, {.tls = {files.certificate, files.key}})
+            .value();
+    CHECK(days_left() == 1);
+    CHECK(log->count(LogLevel::warning, server.addresses().front() + ": the TLS certificate") == 1);
+  }
+  SECTION("https listens before it has a node, and the certificate is renewed while no client connects") {
+    const CertificateFiles files = authority.issue("server", {.is_expired = true});
+    HttpServer server =
+        HttpServer::listen({"https://127.0.0.1:0"}, {.tls = {files.certificate, files.key}}).value();
+    REQUIRE(server.serve(served.node));
+    REQUIRE(days_left() == -1);
+    authority.issue("server");
+    CHECK(eventually([&] { return days_left() == 1; }));
+  }
   CHECK(std::isinf(days_left()));
 }
 

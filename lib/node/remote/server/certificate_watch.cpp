@@ -13,7 +13,6 @@
 namespace peerq::remote {
 namespace {
 
-constexpr auto certificate_check_interval = std::chrono::seconds(5);
 constexpr Milliseconds certificate_log_interval = std::chrono::days(1);
 
 /// Tools commonly renew a certificate when a third of its lifetime is left, which must cause no warning.

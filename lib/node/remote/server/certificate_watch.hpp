@@ -1,6 +1,7 @@
 #pragma once
 // Warns before the certificate of a server expires, and reports that time to the node's meters.
 
+#include <chrono>
 #include <memory>
 #include <span>
 
@@ -8,6 +9,8 @@
 #include "peerq/port/transport.hpp"
 
 namespace peerq::remote {
+
+inline constexpr auto certificate_check_interval = std::chrono::seconds(5);
 
 /// **Thread** one at a time.
 class CertificateWatch {

@@ -1,0 +1,44 @@
+#pragma once
+// When the certificate chain of an OpenSSL context expires.
+
+#include <openssl/err.h>
+#include <openssl/ssl.h>
+
+#include <cstdint>
+#include <ctime>
+#include <memory>
+#include <optional>
+
+#include "peerq/port/transport.hpp"
+
+namespace peerq::os {
+
+inline WallTime wall_time_of_asn1(const ASN1_TIME* time) {
+  std::tm fields{};
+  if (ASN1_TIME_to_tm(time, &fields) != 1) return {};
+  return {std::int64_t{::timegm(&fields)} * 1'000};
+}
+
+/// Follows the chain as far as this side knows it, so an authority counts only if it has signed that chain.
+inline std::optional<port::CertificateValidity> shortest_validity(SSL_CTX* context) {
+  STACK_OF(X509)* intermediates = nullptr;
+  SSL_CTX_get0_chain_certs(context, &intermediates);
+  const std::unique_ptr<X509_STORE_CTX, void (*)(X509_STORE_CTX*)> search(X509_STORE_CTX_new(),
+                                                                          X509_STORE_CTX_free);
+  if (!search || X509_STORE_CTX_init(search.get(), SSL_CTX_get_cert_store(context),
+                                     SSL_CTX_get0_certificate(context), intermediates) != 1)
+    return std::nullopt;
+  X509_verify_cert(search.get());  // builds the chain, even one that is incomplete or has expired
+  ERR_clear_error();
+  const STACK_OF(X509)* const chain = X509_STORE_CTX_get0_chain(search.get());
+  std::optional<port::CertificateValidity> shortest;
+  for (int i = 0; i < sk_X509_num(chain); ++i) {
+    const X509* const certificate = sk_X509_value(chain, i);
+    const port::CertificateValidity own{wall_time_of_asn1(X509_get0_notBefore(certificate)),
+                                        wall_time_of_asn1(X509_get0_notAfter(certificate))};
+    if (!shortest || own.until < shortest->until) shortest = own;
+  }
+  return shortest;
+}
+
+}  // namespace peerq::os
