@@ -45,7 +45,7 @@ class FailingDisk {
     sent = node.create_queue("jobs").value().send_all(messages).value();
     const Queue files = node.create_queue("files").value();
     files.send("first").value();
-    files.send(std::string(6'000, 'f') + "the large body" + std::string(6'000, 'f')).value();
+    large_id = files.send(std::string(6'000, 'f') + "the large body" + std::string(6'000, 'f')).value().id;
     files.send("last").value();
     node.close().value();
   }
@@ -98,6 +98,7 @@ class FailingDisk {
   std::string data = temporary.inside("disk/data");
   std::string state = data + "/state/data.mdb";
   std::vector<Sent> sent;
+  MessageId large_id;
 
  private:
   /// Does to this process's maps of the file what a shortage of memory would.
@@ -122,9 +123,10 @@ TEST_CASE("unreadable block: the bodies near it are corrupt, and the rest is ser
   disk.break_block(disk.state, disk.leaf_of_jobs());
   Node node = Node::open({.data_dir = disk.data}).value();
   CHECK(disk.corrupt_jobs(node) == 12);  // four on the page, and on each of its neighbours
-  CHECK_FALSE(node.backup(disk.temporary.inside("copy")));
+  CHECK(node.backup(disk.temporary.inside("copy")).error() == errc::corrupt);
   CHECK(node.open_queue("files").value().receive({.max_messages = 3}).value().size() == 3);
   node.close().value();
+  CHECK(backup(disk.data, disk.temporary.inside("copy")).error() == errc::corrupt);
   CHECK(disk.salvaged_messages() == FailingDisk::jobs + 3 - 4);
 }
 
@@ -140,6 +142,48 @@ TEST_CASE("unreadable block: in a large body it costs only that message (S55)", 
   CHECK(files.erase(rest));
   CHECK(disk.corrupt_jobs(node) == 0);
   CHECK(node.close());
+}
+
+TEST_CASE("unreadable block: its messages can be cancelled and purged (S55)", "[loop_device]") {
+  const FailingDisk disk;
+  const std::uint64_t large = read_file(disk.state).find("the large body") / FailingDisk::block_size;
+  const bool is_large = GENERATE(false, true);
+  CAPTURE(is_large);
+  disk.break_block(disk.state, is_large ? large : disk.leaf_of_jobs());
+  Node node = Node::open({.data_dir = disk.data}).value();
+  CHECK(node.open_queue("jobs").value().cancel(disk.sent.at(41).id));
+  const Queue files = node.open_queue("files").value();
+  CHECK(files.cancel(disk.large_id));
+  REQUIRE(node.close());
+  node = Node::open({.data_dir = disk.data}).value();
+  CHECK(node.open_queue("files").value().receive_and_delete({.max_messages = 3}).value().size() == 2);
+  const Queue jobs = node.open_queue("jobs").value();
+  CHECK(jobs.statistics().value().ready == FailingDisk::jobs - 1);
+  CHECK(jobs.purge());
+  CHECK(jobs.send("new"));
+  REQUIRE(node.close());
+  CHECK(salvage(disk.data, disk.temporary.inside("saved")));
+  node = Node::open({.data_dir = disk.temporary.inside("saved")}).value();
+  CHECK(node.open_queue("jobs").value().statistics().value().ready == 1);
+  CHECK(node.open_queue("files").value().statistics().value().ready == 0);
+}
+
+TEST_CASE("unreadable block: a backup reports it as corrupt in any file", "[loop_device]") {
+  const std::string place = GENERATE("tables", "free lists", "journal");
+  CAPTURE(place);
+  const FailingDisk disk;
+  Node node = Node::open({.data_dir = disk.data}).value();
+  if (place == "journal") {
+    node.open_queue("jobs").value().send("in the journal").value();
+    const std::string journal = disk.data + "/log/journal";
+    disk.break_block(journal, read_file(journal).find("in the journal") / FailingDisk::block_size);
+  } else {
+    const storage::PageMeta meta = DataFilePages(disk.state).meta;
+    disk.break_block(disk.state, place == "tables" ? meta.main.root : meta.free.root);
+  }
+  const Error error = node.backup(disk.temporary.inside("copy")).error();
+  INFO(error.text());
+  CHECK(error == errc::corrupt);
 }
 
 TEST_CASE("unreadable block: a page that a running node has read before gives an error", "[loop_device]") {

@@ -52,6 +52,12 @@ Result<FrozenFile> freeze(const LmdbEnvironment& environment) {
   return Error(errc::corrupt, file->path() + ": the meta pages do not match LMDB's last commit");
 }
 
+/// To a backup, as to a node, a block that the disk cannot read is corrupt (S55).
+Error error_of_source(Error error) {
+  if (is_io_fault(error)) error.code = errc::corrupt;
+  return error;
+}
+
 /// Creates the file for a copy of the journal. It is in memory if `path` is empty.
 Result<PageFile> create_staging_file(const std::string& path) {
   const std::string name = path.empty() ? "the copy of the journal in memory" : path;
@@ -98,7 +104,7 @@ class PinnedDirectory final : public port::PinnedStore {
     auto got = file == port::StoreFile::journal ? frozen_.journal->read(offset, room)
                : file == port::StoreFile::log   ? read_pages(frozen_.log, free_in_log_, offset, room)
                                                 : read_pages(frozen_.state, free_in_state_, offset, room);
-    if (!got) return std::move(got).error();
+    if (!got) return error_of_source(std::move(got).error());
     return std::move(block);
   }
 
@@ -177,7 +183,7 @@ class DirectoryCopier final : public port::StoreCopier {
     const std::string staged_path = scratch_folder.empty() ? "" : scratch_folder + "/journal.staged";
     auto frozen = freeze_all(staged_path, as_it_is);
     if (!staged_path.empty()) (void)::unlink(staged_path.c_str());  // `frozen` keeps it open
-    if (!frozen) return std::move(frozen).error();
+    if (!frozen) return error_of_source(std::move(frozen).error());
     // Read after pinning the files: FORMAT is raised before any data that needs the new format is written.
     const auto format = DataDirectory(parent_of(state_->folder())).format();
     if (!format) return format.error();

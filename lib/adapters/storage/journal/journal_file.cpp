@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "os/descriptors.hpp"
+#include "storage/lmdb/page_meta.hpp"
 
 namespace peerq::storage {
 
@@ -61,6 +62,8 @@ Result<Bytes> JournalFile::read(std::uint64_t offset, std::span<std::byte> out) 
     if (got == 0) break;
     if (got > 0) {
       done += static_cast<std::size_t>(got);
+    } else if (errno == EIO) {
+      return Error(errc::node_failed, path_ + ": " + page_io_fault);
     } else if (const int code = errno; !may_retry(code)) {
       return failure(code, "cannot be read");
     }

@@ -9,8 +9,9 @@
 //   key   | table 1 | the first 15 bytes of the span's keys |
 //   value | bitmap 32 | countdown 2 |
 //
-// A marked row counts as absent, and is not part of a snapshot. A payload that is stored as a chain is never
-// marked.
+// A marked row counts as absent, and is not part of a snapshot. A payload is also marked if an
+// unreadable block keeps it from being removed. That is the only reason to mark one that is stored as a
+// chain.
 
 #include <array>
 #include <cstddef>

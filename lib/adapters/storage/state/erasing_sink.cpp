@@ -6,6 +6,7 @@
 #include "os/checksum/checksum.hpp"
 #include "peerq/base/plant.hpp"
 #include "storage/integrity/row_checksum.hpp"
+#include "storage/lmdb/page_meta.hpp"
 
 namespace peerq::storage {
 
@@ -29,7 +30,7 @@ Result<void> ErasingSink::erase(TableId table, Bytes key) {
 }
 
 Result<void> ErasingSink::erase_payload(MessageId id) {
-  if (is_idle()) return target_->erase_payload(id);
+  if (is_idle()) return remove_payload(id);
   payload_key(id, key_);
   span_of(TableId::payloads, as_bytes(key_)).erased.push_back(static_cast<std::uint8_t>(key_.back()));
   return {};
@@ -78,8 +79,8 @@ Result<void> ErasingSink::erase_in_span(const std::string& span_key, SpanChange&
     if (marks.has(last_byte) || removed.has(last_byte)) return corrupt_row(shard_, erased_table);
     key.back() = static_cast<char>(last_byte);
     // A large payload is stored under longer keys. It frees whole pages, so it is removed at once.
-    const bool is_deferred = defers_ && marks.countdown != 0 &&
-                             (table == TableId::messages || before_->get(shard_, table, as_bytes(key)));
+    const bool is_deferred =
+        defers_ && marks.countdown != 0 && (table == TableId::messages || is_whole_payload(key));
     (is_deferred ? marks : removed).toggle(last_byte);
   }
   for (unsigned last_byte = 0; last_byte < 256 && !removed.empty(); ++last_byte) {
@@ -97,12 +98,36 @@ std::uint16_t ErasingSink::first_countdown(const std::string& span_key) const {
   const std::string prefix = span_key.substr(1);
   unsigned rows = 0;
   std::string from = prefix;
-  while (const auto key = before_->next(shard_, table, as_bytes(from), false)) {
-    if (!as_text(*key).starts_with(prefix)) break;
-    ++rows;
-    from.assign(as_text(*key).substr(0, ErasedSpan::key_size)).push_back('\xff');  // after a payload's parts
+  try {
+    while (const auto key = before_->next(shard_, table, as_bytes(from), false)) {
+      if (!as_text(*key).starts_with(prefix)) break;
+      ++rows;
+      from.assign(as_text(*key).substr(0, ErasedSpan::key_size))
+          .push_back('\xff');  // after a payload's parts
+    }
+  } catch (const engine::TablesFailure& failure) {
+    // A lower count only removes the rows sooner.
+    if (table != TableId::payloads || !is_io_fault(failure.error)) throw;
   }
   return static_cast<std::uint16_t>(rows - checksum(0, as_bytes(prefix)) % (rows / 2 + 1));
+}
+
+bool ErasingSink::is_whole_payload(const std::string& key) const {
+  try {
+    return before_->get(shard_, TableId::payloads, as_bytes(key)).has_value();
+  } catch (const engine::TablesFailure& failure) {
+    if (!is_io_fault(failure.error)) throw;
+    return false;
+  }
+}
+
+/// LMDB must read a row's pages to remove it. If the disk cannot deliver them, the payload is marked instead.
+Result<void> ErasingSink::remove_payload(MessageId id) {
+  auto removed = target_->erase_payload(id);
+  if (removed || !is_io_fault(removed.error())) return removed;
+  payload_key(id, key_);
+  span_of(TableId::payloads, as_bytes(key_)).now.toggle(static_cast<std::uint8_t>(key_.back()));
+  return {};
 }
 
 Result<void> ErasingSink::remove_row(TableId table, const std::string& key) {
@@ -111,7 +136,7 @@ Result<void> ErasingSink::remove_row(TableId table, const std::string& key) {
   engine::KeyReader reader(as_bytes(key));
   reader.field(id.incarnation);
   reader.field(id.sequence);
-  return target_->erase_payload(id);
+  return remove_payload(id);
 }
 
 Result<void> ErasingSink::store(const std::string& span_key, const SpanChange& span) {

@@ -14,7 +14,8 @@ namespace peerq::storage {
 /// **Errors** also throws engine::TablesFailure. **Thread** one at a time.
 class ErasingSink final : public RowSink {
  public:
-  /// `before` is the state that the changes apply to. If `defers` is false, no new row is marked.
+  /// `before` is the state that the changes apply to. If `defers` is false, only unreadable payloads are
+  /// marked.
   ErasingSink(ShardId shard, Snapshot& before, RowSink& target, bool defers) noexcept
       : shard_(shard), before_(&before), target_(&target), defers_(defers) {}
 
@@ -36,7 +37,7 @@ class ErasingSink final : public RowSink {
   /// By key in `erased_table`.
   using Spans = std::map<std::string, SpanChange>;
 
-  /// Whether there are no marks before or after, so that all rows pass unchanged.
+  /// Whether there are no marks and no erase is deferred, so that all rows pass unchanged.
   bool is_idle() const noexcept { return !defers_ && before_->empty(shard_, erased_table); }
   SpanChange& span_of(engine::TableId table, Bytes key);
   /// Removes the mark of a key that is inserted again. Returns whether it had one: its old row is replaced.
@@ -44,6 +45,9 @@ class ErasingSink final : public RowSink {
   Result<void> erase_in_span(const std::string& span_key, SpanChange& span);
   /// The number of erases after which the marked rows of a span that has none yet are removed.
   std::uint16_t first_countdown(const std::string& span_key) const;
+  /// Whether the payload is stored under this key alone, and not as a chain.
+  bool is_whole_payload(const std::string& key) const;
+  Result<void> remove_payload(MessageId id);
   Result<void> remove_row(engine::TableId table, const std::string& key);
   Result<void> store(const std::string& span_key, const SpanChange& span);
 
