@@ -225,6 +225,28 @@ TEST_CASE("salvage: it names a message whose body is corrupt") {
   CHECK(rig.summary.losses[0].message == rig.ids[7]);
 }
 
+TEST_CASE("salvage: it takes a step of the clock from an entry that cannot be applied (S64)") {
+  using namespace std::chrono_literals;
+  SalvageRig rig;
+  const auto now = std::chrono::floor<Milliseconds>(std::chrono::system_clock::now());
+  const std::string running = rig.temporary.inside("running");
+  testkit::Simulation simulation;
+  Node before = open_in_virtual_time(simulation, {.directory = running}).value();
+  const Queue queue = before.create_queue("jobs", {.retention = 48h}).value();
+  queue.send(job_body(0)).value();
+  simulation.clock()->jump_wall(now.time_since_epoch() - Milliseconds(simulation.clock()->wall().ms));
+  queue.send(job_body(1), {.delay = 1h, .time_to_live = 1h}).value();
+  simulation.run_for(3s);
+  copy_as_killed(running, rig.from);
+  flip_bit_in(rig.from + "/log/journal", job_body(0));
+  rig.run();
+  REQUIRE(rig.lists("cannot be applied"));
+  const auto messages = rig.node->open_queue("jobs").value().list().value().messages;
+  REQUIRE(messages.size() == 1);
+  CHECK(std::chrono::abs(messages[0].due_at.value() - (now + 1h)) < 1min);
+  CHECK(std::chrono::abs(messages[0].expires_at.value() - (now + 2h)) < 1min);
+}
+
 TEST_CASE("salvage: a lost page costs only the bodies on it") {
   const std::string table = GENERATE("1.messages", "1.payloads", "1.configs", "0.catalog_queues", "1.runs");
   CAPTURE(table);
