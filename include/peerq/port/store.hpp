@@ -188,6 +188,12 @@ class Store {
   /// that are accepted and not yet committed. It replaces the previous claim. False if the others have grown
   /// so much that the `send_room` of the last `usage` is out of date.
   virtual bool claim_room(std::uint64_t /*bytes*/) { return true; }
+
+  /// Keeps all stores of the node from taking the space for `count` more replicas of spread shards, until
+  /// their stores are created. Returns false, and reserves nothing, if they do not fit.
+  virtual bool reserve_replicas(std::uint32_t count) { return count <= usage().replica_room; }
+  /// Returns the space of the reserved replicas that were not created.
+  virtual void release_replicas() {}
 };
 
 }  // namespace peerq::port

@@ -116,6 +116,11 @@ class DirectoryStore final : public port::Store {
     return lock ? shrinker_->step() : port::ShrinkProgress::blocked;
   }
   bool claim_room(std::uint64_t bytes) override { return space_->claim_sends(bytes); }
+  bool reserve_replicas(std::uint32_t count) override {
+    space_->measure_room(budget_->total());
+    return space_->reserve_replicas(count);
+  }
+  void release_replicas() override { space_->release_replicas(); }
 
  private:
   SpacePlan allocate_space(const port::StoreOptions& options, std::uint64_t disk_bytes, Observer& observer);
@@ -276,6 +281,7 @@ Result<void> DirectoryStore::open(const port::StoreOptions& options, const Direc
                                                                   .budget = budget_.get(),
                                                                   .surplus_min = plan.surplus_min,
                                                                   .options = shrink_});
+  space_->end_reservation();
   return {};
 }
 
@@ -414,6 +420,9 @@ Result<std::unique_ptr<port::Store>> open_store(const port::StoreOptions& option
   if (!maps) return std::move(maps).error();
   auto member = join_share(std::move(share), options, *facts, *maps);
   if (!member) return std::move(member).error();
+  // The reserves are sized for the space that this store may use.
+  if (*member != nullptr && facts->free_bytes > (*member)->withheld_bytes())
+    facts->free_bytes -= (*member)->withheld_bytes();
   if (!facts->complete()) {
     if (auto made = directory.make(); !made) return std::move(made).error();
   }

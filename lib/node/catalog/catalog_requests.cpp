@@ -14,22 +14,6 @@ namespace {
 /// The approximate size of a change in an entry.
 constexpr std::size_t change_bytes = 1024;
 
-/// Each new shard of a spread queue needs a store with reserves of its own. A cluster can do without a peer
-/// that has no space for one.
-Error check_room_for_parts(ShardRunner& catalog, std::span<const engine::ShardHolder> holders,
-                           std::size_t parts) {
-  const Context& context = catalog.services.context;
-  if (Error error = catalog.replica.check_room(0); error != errc::ok) return error;
-  if (holders.empty() || context.is_clustered()) return {};
-  engine::ShardMap map = *catalog.view.catalog().shards;
-  const std::size_t before = map.shards.size();
-  (void)engine::choose_shards(map, holders, parts);
-  const std::size_t added = map.shards.size() - before;
-  if (added <= context.store->usage().replica_room) return {};
-  return {errc::storage_full,
-          "there is no room for the " + std::to_string(added) + " new shards of a spread queue"};
-}
-
 /// Whether it only replaces the caller's own password by another.
 bool changes_own_password(const Request& request, const port::Permissions& users) {
   const auto* put = command_if<engine::PutUser>(request);
@@ -56,16 +40,50 @@ void CatalogRequests::admit_queues(const RequestPointer& request) {
   if (results.refuse(request, placement_.check_home(*request))) return;
   if (const auto* spread = command_if<engine::SpreadQueue>(*request)) {
     const std::size_t parts = spread->options.shards != 0 ? spread->options.shards : limits::partitions_max;
-    if (results.refuse(request, check_room_for_parts(catalog_, spread->holders, parts))) return;
+    if (results.refuse(request, reserve_room(request, spread->holders, parts))) return;
   }
   const auto* create = command_if<engine::CreateQueue>(*request);
-  Error no_room = create != nullptr
-                      ? check_room_for_parts(catalog_, create->holders, create->options.partitions)
-                      : Error();
+  Error no_room =
+      create != nullptr ? reserve_room(request, create->holders, create->options.partitions) : Error();
   if (no_room == errc::ok) return catalog_.intake.push(request, change_bytes);
   // An existing queue needs no space, so a program that drains a full disk gets its handle (S6).
   request->reply.config = find_equal(*create);
   results.finish(request, request->reply.config ? Error() : std::move(no_room));
+}
+
+/// Each new shard of a spread queue needs a store with reserves of its own, which is created only after the
+/// change is stored. A cluster can do without a peer that has no space for one.
+Error CatalogRequests::reserve_room(const RequestPointer& request,
+                                    std::span<const engine::ShardHolder> holders, std::size_t parts) {
+  if (Error error = catalog_.replica.check_room(0); error != errc::ok) return error;
+  if (holders.empty() || context_.is_clustered()) return {};
+  const auto* create = command_if<engine::CreateQueue>(*request);
+  if (create != nullptr && context_.catalog().find(create->name)) return {};
+  engine::ShardMap map = *catalog_.view.catalog().shards;
+  const std::size_t before = map.shards.size();
+  (void)engine::choose_shards(map, holders, parts);
+  const std::size_t after = map.shards.size();
+  if (after == before) return {};
+  // Callers that create the same queue at once share one reservation.
+  if (const std::size_t covered = std::max(before, reserved_shards_); after > covered) {
+    if (!context_.store->reserve_replicas(static_cast<std::uint32_t>(after - covered))) {
+      return {errc::storage_full,
+              "there is no room for the " + std::to_string(after - before) + " new shards of a spread queue"};
+    }
+    reserved_shards_ = after;
+    catalog_.services.storage.refresh();
+  }
+  reserving_.push_back(request);
+  return {};
+}
+
+void CatalogRequests::release_room() {
+  if (reserving_.empty()) return;
+  std::erase_if(reserving_, [](const RequestPointer& request) { return request->stage == Stage::finished; });
+  if (!reserving_.empty()) return;
+  reserved_shards_ = 0;
+  context_.store->release_replicas();
+  catalog_.services.storage.refresh();
 }
 
 std::optional<engine::QueueConfig> CatalogRequests::find_equal(const engine::CreateQueue& command) const {

@@ -1,7 +1,10 @@
 #pragma once
 // Admits the requests about queues and users: it answers queries from the catalog and proposes changes to it.
 
+#include <cstddef>
 #include <optional>
+#include <span>
+#include <vector>
 
 #include "catalog/queue_configurator.hpp"
 #include "shard/placement.hpp"
@@ -22,8 +25,12 @@ class CatalogRequests {
   void admit_queues(const RequestPointer& request);
   /// For the scope `users`.
   void admit_users(const RequestPointer& request);
+  /// Returns the space that was reserved for new shards, once all requests that need it have ended.
+  void release_room();
 
  private:
+  Error reserve_room(const RequestPointer& request, std::span<const engine::ShardHolder> holders,
+                     std::size_t parts);
   void find_queue(const RequestPointer& request);
   void list_queues(QueryRequest& query) const;
   void list_users(QueryRequest& query) const;
@@ -34,6 +41,9 @@ class CatalogRequests {
   QueueConfigurator& configurator_;
   const AccessControl& access_;
   const Placement placement_;
+  /// The requests that may add shards, and how many shards the map has once they have all done so.
+  std::vector<RequestPointer> reserving_;
+  std::size_t reserved_shards_ = 0;
 };
 
 }  // namespace peerq::node

@@ -116,6 +116,7 @@ void ShardLoop::step(Round& round) {
   }
   if (context_.life.is_closing()) end_waiting();
   if (parts.dispatcher.drain() || parts.sequencer.can_release()) parts.strand.run_again();
+  if (parts.catalog != nullptr) parts.catalog->requests.release_room();
   if (raft != nullptr) raft->flush();
   runner_.intake.delay.end_step(context_.now);
   arm_timer();

@@ -18,9 +18,10 @@
 
 namespace peerq::test {
 
-/// Lets a test act between the listing of the stores and its result.
+/// Lets a test act before a store is opened, and between the listing of the stores and its result.
 struct ListedStores final : port::ReplicaStores {
   Result<std::unique_ptr<port::Store>> open(port::ReplicaName name, port::StoreOptions options) override {
+    if (before_open) before_open();
     return inner->open(name, std::move(options));
   }
   Result<void> remove(port::ReplicaName name) override { return inner->remove(name); }
@@ -31,6 +32,7 @@ struct ListedStores final : port::ReplicaStores {
   }
 
   std::unique_ptr<port::ReplicaStores> inner;
+  std::function<void()> before_open;
   std::function<void()> after_listing;
 };
 
@@ -38,6 +40,12 @@ class VirtualSpreadNode {
  public:
   explicit VirtualSpreadNode(std::uint64_t max_waiting_bytes = limits::max_waiting_bytes_default)
       : node(assemble(max_waiting_bytes).value()) {}
+  /// The stores are in `path`, and share its disk and the limit.
+  VirtualSpreadNode(std::string path, std::uint64_t limit)
+      : directory(std::move(path)),
+        max_disk_bytes(limit),
+        share(std::make_shared<storage::DiskShare>()),
+        node(assemble(limits::max_waiting_bytes_default).value()) {}
 
   Queue create_spread(const std::string& name, QueueOptions options) {
     options.placement = QueuePlacement::spread;
@@ -51,6 +59,11 @@ class VirtualSpreadNode {
   }
 
   ScratchDirectory scratch;
+  const std::string directory = scratch / "data";
+  const std::uint64_t max_disk_bytes = 0;
+  const std::shared_ptr<storage::DiskShare> share;
+  /// Valid while `node` is open.
+  port::Store* root = nullptr;
   storage::SystemFileSystem files;
   testkit::Simulation simulation;
   const std::shared_ptr<ListedStores> stores = std::make_shared<ListedStores>();
@@ -63,20 +76,23 @@ class VirtualSpreadNode {
  private:
   Result<Node> assemble(std::uint64_t max_waiting_bytes) {
     const auto open = [this](const port::StoreOptions& options) {
-      return storage::open_store(options, files, *simulation.entropy(), *simulation.observer());
+      return storage::open_store(options, files, *simulation.entropy(), *simulation.observer(), share);
     };
     const auto make_executor = [this] {
       return executors.emplace_back(std::make_shared<testkit::SimExecutor>(simulation.scheduler()));
     };
-    const port::StoreOptions options{.directory = scratch / "data",
+    const port::StoreOptions options{.directory = directory,
+                                     .max_disk_bytes = max_disk_bytes,
                                      .memory_budget = limits::memory_budget_min,
                                      .initial_configuration = detail::initial_configuration()};
     stores->inner = storage::make_replica_directories(options.directory, open);
+    auto store = open(options).value();
+    root = store.get();
     return detail::assemble({.clock = simulation.clock(),
                              .executor = simulation.executor(),
                              .observer = simulation.observer(),
                              .entropy = simulation.entropy(),
-                             .store = open(options).value(),
+                             .store = std::move(store),
                              .keep_alive = nullptr,
                              .max_waiting_bytes = max_waiting_bytes,
                              .spread = detail::SpreadDependencies{stores, options, make_executor},

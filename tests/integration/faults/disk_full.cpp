@@ -19,6 +19,7 @@
 #include <thread>
 
 #include "harness/history/body.hpp"
+#include "harness/sim/virtual_spread_node.hpp"
 #include "harness/storage/page_size.hpp"
 #include "integration/support/eventually.hpp"
 #include "integration/support/temporary_directory.hpp"
@@ -839,6 +840,35 @@ TEST_CASE("a client that connects to a full node can return messages and purge (
   CHECK(queue.pause_group("needs a row").error() == errc::storage_full);
   CHECK(queue.purge());
   CHECK(accepts_soon(queue, 1));
+}
+
+TEST_CASE("api node: new shards keep their space until their stores exist (S54)", "[disk]") {
+  const bool is_limited = GENERATE(false, true);
+  CAPTURE(is_limited);
+  const SmallDisk disk(is_limited ? "64m" : "4m");
+  VirtualSpreadNode test(disk.data(), is_limited ? 24 << 20 : 0);
+  // Sends to the root take all that it offers.
+  test.stores->before_open = [&test] { CHECK(test.root->claim_room(test.root->usage().send_room)); };
+  const auto queue = test.node.create_queue("q", {.partitions = 2, .placement = QueuePlacement::spread});
+  INFO(queue.error().text());
+  CHECK(queue);
+}
+
+TEST_CASE("api node: the space for new shards is returned if their queue is refused (S54)", "[disk]") {
+  const SmallDisk disk("4m");
+  VirtualSpreadNode test(disk.data(), 0);
+  test.node.create_queue("other").value();
+  const QueueOptions options{.partitions = 2, .placement = QueuePlacement::spread};
+  const std::uint32_t room = test.root->usage().replica_room;
+  QueueOptions mismatched = options;
+  mismatched.type = QueueType::fifo;
+  mismatched.deduplication_scope = DeduplicationScope::group;
+  mismatched.dead_letter_queue = "other";
+  const Error error = test.node.create_queue("q", mismatched).error();
+  INFO(error.text());
+  CHECK(error == errc::invalid_argument);
+  CHECK(test.root->usage().replica_room == room);
+  CHECK(test.node.create_queue("q", options));
 }
 
 }  // namespace

@@ -12,6 +12,10 @@ std::unique_ptr<DiskShare::Member> DiskShare::Member::join(std::shared_ptr<DiskS
   const bool fits =
       demand.reserves <= demand.disk_free && (demand.limit == 0 || others + demand.reserves <= demand.limit);
   if (demand.is_new && others != 0 && !fits) return nullptr;
+  if (demand.is_new && member->share_->untaken_ > 0) {
+    --member->share_->untaken_;
+    member->own_reservations_ = 1;
+  }
   member->replace(member->files_, demand.reserves);
   member->granted_ = demand.reserves;
   return member;
@@ -19,13 +23,14 @@ std::unique_ptr<DiskShare::Member> DiskShare::Member::join(std::shared_ptr<DiskS
 
 DiskShare::Member::~Member() {
   --share_->members_;
+  end_reservation();
   const std::lock_guard lock(share_->mutex_);
   share_->claimed_ = others();
 }
 
 std::uint64_t DiskShare::Member::claim(std::uint64_t limit, std::uint64_t used, std::uint64_t wanted) {
   const std::lock_guard lock(share_->mutex_);
-  others_seen_ = others();
+  others_seen_ = others_and_reserved();
   const std::uint64_t left = limit - std::min(limit, others_seen_);
   granted_ = std::min({std::max(used, wanted), std::max(granted_, left), limit});
   replace(files_, std::max(used, granted_));
@@ -39,9 +44,26 @@ void DiskShare::Member::offer(std::uint64_t bytes) {
 
 bool DiskShare::Member::claim_sends(std::uint64_t bytes) {
   const std::lock_guard lock(share_->mutex_);
-  const bool fits = others() + bytes <= offer_end_;
+  const bool fits = others_and_reserved() + bytes <= offer_end_;
   if (fits || bytes < sends_) replace(sends_, bytes);
   return fits;
+}
+
+void DiskShare::Member::reserve(std::uint32_t count, std::uint64_t limit_bytes) {
+  const std::lock_guard lock(share_->mutex_);
+  share_->reservations_ += count;
+  share_->untaken_ += count;
+  share_->reservation_bytes_ = limit_bytes;
+}
+
+void DiskShare::Member::release_untaken() {
+  const std::lock_guard lock(share_->mutex_);
+  share_->reservations_ -= std::exchange(share_->untaken_, 0);
+}
+
+void DiskShare::Member::end_reservation() {
+  const std::lock_guard lock(share_->mutex_);
+  share_->reservations_ -= std::exchange(own_reservations_, 0);
 }
 
 }  // namespace peerq::storage

@@ -1,6 +1,9 @@
 #pragma once
 // Divides one `max_disk_bytes` among the stores of a node. Each store claims the space of its files, its
 // reserves and the sends that it has accepted, and may grow into whatever the others have not claimed.
+//
+// A store that is about to be created can have a *reservation*, which withholds a part of the limit and of
+// the free disk space from the others.
 // **Source** docs/internals/storage.md, several stores.
 
 #include <atomic>
@@ -10,6 +13,9 @@
 #include <utility>
 
 namespace peerq::storage {
+
+/// The least that a new replica takes with its files. A reservation withholds this much of the disk.
+inline constexpr std::uint64_t replica_bytes_min = std::uint64_t{768} << 10;
 
 /// Pass the same object to `open_store` for all stores that share a limit. **Thread** any.
 class DiskShare {
@@ -24,9 +30,14 @@ class DiskShare {
 
  private:
   std::atomic<std::uint32_t> members_{0};
-  /// Guards the sum and the fields of all members.
+  /// The reservations, including those of stores that are being opened. Changed with the mutex held.
+  std::atomic<std::uint32_t> reservations_{0};
+  /// Guards the fields below and those of all members.
   mutable std::mutex mutex_;
   std::uint64_t claimed_ = 0;
+  /// The reservations that no store has taken yet, and what each of them withholds of the limit.
+  std::uint32_t untaken_ = 0;
+  std::uint64_t reservation_bytes_ = 0;
 };
 
 /// The claims of one store. They end with this object. **Thread** any.
@@ -42,7 +53,8 @@ class DiskShare::Member {
     bool is_new = false;
   };
 
-  /// Claims the reserves. Null if they do not fit beside the other stores.
+  /// Claims the reserves. Null if they do not fit beside the other stores. A new store takes a reservation,
+  /// if there is one.
   static std::unique_ptr<Member> join(std::shared_ptr<DiskShare> share, const Demand& demand);
 
   Member(const Member&) = delete;
@@ -62,6 +74,17 @@ class DiskShare::Member {
   /// claim, if the others have taken so much since `offer` that they may not fit.
   bool claim_sends(std::uint64_t bytes);
 
+  /// Adds `count` reservations, each for `limit_bytes` of the limit.
+  void reserve(std::uint32_t count, std::uint64_t limit_bytes);
+  /// Ends the reservations that no store has taken.
+  void release_untaken();
+  /// Ends this store's reservation, once its files have their blocks.
+  void end_reservation();
+  /// The free disk space that is reserved for other stores. **Thread** not during `end_reservation`.
+  std::uint64_t withheld_bytes() const noexcept {
+    return (share_->reservations_ - own_reservations_) * replica_bytes_min;
+  }
+
  private:
   explicit Member(std::shared_ptr<DiskShare> share) noexcept : share_(std::move(share)) {
     ++share_->members_;
@@ -69,11 +92,16 @@ class DiskShare::Member {
 
   // With the mutex held.
   std::uint64_t others() const noexcept { return share_->claimed_ - files_ - sends_; }
+  std::uint64_t others_and_reserved() const noexcept {
+    return others() + share_->untaken_ * share_->reservation_bytes_;
+  }
   void replace(std::uint64_t& part, std::uint64_t bytes) noexcept {
     share_->claimed_ += bytes - std::exchange(part, bytes);
   }
 
   const std::shared_ptr<DiskShare> share_;
+  /// 1 while this store has a reservation, otherwise 0.
+  std::uint32_t own_reservations_ = 0;
   /// The two parts of the claim.
   std::uint64_t files_ = 0;
   std::uint64_t sends_ = 0;

@@ -32,9 +32,7 @@ constexpr std::uint64_t leases_divisor = 4;
 constexpr std::uint64_t unsecured_divisor = 8;
 /// What `promised` counts for deltas that hold next to nothing, because they allocate rows in blocks.
 constexpr std::uint64_t empty_deltas_bytes = std::uint64_t{192} << 10;
-/// The least that a new replica takes with its files, and its largest reserves with the default memory
-/// budget.
-constexpr std::uint64_t replica_bytes_min = std::uint64_t{768} << 10;
+/// The largest reserves of a new replica with the default memory budget.
 constexpr std::uint64_t replica_reserves_max = std::uint64_t{4} << 20;
 /// What the commits of a purge need in the LMDB log, given that the last one's pages are not reusable yet.
 constexpr std::uint64_t purge_log_pages = 48;
@@ -120,15 +118,37 @@ std::uint64_t DiskSpace::wanted_bytes() const noexcept {
 }
 
 /// A new replica's reserves are a third of the disk or the limit, up to what its memory budget needs.
+std::uint64_t DiskSpace::replica_claim() const noexcept {
+  const std::uint64_t reserves = std::min(std::min(options_.max_bytes, disk_left_) / 3, replica_reserves_max);
+  return std::max(reserves + small_files_bytes, replica_bytes_min);
+}
+
 std::uint32_t DiskSpace::replica_room() const noexcept {
   std::uint64_t count = std::min<std::uint64_t>(disk_left_ / replica_bytes_min, limits::shards_max);
   if (max_bytes_ != 0) {
-    const std::uint64_t reserves =
-        std::min(std::min(options_.max_bytes, disk_left_) / 3, replica_reserves_max);
     const std::uint64_t left = max_bytes_ - std::min(max_bytes_, wanted_bytes());
-    count = std::min(count, left / std::max(reserves + small_files_bytes, replica_bytes_min));
+    count = std::min(count, left / replica_claim());
   }
   return static_cast<std::uint32_t>(count);
+}
+
+bool DiskSpace::reserve_replicas(std::uint32_t count) {
+  const std::lock_guard lock(mutex_);
+  update_claim();
+  const std::uint64_t left = disk_obtainable();
+  if (count > replica_room() || !fits(0, data_divisor, left - count * replica_bytes_min)) return false;
+  if (share_ != nullptr) share_->reserve(count, replica_claim());
+  return true;
+}
+
+void DiskSpace::release_replicas() {
+  const std::lock_guard lock(mutex_);
+  if (share_ != nullptr) share_->release_untaken();
+}
+
+void DiskSpace::end_reservation() {
+  const std::lock_guard lock(mutex_);
+  if (share_ != nullptr) share_->end_reservation();
 }
 
 void DiskSpace::update_claim() {
@@ -252,6 +272,7 @@ std::uint64_t DiskSpace::disk_left() {
   cached_queries_left_ = cached_queries;
   const int descriptor = files_[0].descriptor >= 0 ? files_[0].descriptor : files_[1].descriptor;
   disk_left_ = file_system_->free_bytes(descriptor).value_or(0);
+  if (share_ != nullptr) disk_left_ -= std::min(disk_left_, share_->withheld_bytes());
   is_ample_.store(disk_left_ >= ample_bytes, std::memory_order_relaxed);
   return disk_left_;
 }

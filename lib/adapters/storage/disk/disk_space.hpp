@@ -87,6 +87,11 @@ class DiskSpace {
   /// See port::Store::claim_room. With less than 1 GiB free, it also allocates blocks in both files for sends
   /// that exceed an eighth of the log's reserve.
   bool claim_sends(std::uint64_t bytes);
+  /// See port::Store. What the last `measure_room` has promised to this store's own files is not available.
+  bool reserve_replicas(std::uint32_t count);
+  void release_replicas();
+  /// Call it when the store is open; see DiskShare::Member::end_reservation.
+  void end_reservation();
 
   /// Allocates blocks for `bytes` more in the file, and returns whether the disk and the file's own limit
   /// allow them. The caller must not have a write transaction on either file.
@@ -204,7 +209,7 @@ class DiskSpace {
   std::uint64_t file_limit_left(const File& file) const noexcept;
   /// The smaller of `shared_limit_left` and `file_limit_left`.
   std::uint64_t limit_left(const File& file) const noexcept;
-  /// The free disk space; cached while it is plentiful.
+  /// The free disk space that is not reserved for other stores; cached while it is plentiful.
   std::uint64_t disk_left();
   /// Whether `bytes` of new data fit in both files, and leave the reserves divided by `reserve_divisor`.
   bool fits(std::uint64_t bytes, std::uint64_t reserve_divisor, std::uint64_t disk_left) const;
@@ -228,6 +233,8 @@ class DiskSpace {
   std::uint64_t held_allowance(const File& file) const noexcept;
   /// What the store takes once all that it has accepted is written, with its reserves.
   std::uint64_t wanted_bytes() const noexcept;
+  /// What a new replica takes of `max_bytes`.
+  std::uint64_t replica_claim() const noexcept;
   /// See port::StoreUsage.
   std::uint32_t replica_room() const noexcept;
   /// Updates this store's claim in the share, and `max_bytes_`.
