@@ -35,6 +35,17 @@ inline void reserve_standard_descriptors() noexcept {
   }
 }
 
+/// If this process is root and the path lies in another user's directory, returns that user. Otherwise 0.
+inline uid_t foreign_owner_of_parent(const std::string& path) noexcept {
+  std::array<char, PATH_MAX> parent_path{};
+  const std::size_t slash = path.rfind('/');
+  if (::geteuid() != 0 || slash >= parent_path.size()) return 0;
+  path.copy(parent_path.data(), slash + 1);
+  struct stat parent {};
+  if (::stat(parent_path.data(), &parent) != 0) return 0;
+  return parent.st_uid;
+}
+
 /// If root has made this file or directory in another user's directory, gives it to that user, whose service
 /// could not open it otherwise. It never follows a link, which that user could have put there.
 inline void give_to_owner_of_parent(const std::string& path) noexcept {
@@ -58,9 +69,10 @@ inline void give_to_owner_of_parent(const std::string& path) noexcept {
 }
 
 /// Like `open`, but the descriptor is above 2 and is closed on `exec`. A new file gets mode 0600, and the
-/// owner of its directory.
+/// owner of its directory. Root does not write through a link in another user's directory.
 inline int open_file(const std::string& path, int flags) noexcept {
   reserve_standard_descriptors();
+  if ((flags & O_ACCMODE) != O_RDONLY && foreign_owner_of_parent(path) != 0) flags |= O_NOFOLLOW;
   const int descriptor = ::open(path.c_str(), flags | O_CLOEXEC, 0600);
   if (descriptor >= 0 && (flags & O_CREAT) != 0) give_to_owner_of_parent(path);
   return descriptor;

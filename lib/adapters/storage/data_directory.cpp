@@ -100,6 +100,7 @@ Result<DirectoryStatus> DataDirectory::inspect(port::FileSystem& file_system) co
 }
 
 Result<void> DataDirectory::make() const {
+  if (auto checked = check_links(path_); !checked) return checked;
   if (auto made = make_ancestors(path_); !made) return made;
   if (auto made = make_directory(path_); !made) return made;
   if (const std::string shards = parent_of(path_); shards.ends_with("/shards")) {  // a replica

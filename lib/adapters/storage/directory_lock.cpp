@@ -25,8 +25,8 @@ namespace {
 constexpr auto orphaned_lock_wait = std::chrono::seconds(1);
 constexpr auto orphaned_lock_poll = std::chrono::milliseconds(5);
 
-/// The marks besides `Sharing` and `HostMark`. They lie apart, because adjacent locks would merge. A failure
-/// to set one is ignored, so a file system without byte locks still has the `flock`.
+/// The marks besides `Sharing` and `HostMark`. They lie apart, because adjacent locks would merge. A system
+/// that refuses them is still usable, with the `flock` and `has_unmarked_node`.
 constexpr off_t claim_byte = 8;
 constexpr off_t holder_byte = 10;
 constexpr off_t reader_byte = 12;
@@ -87,9 +87,10 @@ void mark_sharing(const LockableFile& file, Sharing sharing) noexcept {
 
 /// Earlier releases do not mark the directory, so without its LOCK such a node shows only by LMDB's lock. A
 /// backup that outlives its node holds that too, but then LOCK names another process.
-///
-/// No node of this process may have the directory open: closing the file would release its locks.
+/// The same holds for a node whose mark was refused.
 bool has_unmarked_node(const std::string& directory) {
+  // Closing the file would release the locks of a node in this process.
+  if (DirectoryLock::held_here(directory) != nullptr) return true;
   const auto lock = LockableFile(directory + "/log/lock.mdb", O_RDONLY).other_lock(0);
   if (!lock || lock->l_pid < 0) return false;  // the lock of a `ReaderTable` has no process
   const int holder = DirectoryLock::last_holder(directory);
@@ -131,6 +132,7 @@ DirectoryLock::DirectoryLock(std::string directory, int flags, Sharing sharing)
       folder_(directory_, O_RDONLY | O_DIRECTORY) {}
 
 Result<std::shared_ptr<DirectoryLock>> DirectoryLock::take(const std::string& directory, Sharing sharing) {
+  if (auto checked = check_links(directory); !checked) return std::move(checked).error();
   std::shared_ptr<DirectoryLock> lock(new DirectoryLock(directory, O_RDWR | O_CREAT, sharing));
   if (const int code = lock->file_->open_error(); code != 0)
     return file_error(code, directory + "/LOCK", "cannot be opened");
@@ -161,7 +163,8 @@ Result<bool> DirectoryLock::try_lock() {
   const int code = file_->lock_file(LOCK_EX);
   if (code == EWOULDBLOCK) return false;
   if (code != 0) return file_error(code, directory_ + "/LOCK", "cannot be locked");
-  folder_.lock_bytes(F_RDLCK, holder_byte);
+  mark_error_ = 0;
+  if (!folder_.lock_bytes(F_RDLCK, holder_byte)) mark_error_ = errno;
   if (!folder_.other_lock(holder_byte) && !folder_.other_lock(reader_byte) && !has_unmarked_node(directory_))
     return true;
   folder_.unlock();
@@ -170,6 +173,7 @@ Result<bool> DirectoryLock::try_lock() {
 }
 
 Result<std::shared_ptr<void>> DirectoryLock::take_for_reading(const std::string& directory) {
+  if (auto checked = check_links(directory); !checked) return std::move(checked).error();
   const std::shared_ptr<DirectoryLock> lock(new DirectoryLock(directory, O_RDONLY));
   if (lock->file_->open_error() == EACCES) return file_error(EACCES, directory + "/LOCK", "cannot be opened");
   lock->folder_.lock_bytes(F_RDLCK, reader_byte);

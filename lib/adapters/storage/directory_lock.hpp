@@ -61,6 +61,8 @@ class DirectoryLock {
   static bool is_claimed(const std::string& directory);
   static bool has_mark(const std::string& directory, HostMark mark);
 
+  /// The `errno` with which the system has refused the mark on the directory, or 0.
+  int mark_error() const noexcept { return mark_error_; }
   /// Tells other processes why they cannot connect; empty if they can. It needs no new descriptor.
   void set_notice(std::string_view notice);
   /// Whether LOCK is still the file that was locked.
@@ -77,6 +79,7 @@ class DirectoryLock {
 
   const std::string directory_;
   const Sharing sharing_;
+  int mark_error_ = 0;
   /// Guards `file_` once the lock is taken.
   mutable std::mutex mutex_;
   std::unique_ptr<LockableFile> file_;

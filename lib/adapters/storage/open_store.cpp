@@ -51,6 +51,15 @@ Result<void> reserve_upgrade_space(const DataDirectory& directory) {
   return written;
 }
 
+void warn_if_unmarked(const DirectoryLock& lock, const port::StoreOptions& options, Observer& observer) {
+  if (lock.mark_error() == 0 || options.has_only_data) return;
+  const Error cause =
+      file_error(lock.mark_error(), options.directory, "the directory itself cannot be locked");
+  observer.log(LogLevel::warning,
+               cause.detail +
+                   "; only its files LOCK and log/lock.mdb keep a second writer out, so do not remove them");
+}
+
 /// The port::Store over an open data directory.
 class DirectoryStore final : public port::Store {
  public:
@@ -234,6 +243,7 @@ Result<void> DirectoryStore::open(const port::StoreOptions& options, const Direc
                                    bytes_without_holes(directory_.state_folder() + "/data.mdb");
   auto lock = DirectoryLock::take(directory_.path(), sharing);
   if (!lock) return std::move(lock).error();
+  warn_if_unmarked(**lock, options, observer);
   // The facts were read without the lock. Files that another process has completed must not count as partial.
   const auto format = directory_.format();
   if (!format) return format.error();

@@ -1,5 +1,6 @@
 // Shared directories under other users, in containers and sandboxes, and at resource limits.
 
+#include <fcntl.h>
 #include <linux/filter.h>
 #include <linux/seccomp.h>
 #include <sys/prctl.h>
@@ -15,11 +16,15 @@
 #include <cerrno>
 #include <cstddef>
 #include <filesystem>
+#include <fstream>
+#include <memory>
+#include <span>
 #include <string>
 #include <vector>
 
 #include "integration/support/child_process.hpp"
 #include "integration/support/shared_scene.hpp"
+#include "integration/support/warning_log.hpp"
 #include "peerq/server.hpp"
 
 namespace peerq::test::shared_directory {
@@ -52,6 +57,27 @@ std::string files_of_other_users(const Scene& scene) {
   return found;
 }
 
+void install_filter(std::span<sock_filter> filter) {
+  const sock_fprog program{static_cast<unsigned short>(filter.size()), filter.data()};
+  if (::prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0 ||
+      ::prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &program) != 0)
+    throw std::runtime_error("seccomp is not available");
+}
+
+/// Like a system that has no open file description locks.
+void refuse_byte_locks() {
+  std::array<sock_filter, 7> filter{{
+      BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(seccomp_data, nr)),
+      BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_fcntl, 0, 4),
+      BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(seccomp_data, args[1])),
+      BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, F_OFD_SETLK, 1, 0),
+      BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, F_OFD_GETLK, 0, 1),
+      BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | EINVAL),
+      BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
+  }};
+  install_filter(filter);
+}
+
 void refuse_memfd_create() {
   std::array<sock_filter, 4> filter{{
       BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(seccomp_data, nr)),
@@ -59,10 +85,7 @@ void refuse_memfd_create() {
       BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | EPERM),
       BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
   }};
-  const sock_fprog program{filter.size(), filter.data()};
-  if (::prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0 ||
-      ::prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &program) != 0)
-    throw std::runtime_error("seccomp is not available");
+  install_filter(filter);
 }
 
 TEST_CASE("confined hosts: root hosts a user's directory until that user opens it (S88)", "[process]") {
@@ -119,6 +142,46 @@ TEST_CASE("confined hosts: root's node admits the owner, and advises other users
   };
   CHECK(open_as(owner) == "opened");
   CHECK_THAT(open_as(12'345), StartsWith("permission_denied") && ContainsSubstring("chown -R 12345"));
+}
+
+TEST_CASE("confined hosts: root refuses the links in a user's directory (S88)", "[process]") {
+  if (::geteuid() != 0) return;  // only root can give files away
+  const std::string name = GENERATE("LOCK", "CLOCK", "log/lock.mdb", "state/data.mdb", "state", "shards");
+  CAPTURE(name);
+  const Scene scene;
+  prepare_for(scene, service_user);
+  REQUIRE(Node::open({.data_dir = scene.path}).value().close());
+  const std::string link = scene.path + '/' + name;
+  const std::string target = scene.parent.inside("target");
+  if (name == "state" || name == "shards") {
+    std::filesystem::create_directory(target);
+  } else {
+    std::ofstream(target).close();
+  }
+  std::filesystem::remove_all(link);
+  std::filesystem::create_symlink(target, link);
+  const auto is_refused = ContainsSubstring(link + ": is a symbolic link");
+  CHECK_THAT(Node::open({.data_dir = scene.path}).error().text(), is_refused);
+  CHECK_THAT(Client::open({.data_dir = scene.path}).error().text(), is_refused);
+  CHECK_THAT(backup(scene.path, scene.parent.inside("copy")).error().text(), is_refused);
+  CHECK_THAT(salvage(scene.path, scene.parent.inside("saved")).error().text(), is_refused);
+  CHECK(std::filesystem::is_empty(target));
+}
+
+TEST_CASE("confined hosts: root follows links to a user's folders, but no new link to a file", "[process]") {
+  if (::geteuid() != 0) return;  // only root can give files away
+  const Scene scene;
+  prepare_for(scene, service_user);
+  REQUIRE(Node::open({.data_dir = scene.path}).value().close());
+  std::filesystem::rename(scene.path + "/log", scene.parent.inside("log"));
+  std::filesystem::create_symlink(scene.parent.inside("log"), scene.path + "/log");
+  Node node = Node::open({.data_dir = scene.path}).value();
+  std::filesystem::remove(scene.path + "/CLOCK");
+  std::filesystem::create_symlink(scene.parent.inside("target"), scene.path + "/CLOCK");
+  node.confirm_clock();
+  CHECK(node.declare_queue("jobs").value().send("job"));
+  CHECK(node.close());
+  CHECK_FALSE(std::filesystem::exists(scene.parent.inside("target")));
 }
 
 TEST_CASE("confined hosts: process 1 backs up a node that is process 1 of another container", "[process]") {
@@ -228,6 +291,30 @@ TEST_CASE("confined hosts: a sandbox that refuses memfd_create is named at once"
                return Server::start(node, {"shm://" + scene.parent.inside("socket")}).error().text();
              }),
              StartsWith("not_supported") && names_cause);
+}
+
+TEST_CASE("confined hosts: without byte locks a node warns, and stays the only writer (S89)", "[process]") {
+  const Scene scene;
+  ForkedProcess second([&] {
+    refuse_byte_locks();
+    scene.await_step(1);
+    const Error error = Node::open({.data_dir = scene.path}).error();
+    *scene.step = 2;
+    if (error != errc::data_dir_locked) throw std::runtime_error("a second node got " + error.text());
+  });
+  const std::string seen = in_child([&] {
+    refuse_byte_locks();
+    const auto log = std::make_shared<WarningLog>();
+    const Node node = Node::open({.data_dir = scene.path, .observer = log}).value();
+    std::filesystem::remove(scene.path + "/LOCK");
+    const Error error = Node::open({.data_dir = scene.path}).error();
+    *scene.step = 1;
+    scene.await_step(2);
+    return error.text() + log->warnings();
+  });
+  CHECK_THAT(seen, StartsWith("data_dir_locked"));
+  CHECK_THAT(seen, ContainsSubstring("the directory itself cannot be locked: Invalid argument"));
+  CHECK(second.succeeds());
 }
 
 TEST_CASE("confined hosts: inproc without its transport says how to supply it", "[process]") {

@@ -12,6 +12,22 @@
 
 namespace peerq::storage {
 
+namespace {
+
+Result<void> check_link(const std::string& path) {
+  const uid_t owner = os::foreign_owner_of_parent(path);
+  struct stat status {};
+  if (owner == 0 || lstat(path.c_str(), &status) != 0 || !S_ISLNK(status.st_mode)) return {};
+  if (stat(path.c_str(), &status) == 0 && S_ISDIR(status.st_mode) && status.st_uid == owner) return {};
+  return Error(
+      errc::data_dir_unsupported,
+      fmt::format("{}: is a symbolic link in a directory of uid {}, which root follows only to a folder "
+                  "of that user; run as that user",
+                  path, owner));
+}
+
+}  // namespace
+
 Descriptor::~Descriptor() {
   if (number_ >= 0) close(number_);
 }
@@ -87,6 +103,19 @@ std::uint64_t free_bytes_of(int descriptor) {
   struct statvfs info {};
   if (fstatvfs(descriptor, &info) != 0) return 0;
   return std::uint64_t{info.f_bavail} * info.f_frsize;
+}
+
+Result<void> check_links(const std::string& directory) {
+  if (const std::string shards = parent_of(directory); shards.ends_with("/shards")) {  // a replica
+    if (auto checked = check_link(shards); !checked) return checked;
+    if (auto checked = check_link(directory); !checked) return checked;
+  }
+  for (const char* name :
+       {"/LOCK", "/FORMAT", "/CLOCK", "/FOUNDER", "/RESERVE", "/REPLICAS", "/shards", "/log", "/log/data.mdb",
+        "/log/lock.mdb", "/log/journal", "/state", "/state/data.mdb", "/state/lock.mdb"}) {
+    if (auto checked = check_link(directory + name); !checked) return checked;
+  }
+  return {};
 }
 
 Result<void> make_directory(const std::string& path) {

@@ -59,6 +59,11 @@ bool is_unlinked(int descriptor) noexcept;
 /// The free space of the file system that holds an open file; 0 on an error.
 std::uint64_t free_bytes_of(int descriptor);
 
+/// Keeps root from following the symbolic links in another user's data directory, except those that lead to a
+/// folder of the same user. LMDB opens its files by path, so they are checked beforehand.
+/// **Errors** data_dir_unsupported.
+Result<void> check_links(const std::string& directory);
+
 /// Succeeds if the path exists already.
 Result<void> make_directory(const std::string& path);
 

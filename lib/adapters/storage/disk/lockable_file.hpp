@@ -64,7 +64,10 @@ class LockableFile {
   /// One of the locks that others hold on this byte.
   std::optional<struct flock> other_lock(off_t byte) const noexcept {
     struct flock range = range_of(F_WRLCK, byte, 1);
-    if (::fcntl(descriptor(), F_OFD_GETLK, &range) != 0 || range.l_type == F_UNLCK) return std::nullopt;
+    // A system without the first command still shows the locks of other processes.
+    const bool is_known =
+        ::fcntl(descriptor(), F_OFD_GETLK, &range) == 0 || ::fcntl(descriptor(), F_GETLK, &range) == 0;
+    if (!is_known || range.l_type == F_UNLCK) return std::nullopt;
     return range;
   }
 
