@@ -23,3 +23,10 @@ foreach(release IN LISTS releases)
       ENVIRONMENT "PYTHONPATH=${PROJECT_SOURCE_DIR}/lib/bindings/python;PEERQ_LIBRARY=$<TARGET_FILE:peerq_c>")
   endif()
 endforeach()
+
+if(PEERQ_BUILD_TOOLS)
+  set(name "interface: the tool's JSON, export and help for queue options are unchanged")
+  add_test(NAME "${name}" COMMAND python3 -B "${here}/queue_option_output.py" $<TARGET_FILE:peerq_peerq>
+    "${here}/queue_option_output.txt")
+  set_tests_properties("${name}" PROPERTIES LABELS tool TIMEOUT 300)
+endif()
