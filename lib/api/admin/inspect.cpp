@@ -8,6 +8,7 @@
 #include "api/node_state.hpp"
 #include "os/cancellation.hpp"
 #include "peerq/backup.hpp"
+#include "peerq/base/queue_counters.hpp"
 #include "peerq/cluster.hpp"
 #include "peerq/engine/commands/spread_ids.hpp"
 #include "security/system_entropy.hpp"
@@ -32,17 +33,6 @@ ShardInspection shown(const std::string& name, const storage::InspectedShard& sh
           .state_bytes = shard.state_bytes};
 }
 
-void add_statistics(QueueStatistics& total, const QueueStatistics& part) {
-  using Counts = QueueStatistics;
-  for (const auto counter :
-       {&Counts::ready,       &Counts::delayed,       &Counts::in_flight,     &Counts::parked,
-        &Counts::held,        &Counts::parked_groups, &Counts::paused_groups, &Counts::moving,
-        &Counts::bytes,       &Counts::sent,          &Counts::arrived,       &Counts::received,
-        &Counts::redelivered, &Counts::deleted,       &Counts::expired,       &Counts::dead_lettered,
-        &Counts::purged,      &Counts::cancelled,     &Counts::dropped,       &Counts::redriven})
-    total.*counter += part.*counter;
-}
-
 /// Null if the directory has none. While a lost replica is being replaced, only the newer one counts.
 const storage::InspectedStore* newest_replica(const storage::InspectedDirectory& directory, ShardId shard) {
   const storage::InspectedStore* newest = nullptr;
@@ -60,7 +50,7 @@ QueueInspection shown(const storage::InspectedQueue& queue, const storage::Inspe
                       .parts = std::max(static_cast<std::uint32_t>(shards.size()), 1U)};
   QueueStatistics total;
   const auto count = [&](const engine::QueueRow& counters) {
-    add_statistics(total, detail::statistics_of(counters));
+    detail::add_queue_counters(total, detail::statistics_of(counters));
     ++out.parts_counted;
   };
   if (queue.counters) count(*queue.counters);

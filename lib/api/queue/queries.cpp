@@ -1,12 +1,14 @@
 // Queue: read-only queries (options, statistics, peek, list, get), and purge, pause and kick.
 
 #include <algorithm>
+#include <iterator>
 #include <limits>
 #include <utility>
 
 #include "api/arguments.hpp"
 #include "api/calls.hpp"
 #include "api/deadline.hpp"
+#include "peerq/base/queue_counters.hpp"
 
 namespace peerq {
 
@@ -134,26 +136,12 @@ QueueStatistics detail::statistics_of(const engine::QueueStats& facts, WallTime 
 }
 
 QueueStatistics detail::statistics_of(const engine::QueueRow& row) {
-  return {.ready = row.ready,
-          .delayed = row.delayed,
-          .in_flight = row.in_flight,
-          .parked = row.parked,
-          .held = row.held,
-          .parked_groups = row.parked_groups,
-          .paused_groups = row.paused_groups,
-          .moving = row.moving,
-          .bytes = row.bytes + row.moving_bytes,
-          .sent = row.sent,
-          .arrived = row.arrived,
-          .received = row.received,
-          .redelivered = row.redelivered,
-          .deleted = row.deleted,
-          .expired = row.expired,
-          .dead_lettered = row.dead_lettered,
-          .purged = row.purged,
-          .cancelled = row.cancelled,
-          .dropped = row.dropped,
-          .redriven = row.redriven};
+  const auto& stored = queue_counters<engine::QueueRow>;
+  const auto& reported = queue_counters<QueueStatistics>;
+  QueueStatistics out;
+  for (std::size_t i = 0; i < std::size(stored); ++i) out.*reported[i].field = row.*stored[i].field;
+  out.bytes += row.moving_bytes;
+  return out;
 }
 
 const std::string& Queue::name() const noexcept { return handle_->name; }

@@ -11,6 +11,7 @@
 #include "http/dashboard/overview.hpp"
 #include "http/encoding.hpp"
 #include "peerq/dead_letter.hpp"
+#include "peerq/enum_words.hpp"
 #include "peerq/sqs_rules.hpp"
 #include "peerq/tool_support.hpp"
 
@@ -161,8 +162,7 @@ class ApiCall {
   Json groups() {
     ListGroupsOptions options{.after = bytes_in_hex("after"), .max_groups = groups_per_page};
     if (const std::string wanted = text("state"); !wanted.empty()) {
-      if (wanted != "parked" && wanted != "paused") refuse("state must be parked or paused");
-      options.state = wanted == "parked" ? GroupState::parked : GroupState::paused;
+      options.state = enumerator_of("state", wanted, GroupState::parked);
     }
     const GroupPage page = open().allow_partial().list_groups(options).value();
     Json reply;
@@ -286,22 +286,21 @@ class ApiCall {
   std::optional<MessageStatus> state() const {
     const std::string name = text("state");
     if (name.empty()) return std::nullopt;
-    if (name == "ready") return MessageStatus::ready;
-    if (name == "delayed") return MessageStatus::delayed;
-    if (name == "in_flight") return MessageStatus::in_flight;
-    if (name == "parked") return MessageStatus::parked;
-    refuse("state must be ready, delayed, in_flight or parked");
+    return enumerator_of("state", name, MessageStatus::ready);
   }
 
   std::vector<FailureCause> causes() const {
     const std::string name = text("cause");
     if (name.empty()) return {};
-    for (const FailureCause cause :
-         {FailureCause::attempts, FailureCause::rejected, FailureCause::time_to_live, FailureCause::retention,
-          FailureCause::overflow}) {
-      if (name == name_of(cause)) return {cause};
-    }
-    refuse("cause must be attempts, rejected, time_to_live, retention or overflow");
+    return {enumerator_of("cause", name, FailureCause::attempts)};
+  }
+
+  /// Refuses a word that is not one of the enumerators from `first` on.
+  template <class Enum>
+  Enum enumerator_of(const std::string& parameter, std::string_view word, Enum first) const {
+    const auto value = peerq::detail::enum_of_word<Enum>(word);
+    if (value && *value >= first) return *value;
+    refuse(parameter + " must be " + peerq::detail::one_of_words(peerq::detail::enum_words(first)));
   }
 
   Queue open() { return service_.open_queue(text("queue")).value().within(queue_timeout); }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "http/encoding.hpp"
+#include "peerq/enum_words.hpp"
 
 namespace peerq::http::dashboard {
 namespace {
@@ -26,27 +27,6 @@ template <class Enum>
 Json label(Enum value, std::initializer_list<const char*> names) {
   const auto index = static_cast<std::size_t>(value);
   return index < names.size() ? names.begin()[index] : "unknown";
-}
-
-const char* hold_name(HoldKind kind) {
-  switch (kind) {
-    case HoldKind::queue_paused: return "queue_paused";
-    case HoldKind::window_closed: return "window_closed";
-    case HoldKind::in_flight_cap: return "in_flight_cap";
-    case HoldKind::rate: return "rate";
-    case HoldKind::delayed: return "delayed";
-    case HoldKind::in_flight: return "in_flight";
-    case HoldKind::parked: return "parked";
-    case HoldKind::expired: return "expired";
-    case HoldKind::group_leased: return "group_leased";
-    case HoldKind::group_delayed: return "group_delayed";
-    case HoldKind::group_cap: return "group_cap";
-    case HoldKind::group_rate: return "group_rate";
-    case HoldKind::group_paused: return "group_paused";
-    case HoldKind::group_parked: return "group_parked";
-    case HoldKind::group_order: return "group_order";
-  }
-  return "unknown";
 }
 
 Json view_of_peer(const PeerStatus& peer) {
@@ -121,8 +101,8 @@ Json view_of(const Error& error) {
 
 Json view_of(const QueueOptions& options) {
   Json view;
-  view["type"] = label(options.type, {"standard", "fifo"});
-  view["durability"] = label(options.durability, {"sync", "interval", "memory"});
+  view["type"] = peerq::detail::enum_word(options.type);
+  view["durability"] = peerq::detail::enum_word(options.durability);
   view["spread"] = options.placement == QueuePlacement::spread;
   view["partitions"] = options.partitions;
   view["visibility_timeout"] = scalar(options.visibility_timeout);
@@ -132,7 +112,7 @@ Json view_of(const QueueOptions& options) {
   view["dead_letter_queue"] = options.dead_letter_queue;
   view["max_bytes"] = scalar(options.max_bytes);
   view["max_message_size"] = scalar(options.max_message_size);
-  view["overflow"] = label(options.overflow, {"reject", "drop_oldest", "block"});
+  view["overflow"] = peerq::detail::enum_word(options.overflow);
   view["max_in_flight"] = options.max_in_flight;
   view["max_in_flight_per_group"] = options.max_in_flight_per_group;
   view["rate"] = static_cast<double>(options.rate.per_second_thousandths) / 1'000;
@@ -193,7 +173,7 @@ Json view_of(const Explanation& explanation) {
   Json view = Json::array();
   for (const Hold& hold : explanation.holds) {
     Json& item = view.emplace_back();
-    item["kind"] = hold_name(hold.kind);
+    item["kind"] = peerq::detail::enum_word(hold.kind);
     item["until"] = scalar(hold.until);
   }
   return view;
@@ -239,7 +219,7 @@ Json view_of(const GroupSummary& group) {
 Json view_of(const MessageSummary& message) {
   Json view;
   view["id"] = to_string(message.id);
-  view["state"] = label(message.status, {"ready", "delayed", "in_flight", "parked"});
+  view["state"] = peerq::detail::enum_word(message.status);
   view["size"] = scalar(message.size);
   view["receive_count"] = message.receive_count;
   view["priority"] = message.priority;

@@ -3,6 +3,7 @@
 #include "peerq/explain.hpp"
 
 #include "peerq/dead_letter.hpp"
+#include "peerq/enum_words.hpp"
 #include "peerq/tool_support.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 
@@ -10,31 +11,10 @@ namespace peerq::tool {
 
 namespace {
 
-std::string_view hold_word(HoldKind kind) {
-  switch (kind) {
-    case HoldKind::queue_paused: return "queue_paused";
-    case HoldKind::window_closed: return "window_closed";
-    case HoldKind::in_flight_cap: return "in_flight_cap";
-    case HoldKind::rate: return "rate";
-    case HoldKind::delayed: return "delayed";
-    case HoldKind::in_flight: return "in_flight";
-    case HoldKind::parked: return "parked";
-    case HoldKind::expired: return "expired";
-    case HoldKind::group_leased: return "group_leased";
-    case HoldKind::group_delayed: return "group_delayed";
-    case HoldKind::group_cap: return "group_cap";
-    case HoldKind::group_rate: return "group_rate";
-    case HoldKind::group_paused: return "group_paused";
-    case HoldKind::group_parked: return "group_parked";
-    case HoldKind::group_order: return "group_order";
-  }
-  return "unknown";
-}
-
 Json holds_of(const Explanation& explanation) {
   Json holds = Json::array();
   for (const Hold& hold : explanation.holds) {
-    Json one{{"kind", hold_word(hold.kind)}};
+    Json one{{"kind", detail::enum_word(hold.kind)}};
     if (hold.until) put_time_point(one, "until", *hold.until);
     if (!hold.receipt.empty()) one["receipt"] = hold.receipt;
     holds.push_back(std::move(one));
@@ -46,7 +26,7 @@ void explain_message(const Common& common, const Queue& queue, const std::string
   const MessageId message = need(parse_message_id(id));
   const Explanation why = need(queue.explain(message));
   std::string text = to_string(why);
-  Json out{{"id", id}, {"status", state_word(why.status)}, {"holds", holds_of(why)}};
+  Json out{{"id", id}, {"status", detail::enum_word(why.status)}, {"holds", holds_of(why)}};
   // A message whose body is corrupt cannot be read, but can still be explained.
   if (const auto is_one = is_dead_letter(queue, message); is_one && *is_one) {
     out["dead_letter"] = true;

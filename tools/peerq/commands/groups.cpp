@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "peerq/enum_words.hpp"
 #include "tools/peerq/commands/missing_shards.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 
@@ -37,8 +38,7 @@ Json group_as_row(const Common& common, const GroupSummary& group) {
 
 void list_message_groups(const Common& common, const Queue& queue, const GroupArguments& wanted) {
   ListGroupsOptions options{.max_groups = limits::page_max};
-  if (!wanted.state.empty())
-    options.state = wanted.state == "parked" ? GroupState::parked : GroupState::paused;
+  if (!wanted.state.empty()) options.state = detail::enum_of_word<GroupState>(wanted.state);
   std::vector<Json> rows;
   MissingShards missing;
   for (;;) {

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <iostream>
 
+#include "peerq/enum_words.hpp"
 #include "peerq/sqs_rules.hpp"
 #include "peerq/tool_support.hpp"
 #include "tools/peerq/commands/missing_shards.hpp"
@@ -35,7 +36,7 @@ std::string failure_in_brief(const peerq::Failure& failure) {
 }
 
 Json summary_as_json(const MessageSummary& message, bool stale) {
-  Json out{{"id", to_string(message.id)}, {"state", state_word(message.status)}};
+  Json out{{"id", to_string(message.id)}, {"state", detail::enum_word(message.status)}};
   put_time_point(out, "sent_at", message.sent_at);
   if (message.due_at) put_time_point(out, "due_at", *message.due_at);
   if (message.expires_at) put_time_point(out, "expires_at", *message.expires_at);
@@ -120,7 +121,7 @@ class MessageTable {
     for (const MessageSummary& message : messages) {
       if (!std::exchange(has_header_, true))
         print_row("id", "state", "sent_at", "receives", "bytes", "group", "detail", "body");
-      print_row(to_string(message.id), state_word(message.status), text_of(message.sent_at),
+      print_row(to_string(message.id), detail::enum_word(message.status), text_of(message.sent_at),
                 std::to_string(message.receive_count), std::to_string(message.size), group_cell(message),
                 detail_cell(message), message.body.empty() ? "" : table_excerpt(message.body, 60));
     }
@@ -144,11 +145,7 @@ class MessageTable {
 };
 
 void list_messages(const Common& common, const Queue& queue, const BrowseArguments& wanted) {
-  std::optional<MessageStatus> status;
-  for (const auto one :
-       {MessageStatus::ready, MessageStatus::delayed, MessageStatus::in_flight, MessageStatus::parked}) {
-    if (wanted.state == state_word(one)) status = one;
-  }
+  const auto status = detail::enum_of_word<MessageStatus>(wanted.state);
   const auto read = [&](std::uint64_t after, std::size_t count) {
     return queue.allow_partial().list(
         {.status = status, .after = after, .max_messages = count, .stale_ok = wanted.stale});
@@ -239,7 +236,7 @@ void add_message_commands(CLI::App& app, const Common& common) {
 
   command = add("list", "List the messages of a queue, in all states or in one", list_messages);
   take_word(command->add_option("--state", wanted->state, "List only the messages in this state"),
-            {"ready", "delayed", "in_flight", "parked"});
+            detail::enum_words<MessageStatus>());
   command->add_option("-n,--count", wanted->list_count, "List up to this many messages (default: all)");
   examples(command, {"peerq list orders --count 20", "peerq list orders --state parked --json"});
 

@@ -109,9 +109,4 @@ void put_failures(Json& to, const peerq::Failure& failure) {
   }
 }
 
-std::string_view state_word(MessageStatus status) {
-  constexpr std::array words{"ready", "delayed", "in_flight", "parked"};
-  return words.at(static_cast<std::size_t>(status));
-}
-
 }  // namespace peerq::tool

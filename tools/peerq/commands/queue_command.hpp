@@ -37,6 +37,4 @@ void put_time_point(Json& to, const std::string& name, std::chrono::system_clock
 /// Sets `failures` to each time that the message was dead-lettered or parked, oldest first, if there is any.
 void put_failures(Json& to, const peerq::Failure& failure);
 
-std::string_view state_word(MessageStatus status);
-
 }  // namespace peerq::tool

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "peerq/enum_words.hpp"
 #include "peerq/tool_support.hpp"
 #include "tools/peerq/cli/command_line.hpp"
 #include "tools/peerq/commands/parameters.hpp"
@@ -20,7 +21,7 @@ void list_queues(const Common& common, const std::string& prefix) {
     if (page.empty()) break;
     for (const auto& queue : page) {
       rows.push_back({{"queue", queue.name},
-                      {"type", queue.options.type == QueueType::fifo ? "fifo" : "standard"},
+                      {"type", detail::enum_word(queue.options.type)},
                       {"dead_letters", queue.options.dead_letter_queue},
                       {"paused", queue.paused}});
     }

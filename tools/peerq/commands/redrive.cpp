@@ -6,6 +6,7 @@
 #include <thread>
 
 #include "peerq/dead_letter.hpp"
+#include "peerq/enum_words.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 
 namespace peerq::tool {
@@ -25,10 +26,8 @@ struct RedriveArguments {
 
 RedriveOptions redrive_options_of(const RedriveArguments& wanted) {
   RedriveOptions options = wanted.options;
-  for (const auto cause : {FailureCause::attempts, FailureCause::rejected, FailureCause::time_to_live,
-                           FailureCause::retention, FailureCause::overflow}) {
-    if (std::ranges::count(wanted.causes, name_of(cause)) != 0) options.causes.push_back(cause);
-  }
+  for (const std::string& word : wanted.causes)
+    options.causes.push_back(detail::enum_of_word<FailureCause>(word).value());
   return options;
 }
 
@@ -157,7 +156,7 @@ void add_redrive(CLI::App& app, const Common& common) {
       take_word(
           take_one_each(command->add_option("--cause", wanted->causes,
                                             "Move only the messages that failed for this cause; repeatable")),
-          {"attempts", "rejected", "time_to_live", "retention", "overflow"}),
+          detail::enum_words(FailureCause::attempts)),
       take_rate(command->add_option("--rate", options.rate,
                                     "Move up to this many messages per second (0: no limit)")),
       command->add_option("-n,--count", options.max_messages, "Move up to this many messages (0: all)"),

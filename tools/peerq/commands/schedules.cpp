@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 
+#include "peerq/enum_words.hpp"
 #include "peerq/tool_support.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 #include "tools/peerq/commands/send.hpp"
@@ -22,7 +23,6 @@ struct ScheduleArguments {
 };
 
 /// In the order of `MissedRuns`.
-constexpr std::array<std::string_view, 3> missed_runs_words{"one", "none", "all"};
 
 /// The zones of another machine are unknown here, so a missing one shows only when the planned runs are used
 /// up.
@@ -38,7 +38,7 @@ Json schedule_as_row(const Common& common, const ScheduleSummary& schedule) {
   Json row{{"schedule", schedule.name},
            {"when", schedule.specification},
            {"zone", schedule.zone},
-           {"missed", missed_runs_words.at(static_cast<std::size_t>(schedule.missed))}};
+           {"missed", detail::enum_word(schedule.missed)}};
   if (lacks_zone(common, schedule)) {
     warn(common,
          fmt::format("schedule {} gets no further runs while its zone {} is missing; update the package "
@@ -68,8 +68,7 @@ void set_schedule(const Common& common, const Queue& queue, const ScheduleArgume
   if (!wanted.file.empty() && !options.body.empty()) refuse_usage("give either a body or --file");
   if (!wanted.file.empty() || options.body == "-")
     options.body = read_message_body(wanted.file.empty() ? "-" : wanted.file);
-  options.missed = static_cast<MissedRuns>(std::ranges::find(missed_runs_words, wanted.missed) -
-                                           missed_runs_words.begin());
+  options.missed = detail::enum_of_word<MissedRuns>(wanted.missed).value();
   options.message = wanted.message.send_options(common);
   need(queue.put_schedule(wanted.name, options));
   std::string text = "set schedule " + wanted.name;
@@ -117,7 +116,7 @@ void add_schedule_commands(CLI::App& app, const Common& common) {
                       "Time zone of a cron expression, such as Europe/Berlin");
   take_word(command->add_option("--missed", wanted->missed,
                                 "How many of the runs that were missed during downtime are sent afterwards"),
-            {"one", "none", "all"});
+            detail::enum_words<MissedRuns>());
   wanted->message.add_to(*command);
   examples(command,
            {"peerq schedule set jobs cleanup 'every 5m' cleanup",

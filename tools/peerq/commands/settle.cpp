@@ -6,6 +6,7 @@
 
 #include <algorithm>
 
+#include "peerq/enum_words.hpp"
 #include "peerq/tool_support.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 
@@ -170,7 +171,8 @@ void kick_by_id(const Common& common, const Queue& queue, const SettleArguments&
     if (*kicked == 1) return true;
     const auto message = queue.get(id);
     if (message.error() == errc::message_not_found) return message_is_absent(queue, text);
-    const std::string state = message ? fmt::format("; its state is {}", state_word(message->status)) : "";
+    const std::string state =
+        message ? fmt::format("; its state is {}", detail::enum_word(message->status)) : "";
     return Error(errc::message_not_found, fmt::format("message {} is not parked{}", text, state));
   });
 }

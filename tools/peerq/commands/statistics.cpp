@@ -8,6 +8,7 @@
 #include <optional>
 #include <thread>
 
+#include "peerq/base/queue_counters.hpp"
 #include "tools/peerq/tool.hpp"
 
 namespace peerq::tool {
@@ -41,23 +42,14 @@ Json main_counters(const std::string& queue, const QueueStatistics& now) {
           {"oldest", age_of(now)},  {"held_by", held_by(now)}};
 }
 
-Json other_counters(const QueueStatistics& now) {
-  return {{"oldest_age_ms", now.oldest_age ? Json(now.oldest_age->count()) : Json()},
-          {"held", now.held},
-          {"parked_groups", now.parked_groups},
-          {"paused_groups", now.paused_groups},
-          {"moving", now.moving},
-          {"arrived", now.arrived},
-          {"redelivered", now.redelivered},
-          {"expired", now.expired},
-          {"purged", now.purged},
-          {"cancelled", now.cancelled},
-          {"dropped", now.dropped},
-          {"redriven", now.redriven},
-          {"paused", now.paused},
-          {"window_closed", now.window_closed},
-          {"at_in_flight_cap", now.at_in_flight_cap},
-          {"at_rate_limit", now.at_rate_limit}};
+/// The keys that the row has already keep their positions.
+void add_other_counters(Json& row, const QueueStatistics& now) {
+  row["oldest_age_ms"] = now.oldest_age ? Json(now.oldest_age->count()) : Json();
+  for (const auto& [name, field] : detail::queue_counters<QueueStatistics>) row[name] = now.*field;
+  row["paused"] = now.paused;
+  row["window_closed"] = now.window_closed;
+  row["at_in_flight_cap"] = now.at_in_flight_cap;
+  row["at_rate_limit"] = now.at_rate_limit;
 }
 
 /// A queue that was just deleted, or that this user may not inspect, is left out. One whose shard or home
@@ -87,7 +79,7 @@ std::vector<Json> counters_of_queues(const Common& common, Reached& service, con
         continue;
       }
       rows.push_back(main_counters(queue.name, *now));
-      if (common.json || wanted.all) rows.back().update(other_counters(*now));
+      if (common.json || wanted.all) add_other_counters(rows.back(), *now);
       if (now->missing_shards.empty()) continue;
       warn(common, fmt::format("the counters of queue {} lack its parts on unavailable shards: {}",
                                queue.name, fmt::join(now->missing_shards, ", ")));

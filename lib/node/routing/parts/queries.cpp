@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "call/retries.hpp"
+#include "peerq/base/queue_counters.hpp"
 #include "routing/parts/parts.hpp"
 #include "routing/shard_monitor.hpp"
 
@@ -28,24 +29,14 @@ static_assert(cursor_offset_after_root + limits::spread_later_shards_max < limit
 /// Parts that started a redrive within this time are taken to run the same one, whatever its ids.
 constexpr auto redrive_start_spread = std::chrono::seconds(5);
 
-void add_counters(engine::QueueRow& total, const engine::QueueRow& part) {
-  using Row = engine::QueueRow;
-  for (const auto counter :
-       {&Row::ready,        &Row::delayed,  &Row::in_flight,     &Row::parked,   &Row::moving,
-        &Row::bytes,        &Row::sent,     &Row::arrived,       &Row::received, &Row::redelivered,
-        &Row::deleted,      &Row::expired,  &Row::dead_lettered, &Row::purged,   &Row::cancelled,
-        &Row::dropped,      &Row::redriven, &Row::moving_bytes,  &Row::held,     &Row::parked_groups,
-        &Row::paused_groups})
-    total.*counter += part.*counter;
-}
-
 engine::QueueStats merge_facts(const Answers& parts) {
   const bool has_ready =
       std::ranges::any_of(parts, [](const auto& part) { return part.facts->counters.ready != 0; });
   engine::QueueStats total;
   for (const port::Answer& part : parts) {
     const engine::QueueStats& facts = *part.facts;
-    add_counters(total.counters, facts.counters);
+    peerq::detail::add_queue_counters(total.counters, facts.counters);
+    total.counters.moving_bytes += facts.counters.moving_bytes;
     if (facts.oldest && (facts.counters.ready != 0 || !has_ready))
       total.oldest = std::min(*facts.oldest, total.oldest.value_or(*facts.oldest));
     total.at_in_flight_cap = total.at_in_flight_cap || facts.at_in_flight_cap;
