@@ -160,6 +160,8 @@ int peerq_list_queues(peerq_service* service, const peerq_options* options, peer
                       peerq_error** error);
 /** The queue's options, with the names and values that peerq_declare_queue takes. */
 int peerq_queue_options(peerq_queue* queue, peerq_record** options, peerq_error** error);
+/** The names of all queue options but window and tag.KEY, each with its form, such as "TIME|none". */
+int peerq_queue_option_forms(peerq_record** forms, peerq_error** error);
 /** The queue's counters in decimal, such as ready, delayed and in_flight. */
 int peerq_queue_statistics(peerq_queue* queue, peerq_record** statistics, peerq_error** error);
 /** `removed` may be NULL. */

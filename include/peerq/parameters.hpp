@@ -4,35 +4,37 @@
 #include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
-#include <functional>
 #include <span>
 #include <string>
 #include <string_view>
 
 #include "peerq/base/export.hpp"
+#include "peerq/base/queue_option_table.hpp"
 #include "peerq/base/queue_options.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/queue_declaration.hpp"
 
 namespace peerq::detail::input {
 
-/// One option of a queue.
-struct QueueParameter {
+/// The text form of one option of a queue, other than `windows` and `tags`.
+struct PEERQ_API QueueParameter {
+  explicit QueueParameter(const QueueOption& row);
+
+  /// Stores the value of `text` in `options`. An error calls the parameter `label`.
+  Result<void> read(std::string_view label, std::string_view text, QueueOptions& options) const;
+  /// Returns the text that `read` reads back, or an empty one if the option is unset.
+  std::string write(const QueueOptions& options) const;
+
+  const QueueOption* option;
   /// Such as `retry_base`.
   std::string name;
   /// The values that it takes, for a help text: `TIME|none`, `standard|fifo`.
   std::string form;
   /// Its limits for a help text, such as ` (1ms to 12h)`, or empty.
   std::string range;
-  /// Stores the value of `text` in `options`. An error calls the parameter `label`.
-  std::function<Result<void>(std::string_view label, std::string_view text, QueueOptions& options)> read;
-  /// Returns the text that `read` reads back, or an empty one if the option is unset.
-  std::function<std::string(const QueueOptions& options)> write;
-  /// Names this option in `declaration`, with its value in `options`.
-  std::function<void(const QueueOptions& options, QueueDeclaration& declaration)> declare;
 };
 
-/// Every option of a queue except the lists, `windows` and `tags`.
+/// Every option of a queue except the lists, `windows` and `tags`, ordered by topic.
 PEERQ_API std::span<const QueueParameter> queue_parameters();
 
 /// `true`, `yes`, `on` or `1`; `false`, `no`, `off` or `0`.

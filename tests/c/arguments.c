@@ -100,6 +100,7 @@ static void check_null_values(void) {
   INVALID("soon", peerq_parse_duration("soon", &milliseconds, E));
   OK(peerq_parse_duration("1m30s", &milliseconds, E));
   CHECK(milliseconds == 90000);
+  INVALID("'forms' is null", peerq_queue_option_forms(NULL, E));
   INVALID("'directory' is null", peerq_open(NULL, NULL, &other, E));
   INVALID("empty", peerq_open("", NULL, &other, E));
   INVALID("'directory' is null", peerq_open_peer(NULL, NULL, &other, E));

@@ -20,7 +20,8 @@ Node = dict[str, Any]
 HEADERS = ["*.hpp", "base/*.hpp", "transports/*.hpp", "testkit/*.hpp", "port/observer.hpp",
            "port/host_executor.hpp", "port/transport.hpp", "port/framing.hpp"]
 # These are not part of the API, or have only templates and need another library.
-SKIPPED_HEADERS = {"parameters.hpp", "tool_support.hpp", "plant.hpp", "asio.hpp", "fmt.hpp"}
+SKIPPED_HEADERS = {"parameters.hpp", "tool_support.hpp", "plant.hpp", "asio.hpp", "fmt.hpp",
+                   "enum_words.hpp", "queue_counters.hpp", "queue_option_table.hpp"}
 # A program fills these structs, so they may get more fields at their end. It may bind any other struct.
 OPTION_STRUCT = re.compile(r"Options$|Declaration$|^(Credentials|UserChanges|SimLinks)$")
 # The class templates that are pinned, with their arguments.

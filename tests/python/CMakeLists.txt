@@ -19,6 +19,7 @@ function(peerq_python_test name labels interpreter script)
 endfunction()
 
 peerq_python_test("queues, messages, batches and transactions" "" python3 test_api.py)
+peerq_python_test("each queue option in Python, C, the tool and an export" "" python3 test_queue_options.py)
 peerq_python_test("asyncio" "" python3 test_asyncio.py)
 peerq_python_test("failed, interrupted and unsettled jobs" "" python3 test_settlement.py)
 peerq_python_test("common idioms" "" python3 test_idioms.py)

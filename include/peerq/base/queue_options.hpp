@@ -1,5 +1,6 @@
 #pragma once
-// The options of a queue, as the user sets them and the catalog stores them.
+// The options of a queue, as the user sets them and the catalog stores them. Each field has a row in
+// queue_option_table.ipp.
 #include "peerq/base/header_begin.ipp"
 
 #include <array>
@@ -174,6 +175,10 @@ struct QueueOptions {
   /// use both. If that queue is spread, their `partitions` must be equal. Used only when the queue is
   /// created, and not reported afterwards.
   std::string beside = {};
+  /// Set only by the library: the numbers and encoded values of options that a newer server has reported, and
+  /// that this version does not know. The queue can be used, but changing or exporting its options fails with
+  /// `not_supported`, so that these are not lost.
+  std::map<std::uint32_t, std::string> unknown_options = {};
 
   friend bool operator==(const QueueOptions&, const QueueOptions&) = default;
 };

@@ -14,7 +14,7 @@
 #            `changeMembers`, with `zone` and `reserve`; `duplicateOf` and `pasts` of a send; the right
 #            `monitor`; `sqsRules` (S87), which is ignored in an older entry. Two rules: `createPlacedQueue`
 #            leaves out shards without a majority, and a session's settlement can take several entries (S44).
-#   8        `setClockLag` and `replanSchedule`.
+#   8        `setClockLag` and `replanSchedule`; numbered queue options.
 @0x85d25a62806e87d8;
 
 using Cxx = import "/capnp/c++.capnp";
@@ -371,6 +371,9 @@ struct NamedQueue {
 # Every parameter of a queue. There are no defaults on the wire: a client that creates a queue fills in every
 # field, using those of base/queue_options.hpp. Values are carried unchecked, including enumerations; the
 # engine validates them, identically on every peer.
+#
+# Add no fields here. If a numbered option is set, the struct has a fifth pointer, to a Data with their list
+# (docs/internals/wire_formats.md).
 struct QueueOptions {
   type @0 :UInt8;  # 0 standard, 1 fifo.
   durability @1 :UInt8;  # 0 sync, 1 interval, 2 memory.

@@ -282,15 +282,15 @@ class Writer {
     out.setVersion(config.version);
     out.setDeadLetter(config.dead_letter.value);
     if (!config.name.empty()) fill(out.initName(list_size(config.name)), config.name);
-    write_options(out.initOptions(), config.options);
+    write_options(out, config.options);
   }
   void operator()(const engine::CreateQueue& create) {
     auto out = with_name(is_placed(create) ? write_placement(create) : to_.initCreateQueue(), create.name);
     out.setFlag(create.any_home);
-    write_options(out.initOptions(), create.options);
+    write_options(out, create.options);
   }
   void operator()(const engine::UpdateQueue& update) {
-    write_options(with_name(to_.initUpdateQueue(), update.name).initOptions(), update.options);
+    write_options(with_name(to_.initUpdateQueue(), update.name), update.options);
   }
   void operator()(const engine::PauseQueue& pause) {
     with_name(to_.initPauseQueue(), pause.name).setFlag(pause.paused);

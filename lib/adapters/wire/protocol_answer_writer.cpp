@@ -74,7 +74,7 @@ void write_config(auto to, const engine::QueueConfig& config) {
   to.setDeadLetter(config.dead_letter.value);
   to.setPaused(config.paused);
   if (!config.name.empty()) to.setName(to_text(config.name));
-  write_options(to.initOptions(), config.options);
+  write_options(to, config.options);
   if constexpr (requires { to.setFamily(0); }) to.setFamily(config.family.value);
 }
 

@@ -2,11 +2,33 @@
 
 #include <string>
 
+#include "peerq/base/queue_option_table.hpp"
 #include "wire/segment.hpp"
 
 namespace peerq::wire {
 
 namespace {
+
+/// The numbered options are a further pointer behind those of the schema. A field in the schema would change
+/// the bytes of all other queues.
+constexpr std::uint16_t numbered_options_pointer = 4;
+
+schema::QueueOptions::Builder init_with_numbered(capnp::AnyPointer::Builder pointer,
+                                                 const QueueOptions& options) {
+  const std::string list = peerq::detail::encode_numbered_options(options);
+  if (list.empty()) return pointer.initAs<schema::QueueOptions>();
+  constexpr std::uint16_t data_words = schema_words<schema::QueueOptions> - numbered_options_pointer;
+  auto extended = pointer.initAsAnyStruct(data_words, numbered_options_pointer + 1);
+  extended.getPointerSection()[numbered_options_pointer].setAs<capnp::Data>(to_data(as_bytes(list)));
+  return extended.as<schema::QueueOptions>();
+}
+
+bool read_numbered(schema::QueueOptions::Reader from, QueueOptions& options) {
+  const auto pointers = capnp::toAny(from).getPointerSection();
+  if (pointers.size() <= numbered_options_pointer) return true;
+  const Bytes list = from_data(pointers[numbered_options_pointer].getAs<capnp::Data>());
+  return peerq::detail::decode_numbered_options(as_text(list), options);
+}
 
 bool has_weights(const QueueOptions& options) noexcept { return options.weights != limits::weights_default; }
 
@@ -95,10 +117,13 @@ std::size_t options_words(const QueueOptions& options) noexcept {
   for (const auto& [key, value] : options.tags) words += text_words(key) + text_words(value);
   words += list_words<schema::QueueOptions::Window>(options.windows.size());
   for (const auto& window : options.windows) words += text_words(window.zone);
+  if (const std::size_t size = peerq::detail::numbered_options_size(options); size != 0)
+    words += 1 + words_of(size);
   return words;
 }
 
-void write_options(schema::QueueOptions::Builder to, const QueueOptions& options) {
+void write_options_at(capnp::AnyPointer::Builder pointer, const QueueOptions& options) {
+  auto to = init_with_numbered(pointer, options);
   to.setType(static_cast<std::uint8_t>(options.type));
   to.setDurability(static_cast<std::uint8_t>(options.durability));
   to.setOverflow(static_cast<std::uint8_t>(options.overflow));
@@ -158,7 +183,7 @@ bool read_options(schema::QueueOptions::Reader from, QueueOptions& options) {
   for (const auto& tag : from.getTags()) {
     if (!options.tags.emplace(from_text(tag.getKey()), from_text(tag.getValue())).second) return false;
   }
-  return true;
+  return read_numbered(from, options);
 }
 
 void write_shard_options(schema::ShardOptions::Builder to, const ShardOptions& options) {

@@ -2,47 +2,12 @@
 
 #include <fmt/format.h>
 
+#include "peerq/base/queue_option_table.hpp"
+
 namespace peerq {
 
 QueueOptions detail::with_declared(QueueOptions options, const QueueDeclaration& named) {
-  named.type.assign_to(options.type);
-  named.durability.assign_to(options.durability);
-  named.sync_interval.assign_to(options.sync_interval);
-  named.home.assign_to(options.home);
-  named.partitions.assign_to(options.partitions);
-  named.max_message_size.assign_to(options.max_message_size);
-  named.max_messages.assign_to(options.max_messages);
-  named.max_bytes.assign_to(options.max_bytes);
-  named.overflow.assign_to(options.overflow);
-  named.visibility_timeout.assign_to(options.visibility_timeout);
-  named.max_lease_time.assign_to(options.max_lease_time);
-  named.delay.assign_to(options.delay);
-  named.time_to_live.assign_to(options.time_to_live);
-  named.retention.assign_to(options.retention);
-  named.max_receives.assign_to(options.max_receives);
-  named.dead_letter_queue.assign_to(options.dead_letter_queue);
-  named.dead_letter_expired.assign_to(options.dead_letter_expired);
-  named.retry.base.assign_to(options.retry.base);
-  named.retry.cap.assign_to(options.retry.cap);
-  named.retry.factor_thousandths.assign_to(options.retry.factor_thousandths);
-  named.retry.jitter_thousandths.assign_to(options.retry.jitter_thousandths);
-  named.max_in_flight.assign_to(options.max_in_flight);
-  named.max_in_flight_per_group.assign_to(options.max_in_flight_per_group);
-  named.poison.assign_to(options.poison);
-  named.priority_mode.assign_to(options.priority_mode);
-  named.weights.assign_to(options.weights);
-  named.priority_aging.assign_to(options.priority_aging);
-  named.rate.per_second_thousandths.assign_to(options.rate.per_second_thousandths);
-  named.rate.burst.assign_to(options.rate.burst);
-  named.group_rate.per_second_thousandths.assign_to(options.group_rate.per_second_thousandths);
-  named.group_rate.burst.assign_to(options.group_rate.burst);
-  named.deduplication_window.assign_to(options.deduplication_window);
-  named.deduplication_scope.assign_to(options.deduplication_scope);
-  named.content_based_deduplication.assign_to(options.content_based_deduplication);
-  named.windows.assign_to(options.windows);
-  for (const auto& [key, value] : named.tags) options.tags[key] = value;
-  named.placement.assign_to(options.placement);
-  named.beside.assign_to(options.beside);
+  for (const QueueOption& option : queue_option_table()) option.field.apply(named, options);
   return options;
 }
 

@@ -92,6 +92,7 @@ Result<void> update_if_unchanged(NodeState& state, const engine::QueueConfig& ch
 Result<QueueOptions> declared_options(const NodeState& state, const engine::QueueConfig& queue,
                                       const QueueDeclaration& declaration) {
   QueueOptions wanted = engine::at_home(queue.options, detail::with_declared(queue.options, declaration));
+  if (!wanted.unknown_options.empty() && wanted == queue.options) return wanted;
   Error error = prepare_options(state.core().calendar(), queue.name, wanted);
   // A missing zone does not block a declaration that keeps the queue's windows.
   if (error != errc::ok && wanted.windows == queue.options.windows) error = engine::validate(wanted);

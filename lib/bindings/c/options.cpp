@@ -162,7 +162,7 @@ QueueDeclaration read_declaration(const peerq_options* options) {
     const std::string* const given = in.value(parameter.name);
     if (given == nullptr) continue;
     parameter.read(parameter.name, *given, values).value();
-    parameter.declare(values, declaration);
+    parameter.option->field.declare(values, declaration);
   }
   for (const std::string_view window : in.all("window")) {
     if (!input::is_none(window))

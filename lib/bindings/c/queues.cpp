@@ -2,6 +2,8 @@
 
 #include "c/options.hpp"
 #include "c/services.hpp"
+#include "peerq/base/queue_counters.hpp"
+#include "peerq/parameters.hpp"
 #include "peerq/tool_support.hpp"
 
 namespace peerq::c {
@@ -9,29 +11,10 @@ namespace peerq::c {
 namespace {
 
 Pairs statistics_pairs(const QueueStatistics& of) {
-  const std::pair<const char*, std::uint64_t> counters[] = {{"ready", of.ready},
-                                                            {"delayed", of.delayed},
-                                                            {"in_flight", of.in_flight},
-                                                            {"parked", of.parked},
-                                                            {"held", of.held},
-                                                            {"parked_groups", of.parked_groups},
-                                                            {"paused_groups", of.paused_groups},
-                                                            {"moving", of.moving},
-                                                            {"bytes", of.bytes},
-                                                            {"sent", of.sent},
-                                                            {"arrived", of.arrived},
-                                                            {"received", of.received},
-                                                            {"redelivered", of.redelivered},
-                                                            {"deleted", of.deleted},
-                                                            {"expired", of.expired},
-                                                            {"dead_lettered", of.dead_lettered},
-                                                            {"purged", of.purged},
-                                                            {"cancelled", of.cancelled},
-                                                            {"dropped", of.dropped},
-                                                            {"redriven", of.redriven},
-                                                            {"paused", of.paused ? 1 : 0}};
   Pairs pairs;
-  for (const auto& [name, value] : counters) pairs.emplace_back(name, std::to_string(value));
+  for (const auto& [name, field] : detail::queue_counters<QueueStatistics>)
+    pairs.emplace_back(name, std::to_string(of.*field));
+  pairs.emplace_back("paused", of.paused ? "1" : "0");
   if (of.oldest_age) pairs.emplace_back("oldest_age_ms", std::to_string(of.oldest_age->count()));
   return pairs;
 }
@@ -114,6 +97,16 @@ int peerq_queue_options(peerq_queue* queue, peerq_record** options, peerq_error*
   return guarded(error, [&] {
     auto& out = output(options, "options");
     out = record_handle(declaration_pairs(use_handle<QueueHandle>(queue, "queue").queue.options().value()));
+  });
+}
+
+int peerq_queue_option_forms(peerq_record** forms, peerq_error** error) {
+  return guarded(error, [&] {
+    auto& out = output(forms, "forms");
+    Pairs pairs;
+    for (const auto& parameter : peerq::detail::input::queue_parameters())
+      pairs.emplace_back(parameter.name, parameter.form);
+    out = record_handle(std::move(pairs));
   });
 }
 

@@ -76,6 +76,8 @@ struct VersionedFeature {
 /// The newest feature that the command uses. It must use one.
 VersionedFeature feature_of(const Request& request) {
   const engine::CommandBody& body = request.get<CommandRequest>().body;
+  if (const std::uint16_t version = engine::version_of_options(body); version != 0)
+    return {version, "these queue options"};
   if (engine::is_shard_recovery(body)) return {engine::entry_version_shard_recovery, "shard recoveries"};
   if (engine::concerns_spreading(body))
     return {engine::entry_version_spreading, "changes of a queue's shards"};
@@ -115,7 +117,8 @@ bool FeatureAdmission::admit(const std::shared_ptr<CommandRequest>& request) {
     spread->holders = request->keep(holders_of(catalog_, members_));
   const bool is_about_shards = engine::concerns_shards(request->body);
   if (!is_about_shards && !engine::concerns_access_keys(request->body) &&
-      !engine::concerns_zones(request->body) && !engine::concerns_monitor_right(request->body))
+      !engine::concerns_zones(request->body) && !engine::concerns_monitor_right(request->body) &&
+      engine::version_of_options(request->body) == 0)
     return true;
   if (is_about_shards && !context_.has_replica_stores) {
     context_.results.finish(request,

@@ -25,6 +25,10 @@ static_assert((feature_spreading & port::features_supported) == 0);
 inline constexpr std::uint64_t feature_rival_login = 128;
 static_assert((feature_rival_login & port::features_supported) == 0);
 
+/// Feature bit: the server reads the list of numbered queue options, and refuses those that it does not know.
+inline constexpr std::uint64_t feature_numbered_options = 256;
+static_assert((feature_numbered_options & port::features_supported) == 0);
+
 /// The number in a `CancelCall` with which a peer starts over on a connection whose calls are all answered.
 /// The server then treats the next calls as those of a new connection. No forwarded call has this number.
 inline constexpr std::uint64_t restart_forwarding = 0;

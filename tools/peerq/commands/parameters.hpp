@@ -3,8 +3,10 @@
 
 #include <functional>
 #include <memory>
+#include <string>
 #include <vector>
 
+#include "peerq/base/queue_option_table.hpp"
 #include "peerq/base/queue_options.hpp"
 #include "tools/peerq/tool.hpp"
 
@@ -25,5 +27,8 @@ Json placement_of(const QueueOptions& options);
 
 /// All parameters, named as their options with `_` for `-`. Durations are in milliseconds.
 Json parameters_of(const QueueOptions& options);
+
+/// Such as `--retry-base`.
+std::string flag_of(const detail::QueueOption& option);
 
 }  // namespace peerq::tool

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "peerq/engine/commands/validate.hpp"
+#include "peerq/enum_words.hpp"
 #include "tools/peerq/export/values.hpp"
 
 namespace peerq::tool {
@@ -228,7 +229,7 @@ void check_total(Fields& fields, const char* name, std::uint64_t found) {
 
 Json message_info(const MessageSummary& message) {
   Json out{{"id", to_string(message.id)},
-           {"state", words_of(message.status).at(static_cast<std::size_t>(message.status))},
+           {"state", detail::enum_word(message.status)},
            {"sent_at", text_of(message.sent_at)},
            {"receive_count", message.receive_count}};
   const peerq::Failure& failure = message.failure;
@@ -262,7 +263,7 @@ Json export_line(const QueueDescription& queue) {
   return {{"type", "queue"},
           {"queue", queue.name},
           {"paused", queue.paused},
-          {"options", exported::options_json(queue.options)}};
+          {"options", exported::portable_options_json(queue.options)}};
 }
 
 Json export_line(const std::string& queue, const GroupSummary& group) {
@@ -291,12 +292,9 @@ Json export_line(const std::string& queue, const MessageSummary& message) {
 
 Json export_line(const std::string& queue, const ScheduleSummary& schedule,
                  const std::optional<ScheduleOptions>& options) {
-  Json out{{"type", "schedule"},
-           {"queue", queue},
-           {"name", schedule.name},
-           {"specification", exported::bytes_json(schedule.specification)},
-           {"zone", schedule.zone},
-           {"missed", exported::words_of(schedule.missed).at(static_cast<std::size_t>(schedule.missed))}};
+  Json out{{"type", "schedule"},    {"queue", queue},
+           {"name", schedule.name}, {"specification", exported::bytes_json(schedule.specification)},
+           {"zone", schedule.zone}, {"missed", detail::enum_word(schedule.missed)}};
   if (!options) return out;
   const SendOptions& message = options->message;
   out["body"] = exported::bytes_json(options->body);

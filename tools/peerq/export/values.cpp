@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cmath>
 
+#include "peerq/enum_words.hpp"
 #include "peerq/parameters.hpp"
 
 namespace peerq::tool::exported {
@@ -61,15 +62,7 @@ bool is_text(std::string_view bytes) {
          text.dump(-1, ' ', false, Json::error_handler_t::replace);
 }
 
-std::vector<std::string_view> words_of(QueueType) { return {"standard", "fifo"}; }
-std::vector<std::string_view> words_of(Durability) { return {"sync", "interval", "memory"}; }
-std::vector<std::string_view> words_of(QueuePlacement) { return {"unset", "shared", "spread"}; }
-std::vector<std::string_view> words_of(Overflow) { return {"reject", "drop_oldest", "block"}; }
-std::vector<std::string_view> words_of(Poison) { return {"block", "park_group"}; }
-std::vector<std::string_view> words_of(PriorityMode) { return {"strict", "weighted"}; }
-std::vector<std::string_view> words_of(DeduplicationScope) { return {"queue", "group"}; }
-
-std::size_t read_choice(const Json& value, const std::vector<std::string_view>& words) {
+std::size_t read_choice(const Json& value, const std::vector<std::string>& words) {
   const std::string text = value.is_string() ? value.get<std::string>() : "";
   const auto found = std::find(words.begin(), words.end(), text);
   if (found == words.end()) refuse_value(value, fmt::format("one of {}", fmt::join(words, ", ")));
@@ -91,81 +84,18 @@ void read_pairs(const Json& value, std::map<std::string, std::string, Compare>& 
   }
 }
 
-/// An option that the library keeps in thousandths, and the export as a decimal number.
-template <class Integer>
-struct Thousandths {
-  Integer& value;
-};
+using detail::OptionUnit;
+using detail::QueueOption;
 
-using Weights = decltype(QueueOptions::weights);
-using Windows = decltype(QueueOptions::windows);
-using Tags = decltype(QueueOptions::tags);
-
-/// Calls `visit(key, field)` for each option, so that writing and reading cannot differ.
-template <class Visit>
-void visit_options(QueueOptions& options, const Visit& visit) {
-  visit("type", options.type);
-  visit("durability", options.durability);
-  visit("sync_interval_ms", options.sync_interval);
-  visit("home", options.home);
-  visit("partitions", options.partitions);
-  visit("max_message_size", options.max_message_size);
-  visit("max_messages", options.max_messages);
-  visit("max_bytes", options.max_bytes);
-  visit("overflow", options.overflow);
-  visit("visibility_timeout_ms", options.visibility_timeout);
-  visit("max_lease_time_ms", options.max_lease_time);
-  visit("delay_ms", options.delay);
-  visit("time_to_live_ms", options.time_to_live);
-  visit("retention_ms", options.retention);
-  visit("max_receives", options.max_receives);
-  visit("dead_letter_queue", options.dead_letter_queue);
-  visit("dead_letter_expired", options.dead_letter_expired);
-  visit("retry_base_ms", options.retry.base);
-  visit("retry_cap_ms", options.retry.cap);
-  visit("retry_factor", Thousandths<std::uint32_t>{options.retry.factor_thousandths});
-  visit("retry_jitter", Thousandths<std::uint32_t>{options.retry.jitter_thousandths});
-  visit("max_in_flight", options.max_in_flight);
-  visit("max_in_flight_per_group", options.max_in_flight_per_group);
-  visit("rate", Thousandths<std::uint64_t>{options.rate.per_second_thousandths});
-  visit("burst", options.rate.burst);
-  visit("group_rate", Thousandths<std::uint64_t>{options.group_rate.per_second_thousandths});
-  visit("group_burst", options.group_rate.burst);
-  visit("poison", options.poison);
-  visit("priority_mode", options.priority_mode);
-  visit("weights", options.weights);
-  visit("priority_aging_ms", options.priority_aging);
-  visit("deduplication_window_ms", options.deduplication_window);
-  visit("deduplication_scope", options.deduplication_scope);
-  visit("content_based_deduplication", options.content_based_deduplication);
-  visit("windows", options.windows);
-  visit("tags", options.tags);
-}
-
-template <class T>
-Json option_json(const T& value) {
-  if constexpr (std::is_enum_v<T>) {
-    return words_of(value).at(static_cast<std::size_t>(value));
-  } else if constexpr (requires { value.has_value(); }) {
-    return value ? option_json(*value) : Json();
-  } else if constexpr (std::is_same_v<T, Milliseconds>) {
-    return value.count();
-  } else if constexpr (requires { value.value; }) {
-    return static_cast<double>(value.value) / 1'000;
-  } else if constexpr (std::is_same_v<T, Tags>) {
-    return pairs_json(value);
-  } else if constexpr (std::is_same_v<T, Windows>) {
-    Json out = Json::array();
-    for (const DeliveryWindow& window : value) {
-      out.push_back({{"zone", window.zone},
-                     {"from_minute", window.from.count()},
-                     {"to_minute", window.to.count()},
-                     {"days", window.days}});
-    }
-    return out;
-  } else {
-    return value;
+Json window_objects(const std::vector<DeliveryWindow>& windows) {
+  Json out = Json::array();
+  for (const DeliveryWindow& window : windows) {
+    out.push_back({{"zone", window.zone},
+                   {"from_minute", window.from.count()},
+                   {"to_minute", window.to.count()},
+                   {"days", window.days}});
   }
+  return out;
 }
 
 std::uint64_t read_thousandths(const Json& value, std::uint64_t max) {
@@ -188,27 +118,44 @@ DeliveryWindow read_window_object(const Json& value) {
   return window;
 }
 
-template <class T>
-void read_option(const Json& value, T& out) {
-  if constexpr (std::is_enum_v<T>) {
-    out = static_cast<T>(read_choice(value, words_of(out)));
-  } else if constexpr (std::is_same_v<T, std::uint32_t>) {
-    out = static_cast<T>(read_unsigned(value, std::numeric_limits<T>::max()));
-  } else if constexpr (std::is_same_v<T, Thousandths<std::uint32_t>>) {
-    out.value = static_cast<std::uint32_t>(read_thousandths(value, 10'000));
-  } else if constexpr (std::is_same_v<T, Thousandths<std::uint64_t>>) {
-    out.value = read_thousandths(value, limits::rate_thousandths_max);
-  } else if constexpr (std::is_same_v<T, Tags>) {
-    read_pairs(value, out);
-  } else if constexpr (std::is_same_v<T, Weights>) {
-    if (!value.is_array() || value.size() != out.size()) refuse_value(value, "an array of ten numbers");
-    for (std::size_t i = 0; i < out.size(); ++i)
-      out[i] = static_cast<std::uint16_t>(read_unsigned(value[i], limits::weight_max));
-  } else if constexpr (std::is_same_v<T, Windows>) {
+/// Checks only that the number fits its field. The option's own limits are checked with the queue.
+std::uint64_t read_stored_number(const Json& value, const QueueOption& option) {
+  switch (option.values.unit) {
+    case OptionUnit::duration: return read_unsigned(value, limits::expiry_max.count());
+    case OptionUnit::thousandths:
+    case OptionUnit::rate: return read_thousandths(value, std::max<std::uint64_t>(option.values.max, 10'000));
+    case OptionUnit::choice:
+      if (value.is_null() && option.values.zero_is_none) return 0;
+      return read_choice(value, option.field.words());
+    case OptionUnit::toggle: {
+      bool is_on = false;
+      read_value(value, is_on);
+      return is_on ? 1 : 0;
+    }
+    default: return read_unsigned(value, option.field.type_max);
+  }
+}
+
+void read_option(const Json& value, const QueueOption& option, QueueOptions& out) {
+  const OptionUnit unit = option.values.unit;
+  if (unit == OptionUnit::queue_name) {
+    std::string name;
+    read_value(value, name);
+    option.field.set_name(out, name);
+  } else if (unit == OptionUnit::tags) {
+    read_pairs(value, out.tags);
+  } else if (unit == OptionUnit::weights) {
+    if (!value.is_array() || value.size() != out.weights.size())
+      refuse_value(value, "an array of ten numbers");
+    for (std::size_t i = 0; i < out.weights.size(); ++i)
+      out.weights[i] = static_cast<std::uint16_t>(read_unsigned(value[i], option.values.max));
+  } else if (unit == OptionUnit::windows) {
     if (!value.is_array()) refuse_value(value, "an array");
-    for (const Json& window : value) out.push_back(read_window_object(window));
+    for (const Json& window : value) out.windows.push_back(read_window_object(window));
+  } else if (option.field.is_optional && value.is_null()) {
+    option.field.set(out, std::nullopt);
   } else {
-    read_value(value, out);
+    option.field.set(out, read_stored_number(value, option));
   }
 }
 
@@ -225,17 +172,46 @@ Json bytes_json(std::string_view bytes) {
   return is_text(bytes) ? Json(bytes) : Json{{"base64", to_base64(bytes)}};
 }
 
+std::string option_key(const QueueOption& option) {
+  return std::string(option.name) + (option.values.unit == OptionUnit::duration ? "_ms" : "");
+}
+
+Json option_json(const QueueOption& option, const QueueOptions& options) {
+  if (option.field.is_optional && !option.field.get(options)) return nullptr;
+  const auto number = [&] { return *option.field.get(options); };
+  switch (option.values.unit) {
+    case OptionUnit::count:
+    case OptionUnit::size: return number();
+    case OptionUnit::duration: return static_cast<std::int64_t>(number());
+    case OptionUnit::thousandths:
+    case OptionUnit::rate: return static_cast<double>(number()) / 1'000;
+    case OptionUnit::toggle: return number() != 0;
+    case OptionUnit::choice: return option.field.words().at(number());
+    case OptionUnit::queue_name: return option.field.get_name(options);
+    case OptionUnit::weights: return options.weights;
+    case OptionUnit::windows: return window_objects(options.windows);
+    case OptionUnit::tags: return pairs_json(options.tags);
+  }
+  return nullptr;
+}
+
 Json options_json(const QueueOptions& options) {
-  QueueOptions copy = options;
   Json out;
-  visit_options(copy, [&out](const char* key, const auto& field) { out[key] = option_json(field); });
-  if (options.placement != QueuePlacement::unset) out["placement"] = option_json(options.placement);
-  if (!options.beside.empty()) out["beside"] = options.beside;
+  for (const QueueOption& option : detail::queue_option_table()) {
+    const bool is_unset = option.change == detail::OptionChange::ignored && option.field.equal(options, {});
+    if (!is_unset) out[option_key(option)] = option_json(option, options);
+  }
   return out;
 }
 
-std::vector<std::string_view> words_of(MissedRuns) { return {"one", "none", "all"}; }
-std::vector<std::string_view> words_of(MessageStatus) { return {"ready", "delayed", "in_flight", "parked"}; }
+Json portable_options_json(const QueueOptions& options) {
+  if (const Error error = detail::check_options_known(options); error != errc::ok) throw Failure{error};
+  Json out = options_json(options);
+  for (const QueueOption& option : detail::queue_option_table()) {
+    if (option.number != 0 && option.field.equal(options, {})) out.erase(option_key(option));
+  }
+  return out;
+}
 
 std::uint64_t read_unsigned(const Json& value, std::uint64_t max) {
   if (!value.is_number_unsigned() || value.get<std::uint64_t>() > max)
@@ -276,23 +252,17 @@ void read_value(const Json& value, std::chrono::system_clock::time_point& out) {
 void read_value(const Json& value, Attributes& out) { read_pairs(value, out); }
 
 void read_value(const Json& value, MissedRuns& out) {
-  out = static_cast<MissedRuns>(read_choice(value, words_of(out)));
+  out = static_cast<MissedRuns>(read_choice(value, detail::enum_words<MissedRuns>()));
 }
 
 void read_value(const Json& value, FailureCause& out) {
-  out = static_cast<FailureCause>(
-      read_choice(value, {"none", "attempts", "rejected", "time_to_live", "retention", "overflow"}));
+  out = static_cast<FailureCause>(read_choice(value, detail::enum_words<FailureCause>()));
 }
 
 void read_value(const Json& value, QueueOptions& out) {
   Fields fields(value);
-  visit_options(out, [&fields](const char* key, auto&& field) {
-    fields.with(key, [&field](const Json& given) { read_option(given, field); });
-  });
-  fields.with("placement", [&out](const Json& given) {
-    if (!given.is_null()) read_option(given, out.placement);
-  });
-  fields.optional("beside", out.beside);
+  for (const QueueOption& option : detail::queue_option_table())
+    fields.with(option_key(option).c_str(), [&](const Json& given) { read_option(given, option, out); });
   fields.refuse_others();
 }
 
@@ -303,7 +273,7 @@ Fields::Fields(const Json& object) : object_(object) {
 bool Fields::with(const char* name, const std::function<void(const Json&)>& read) {
   const auto field = object_.find(name);
   if (field == object_.end()) return false;
-  found_.emplace_back(name);
+  found_.emplace_back(field.key());
   try {
     read(*field);
   } catch (BadExportValue& bad) {

@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "peerq/base/queue_option_table.hpp"
 #include "tools/peerq/tool.hpp"
 
 namespace peerq::tool::exported {
@@ -35,12 +36,14 @@ Json pairs_json(const std::map<std::string, std::string, Compare>& pairs) {
   return object.size() == array.size() ? object : array;
 }
 
+/// The key and the value of one option.
+std::string option_key(const detail::QueueOption& option);
+Json option_json(const detail::QueueOption& option, const QueueOptions& options);
 /// The options under the keys of `peerq queue show --json`.
 Json options_json(const QueueOptions& options);
-
-/// The word for each value of the enumeration, in order.
-std::vector<std::string_view> words_of(MissedRuns);
-std::vector<std::string_view> words_of(MessageStatus);
+/// The same without the numbered options that have their defaults, so that an older version can import them.
+/// Throws a `Failure` if the queue has an option that this version does not know.
+Json portable_options_json(const QueueOptions& options);
 
 std::uint64_t read_unsigned(const Json& value, std::uint64_t max);
 

@@ -21,6 +21,7 @@
 #include <string_view>
 #include <vector>
 
+#include "peerq/base/queue_option_table.hpp"
 #include "peerq/engine/catalog/catalog_users.hpp"
 #include "peerq/engine/commands/command.hpp"
 #include "peerq/engine/commands/query.hpp"

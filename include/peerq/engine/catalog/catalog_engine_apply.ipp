@@ -85,18 +85,8 @@ void CatalogEngine<T>::execute(const UpdateQueue& command, Reply& reply) {
   if (!row) return;
   const QueueOptions& now = row->config.options;
   const QueueOptions wanted = as_placed(row->config, command.options);
-  QueueOptions fixed = now;  // S9
-  fixed.type = wanted.type;
-  fixed.durability = wanted.durability;
-  fixed.home = wanted.home;
-  fixed.partitions = wanted.partitions;
-  fixed.deduplication_scope = wanted.deduplication_scope;
-  // It decides which part gets a message.
-  if (row->config.shards.size() > 1) fixed.content_based_deduplication = wanted.content_based_deduplication;
-  if (const std::string difference = first_difference(now, fixed); !difference.empty()) {
-    return detail::fail(
-        reply, {errc::invalid_argument, difference + ", and cannot be changed after the queue is created"});
-  }
+  if (Error error = validate_change(now, wanted, row->config.shards.size() > 1); error.code != errc::ok)
+    return detail::fail(reply, std::move(error));
   if (now == wanted) return reply_with(*row, reply);
   change_options(std::move(*row), wanted, reply);
 }

@@ -28,16 +28,16 @@ typename CatalogEngine<T>::DeadLetterTarget CatalogEngine<T>::check_dead_letter(
     if (fits) return {{}, {}, true};
     return refuse(errc::invalid_argument, "would make a chain of more than 8 dead-letter queues");
   }
+  using peerq::detail::shown_option;
   const QueueOptions& target = row->config.options;
   if (target.type != options.type) {
-    return refuse(errc::invalid_argument, "is a " + detail::shown(target.type).show() +
-                                              " queue, but must be " + detail::shown(options.type).show() +
-                                              " like its source");
+    return refuse(errc::invalid_argument, "is a " + shown_option("type", target) + " queue, but must be " +
+                                              shown_option("type", options) + " like its source");
   }
   if (target.durability > options.durability) {
-    return refuse(errc::invalid_argument, "is less durable (" + detail::shown(target.durability).show() +
-                                              ") than its source (" +
-                                              detail::shown(options.durability).show() + ")");
+    return refuse(errc::invalid_argument, "is less durable (" + shown_option("durability", target) +
+                                              ") than its source (" + shown_option("durability", options) +
+                                              ")");
   }
   // Each part sends its dead letters to one part, and a group must stay in the part that its id selects.
   if (row->config.shards.size() > 1 && !is_beside(row->config, queue)) {

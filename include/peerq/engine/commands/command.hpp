@@ -14,6 +14,7 @@
 #include "peerq/base/errc.hpp"
 #include "peerq/base/ids.hpp"
 #include "peerq/base/limits.hpp"
+#include "peerq/base/queue_option_table.hpp"
 #include "peerq/base/time.hpp"
 #include "peerq/engine/commands/catalog_commands.hpp"
 #include "peerq/engine/commands/config.hpp"
@@ -53,6 +54,8 @@ inline constexpr std::uint16_t entry_version_paced_settles = 7;
 inline constexpr std::uint16_t entry_version_sqs_rules = 7;
 /// From this version on, a shard stores its clock lag, and planned runs can be replaced (S64, S91).
 inline constexpr std::uint16_t entry_version_clock_steps = 8;
+/// Adds the list of numbered queue options. Each of them has its own version, in the table of options.
+inline constexpr std::uint16_t entry_version_numbered_options = 8;
 
 /// The entry versions that the peers of a cluster can read. The leader writes no version that a peer cannot
 /// read.
@@ -452,8 +455,19 @@ inline bool concerns_clock_steps(const CommandBody& body) noexcept {
   return std::holds_alternative<SetClockLag>(body);
 }
 
+/// The entry version that the command's numbered queue options need, or 0 if it sets none.
+inline std::uint16_t version_of_options(const CommandBody& body) noexcept {
+  using peerq::detail::numbered_options_version;
+  if (const auto* create = std::get_if<CreateQueue>(&body)) return numbered_options_version(create->options);
+  if (const auto* update = std::get_if<UpdateQueue>(&body)) return numbered_options_version(update->options);
+  if (const auto* configure = std::get_if<Configure>(&body))
+    return numbered_options_version(configure->config.options);
+  return 0;
+}
+
 /// The lowest entry version under which the command follows the current rules.
 inline std::uint16_t version_needed_by(const CommandBody& body) noexcept {
+  if (const std::uint16_t version = version_of_options(body); version != 0) return version;
   if (concerns_clock_steps(body)) return entry_version_clock_steps;
   if (asks_for_sqs_rules(body)) return entry_version_sqs_rules;
   if (is_shard_recovery(body)) return entry_version_shard_recovery;

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "peerq/base/ids.hpp"
+#include "peerq/base/queue_option_table.hpp"
 #include "peerq/base/time.hpp"
 #include "peerq/engine/commands/config.hpp"
 #include "peerq/engine/rows/clock_state.hpp"
@@ -311,6 +312,7 @@ void layout_half(auto& archive, auto& number, unsigned shift) {
   }
 }
 
+/// The original options. New ones are numbered, and need no line here.
 void layout_options(auto& archive, auto& options) {
   archive.field(options.type);
   archive.field(options.durability);
@@ -347,25 +349,37 @@ void layout_options(auto& archive, auto& options) {
   layout_tags(archive, options.tags);
 }
 
+void layout_numbered_options(auto& archive, auto& options) {
+  if constexpr (std::remove_reference_t<decltype(archive)>::reading) {
+    std::string list;
+    archive.text(list);
+    if (!peerq::detail::decode_numbered_options(list, options)) archive.refuse();
+  } else {
+    archive.text(peerq::detail::encode_numbered_options(options));
+  }
+}
+
 /// The fields that later formats added. They must be last in their row.
 void layout_later_fields(auto& archive, auto& config) {
   auto& options = config.options;
-  const bool is_spread_later = config.spreading.is_used() || config.role.is_used();
-  const bool has_shards = !config.shards.empty() || is_spread_later;
+  const bool has_numbered = peerq::detail::numbered_options_size(options) != 0;
+  const bool needs_spreading = config.spreading.is_used() || config.role.is_used() || has_numbered;
+  const bool needs_shards = !config.shards.empty() || needs_spreading;
   layout_half(archive, options.rate.per_second_thousandths, 32);
   layout_half(archive, options.group_rate.per_second_thousandths, 32);
   layout_windows(archive, options.windows);
   if (archive.more(options.deduplication_scope != DeduplicationScope::queue || options.home != 0 ||
-                   has_shards))
+                   needs_shards))
     archive.field(options.deduplication_scope);
-  if (archive.more(options.home != 0 || has_shards)) archive.field(options.home);
-  if (!archive.more(has_shards)) return;
+  if (archive.more(options.home != 0 || needs_shards)) archive.field(options.home);
+  if (!archive.more(needs_shards)) return;
   archive.field(options.placement);
   archive.field(config.family);
   layout_list(archive, config.shards);
-  if (!archive.more(is_spread_later)) return;
+  if (!archive.more(needs_spreading)) return;
   Spreading::layout(archive, config.spreading);
   PartRole::layout(archive, config.role);
+  if (archive.more(has_numbered)) layout_numbered_options(archive, options);
 }
 
 void layout_config(auto& archive, auto& config) {
@@ -384,7 +398,8 @@ void layout_config_end(auto& archive, auto& config) {
   const bool needed = options.rate.per_second_thousandths > half ||
                       options.group_rate.per_second_thousandths > half || !options.windows.empty() ||
                       options.deduplication_scope != DeduplicationScope::queue || options.home != 0 ||
-                      !config.shards.empty() || config.role.is_used();
+                      !config.shards.empty() || config.role.is_used() ||
+                      peerq::detail::numbered_options_size(options) != 0;
   if (archive.more(needed)) layout_later_fields(archive, config);
 }
 

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "peerq/base/queue_option_table.hpp"
 #include "peerq/engine/rows/tables.hpp"
 #include "storage/integrity/row_checksum.hpp"
 #include "storage/runs/run_reader.hpp"
@@ -20,7 +21,8 @@ namespace peerq::storage {
 
 /// One shard's tables on disk.
 /// **Thread** the shard's strand.
-/// **Errors** throws engine::TablesFailure: corrupt, node_failed.
+/// **Errors** throws engine::TablesFailure: corrupt, node_failed; not_supported for an option of a newer
+/// version.
 class DiskBase {
  public:
   DiskBase(ShardId shard, const StateStore& store);
@@ -34,6 +36,10 @@ class DiskBase {
     if (!bytes) return std::nullopt;
     Row row;
     if (!engine::decode_row<Row>(*bytes, row)) damaged(Row::table);
+    if constexpr (requires { row.config.options; }) {
+      if (Error error = peerq::detail::check_options_known(row.config.options); error != errc::ok)
+        throw engine::TablesFailure{std::move(error)};
+    }
     return row;
   }
 

@@ -26,7 +26,7 @@ PROTOTYPES = {
     "service_free": "v:p",
     "declare_queue": "i:psppp", "open_queue": "i:pspp", "delete_queue": "i:pspp", "list_queues": "i:pppp",
     "queue_options": "i:ppp", "queue_statistics": "i:ppp", "queue_purge": "i:ppp", "queue_pause": "i:pp",
-    "queue_resume": "i:pp", "queue_free": "v:p", "settle_receipt": "i:psipp",
+    "queue_resume": "i:pp", "queue_free": "v:p", "settle_receipt": "i:psipp", "queue_option_forms": "i:pp",
     "message_body": "p:pp", "message_fields": "p:p", "message_attributes": "p:p",
     "message_lease_left_ms": "l:p", "message_free": "v:p",
     "results_count": "z:p", "results_error": "p:pz", "results_id": "s:pz", "results_deduplicated": "i:pz",

@@ -12,7 +12,7 @@ from datetime import datetime, timedelta
 from typing import Union
 
 from ._errors import InvalidArgument
-from ._native import Handle, c_text, create, decode, invoke, library
+from ._native import Handle, c_text, create, decode, invoke, library, record_items
 
 Body = Union[bytes, bytearray, memoryview, str]
 """Bytes, or text that is sent as UTF-8."""
@@ -21,11 +21,11 @@ Duration = Union[timedelta, float, str]
 Path = Union[str, "os.PathLike[str]"]
 Option = Union[Body, Duration, Path, datetime, Sequence[str], Sequence[int], Mapping[str, Body], None]
 
-# The options for which a number means seconds.
-DURATIONS = frozenset("""
-    call_timeout connect_timeout deduplication_window delay election_timeout forming_timeout max_lease_time
-    priority_aging retention retry_base retry_cap sync_interval time_to_live timeout visibility_timeout wait
-    """.split())
+# The values that each queue option takes, such as b"TIME|none".
+QUEUE_OPTION_FORMS = dict(record_items(create(library.peerq_queue_option_forms, library.peerq_record_free)))
+# The options for which a number means seconds. Calls share some names with queues, such as `delay`.
+DURATIONS = frozenset(("call_timeout", "connect_timeout", "election_timeout", "forming_timeout", "timeout",
+                       "wait", *(name for name, form in QUEUE_OPTION_FORMS.items() if b"TIME" in form)))
 # The options that take a mapping, and the prefix of its keys.
 _MAPPINGS = {"attributes": "attribute.", "tags": "tag."}
 

@@ -258,6 +258,9 @@ Error CallDispatcher::check_features(const PendingCall& call, const ClientLink& 
         query != nullptr && query->ask.question == port::Question::schedules && !query->ask.name.empty())
       return {errc::not_supported, "the server is too old to show a schedule's message"};
   }
+  if ((link.features & feature_numbered_options) == 0 && request.kind == node::Kind::command &&
+      engine::version_of_options(request.get<node::CommandRequest>().body) != 0)
+    return {errc::not_supported, "the server is too old for these queue options; upgrade it"};
   // It would choose another part than the server of the first attempt did.
   if (!takes_avoided_parts(link, request) && request.avoided_parts != 0 && call.sent_before)
     return {errc::not_supported, "the server is too old to repeat the send safely"};

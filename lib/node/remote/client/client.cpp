@@ -391,7 +391,7 @@ std::shared_ptr<port::Connection> Client::dial(const ClientLink& link, Milliseco
   DialHandler::Config handler{
       .link = link.id,
       .hello = {.features = port::features_supported | feature_restart_forwarding | feature_spreading |
-                            (config_.forwards ? 0 : feature_avoided_parts),
+                            feature_numbered_options | (config_.forwards ? 0 : feature_avoided_parts),
                 .cluster = {}},
       .identification = config_.identification,
       .clock = environment().clock,

@@ -75,7 +75,7 @@ void ServerConnection::handle(const port::Hello& hello) {
   handshake_.hello = hello;
   greeting.version = std::min(hello.version_max, port::protocol_version_max);
   greeting.features = hello.features & (port::features_supported | feature_restart_forwarding |
-                                        feature_avoided_parts | feature_spreading);
+                                        feature_avoided_parts | feature_spreading | feature_numbered_options);
   calls_->set_features(greeting.features);
   channel_->config().entropy->fill(greeting.nonce);
   channel_->set_stage(Stage::login);

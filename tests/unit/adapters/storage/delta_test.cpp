@@ -145,6 +145,27 @@ TEST_CASE("a checkpoint never holds more than the durable log, and nothing when 
   CHECK_FALSE(delta.freeze(LogIndex(2)));
 }
 
+TEST_CASE("a stored queue option of a newer version is refused, and is not taken for corruption") {
+  test::MemoryState state;
+  DeltaBudget budget({}, {});
+  ShardDelta delta(data_shard, state.store(), budget);
+  REQUIRE(delta.open().has_value());
+  engine::ConfigRow row;
+  row.config.options.unknown_options[9'000] = "value";
+  delta.tables().insert<engine::ConfigRow>({QueueId(9)}, row);
+  apply(delta);
+  REQUIRE(delta.freeze(LogIndex(1)));
+  REQUIRE(delta.write().has_value());
+  REQUIRE(delta.finish().has_value());
+  Error error;
+  try {
+    (void)delta.tables().find<engine::ConfigRow>({QueueId(9)});
+  } catch (const engine::TablesFailure& failure) {
+    error = failure.error;
+  }
+  CHECK(error.text().starts_with("not_supported: the queue option with number 9000 is unknown"));
+}
+
 TEST_CASE("a checkpoint carries the last configuration to whoever opens next") {
   test::MemoryState state;
   DeltaBudget budget({}, {});

@@ -1,0 +1,206 @@
+// Follows each row of the table of queue options through the C++ API, the wire and the disk. The tool, C and
+// Python are in tests/python/test_queue_options.py.
+
+#include "peerq/base/queue_option_table.hpp"
+
+#include <catch2/catch_test_macros.hpp>
+#include <cstddef>
+#include <iterator>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "api/calls.hpp"
+#include "api/node_state.hpp"
+#include "integration/support/opened.hpp"
+#include "peerq/base/queue_counters.hpp"
+#include "peerq/engine/commands/validate.hpp"
+#include "peerq/engine/rows/queue_rows.hpp"
+#include "peerq/testkit/cluster.hpp"
+#include "wire/codec.hpp"
+
+namespace peerq::test {
+namespace {
+namespace option_table {
+
+using namespace std::chrono_literals;
+using peerq::detail::OptionChange;
+using peerq::detail::OptionUnit;
+using peerq::detail::queue_option_table;
+using peerq::detail::QueueOption;
+
+struct AnyField {
+  template <class Field>
+  operator Field() const {  // NOLINT(google-explicit-constructor): it initialises any field
+    return {};
+  }
+};
+
+/// The number of fields of an aggregate is the most initialisers that it takes.
+template <class Struct, class... Fields>
+constexpr std::size_t count_fields() {
+  if constexpr (requires { Struct{Fields()..., AnyField()}; }) {
+    return count_fields<Struct, Fields..., AnyField>();
+  } else {
+    return sizeof...(Fields);
+  }
+}
+
+/// Valid options in which this one has a value other than its default. A number is as large as it may be.
+QueueOptions sample(const QueueOption& option) {
+  QueueOptions options;
+  switch (option.values.unit) {
+    case OptionUnit::toggle: option.field.set(options, 1 - *option.field.get(options)); break;
+    case OptionUnit::choice: option.field.set(options, option.field.words().size() - 1); break;
+    case OptionUnit::queue_name: option.field.set_name(options, "other"); break;
+    case OptionUnit::weights: options.weights.fill(limits::weight_max); break;
+    case OptionUnit::windows: options.windows = {{.from = 9h, .to = 17h, .days = 3}}; break;
+    case OptionUnit::tags: options.tags = {{"team", "night"}}; break;
+    default: option.field.set(options, option.values.max);
+  }
+  if (option.field.equal(options, {})) option.field.set(options, option.values.min);
+  if (options.home != 0) options.durability = Durability::interval;
+  REQUIRE_FALSE(option.field.equal(options, {}));
+  return options;
+}
+
+template <class Command>
+Command through_entry(const Command& command) {
+  const auto codec = wire::make_codec();
+  const auto decoder = codec->make_decoder();
+  const std::vector<engine::Command> commands{{{}, command}};
+  return std::get<Command>(decoder->decode(codec->encode_entry({}, commands)).value().commands[0].body);
+}
+
+QueueOptions through_row(const QueueOptions& options) {
+  engine::CatalogQueueRow row;
+  row.config.options = options;
+  if (options.placement == QueuePlacement::spread) row.config.shards.emplace_back();
+  std::string bytes;
+  engine::encode_row(row, bytes);
+  engine::CatalogQueueRow read;
+  REQUIRE(engine::decode_row(as_bytes(bytes), read));
+  return read.config.options;
+}
+
+void check_formats(const QueueOptions& options, std::uint16_t version) {
+  CHECK(through_entry(engine::CreateQueue{"q", options}).options == options);
+  if (!options.beside.empty()) return;  // it exists only in that command
+  const engine::UpdateQueue update{"q", {}, options};
+  engine::Configure configure;
+  configure.config.options = options;
+  CHECK(through_entry(update).options == options);
+  CHECK(through_entry(configure).config.options == options);
+  CHECK(through_row(options) == options);
+  CHECK(engine::version_needed_by(engine::CreateQueue{"q", options}) == version);
+  CHECK(engine::version_needed_by(update) == version);
+  CHECK(engine::version_needed_by(configure) == version);
+}
+
+QueueOptions of_newer_version() { return {.unknown_options = {{9'000, "value"}, {9'001, ""}}}; }
+
+/// Bypasses the caller's own validation, as a newer client would.
+Error create_with_newer_option(const QueueService& service) {
+  const auto& state = peerq::detail::Access::state(service);
+  return peerq::detail::execute(*state, engine::CreateQueue{"newer", of_newer_version()}).error();
+}
+
+TEST_CASE("every queue option and every counter is in its table") {
+  std::set<std::string_view> paths;
+  std::set<std::string_view> names;
+  for (const QueueOption& option : queue_option_table()) {
+    CHECK(paths.insert(option.field.path).second);
+    CHECK(names.insert(option.name).second);
+    CHECK_FALSE(option.help.empty());
+  }
+  constexpr std::size_t without_row = 4;  // retry, rate, group_rate and unknown_options
+  constexpr std::size_t nested = count_fields<RetryPolicy>() + 2 * count_fields<RateLimit>();
+  CHECK(paths.size() == count_fields<QueueOptions>() - without_row + nested);
+
+  constexpr std::size_t other_statistics = 6;  // oldest_age, four flags and missing_shards
+  CHECK(std::size(peerq::detail::queue_counters<QueueStatistics>) ==
+        count_fields<QueueStatistics>() - other_statistics);
+}
+
+TEST_CASE("each queue option passes through a log entry and a stored row") {
+  for (const QueueOption& option : queue_option_table()) {
+    CAPTURE(option.name);
+    check_formats(sample(option), option.number != 0 ? option.entry_version : engine::entry_version_base);
+  }
+}
+
+TEST_CASE("each queue option is declared, and survives reopening", "[api][ways][not_spread]") {
+  Opened opened;
+  REQUIRE(opened.node.create_queue("other", {.placement = QueuePlacement::spread}));
+  for (const QueueOption& option : queue_option_table()) {
+    CAPTURE(option.name);
+    const QueueOptions wanted = sample(option);
+    QueueDeclaration declaration{.durability = wanted.durability};
+    option.field.declare(wanted, declaration);
+    if (option.change == OptionChange::allowed) REQUIRE(opened.node.create_queue(option.name));
+    REQUIRE(opened.node.declare_queue(option.name, declaration).error().text() == Error().text());
+  }
+  opened.reopen();
+  for (const QueueOption& option : queue_option_table()) {
+    CAPTURE(option.name);
+    QueueOptions expected = sample(option);
+    if (!expected.beside.empty()) expected = {.placement = QueuePlacement::spread};
+    CHECK(opened.node.describe_queue(option.name).value().options == expected);
+  }
+}
+
+TEST_CASE("the error about a queue option names it (S6, S9)") {
+  using peerq::detail::option_named_by;
+  for (const QueueOption& option : queue_option_table()) {
+    if (!option.values.is_number()) continue;
+    CAPTURE(option.name);
+    const std::uint64_t value = *option.field.get(sample(option));
+    QueueOptions options;
+    option.field.set(options, value);
+    if (option.change != OptionChange::ignored)
+      CHECK(option_named_by({errc::queue_exists, engine::first_difference({}, options)}) == &option);
+    const Error changed = engine::validate_change({}, options, false);
+    CHECK(option_named_by(changed) == (option.change == OptionChange::fixed ? &option : nullptr));
+
+    const bool is_choice = option.values.unit == OptionUnit::choice;
+    if (option.values.max == option.field.type_max) continue;
+    option.field.set(options, is_choice ? option.field.words().size() : option.values.max + 1);
+    CHECK(option_named_by(engine::validate(options)) == &option);
+  }
+}
+
+TEST_CASE("the list of numbered queue options has fixed bytes, and keeps unknown numbers") {
+  using namespace std::string_literals;
+  const std::string first = "\x28\x23\0\0\5\0\0\0value"s;
+  const std::string second = "\x29\x23\0\0\0\0\0\0"s;
+  CHECK(peerq::detail::encode_numbered_options({}).empty());
+  CHECK(peerq::detail::encode_numbered_options(of_newer_version()) == first + second);
+  check_formats(of_newer_version(), engine::entry_version_numbered_options);
+  for (const std::string& malformed :
+       {second + first, first + first, first.substr(0, 12), std::string(8, '\0')}) {
+    QueueOptions options;
+    CHECK_FALSE(peerq::detail::decode_numbered_options(malformed, options));
+  }
+}
+
+TEST_CASE("a queue option with an unknown number is refused (S53)", "[api][ways][not_spread]") {
+  Opened opened;
+  CHECK(create_with_newer_option(opened.node).text() ==
+        "not_supported: the queue option with number 9000 is unknown to this version of peerq; upgrade it");
+  CHECK(opened.node.open_queue("newer").error() == errc::queue_not_found);
+}
+
+TEST_CASE("numbered queue options are refused while a peer cannot read them (S53)") {
+  testkit::SimCluster cluster({.peers = 3, .full_stack = true});
+  cluster.set_versions(2, {.newest = engine::entry_version_numbered_options - 1});
+  for (std::size_t peer = 0; peer < cluster.size(); ++peer) REQUIRE(cluster.start(peer));
+  REQUIRE(cluster.node(0).create_queue("plain"));
+  const Error error = create_with_newer_option(cluster.node(cluster.leader().value()));
+  CAPTURE(error.text());
+  CHECK(error == errc::not_supported);
+  CHECK(error.detail.starts_with("these queue options need a version that supports them on every peer"));
+}
+
+}  // namespace option_table
+}  // namespace
+}  // namespace peerq::test
