@@ -33,16 +33,26 @@ enum class Exit : std::uint8_t {
   nothing_there = 6
 };
 
+/// The option that an error or a warning is about.
+struct NamedOption {
+  /// Such as `--listen`; empty if none is named.
+  std::string flag = {};
+  /// For an option that can be repeated: the value, or one word of it. Empty means the first.
+  std::string value = {};
+};
+
 /// Thrown to end a command. It is reported in one line, and its code decides the exit status.
 struct Failure {
   Error error;
   /// Report the detail without the name of the code.
   bool detail_only = false;
+  NamedOption option = {};
 };
 
 /// Ends a command with exit status 2. `text` names the option or argument, and what it must be.
-[[noreturn]] inline void refuse_usage(std::string text) {
-  throw Failure{.error = {errc::invalid_argument, std::move(text)}, .detail_only = true};
+[[noreturn]] inline void refuse_usage(std::string text, NamedOption option = {}) {
+  throw Failure{
+      .error = {errc::invalid_argument, std::move(text)}, .detail_only = true, .option = std::move(option)};
 }
 
 /// Returns the value, or ends the command with the error.

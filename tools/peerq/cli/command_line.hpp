@@ -49,6 +49,8 @@ std::string closest_word(std::string_view word, const std::vector<std::string>& 
 
 /// Replaces the library's names for options (`max_disk_bytes`) with the tool's (`--max-disk`).
 std::string with_flag_names(std::string_view message, const CLI::App& command);
+/// The same for the detail of an error, which may begin with the name of its option.
+std::string detail_with_flag_names(const Error& error, const CLI::App& command);
 /// Writes the failure to standard error, as text or JSON, and returns the exit status.
 Exit report_failure(const Common& common, const CLI::App& command, const Failure& failure);
 /// Writes a line of the server's log to standard error, with time and level. Thread-safe.

@@ -8,7 +8,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cctype>
 #include <cerrno>
 #include <cstring>
 #include <map>
@@ -186,14 +185,24 @@ class ConfigReader {
   std::map<const CLI::Option*, std::uint64_t> first_lines_;
 };
 
-/// Where `word` occurs in `text` other than as a part of a longer word, or npos.
-std::size_t find_whole_word(std::string_view text, std::string_view word) {
-  const auto is_inner = [text](std::size_t at) {
-    return at < text.size() && (std::isalnum(static_cast<unsigned char>(text[at])) != 0 || text[at] == '-');
-  };
-  std::size_t at = text.find(word);
-  while (at != text.npos && (is_inner(at - 1) || is_inner(at + word.size()))) at = text.find(word, at + 1);
-  return at;
+/// Splits a value or a message at blanks, commas, quotes and the like.
+std::vector<std::string_view> config_words(std::string_view text) {
+  std::vector<std::string_view> words;
+  while (!text.empty()) {
+    std::string_view word = text.substr(0, text.find_first_of(" ,;=\"'()"));
+    text.remove_prefix(std::min(word.size() + 1, text.size()));
+    if (word.ends_with(':')) word.remove_suffix(1);
+    if (!word.empty()) words.push_back(word);
+  }
+  return words;
+}
+
+bool is_quoted_as(const ConfigSetting& setting, std::string_view word) {
+  if (word.starts_with("--")) return word.substr(2) == setting.key;
+  if (word.find_first_of("/:.") == std::string_view::npos) return false;
+  return std::ranges::any_of(config_words(setting.value), [word](std::string_view value) {
+    return value == word || (word.ends_with("://") && value.starts_with(word));
+  });
 }
 
 struct OpenConfigFile {
@@ -260,33 +269,22 @@ void apply_settings(CLI::App& command, const std::string& path, const ConfigSect
   }
 }
 
-/// A setting whose option and value are both named comes first, then an address, path or zone, then the first
-/// option, then an address with a scheme that is named.
-std::uint64_t line_named_by(std::string_view text, const ConfigSection& section) {
-  std::uint64_t line = section.line;
-  std::pair<int, std::size_t> best(0, 0);
+std::optional<std::uint64_t> line_of(const NamedOption& option, const ConfigSection& section) {
   for (const ConfigSetting& setting : section.settings) {
-    const std::size_t at = find_whole_word(text, "--" + setting.key);
-    std::string words = setting.value;
-    std::ranges::replace(words, ',', ' ');
-    const bool has_value = std::ranges::any_of(CLI::detail::split(words, ' '), [&](const std::string& value) {
-      const bool is_distinct = at != text.npos || value.find_first_of("/:.") != std::string::npos;
-      return is_distinct && !value.empty() && find_whole_word(text, value) != text.npos;
-    });
-    const bool has_scheme =
-        std::ranges::any_of(CLI::detail::split(words, ' '), [&](const std::string& value) {
-          const std::size_t end = value.find("://");
-          return end != value.npos && text.find(value.substr(0, end) + ":// ") != text.npos;
-        });
-    const std::pair<int, std::size_t> rank((has_value ? 2 : 0) + (at != text.npos ? 1 : 0),
-                                           at != text.npos ? text.npos - at
-                                           : has_scheme    ? 1
-                                                           : 0);
-    if (rank <= best) continue;
-    best = rank;
-    line = setting.line;
+    if (option.flag != "--" + setting.key) continue;
+    if (option.value.empty() || option.value == setting.value) return setting.line;
+    if (std::ranges::count(config_words(setting.value), option.value) != 0) return setting.line;
   }
-  return line;
+  return std::nullopt;
+}
+
+std::optional<std::uint64_t> line_quoted_by(std::string_view text, const ConfigSection& section) {
+  for (const std::string_view word : config_words(text)) {
+    for (const ConfigSetting& setting : section.settings) {
+      if (is_quoted_as(setting, word)) return setting.line;
+    }
+  }
+  return std::nullopt;
 }
 
 }  // namespace peerq::tool

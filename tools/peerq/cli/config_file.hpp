@@ -3,6 +3,7 @@
 // declared queue. Every mistake throws a `Failure` that begins with the file and the line.
 
 #include <cstdint>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -45,8 +46,12 @@ ConfigKeys keys_on_command_line(CLI::App& serve);
 void apply_settings(CLI::App& command, const std::string& path, const ConfigSection& section,
                     const ConfigKeys& overridden = {}, std::uint64_t* line = nullptr);
 
-/// The line of the setting whose option or value an error's `text` names; otherwise that of the section.
-std::uint64_t line_named_by(std::string_view text, const ConfigSection& section);
+/// The line that sets the option, if the section has one.
+std::optional<std::uint64_t> line_of(const NamedOption& option, const ConfigSection& section);
+
+/// For an error of the library, which has only a text: the line of the first flag, address or path that the
+/// text contains as a word. A scheme such as `tls://` stands for the first address that has it.
+std::optional<std::uint64_t> line_quoted_by(std::string_view text, const ConfigSection& section);
 
 /// "PATH:LINE: TEXT".
 Failure config_failure(const std::string& path, std::uint64_t line, std::string_view text,

@@ -7,7 +7,9 @@
 #include <charconv>
 #include <map>
 
+#include "peerq/base/queue_option_table.hpp"
 #include "tools/peerq/cli/command_line.hpp"
+#include "tools/peerq/commands/parameters.hpp"
 
 namespace peerq::tool {
 
@@ -27,17 +29,6 @@ constexpr std::pair<std::string_view, std::string_view> advice_in_flags[] = {
     {" (recover_from_lost_majority)", ""},
     {"tls.authority_file (--client-ca-file)", "--client-ca-file"},
     {"max_disk_bytes (--max-disk)", "--max-disk"}};
-
-/// The nested fields of `QueueOptions`. Longer names come first.
-constexpr std::pair<std::string_view, std::string_view> nested_fields[] = {
-    {"group_rate.per_second_thousandths", "--group-rate"},
-    {"rate.per_second_thousandths", "--rate"},
-    {"group_rate.burst", "--group-burst"},
-    {"rate.burst", "--burst"},
-    {"retry.base", "--retry-base"},
-    {"retry.cap", "--retry-cap"},
-    {"retry.factor_thousandths", "--retry-factor"},
-    {"retry.jitter_thousandths", "--retry-jitter"}};
 
 bool is_field_character(char c) { return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '_'; }
 
@@ -59,10 +50,13 @@ bool is_in_given_name(std::string_view text, std::size_t at) {
 
 /// Rewrites "retry.factor_thousandths is 1500, not 2000" as "--retry-factor is 1.5, not 2".
 void rename_nested_field(std::string& text) {
-  for (const auto& [field, flag] : nested_fields) {
+  for (const detail::QueueOption& option : detail::queue_option_table()) {
+    const std::string_view field = option.field.path;
+    if (field == option.name) continue;
     std::size_t at = text.find(fmt::format("{} is ", field));
     if (at == std::string::npos || is_in_given_name(text, at)) continue;
-    text.replace(at, field.size(), flag);
+    if (at != 0 && is_field_character(text[at - 1])) continue;  // the end of a longer name
+    text.replace(at, field.size(), flag_of(option));
     while (field.ends_with("_thousandths") && (at = text.find_first_of("0123456789", at)) != text.npos) {
       std::uint64_t thousandths = 0;
       const char* const digits = text.data() + at;
@@ -179,6 +173,14 @@ std::string with_flag_names(std::string_view message, const CLI::App& command) {
     at = end;
   }
   return out;
+}
+
+std::string detail_with_flag_names(const Error& error, const CLI::App& command) {
+  std::string text = with_flag_names(error.detail, command);
+  const detail::QueueOption* const option = detail::option_named_by(error);
+  if (option != nullptr && text.starts_with(option->field.path) && error.detail != option->condition_error)
+    text.replace(0, option->field.path.size(), flag_of(*option));
+  return text;
 }
 
 }  // namespace peerq::tool

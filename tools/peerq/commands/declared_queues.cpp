@@ -8,6 +8,7 @@
 #include <set>
 #include <utility>
 
+#include "peerq/base/queue_option_table.hpp"
 #include "peerq/engine/commands/validate.hpp"
 #include "peerq/tool_support.hpp"
 #include "tools/peerq/cli/command_line.hpp"
@@ -41,17 +42,26 @@ DeclaredQueue read_declaration(const std::string& path, const ConfigSection& sec
   return queue;
 }
 
+/// The line of the option that the failure names, or else of the option that limits it, or of the heading.
+std::uint64_t line_of_failure(const Failure& failure, const ConfigSection& section) {
+  auto line = line_of(failure.option, section);
+  if (const detail::QueueOption* const option = detail::option_named_by(failure.error)) {
+    if (!line) line = line_of({flag_of(*option)}, section);
+    if (!line && !option->at_least.empty())
+      line = line_of({flag_of(detail::queue_option(option->at_least))}, section);
+  }
+  return line.value_or(section.line);
+}
+
 /// Runs `step`, and names the line in its error.
 void at_declaration(const DeclaredQueues& declared, const DeclaredQueue& queue, const CLI::App& command,
                     const std::function<void()>& step) {
   try {
     step();
   } catch (const Failure& failure) {
-    constexpr std::string_view prefix =
-        "invalid_argument: ";  // with which the first word counts as an option
     const std::string text =
-        with_flag_names(std::string(prefix) + cause_of_error(failure.error), command).substr(prefix.size());
-    throw config_failure(declared.path, line_named_by(text, queue.section),
+        detail_with_flag_names({failure.error.code, cause_of_error(failure.error)}, command);
+    throw config_failure(declared.path, line_of_failure(failure, queue.section),
                          fmt::format("queue {}: {}", queue.section.queue, text), failure.error.code);
   }
 }
@@ -82,9 +92,10 @@ std::vector<DeclaredChange> plan_declared(QueuePlan& plan, const DeclaredQueues&
       const QueueOptions* const now = plan.find(name);
       QueueOptions wanted = edited(now != nullptr ? *now : QueueOptions(), queue.edits);
       warnings.insert(warnings.end(), queue.warnings.begin(), queue.warnings.end());
-      for (const std::string& text : plan.check_placement(name, wanted))
-        warnings.push_back(
-            warning_at(declared.path, line_named_by(text, queue.section), queue.section, text));
+      for (const PlanWarning& warning : plan.check_placement(name, wanted)) {
+        const std::uint64_t line = line_of(warning.option, queue.section).value_or(queue.section.line);
+        warnings.push_back(warning_at(declared.path, line, queue.section, warning.text));
+      }
       wanted = plan.as_update(name, std::move(wanted));
       plan.check_options(name, wanted);
       if (now == nullptr || wanted != *now) changes.push_back({&queue, now == nullptr});

@@ -10,7 +10,20 @@ namespace peerq::tool {
 
 namespace {
 
-[[noreturn]] void refuse_plan(std::string text) { throw Failure{{errc::invalid_argument, std::move(text)}}; }
+/// `option` is needed only if the text does not begin with it (`detail::option_named_by`).
+[[noreturn]] void refuse_plan(std::string text, NamedOption option = {}) {
+  throw Failure{.error = {errc::invalid_argument, std::move(text)}, .option = std::move(option)};
+}
+
+/// The window that causes this error on its own, if there is one.
+NamedOption window_causing(const Error& error, const std::vector<DeliveryWindow>& windows) {
+  for (const DeliveryWindow& window : windows) {
+    QueueOptions alone{.windows = {window}};
+    if (detail::check_queue_options("any", alone).error().detail == error.detail)
+      return {"--window", window.zone};
+  }
+  return {};
+}
 
 bool can_be_split(const QueueOptions& options) {
   return options.type != QueueType::fifo || options.deduplication_scope == DeduplicationScope::group;
@@ -56,12 +69,13 @@ QueueOptions QueuePlan::as_update(const std::string& name, QueueOptions wanted) 
   return wanted;
 }
 
-std::vector<std::string> QueuePlan::check_placement(const std::string& name, const QueueOptions& wanted) {
+std::vector<PlanWarning> QueuePlan::check_placement(const std::string& name, const QueueOptions& wanted) {
   const Planned* const now = find_planned(name);
   if (now == nullptr) return {};
-  std::vector<std::string> ignored;
+  std::vector<PlanWarning> ignored;
   const auto ignore = [&ignored](const std::string& spread, const char* option) {
-    ignored.push_back(fmt::format("{} was spread after its creation, so {} is ignored", spread, option));
+    ignored.push_back(
+        {{option}, fmt::format("{} was spread after its creation, so {} is ignored", spread, option)});
   };
   if (now->is_spread_later) {
     if (wanted.partitions != now->options.partitions) ignore("it", "--partitions");
@@ -92,7 +106,8 @@ void QueuePlan::check_options(const std::string& name, QueueOptions& wanted) {
   const QueueOptions* const now = find(name);
   const bool keeps_windows = now != nullptr && now->windows == wanted.windows;
   if (keeps_windows) wanted.windows.clear();
-  need(detail::check_queue_options(name, wanted));
+  if (const auto checked = detail::check_queue_options(name, wanted); !checked)
+    throw Failure{.error = checked.error(), .option = window_causing(checked.error(), wanted.windows)};
   if (keeps_windows) wanted.windows = now->windows;
 }
 
@@ -112,16 +127,8 @@ void QueuePlan::add(const std::string& name, QueueOptions wanted) {
 }
 
 void QueuePlan::check_update(const Planned& now, const QueueOptions& wanted) const {
-  QueueOptions fixed = now.options;
-  fixed.type = wanted.type;
-  fixed.durability = wanted.durability;
-  fixed.home = wanted.home;
-  fixed.partitions = wanted.partitions;
-  fixed.deduplication_scope = wanted.deduplication_scope;
-  if (is_on_several_shards(now.options))
-    fixed.content_based_deduplication = wanted.content_based_deduplication;
-  if (const std::string difference = engine::first_difference(now.options, fixed); !difference.empty())
-    refuse_plan(difference + ", and cannot be changed after the queue is created");
+  const Error error = engine::validate_change(now.options, wanted, is_on_several_shards(now.options));
+  if (error != errc::ok) throw Failure{error};
   if (wanted.placement == now.options.placement || now.options.placement == QueuePlacement::unset) return;
   refuse_plan(wanted.placement == QueuePlacement::spread
                   ? "placement is shared, not spread; peerq queue spread changes that"
@@ -132,7 +139,8 @@ void QueuePlan::place(Planned& queue) {
   QueueOptions& options = queue.options;
   if (options.beside.empty()) {
     if (options.placement == QueuePlacement::spread && options.partitions > 1 && !can_be_split(options))
-      refuse_plan("a spread FIFO queue with several partitions needs deduplication_scope group");
+      refuse_plan("a spread FIFO queue with several partitions needs deduplication_scope group",
+                  {"--deduplication-scope"});
     return;
   }
   const auto refuse = [&options](const std::string& why) {

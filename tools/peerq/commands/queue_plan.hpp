@@ -13,6 +13,11 @@
 
 namespace peerq::tool {
 
+struct PlanWarning {
+  NamedOption option;
+  std::string text;
+};
+
 /// Its calls throw a `Failure`: that of the service, or the one that the change would get.
 class QueuePlan {
  public:
@@ -29,7 +34,7 @@ class QueuePlan {
   QueueOptions as_update(const std::string& name, QueueOptions wanted);
   /// Checks the options that `as_update` replaces. Returns a warning for each that may have been right until
   /// a queue was spread.
-  std::vector<std::string> check_placement(const std::string& name, const QueueOptions& wanted);
+  std::vector<PlanWarning> check_placement(const std::string& name, const QueueOptions& wanted);
 
  private:
   struct Planned {

@@ -179,7 +179,8 @@ void check_could_open(const NodeOptions& options) {
   fs::path nearest = fs::absolute(options.data_dir, error);
   while (nearest.has_relative_path() && !fs::exists(nearest, error)) nearest = nearest.parent_path();
   if (!fs::is_directory(nearest, error) || ::access(nearest.c_str(), W_OK) != 0)
-    refuse_usage(fmt::format("--dir {}: {} is not a writable directory", options.data_dir, nearest.string()));
+    refuse_usage(fmt::format("--dir {}: {} is not a writable directory", options.data_dir, nearest.string()),
+                 {"--dir"});
   need(detail::check_node_options(options));
 }
 
@@ -257,9 +258,11 @@ void check_http_options(const ServeHttp& http) {
     throw Failure{{errc::not_supported, "this peerq has no --http; build it with -DPEERQ_WITH_HTTP=ON"}};
 #endif
   if (http.addresses.empty() && (http.plain_http || !http.public_url.empty()))
-    refuse_usage("--plain-http and --http-public-url apply only to an HTTP listener; add --http");
+    refuse_usage("--plain-http and --http-public-url apply only to an HTTP listener; add --http",
+                 {http.plain_http ? "--plain-http" : "--http-public-url"});
   if (http.addresses.empty() && http.sqs_accept_unenforced)
-    refuse_usage("--sqs-accept-unenforced applies only to an HTTP listener; add --http");
+    refuse_usage("--sqs-accept-unenforced applies only to an HTTP listener; add --http",
+                 {"--sqs-accept-unenforced"});
 }
 
 /// Begins an error about a value of the configuration file with its line.
@@ -274,8 +277,9 @@ Failure with_config_line(const Failure& failure, const StartConfig& config, cons
                 [&](const ConfigSetting& one) { return config.overridden.contains(one.key); });
   std::string text = failure.detail_only ? error.detail : with_flag_names(error.text(), command);
   if (is_usage && !failure.detail_only) text.erase(0, text.find(": ") + 2);
-  const std::uint64_t line = line_named_by(text, in_effect);
-  return line != 0 ? config_failure(config.file.path, line, text, error.code) : failure;
+  const auto line =
+      failure.option.flag.empty() ? line_quoted_by(text, in_effect) : line_of(failure.option, in_effect);
+  return line ? config_failure(config.file.path, *line, text, error.code) : failure;
 }
 
 /// Checks what neither the command line nor the configuration file can require alone.
@@ -289,7 +293,8 @@ void check_serve_options(const Serve& wanted, const StartConfig& config, const C
   check_http_options(wanted.http);
   for (const std::string& address : wanted.addresses) {
     if (address.starts_with("http://") || address.starts_with("https://"))
-      refuse_usage("--listen is for peerq's own protocol; use --http for an HTTP address such as " + address);
+      refuse_usage("--listen is for peerq's own protocol; use --http for an HTTP address such as " + address,
+                   {"--listen", address});
   }
   if (wanted.addresses.empty() && (wanted.http.addresses.empty() || !wanted.peers.empty()))
     refuse_usage("--listen is required, as in --listen shm:///tmp/peerq.sock" + or_key("listen = ADDRESS"));
@@ -297,7 +302,7 @@ void check_serve_options(const Serve& wanted, const StartConfig& config, const C
     if (!wanted.peers.empty() || option->get_group() != "Cluster") continue;
     if (option->count() == 0 && !config.overridden.contains(option->get_lnames().front())) continue;
     const std::string text = option->get_name() + " applies only to a peer of a cluster; add --peer";
-    if (!option->get_name().ends_with("-timeout")) refuse_usage(text);
+    if (!option->get_name().ends_with("-timeout")) refuse_usage(text, {option->get_name()});
     warning(text);
   }
 }
