@@ -1,5 +1,5 @@
 # One library for each folder with sources: peerq::inproc, peerq::shm, peerq::tcp. Only the folder itself
-# knows its foreign libraries.
+# uses its third-party libraries.
 
 set(PEERQ_TRANSPORTS "")
 foreach(module inproc shm tcp)

@@ -1,2 +1,2 @@
-# The transport inside one process. No foreign library.
+# The in-process transport. It needs no third-party library.
 peerq_folder(peerq_inproc)

@@ -43,7 +43,7 @@ class ThreadLane final : public Lane {
     bool wakes = false;
     {
       const std::lock_guard lock(mutex_);
-      if (finished_) return;  // destroys the task, after the lock is given back
+      if (finished_) return;  // the task is destroyed after the lock is released
       tasks_.push_back(std::move(task));
       wakes = std::exchange(sleeping_, false);
     }
@@ -68,7 +68,7 @@ class ThreadLane final : public Lane {
     }
   }
 
-  /// Sleeps until there are tasks. False when there are none and no more will come.
+  /// Waits for tasks and moves them to `taken`. Returns false if none is left after `finish`.
   bool take(std::vector<Task>& taken) {
     std::unique_lock lock(mutex_);
     while (tasks_.empty() && !finished_) {

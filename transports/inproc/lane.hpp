@@ -8,18 +8,18 @@
 
 namespace peerq::inproc {
 
-/// **Thread** every member from any thread.
+/// **Thread** any.
 class Lane {
  public:
   virtual ~Lane() = default;
-  /// Runs `task` after those posted before. After `finish` it is destroyed unrun.
+  /// Runs `task` after those posted earlier. After `finish`, it is destroyed without running.
   virtual void post(Task task) = 0;
-  /// Returns when everything that was posted before has run, or never will. Not from a task.
+  /// Waits until all tasks posted so far have run or been discarded. A task must not call it.
   virtual void finish() = 0;
 };
 
-/// The core lane of `executor`; null = a thread of its own. **Errors** throws std::system_error when the
-/// system gives no thread.
+/// Runs the tasks on the core queue of `executor`, or on a new thread if that is null.
+/// **Errors** throws std::system_error if the thread cannot be created.
 std::unique_ptr<Lane> make_lane(std::shared_ptr<port::Executor> executor);
 
 }  // namespace peerq::inproc

@@ -14,7 +14,7 @@ namespace peerq::inproc {
 
 namespace {
 
-/// Then other connections have their turn.
+/// A connection yields to the others after it has delivered this much.
 constexpr std::size_t turn_frames_max = 256;
 constexpr std::size_t turn_bytes_max = 1024 * 1024;
 
@@ -31,7 +31,7 @@ bool is_aligned(const SharedBytes& bytes) noexcept {
   return reinterpret_cast<std::uintptr_t>(bytes.bytes().data()) % 8 == 0;
 }
 
-/// One aligned frame out of the parts: the part itself, if there is one, or else a copy.
+/// Joins the parts into one aligned frame. A single aligned part is returned without a copy.
 SharedBytes joined(std::span<const SharedBytes> parts, std::size_t size) {
   const auto filled =
       std::find_if(parts.begin(), parts.end(), [](const auto& part) { return !part.empty(); });
@@ -47,7 +47,7 @@ SharedBytes joined(std::span<const SharedBytes> parts, std::size_t size) {
 
 }  // namespace
 
-/// The lock; when it has been given back, the turns that were asked for are posted.
+/// Holds the link's lock. The destructor releases it, and then posts the turns that were requested.
 class Link::Change {
  public:
   explicit Change(Link& link) : link_(link), lock_(link.mutex_) {}
@@ -66,10 +66,10 @@ class Link::Change {
     if (!std::exchange(link_.at(name).due, true)) wanted_[static_cast<std::size_t>(name)] = true;
   }
 
-  /// The first reason stays; what was to end after its frames may still be told to end now.
+  /// Only the first reason is kept, but a later call can turn a graceful end into an immediate one.
   void end(SideName name, const Error& why, bool now) {
     Side& side = link_.at(name);
-    if (side.end && (side.ends_now || !now)) return;  // nothing new, so no turn that nobody waits for
+    if (side.end && (side.ends_now || !now)) return;  // nothing changes, so no turn is needed
     if (!side.end) side.end = why;
     side.unsent = 0;
     side.ends_now = now;
@@ -138,7 +138,7 @@ void Link::pause(SideName name, bool paused) {
   if (!paused) change.want_turn(name);
 }
 
-// What was sent is in the other side's hands already: this side waits for nothing.
+// The frames sent so far are already in the other side's queue, so this side can end immediately.
 void Link::close(SideName name, bool drops_frames) {
   Change change(*this);
   const bool ended = at(name).end.has_value();
@@ -153,7 +153,7 @@ void Link::fail(const Error& why) {
 
 void Link::shut_down() {
   fail(errc::closed);
-  // A sending thread may have claimed a side's next turn, and post it only after the lane has finished.
+  // A sending thread may have claimed a side's next turn, and post it only after the runner has finished.
   for (const SideName name : {SideName::dialling, SideName::listening}) post_turn(name);
 }
 
@@ -229,7 +229,7 @@ std::size_t Link::give_frames(Side& side) {
   return bytes;
 }
 
-/// Whether there is a next frame.
+/// Refills the batch if it is used up. Returns whether a frame is available.
 bool Link::refill(Side& side) {
   if (side.next < side.batch.size()) return true;
   side.batch.clear();

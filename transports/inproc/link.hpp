@@ -1,8 +1,9 @@
 #pragma once
-// A connection inside one process: two sides and what is on its way between them.
+// A connection within one process: its two sides and the frames in flight between them.
 //
-// What is sent lies in `incoming` of the other side until the lane gives it to the handler there. A side ends
-// once: at once, or after the frames that were on their way to it.
+// A sent frame stays in the receiving side's `incoming` until the task runner delivers it. A turn is one task
+// that delivers the pending events of one side. Each side ends exactly once, either immediately or after it
+// has received the frames in flight.
 
 #include <array>
 #include <atomic>
@@ -26,16 +27,16 @@ constexpr SideName opposite(SideName side) noexcept {
   return side == SideName::dialling ? SideName::listening : SideName::dialling;
 }
 
-/// **Thread** any, but for what is the lane's. Handlers are called without a lock.
+/// **Thread** any, except where noted. Handlers are called without the lock.
 class Link : public std::enable_shared_from_this<Link> {
  public:
   Link(std::shared_ptr<Lane> lane, const std::string& address, const port::ConnectionLimits& limits,
        std::shared_ptr<port::ConnectionHandler> dialling_handler);
 
-  // The lane's, one after the other.
-  /// There is somebody to ask. False when the dialling side does not want it any more.
+  // The task runner calls these two once each, in this order.
+  /// Sets the server's limits before the acceptor runs. Returns false if the client has cancelled.
   bool prepare(const port::ConnectionLimits& listening_limits);
-  /// Both sides are there. `place` is kept until the listening side has ended.
+  /// Opens both sides. `slot` is held until the server's side has ended.
   void open(std::shared_ptr<port::ConnectionHandler> listening_handler, std::shared_ptr<void> place);
 
   Result<void> send(SideName from, std::span<const SharedBytes> parts);
@@ -49,40 +50,42 @@ class Link : public std::enable_shared_from_this<Link> {
   void fail(const Error& why);
   /// Like `fail` with `closed`, and the turns that report it have been posted on return.
   void shut_down();
-  /// Lets go of handlers that will never be called again, because the lane is gone.
+  /// Releases the handlers after the task runner has finished, when they can no longer be called.
   void abandon();
 
  private:
   struct Side {
-    // The lane's.
+    // Used only by the task runner.
     std::shared_ptr<port::ConnectionHandler> handler;
     bool told_open = false;
-    /// Taken from `incoming`; those before `next` have been given to the handler.
+    /// Frames taken from `incoming`. Those before `next` have been delivered.
     std::vector<SharedBytes> batch;
     std::size_t next = 0;
 
-    // Under the lock.
+    // Guarded by the lock.
     std::vector<SharedBytes> incoming;
     /// The initial limits; `frame_bytes_max` below has the current one for frames.
     port::ConnectionLimits limits;
-    /// More than `unsent_bytes_low` was unsent, and still is.
+    /// The unsent bytes have exceeded `unsent_bytes_low`, and have not fallen back yet.
     bool pressed = false;
-    /// `on_writable` is to be called.
+    /// A call of `on_writable` is pending.
     bool writable = false;
     bool paused = false;
     /// A turn is posted and has not begun.
     bool due = false;
-    /// That turn could not be posted, so the next change of the link tries again.
+    /// That turn could not be posted, so the next update of the link tries again.
     bool is_turn_lost = false;
+    /// Why this side ends. Once set, it never changes.
     std::optional<Error> end;
-    /// The end does not wait for frames.
+    /// The side ends without receiving its queued frames. Implies that `end` is set.
     bool ends_now = false;
 
-    // Written under the lock, read by anybody.
-    /// What this side sent and the other one's handler has not seen.
+    // These may be read without the lock.
+    /// The bytes that this side has sent, less those delivered by completed turns of the other side; 0 once
+    /// `end` is set. Written under the lock.
     std::atomic<std::size_t> unsent{0};
     std::atomic<std::size_t> frame_bytes_max{0};
-    /// No frame is to be given: `paused` or `ends_now`.
+    /// Delivery is suspended. Always equals `paused || ends_now`, and is written under the lock.
     std::atomic<bool> halted{false};
   };
   class Change;
@@ -90,14 +93,14 @@ class Link : public std::enable_shared_from_this<Link> {
   Side& at(SideName name) noexcept { return sides_[static_cast<std::size_t>(name)]; }
   const Side& at(SideName name) const noexcept { return sides_[static_cast<std::size_t>(name)]; }
 
-  /// Without the lock.
+  /// The caller must not hold the lock.
   void post_turn(SideName name) noexcept;
 
-  // The lane's.
-  /// An exception, also of a handler, ends the link.
+  // Called only by the task runner.
+  /// Any exception, including one from a handler, ends the link.
   void turn(SideName name) noexcept;
   void take_turn(SideName name);
-  /// How many bytes the handler got.
+  /// Returns the number of bytes delivered.
   std::size_t give_frames(Side& side);
   bool refill(Side& side);
   void tell_end(SideName name, const Error& why);
@@ -106,7 +109,7 @@ class Link : public std::enable_shared_from_this<Link> {
   const port::PeerIdentity peer_;
   std::mutex mutex_;
   std::array<Side, 2> sides_;
-  // The lane's.
+  // Used only by the task runner.
   bool open_ = false;
   std::shared_ptr<void> place_;
 };

@@ -1,4 +1,4 @@
-// Names, listeners and dials; the connections themselves are links.
+// The in-process transport: listeners and dialling. link.hpp implements the connections.
 
 #include <atomic>
 #include <limits>
@@ -25,7 +25,7 @@ Error invalid_address(const std::string& address) {
   return {errc::invalid_argument, "invalid address \"" + address + "\"; use inproc://NAME"};
 }
 
-/// One side of a link, as its user holds it.
+/// The user's handle for one side of a link.
 class Handle final : public port::Connection {
  public:
   Handle(std::shared_ptr<Link> link, SideName side) noexcept : link_(std::move(link)), side_(side) {}
@@ -47,13 +47,13 @@ class Handle final : public port::Connection {
   SideName side_;
 };
 
-/// The listener at a name. **Thread** any.
+/// Accepts the connections to one address. **Thread** any.
 class Host {
  public:
   Host(const port::ListenOptions& options, port::Acceptor acceptor)
       : options_(options), acceptor_(std::move(acceptor)) {}
 
-  /// Asks the acceptor. **Thread** the lane.
+  /// Offers the link to the acceptor. **Thread** the task runner.
   void accept(const std::shared_ptr<Link>& link) {
     const std::lock_guard lock(accepting_);
     if (!acceptor_) return link->fail(errc::unreachable);
@@ -69,7 +69,7 @@ class Host {
     link->open(std::move(handler), take_place());
   }
 
-  /// Returns when the acceptor is not running any more.
+  /// Stops accepting, and waits for a running acceptor to return.
   void close() {
     const std::lock_guard lock(accepting_);
     acceptor_ = {};
@@ -82,12 +82,14 @@ class Host {
   }
 
   const port::ListenOptions options_;
+  /// Guards `acceptor_`, and is held while it runs.
   std::mutex accepting_;
   port::Acceptor acceptor_;
+  /// The number of slots held; at most `connections_max`. Shared, because links may outlive the listener.
   std::shared_ptr<std::atomic<std::size_t>> places_ = std::make_shared<std::atomic<std::size_t>>(0);
 };
 
-/// The listeners by name. Listeners may outlive the transport.
+/// The listeners by address. It is shared, because listeners may outlive the transport.
 class Names {
  public:
   bool add(const std::string& address, const std::shared_ptr<Host>& host) {
@@ -103,7 +105,7 @@ class Names {
     const auto found = hosts_.find(address);
     return found == hosts_.end() ? nullptr : found->second;
   }
-  /// Removes a host and returns it; null if there is none.
+  /// Removes and returns any listener, or returns null if there is none.
   std::shared_ptr<Host> take_any() {
     const std::lock_guard lock(mutex_);
     return hosts_.empty() ? nullptr : std::move(hosts_.extract(hosts_.begin()).mapped());
@@ -162,7 +164,7 @@ class InprocTransport final : public port::Transport {
  private:
   void remember(const std::shared_ptr<Link>& link) {
     const std::lock_guard lock(mutex_);
-    // Now and then those that are gone are forgotten: as often as as many have come.
+    // Remove expired links whenever the list has doubled.
     if (links_.size() >= forget_at_) {
       std::erase_if(links_, [](const auto& weak) { return weak.expired(); });
       forget_at_ = std::max(forget_at_min, 2 * links_.size());
@@ -170,7 +172,7 @@ class InprocTransport final : public port::Transport {
     links_.push_back(link);
   }
 
-  /// For the destructor, so it allocates nothing. A handler may dial meanwhile, which only appends.
+  /// Does not allocate, because the destructor calls it. A handler may dial meanwhile, which only appends.
   void for_each_link(void (Link::*action)()) {
     std::unique_lock lock(mutex_);
     forget_at_ = std::numeric_limits<std::size_t>::max();
@@ -187,7 +189,7 @@ class InprocTransport final : public port::Transport {
   const std::shared_ptr<Lane> lane_;
   const std::shared_ptr<Names> names_ = std::make_shared<Names>();
   std::mutex mutex_;
-  /// In the order of their dials, so that a simulation ends the same way each time.
+  /// In dial order, so that shutdown is deterministic in a simulation.
   std::vector<std::weak_ptr<Link>> links_;
   std::size_t forget_at_ = forget_at_min;
 };

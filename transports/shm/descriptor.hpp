@@ -1,5 +1,5 @@
 #pragma once
-// A descriptor that is closed by its owner's end.
+// An owning file descriptor.
 
 #include <unistd.h>
 
@@ -9,6 +9,7 @@
 
 namespace peerq::shm {
 
+/// Closes the descriptor on destruction. A negative number means that there is none.
 class Descriptor {
  public:
   Descriptor() = default;
@@ -35,7 +36,6 @@ class Descriptor {
     return descriptor;
   }
 
-  /// -1 when there is none.
   int get() const noexcept { return value_; }
   explicit operator bool() const noexcept { return value_ >= 0; }
 

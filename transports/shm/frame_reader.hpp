@@ -1,6 +1,6 @@
 #pragma once
-// Frames out of a ring that the other side may fill with anything. Needs nothing but the ring's memory, so
-// that a fuzzer can play the other side.
+// Reads frames from a ring with untrusted contents. It depends only on the ring's memory, so that a fuzzer
+// can act as the remote side.
 
 #include <algorithm>
 #include <array>
@@ -20,8 +20,8 @@ class FrameReader {
  public:
   explicit FrameReader(const Ring& ring) noexcept : ring_(ring), splitter_(0) {}
 
-  /// The next whole frame, of at most `frame_bytes_max`; none when more bytes are needed.
-  /// **Errors** shm_corrupt, frame_invalid, frame_too_large: the stream is over.
+  /// Returns the next complete frame, of at most `frame_bytes_max` bytes, or nothing if more data is needed.
+  /// **Errors** shm_corrupt, frame_invalid, frame_too_large. An error ends the stream.
   Result<std::optional<SharedBytes>> next(std::size_t frame_bytes_max) {
     splitter_.allow_frames(frame_bytes_max);
     while (true) {
@@ -38,13 +38,13 @@ class FrameReader {
     }
   }
 
-  /// Whether the writer asked to be woken since the last call, and can go on.
+  /// Returns whether a read since the last call has freed the space that the writer is waiting for.
   bool take_writer_waits() noexcept { return std::exchange(writer_waits_, false); }
 
-  /// How much has come. For telling whether anything did.
+  /// The total number of bytes read, for detecting progress.
   std::uint64_t bytes_count() const noexcept { return bytes_count_; }
 
-  /// Whether the stream would be cut off if it ended here.
+  /// Whether an end of the stream at this point would truncate a frame.
   bool is_inside_frame() const noexcept { return splitter_.is_inside_frame(); }
 
   RingReader& ring() noexcept { return ring_; }
@@ -52,11 +52,12 @@ class FrameReader {
  private:
   static constexpr std::size_t large_frame_bytes = 16 * 1024;
 
-  /// How much to read now. Of a large frame nothing is to be copied twice: if it does not fit, its head goes
-  /// ahead alone, so that the splitter makes room for all of it; and nothing behind it comes along.
+  /// Returns how many bytes to read next, so that a large frame is copied only once. If it does not fit the
+  /// buffer, its header is read alone, which makes the splitter allocate space for the whole frame. A read
+  /// also stops at the end of a large frame.
   std::size_t portion(std::size_t available, std::size_t room) noexcept {
     if (frame_left_ == 0 && !splitter_.is_inside_frame() && available >= port::frame_head_size) {
-      // Only a guess at what the splitter will get: the other side may change it in between.
+      // This is only a hint, because the remote side can change the header before the splitter gets it.
       std::array<std::uint32_t, 2> head{};
       ring_.peek(std::as_writable_bytes(std::span(head)));
       if (head[1] >= large_frame_bytes) {
@@ -74,7 +75,7 @@ class FrameReader {
   RingReader ring_;
   port::FrameSplitter splitter_;
   std::uint64_t bytes_count_ = 0;
-  /// Of a large frame.
+  /// The unread bytes of the current large frame, or 0.
   std::size_t frame_left_ = 0;
   bool writer_waits_ = false;
 };

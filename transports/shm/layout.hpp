@@ -1,35 +1,35 @@
 #pragma once
-// What two processes share, and what they say to each other until they share it. Numbers are in the machine's
-// own order: both sides run on it.
+// The layout of the shared memory, and the handshake that sets it up. Numbers are in native byte order,
+// because both sides run on the same machine.
 //
-// The memory, made and sealed by the side that listens:
+// The listener creates and seals the memory:
 //
 //       0  +------------------------------------------------+
 //          | magic "PQSM" 32 | version 32 | ring size 64    |  written once
 //     128  +------------------------------------------------+ --.
-//          | written 64 | closed 32           the writer's  |   |  ring 0:
-//     256  +------------------------------------------------+   |  what the
-//          | read 64                          the reader's  |   |  dialler
-//     384  +------------------------------------------------+   |  sends
-//          | reader sleeps 32 | writer waits 32     seldom  |   |
+//          | written 64 | closed 32           by the writer |   |  ring 0:
+//     256  +------------------------------------------------+   |  from the
+//          | read 64                          by the reader |   |  client to
+//     384  +------------------------------------------------+   |  the listener
+//          | reader sleeps 32 | writer waits 32    by both  |   |
 //     512  +------------------------------------------------+ --'
-//          | the same for ring 1: what the listener sends   |
+//          | the same for ring 1, in the other direction    |
 //     896  +------------------------------------------------+
-//          | nothing                                        |
+//          | unused                                         |
 //    4096  +------------------------------------------------+
-//          | the bytes of ring 0, as many as its size       |
+//          | the bytes of ring 0                            |
 //          +------------------------------------------------+
 //          | the bytes of ring 1                            |
 //          +------------------------------------------------+
 //
-// `written` and `read` count the bytes of the stream since the beginning; a byte's place in the ring is its
-// number modulo the ring's size. Each is written by one side only. They lie two cache lines apart, since
-// processors fetch lines in pairs. The stream is that of peerq/port/framing.hpp.
+// `written` and `read` count bytes from the start of the stream, and a byte's offset in the ring is its
+// position modulo the ring size. Each index is written by one side only. They are two cache lines apart,
+// because processors fetch lines in pairs. peerq/port/framing.hpp defines the stream's format.
 //
-// The talk on the socket: the dialler sends a `Hello`, the listener answers with a `Welcome`; with it come
-// the memory's descriptor and, between processes of one user, an eventfd for each side's sleep (the
-// listener's, then the dialler's). After that the socket is there to end with the process that held it, and
-// between processes of several users to carry one byte for each wake-up.
+// In the handshake, the client sends a `Hello` on the socket, and the listener replies with a `Welcome`. The
+// reply carries the memory's descriptor and, between processes of the same user, an eventfd for waking each
+// side (first the listener's, then the client's). Afterwards the socket detects the exit of the remote
+// process. If there are no eventfds, it also carries one byte for each wake-up.
 
 #include <atomic>
 #include <bit>
@@ -53,12 +53,12 @@ inline constexpr std::size_t rings_at = 4096;
 
 struct RingHead {
   alignas(line_size) std::atomic<std::uint64_t> written;
-  /// Not 0: the writer ended in order, nothing comes after `written`.
+  /// Nonzero if the writer has closed the stream, which ends at `written`.
   std::atomic<std::uint32_t> closed;
   alignas(line_size) std::atomic<std::uint64_t> read;
-  /// Not 0: the reader wants to be woken when something was written. The waker resets this to 0.
+  /// Nonzero if the reader must be woken after a write. The writer resets it when it does so.
   alignas(line_size) std::atomic<std::uint32_t> reader_sleeps;
-  /// Not 0: the writer wants to be woken when half of the ring is free.
+  /// Nonzero if the writer must be woken when half of the ring is free.
   std::atomic<std::uint32_t> writer_waits;
 };
 
@@ -78,20 +78,20 @@ constexpr std::size_t memory_bytes(std::size_t ring_bytes) noexcept { return rin
 
 struct Hello {
   std::uint32_t magic = shm::magic;
-  /// The newest that the dialler knows.
+  /// The newest version that the client supports.
   std::uint32_t version = shm::version;
 };
 
 enum class Answer : std::uint32_t {
   welcome = 1,
-  /// With the memory, but without eventfds.
+  /// The reply carries the memory's descriptor, but no eventfds.
   welcome_without_events = 2,
   refused = 3,
 };
 
 struct Welcome {
   std::uint32_t magic = shm::magic;
-  /// The one that both know.
+  /// The negotiated version.
   std::uint32_t version = shm::version;
   Answer answer = Answer::refused;
   std::uint32_t unused = 0;

@@ -9,9 +9,9 @@ namespace peerq::shm {
 
 namespace {
 
-/// As the contract says at `Connection::close`.
+/// The timeout that `Connection::close` documents.
 constexpr auto closing_time = std::chrono::seconds(5);
-/// How much one connection reads before others have their turn.
+/// A connection yields to the others after it has read this much.
 constexpr std::uint64_t turn_bytes_max = 1024 * 1024;
 
 }  // namespace
@@ -60,7 +60,7 @@ void Link::begin_closing() {
   if (is_ended_ || is_closing_) return;
   is_closing_ = true;
   loop_->set_timer(shared_from_this(), Clock::now() + closing_time);
-  // What comes is read and dropped: the other side may have to send much before it reads.
+  // Keep reading and discarding input, because the remote side may not read until it has finished sending.
   if (wire_ != nullptr) wake_up();
 }
 
@@ -88,7 +88,7 @@ void Link::end(const Error& why) {
   if (wire_ != nullptr) {
     loop_->forget(wire_->socket.get());
     if (wire_->own_event) loop_->forget(wire_->own_event.get());
-    // The other side hears of it now, though a sender may hold the wire a little longer.
+    // Notify the remote side now, because a sending thread may keep the channel open a little longer.
     ::shutdown(wire_->socket.get(), SHUT_RDWR);
     reader_.reset();
     wire_.reset();
@@ -115,7 +115,7 @@ bool Link::take_turn() {
 }
 
 bool Link::fall_asleep() {
-  // A paused reader is not woken by what comes, but by `resume_reading`.
+  // A paused reader is woken by `resume_reading`, not by new data.
   if (is_ended_ || is_alone_ || (is_paused_.load() && !is_closing_)) return true;
   return reader_->ring().sleep();
 }
@@ -156,7 +156,7 @@ void Link::lose_other_side() {
   if (!was_closed) return end(ring_index_error());
   is_alone_ = true;
   was_closed_ = *was_closed;
-  // What had been sent is read first. But a paused reader should hear of a death.
+  // Deliver the remaining frames first. If reading is paused, report an unexpected disconnect immediately.
   if (!was_closed_ && is_paused_.load()) return end_after_other_side();
   wake_up();
 }

@@ -1,5 +1,5 @@
 #pragma once
-// One side of a connection from its dial or its accept to its end.
+// One side of a connection, from the dial or accept until it ends.
 
 #include <atomic>
 #include <memory>
@@ -15,7 +15,7 @@ namespace peerq::shm {
 
 class Link final : public port::Connection, public Source, public std::enable_shared_from_this<Link> {
  public:
-  /// `loop` lives as long as anything that it made.
+  /// The link keeps `loop` alive, because it may outlive the transport.
   Link(std::shared_ptr<Loop> loop, const port::ConnectionLimits& limits)
       : loop_(std::move(loop)),
         frame_bytes_max_(limits.frame_bytes_max),
@@ -36,13 +36,14 @@ class Link final : public port::Connection, public Source, public std::enable_sh
   void close() override;
   void cancel() override;
 
-  // The loop's thread:
+  // Once the loop knows the link, only its thread may call the methods below.
 
-  /// The connection's creator, notified by `on_stop` if it ends before it is open.
+  /// The connector's `on_stop` is called if the link ends before it has opened.
   void set_maker(std::shared_ptr<Source> maker) { maker_ = std::move(maker); }
-  /// Called at the end, after the handler.
+  /// Sets a task that runs when the link ends.
   void set_after_end(Task task) { after_end_ = std::move(task); }
   void set_handler(std::shared_ptr<port::ConnectionHandler> handler) { handler_ = std::move(handler); }
+  /// Call it at most once, and not after `end`.
   void open(Wire wire, port::PeerIdentity peer);
   void end(const Error& why);
 
@@ -64,22 +65,23 @@ class Link final : public port::Connection, public Source, public std::enable_sh
   const std::shared_ptr<Loop> loop_;
   std::atomic<std::size_t> frame_bytes_max_;
   std::atomic<bool> is_paused_{false};
-  /// `close` or `cancel` was called: the handler gets no frame any more.
+  /// `close` or `cancel` was called, so no more frames are delivered.
   std::atomic<bool> drops_frames_{false};
   Outbox outbox_;
   port::PeerIdentity peer_;
 
-  // The loop's thread's:
+  // Used only on the loop's thread.
   std::shared_ptr<port::ConnectionHandler> handler_;
   std::shared_ptr<Source> maker_;
   Task after_end_;
+  /// Both are set from `open` until `end`. The loop watches the channel's descriptors only during that time.
   std::shared_ptr<Wire> wire_;
   std::optional<FrameReader> reader_;
   bool is_closing_ = false;
   bool is_ended_ = false;
-  /// The other side is gone; what it had sent is still to be read.
+  /// The remote side has disconnected. The ring may still hold its last frames.
   bool is_alone_ = false;
-  /// It said so before it went.
+  /// The remote side closed the ring before it disconnected.
   bool was_closed_ = false;
 };
 

@@ -14,10 +14,10 @@ namespace peerq::shm {
 namespace {
 
 constexpr auto greeting_time = std::chrono::seconds(2);
-/// More connections than these do without eventfds: with thousands, descriptors are dearer than microseconds.
+/// Connections beyond this number get no eventfds: at that scale, descriptors matter more than latency.
 constexpr std::size_t events_max = 1'000;
 
-/// A socket that was accepted and has not said anything.
+/// An accepted socket whose `Hello` has not arrived yet. It holds a connection slot until `on_stop`.
 class Greeting final : public Source, public std::enable_shared_from_this<Greeting> {
  public:
   Greeting(std::shared_ptr<Loop> loop, std::shared_ptr<Listening> listening, Descriptor socket, Peer peer)
@@ -99,7 +99,7 @@ void Listening::resume() {
   if (!is_ended_ && !is_backing_off_ && !is_full()) watch();
 }
 
-/// One for each event: the standard descriptors are then reserved after the connection has arrived.
+/// Accepts one connection per event, so that the standard descriptors are reserved after it has arrived.
 void Listening::accept_one() {
   if (is_ended_ || is_backing_off_ || is_full()) return;
   os::reserve_standard_descriptors();

@@ -1,5 +1,5 @@
 #pragma once
-// An address that is listened on, and the making of connections by that side.
+// A listening socket, and the server's side of the handshake.
 
 #include <memory>
 #include <mutex>
@@ -12,8 +12,8 @@
 
 namespace peerq::shm {
 
-/// Accepts sockets and makes links of those that greet. It pauses, and logs why, at the connection limit and
-/// when the system runs out of file descriptors or memory.
+/// Accepts sockets, and creates a link for each that sends a valid `Hello`. It pauses, and logs why, at the
+/// connection limit and when the system runs out of file descriptors or memory.
 class Listening final : public Source, public std::enable_shared_from_this<Listening> {
  public:
   struct Options {
@@ -31,16 +31,16 @@ class Listening final : public Source, public std::enable_shared_from_this<Liste
         file_(std::move(file)),
         acceptor_(std::move(acceptor)) {}
 
-  /// Returns when the acceptor is not running any more. **Thread** any, but not the acceptor.
+  /// Stops listening, and waits for a running acceptor to return. **Thread** any, but not from the acceptor.
   void end();
 
-  // The loop's thread:
+  // Only the loop's thread may call the methods below.
 
   /// Starts or resumes accepting.
   void resume();
-  /// A socket has greeted.
+  /// Creates the link for a socket that has sent its `Hello`.
   void admit(Descriptor socket, const Peer& peer);
-  /// A socket that had been accepted is gone.
+  /// Called when a handshake or a link ends.
   void leave();
 
   void on_event(int, std::uint32_t) override { accept_one(); }
@@ -55,22 +55,26 @@ class Listening final : public Source, public std::enable_shared_from_this<Liste
   void pause();
   /// Pauses for a moment, because the system does not signal the end of a shortage.
   void back_off(const std::string& cause);
-  /// Null when it refuses, which the other side is told, and when nobody listens any more.
+  /// Returns null if the listener has stopped, or if the acceptor refuses. The client is notified of a
+  /// refusal.
   std::shared_ptr<port::ConnectionHandler> ask_acceptor(const std::shared_ptr<Link>& link,
                                                         const Descriptor& socket);
 
   const std::shared_ptr<Loop> loop_;
   const Options options_;
 
-  // The loop's thread's:
+  // Used only on the loop's thread.
+  /// The number of slots in use: one for each pending handshake, and one for each link that has not ended.
   std::size_t connections_count_ = 0;
+  /// The socket is registered with the loop. It stays so during a pause, so that resuming cannot fail.
   bool is_watched_ = false;
+  /// A timer is set, which resumes accepting.
   bool is_backing_off_ = false;
   os::AcceptLog log_;
   bool is_ended_ = false;
 
   SocketFile file_;
-  /// Held while the acceptor runs.
+  /// Guards `acceptor_`, and is held while it runs.
   std::mutex mutex_;
   port::Acceptor acceptor_;
 };

@@ -19,7 +19,7 @@ namespace {
 
 /// Limits how many busy connections are polled speculatively.
 constexpr std::size_t spinning_max = 4;
-/// How long a busy thread may leave events alone.
+/// How often a busy loop polls its descriptors and timers.
 constexpr auto events_interval = std::chrono::microseconds(50);
 
 Descriptor checked(int descriptor) {
@@ -41,7 +41,7 @@ void Loop::open_descriptors() {
   os::reserve_standard_descriptors();
   Descriptor poll = checked(::epoll_create1(EPOLL_CLOEXEC));
   Descriptor wake = checked(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
-  // Edge-triggered: each write is an event, and nobody has to read.
+  // Edge-triggered, so each write causes an event and the counter never has to be read.
   epoll_event event{EPOLLIN | EPOLLET, {.u64 = static_cast<std::uint32_t>(wake.get())}};
   if (::epoll_ctl(poll.get(), EPOLL_CTL_ADD, wake.get(), &event) != 0) checked(-1);
   poll_ = std::move(poll);
@@ -130,7 +130,7 @@ bool Loop::take_turn() {
     patience_.found(now);
     if (now - looked_at_ > events_interval) look_for_events(0);
   } else if (!busy_.empty() && patience_.look_again(now)) {
-    ::sched_yield();  // the other side may be waiting for this very processor
+    ::sched_yield();  // the remote process may be waiting for this processor
   } else if (let_all_sleep()) {
     sleep();
   }
@@ -170,7 +170,7 @@ bool Loop::run_tasks() {
 }
 
 bool Loop::stop_all() {
-  // Handlers that are told of the end may leave tasks and even dial.
+  // A handler's `on_end` may post tasks and even dial.
   while (!watched_.empty() || !timers_.empty()) {
     const auto source = watched_.empty() ? timers_.begin()->second : watched_.begin()->second.source;
     source->on_stop();

@@ -1,10 +1,10 @@
 #pragma once
-// The one thread of a transport object: it waits for descriptors, times and tasks, and gives turns to the
-// connections on which something happens.
+// The transport's event loop. Its thread waits for descriptors, timers and tasks, and polls the busy
+// connections.
 //
-// A busy connection is looked at again and again, without a system call on either side. When it has nothing
-// more, the thread looks at it a little longer if such patience has paid lately; then the connection says to
-// the other side that it sleeps, and an event wakes it.
+// Polling a busy connection needs no system call on either side. When the connection becomes idle, the thread
+// keeps polling it briefly if that has recently been successful. Then the connection sets its sleep flag, and
+// the remote side wakes it with an event.
 
 #include <sys/epoll.h>
 
@@ -28,15 +28,16 @@ namespace peerq::shm {
 
 /// Whether a thread that has nothing to do looks again for a moment instead of going to sleep: waking it
 /// costs both sides some microseconds, but unsuccessful polling takes a processor from other work.
-/// **Thread** one.
+/// Decides whether an idle thread spins briefly before it sleeps. A wake-up costs both sides some
+/// microseconds, but unsuccessful spinning takes a processor from other work. **Thread** one.
 class Patience {
  public:
   using Clock = std::chrono::steady_clock;
 
-  /// `spinning` is off where only one processor would run both sides.
+  /// Pass false on a machine with one processor.
   explicit Patience(bool spinning) noexcept : spinning_(spinning) {}
 
-  /// Nothing was found. **Returns** whether to look again at once.
+  /// Call it after a poll that found no work. Returns whether to poll again immediately.
   bool look_again(Clock::time_point now) noexcept {
     if (!is_waiting_) {
       is_waiting_ = true;
@@ -45,7 +46,8 @@ class Patience {
     return spinning_ && credit_ > 0 && now - since_ < limit;
   }
 
-  /// Something was found, asleep or not. Short waits speak for looking, long ones against it.
+  /// Records that work was found. A short idle period counts in favour of spinning, and a long one against
+  /// it.
   void found(Clock::time_point now) noexcept {
     if (!is_waiting_) return;
     is_waiting_ = false;
@@ -64,26 +66,28 @@ class Patience {
 
 using Clock = std::chrono::steady_clock;
 
-/// What the loop calls. All calls come from its thread.
+/// An event source: a listener, a handshake or a link. The loop makes all calls on its own thread.
 class Source {
  public:
   virtual ~Source() = default;
-  /// `events` of epoll on one of the source's descriptors.
+  /// Reports the epoll `events` of one of the source's descriptors.
   virtual void on_event(int descriptor, std::uint32_t events) = 0;
   virtual void on_time() {}
-  /// Does what can be done now. **Returns** whether there was anything.
+  /// Does the work that is ready, and returns whether there was any.
   virtual bool take_turn() { return false; }
-  /// From now on an event comes when there is something to do. **Returns** false if there is already.
+  /// Requests an event for when there is new work. Returns false if there is work already.
   virtual bool fall_asleep() { return true; }
-  /// The loop ends, or has met an exception.
+  /// Called when the loop stops or has caught an exception. The source must remove its timer and descriptors.
   virtual void on_stop() = 0;
-  /// A listener goes on after an exception.
+  /// Listeners are not stopped after an exception.
   virtual bool is_listener() const noexcept { return false; }
 
  private:
   friend class Loop;
   using Timers = std::multimap<Clock::time_point, std::shared_ptr<Source>>;
+  /// Set exactly while the source is in `Loop::timers_`.
   std::optional<Timers::iterator> timer_;
+  /// Set while the source is in `Loop::busy_`, so that it is never added twice.
   bool is_busy_ = false;
 };
 
@@ -92,14 +96,15 @@ class Loop {
  public:
   Loop();
 
-  /// Starts the thread if need be. Throws std::system_error for lack of threads or descriptors.
+  /// Starts the thread unless it is running. Throws std::system_error for lack of threads or descriptors.
   void start();
-  /// Ends every source, then the thread. **Thread** not the loop's.
+  /// Stops all sources and joins the thread. **Thread** any but the loop's.
   void stop();
 
-  /// Runs the task soon. After `stop` it is destroyed unrun. **Thread** any.
+  /// Queues the task. After `stop`, it is destroyed without running. **Thread** any.
   void post_or_throw(Task task);
-  /// The same for destructors. If there is no memory for the task, all connections end instead.
+  /// Like `post_or_throw`, but safe in destructors: if there is no memory for the task, all connections end
+  /// instead.
   template <class Function>
   void post(Function&& function) noexcept {
     try {
@@ -110,18 +115,18 @@ class Loop {
     }
   }
 
-  // The loop's thread:
+  // Only the loop's thread may call the methods below.
 
-  /// Calls `on_event` until `forget`. False when the system refuses.
+  /// Calls `on_event` until `unwatch`. Returns false if epoll refuses the descriptor.
   bool watch(std::shared_ptr<Source> source, int descriptor, std::uint32_t events);
-  /// No event of it comes any more, but the loop still ends its source when it stops.
+  /// Stops all events of the descriptor for good. Its source still receives `on_stop`.
   void silence(int descriptor);
-  /// Before the descriptor is closed.
+  /// Must be called before the descriptor is closed.
   void forget(int descriptor);
-  /// Calls `on_time` once; replaces an earlier time.
+  /// Schedules one call of `on_timer`, replacing the source's previous timer.
   void set_timer(const std::shared_ptr<Source>& source, Clock::time_point at);
   void clear_timer(Source& source);
-  /// Gives turns until it falls asleep.
+  /// Polls the source until its `try_sleep` succeeds.
   void keep_busy(std::shared_ptr<Source> source);
 
  private:
@@ -135,7 +140,7 @@ class Loop {
   bool let_all_sleep();
   void sleep();
   void look_for_events(int time_ms);
-  /// **Returns** whether nothing can come any more.
+  /// Returns whether the loop may exit, which requires that no task is left.
   bool stop_all();
 
   Descriptor poll_;
@@ -144,20 +149,20 @@ class Loop {
   std::thread thread_;
 
   std::mutex mutex_;
-  // Under the lock:
+  // Guarded by `mutex_`. Once `is_stopped_` is set, `tasks_` stays empty.
   std::vector<Task> tasks_;
   bool is_stopped_ = false;
 
   std::atomic<bool> is_stopping_{false};
-  /// After an exception it is unknown which connection is in what state. Their owners reconnect.
+  /// Set after an exception, which leaves the connections in an unknown state. Their owners reconnect.
   std::atomic<bool> must_end_connections_{false};
   std::atomic<bool> has_tasks_{false};
   std::atomic<bool> sleeps_{false};
 
-  // The thread's:
+  // Used only on the loop's thread.
   struct Watched {
     std::shared_ptr<Source> source;
-    /// Tells events of a closed descriptor from those of its successor.
+    /// Distinguishes stale events of a closed descriptor from those of a new one with the same number.
     std::uint32_t generation;
   };
   std::unordered_map<int, Watched> watched_;

@@ -15,7 +15,7 @@ namespace peerq::shm {
 
 namespace {
 
-/// With these nobody can take pages from under a reader, which would kill it (SIGBUS).
+/// These seals prevent truncation, which would kill the other process with SIGBUS.
 constexpr int seals = F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_SEAL;
 /// MFD_NOEXEC_SEAL, for headers older than Linux 6.3.
 constexpr unsigned not_executable = 8;
@@ -27,12 +27,12 @@ Descriptor make_file() {
   return Descriptor(::memfd_create("peerq", MFD_CLOEXEC | MFD_ALLOW_SEALING));
 }
 
-/// Why this file cannot be trusted; null if it can.
+/// Returns why the file is unsafe to map, or null if it is safe.
 const char* flaw_of(const Descriptor& file, std::size_t ring_bytes) {
   if (!is_valid_ring_size(ring_bytes)) return "the server announced an invalid ring size";
   const int has = ::fcntl(file.get(), F_GET_SEALS);
   if (has < 0 || (has & seals) != seals) return "the server's shared memory is not sealed";
-  // Huge pages have seals too, but may be missing when they are touched.
+  // A file of huge pages can be sealed too, but accessing it can still fail with SIGBUS.
   struct statfs system {};
   if (::fstatfs(file.get(), &system) != 0 || system.f_type != TMPFS_MAGIC)
     return "the server sent a descriptor that is not shared memory";

@@ -1,5 +1,5 @@
 #pragma once
-// The memory that both sides of a connection share: made and sealed here, or received and not trusted.
+// The shared memory of a connection. The listener creates and seals it, and the client validates it.
 
 #include <cstddef>
 #include <utility>
@@ -10,7 +10,7 @@
 
 namespace peerq::shm {
 
-/// **Ownership** unmapped at its end; the other side's view of it stays.
+/// **Ownership** the destructor unmaps the memory, which does not affect the remote side's mapping.
 class Memory {
  public:
   Memory(Memory&& other) noexcept
@@ -18,14 +18,15 @@ class Memory {
   Memory& operator=(Memory&&) = delete;
   ~Memory();
 
-  /// New memory and the descriptor to hand over. **Errors** limit_exceeded: no memory, no descriptors.
+  /// Creates the memory, and returns it with the descriptor to send to the client.
+  /// **Errors** limit_exceeded: out of memory or descriptors.
   static Result<std::pair<Memory, Descriptor>> make(std::size_t ring_bytes);
 
-  /// Memory that the other side made. Nothing that it can do later takes a page away.
-  /// **Errors** shm_corrupt: it could, or the size or the head is wrong; limit_exceeded.
+  /// Maps memory that the remote side created, after checking that it cannot be truncated.
+  /// **Errors** shm_corrupt: the seals, the size or the header are wrong; limit_exceeded.
   static Result<Memory> open(const Descriptor& descriptor, std::size_t ring_bytes);
 
-  /// 0: what the dialler sends, 1: what the listener sends.
+  /// The client writes ring 0, and the listener writes ring 1.
   Ring ring(std::size_t index) const noexcept;
 
  private:

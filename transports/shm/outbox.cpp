@@ -10,9 +10,9 @@ namespace peerq::shm {
 
 namespace {
 
-/// A long frame is shown piece by piece, so that the reader copies while the writer does.
+/// A large frame is published in pieces, so that the reader and the writer copy in parallel.
 constexpr std::size_t piece_bytes_max = 32 * 1024;
-/// How much one writes for others before the transport's thread goes on with it.
+/// The writer copies this many bytes of queued frames, and leaves the rest to the loop's thread.
 constexpr std::size_t favour_bytes_max = 256 * 1024;
 
 constexpr std::array<std::byte, port::frame_alignment> zeros{};
@@ -56,7 +56,7 @@ bool Outbox::try_send_all(std::span<const std::vector<SharedBytes>> frames) {
 }
 
 bool Outbox::is_within_limits(std::size_t size) const noexcept {
-  // What a frame that found no room left behind may already be more than the limit.
+  // Add instead of subtracting, because the rest of a partly written frame may already exceed the limit.
   return padded(size) + unsent_bytes() <= limits_.unsent_bytes_max &&
          size <= std::numeric_limits<std::uint32_t>::max();
 }
@@ -154,7 +154,7 @@ void Outbox::write_waiting(Lock& lock) {
     if (is_ended_) return;
     unsent_ -= written - before;
     if (outcome == Outcome::corrupt) return fail(ring_index_error());
-    // The other side wakes this one when there is room: until then, a write cannot succeed.
+    // No write can succeed until the reader has freed space, and then it wakes this side.
     if (outcome == Outcome::no_room && ring_->wait_for_room()) return;
   }
 }
@@ -165,14 +165,14 @@ void Outbox::fail(Error why) {
   news_ |= failed;
 }
 
-/// After the end it allocates nothing: destructors call it, and a connection must never stay half ended.
+/// Does not allocate after `end`, because destructors call it and a connection must never stay half ended.
 void Outbox::settle(Lock& lock) {
   std::shared_ptr<const Wire> unused;
   bool drops_frames = false;
   if (is_ended_) {
     news_ = nothing;
     unsent_ = 0;
-    drops_frames = !std::exchange(pen_is_taken_, true);  // for good, so that nobody else touches the frames
+    drops_frames = !std::exchange(pen_is_taken_, true);  // kept, so that no other thread uses the queues
     if (drops_frames) {
       ring_.reset();
       unused.swap(wire_);

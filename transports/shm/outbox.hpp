@@ -1,8 +1,9 @@
 #pragma once
-// The sending side of a connection. A sender copies its frame into the ring itself, so that nothing is
-// handed over to another thread. What does not fit waits here, and goes when the other side has made room.
-// No sender waits for another's copy: one at a time is the writer, and also writes what the others
-// leave here.
+// The sending side of a connection. A sender copies its frame into the ring itself, which avoids a thread
+// switch. Data that does not fit is queued until the reader has freed space.
+//
+// One thread at a time is the writer. Other senders do not wait for it: they queue their frames, and the
+// writer copies those too.
 
 #include <atomic>
 #include <deque>
@@ -19,16 +20,16 @@ namespace peerq::shm {
 
 class Outbox {
  public:
-  /// What the transport's thread has to see to.
+  /// Events for the loop's thread to handle.
   enum News : unsigned {
     nothing = 0,
-    failed = 1,           ///< `failure` says why.
-    writable = 2,         ///< No more than `unsent_bytes_low` is unsent, after there had been.
-    everything_sent = 4,  ///< After `close`.
-    unfinished = 8,       ///< The writer has written enough for others: `flush` goes on.
+    failed = 1,           ///< `failure` returns the cause.
+    writable = 2,         ///< The unsent bytes have fallen back to `unsent_bytes_low`.
+    everything_sent = 4,  ///< The queues are empty after `close`.
+    unfinished = 8,       ///< The writer has left queued frames for `flush`.
   };
 
-  /// `call` is called when there is news, by any thread, and not under the lock.
+  /// `notify` is called when events become pending, on any thread and without the lock.
   Outbox(const port::ConnectionLimits& limits, UniqueFunction<void()> call)
       : limits_(limits), call_(std::move(call)) {}
 
@@ -39,29 +40,29 @@ class Outbox {
   [[nodiscard]] bool try_send_all(std::span<const std::vector<SharedBytes>> frames);
   /// **Thread** any.
   std::size_t unsent_bytes() const noexcept { return unsent_.load(std::memory_order_relaxed); }
-  /// Takes no more frames. **Thread** any.
+  /// Refuses further frames. **Thread** any.
   void close();
 
-  // The transport's thread:
+  // Only the loop's thread may call the methods below.
 
-  /// What was sent until now goes now.
+  /// Starts writing, beginning with the frames queued so far. Call it at most once, and not after `end`.
   void open(std::shared_ptr<const Wire> wire);
-  /// Writes what there is room for. **Returns** whether there was any.
+  /// Writes as much queued data as fits. Returns whether it made progress.
   bool flush();
-  /// News since the last call.
+  /// Returns and clears the pending events.
   unsigned take_news() noexcept { return told_.exchange(nothing); }
   Error failure();
-  /// Drops what is unsent, and tells the other side that this is no accident.
+  /// Discards the unsent frames and marks the ring as closed, so that the remote side sees an orderly end.
   void end();
 
  private:
   using Lock = std::unique_lock<std::mutex>;
 
-  /// How far a frame is written, as a place in its pieces: head, parts, padding.
+  /// The write position within a frame, whose pieces are the header, the parts and the padding.
   struct Progress {
     std::size_t piece = 0;
     std::size_t offset = 0;
-    /// Bytes that are not written, without the head's.
+    /// The bytes still to be written, excluding the header.
     std::size_t left = 0;
   };
   struct Frame {
@@ -76,7 +77,7 @@ class Outbox {
   Outcome write_going(std::size_t& written);
   void publish();
 
-  // Under the lock:
+  // Called with the lock held:
   bool is_within_limits(std::size_t size) const noexcept;
   /// Writes as much as fits unless other frames are ahead, and queues the rest. May unlock.
   template <class Parts>
@@ -84,29 +85,34 @@ class Outbox {
   void enqueue(std::deque<Frame>& queue, std::span<const SharedBytes> parts, Progress progress);
   void write_waiting(Lock& lock);
   void fail(Error why);
-  /// Unlocks, after a look at what has changed.
+  /// Determines the events that the last change caused, releases the lock, and reports them.
   void settle(Lock& lock);
 
   const port::ConnectionLimits limits_;
   UniqueFunction<void()> call_;
-  /// Taken by `take_news`.
+  /// The events that were reported and that `take_events` has not returned yet.
   std::atomic<unsigned> told_{nothing};
+  /// The sum of `Progress::left` over both queues, plus what the writer has copied from them since it
+  /// released the lock; 0 after `end`. Changed only under the lock.
   std::atomic<std::size_t> unsent_{0};
 
   std::mutex mutex_;
-  // Under the lock:
+  // Guarded by `mutex_`.
   std::deque<Frame> waiting_;
   unsigned news_ = nothing;
   Error failure_;
   bool is_closed_ = false;
+  /// Implies `is_closed_`.
   bool is_ended_ = false;
   bool was_above_low_ = false;
-  /// Somebody writes to the ring. Only who does touches what follows, once it is there.
+  /// A thread is the writer. Only it may change the fields below, which it does without the lock.
   bool pen_is_taken_ = false;
-  /// What goes before all of `waiting_`, which others can fill meanwhile.
+  /// The frames being written. They precede `waiting_`, and only the first can be partly written.
   std::deque<Frame> going_;
+  /// The bytes in the ring that the reader cannot see yet; 0 whenever there is no writer.
   std::size_t unpublished_ = 0;
   std::shared_ptr<const Wire> wire_;
+  /// Set by `open`, and reset when nothing more may be written. Both happen under the lock.
   std::optional<RingWriter> ring_;
 };
 

@@ -1,11 +1,10 @@
 #pragma once
-// One ring of bytes in memory that another process may fill with anything at any time. Therefore: what the
-// other side writes is read once, checked against what is possible, and then used as a local number; what
-// this side writes is never read back; bytes are looked at only after they were copied out. No step waits for
-// the other side.
+// A ring buffer in memory that an untrusted process can overwrite at any time. Each remote index is read
+// once, validated, and then used from a local copy. This side never reads back what it wrote, and parses
+// bytes only after copying them out. No operation blocks.
 //
-// Going to sleep: a side sets its sleep flag, then checks once more; a writer then checks whether the
-// other one sleeps. All four steps are sequentially consistent, so at least one of the two sees the other.
+// To sleep, a side sets its flag and then checks the remote index again. The other side updates that index
+// and then checks the flag. All four steps are sequentially consistent, so no wake-up is lost.
 
 #include <algorithm>
 #include <atomic>
@@ -22,14 +21,14 @@
 
 namespace peerq::shm {
 
-/// Where a ring lies. The size is what this side knows, not what stands in the memory.
+/// The location of a ring. The size is a validated local copy, and is never read from shared memory.
 struct Ring {
   RingHead* head = nullptr;
   std::byte* bytes = nullptr;
   std::size_t size = 0;
 };
 
-/// The error for an impossible index from the other side.
+/// The error for an invalid index from the remote side.
 inline Error ring_index_error() {
   return {errc::shm_corrupt, "a ring index in shared memory is out of range"};
 }
@@ -39,14 +38,14 @@ class RingWriter {
  public:
   explicit RingWriter(const Ring& ring) noexcept : ring_(ring) {}
 
-  /// How many bytes fit; looks at the other side's index only if fewer than `wanted` are known to. Nothing:
-  /// that index is impossible.
+  /// Returns the number of free bytes, or nothing if the reader's index is invalid. That index is reloaded
+  /// only if fewer than `wanted` bytes are known to be free.
   std::optional<std::size_t> room(std::size_t wanted) noexcept {
     if (ring_.size - (written_ - read_seen_) < wanted && !look()) return std::nullopt;
     return ring_.size - (written_ - read_seen_);
   }
 
-  /// Appends bytes, for which there must be room. The reader sees them after `publish`.
+  /// Appends bytes, which must fit. The reader sees them after `publish`.
   void write(Bytes bytes) noexcept {
     if (bytes.empty()) return;
     PEERQ_ASSERT(bytes.size() <= ring_.size - (written_ - read_seen_));
@@ -59,14 +58,14 @@ class RingWriter {
     written_ += bytes.size();
   }
 
-  /// Shows the reader what was written. **Returns** whether it sleeps and must be woken.
+  /// Makes the written bytes visible. Returns whether the reader is asleep and must be woken.
   [[nodiscard]] bool publish() noexcept {
     ring_.head->written.store(written_);
     return ring_.head->reader_sleeps.load() != 0 && ring_.head->reader_sleeps.exchange(0) != 0;
   }
 
-  /// Asks to be woken when half of the ring is free. **Returns** false if it is already, or the index is
-  /// impossible: `room` tells.
+  /// Requests a wake-up for when half of the ring is free. Returns false if it already is, or if the reader's
+  /// index is invalid; `free_space` distinguishes the two.
   [[nodiscard]] bool wait_for_room() noexcept {
     ring_.head->writer_waits.store(1);
     if (look() && ring_.size - (written_ - read_seen_) < ring_.size / 2) return true;
@@ -74,13 +73,14 @@ class RingWriter {
     return false;
   }
 
-  /// Says that nothing comes any more, and that this is meant so.
+  /// Marks an orderly end of the stream.
   void close() noexcept { ring_.head->closed.store(1); }
 
  private:
   bool look() noexcept {
     const std::uint64_t read = ring_.head->read.load();
-    // Between what was seen before and what was written, or else it is none. As differences, which may wrap.
+    // A valid index lies between its previous value and `written_`. Comparing differences allows for
+    // wraparound.
     if (written_ - read > written_ - read_seen_) return false;
     read_seen_ = read;
     return true;
@@ -88,6 +88,8 @@ class RingWriter {
 
   Ring ring_;
   std::uint64_t written_ = 0;
+  /// The last valid index of the reader. `written_ - read_seen_` is at most the ring size, whatever the
+  /// shared memory contains.
   std::uint64_t read_seen_ = 0;
 };
 
@@ -96,7 +98,7 @@ class RingReader {
  public:
   explicit RingReader(const Ring& ring) noexcept : ring_(ring) {}
 
-  /// How many bytes can be read. Nothing: the other side's index is impossible.
+  /// Returns the number of readable bytes, or nothing if the writer's index is invalid.
   std::optional<std::size_t> available() noexcept {
     if (!is_frozen_) {
       const std::uint64_t written = ring_.head->written.load(std::memory_order_acquire);
@@ -106,7 +108,7 @@ class RingReader {
     return written_seen_ - read_;
   }
 
-  /// Copies the next bytes, which must be available. The same place may have other bytes the next time.
+  /// Copies the next bytes, which must be available. The remote side can change them between two calls.
   void peek(std::span<std::byte> to) const noexcept {
     if (to.empty()) return;
     PEERQ_ASSERT(to.size() <= written_seen_ - read_);
@@ -116,8 +118,8 @@ class RingReader {
     if (before_end != to.size()) std::memcpy(to.data() + before_end, ring_.bytes, to.size() - before_end);
   }
 
-  /// Copies the next bytes as `peek` does, and frees their place. **Returns** whether the writer waits for
-  /// room and must be woken.
+  /// Copies the next bytes as `peek` does, and consumes them. Returns whether the writer is waiting for space
+  /// and must be woken.
   [[nodiscard]] bool read(std::span<std::byte> to) noexcept {
     peek(to);
     read_ += to.size();
@@ -126,8 +128,8 @@ class RingReader {
     return ring_.head->writer_waits.exchange(0) != 0;
   }
 
-  /// Asks to be woken when something comes. **Returns** false if something is there, which may be an
-  /// impossible index: `available` tells.
+  /// Requests a wake-up for when data arrives. Returns false if the writer's index has already moved;
+  /// `available` then validates it.
   [[nodiscard]] bool sleep() noexcept {
     ring_.head->reader_sleeps.store(1);
     if (ring_.head->written.load() == read_) return true;
@@ -135,11 +137,11 @@ class RingReader {
     return false;
   }
 
-  /// Asks not to be woken any more: the ring is looked at anyway.
+  /// Withdraws that request, because the ring is being polled.
   void wake() noexcept { ring_.head->reader_sleeps.store(0, std::memory_order_relaxed); }
 
-  /// The other side is gone: what it had written until now is all that will be looked at. **Returns** whether
-  /// it said that it ends. Nothing: its index is impossible.
+  /// Ignores all later writes; call it when the remote side has disconnected. Returns whether that side
+  /// closed the ring, or nothing if its index is invalid.
   std::optional<bool> freeze() noexcept {
     if (!available()) return std::nullopt;
     is_frozen_ = true;
@@ -149,6 +151,8 @@ class RingReader {
  private:
   Ring ring_;
   std::uint64_t read_ = 0;
+  /// The last valid index of the writer. `written_seen_ - read_` is at most the ring size, whatever the
+  /// shared memory contains.
   std::uint64_t written_seen_ = 0;
   bool is_frozen_ = false;
 };

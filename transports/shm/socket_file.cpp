@@ -21,14 +21,15 @@ namespace peerq::shm {
 namespace {
 
 constexpr std::string_view scheme = "shm://";
-/// How many may wait to be accepted; the system's own limit counts too.
+/// The system may lower this to its own limit.
 constexpr int backlog = 4'096;
 /// The limit for the last part of a path that does not fit into a socket address.
 constexpr std::size_t file_name_max = 64;
 
 bool fits_address(const std::string& path) noexcept { return path.size() < sizeof(sockaddr_un::sun_path); }
 
-/// Calls `bind` or `connect`. A long path is reached through a descriptor of its folder.
+/// Calls `bind` or `connect` with a path that `path_of` has accepted. A long path is reached through a
+/// descriptor of its directory.
 int call_with_name(decltype(&::connect) call, const Descriptor& socket, const std::string& path) {
   sockaddr_un name{};
   name.sun_family = AF_UNIX;
@@ -45,12 +46,12 @@ int call_with_name(decltype(&::connect) call, const Descriptor& socket, const st
   return call(socket.get(), reinterpret_cast<const sockaddr*>(&name), sizeof name);
 }
 
-/// A lock on the folder of a path, so that of two processes that find a stale socket only one replaces it.
+/// Locks the directory of `path`, so that only one process at a time replaces a stale socket.
 Descriptor lock_folder(const std::string& path) {
   const std::string folder = path.substr(0, path.rfind('/') + 1);
   Descriptor lock = Descriptor::closed_on_fork([&] { return os::open_file(folder, O_RDONLY | O_DIRECTORY); });
   for (int attempt = 0; lock && ::flock(lock.get(), LOCK_EX | LOCK_NB) != 0; ++attempt) {
-    // Held for an instant by us, but by others perhaps for ever.
+    // peerq holds the lock only briefly, but another program might never release it.
     if (errno != EWOULDBLOCK || attempt == 1'000) return {};
     std::this_thread::sleep_for(std::chrono::milliseconds(1));
   }
@@ -71,8 +72,8 @@ std::string make_free(const std::string& path, const Descriptor& probe) {
   return "cannot replace the existing socket: " + os::error_text(cause);
 }
 
-/// Does not follow a link, which the owner of the folder could put in the place of root's socket. Only
-/// without /proc does that leave a gap between the check and the change.
+/// Does not follow a symbolic link, with which the directory's owner could replace root's socket. The check
+/// and the change can race only if /proc is unavailable.
 bool set_socket_mode(const std::string& path, mode_t mode) {
   const Descriptor file(os::open_file(path, O_PATH | O_NOFOLLOW));
   struct stat status {};

@@ -1,5 +1,5 @@
 #pragma once
-// The Unix socket at which a listener is found.
+// The Unix domain socket of a listener.
 
 #include <sys/types.h>
 
@@ -10,16 +10,16 @@
 
 namespace peerq::shm {
 
-/// The path in `shm:///path`. **Errors** invalid_argument.
+/// Returns the path in `shm:///path`. **Errors** invalid_argument.
 Result<std::string> path_of(const std::string& address);
 
-/// A listening socket and its file, which is removed at the end.
+/// A listening socket and its file, which the destructor removes.
 class SocketFile {
  public:
-  /// Replaces the file of a process that is gone. `is_for_all` lets other users connect, as far as the folder
-  /// does; the caller must check their identity.
-  /// **Errors** in_use: somebody listens there, or another kind of file is there; invalid_argument: no such
-  /// folder, no right; limit_exceeded.
+  /// Creates the socket, replacing a stale one. `allows_other_users` leaves access control to the directory's
+  /// permissions; the caller must then check each client's identity.
+  /// **Errors** in_use: the path has a listener or is not a socket; invalid_argument: the directory is
+  /// missing or inaccessible; limit_exceeded.
   static Result<SocketFile> make(const std::string& path, bool is_for_all);
 
   SocketFile(SocketFile&&) = default;
@@ -27,7 +27,7 @@ class SocketFile {
   ~SocketFile() { remove(); }
 
   const Descriptor& socket() const noexcept { return socket_; }
-  /// Removes the file, if it is still the one that was made here: the socket becomes unreachable.
+  /// Removes the file unless it has been replaced. New clients can then no longer connect.
   void remove() noexcept;
   void close() noexcept { socket_ = {}; }
 
@@ -42,7 +42,7 @@ class SocketFile {
 
 enum class Connected { yes, busy, no_one, no_right, failed };
 
-/// Begins a connection, without blocking: `busy` when too many wait there.
+/// Connects without blocking. Returns `busy` if the listener's backlog is full.
 Connected connect_to(const Descriptor& socket, const std::string& path);
 
 Descriptor make_socket();

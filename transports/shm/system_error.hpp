@@ -9,7 +9,7 @@
 
 namespace peerq::shm {
 
-/// An error with the text of `errno`. A resource limit is limit_exceeded, whatever `code` says.
+/// Returns an error with the text of `errno`. For a resource limit, limit_exceeded replaces `code`.
 inline Error system_error(errc code, std::string_view what) {
   const int reason = errno;
   return {os::is_resource_error(reason) ? errc::limit_exceeded : code,

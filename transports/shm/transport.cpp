@@ -1,4 +1,4 @@
-// Shared memory as a transport: the parts put together.
+// The shared-memory transport, and the client's side of its handshake.
 
 #include "transport.hpp"
 
@@ -25,7 +25,8 @@ namespace {
 
 /// The making of a connection by the side that dials.
 ///
-/// Finds the listener's socket, greets, and opens or ends its link.
+/// The client's side of the handshake: connects to the listener's socket, sends the `Hello`, and then opens
+/// or ends the link.
 class Dial final : public Source, public std::enable_shared_from_this<Dial> {
  public:
   Dial(std::shared_ptr<Loop> loop, std::shared_ptr<Link> link, const Users& users, std::string path,
@@ -39,13 +40,15 @@ class Dial final : public Source, public std::enable_shared_from_this<Dial> {
   void begin();
   void on_event(int descriptor, std::uint32_t events) override;
   void on_time() override { begin(); }
-  /// The link has ended, or the loop does.
+  /// Called when the link has ended or the loop stops.
   void on_stop() override;
 
  private:
   void finish(const Error& why);
 
   const std::shared_ptr<Loop> loop_;
+  /// Null once the link has opened or ended. Until then the connector has a timer, through which the loop can
+  /// stop it.
   std::shared_ptr<Link> link_;
   const Users& users_;
   const std::string path_;
@@ -55,7 +58,7 @@ class Dial final : public Source, public std::enable_shared_from_this<Dial> {
   Peer peer_;
 };
 
-/// The system does not tell when there is room again for one more that waits to be accepted.
+/// The system does not signal when a full backlog has space again, so the connect is retried.
 constexpr auto retry_interval = std::chrono::milliseconds(2);
 
 void Dial::begin() {

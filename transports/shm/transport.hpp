@@ -1,5 +1,5 @@
 #pragma once
-// The transport for tests that are somebody else than they are.
+// Lets tests create a transport that acts as another system user.
 
 #include <memory>
 

@@ -1,5 +1,5 @@
 #pragma once
-// Whom this process talks to, by the kernel's word.
+// Access control by the user id that the kernel reports for the remote process.
 
 #include <algorithm>
 #include <cstdint>
@@ -19,11 +19,11 @@ struct Users {
   bool allow(const Peer& peer) const noexcept {
     return peer.uid == own || std::find(others.begin(), others.end(), peer.uid) != others.end();
   }
-  /// Whether the other process could harm this one anyway.
+  /// A process of the same user is trusted, because it could harm this one anyway.
   bool trust(const Peer& peer) const noexcept { return peer.uid == own; }
 };
 
-/// `address` is how texts name the other side.
+/// `address` names the remote side in messages.
 port::PeerIdentity identity_of(const Peer& peer, std::string address);
 
 }  // namespace peerq::shm

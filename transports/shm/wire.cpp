@@ -23,14 +23,14 @@ Wire make_wire(Descriptor socket, Memory memory, bool is_listener) {
   return {std::move(socket), std::move(memory), {}, {}, incoming, outgoing};
 }
 
-/// A message with room for descriptors. Points into itself.
+/// A socket message with space for descriptors. It cannot be copied, because it points to its own fields.
 template <class Text>
 struct Letter {
   explicit Letter(Text& text) : part{&text, sizeof text} {
     head.msg_iov = &part;
     head.msg_iovlen = 1;
     head.msg_control = control.data();
-    // Without the padding, in which the kernel would deliver one more.
+    // Exclude the padding, in which the kernel would deliver another descriptor.
     head.msg_controllen = CMSG_LEN(files_max * sizeof(int));
   }
   Letter(const Letter&) = delete;
@@ -41,7 +41,7 @@ struct Letter {
   msghdr head{};
 };
 
-/// Takes every descriptor that came, wanted or not.
+/// Takes ownership of all received descriptors, so that unexpected ones are closed too.
 std::array<Descriptor, files_max> take_files(const msghdr& head) noexcept {
   std::array<Descriptor, files_max> files;
   const cmsghdr* const control = CMSG_FIRSTHDR(&head);
@@ -59,7 +59,7 @@ std::array<Descriptor, files_max> take_files(const msghdr& head) noexcept {
 }  // namespace
 
 void Wire::wake_other() const noexcept {
-  // When there is no room for another wake-up, the other side has enough of them.
+  // A write that fails on a full buffer is harmless, because wake-ups are already pending.
   const std::uint64_t one = 1;
   if (other_event) {
     static_cast<void>(::write(other_event.get(), &one, sizeof one));
@@ -95,7 +95,7 @@ bool send_hello(const Descriptor& socket) noexcept {
 
 bool receive_hello(const Descriptor& socket) noexcept {
   Hello hello{0, 0};
-  // Without room for descriptors: those that come with it are closed by the kernel.
+  // There is no control buffer, so the kernel closes any descriptors sent with the message.
   return ::recv(socket.get(), &hello, sizeof hello, MSG_DONTWAIT) == sizeof hello && hello.magic == magic &&
          hello.version >= version;
 }

@@ -1,5 +1,5 @@
 #pragma once
-// What an open connection is made of, and the talk that makes it (layout.hpp).
+// The resources of an open connection, and the handshake that exchanges them (see layout.hpp).
 
 #include <cstdint>
 #include <optional>
@@ -13,9 +13,9 @@ namespace peerq::shm {
 struct Wire {
   Descriptor socket;
   Memory memory;
-  /// Eventfds: what this side sleeps on, what wakes the other side. None between processes of several users:
-  /// any holder of an eventfd can fill it and clear its O_NONBLOCK, and the next writer then hangs. A
-  /// socket is asked for each byte not to block.
+  /// The eventfds that wake this side and the remote side; either both are set or neither. Processes of
+  /// different users use the socket instead. Any holder of an eventfd can fill it and clear O_NONBLOCK, which
+  /// blocks the next writer, whereas each send on a socket can be made non-blocking.
   Descriptor own_event;
   Descriptor other_event;
   Ring incoming;
@@ -32,23 +32,23 @@ struct Peer {
 };
 std::optional<Peer> peer_of(const Descriptor& socket) noexcept;
 
-/// The listener's side of a new connection and the memory's descriptor, which goes with the `Welcome`.
+/// The listener's side of a new connection, and the memory's descriptor to send with the `Welcome`.
 struct Offer {
   Wire wire;
   Descriptor memory_file;
 };
-/// **Errors** limit_exceeded: no memory, no descriptors.
+/// **Errors** limit_exceeded: out of memory or descriptors.
 Result<Offer> make_offer(Descriptor socket, std::size_t ring_bytes, bool with_events);
 
-/// Each is false when the other side is gone, or said something else.
+/// These return false if the remote side has disconnected or sent an invalid message.
 bool send_hello(const Descriptor& socket) noexcept;
 bool receive_hello(const Descriptor& socket) noexcept;
 bool send_offer(const Offer& offer) noexcept;
 void send_refusal(const Descriptor& socket) noexcept;
 
-/// The dialler's side, out of the `Welcome` that has come. Takes the socket.
-/// **Errors** peer_rejected: refused; unreachable: the other side ended; shm_corrupt: it said something else,
-/// or gave memory that cannot be trusted; limit_exceeded.
+/// Reads the `Welcome`, and returns the client's side of the connection.
+/// **Errors** peer_rejected: the server refused; unreachable: it disconnected; shm_corrupt: its reply or its
+/// memory is invalid; limit_exceeded.
 Result<Wire> receive_welcome(Descriptor socket, bool with_events);
 
 }  // namespace peerq::shm

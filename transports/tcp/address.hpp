@@ -1,5 +1,5 @@
 #pragma once
-// Addresses of this transport as texts: `tcp://host:port` and `tls://host:port`.
+// Parses the addresses `tcp://host:port` and `tls://host:port`.
 
 #include <boost/asio/ip/address.hpp>
 #include <boost/asio/ip/tcp.hpp>
@@ -13,17 +13,17 @@ namespace peerq::tcp {
 
 struct Address {
   bool is_tls = false;
-  /// A name, or numbers; IPv6 without its brackets.
+  /// A host name or an IP address. An IPv6 address has no brackets.
   std::string host;
   std::uint16_t port = 0;
-  /// As it was given, for texts.
+  /// The original text, for messages.
   std::string text;
 };
 
-/// **Errors** invalid_argument, with what an address looks like.
+/// **Errors** invalid_argument; the message shows the expected format.
 Result<Address> parse_address(const std::string& text);
 
-/// The address that `host` is when it is one in numbers.
+/// Returns nothing if `host` is not an IP address.
 std::optional<boost::asio::ip::address> in_numbers(const std::string& host);
 
 std::string text_of(bool is_tls, const boost::asio::ip::tcp::endpoint& endpoint);

@@ -13,8 +13,8 @@ namespace peerq::tcp {
 
 namespace {
 
-/// A port of this machine on which nobody listens may be given to the dialling socket itself, which then
-/// talks to itself.
+/// If a local port has no listener, the kernel may choose it as the source port, and the socket connects to
+/// itself.
 bool is_own_echo(const Connector::Socket& socket) {
   boost::system::error_code error;
   return socket.local_endpoint(error) == socket.remote_endpoint(error);
@@ -96,7 +96,7 @@ void Connector::connected(Socket& socket, const boost::asio::ip::tcp::endpoint& 
 }
 
 void Connector::failed(const boost::asio::ip::tcp::endpoint& endpoint, const std::string& why) {
-  // One address was dialled in numbers or is all there is: the text around this one names it.
+  // The caller's message names the address, so list the addresses only if there are several.
   if (endpoints_.size() == 1) return finish(Error(errc::unreachable, why));
   fmt::format_to(std::back_inserter(failures_), "{}{}: {}", failures_.empty() ? "" : "; ",
                  endpoint.address().to_string(), why);

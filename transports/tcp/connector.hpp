@@ -1,6 +1,6 @@
 #pragma once
-// Connecting to whichever address of a name answers first (RFC 8305): one after the other, each a little
-// later than the one before, or at once when that one failed.
+// Connects to whichever address of a host answers first (RFC 8305). Each attempt starts shortly after the
+// previous one, or immediately when that one fails.
 //
 // The kernel repeats an unanswered SYN at growing intervals, so it is slow to notice that a network is back.
 // While the attempts are pending, an additional one is therefore started afresh at a fixed interval.
@@ -26,19 +26,21 @@ class Connector : public std::enable_shared_from_this<Connector> {
   using Endpoints = std::vector<boost::asio::ip::tcp::endpoint>;
   using Done = UniqueFunction<void(Result<Socket>)>;
 
-  /// `done` is called once, unless `cancel` comes before. **Errors** unreachable: what was wrong with each.
+  /// `endpoints` must not be empty. `done` is called once, unless the connector is cancelled first.
+  /// **Errors** unreachable, with the cause for each address.
   Connector(boost::asio::io_context& context, Endpoints endpoints, Done done)
       : context_(context), endpoints_(std::move(endpoints)), done_(std::move(done)) {}
 
   void start();
   void cancel();
 
-  /// Both families in turns, beginning with that of the first; the order within each stays.
+  /// Alternates between IPv4 and IPv6, starting with the family of the first address. The order within each
+  /// family is preserved.
   static Endpoints in_turns(const std::vector<boost::asio::ip::address>& addresses, std::uint16_t port);
 
  private:
   static constexpr auto stagger = std::chrono::milliseconds(250);
-  /// The kernel's own first repetition comes after a second.
+  /// The kernel's first retransmission comes after one second.
   static constexpr auto first_retry = std::chrono::milliseconds(1'500);
   static constexpr auto retry_interval = std::chrono::milliseconds(750);
 
@@ -52,9 +54,11 @@ class Connector : public std::enable_shared_from_this<Connector> {
 
   boost::asio::io_context& context_;
   const Endpoints endpoints_;
+  /// Empty once the connector has finished or been cancelled.
   Done done_;
+  /// The number of attempts started; at most one for each endpoint.
   std::size_t next_ = 0;
-  /// Not moved: pending operations refer to them.
+  /// A list, because pending operations refer to its elements.
   std::list<Socket> attempts_;
   std::size_t failed_count_ = 0;
   std::string failures_;

@@ -1,5 +1,5 @@
 #pragma once
-// The way to an open connection: name, addresses, TLS.
+// Establishes outgoing connections: resolves the name, connects, and sets up the stream.
 
 #include <chrono>
 #include <memory>
@@ -12,13 +12,13 @@
 
 namespace peerq::tcp {
 
-/// **Thread** the loop's, but for the making.
+/// **Thread** construct it on any thread, and use it only on the loop's.
 class Dialler : public std::enable_shared_from_this<Dialler> {
  public:
   Dialler(std::shared_ptr<Names> names, std::shared_ptr<Tls> tls, std::chrono::seconds keepalive_time)
       : names_(std::move(names)), tls_(std::move(tls)), keepalive_time_(keepalive_time) {}
 
-  /// Whatever goes wrong ends the link.
+  /// Any failure ends the link.
   void dial(const std::shared_ptr<Link>& link, const std::string& address, Link::Duration timeout);
 
  private:

@@ -1,5 +1,5 @@
 #pragma once
-// Frames on their way out: shared buffers, with what stands between them in the stream (port/framing.hpp).
+// A queue of outgoing frames: their shared buffers, with the headers and padding of port/framing.hpp.
 
 #include <sys/uio.h>
 
@@ -27,7 +27,7 @@ class FrameQueue {
  public:
   bool empty() const noexcept { return next_ == pieces_.size(); }
 
-  /// A frame of `size` bytes, which is the sum of the parts and not 0.
+  /// Appends a frame. `size` must be the total size of the parts, and must not be 0.
   void push(std::span<const SharedBytes> parts, std::size_t size) {
     std::uint8_t head_size = port::frame_head_size;
     for (const SharedBytes& part : parts) {
@@ -38,7 +38,7 @@ class FrameQueue {
     pieces_.back().padding = static_cast<std::uint8_t>(port::padding_of(size));
   }
 
-  /// Fills `room` with the next bytes of the stream. Returns how many entries.
+  /// Points `buffers` at the next bytes of the stream. Returns the number of entries used.
   std::size_t gather(std::span<iovec> room) const noexcept {
     std::size_t count = 0;
     std::size_t gone = gone_;
@@ -56,8 +56,8 @@ class FrameQueue {
     return count;
   }
 
-  /// The next `count` bytes of the stream are gone. Returns how many of them were the buffers': a large one
-  /// that goes slowly is seen to go.
+  /// Removes the next `count` bytes of the stream, which must have been gathered. Returns how many of them
+  /// were payload. Partly written buffers count too, so that a large frame shows progress.
   std::size_t take(std::size_t count) {
     const std::size_t told = empty() ? 0 : pieces_[next_].bytes_among(gone_);
     std::size_t bytes = 0;
@@ -76,7 +76,7 @@ class FrameQueue {
   }
 
   void clear() {
-    // What a burst needed is not kept for good.
+    // Release the capacity that a burst needed.
     if (pieces_.capacity() > kept_max) pieces_ = {};
     pieces_.clear();
     next_ = 0;
@@ -90,7 +90,7 @@ class FrameQueue {
     std::uint8_t head_size;
     std::uint8_t padding;
     std::size_t size() const noexcept { return head_size + bytes.size() + padding; }
-    /// How many of its first `count` bytes are the buffer's.
+    /// Returns how many of the piece's first `count` bytes are payload.
     std::size_t bytes_among(std::size_t count) const noexcept {
       return std::min(count - std::min<std::size_t>(count, head_size), bytes.size());
     }
@@ -100,8 +100,9 @@ class FrameQueue {
   static constexpr std::size_t kept_max = 4096;
 
   std::vector<Piece> pieces_;
+  /// The index of the first piece that is not completely written.
   std::size_t next_ = 0;
-  /// Of the next piece.
+  /// The bytes written of that piece: less than its size, and 0 if the queue is empty.
   std::size_t gone_ = 0;
 };
 

@@ -11,10 +11,10 @@ namespace peerq::tcp {
 
 namespace {
 
-/// Turns of one connection before others get theirs.
+/// A connection yields to the others after this many reads or writes.
 constexpr int turns_max = 16;
 
-/// Until what has come in time is read, when much else has come too.
+/// The extra time for input that arrived before the deadline, but that a busy loop has not read yet.
 constexpr auto late_look_interval = std::chrono::milliseconds(500);
 
 bool has_hung_up(int socket) noexcept {
@@ -49,7 +49,7 @@ std::shared_ptr<port::Connection> Link::for_user() {
   return {this, [self = shared_from_this()](port::Connection*) { self->cancel(); }};
 }
 
-// The loop keeps its members alive; what is posted after their end does nothing.
+// The loop keeps a link alive until it ends. A task that runs after that does nothing.
 void Link::post(Turn turn) {
   loop_->post([weak = weak_from_this(), turn] {
     if (const auto self = weak.lock()) (self.get()->*turn)();
@@ -97,7 +97,7 @@ void Link::cancel() {
 }
 
 void Link::wait(Socket::wait_type readiness, Turn turn) {
-  // Whatever is wrong with the socket, the turn finds it.
+  // The error is ignored, because the next read or write reports it.
   socket_.async_wait(readiness, [self = shared_from_this(), turn](const boost::system::error_code&) {
     if (!self->has_ended_) (self.get()->*turn)();
   });
@@ -111,13 +111,13 @@ void Link::limit(Duration time) {
   });
 }
 
-/// Also what is on its way already: a timer that went off cannot be cancelled any more.
+/// Moves the expiry, because cancelling would not stop a handler that is already queued.
 void Link::unlimit() { deadline_.expires_at(std::chrono::steady_clock::time_point::max()); }
 
 void Link::late() {
   if (has_closed_) return end(errc::closed);
   if (write_error_.code != errc::ok) return fail(write_error_);
-  // The other side has said something: it is this one that is late, as with a thousand who come at once.
+  // Input is waiting, so the delay is ours, as in a burst of connections. Extend the deadline.
   boost::system::error_code ignored;
   if (is_step_queued_ || socket_.available(ignored) != 0) return limit(late_look_interval);
   fail({errc::timeout, fmt::format("{} in time", awaited_)});
@@ -142,8 +142,8 @@ void Link::handshake() {
   loop_->post_costly(std::move(step), is_new_caller_);
 }
 
-/// A caller may give up while it waits for its turn. A server that still answered all such callers would
-/// fall further behind with each of their redials.
+/// A client may give up while its handshake is queued. A server that still answered all such clients would
+/// fall further behind with each of their retries.
 void Link::costly_handshake_step() {
   is_step_queued_ = false;
   boost::system::error_code ignored;
@@ -181,7 +181,7 @@ void Link::opened() {
   peer_ = stream_->identity();
   peer_.address = options_.address;
   has_opened_ = true;
-  // Of who was dialled and has heard nothing yet, the first byte is still awaited.
+  // An accepted connection keeps its deadline until the first byte arrives.
   if (!has_closed_ && (has_read_ || options_.first_byte_time == Duration::zero())) unlimit();
   queue_.open();
   handler_->on_open();
@@ -205,7 +205,7 @@ void Link::read_turn() {
       case Step::State::ended: return stream_ended();
       case Step::State::failed: return fail(step.why);
     }
-    if (has_closed_) continue;  // what comes after `close` is dropped
+    if (has_closed_) continue;  // input after `close` is discarded
     if (!std::exchange(has_read_, true)) unlimit();
     splitter_.filled(step.count);
     has_new_bytes_ = true;
@@ -214,7 +214,7 @@ void Link::read_turn() {
   post(&Link::read_turn);
 }
 
-/// Passes the complete frames to the handler as one burst, and returns whether reading goes on.
+/// Passes the complete frames to the handler as one burst, and returns whether to continue reading.
 bool Link::deliver() {
   Result<std::optional<SharedBytes>> frame = std::optional<SharedBytes>();
   bool has_burst = false;
@@ -266,7 +266,7 @@ void Link::write_turn() {
   post(&Link::write_turn);
 }
 
-/// What the other side said before it went is read first: it may tell why.
+/// Reads the remaining input first, because it may explain why the remote side disconnected.
 void Link::write_failed() {
   awaited_ = "";
   if (is_reading_) return limit(std::chrono::seconds(1));
@@ -282,7 +282,7 @@ void Link::close_turn() {
   if (!is_reading_) read_turn();
 }
 
-/// Everything has gone after `close`.
+/// Shuts down the sending direction, once all frames have been written after `close`.
 void Link::finish() {
   if (!has_ended_ && stream_->finish().state == Step::State::wants_write)
     wait(Socket::wait_write, &Link::finish);

@@ -28,10 +28,10 @@ class Link final : public port::Connection, public Member, public std::enable_sh
 
   struct Options {
     port::ConnectionLimits limits;
-    /// Where it goes to or comes from.
+    /// The remote address.
     std::string address;
     Duration closing_time;
-    /// For an accepted connection: the time until its first byte. 0 = no limit.
+    /// For an accepted connection, the time limit for its first byte; 0 means no limit.
     Duration first_byte_time{};
     /// The time for the handshake: from the first byte if the connection was accepted, and otherwise from the
     /// connect. 0 leaves the earlier limit in place.
@@ -39,10 +39,10 @@ class Link final : public port::Connection, public Member, public std::enable_sh
     bool is_dialled = false;
   };
 
-  /// Must be added to the loop; `end` takes it off.
+  /// The caller must add the link to the loop, and `end` removes it.
   Link(std::shared_ptr<Loop> loop, Options options);
 
-  /// What the user holds: when the last copy goes, the connection is cancelled.
+  /// Returns the pointer for the user. Destroying its last copy cancels the connection.
   std::shared_ptr<port::Connection> for_user();
 
   Result<void> send(std::span<const SharedBytes> parts) override;
@@ -60,26 +60,25 @@ class Link final : public port::Connection, public Member, public std::enable_sh
 
   boost::asio::io_context& context() noexcept { return loop_->context(); }
 
-  // All that follows is for the loop's thread.
+  // Once the link has been added to the loop, only the loop's thread may call the methods below.
 
-  /// Before anything else. Null when nobody wants to be told.
+  /// Call it before `begin`. A link that is refused has no handler.
   void set_handler(std::shared_ptr<port::ConnectionHandler> handler) { handler_ = std::move(handler); }
-  /// Destroyed when the connection ends.
+  /// Sets the listener's connection slot, which is released when the link ends.
   void set_place(std::shared_ptr<void> place) { place_ = std::move(place); }
-  /// What `end` does while the connection is not there yet.
+  /// Sets the task with which `end` cancels a pending connect.
   void set_undo(Task undo) { undo_ = std::move(undo); }
 
-  /// What the error says was missing when the time is over. A literal.
+  /// Sets what a timeout error reports as missing. `what` must be a string literal.
   void await(const char* what) noexcept { awaited_ = what; }
-  /// Ends the connection after this time, with `timeout`, unless it is open by then; replaces an earlier
-  /// time.
+  /// Ends the connection with `timeout` unless it opens within this time. Replaces the previous deadline.
   void limit(Duration time);
 
-  /// Goes on with a connected socket.
+  /// Starts the handshake on a connected socket. Call it at most once.
   void begin(Socket socket, std::unique_ptr<Stream> stream);
-  /// The first call counts.
+  /// Only the first call has an effect.
   void end(Error why);
-  /// Ends with an error that names the address besides.
+  /// Like `end`, but adds the remote address to the error.
   void fail(const Error& why);
   void end_with_loop() override { end(errc::closed); }
   bool has_ended() const noexcept { return has_ended_; }
@@ -87,11 +86,11 @@ class Link final : public port::Connection, public Member, public std::enable_sh
  private:
   using Turn = void (Link::*)();
 
-  // Any thread.
+  // Called on any thread.
   void post(Turn turn);
   Result<void> perform(SendQueue::Action action);
 
-  // The loop's thread.
+  // Called on the loop's thread.
   void wait(Socket::wait_type readiness, Turn turn);
   void unlimit();
   void handshake();
@@ -122,28 +121,29 @@ class Link final : public port::Connection, public Member, public std::enable_sh
   std::atomic<bool> is_paused_{false};
   std::atomic<bool> is_cancelled_{false};
 
-  // Of the loop's thread.
+  // Used only on the loop's thread, except where noted.
   Socket socket_;
   os::CloseOnFork close_on_fork_;
+  /// Set once, before `queue_` opens, so a sender that becomes the writer can use it without a lock.
   std::unique_ptr<Stream> stream_;
   port::FrameSplitter splitter_;
   boost::asio::steady_timer deadline_;
   const char* awaited_ = "";
-  /// Why nothing can be written any more.
+  /// The error of a failed write, after which nothing more is written.
   Error write_error_;
   std::shared_ptr<void> place_;
   Task undo_;
   bool has_read_ = false;
-  /// Bytes were read since the handler last heard of a partial frame.
+  /// Bytes were read since the last check for a partial frame.
   bool has_new_bytes_ = false;
-  /// A step of the handshake waits for its turn on the loop.
+  /// A step of the handshake is queued on the loop.
   bool is_step_queued_ = false;
   /// It was accepted, and no step of the handshake has had input yet.
   bool is_new_caller_ = !options_.is_dialled;
   bool has_opened_ = false;
   bool has_closed_ = false;
   bool has_ended_ = false;
-  /// Somebody calls `read_turn`.
+  /// A call of `read_turn` is running or pending. Implies `has_opened_`.
   bool is_reading_ = false;
 };
 

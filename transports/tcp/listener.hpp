@@ -35,10 +35,10 @@ class Listening final : public Member, public std::enable_shared_from_this<Liste
 
   /// Returns the address with the assigned port. **Errors** in_use, invalid_argument, limit_exceeded.
   Result<std::string> listen(const Endpoint& endpoint);
-  /// On the loop's thread, after `listen`.
+  /// Call it after `listen`. **Thread** the loop's.
   void accept_next();
 
-  /// Returns when the acceptor is not running any more. **Thread** any; not the acceptor itself.
+  /// Stops listening, and waits for a running acceptor to return. **Thread** any, but not from the acceptor.
   void stop();
   void end_with_loop() override;
   bool resume() override;
@@ -53,16 +53,17 @@ class Listening final : public Member, public std::enable_shared_from_this<Liste
   const std::shared_ptr<Loop> loop_;
   const Options options_;
 
-  /// Held while the acceptor runs, and over `socket_`.
+  /// Guards the fields below, and is held while the acceptor runs.
   std::mutex mutex_;
   port::Acceptor acceptor_;
   boost::asio::ip::tcp::acceptor socket_;
   os::CloseOnFork close_on_fork_;
   bool is_stopped_ = false;
 
-  // Of the loop's thread.
+  // Used only on the loop's thread.
   boost::asio::steady_timer pause_;
   Endpoint from_;
+  /// The number of slots that links hold; at most `connections_max`.
   std::size_t connections_count_ = 0;
   /// An accept or a pause is pending. There is never more than one of them.
   bool is_waiting_ = false;

@@ -35,7 +35,7 @@ void Loop::start_thread_once() {
 void Loop::add(std::shared_ptr<Member> member) {
   const std::lock_guard lock(mutex_);
   if (is_stopping_) {
-    // Accepted on the loop's thread while it stops.
+    // A connection was accepted on the loop's thread during shutdown.
     boost::asio::post(context_, [member] { member->end_with_loop(); });
   } else {
     start_thread_once();
@@ -95,10 +95,10 @@ void Loop::run() {
       std::this_thread::sleep_for(std::chrono::milliseconds(1));
     }
   }
-  runs_on_.store(std::thread::id());  // the system gives the id to another thread
+  runs_on_.store(std::thread::id());  // the system may reuse the id
 }
 
-/// Ends the connections, of which the owners may dial new ones meanwhile, and resumes the listeners.
+/// Ends the existing connections and resumes the listeners. Connections dialled meanwhile are kept.
 void Loop::recover() {
   costly_tasks_.clear();
   new_caller_tasks_.clear();
@@ -119,7 +119,7 @@ void Loop::recover() {
   }
 }
 
-// The thread ends when nothing is left to do, and without members nothing comes in any more.
+// Without members no new work arrives, so the thread exits once the pending handlers have run.
 void Loop::end_members() {
   std::unique_lock lock(mutex_);
   while (!members_.empty()) {

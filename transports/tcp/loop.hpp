@@ -1,5 +1,5 @@
 #pragma once
-// The thread on which everything of one transport happens but direct writes and look-ups of names.
+// The transport's event loop. Its thread does all the work except direct writes and name resolution.
 
 #include <atomic>
 #include <boost/asio/executor_work_guard.hpp>
@@ -18,14 +18,14 @@
 
 namespace peerq::tcp {
 
-/// What lives on a loop and must end before it does.
+/// A link or listener that is registered with a loop, and must end before the loop does.
 class Member {
  public:
   virtual ~Member() = default;
-  /// On the loop's thread.
+  /// Called on the loop's thread when it stops, or when `resume` has returned false.
   virtual void end_with_loop() = 0;
-  /// After an exception on the loop, which may have lost a handler of this member. Returns false if it must
-  /// end. Must not call the loop.
+  /// Called after an exception on the loop, which may have lost a handler of this member. Returns false if
+  /// the member must end. It must not call the loop.
   virtual bool resume() { return false; }
 
  private:
@@ -48,8 +48,8 @@ class Loop : public std::enable_shared_from_this<Loop> {
   void add(std::shared_ptr<Member> member);
   void remove(const Member* member);
 
-  /// For destructors, and for what the caller cannot repeat. If there is no memory for the task, all
-  /// connections end instead.
+  /// For destructors and other callers that cannot retry. If there is no memory for the task, all connections
+  /// end instead.
   template <class Function>
   void post(Function&& function) noexcept {
     try {
@@ -60,17 +60,18 @@ class Loop : public std::enable_shared_from_this<Loop> {
     }
   }
 
-  /// Queues a task that takes much CPU time. The loop serves all ready sockets between two such tasks, so
-  /// that any number of them cannot hold up the frames of open connections. Tasks for new callers
-  /// take turns with the others, so that a handshake that has begun does not wait behind all of them.
+  /// Queues a CPU-intensive task. The loop serves all ready sockets between two such tasks, so that they
+  /// cannot hold up the frames of open connections. Tasks for new clients alternate with the others, so that
+  /// a handshake in progress does not wait behind all of them.
   /// **Thread** the loop's.
   void post_costly(Task task, bool is_for_new_caller);
 
-  /// Ends all members, and returns when the thread has ended; on that thread itself it ends soon after.
+  /// Ends all members and joins the thread. If called on that thread, it returns first, and the thread exits
+  /// soon afterwards.
   void stop();
 
  private:
-  /// Under the lock.
+  /// The caller must hold the lock.
   void start_thread_once();
   void run();
   void run_next_costly();
@@ -82,13 +83,14 @@ class Loop : public std::enable_shared_from_this<Loop> {
   boost::asio::io_context context_{1};
   boost::asio::executor_work_guard<boost::asio::io_context::executor_type> work_{context_.get_executor()};
   std::atomic<std::thread::id> runs_on_{};
-  /// After an exception it is unknown which connection is in what state. Their owners reconnect.
+  /// Set after an exception, which leaves the connections in an unknown state. Their owners reconnect.
   std::atomic<bool> must_recover_{false};
+  /// Guards the next three fields.
   std::mutex mutex_;
   std::unordered_map<const Member*, std::shared_ptr<Member>> members_;
   std::thread thread_;
   bool is_stopping_ = false;
-  /// Of the loop's thread. `run_next_costly` is posted while there are tasks in either queue.
+  /// Used only on the loop's thread. `run_next_costly` is posted while there are tasks in either queue.
   std::deque<Task> costly_tasks_;
   std::deque<Task> new_caller_tasks_;
   bool is_new_callers_turn_ = false;

@@ -18,7 +18,7 @@ namespace peerq::tcp {
 namespace {
 
 Result<std::vector<std::string>> ask_system(const std::string& name) {
-  // Always this machine (RFC 6761, 6.3), though many a /etc/hosts knows only one of the two.
+  // This name always means loopback (RFC 6761, 6.3), but /etc/hosts often lists only one of the addresses.
   if (name == "localhost") return std::vector<std::string>{"127.0.0.1", "::1"};
   os::reserve_standard_descriptors();
   boost::asio::io_context context;

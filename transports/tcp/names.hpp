@@ -20,7 +20,7 @@
 
 namespace peerq::tcp {
 
-/// What `TcpOptions::look_up` is.
+/// The type of `TcpOptions::look_up`.
 using LookUp = std::function<Result<std::vector<std::string>>(const std::string& name)>;
 
 /// **Thread** any.
@@ -48,6 +48,7 @@ class Names : public std::enable_shared_from_this<Names> {
   /// A name with look-ups in progress. The first one that returns answers all waiters.
   struct Pending {
     std::vector<Waiter> waiters;
+    /// The number of look-ups in progress; at most `look_ups_per_name_max`.
     int look_ups = 0;
     /// From this time on a new waiter starts another look-up, because the earlier ones may hang.
     std::chrono::steady_clock::time_point retry_at;
@@ -55,7 +56,7 @@ class Names : public std::enable_shared_from_this<Names> {
 
   struct Worker {
     std::thread thread;
-    /// The thread has run all callbacks, and takes the lock no more.
+    /// The thread has run all callbacks, and will not take the lock again.
     bool is_finished = false;
   };
 
@@ -68,7 +69,9 @@ class Names : public std::enable_shared_from_this<Names> {
   static constexpr std::chrono::milliseconds stop_wait_max{500};
 
   const LookUp look_up_;
+  /// Guards the fields below.
   std::mutex mutex_;
+  /// Empty once `is_stopped_` is set.
   std::map<std::string, Pending> pending_;
   /// Each thread refers to its entry until it is finished, even after it was detached.
   std::list<Worker> workers_;

@@ -11,7 +11,7 @@ namespace peerq::tcp {
 
 namespace {
 
-/// Whether somebody began to speak TLS: a record of a handshake or an alert.
+/// Whether the bytes start a TLS handshake or alert record.
 bool is_tls_record(std::span<const std::byte> bytes) {
   return bytes.size() >= 2 && (bytes[0] == std::byte{0x16} || bytes[0] == std::byte{0x15}) &&
          bytes[1] == std::byte{0x03};
@@ -32,7 +32,7 @@ class PlainStream final : public Stream {
     const auto size = static_cast<std::size_t>(count);
     drained_ = size < room.size();
     if (!std::exchange(begun_, true) && is_tls_record(room.first(size))) {
-      // No TLS either, which tells the other side what it has met.
+      // Reply with a plain frame header, so that the remote side can report the mismatch too.
       const auto answer = port::frame_head(0);
       ::send(socket_, answer.data(), answer.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
       return Step::fails({errc::frame_invalid, "the other side speaks TLS, but this is tcp://, not tls://"});
@@ -90,9 +90,9 @@ class PlainStream final : public Stream {
 
   const int socket_;
   bool begun_ = false;
-  /// The last read found the socket's end: the next call would for nothing.
+  /// The last read emptied the socket, so the next one would only fail with EAGAIN.
   bool drained_ = false;
-  /// Held while something is written.
+  /// Guards the fields below, and is held during a write.
   std::mutex mutex_;
   bool shut_ = false;
   int write_error_ = 0;

@@ -69,17 +69,21 @@ class SendQueue {
   Action push_frames(const Frames& frames);
 
   const port::ConnectionLimits limits_;
+  /// The payload in both queues, plus what the writer has written and not yet reported; 0 after `discard`.
   /// Changed only under the lock.
   std::atomic<std::size_t> unsent_bytes_{0};
-  /// The frames being written. They belong to the writer, and precede `incoming_`.
+  /// The frames being written. They belong to the writer and precede `incoming_`. Empty if there is no
+  /// writer.
   FrameQueue outgoing_;
 
   /// Guards the fields below.
   std::mutex mutex_;
+  /// Holds only complete frames.
   FrameQueue incoming_;
   bool is_open_ = false;
+  /// A thread has the writer's role, or the role is being passed to the loop. Implies `is_open_`.
   bool has_writer_ = false;
-  /// The writer is a sender, not the loop's thread.
+  /// The writer is a sender, not the loop. Implies `has_writer_`.
   bool is_direct_ = false;
   /// Set by `close`, `discard` and an overflow.
   bool refuses_frames_ = false;

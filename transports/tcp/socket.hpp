@@ -1,13 +1,13 @@
 #pragma once
-// What all sockets of this transport have in common.
+// The socket options of this transport.
 
 #include <boost/asio/ip/tcp.hpp>
 #include <chrono>
 
 namespace peerq::tcp {
 
-/// Small frames leave at once; keepalive as in `TcpOptions`. Accepted sockets inherit it from the one that
-/// listens.
+/// Disables Nagle's algorithm, limits the kernel's unsent data, and enables keepalive as `TcpOptions`
+/// describes. Accepted sockets inherit these options from the listening socket.
 void set_options(int socket, std::chrono::seconds keepalive_time) noexcept;
 
 // Replacements for Asio's `open` and `accept`. The new descriptor is above 2 and is close-on-exec from the

@@ -1,5 +1,5 @@
 #pragma once
-// A connected socket as the connection sees it, plain or under TLS. Nothing here blocks or raises a signal.
+// A byte stream over a connected socket, with or without TLS. No operation blocks or raises a signal.
 
 #include <cstddef>
 #include <memory>
@@ -12,54 +12,54 @@
 
 namespace peerq::tcp {
 
-/// What a step on a stream came to.
+/// The result of one operation on a stream.
 struct Step {
   enum class State {
     done,
-    wants_read,   ///< Again when the socket is readable.
-    wants_write,  ///< Again when the socket is writable.
-    ended,        ///< The other side has said that nothing more comes.
+    wants_read,   ///< Retry when the socket is readable.
+    wants_write,  ///< Retry when the socket is writable.
+    ended,        ///< The remote side has ended the stream.
     failed,
   };
   State state = State::done;
-  /// Bytes that were read; of the buffers that were let go.
+  /// The bytes read, or the payload bytes written.
   std::size_t count = 0;
   Error why{};
 
   static Step fails(Error error) { return {State::failed, 0, std::move(error)}; }
 };
 
-/// **Thread** `write` and `shut` any; all others the loop's.
+/// **Thread** any for `write` and `stop_writes`; the loop's for the other methods.
 class Stream {
  public:
   virtual ~Stream() = default;
 
   /// Whether the steps of the handshake use public-key cryptography, and take a millisecond or more each.
   virtual bool has_costly_handshake() const noexcept { return false; }
-  /// Until `done` or `failed`.
+  /// Advances the handshake. Repeat the call while it returns `wants_read` or `wants_write`.
   virtual Step handshake() = 0;
-  /// After the handshake. The address is the caller's to fill in.
+  /// Valid after the handshake. The caller fills in the address.
   virtual port::PeerIdentity identity() const = 0;
 
   virtual Step read(std::span<std::byte> room) = 0;
-  /// Whether `read` has something that the socket does not tell of.
+  /// Whether the stream has buffered input, which does not make the socket readable.
   virtual bool holds_input() const = 0;
 
-  /// Sends what it can of the queue. `done` = nothing keeps it from sending more; called with an empty queue
-  /// it sends what it holds back itself.
+  /// Writes data from the front of the queue. `done` means that the caller may write again without waiting.
+  /// With an empty queue, it only flushes the stream's own buffer.
   virtual Step write(FrameQueue& queue) = 0;
 
-  /// Tells the other side that nothing more comes. Until it does not want to be called again.
+  /// Shuts down the sending direction. Repeat the call while it returns `wants_write`.
   virtual Step finish() = 0;
 
-  /// Returns when no `write` is in progress; every later one fails. The socket may be closed then.
+  /// Waits for a `write` in progress, and makes later ones fail. The socket may then be closed.
   virtual void shut() = 0;
 };
 
 /// Does not own the socket.
 std::unique_ptr<Stream> make_plain_stream(int socket);
 
-/// What went wrong with a socket.
+/// Converts the `errno` value of a failed socket call.
 Error socket_error(int error_number);
 
 }  // namespace peerq::tcp

@@ -25,7 +25,7 @@ Error unusable(const char* option, const std::string& file, const std::string& w
   return {errc::invalid_argument, fmt::format("{} {}: {}", option, file, why)};
 }
 
-/// A shortage of descriptors is temporary, and no fault of the configuration.
+/// A shortage of descriptors is temporary, and is not a configuration error.
 bool is_descriptor_shortage(int error_number) { return error_number == EMFILE || error_number == ENFILE; }
 
 Error cannot_open(const char* option, const std::string& file, int error_number) {
@@ -42,7 +42,7 @@ Error cannot_load(const char* option, const std::string& file) {
   return unusable(option, file, "cannot load a PEM certificate from it (" + text + ")");
 }
 
-/// What is allowed here is TLS 1.3 without resumption: no tickets, no early data.
+/// Allows only TLS 1.3, without resumption or early data.
 void restrict_protocol(SSL_CTX* context) {
   SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION);
   SSL_CTX_set_options(context, SSL_OP_NO_TICKET | SSL_OP_NO_COMPRESSION | SSL_OP_NO_RENEGOTIATION);
@@ -118,7 +118,7 @@ Result<void> use_authority(SSL_CTX* context, const std::string& file) {
     if (SSL_CTX_load_verify_file(context, file.c_str()) != 1) return cannot_load("authority_file", file);
     return {};
   }
-  // OpenSSL ignores a bundle that it cannot open, and the context would trust nobody for as long as it lives.
+  // OpenSSL ignores a bundle that it cannot open, and the context would then reject every certificate.
   errno = 0;
   SSL_CTX_set_default_verify_paths(context);
   const int error_number = errno;
@@ -127,8 +127,8 @@ Result<void> use_authority(SSL_CTX* context, const std::string& file) {
                "cannot load the system's certificate authorities: " + os::error_text(error_number));
 }
 
-/// If the certificate's file has no chain, OpenSSL would build and verify one from the authorities in every
-/// handshake, and send the root, which the other side must have anyway. After a failure it still does.
+/// If the certificate's file has no chain, OpenSSL would build and verify one in every handshake, and send
+/// the root, which the remote side must have anyway. If building it here fails, OpenSSL falls back to that.
 void build_chain_once(SSL_CTX* context) {
   STACK_OF(X509)* chain = nullptr;
   SSL_CTX_get0_chain_certs(context, &chain);
@@ -166,7 +166,7 @@ std::optional<port::CertificateValidity> shortest_validity(SSL_CTX* context) {
   return shortest;
 }
 
-/// The names in the certificate that the other side must show, and the one it is asked for.
+/// Sets the host that the server's certificate must match. A name is also sent to the server (SNI).
 bool expect_host(SSL* ssl, const std::string& host) {
   if (in_numbers(host)) return X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), host.c_str()) == 1;
   SSL_set_hostflags(ssl, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);

@@ -1,6 +1,5 @@
 #pragma once
-// TLS 1.3 for streams: certificates and keys from files, which may change while the transport lives. The only
-// way to OpenSSL, whose headers stay in the files beside this one.
+// Creates TLS 1.3 streams. The certificates and the key are reloaded when their files change.
 
 #include <sys/stat.h>
 
@@ -28,17 +27,18 @@ class Tls {
   /// Sets where reloads of the files are logged; null changes nothing. The observer is not kept alive.
   void log_to(const std::shared_ptr<Observer>& observer);
 
-  /// Whether a listener could begin. **Errors** invalid_argument: a file cannot be used; config_insecure.
+  /// Checks that the options suffice for a listener.
+  /// **Errors** invalid_argument: a file cannot be used; config_insecure.
   Result<void> check_for_listening();
 
-  /// What this side's certificate says. **Errors** as above.
+  /// Returns the identity in this side's certificate. **Errors** as above.
   Result<port::PeerIdentity> own_identity();
   /// See `port::Listener::certificate_validity`.
   std::optional<port::CertificateValidity> validity();
 
-  /// The side that was dialled. **Errors** as above.
+  /// Creates the server's stream. **Errors** as above.
   Result<std::unique_ptr<Stream>> accept(int socket);
-  /// The side that dials: the certificate must be for `host`, a name or an address.
+  /// Creates the client's stream. The server's certificate must match `host`, a name or an IP address.
   Result<std::unique_ptr<Stream>> connect(int socket, const std::string& host);
 
  private:

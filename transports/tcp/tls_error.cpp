@@ -13,13 +13,13 @@ std::string words_of(unsigned long error) {
   return words != nullptr ? words : fmt::format("OpenSSL error {:#x}", error);
 }
 
-/// Whether the handshake had come to its end. `SSL_is_init_finished` forgets that with the error.
+/// Whether the handshake had completed. `SSL_is_init_finished` is false again after a fatal error.
 bool was_open(const SSL* ssl) {
   char first = 0;
   return SSL_get_peer_finished(ssl, &first, sizeof first) != 0;
 }
 
-/// An error that this side found.
+/// Converts an error that this side detected, as opposed to an alert from the remote side.
 Error found_here(const SSL* ssl, unsigned long error) {
   switch (ERR_GET_REASON(error)) {
     case SSL_R_CERTIFICATE_VERIFY_FAILED:

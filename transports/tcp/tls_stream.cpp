@@ -26,12 +26,12 @@ std::string string_of(const ASN1_STRING* value) {
           static_cast<std::size_t>(ASN1_STRING_length(value))};
 }
 
-/// Names are compared and written down.
+/// Names must be printable, because they are compared and logged.
 bool is_printable(const std::string& name) {
   return std::all_of(name.begin(), name.end(), [](char c) { return c > ' ' && c < 0x7f; });
 }
 
-/// A host that a certificate is for: a name, or an address in numbers. Empty: neither.
+/// Returns the DNS name or IP address in an alternative name, or an empty string for other types.
 std::string host_in(const GENERAL_NAME& name) {
   if (name.type == GEN_DNS) return string_of(name.d.dNSName);
   if (name.type != GEN_IPADD) return {};
@@ -55,8 +55,8 @@ std::string common_name_in(const X509* certificate) {
   return name;
 }
 
-/// The name that a certificate was made for: the first DNS name among its alternative names, else its common
-/// name. Empty when that is not printable.
+/// Copies the certificate's names to `identity`. The main name is the first DNS alternative name, or else the
+/// common name. It stays empty if that name is not printable.
 void read_names(const X509* certificate, port::PeerIdentity& identity) {
   std::string name;
   auto* const others =
@@ -99,7 +99,8 @@ class TlsStream final : public Stream {
     BIO_set_data(bio, this);
     BIO_set_init(bio, 1);
     SSL_set_bio(ssl_.get(), bio, bio);
-    // OpenSSL reads on until there is data, whatever comes instead, or until it takes the stream for ended.
+    // OpenSSL keeps reading until it gets application data or the stream ends. Stop an endless series of
+    // control messages by marking the stream as ended.
     SSL_set_msg_callback_arg(ssl_.get(), this);
     SSL_set_msg_callback(ssl_.get(),
                          [](int is_sent, int, int type, const void*, std::size_t, SSL* own, void* self) {
@@ -118,7 +119,7 @@ class TlsStream final : public Stream {
     if (!flush()) return {Step::State::wants_write};
     if (result == 1) return {};
     Step step = not_done(result);
-    // OpenSSL has no answer for who does not speak TLS at all.
+    // OpenSSL sends no alert to a client that does not use TLS at all.
     if (step.state == Step::State::failed && SSL_get_state(ssl_.get()) == TLS_ST_BEFORE)
       send_now(tls_spoken_here);
     return step;
@@ -126,7 +127,7 @@ class TlsStream final : public Stream {
 
   port::PeerIdentity identity() const override {
     const std::lock_guard lock(mutex_);
-    // Whatever certificate there is here has been accepted.
+    // If there is a certificate, the handshake has verified it.
     port::PeerIdentity identity = identity_by(SSL_get0_peer_certificate(ssl_.get()));
     constexpr std::string_view label = "EXPORTER-peerq";
     auto& binding = identity.channel_binding.emplace();
@@ -162,7 +163,7 @@ class TlsStream final : public Stream {
     for (int i = 0;; ++i) {
       std::size_t count = 0;
       {
-        // Taken for each record, so that the reader gets its turn.
+        // Locked once per record, so that the reader is not starved.
         const std::lock_guard lock(mutex_);
         if (shut_) return Step::fails(errc::closed);
         if (!flush()) return {Step::State::wants_write, released};
@@ -190,16 +191,16 @@ class TlsStream final : public Stream {
 
  private:
   static constexpr std::size_t record_size = SSL3_RT_MAX_PLAIN_LENGTH;
-  /// That one call of `write` makes.
+  /// The limit for one call of `write`.
   static constexpr int records_max = 16;
-  /// AES-GCM is good for 2^24.5 records of one key (RFC 8446, 5.5).
+  /// AES-GCM is safe for 2^24.5 records per key (RFC 8446, 5.5).
   static constexpr std::uint64_t records_per_key = std::uint64_t{1} << 23;
-  /// Of TLS itself, one after the other: a handshake has fewer, and then there is a new key now and then.
+  /// The limit for consecutive control messages. A handshake needs fewer, and key updates are rare.
   static constexpr int messages_max = 16;
-  /// A record, and answers to new keys.
+  /// Enough for one record and the replies to key updates.
   static constexpr std::size_t unsent_bytes_max = record_size + std::size_t{64} * 1024;
 
-  /// An alert in plain text, by which the plain stream of the other side knows what it has met.
+  /// An unencrypted alert, from which a remote `PlainStream` detects that this side uses TLS.
   static constexpr auto tls_spoken_here =
       std::to_array<std::byte>({std::byte{SSL3_RT_ALERT}, std::byte{3}, std::byte{3}, std::byte{0},
                                 std::byte{2}, std::byte{SSL3_AL_FATAL}, std::byte{TLS1_AD_PROTOCOL_VERSION}});
@@ -218,13 +219,14 @@ class TlsStream final : public Stream {
     return 0;
   }
 
-  /// Never blocks and never fails for OpenSSL: what the socket does not take waits for `flush`.
+  /// Never blocks or reports a failure to OpenSSL. Bytes that the socket does not accept are kept for
+  /// `flush`.
   void send(Bytes bytes) {
     if (unsent_.empty()) bytes = bytes.subspan(send_now(bytes));
     unsent_.insert(unsent_.end(), bytes.begin(), bytes.end());
   }
 
-  /// Returns how many bytes are done with; after an error all are.
+  /// Returns the number of bytes consumed. After an error, all bytes are discarded.
   std::size_t send_now(Bytes bytes) noexcept {
     if (send_error_ != 0) return bytes.size();
     const ssize_t count = ::send(socket_, bytes.data(), bytes.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
@@ -242,8 +244,8 @@ class TlsStream final : public Stream {
     return unsent_.empty();
   }
 
-  /// Sends the next record: out of one buffer if that has enough, else out of several. Returns its size, 0
-  /// when that failed.
+  /// Sends the next record, joining several buffers if the first does not fill it. Returns the size of its
+  /// plaintext, or 0 on failure.
   std::size_t encrypt(const FrameQueue& queue) {
     std::array<iovec, 64> parts;  // NOLINT: filled as far as it is used
     const std::size_t parts_count = queue.gather(parts);
@@ -275,14 +277,15 @@ class TlsStream final : public Stream {
   }
 
   const int socket_;
+  /// Guards the fields below.
   mutable std::mutex mutex_;
   // Used by the BIO that `ssl_` owns, so destroyed after it.
   std::unique_ptr<BIO_METHOD, FreeBioMethod> method_;
   SslPointer ssl_;
-  /// Encrypted bytes that the socket did not take: of one record, and of what OpenSSL itself has to say.
+  /// Encrypted bytes that the socket has not accepted: at most one data record, and control messages.
   std::vector<std::byte> unsent_;
   std::uint64_t records_count_ = 0;
-  /// Since the last data.
+  /// The number of control messages since the last application data.
   int messages_count_ = 0;
   int send_error_ = 0;
   bool ended_ = false;

@@ -1,5 +1,5 @@
 #pragma once
-// A stream under TLS.
+// The TLS implementation of `Stream`.
 
 #include <openssl/ssl.h>
 
@@ -14,16 +14,16 @@ struct FreeSsl {
 };
 using SslPointer = std::unique_ptr<SSL, FreeSsl>;
 
-/// `ssl` knows its role and whom it expects. **Errors** std::bad_alloc.
+/// The role and the verification settings of `ssl` must be set. **Errors** throws std::bad_alloc.
 std::unique_ptr<Stream> make_tls_stream(int socket, SslPointer ssl);
 
 /// The identity of a TLS peer that presents this certificate, which is null if it has none.
 port::PeerIdentity identity_by(const X509* certificate);
 
-/// What OpenSSL found, from its queue of errors; `result` is that of SSL_get_error.
+/// Converts and clears OpenSSL's error queue. `result` is the value of SSL_get_error.
 Error tls_error(const SSL* ssl, int result);
 
-/// The last entry of OpenSSL's queue of errors, in words.
+/// Returns the text of the last entry in OpenSSL's error queue, and clears the queue.
 std::string last_tls_text();
 
 }  // namespace peerq::tcp

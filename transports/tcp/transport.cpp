@@ -23,7 +23,7 @@ namespace tcp {
 
 namespace {
 
-/// Where `listen` listens: names are not looked up, but this one means the same everywhere (RFC 6761).
+/// A listener resolves no names except "localhost", which always means loopback (RFC 6761).
 std::optional<boost::asio::ip::address> address_to_listen_on(const std::string& host) {
   if (host == "localhost") return boost::asio::ip::address_v4::loopback();
   return in_numbers(host);

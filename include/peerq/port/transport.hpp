@@ -84,8 +84,8 @@ class ConnectionHandler {
   /// the code is unreachable or closed, or a more specific one if the transport knows it. A stream that ends
   /// in the middle of a frame is never reported as closed.
   virtual void on_end(const Error& why) = 0;
-  /// More bytes of an incomplete frame have arrived. A transport on which a frame can take long should call
-  /// this: it lets a follower tell a leader that is sending a large entry from one that is dead.
+  /// More bytes of an incomplete frame have arrived. A transport on which frames can be slow should call
+  /// this: it lets a follower distinguish a leader that is sending a large entry from one that has failed.
   virtual void on_partial_frame() {}
   /// A transport may enclose the `on_frame` calls for frames that arrived together in these two calls, with
   /// no other call in between. The handler can then process the frames as one batch.
@@ -165,8 +165,8 @@ class Listener {
   virtual ~Listener() = default;
   /// Returns the address in the form that `dial` accepts. Port 0 is replaced by the assigned port.
   virtual const std::string& address() const noexcept = 0;
-  /// If new connections are shown a certificate: the validity of the one in its chain that expires first.
-  /// May read files. **Thread** any.
+  /// Returns the validity of the certificate that expires first in the chain presented to new connections, or
+  /// nothing if the listener presents none. May read files. **Thread** any.
   virtual std::optional<CertificateValidity> certificate_validity() const { return std::nullopt; }
 };
 

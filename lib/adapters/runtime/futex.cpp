@@ -37,7 +37,7 @@ void futex_wait(const std::atomic<std::uint32_t>& word, std::uint32_t old, Stead
     at.tv_nsec = fraction % 1'000'000'000;
     until = &at;
   }
-  // An absolute deadline: a wait that a signal cuts short is not prolonged.
+  // The deadline is absolute, so a wait that is restarted after a signal does not last longer.
   futex(word, FUTEX_WAIT_BITSET_PRIVATE, old, until);
 }
 

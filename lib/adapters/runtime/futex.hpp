@@ -1,5 +1,5 @@
 #pragma once
-// Waiting on a word of memory: the one thing on which threads of this library sleep.
+// Wrappers for the futex system call.
 
 #include <atomic>
 #include <cstdint>
@@ -8,9 +8,9 @@
 
 namespace peerq::runtime {
 
-/// Sleeps while `word == old`, until woken, until `deadline` (of `steady_now`), or for no reason at all.
-/// A sleep takes at most ten seconds of running time: the kernel cannot wait by a clock that counts the
-/// machine's own sleep, so who waits longer looks at the clock again.
+/// Sleeps while `word == old`, until it is woken or `steady_now` reaches `deadline`. It may return
+/// spuriously. The kernel cannot wait on a clock that includes system suspend, so one call sleeps for at most
+/// ten seconds, and the caller must check the clock again.
 void futex_wait(const std::atomic<std::uint32_t>& word, std::uint32_t old, SteadyTime deadline) noexcept;
 
 void futex_wake_one(const std::atomic<std::uint32_t>& word) noexcept;

@@ -14,7 +14,8 @@ namespace peerq::runtime {
 
 namespace {
 
-/// What the host's tasks share: it lives until the last of them is gone, which may be after the executor.
+/// Runs one lane on the application's executor. The tasks posted there keep the strand alive, so it may
+/// outlive the `HostedExecutor`.
 class Strand : public LaneTasks, public std::enable_shared_from_this<Strand> {
  public:
   Strand(HostExecutor& host, port::Lane lane, std::function<void()> on_exception) noexcept
@@ -32,8 +33,8 @@ class Strand : public LaneTasks, public std::enable_shared_from_this<Strand> {
 
   void ask_to_stop() noexcept { stopping_.store(true); }
 
-  /// After `ask_to_stop`: the running task ends; nothing runs after it. Then destroys what waits. An
-  /// exception can make a task the last owner of its own executor, so it does not wait for itself.
+  /// Waits for the running task and destroys the pending ones. Call it after `request_stop`. An exception can
+  /// make a task the last owner of its own executor, in which case it does not wait for itself.
   void finish() {
     for (;;) {
       std::uint32_t state = state_.load();
@@ -48,11 +49,11 @@ class Strand : public LaneTasks, public std::enable_shared_from_this<Strand> {
 
  private:
   static constexpr std::uint32_t idle = 0;
-  /// The host has a turn of ours.
+  /// A call of `run` has been posted to the application's executor.
   static constexpr std::uint32_t scheduled = 1;
   static constexpr std::uint32_t running = 2;
   static constexpr std::uint32_t ended = 3;
-  /// Tasks after which the host gets its thread back.
+  /// The strand yields the application's thread after this many tasks.
   static constexpr int tasks_per_turn = 32;
   static constexpr std::chrono::nanoseconds longest_request = std::chrono::seconds(1);
 
@@ -98,8 +99,9 @@ class Strand : public LaneTasks, public std::enable_shared_from_this<Strand> {
     leave();
   }
 
-  /// The host cannot take a request back, so one that comes earlier is enough: it asks again for the rest. A
-  /// long one would hold the host's loop open after the node was closed.
+  /// The application's timers cannot be cancelled. If an earlier one is pending, the next is requested when
+  /// it fires. The delay is capped, because a long timer would keep the application's loop running after the
+  /// node has closed.
   void ask_host_for_timer() {
     const SteadyTime next = timers_.next();
     if (asked_for_.load() <= next) return;
@@ -109,7 +111,7 @@ class Strand : public LaneTasks, public std::enable_shared_from_this<Strand> {
     ask_host([&] { host_.post_after(delay, [self = shared_from_this(), at] { self->fired(at); }); });
   }
 
-  /// A request that an earlier one overtook changes nothing.
+  /// A timer that was superseded by an earlier one leaves `host_timer_at_` unchanged.
   void fired(SteadyTime at) {
     asked_for_.compare_exchange_strong(at, SteadyTime::never());
     schedule();
@@ -121,7 +123,7 @@ class Strand : public LaneTasks, public std::enable_shared_from_this<Strand> {
     if (stopping_.load()) {
       futex_wake_all(state_);
     } else if (more || !queue_.empty() || asked_for_.load() > timers_.next()) {
-      // A task, a new timer or the host's answer that came during the turn could not schedule another one.
+      // A task or timer that arrived or fired during this turn could not schedule the next one.
       schedule();
     }
   }
@@ -129,7 +131,9 @@ class Strand : public LaneTasks, public std::enable_shared_from_this<Strand> {
   HostExecutor& host_;
   const port::Lane lane_;
   const std::function<void()> on_exception_;
+  /// The time of the earliest timer requested from the application; never once that timer has fired.
   std::atomic<SteadyTime> asked_for_{SteadyTime::never()};
+  /// Cycles through idle, scheduled and running. Only the thread that set `running` changes it again.
   std::atomic<std::uint32_t> state_{idle};
 };
 

@@ -1,5 +1,6 @@
 #pragma once
-// The Executor port on a host's threads: it brings none of its own and keeps the order that lanes promise.
+// Implements the Executor port on the application's executor. It starts no threads, and preserves the order
+// of the tasks in each lane.
 
 #include <functional>
 #include <memory>
@@ -9,11 +10,11 @@
 
 namespace peerq::runtime {
 
-/// `host` must outlive the executor; what it still holds afterwards does nothing.
+/// `host` must outlive the executor. Tasks that it runs after the executor is destroyed do nothing.
 ///
-/// If the host throws, a lane or the timer stands still, and `on_exception` is called from the catch block.
-/// Without it, the exception is passed on, or ends the process. A refused turn of the callback lane runs on
-/// the calling thread.
+/// If `host` throws, the affected lane or timer stalls, and `on_exception` is called from the catch block.
+/// Without `on_exception`, the exception propagates or terminates the process. If `host` refuses work for the
+/// callback lane, that work runs on the calling thread.
 std::unique_ptr<port::Executor> make_hosted_executor(HostExecutor& host,
                                                      const std::function<void()>& on_exception = nullptr);
 

@@ -1,5 +1,6 @@
 #pragma once
-// What the executor with its own threads and the one on a host's threads have in common.
+// The code shared by the thread executor and the hosted executor. A lane is one of an executor's task queues
+// (`port::Lane`).
 
 #include <algorithm>
 #include <array>
@@ -81,16 +82,19 @@ class TimerSet {
 
   std::mutex mutex_;
   Timers timers_;
+  /// Has exactly one entry for each timer in `timers_` whose owner is not null.
   std::unordered_map<const void*, Key> keys_;
   std::uint64_t last_number_ = 0;
   bool is_closed_ = false;
+  /// The time of the first entry of `timers_`. It is written under the lock and read without it.
   std::atomic<SteadyTime> next_{SteadyTime::never()};
 };
 
 /// The tasks and the timers of one lane. A derived class provides the thread that runs them.
 class LaneTasks {
  public:
-  /// Whether the calling thread is running this lane. A host may run one lane inside a task of another.
+  /// Whether the calling thread is running this lane. The application's executor may run one lane inside a
+  /// task of another.
   bool runs_caller() const noexcept { return runs_on_.load() == std::this_thread::get_id(); }
 
   /// Destroys the queued tasks and the timers. Requires that the lane never runs again.
@@ -115,7 +119,7 @@ class LaneTasks {
     return static_cast<bool>(task);
   }
 
-  /// The thread that is running the lane, if any.
+  /// The thread that is running the lane, if any. At most one thread does so at a time.
   std::atomic<std::thread::id> runs_on_{};
   TaskQueue queue_;
   TimerSet timers_;

@@ -1,8 +1,9 @@
 #pragma once
-// The Clock port on the system's clocks.
+// Implements the Clock port with the system's clocks.
 //
-// Steady time is CLOCK_BOOTTIME: it goes on while the machine sleeps. So a laptop that slept for two days is
-// not taken for one whose calendar jumped (S64), and leases end at the time that their holders were told.
+// Steady time is CLOCK_BOOTTIME, which keeps counting during system suspend. A suspend is therefore not
+// mistaken for a jump of the wall clock (S64), and leases expire at the time that was reported to their
+// holders.
 
 #include <memory>
 
@@ -10,7 +11,7 @@
 
 namespace peerq::runtime {
 
-/// The clock that executors of this folder wait by.
+/// Reads the clock that the executors use for timers and deadlines.
 SteadyTime steady_now() noexcept;
 
 /// **Thread** any.

@@ -1,5 +1,5 @@
 #pragma once
-// Where tasks of one lane wait: any thread adds, one takes them out in the order they came.
+// The task queue of one lane: first in, first out, with many producers and one consumer.
 
 #include <atomic>
 #include <utility>
@@ -8,15 +8,15 @@
 
 namespace peerq::runtime {
 
-/// A lock-free stack that is taken whole and turned round; every step on it is sequentially consistent, so
-/// that one who adds and then looks for a sleeper and one who goes to sleep and then looks here cannot miss
-/// each other.
-/// **Thread** `push` and `empty` any, the rest one at a time.
+/// Producers push onto a lock-free stack, which the consumer detaches and reverses. All operations on the
+/// stack are sequentially consistent, so no wake-up is lost between a producer that pushes and then checks
+/// the sleep flag, and a consumer that sets the flag and then calls `empty`.
+/// **Thread** any for `push` and `empty`; one at a time for the other methods.
 class TaskQueue {
  public:
   ~TaskQueue() { clear(); }
 
-  /// Too late after `close`: the task is destroyed.
+  /// After `close`, the task is destroyed instead.
   void push(Task task) {
     auto* node = new Node{std::move(task), incoming_.load(std::memory_order_relaxed)};
     while (node->next != &closed_) {
@@ -25,7 +25,7 @@ class TaskQueue {
     delete node;
   }
 
-  /// The oldest task, or an empty one.
+  /// Removes and returns the oldest task, or returns an empty task if there is none.
   Task pop() {
     if (ready_ == nullptr && incoming_.load() != &closed_) ready_ = reversed(incoming_.exchange(nullptr));
     if (ready_ == nullptr) return {};
@@ -38,10 +38,10 @@ class TaskQueue {
   /// Whether nothing was pushed since the last `pop` that found nothing.
   bool empty() const noexcept { return incoming_.load() == nullptr; }
 
-  /// Whether `pop` has tasks at hand that `empty` does not see.
+  /// Whether the consumer holds detached tasks, which `empty` does not count.
   bool has_taken() const noexcept { return ready_ != nullptr; }
 
-  /// Destroys what waits. Destructors of tasks may push again.
+  /// Destroys the queued tasks, including any that their destructors push.
   void clear() {
     while (pop()) {
     }
@@ -70,9 +70,11 @@ class TaskQueue {
     return oldest;
   }
 
-  /// Stands in `incoming_` after `close`.
+  /// A sentinel for `incoming_`.
   Node closed_{};
+  /// The stack, newest task first. From `close` on it always points to `closed_`.
   std::atomic<Node*> incoming_{nullptr};
+  /// The detached tasks, oldest first. They precede those in `incoming_`, and never include the sentinel.
   Node* ready_ = nullptr;
 };
 

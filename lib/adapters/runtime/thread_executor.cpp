@@ -16,7 +16,7 @@ namespace peerq::runtime {
 
 namespace {
 
-/// One lane on one thread, which sleeps when there is nothing to do. Without a thread tasks only wait.
+/// Runs one lane on a dedicated thread, which sleeps while idle. Tasks are queued until the thread starts.
 class LaneThread : public LaneTasks {
  public:
   explicit LaneThread(const char* name) noexcept : name_(name) {}
@@ -32,7 +32,7 @@ class LaneThread : public LaneTasks {
     wake_if(at < wakes_at_.load());
   }
 
-  /// Once; later calls do nothing. **Errors** as std::thread; may be tried again then.
+  /// Starts the thread, unless it has been started. **Errors** as for std::thread; the call may be retried.
   void start() {
     auto expected = State::idle;
     if (state_.load() != expected || !state_.compare_exchange_strong(expected, State::starting)) return;
@@ -58,13 +58,13 @@ class LaneThread : public LaneTasks {
     } while (!stopping_.load() && !queue_.empty());
   }
 
-  /// The running task ends, then the thread.
+  /// Makes the thread exit after its current task.
   void ask_to_stop() noexcept {
     stopping_.store(true);
     wake_if(true);
   }
 
-  /// After `ask_to_stop`. No thread starts any more.
+  /// Call it after `request_stop`. It also prevents the thread from starting later.
   void join() {
     for (auto state = State::idle; !state_.compare_exchange_strong(state, State::ended);
          state = State::idle) {
@@ -99,14 +99,14 @@ class LaneThread : public LaneTasks {
     while (!stopping_.load()) {
       if (!run_next()) sleep();
     }
-    runs_on_.store(std::thread::id());  // the system gives the id to another thread
+    runs_on_.store(std::thread::id());  // the system may reuse the id
   }
 
   void sleep() noexcept {
     const SteadyTime until = timers_.next();
     wakes_at_.store(until);
     sleeping_.store(1);
-    // Other threads add their work before they read `sleeping_`; here it is the other way round.
+    // Producers add their work and then read `sleeping_`. The reverse order here prevents a lost wake-up.
     if (queue_.empty() && timers_.next() >= until && !stopping_.load()) futex_wait(sleeping_, 1, until);
     sleeping_.store(0);
   }
@@ -114,6 +114,8 @@ class LaneThread : public LaneTasks {
   const char* const name_;
   std::atomic<std::uint32_t> sleeping_{0};
   std::atomic<SteadyTime> wakes_at_{SteadyTime::never()};
+  /// Only the thread that changed it to `starting` may create `thread_` or run tasks in its place. `thread_`
+  /// is joinable if it is `started`.
   std::atomic<State> state_{State::idle};
   std::thread thread_;
 };

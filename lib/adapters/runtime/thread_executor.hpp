@@ -1,6 +1,6 @@
 #pragma once
-// The Executor port on threads of the library's own: core, log writer and checkpointer from the start,
-// helpers and callbacks from their first task on.
+// Implements the Executor port with one thread for each lane. The core, writer and checkpoint threads start
+// immediately; the helper and callback threads start with their first task.
 
 #include <memory>
 
@@ -10,8 +10,8 @@
 
 namespace peerq::runtime {
 
-/// Starts the threads. They are named `peerq-...` and leave the process's signals to the host's threads.
-/// **Errors** limit_exceeded: the system gives no more threads.
+/// Starts the threads, which are named `peerq-...` and block signals.
+/// **Errors** limit_exceeded: a thread cannot be created.
 /// `observer`, if any, is warned when a thread that starts on first use cannot be created. The checkpoint
 /// thread then runs that lane too, until a later task succeeds in starting it.
 Result<std::unique_ptr<port::Executor>> make_thread_executor(std::shared_ptr<Observer> observer = nullptr);

@@ -17,9 +17,9 @@ namespace peerq::runtime {
 
 namespace {
 
-/// A free thread is *searching* from when it is woken until it takes a task or sleeps. Whoever adds work or
-/// takes a task makes sure that one is searching if work is left, and that one is free if there are timers.
-/// The thread that went to sleep last is woken first, so that the others reach their idle time.
+/// A free worker is *searching* from when it is woken until it takes a task or sleeps. A thread that adds or
+/// takes a task ensures that a worker is searching if work remains, and that one is free if there are timers.
+/// The worker that went to sleep last is woken first, so that the others reach their idle timeout.
 class ElasticPool final : public ThreadPool {
  public:
   ElasticPool(std::shared_ptr<Observer> observer, std::chrono::nanoseconds idle_time)
@@ -56,8 +56,8 @@ class ElasticPool final : public ThreadPool {
  private:
   using Clock = std::chrono::steady_clock;
   using Lock = std::unique_lock<std::mutex>;
-  /// In the order of their insertion if the times are equal. A timer joins the short tasks without an
-  /// allocation, which a worker could not report.
+  /// Tasks with equal times stay in insertion order. All queues have this type, so that a due timer can move
+  /// to the short tasks without an allocation, whose failure a worker could not report.
   using Tasks = std::multimap<Clock::time_point, Task>;
   static constexpr Clock::time_point at_once{};
 
@@ -66,7 +66,7 @@ class ElasticPool final : public ThreadPool {
     /// Shared, because it is notified without the lock, and the worker may end meanwhile.
     std::shared_ptr<std::condition_variable> wake = std::make_shared<std::condition_variable>();
     bool is_woken = false;
-    /// While it sleeps.
+    /// Valid while the worker sleeps.
     Clock::time_point wakes_at;
   };
 
@@ -80,7 +80,7 @@ class ElasticPool final : public ThreadPool {
 
   bool can_run_short() const noexcept { return !short_tasks_.empty() && running_short_ < processors_; }
 
-  /// Unlocks.
+  /// Wakes or starts a worker if one is needed, and releases the lock.
   void delegate(Lock& lock) {
     const auto covers_timer = [this](const Worker* worker) {
       return worker->wakes_at <= timers_.begin()->first;
@@ -182,14 +182,18 @@ class ElasticPool final : public ThreadPool {
   const std::shared_ptr<Observer> observer_;
   const std::chrono::nanoseconds idle_time_;
   const unsigned processors_ = std::max(std::thread::hardware_concurrency(), 1U);
+  /// Guards the fields below.
   mutable std::mutex mutex_;
   Tasks short_tasks_;
   Tasks blocking_tasks_;
   Tasks timers_;
+  /// Each worker is either sleeping, searching or running a task.
   std::list<Worker> workers_;
-  /// It has the capacity for all workers.
+  /// Its capacity covers all workers, so that going to sleep never allocates.
   std::vector<Worker*> sleeping_;
+  /// The number of searching workers. A worker is counted by the thread that wakes or starts it.
   unsigned searching_ = 0;
+  /// The number of workers that are running a short task; at most `processors_`.
   unsigned running_short_ = 0;
   std::thread ended_;
   std::condition_variable all_ended_;

@@ -19,10 +19,10 @@ void relax() noexcept {
 
 void WaitPoint::wait(std::atomic<std::uint32_t>& word, std::uint32_t old, SteadyTime deadline) noexcept {
   if (word.load(std::memory_order_acquire) != old) return;
-  // Beside several sleepers, a spin would take the processor from those that are being woken.
+  // If several callers are asleep, spinning would take the processor from those that are being woken.
   if (spinning_ && sleepers_.load(std::memory_order_relaxed) < 2 && spin(word, old)) return;
-  // Counted before the kernel compares the word, so that a waker who changed it sees either the count or
-  // nobody.
+  // Increment before the kernel compares the word: either the waker sees the count, or the kernel sees the
+  // new value.
   sleepers_.fetch_add(1);
   // A signal ends a futex wait too, and so does a late wake-up for an earlier word at the same address.
   do {
@@ -36,8 +36,9 @@ void WaitPoint::wake(std::atomic<std::uint32_t>& word) noexcept {
   if (sleepers_.load(std::memory_order_relaxed) != 0) futex_wake_all(word);
 }
 
-/// Pays when the other side runs on another processor: then all waits spin. When it does not, spinning only
-/// keeps the other side from running, and soon stops but for a probe now and then.
+/// Spinning helps only if the awaited thread runs on another processor; otherwise it delays that thread. A
+/// success therefore restores the full spin time, and each failure halves it, until only the periodic probes
+/// spin.
 bool WaitPoint::spin(const std::atomic<std::uint32_t>& word, std::uint32_t old) noexcept {
   constexpr int looks_between_clocks = 16;
   const bool probe = spins_.fetch_add(1, std::memory_order_relaxed) % probe_interval == 0;

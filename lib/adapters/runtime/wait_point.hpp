@@ -1,5 +1,5 @@
 #pragma once
-// How callers block: a short spin that pays only while it succeeds, then a futex.
+// Blocks callers with a short adaptive spin, followed by a futex wait.
 
 #include <atomic>
 #include <cstdint>
@@ -9,23 +9,24 @@
 
 namespace peerq::runtime {
 
-/// Blocks and wakes callers on words of theirs. **Thread** any.
+/// Blocks and wakes threads on atomic variables that the callers own. **Thread** any.
 class WaitPoint {
  public:
   void wait(std::atomic<std::uint32_t>& word, std::uint32_t old, SteadyTime deadline) noexcept;
 
-  /// The caller has changed the word before. Costs no system call while nobody sleeps.
+  /// Call it after changing `word`. It makes no system call if no thread is asleep.
   void wake(std::atomic<std::uint32_t>& word) noexcept;
 
  private:
   static constexpr std::uint32_t spin_max_ns = 50'000;
-  /// A shorter spin is none: it costs more than it finds.
+  /// A shorter spin is skipped, because it rarely succeeds.
   static constexpr std::uint32_t spin_min_ns = 1'000;
-  /// One wait in so many tries the longest spin, to see whether it has come to pay.
+  /// One in this many waits spins for the maximum time, to detect that spinning has become worthwhile.
   static constexpr std::uint32_t probe_interval = 16;
 
   bool spin(const std::atomic<std::uint32_t>& word, std::uint32_t old) noexcept;
 
+  /// At least the number of threads that are in a futex wait.
   std::atomic<std::uint32_t> sleepers_{0};
   std::atomic<std::uint32_t> spin_ns_{spin_max_ns};
   std::atomic<std::uint32_t> spins_{0};
