@@ -32,14 +32,14 @@ bool is_aligned(const SharedBytes& bytes) noexcept {
 }
 
 /// Joins the parts into one aligned frame. A single aligned part is returned without a copy.
-SharedBytes joined(std::span<const SharedBytes> parts, std::size_t size) {
+SharedBytes join_parts(std::span<const SharedBytes> parts, std::size_t size) {
   const auto filled =
       std::find_if(parts.begin(), parts.end(), [](const auto& part) { return !part.empty(); });
   if (filled->size() == size && is_aligned(*filled)) return *filled;
-  auto [frame, room] = SharedBytes::allocate(size);
+  auto [frame, buffer] = SharedBytes::allocate(size);
   std::size_t at = 0;
   for (const SharedBytes& part : parts) {
-    if (!part.empty()) std::memcpy(room.data() + at, part.bytes().data(), part.size());
+    if (!part.empty()) std::memcpy(buffer.data() + at, part.bytes().data(), part.size());
     at += part.size();
   }
   return frame;
@@ -48,173 +48,174 @@ SharedBytes joined(std::span<const SharedBytes> parts, std::size_t size) {
 }  // namespace
 
 /// Holds the link's lock. The destructor releases it, and then posts the turns that were requested.
-class Link::Change {
+class Link::Update {
  public:
-  explicit Change(Link& link) : link_(link), lock_(link.mutex_) {}
-  Change(const Change&) = delete;
-  Change& operator=(const Change&) = delete;
-  ~Change() {
-    for (std::size_t i = 0; i < wanted_.size(); ++i)
-      wanted_[i] = std::exchange(link_.sides_[i].is_turn_lost, false) || wanted_[i];
+  explicit Update(Link& link) : link_(link), lock_(link.mutex_) {}
+  Update(const Update&) = delete;
+  Update& operator=(const Update&) = delete;
+  ~Update() {
+    for (std::size_t i = 0; i < requested_.size(); ++i)
+      requested_[i] = std::exchange(link_.sides_[i].is_turn_lost, false) || requested_[i];
     lock_.unlock();
-    for (const SideName name : {SideName::dialling, SideName::listening}) {
-      if (wanted_[static_cast<std::size_t>(name)]) link_.post_turn(name);
+    for (const Role role : {Role::client, Role::server}) {
+      if (requested_[static_cast<std::size_t>(role)]) link_.post_turn(role);
     }
   }
 
-  void want_turn(SideName name) noexcept {
-    if (!std::exchange(link_.at(name).due, true)) wanted_[static_cast<std::size_t>(name)] = true;
+  void request_turn(Role role) noexcept {
+    if (!std::exchange(link_.at(role).is_turn_pending, true))
+      requested_[static_cast<std::size_t>(role)] = true;
   }
 
   /// Only the first reason is kept, but a later call can turn a graceful end into an immediate one.
-  void end(SideName name, const Error& why, bool now) {
-    Side& side = link_.at(name);
+  void end(Role role, const Error& why, bool now) {
+    Side& side = link_.at(role);
     if (side.end && (side.ends_now || !now)) return;  // nothing changes, so no turn is needed
     if (!side.end) side.end = why;
     side.unsent = 0;
     side.ends_now = now;
     side.halted = side.paused || side.ends_now;
-    want_turn(name);
+    request_turn(role);
   }
 
  private:
   Link& link_;
   std::unique_lock<std::mutex> lock_;
-  std::array<bool, 2> wanted_{};
+  std::array<bool, 2> requested_{};
 };
 
-Link::Link(std::shared_ptr<Lane> lane, const std::string& address, const port::ConnectionLimits& limits,
-           std::shared_ptr<port::ConnectionHandler> dialling_handler)
-    : lane_(std::move(lane)), peer_(identity_of_this_process(address)) {
-  Side& side = at(SideName::dialling);
-  side.handler = std::move(dialling_handler);
+Link::Link(std::shared_ptr<TaskRunner> runner, const std::string& address,
+           const port::ConnectionLimits& limits, std::shared_ptr<port::ConnectionHandler> client_handler)
+    : runner_(std::move(runner)), peer_(identity_of_this_process(address)) {
+  Side& side = at(Role::client);
+  side.handler = std::move(client_handler);
   side.limits = limits;
   side.frame_bytes_max = limits.frame_bytes_max;
 }
 
 bool Link::prepare(const port::ConnectionLimits& limits) {
   const std::lock_guard lock(mutex_);
-  Side& side = at(SideName::listening);
+  Side& side = at(Role::server);
   side.limits = limits;
   side.frame_bytes_max = limits.frame_bytes_max;
   return !side.ends_now;
 }
 
-void Link::open(std::shared_ptr<port::ConnectionHandler> listening_handler, std::shared_ptr<void> place) {
-  at(SideName::listening).handler = std::move(listening_handler);
-  place_ = std::move(place);
+void Link::open(std::shared_ptr<port::ConnectionHandler> server_handler, std::shared_ptr<void> slot) {
+  at(Role::server).handler = std::move(server_handler);
+  slot_ = std::move(slot);
   open_ = true;
-  Change change(*this);
-  change.want_turn(SideName::dialling);
-  change.want_turn(SideName::listening);
+  Update update(*this);
+  update.request_turn(Role::client);
+  update.request_turn(Role::server);
 }
 
-Result<void> Link::send(SideName from, std::span<const SharedBytes> parts) {
+Result<void> Link::send(Role from, std::span<const SharedBytes> parts) {
   std::size_t size = 0;
   for (const SharedBytes& part : parts) size += part.size();
   if (size == 0) return Error(errc::invalid_argument, "cannot send an empty frame");
-  SharedBytes frame = joined(parts, size);
+  SharedBytes frame = join_parts(parts, size);
 
-  Change change(*this);
+  Update update(*this);
   Side& side = at(from);
   if (side.end) return Error(errc::closed, "the connection has ended");
   if (side.unsent + size > side.limits.unsent_bytes_max) {
-    for (const SideName name : {from, opposite(from)}) change.end(name, errc::slow_consumer, true);
+    for (const Role role : {from, opposite(from)}) update.end(role, errc::slow_consumer, true);
     return errc::slow_consumer;
   }
   side.unsent += size;
-  side.pressed = side.pressed || side.unsent > side.limits.unsent_bytes_low;
+  side.is_above_low = side.is_above_low || side.unsent > side.limits.unsent_bytes_low;
   Side& reader = at(opposite(from));
   reader.incoming.push_back(std::move(frame));
-  if (!reader.paused) change.want_turn(opposite(from));
+  if (!reader.paused) update.request_turn(opposite(from));
   return {};
 }
 
-void Link::pause(SideName name, bool paused) {
-  Change change(*this);
-  Side& side = at(name);
+void Link::pause(Role role, bool paused) {
+  Update update(*this);
+  Side& side = at(role);
   side.paused = paused;
   side.halted = paused || side.ends_now;
-  if (!paused) change.want_turn(name);
+  if (!paused) update.request_turn(role);
 }
 
 // The frames sent so far are already in the other side's queue, so this side can end immediately.
-void Link::close(SideName name, bool drops_frames) {
-  Change change(*this);
-  const bool ended = at(name).end.has_value();
-  change.end(name, errc::closed, true);
-  if (!ended) change.end(opposite(name), errc::closed, drops_frames);
+void Link::close(Role role, bool drops_frames) {
+  Update update(*this);
+  const bool ended = at(role).end.has_value();
+  update.end(role, errc::closed, true);
+  if (!ended) update.end(opposite(role), errc::closed, drops_frames);
 }
 
 void Link::fail(const Error& why) {
-  Change change(*this);
-  for (const SideName name : {SideName::dialling, SideName::listening}) change.end(name, why, true);
+  Update update(*this);
+  for (const Role role : {Role::client, Role::server}) update.end(role, why, true);
 }
 
 void Link::shut_down() {
   fail(errc::closed);
   // A sending thread may have claimed a side's next turn, and post it only after the runner has finished.
-  for (const SideName name : {SideName::dialling, SideName::listening}) post_turn(name);
+  for (const Role role : {Role::client, Role::server}) post_turn(role);
 }
 
-void Link::abandon() {
+void Link::release_handlers() {
   for (Side& side : sides_) side.handler.reset();
 }
 
-void Link::post_turn(SideName name) noexcept {
+void Link::post_turn(Role role) noexcept {
   try {
-    lane_->post([link = shared_from_this(), name] { link->turn(name); });
+    runner_->post([link = shared_from_this(), role] { link->run_turn(role); });
   } catch (const std::bad_alloc&) {
     const std::lock_guard lock(mutex_);
-    at(name).is_turn_lost = true;
+    at(role).is_turn_lost = true;
   }
 }
 
-void Link::turn(SideName name) noexcept {
+void Link::run_turn(Role role) noexcept {
   try {
-    take_turn(name);
+    deliver_events(role);
   } catch (...) {
-    Change change(*this);
-    for (const SideName side : {SideName::dialling, SideName::listening}) {
-      change.end(side, errc::unreachable, true);
-      if (at(side).handler != nullptr) change.want_turn(side);
+    Update update(*this);
+    for (const Role side : {Role::client, Role::server}) {
+      update.end(side, errc::unreachable, true);
+      if (at(side).handler != nullptr) update.request_turn(side);
     }
   }
 }
 
-void Link::take_turn(SideName name) {
-  Side& side = at(name);
+void Link::deliver_events(Role role) {
+  Side& side = at(role);
   bool ends_now = false;
   {
     const std::lock_guard lock(mutex_);
-    side.due = false;
+    side.is_turn_pending = false;
     ends_now = side.ends_now;
   }
   if (side.handler == nullptr) return;
-  if (open_ && !ends_now && !std::exchange(side.told_open, true)) side.handler->on_open();
-  const std::size_t given = side.told_open ? give_frames(side) : 0;
+  if (open_ && !ends_now && !std::exchange(side.is_open_reported, true)) side.handler->on_open();
+  const std::size_t delivered = side.is_open_reported ? deliver_frames(side) : 0;
 
   std::optional<Error> end;
   bool writable = false;
   {
-    Change change(*this);
-    Side& sender = at(opposite(name));
-    if (!sender.end) sender.unsent -= given;
-    if (sender.pressed && sender.unsent <= sender.limits.unsent_bytes_low) {
-      sender.pressed = false;
+    Update update(*this);
+    Side& sender = at(opposite(role));
+    if (!sender.end) sender.unsent -= delivered;
+    if (sender.is_above_low && sender.unsent <= sender.limits.unsent_bytes_low) {
+      sender.is_above_low = false;
       sender.writable = true;
-      change.want_turn(opposite(name));
+      update.request_turn(opposite(role));
     }
     writable = std::exchange(side.writable, false) && !side.end;
     const bool frames_left = side.next < side.batch.size() || !side.incoming.empty();
     if (side.end && (side.ends_now || !frames_left)) end = side.end;
-    if (!end && frames_left && !side.paused) change.want_turn(name);
+    if (!end && frames_left && !side.paused) update.request_turn(role);
   }
   if (writable) side.handler->on_writable();
-  if (end) tell_end(name, *end);
+  if (end) report_end(role, *end);
 }
 
-std::size_t Link::give_frames(Side& side) {
+std::size_t Link::deliver_frames(Side& side) {
   std::size_t bytes = 0;
   for (std::size_t count = 0; count < turn_frames_max && bytes < turn_bytes_max; ++count) {
     if (side.halted || !refill(side)) break;
@@ -239,8 +240,8 @@ bool Link::refill(Side& side) {
   return !side.batch.empty();
 }
 
-void Link::tell_end(SideName name, const Error& why) {
-  Side& side = at(name);
+void Link::report_end(Role role, const Error& why) {
+  Side& side = at(role);
   std::vector<SharedBytes> dropped = std::exchange(side.batch, {});
   side.next = 0;
   {
@@ -249,7 +250,7 @@ void Link::tell_end(SideName name, const Error& why) {
   }
   const auto handler = std::exchange(side.handler, nullptr);
   handler->on_end(why);
-  if (name == SideName::listening) place_.reset();
+  if (role == Role::server) slot_.reset();
 }
 
 }  // namespace peerq::inproc

@@ -30,9 +30,9 @@ class FrameReader {
       const auto available = ring_.available();
       if (!available) return ring_index_error();
       if (*available == 0) return frame;
-      const auto room = splitter_.room();
-      const std::size_t count = portion(*available, room.size());
-      writer_waits_ |= ring_.read(room.first(count));
+      const auto space = splitter_.room();
+      const std::size_t count = next_read_size(*available, space.size());
+      writer_waits_ |= ring_.read(space.first(count));
       splitter_.filled(count);
       bytes_count_ += count;
     }
@@ -55,17 +55,17 @@ class FrameReader {
   /// Returns how many bytes to read next, so that a large frame is copied only once. If it does not fit the
   /// buffer, its header is read alone, which makes the splitter allocate space for the whole frame. A read
   /// also stops at the end of a large frame.
-  std::size_t portion(std::size_t available, std::size_t room) noexcept {
+  std::size_t next_read_size(std::size_t available, std::size_t space) noexcept {
     if (frame_left_ == 0 && !splitter_.is_inside_frame() && available >= port::frame_head_size) {
       // This is only a hint, because the remote side can change the header before the splitter gets it.
       std::array<std::uint32_t, 2> head{};
       ring_.peek(std::as_writable_bytes(std::span(head)));
       if (head[1] >= large_frame_bytes) {
         frame_left_ = port::frame_head_size + head[1] + port::padding_of(head[1]);
-        if (frame_left_ > room) room = port::frame_head_size;
+        if (frame_left_ > space) space = port::frame_head_size;
       }
     }
-    const std::size_t count = std::min(available, room);
+    const std::size_t count = std::min(available, space);
     if (frame_left_ == 0) return count;
     const std::size_t of_frame = std::min(count, frame_left_);
     frame_left_ -= of_frame;

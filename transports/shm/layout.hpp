@@ -49,9 +49,9 @@ constexpr bool is_valid_ring_size(std::size_t bytes) noexcept {
 }
 
 inline constexpr std::size_t line_size = 128;
-inline constexpr std::size_t rings_at = 4096;
+inline constexpr std::size_t rings_offset = 4096;
 
-struct RingHead {
+struct RingHeader {
   alignas(line_size) std::atomic<std::uint64_t> written;
   /// Nonzero if the writer has closed the stream, which ends at `written`.
   std::atomic<std::uint32_t> closed;
@@ -62,19 +62,19 @@ struct RingHead {
   std::atomic<std::uint32_t> writer_waits;
 };
 
-struct MemoryHead {
+struct MemoryHeader {
   std::uint32_t magic;
   std::uint32_t version;
   std::uint64_t ring_bytes;
-  RingHead rings[2];
+  RingHeader rings[2];
 };
 
 static_assert(std::atomic<std::uint64_t>::is_always_lock_free, "a lock would not work between processes");
 static_assert(std::atomic<std::uint32_t>::is_always_lock_free);
-static_assert(sizeof(RingHead) == 3 * line_size && sizeof(MemoryHead) == 7 * line_size);
-static_assert(sizeof(MemoryHead) <= rings_at);
+static_assert(sizeof(RingHeader) == 3 * line_size && sizeof(MemoryHeader) == 7 * line_size);
+static_assert(sizeof(MemoryHeader) <= rings_offset);
 
-constexpr std::size_t memory_bytes(std::size_t ring_bytes) noexcept { return rings_at + 2 * ring_bytes; }
+constexpr std::size_t memory_bytes(std::size_t ring_bytes) noexcept { return rings_offset + 2 * ring_bytes; }
 
 struct Hello {
   std::uint32_t magic = shm::magic;

@@ -10,20 +10,20 @@ namespace peerq::shm {
 namespace {
 
 /// The timeout that `Connection::close` documents.
-constexpr auto closing_time = std::chrono::seconds(5);
+constexpr auto close_timeout = std::chrono::seconds(5);
 /// A connection yields to the others after it has read this much.
 constexpr std::uint64_t turn_bytes_max = 1024 * 1024;
 
 }  // namespace
 
-std::shared_ptr<port::Connection> Link::for_user() {
+std::shared_ptr<port::Connection> Link::user_handle() {
   return {this,
           [self = shared_from_this()](port::Connection*) mutable { std::exchange(self, {})->cancel(); }};
 }
 
 void Link::resume_reading() {
   is_paused_.store(false);
-  ask_for_turn();
+  request_turn();
 }
 
 void Link::allow_frames(std::size_t frame_bytes_max) {
@@ -44,39 +44,39 @@ void Link::cancel() {
   loop_->post([self = shared_from_this()] { self->end(errc::closed); });
 }
 
-void Link::ask_for_turn() {
+void Link::request_turn() {
   loop_->post([self = shared_from_this()] {
-    self->hear_news();
-    if (self->wire_ != nullptr) self->wake_up();
+    self->handle_outbox_events();
+    if (self->channel_ != nullptr) self->wake_up();
   });
 }
 
 void Link::wake_up() {
   reader_->ring().wake();
-  loop_->keep_busy(shared_from_this());
+  loop_->mark_busy(shared_from_this());
 }
 
 void Link::begin_closing() {
   if (is_ended_ || is_closing_) return;
   is_closing_ = true;
-  loop_->set_timer(shared_from_this(), Clock::now() + closing_time);
+  loop_->set_timer(shared_from_this(), Clock::now() + close_timeout);
   // Keep reading and discarding input, because the remote side may not read until it has finished sending.
-  if (wire_ != nullptr) wake_up();
+  if (channel_ != nullptr) wake_up();
 }
 
-void Link::open(Wire wire, port::PeerIdentity peer) {
-  maker_ = nullptr;
+void Link::open(Channel channel, port::PeerIdentity peer) {
+  connector_ = nullptr;
   peer_ = std::move(peer);
-  wire_ = std::make_shared<Wire>(std::move(wire));
-  reader_.emplace(wire_->incoming);
+  channel_ = std::make_shared<Channel>(std::move(channel));
+  reader_.emplace(channel_->incoming);
   const auto self = shared_from_this();
-  if (!loop_->watch(self, wire_->socket.get(), EPOLLIN | EPOLLRDHUP) ||
-      (wire_->own_event && !loop_->watch(self, wire_->own_event.get(), EPOLLIN | EPOLLET))) {
+  if (!loop_->watch(self, channel_->socket.get(), EPOLLIN | EPOLLRDHUP) ||
+      (channel_->local_event && !loop_->watch(self, channel_->local_event.get(), EPOLLIN | EPOLLET))) {
     return end(Error(errc::limit_exceeded, "cannot watch the connection: out of memory or epoll watches"));
   }
   handler_->on_open();
-  outbox_.open(wire_);
-  loop_->keep_busy(self);
+  outbox_.open(channel_);
+  loop_->mark_busy(self);
 }
 
 void Link::end(const Error& why) {
@@ -84,29 +84,29 @@ void Link::end(const Error& why) {
   const auto self = shared_from_this();
   outbox_.end();
   loop_->clear_timer(*this);
-  if (const auto maker = std::exchange(maker_, nullptr)) maker->on_stop();
-  if (wire_ != nullptr) {
-    loop_->forget(wire_->socket.get());
-    if (wire_->own_event) loop_->forget(wire_->own_event.get());
+  if (const auto connector = std::exchange(connector_, nullptr)) connector->on_stop();
+  if (channel_ != nullptr) {
+    loop_->unwatch(channel_->socket.get());
+    if (channel_->local_event) loop_->unwatch(channel_->local_event.get());
     // Notify the remote side now, because a sending thread may keep the channel open a little longer.
-    ::shutdown(wire_->socket.get(), SHUT_RDWR);
+    ::shutdown(channel_->socket.get(), SHUT_RDWR);
     reader_.reset();
-    wire_.reset();
+    channel_.reset();
   }
   if (const auto handler = std::exchange(handler_, nullptr)) handler->on_end(why);
-  if (after_end_) std::exchange(after_end_, {})();
+  if (cleanup_) std::exchange(cleanup_, {})();
 }
 
 void Link::on_event(int descriptor, std::uint32_t events) {
-  if (descriptor == wire_->socket.get()) {
+  if (descriptor == channel_->socket.get()) {
     std::array<std::byte, 4096> wakeups;
     const ssize_t size = ::recv(descriptor, wakeups.data(), wakeups.size(), MSG_DONTWAIT);
-    if (size == 0 || (events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0) return lose_other_side();
+    if (size == 0 || (events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0) return on_disconnect();
   }
   wake_up();
 }
 
-bool Link::take_turn() {
+bool Link::poll() {
   if (is_ended_) return false;
   const bool has_read = read();
   if (is_ended_) return true;
@@ -114,18 +114,18 @@ bool Link::take_turn() {
   return has_read || has_written;
 }
 
-bool Link::fall_asleep() {
+bool Link::try_sleep() {
   // A paused reader is woken by `resume_reading`, not by new data.
-  if (is_ended_ || is_alone_ || (is_paused_.load() && !is_closing_)) return true;
+  if (is_ended_ || is_disconnected_ || (is_paused_.load() && !is_closing_)) return true;
   return reader_->ring().sleep();
 }
 
-void Link::hear_news() {
+void Link::handle_outbox_events() {
   if (is_ended_) return;
-  const unsigned news = outbox_.take_news();
-  if (news & Outbox::failed) return end(outbox_.failure());
-  if (news & Outbox::everything_sent) return end(errc::closed);
-  if ((news & Outbox::writable) && !is_closing_) handler_->on_writable();
+  const unsigned events = outbox_.take_events();
+  if (events & Outbox::failed) return end(outbox_.failure());
+  if (events & Outbox::drained) return end(errc::closed);
+  if ((events & Outbox::writable) && !is_closing_) handler_->on_writable();
 }
 
 bool Link::read() {
@@ -135,7 +135,7 @@ bool Link::read() {
   bool is_drained = false;
   while (is_closing_ || !is_paused_.load()) {
     frame = reader_->next(frame_bytes_max_.load(std::memory_order_relaxed));
-    if (reader_->take_writer_waits()) wire_->wake_other();
+    if (reader_->take_writer_waits()) channel_->wake_remote();
     is_drained = frame && !*frame;
     if (!frame || is_drained) break;
     if (!drops_frames_.load(std::memory_order_relaxed)) {
@@ -146,23 +146,23 @@ bool Link::read() {
   }
   if (has_burst) handler_->on_burst_end();
   if (!frame) end(frame.error());
-  if (is_drained && is_alone_) end_after_other_side();
+  if (is_drained && is_disconnected_) end_after_disconnect();
   return is_ended_ || reader_->bytes_count() != before;
 }
 
-void Link::lose_other_side() {
-  loop_->silence(wire_->socket.get());
+void Link::on_disconnect() {
+  loop_->mute(channel_->socket.get());
   const auto was_closed = reader_->ring().freeze();
   if (!was_closed) return end(ring_index_error());
-  is_alone_ = true;
-  was_closed_ = *was_closed;
+  is_disconnected_ = true;
+  is_remote_closed_ = *was_closed;
   // Deliver the remaining frames first. If reading is paused, report an unexpected disconnect immediately.
-  if (!was_closed_ && is_paused_.load()) return end_after_other_side();
+  if (!is_remote_closed_ && is_paused_.load()) return end_after_disconnect();
   wake_up();
 }
 
-void Link::end_after_other_side() {
-  if (is_closing_ || (was_closed_ && !reader_->is_inside_frame())) return end(errc::closed);
+void Link::end_after_disconnect() {
+  if (is_closing_ || (is_remote_closed_ && !reader_->is_inside_frame())) return end(errc::closed);
   end(Error(errc::unreachable, "the other process exited or dropped the connection"));
 }
 

@@ -5,11 +5,11 @@
 #include <memory>
 #include <optional>
 
+#include "channel.hpp"
 #include "frame_reader.hpp"
 #include "loop.hpp"
 #include "outbox.hpp"
 #include "peerq/port/transport.hpp"
-#include "wire.hpp"
 
 namespace peerq::shm {
 
@@ -19,10 +19,10 @@ class Link final : public port::Connection, public Source, public std::enable_sh
   Link(std::shared_ptr<Loop> loop, const port::ConnectionLimits& limits)
       : loop_(std::move(loop)),
         frame_bytes_max_(limits.frame_bytes_max),
-        outbox_(limits, [this] { ask_for_turn(); }) {}
+        outbox_(limits, [this] { request_turn(); }) {}
 
   /// Returns the pointer for the user. Destroying its last copy cancels the connection.
-  std::shared_ptr<port::Connection> for_user();
+  std::shared_ptr<port::Connection> user_handle();
 
   Result<void> send(std::span<const SharedBytes> parts) override { return outbox_.send(parts); }
   Result<void> send_all(std::span<const std::vector<SharedBytes>> frames) override {
@@ -39,28 +39,28 @@ class Link final : public port::Connection, public Source, public std::enable_sh
   // Once the loop knows the link, only its thread may call the methods below.
 
   /// The connector's `on_stop` is called if the link ends before it has opened.
-  void set_maker(std::shared_ptr<Source> maker) { maker_ = std::move(maker); }
+  void set_connector(std::shared_ptr<Source> connector) { connector_ = std::move(connector); }
   /// Sets a task that runs when the link ends.
-  void set_after_end(Task task) { after_end_ = std::move(task); }
+  void set_cleanup(Task task) { cleanup_ = std::move(task); }
   void set_handler(std::shared_ptr<port::ConnectionHandler> handler) { handler_ = std::move(handler); }
   /// Call it at most once, and not after `end`.
-  void open(Wire wire, port::PeerIdentity peer);
+  void open(Channel channel, port::PeerIdentity peer);
   void end(const Error& why);
 
   void on_event(int descriptor, std::uint32_t events) override;
-  void on_time() override { end(errc::closed); }
-  bool take_turn() override;
-  bool fall_asleep() override;
+  void on_timer() override { end(errc::closed); }
+  bool poll() override;
+  bool try_sleep() override;
   void on_stop() override { end(errc::closed); }
 
  private:
-  void ask_for_turn();
+  void request_turn();
   void wake_up();
   void begin_closing();
-  void hear_news();
+  void handle_outbox_events();
   bool read();
-  void lose_other_side();
-  void end_after_other_side();
+  void on_disconnect();
+  void end_after_disconnect();
 
   const std::shared_ptr<Loop> loop_;
   std::atomic<std::size_t> frame_bytes_max_;
@@ -72,17 +72,17 @@ class Link final : public port::Connection, public Source, public std::enable_sh
 
   // Used only on the loop's thread.
   std::shared_ptr<port::ConnectionHandler> handler_;
-  std::shared_ptr<Source> maker_;
-  Task after_end_;
+  std::shared_ptr<Source> connector_;
+  Task cleanup_;
   /// Both are set from `open` until `end`. The loop watches the channel's descriptors only during that time.
-  std::shared_ptr<Wire> wire_;
+  std::shared_ptr<Channel> channel_;
   std::optional<FrameReader> reader_;
   bool is_closing_ = false;
   bool is_ended_ = false;
   /// The remote side has disconnected. The ring may still hold its last frames.
-  bool is_alone_ = false;
+  bool is_disconnected_ = false;
   /// The remote side closed the ring before it disconnected.
-  bool was_closed_ = false;
+  bool is_remote_closed_ = false;
 };
 
 }  // namespace peerq::shm

@@ -29,7 +29,7 @@ Descriptor checked(int descriptor) {
 
 }  // namespace
 
-Loop::Loop() : patience_(std::thread::hardware_concurrency() > 1) {
+Loop::Loop() : spin_policy_(std::thread::hardware_concurrency() > 1) {
   try {
     open_descriptors();
   } catch (const std::system_error&) {
@@ -44,14 +44,14 @@ void Loop::open_descriptors() {
   // Edge-triggered, so each write causes an event and the counter never has to be read.
   epoll_event event{EPOLLIN | EPOLLET, {.u64 = static_cast<std::uint32_t>(wake.get())}};
   if (::epoll_ctl(poll.get(), EPOLL_CTL_ADD, wake.get(), &event) != 0) checked(-1);
-  poll_ = std::move(poll);
+  epoll_ = std::move(poll);
   event_ = std::move(wake);
 }
 
 void Loop::start() {
   const std::lock_guard lock(mutex_);
   if (thread_.joinable()) return;
-  if (!poll_) open_descriptors();
+  if (!epoll_) open_descriptors();
   thread_ = os::start_thread("peerq-shm", [this] { run(); });
 }
 
@@ -77,22 +77,23 @@ void Loop::post_or_throw(Task task) {
 void Loop::wake() noexcept {
   has_tasks_.store(true);
   const std::uint64_t one = 1;
-  if (sleeps_.load() && sleeps_.exchange(false)) static_cast<void>(::write(event_.get(), &one, sizeof one));
+  if (is_sleeping_.load() && is_sleeping_.exchange(false))
+    static_cast<void>(::write(event_.get(), &one, sizeof one));
 }
 
 bool Loop::watch(std::shared_ptr<Source> source, int descriptor, std::uint32_t events) {
   const std::uint64_t key = std::uint64_t{++generation_} << 32 | static_cast<std::uint32_t>(descriptor);
   epoll_event event{events, {.u64 = key}};
   watched_[descriptor] = {std::move(source), generation_};  // first, because it may throw
-  if (::epoll_ctl(poll_.get(), EPOLL_CTL_ADD, descriptor, &event) == 0) return true;
+  if (::epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, descriptor, &event) == 0) return true;
   watched_.erase(descriptor);
   return false;
 }
 
-void Loop::silence(int descriptor) { ::epoll_ctl(poll_.get(), EPOLL_CTL_DEL, descriptor, nullptr); }
+void Loop::mute(int descriptor) { ::epoll_ctl(epoll_.get(), EPOLL_CTL_DEL, descriptor, nullptr); }
 
-void Loop::forget(int descriptor) {
-  if (watched_.erase(descriptor) != 0) ::epoll_ctl(poll_.get(), EPOLL_CTL_DEL, descriptor, nullptr);
+void Loop::unwatch(int descriptor) {
+  if (watched_.erase(descriptor) != 0) ::epoll_ctl(epoll_.get(), EPOLL_CTL_DEL, descriptor, nullptr);
 }
 
 void Loop::set_timer(const std::shared_ptr<Source>& source, Clock::time_point at) {
@@ -104,15 +105,15 @@ void Loop::clear_timer(Source& source) {
   if (source.timer_) timers_.erase(*std::exchange(source.timer_, std::nullopt));
 }
 
-void Loop::keep_busy(std::shared_ptr<Source> source) {
+void Loop::mark_busy(std::shared_ptr<Source> source) {
   if (std::exchange(source->is_busy_, true)) return;
   busy_.push_back(std::move(source));
 }
 
 void Loop::run() {
-  for (bool goes_on = true; goes_on;) {
+  for (bool is_running = true; is_running;) {
     try {
-      goes_on = take_turn();
+      is_running = run_once();
     } catch (...) {
       must_end_connections_.store(true);
     }
@@ -120,18 +121,18 @@ void Loop::run() {
 }
 
 /// Returns false when the loop has stopped.
-bool Loop::take_turn() {
+bool Loop::run_once() {
   bool has_worked = run_tasks();
   if (must_end_connections_.load() && must_end_connections_.exchange(false)) end_connections();
   if (is_stopping_.load() && stop_all()) return false;
-  has_worked |= give_turns();
+  has_worked |= poll_busy();
   const auto now = Clock::now();
   if (has_worked) {
-    patience_.found(now);
-    if (now - looked_at_ > events_interval) look_for_events(0);
-  } else if (!busy_.empty() && patience_.look_again(now)) {
+    spin_policy_.record_work(now);
+    if (now - polled_at_ > events_interval) poll_events(0);
+  } else if (!busy_.empty() && spin_policy_.should_spin(now)) {
     ::sched_yield();  // the remote process may be waiting for this processor
-  } else if (let_all_sleep()) {
+  } else if (try_sleep_all()) {
     sleep();
   }
   return true;
@@ -181,13 +182,13 @@ bool Loop::stop_all() {
   return is_stopped_;
 }
 
-bool Loop::give_turns() {
+bool Loop::poll_busy() {
   bool has_worked = false;
   for (std::size_t i = 0; i < busy_.size();) {
     Source& source = *busy_[i];
-    const bool has_more = source.take_turn();
+    const bool has_more = source.poll();
     has_worked |= has_more;
-    if (has_more || busy_.size() <= spinning_max || !source.fall_asleep()) {
+    if (has_more || busy_.size() <= spinning_max || !source.try_sleep()) {
       ++i;
     } else {
       source.is_busy_ = false;
@@ -198,9 +199,9 @@ bool Loop::give_turns() {
   return has_worked;
 }
 
-bool Loop::let_all_sleep() {
+bool Loop::try_sleep_all() {
   std::erase_if(busy_, [](const auto& source) {
-    if (!source->fall_asleep()) return false;
+    if (!source->try_sleep()) return false;
     source->is_busy_ = false;
     return true;
   });
@@ -208,19 +209,19 @@ bool Loop::let_all_sleep() {
 }
 
 void Loop::sleep() {
-  sleeps_.store(true);
-  int time_ms = -1;
+  is_sleeping_.store(true);
+  int timeout_ms = -1;
   if (!timers_.empty()) {
     const auto left = std::chrono::ceil<std::chrono::milliseconds>(timers_.begin()->first - Clock::now());
-    time_ms = static_cast<int>(std::clamp<std::int64_t>(left.count(), 0, 60'000));
+    timeout_ms = static_cast<int>(std::clamp<std::int64_t>(left.count(), 0, 60'000));
   }
-  look_for_events(has_tasks_.load() ? 0 : time_ms);
-  sleeps_.store(false);
+  poll_events(has_tasks_.load() ? 0 : timeout_ms);
+  is_sleeping_.store(false);
 }
 
-void Loop::look_for_events(int time_ms) {
+void Loop::poll_events(int timeout_ms) {
   std::array<epoll_event, 64> events;
-  const int count = ::epoll_wait(poll_.get(), events.data(), static_cast<int>(events.size()), time_ms);
+  const int count = ::epoll_wait(epoll_.get(), events.data(), static_cast<int>(events.size()), timeout_ms);
   PEERQ_ASSERT(count >= 0 || errno == EINTR);
   for (int i = 0; i < count; ++i) {
     const auto descriptor = static_cast<int>(events[i].data.u64 & 0xffffffff);
@@ -229,11 +230,11 @@ void Loop::look_for_events(int time_ms) {
     const std::shared_ptr<Source> source = found->second.source;
     source->on_event(descriptor, events[i].events);
   }
-  looked_at_ = Clock::now();
-  while (!timers_.empty() && timers_.begin()->first <= looked_at_) {
+  polled_at_ = Clock::now();
+  while (!timers_.empty() && timers_.begin()->first <= polled_at_) {
     const std::shared_ptr<Source> source = timers_.begin()->second;
     clear_timer(*source);
-    source->on_time();
+    source->on_timer();
   }
 }
 

@@ -30,15 +30,15 @@ namespace peerq::shm {
 /// costs both sides some microseconds, but unsuccessful polling takes a processor from other work.
 /// Decides whether an idle thread spins briefly before it sleeps. A wake-up costs both sides some
 /// microseconds, but unsuccessful spinning takes a processor from other work. **Thread** one.
-class Patience {
+class SpinPolicy {
  public:
   using Clock = std::chrono::steady_clock;
 
   /// Pass false on a machine with one processor.
-  explicit Patience(bool spinning) noexcept : spinning_(spinning) {}
+  explicit SpinPolicy(bool spinning) noexcept : spinning_(spinning) {}
 
   /// Call it after a poll that found no work. Returns whether to poll again immediately.
-  bool look_again(Clock::time_point now) noexcept {
+  bool should_spin(Clock::time_point now) noexcept {
     if (!is_waiting_) {
       is_waiting_ = true;
       since_ = now;
@@ -48,7 +48,7 @@ class Patience {
 
   /// Records that work was found. A short idle period counts in favour of spinning, and a long one against
   /// it.
-  void found(Clock::time_point now) noexcept {
+  void record_work(Clock::time_point now) noexcept {
     if (!is_waiting_) return;
     is_waiting_ = false;
     credit_ = now - since_ < limit ? std::min(credit_ + 1, credit_max) : std::max(credit_ - 1, 0);
@@ -72,11 +72,11 @@ class Source {
   virtual ~Source() = default;
   /// Reports the epoll `events` of one of the source's descriptors.
   virtual void on_event(int descriptor, std::uint32_t events) = 0;
-  virtual void on_time() {}
+  virtual void on_timer() {}
   /// Does the work that is ready, and returns whether there was any.
-  virtual bool take_turn() { return false; }
+  virtual bool poll() { return false; }
   /// Requests an event for when there is new work. Returns false if there is work already.
-  virtual bool fall_asleep() { return true; }
+  virtual bool try_sleep() { return true; }
   /// Called when the loop stops or has caught an exception. The source must remove its timer and descriptors.
   virtual void on_stop() = 0;
   /// Listeners are not stopped after an exception.
@@ -120,30 +120,30 @@ class Loop {
   /// Calls `on_event` until `unwatch`. Returns false if epoll refuses the descriptor.
   bool watch(std::shared_ptr<Source> source, int descriptor, std::uint32_t events);
   /// Stops all events of the descriptor for good. Its source still receives `on_stop`.
-  void silence(int descriptor);
+  void mute(int descriptor);
   /// Must be called before the descriptor is closed.
-  void forget(int descriptor);
+  void unwatch(int descriptor);
   /// Schedules one call of `on_timer`, replacing the source's previous timer.
   void set_timer(const std::shared_ptr<Source>& source, Clock::time_point at);
   void clear_timer(Source& source);
   /// Polls the source until its `try_sleep` succeeds.
-  void keep_busy(std::shared_ptr<Source> source);
+  void mark_busy(std::shared_ptr<Source> source);
 
  private:
   void open_descriptors();
   void wake() noexcept;
   void run();
-  bool take_turn();
+  bool run_once();
   void end_connections();
   bool run_tasks();
-  bool give_turns();
-  bool let_all_sleep();
+  bool poll_busy();
+  bool try_sleep_all();
   void sleep();
-  void look_for_events(int time_ms);
+  void poll_events(int timeout_ms);
   /// Returns whether the loop may exit, which requires that no task is left.
   bool stop_all();
 
-  Descriptor poll_;
+  Descriptor epoll_;
   /// Wakes the thread for a task.
   Descriptor event_;
   std::thread thread_;
@@ -157,7 +157,7 @@ class Loop {
   /// Set after an exception, which leaves the connections in an unknown state. Their owners reconnect.
   std::atomic<bool> must_end_connections_{false};
   std::atomic<bool> has_tasks_{false};
-  std::atomic<bool> sleeps_{false};
+  std::atomic<bool> is_sleeping_{false};
 
   // Used only on the loop's thread.
   struct Watched {
@@ -169,8 +169,8 @@ class Loop {
   std::uint32_t generation_ = 0;
   Source::Timers timers_;
   std::vector<std::shared_ptr<Source>> busy_;
-  Clock::time_point looked_at_{};
-  Patience patience_;
+  Clock::time_point polled_at_{};
+  SpinPolicy spin_policy_;
 };
 
 }  // namespace peerq::shm

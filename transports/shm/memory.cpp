@@ -28,10 +28,10 @@ Descriptor make_file() {
 }
 
 /// Returns why the file is unsafe to map, or null if it is safe.
-const char* flaw_of(const Descriptor& file, std::size_t ring_bytes) {
+const char* validate_file(const Descriptor& file, std::size_t ring_bytes) {
   if (!is_valid_ring_size(ring_bytes)) return "the server announced an invalid ring size";
-  const int has = ::fcntl(file.get(), F_GET_SEALS);
-  if (has < 0 || (has & seals) != seals) return "the server's shared memory is not sealed";
+  const int actual_seals = ::fcntl(file.get(), F_GET_SEALS);
+  if (actual_seals < 0 || (actual_seals & seals) != seals) return "the server's shared memory is not sealed";
   // A file of huge pages can be sealed too, but accessing it can still fail with SIGBUS.
   struct statfs system {};
   if (::fstatfs(file.get(), &system) != 0 || system.f_type != TMPFS_MAGIC)
@@ -70,7 +70,7 @@ Result<std::pair<Memory, Descriptor>> Memory::make(std::size_t ring_bytes) {
   }
   auto memory = map(file, ring_bytes);
   if (!memory) return memory.error();
-  MemoryHead& head = memory->head();
+  MemoryHeader& head = memory->head();
   head.magic = magic;
   head.version = version;
   head.ring_bytes = ring_bytes;
@@ -78,10 +78,11 @@ Result<std::pair<Memory, Descriptor>> Memory::make(std::size_t ring_bytes) {
 }
 
 Result<Memory> Memory::open(const Descriptor& descriptor, std::size_t ring_bytes) {
-  if (const char* const flaw = flaw_of(descriptor, ring_bytes)) return Error(errc::shm_corrupt, flaw);
+  if (const char* const problem = validate_file(descriptor, ring_bytes))
+    return Error(errc::shm_corrupt, problem);
   auto memory = map(descriptor, ring_bytes);
   if (!memory) return memory;
-  const MemoryHead& head = memory->head();
+  const MemoryHeader& head = memory->head();
   if (head.magic != magic || head.version != version || head.ring_bytes != ring_bytes) {
     return Error(errc::shm_corrupt, "the server's shared memory has an invalid header");
   }
@@ -89,7 +90,7 @@ Result<Memory> Memory::open(const Descriptor& descriptor, std::size_t ring_bytes
 }
 
 Ring Memory::ring(std::size_t index) const noexcept {
-  return {&head().rings[index], static_cast<std::byte*>(start_) + rings_at + index * ring_bytes_,
+  return {&head().rings[index], static_cast<std::byte*>(start_) + rings_offset + index * ring_bytes_,
           ring_bytes_};
 }
 

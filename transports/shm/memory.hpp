@@ -32,7 +32,7 @@ class Memory {
  private:
   Memory(void* start, std::size_t ring_bytes) noexcept : start_(start), ring_bytes_(ring_bytes) {}
   static Result<Memory> map(const Descriptor& descriptor, std::size_t ring_bytes);
-  MemoryHead& head() const noexcept { return *static_cast<MemoryHead*>(start_); }
+  MemoryHeader& head() const noexcept { return *static_cast<MemoryHeader*>(start_); }
 
   void* start_;
   std::size_t ring_bytes_;

@@ -13,7 +13,7 @@ namespace {
 /// A large frame is published in pieces, so that the reader and the writer copy in parallel.
 constexpr std::size_t piece_bytes_max = 32 * 1024;
 /// The writer copies this many bytes of queued frames, and leaves the rest to the loop's thread.
-constexpr std::size_t favour_bytes_max = 256 * 1024;
+constexpr std::size_t flush_bytes_max = 256 * 1024;
 
 constexpr std::array<std::byte, port::frame_alignment> zeros{};
 
@@ -35,7 +35,7 @@ Result<void> Outbox::send(std::span<const SharedBytes> parts) {
   if (is_closed_) return errc::closed;
   if (!is_within_limits(size)) {
     fail(errc::slow_consumer);
-    settle(lock);
+    unlock_and_notify(lock);
     return errc::slow_consumer;
   }
   write_or_queue(std::span(&parts, 1), lock);
@@ -63,11 +63,11 @@ bool Outbox::is_within_limits(std::size_t size) const noexcept {
 
 template <class Parts>
 void Outbox::write_or_queue(std::span<Parts> frames, Lock& lock) {
-  if (pen_is_taken_ || !ring_ || !going_.empty() || !waiting_.empty()) {
+  if (has_writer_ || !ring_ || !writing_.empty() || !waiting_.empty()) {
     for (const auto& parts : frames) enqueue(waiting_, parts, {.left = padded(size_of(parts))});
     return;
   }
-  pen_is_taken_ = true;
+  has_writer_ = true;
   lock.unlock();
   Outcome outcome = Outcome::written;
   Progress progress;
@@ -80,13 +80,13 @@ void Outbox::write_or_queue(std::span<Parts> frames, Lock& lock) {
   publish();
   lock.lock();
   if (outcome == Outcome::corrupt) fail(ring_index_error());
-  if (outcome == Outcome::no_room) {
-    enqueue(going_, frames.front(), progress);
-    for (const auto& parts : frames.subspan(1)) enqueue(going_, parts, {.left = padded(size_of(parts))});
+  if (outcome == Outcome::ring_full) {
+    enqueue(writing_, frames.front(), progress);
+    for (const auto& parts : frames.subspan(1)) enqueue(writing_, parts, {.left = padded(size_of(parts))});
   }
-  write_waiting(lock);
-  pen_is_taken_ = false;
-  settle(lock);
+  write_queued(lock);
+  has_writer_ = false;
+  unlock_and_notify(lock);
 }
 
 void Outbox::enqueue(std::deque<Frame>& queue, std::span<const SharedBytes> parts, Progress progress) {
@@ -105,118 +105,118 @@ Outbox::Outcome Outbox::write(std::span<const SharedBytes> parts, std::size_t si
       rest = parts[progress.piece - 1].bytes();
     }
     rest = rest.subspan(progress.offset);
-    const auto room = ring_->room(std::min(rest.size(), piece_bytes_max));
-    if (!room) return Outcome::corrupt;
-    const std::size_t count = std::min({rest.size(), *room, piece_bytes_max});
+    const auto space = ring_->free_space(std::min(rest.size(), piece_bytes_max));
+    if (!space) return Outcome::corrupt;
+    const std::size_t count = std::min({rest.size(), *space, piece_bytes_max});
     ring_->write(rest.first(count));
     unpublished_ += count;
     if (progress.piece != 0) progress.left -= count;
     progress.offset += count;
     if (count == rest.size()) progress = {progress.piece + 1, 0, progress.left};
     if (unpublished_ >= piece_bytes_max) publish();
-    if (count < rest.size() && count == *room) return Outcome::no_room;
+    if (count < rest.size() && count == *space) return Outcome::ring_full;
   }
   return Outcome::written;
 }
 
 void Outbox::publish() {
-  if (std::exchange(unpublished_, 0) != 0 && ring_->publish()) wire_->wake_other();
+  if (std::exchange(unpublished_, 0) != 0 && ring_->publish()) channel_->wake_remote();
 }
 
 /// Writes many frames per lock acquisition, to reduce contention with senders.
-Outbox::Outcome Outbox::write_going(std::size_t& written) {
+Outbox::Outcome Outbox::write_batch(std::size_t& written) {
   Outcome outcome = Outcome::written;
-  const std::size_t enough = written + piece_bytes_max;
-  while (outcome == Outcome::written && !going_.empty() && written < enough) {
-    Frame& frame = going_.front();
+  const std::size_t batch_end = written + piece_bytes_max;
+  while (outcome == Outcome::written && !writing_.empty() && written < batch_end) {
+    Frame& frame = writing_.front();
     const std::size_t left = frame.progress.left;
     outcome = write(frame.parts, frame.size, frame.progress);
     written += left - frame.progress.left;
-    if (outcome == Outcome::written) going_.pop_front();
+    if (outcome == Outcome::written) writing_.pop_front();
   }
   publish();
   return outcome;
 }
 
-void Outbox::write_waiting(Lock& lock) {
+void Outbox::write_queued(Lock& lock) {
   std::size_t written = 0;
   while (!is_ended_) {
-    if (going_.empty()) going_.swap(waiting_);
-    if (going_.empty()) return;
-    if (written > favour_bytes_max) {
-      news_ |= unfinished;
+    if (writing_.empty()) writing_.swap(waiting_);
+    if (writing_.empty()) return;
+    if (written > flush_bytes_max) {
+      new_events_ |= needs_flush;
       return;
     }
     const std::size_t before = written;
     lock.unlock();
-    const Outcome outcome = write_going(written);
+    const Outcome outcome = write_batch(written);
     lock.lock();
     if (is_ended_) return;
     unsent_ -= written - before;
     if (outcome == Outcome::corrupt) return fail(ring_index_error());
     // No write can succeed until the reader has freed space, and then it wakes this side.
-    if (outcome == Outcome::no_room && ring_->wait_for_room()) return;
+    if (outcome == Outcome::ring_full && ring_->wait_for_space()) return;
   }
 }
 
 void Outbox::fail(Error why) {
   if (failure_.code == errc::ok) failure_ = std::move(why);
   is_closed_ = true;
-  news_ |= failed;
+  new_events_ |= failed;
 }
 
 /// Does not allocate after `end`, because destructors call it and a connection must never stay half ended.
-void Outbox::settle(Lock& lock) {
-  std::shared_ptr<const Wire> unused;
+void Outbox::unlock_and_notify(Lock& lock) {
+  std::shared_ptr<const Channel> unused;
   bool drops_frames = false;
   if (is_ended_) {
-    news_ = nothing;
+    new_events_ = none;
     unsent_ = 0;
-    drops_frames = !std::exchange(pen_is_taken_, true);  // kept, so that no other thread uses the queues
+    drops_frames = !std::exchange(has_writer_, true);  // kept, so that no other thread uses the queues
     if (drops_frames) {
       ring_.reset();
-      unused.swap(wire_);
+      unused.swap(channel_);
     }
   } else {
-    if (is_closed_ && !pen_is_taken_ && going_.empty() && waiting_.empty()) news_ |= everything_sent;
+    if (is_closed_ && !has_writer_ && writing_.empty() && waiting_.empty()) new_events_ |= drained;
     if (was_above_low_ && unsent_bytes() <= limits_.unsent_bytes_low) {
       was_above_low_ = false;
-      news_ |= writable;
+      new_events_ |= writable;
     }
   }
-  const unsigned news = std::exchange(news_, nothing);
+  const unsigned events = std::exchange(new_events_, none);
   lock.unlock();
   if (drops_frames) {
-    going_.clear();
+    writing_.clear();
     waiting_.clear();
   }
-  if (news != nothing && told_.fetch_or(news) == nothing) call_();
+  if (events != none && pending_events_.fetch_or(events) == none) notify_();
 }
 
 void Outbox::close() {
   Lock lock(mutex_);
   is_closed_ = true;
-  settle(lock);
+  unlock_and_notify(lock);
 }
 
-void Outbox::open(std::shared_ptr<const Wire> wire) {
+void Outbox::open(std::shared_ptr<const Channel> channel) {
   {
     const Lock lock(mutex_);
-    wire_ = std::move(wire);
-    ring_.emplace(wire_->outgoing);
+    channel_ = std::move(channel);
+    ring_.emplace(channel_->outgoing);
   }
   flush();
 }
 
 bool Outbox::flush() {
   Lock lock(mutex_);
-  if (pen_is_taken_ || !ring_ || (going_.empty() && waiting_.empty())) return false;
+  if (has_writer_ || !ring_ || (writing_.empty() && waiting_.empty())) return false;
   const std::size_t before = unsent_bytes();
-  pen_is_taken_ = true;
-  write_waiting(lock);
-  pen_is_taken_ = false;
+  has_writer_ = true;
+  write_queued(lock);
+  has_writer_ = false;
   const bool has_written = unsent_bytes() != before;
-  settle(lock);
+  unlock_and_notify(lock);
   return has_written;
 }
 
@@ -229,7 +229,7 @@ void Outbox::end() {
   Lock lock(mutex_);
   is_closed_ = is_ended_ = true;
   if (ring_) ring_->close();
-  settle(lock);
+  unlock_and_notify(lock);
 }
 
 }  // namespace peerq::shm

@@ -13,25 +13,25 @@
 #include <span>
 #include <vector>
 
+#include "channel.hpp"
 #include "peerq/port/transport.hpp"
-#include "wire.hpp"
 
 namespace peerq::shm {
 
 class Outbox {
  public:
   /// Events for the loop's thread to handle.
-  enum News : unsigned {
-    nothing = 0,
-    failed = 1,           ///< `failure` returns the cause.
-    writable = 2,         ///< The unsent bytes have fallen back to `unsent_bytes_low`.
-    everything_sent = 4,  ///< The queues are empty after `close`.
-    unfinished = 8,       ///< The writer has left queued frames for `flush`.
+  enum Event : unsigned {
+    none = 0,
+    failed = 1,       ///< `failure` returns the cause.
+    writable = 2,     ///< The unsent bytes have fallen back to `unsent_bytes_low`.
+    drained = 4,      ///< The queues are empty after `close`.
+    needs_flush = 8,  ///< The writer has left queued frames for `flush`.
   };
 
   /// `notify` is called when events become pending, on any thread and without the lock.
-  Outbox(const port::ConnectionLimits& limits, UniqueFunction<void()> call)
-      : limits_(limits), call_(std::move(call)) {}
+  Outbox(const port::ConnectionLimits& limits, UniqueFunction<void()> notify)
+      : limits_(limits), notify_(std::move(notify)) {}
 
   /// As `Connection::send`. **Thread** any.
   Result<void> send(std::span<const SharedBytes> parts);
@@ -46,11 +46,11 @@ class Outbox {
   // Only the loop's thread may call the methods below.
 
   /// Starts writing, beginning with the frames queued so far. Call it at most once, and not after `end`.
-  void open(std::shared_ptr<const Wire> wire);
+  void open(std::shared_ptr<const Channel> channel);
   /// Writes as much queued data as fits. Returns whether it made progress.
   bool flush();
   /// Returns and clears the pending events.
-  unsigned take_news() noexcept { return told_.exchange(nothing); }
+  unsigned take_events() noexcept { return pending_events_.exchange(none); }
   Error failure();
   /// Discards the unsent frames and marks the ring as closed, so that the remote side sees an orderly end.
   void end();
@@ -70,11 +70,11 @@ class Outbox {
     std::size_t size;
     Progress progress;
   };
-  enum class Outcome { written, no_room, corrupt };
+  enum class Outcome { written, ring_full, corrupt };
 
   // Called by the current writer, without the lock:
   Outcome write(std::span<const SharedBytes> parts, std::size_t size, Progress& progress);
-  Outcome write_going(std::size_t& written);
+  Outcome write_batch(std::size_t& written);
   void publish();
 
   // Called with the lock held:
@@ -83,15 +83,15 @@ class Outbox {
   template <class Parts>
   void write_or_queue(std::span<Parts> frames, Lock& lock);
   void enqueue(std::deque<Frame>& queue, std::span<const SharedBytes> parts, Progress progress);
-  void write_waiting(Lock& lock);
+  void write_queued(Lock& lock);
   void fail(Error why);
   /// Determines the events that the last change caused, releases the lock, and reports them.
-  void settle(Lock& lock);
+  void unlock_and_notify(Lock& lock);
 
   const port::ConnectionLimits limits_;
-  UniqueFunction<void()> call_;
+  UniqueFunction<void()> notify_;
   /// The events that were reported and that `take_events` has not returned yet.
-  std::atomic<unsigned> told_{nothing};
+  std::atomic<unsigned> pending_events_{none};
   /// The sum of `Progress::left` over both queues, plus what the writer has copied from them since it
   /// released the lock; 0 after `end`. Changed only under the lock.
   std::atomic<std::size_t> unsent_{0};
@@ -99,19 +99,19 @@ class Outbox {
   std::mutex mutex_;
   // Guarded by `mutex_`.
   std::deque<Frame> waiting_;
-  unsigned news_ = nothing;
+  unsigned new_events_ = none;
   Error failure_;
   bool is_closed_ = false;
   /// Implies `is_closed_`.
   bool is_ended_ = false;
   bool was_above_low_ = false;
   /// A thread is the writer. Only it may change the fields below, which it does without the lock.
-  bool pen_is_taken_ = false;
+  bool has_writer_ = false;
   /// The frames being written. They precede `waiting_`, and only the first can be partly written.
-  std::deque<Frame> going_;
+  std::deque<Frame> writing_;
   /// The bytes in the ring that the reader cannot see yet; 0 whenever there is no writer.
   std::size_t unpublished_ = 0;
-  std::shared_ptr<const Wire> wire_;
+  std::shared_ptr<const Channel> channel_;
   /// Set by `open`, and reset when nothing more may be written. Both happen under the lock.
   std::optional<RingWriter> ring_;
 };

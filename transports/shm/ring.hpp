@@ -23,7 +23,7 @@ namespace peerq::shm {
 
 /// The location of a ring. The size is a validated local copy, and is never read from shared memory.
 struct Ring {
-  RingHead* head = nullptr;
+  RingHeader* head = nullptr;
   std::byte* bytes = nullptr;
   std::size_t size = 0;
 };
@@ -40,8 +40,8 @@ class RingWriter {
 
   /// Returns the number of free bytes, or nothing if the reader's index is invalid. That index is reloaded
   /// only if fewer than `wanted` bytes are known to be free.
-  std::optional<std::size_t> room(std::size_t wanted) noexcept {
-    if (ring_.size - (written_ - read_seen_) < wanted && !look()) return std::nullopt;
+  std::optional<std::size_t> free_space(std::size_t wanted) noexcept {
+    if (ring_.size - (written_ - read_seen_) < wanted && !load_read_index()) return std::nullopt;
     return ring_.size - (written_ - read_seen_);
   }
 
@@ -66,9 +66,9 @@ class RingWriter {
 
   /// Requests a wake-up for when half of the ring is free. Returns false if it already is, or if the reader's
   /// index is invalid; `free_space` distinguishes the two.
-  [[nodiscard]] bool wait_for_room() noexcept {
+  [[nodiscard]] bool wait_for_space() noexcept {
     ring_.head->writer_waits.store(1);
-    if (look() && ring_.size - (written_ - read_seen_) < ring_.size / 2) return true;
+    if (load_read_index() && ring_.size - (written_ - read_seen_) < ring_.size / 2) return true;
     ring_.head->writer_waits.store(0, std::memory_order_relaxed);
     return false;
   }
@@ -77,7 +77,7 @@ class RingWriter {
   void close() noexcept { ring_.head->closed.store(1); }
 
  private:
-  bool look() noexcept {
+  bool load_read_index() noexcept {
     const std::uint64_t read = ring_.head->read.load();
     // A valid index lies between its previous value and `written_`. Comparing differences allows for
     // wraparound.

@@ -30,7 +30,7 @@ bool fits_address(const std::string& path) noexcept { return path.size() < sizeo
 
 /// Calls `bind` or `connect` with a path that `path_of` has accepted. A long path is reached through a
 /// descriptor of its directory.
-int call_with_name(decltype(&::connect) call, const Descriptor& socket, const std::string& path) {
+int call_with_path(decltype(&::connect) call, const Descriptor& socket, const std::string& path) {
   sockaddr_un name{};
   name.sun_family = AF_UNIX;
   Descriptor folder;
@@ -60,14 +60,14 @@ Descriptor lock_folder(const std::string& path) {
 
 /// Removes a stale socket, which it detects by connecting `probe`. Returns why the path cannot be used, or an
 /// empty string if it is free.
-std::string make_free(const std::string& path, const Descriptor& probe) {
+std::string remove_stale_socket(const std::string& path, const Descriptor& probe) {
   struct stat status {};
   if (::lstat(path.c_str(), &status) != 0) return errno == ENOENT ? "" : os::error_text(errno);
   if (!S_ISSOCK(status.st_mode)) return "the path exists and is not a socket; choose another path";
-  const Connected connected = connect_to(probe, path);
-  if (connected == Connected::yes || connected == Connected::busy)
+  const ConnectResult connected = connect_to(probe, path);
+  if (connected == ConnectResult::connected || connected == ConnectResult::busy)
     return "another server is listening there; stop it or choose another path";
-  if (connected == Connected::no_one && ::unlink(path.c_str()) == 0) return {};
+  if (connected == ConnectResult::no_listener && ::unlink(path.c_str()) == 0) return {};
   const int cause = errno;
   return "cannot replace the existing socket: " + os::error_text(cause);
 }
@@ -109,30 +109,30 @@ Descriptor make_socket() {
       [] { return ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0); });
 }
 
-Connected connect_to(const Descriptor& socket, const std::string& path) {
-  if (call_with_name(::connect, socket, path) == 0) return Connected::yes;
+ConnectResult connect_to(const Descriptor& socket, const std::string& path) {
+  if (call_with_path(::connect, socket, path) == 0) return ConnectResult::connected;
   switch (errno) {
-    case EAGAIN: return Connected::busy;
+    case EAGAIN: return ConnectResult::busy;
     case EACCES:
-    case EPERM: return Connected::no_right;
+    case EPERM: return ConnectResult::denied;
     case ECONNREFUSED:
-    case ENOENT: return Connected::no_one;
-    default: return Connected::failed;  // a socket of another kind, or no descriptor left here
+    case ENOENT: return ConnectResult::no_listener;
+    default: return ConnectResult::failed;  // a socket of another kind, or no descriptor left here
   }
 }
 
-Result<SocketFile> SocketFile::make(const std::string& path, bool is_for_all) {
+Result<SocketFile> SocketFile::make(const std::string& path, bool allows_other_users) {
   const std::string failure = "cannot listen on shm://" + path;
   const Descriptor lock = lock_folder(path);
   if (!lock) return system_error(errc::invalid_argument, failure + ": cannot open and lock its directory");
   const Descriptor probe = make_socket();
   if (!probe) return system_error(errc::limit_exceeded, "cannot create a socket");
-  if (const std::string obstacle = make_free(path, probe); !obstacle.empty())
+  if (const std::string obstacle = remove_stale_socket(path, probe); !obstacle.empty())
     return Error(errc::in_use, failure + ": " + obstacle);
   SocketFile file;
   file.socket_ = make_socket();
   if (!file.socket_) return system_error(errc::limit_exceeded, "cannot create a socket");
-  if (call_with_name(::bind, file.socket_, path) != 0) return system_error(errc::invalid_argument, failure);
+  if (call_with_path(::bind, file.socket_, path) != 0) return system_error(errc::invalid_argument, failure);
   struct stat status {};
   if (::lstat(path.c_str(), &status) == 0) {
     file.path_ = path;
@@ -140,7 +140,8 @@ Result<SocketFile> SocketFile::make(const std::string& path, bool is_for_all) {
     file.inode_ = status.st_ino;
   }
   // No client can connect before `listen`, so these permissions apply to every client.
-  if (!set_socket_mode(path, is_for_all ? 0666 : 0600) || ::listen(file.socket_.get(), backlog) != 0) {
+  if (!set_socket_mode(path, allows_other_users ? 0666 : 0600) ||
+      ::listen(file.socket_.get(), backlog) != 0) {
     return system_error(errc::invalid_argument, failure);
   }
   return file;

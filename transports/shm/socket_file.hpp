@@ -20,7 +20,7 @@ class SocketFile {
   /// permissions; the caller must then check each client's identity.
   /// **Errors** in_use: the path has a listener or is not a socket; invalid_argument: the directory is
   /// missing or inaccessible; limit_exceeded.
-  static Result<SocketFile> make(const std::string& path, bool is_for_all);
+  static Result<SocketFile> make(const std::string& path, bool allows_other_users);
 
   SocketFile(SocketFile&&) = default;
   SocketFile& operator=(SocketFile&&) = delete;
@@ -40,10 +40,10 @@ class SocketFile {
   ino_t inode_ = 0;
 };
 
-enum class Connected { yes, busy, no_one, no_right, failed };
+enum class ConnectResult { connected, busy, no_listener, denied, failed };
 
 /// Connects without blocking. Returns `busy` if the listener's backlog is full.
-Connected connect_to(const Descriptor& socket, const std::string& path);
+ConnectResult connect_to(const Descriptor& socket, const std::string& path);
 
 Descriptor make_socket();
 

@@ -10,7 +10,7 @@
 #include <string>
 
 #include "link.hpp"
-#include "listening.hpp"
+#include "listener.hpp"
 #include "memory.hpp"
 #include "os/listeners.hpp"
 #include "os/resource_limits.hpp"
@@ -27,10 +27,10 @@ namespace {
 ///
 /// The client's side of the handshake: connects to the listener's socket, sends the `Hello`, and then opens
 /// or ends the link.
-class Dial final : public Source, public std::enable_shared_from_this<Dial> {
+class Connector final : public Source, public std::enable_shared_from_this<Connector> {
  public:
-  Dial(std::shared_ptr<Loop> loop, std::shared_ptr<Link> link, const Users& users, std::string path,
-       Clock::time_point deadline)
+  Connector(std::shared_ptr<Loop> loop, std::shared_ptr<Link> link, const Users& users, std::string path,
+            Clock::time_point deadline)
       : loop_(std::move(loop)),
         link_(std::move(link)),
         users_(users),
@@ -39,7 +39,7 @@ class Dial final : public Source, public std::enable_shared_from_this<Dial> {
 
   void begin();
   void on_event(int descriptor, std::uint32_t events) override;
-  void on_time() override { begin(); }
+  void on_timer() override { begin(); }
   /// Called when the link has ended or the loop stops.
   void on_stop() override;
 
@@ -55,35 +55,35 @@ class Dial final : public Source, public std::enable_shared_from_this<Dial> {
   const Clock::time_point deadline_;
   Descriptor socket_;
   bool is_connected_ = false;
-  Peer peer_;
+  PeerCredentials peer_;
 };
 
 /// The system does not signal when a full backlog has space again, so the connect is retried.
 constexpr auto retry_interval = std::chrono::milliseconds(2);
 
-void Dial::begin() {
+void Connector::begin() {
   const auto now = Clock::now();
   if (now >= deadline_) return finish(Error(errc::timeout, "timed out connecting to shm://" + path_));
   if (is_connected_) return;
   if (!socket_) socket_ = make_socket();
   if (!socket_) return finish(system_error(errc::limit_exceeded, "cannot create a socket"));
   switch (connect_to(socket_, path_)) {
-    case Connected::busy:
+    case ConnectResult::busy:
       return loop_->set_timer(shared_from_this(), std::min(deadline_, now + retry_interval));
-    case Connected::failed: {
+    case ConnectResult::failed: {
       const std::string cause = os::error_text(errno);
       return finish(Error(errc::unreachable, "cannot connect to shm://" + path_ + ": " + cause));
     }
-    case Connected::no_one:
+    case ConnectResult::no_listener:
       return finish(Error(errc::unreachable, "no server is listening on shm://" + path_));
-    case Connected::no_right:
+    case ConnectResult::denied:
       return finish(
           Error(errc::peer_rejected,
                 "cannot connect to shm://" + path_ +
                     ": Permission denied; check the owner and mode of the socket and its directory"));
-    case Connected::yes: is_connected_ = true;
+    case ConnectResult::connected: is_connected_ = true;
   }
-  const auto peer = peer_of(socket_);
+  const auto peer = credentials_of(socket_);
   if (!peer) return finish(Error(errc::peer_rejected, "cannot determine which user runs the server"));
   if (!users_.allow(*peer)) {
     return finish(Error(errc::peer_rejected, "the server runs as another user, uid " +
@@ -98,25 +98,25 @@ void Dial::begin() {
   }
 }
 
-void Dial::on_event(int, std::uint32_t) {
-  loop_->forget(socket_.get());
+void Connector::on_event(int, std::uint32_t) {
+  loop_->unwatch(socket_.get());
   // A process that began as root may have become the server's user since.
   const bool is_trusted = users_.trust(peer_) || (users_.own == 0 && peer_.uid == ::geteuid());
-  auto wire = receive_welcome(std::move(socket_), is_trusted);
-  if (!wire) return finish(wire.error());
+  auto channel = receive_welcome(std::move(socket_), is_trusted);
+  if (!channel) return finish(channel.error());
   loop_->clear_timer(*this);
   const auto link = std::exchange(link_, nullptr);
-  link->open(std::move(*wire), identity_of(peer_, "shm://" + path_));
+  link->open(std::move(*channel), identity_of(peer_, "shm://" + path_));
 }
 
-void Dial::finish(const Error& why) {
+void Connector::finish(const Error& why) {
   if (const auto link = link_) link->end(why);
 }
 
-void Dial::on_stop() {
+void Connector::on_stop() {
   const auto self = shared_from_this();
   loop_->clear_timer(*this);
-  if (socket_) loop_->forget(socket_.get());
+  if (socket_) loop_->unwatch(socket_.get());
   socket_ = {};
   if (const auto link = std::exchange(link_, nullptr)) link->end(errc::closed);
 }
@@ -143,14 +143,15 @@ class ShmTransport final : public port::Transport {
     if (auto ready = prepare_to_dial(); !ready) return std::move(ready).error();
     if (auto allowed = check_shared_memory(); !allowed) return std::move(allowed).error();
     // Root needs no permission.
-    const bool is_for_all = std::ranges::any_of(users_.others, [](std::uint32_t uid) { return uid != 0; });
-    auto file = SocketFile::make(*path, is_for_all);
+    const bool allows_other_users =
+        std::ranges::any_of(users_.others, [](std::uint32_t uid) { return uid != 0; });
+    auto file = SocketFile::make(*path, allows_other_users);
     if (!file) return file.error();
-    auto listening =
-        std::make_shared<Listening>(loop_, Listening::Options{options, ring_bytes_, users_, address},
-                                    std::move(*file), std::move(acceptor));
-    loop_->post_or_throw([listening] { listening->resume(); });
-    return os::make_listener(address, [listening] { listening->end(); });
+    auto listener =
+        std::make_shared<Listener>(loop_, Listener::Options{options, ring_bytes_, users_, address},
+                                   std::move(*file), std::move(acceptor));
+    loop_->post_or_throw([listener] { listener->resume(); });
+    return os::make_listener(address, [listener] { listener->end(); });
   }
 
   std::shared_ptr<port::Connection> dial(const std::string& address, const port::DialOptions& options,
@@ -158,20 +159,20 @@ class ShmTransport final : public port::Transport {
     loop_->start();
     const auto link = std::make_shared<Link>(loop_, options.limits);
     link->set_handler(std::move(handler));
-    auto connection = link->for_user();
+    auto connection = link->user_handle();
     auto path = path_of(address);
     if (!path) {
       loop_->post_or_throw([link, why = path.error()] { link->end(why); });
       return connection;
     }
-    const auto dial =
-        std::make_shared<Dial>(loop_, link, users_, std::move(*path), Clock::now() + options.timeout);
-    link->set_maker(dial);
-    loop_->post_or_throw([dial] {
+    const auto connector =
+        std::make_shared<Connector>(loop_, link, users_, std::move(*path), Clock::now() + options.timeout);
+    link->set_connector(connector);
+    loop_->post_or_throw([connector] {
       try {
-        dial->begin();
+        connector->begin();
       } catch (const std::bad_alloc&) {
-        dial->on_stop();  // the loop may not know of it yet
+        connector->on_stop();  // the loop may not know of it yet
       }
     });
     return connection;
@@ -192,7 +193,7 @@ class ShmTransport final : public port::Transport {
 
 }  // namespace
 
-port::PeerIdentity identity_of(const Peer& peer, std::string address) {
+port::PeerIdentity identity_of(const PeerCredentials& peer, std::string address) {
   port::PeerIdentity identity;
   identity.same_process = peer.pid == ::getpid();
   identity.uid = peer.uid;

@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "channel.hpp"
 #include "peerq/port/transport.hpp"
-#include "wire.hpp"
 
 namespace peerq::shm {
 
@@ -16,14 +16,14 @@ struct Users {
   std::uint32_t own = 0;
   std::vector<std::uint32_t> others;
 
-  bool allow(const Peer& peer) const noexcept {
+  bool allow(const PeerCredentials& peer) const noexcept {
     return peer.uid == own || std::find(others.begin(), others.end(), peer.uid) != others.end();
   }
   /// A process of the same user is trusted, because it could harm this one anyway.
-  bool trust(const Peer& peer) const noexcept { return peer.uid == own; }
+  bool trust(const PeerCredentials& peer) const noexcept { return peer.uid == own; }
 };
 
 /// `address` names the remote side in messages.
-port::PeerIdentity identity_of(const Peer& peer, std::string address);
+port::PeerIdentity identity_of(const PeerCredentials& peer, std::string address);
 
 }  // namespace peerq::shm

@@ -8,7 +8,7 @@ namespace peerq::tcp {
 
 namespace {
 
-Error no_address(const std::string& text, const char* why) {
+Error invalid_address(const std::string& text, const char* why) {
   return {errc::invalid_argument,
           fmt::format("\"{}\": {}; write tcp://host:port or tls://host:port, IPv6 as [::1]", text, why)};
 }
@@ -17,26 +17,27 @@ Error no_address(const std::string& text, const char* why) {
 
 Result<Address> parse_address(const std::string& text) {
   const auto url = os::Url::parse(text);
-  if (!url) return no_address(text, "this is not a valid address");
-  if (url->scheme != "tcp" && url->scheme != "tls") return no_address(text, "the scheme is not tcp or tls");
-  if (url->host.empty()) return no_address(text, "the host is missing");
-  if (url->port.empty()) return no_address(text, "the port is missing");
+  if (!url) return invalid_address(text, "this is not a valid address");
+  if (url->scheme != "tcp" && url->scheme != "tls")
+    return invalid_address(text, "the scheme is not tcp or tls");
+  if (url->host.empty()) return invalid_address(text, "the host is missing");
+  if (url->port.empty()) return invalid_address(text, "the port is missing");
   const auto port = url->port_number();
-  if (!port) return no_address(text, "the port is above 65535");
+  if (!port) return invalid_address(text, "the port is above 65535");
   if (url->has_user_query_or_fragment || !url->path.empty())
-    return no_address(text, "nothing but a host and a port is allowed");
+    return invalid_address(text, "nothing but a host and a port is allowed");
   const bool is_localhost = os::equal_ignoring_case(url->host, "localhost");
   return Address{url->scheme == "tls", is_localhost ? "localhost" : url->host, *port, text};
 }
 
-std::optional<boost::asio::ip::address> in_numbers(const std::string& host) {
+std::optional<boost::asio::ip::address> parse_ip(const std::string& host) {
   boost::system::error_code error;
   const auto address = boost::asio::ip::make_address(host, error);
   if (error) return std::nullopt;
   return address;
 }
 
-std::string text_of(bool is_tls, const boost::asio::ip::tcp::endpoint& endpoint) {
+std::string address_text(bool is_tls, const boost::asio::ip::tcp::endpoint& endpoint) {
   const std::string host = endpoint.address().to_string();
   const bool needs_brackets = endpoint.address().is_v6();
   return fmt::format("{}://{}{}{}:{}", is_tls ? "tls" : "tcp", needs_brackets ? "[" : "", host,

@@ -24,8 +24,8 @@ struct Address {
 Result<Address> parse_address(const std::string& text);
 
 /// Returns nothing if `host` is not an IP address.
-std::optional<boost::asio::ip::address> in_numbers(const std::string& host);
+std::optional<boost::asio::ip::address> parse_ip(const std::string& host);
 
-std::string text_of(bool is_tls, const boost::asio::ip::tcp::endpoint& endpoint);
+std::string address_text(bool is_tls, const boost::asio::ip::tcp::endpoint& endpoint);
 
 }  // namespace peerq::tcp

@@ -15,25 +15,25 @@ namespace {
 
 /// If a local port has no listener, the kernel may choose it as the source port, and the socket connects to
 /// itself.
-bool is_own_echo(const Connector::Socket& socket) {
+bool is_self_connected(const Connector::Socket& socket) {
   boost::system::error_code error;
   return socket.local_endpoint(error) == socket.remote_endpoint(error);
 }
 
 }  // namespace
 
-Connector::Endpoints Connector::in_turns(const std::vector<boost::asio::ip::address>& addresses,
-                                         std::uint16_t port) {
+Connector::Endpoints Connector::interleave_families(const std::vector<boost::asio::ip::address>& addresses,
+                                                    std::uint16_t port) {
   Endpoints first;
   Endpoints second;
   for (const auto& address : addresses)
     (address.is_v6() == addresses.front().is_v6() ? first : second).emplace_back(address, port);
-  Endpoints turns;
+  Endpoints interleaved;
   for (std::size_t i = 0; i != std::max(first.size(), second.size()); ++i) {
-    if (i < first.size()) turns.push_back(first[i]);
-    if (i < second.size()) turns.push_back(second[i]);
+    if (i < first.size()) interleaved.push_back(first[i]);
+    if (i < second.size()) interleaved.push_back(second[i]);
   }
-  return turns;
+  return interleaved;
 }
 
 void Connector::start() {
@@ -54,7 +54,7 @@ void Connector::try_next() {
   const auto& endpoint = endpoints_[next_++];
   Socket& socket = attempts_.emplace_back(context_);
   auto finished = [self = shared_from_this(), &socket, &endpoint](const boost::system::error_code& error) {
-    self->connected(socket, endpoint, error);
+    self->on_connect(socket, endpoint, error);
   };
   if (const auto error = open_socket(socket, endpoint.protocol())) {
     boost::asio::post(context_, [finished, error] { finished(error); });
@@ -83,19 +83,20 @@ void Connector::retry() {
   const auto& endpoint = endpoints_[retries_++ % next_];
   if (open_socket(*retry_, endpoint.protocol())) return;
   retry_->async_connect(endpoint, [self = shared_from_this(), socket = retry_](const auto& error) {
-    if (!error && self->done_ && socket->is_open() && !is_own_echo(*socket)) self->finish(std::move(*socket));
+    if (!error && self->done_ && socket->is_open() && !is_self_connected(*socket))
+      self->finish(std::move(*socket));
   });
 }
 
-void Connector::connected(Socket& socket, const boost::asio::ip::tcp::endpoint& endpoint,
-                          const boost::system::error_code& error) {
+void Connector::on_connect(Socket& socket, const boost::asio::ip::tcp::endpoint& endpoint,
+                           const boost::system::error_code& error) {
   if (!done_) return;
-  if (error) return failed(endpoint, os::error_text(error.value()));
-  if (is_own_echo(socket)) return failed(endpoint, "no server is listening there");
+  if (error) return on_failure(endpoint, os::error_text(error.value()));
+  if (is_self_connected(socket)) return on_failure(endpoint, "no server is listening there");
   finish(std::move(socket));
 }
 
-void Connector::failed(const boost::asio::ip::tcp::endpoint& endpoint, const std::string& why) {
+void Connector::on_failure(const boost::asio::ip::tcp::endpoint& endpoint, const std::string& why) {
   // The caller's message names the address, so list the addresses only if there are several.
   if (endpoints_.size() == 1) return finish(Error(errc::unreachable, why));
   fmt::format_to(std::back_inserter(failures_), "{}{}: {}", failures_.empty() ? "" : "; ",

@@ -36,7 +36,8 @@ class Connector : public std::enable_shared_from_this<Connector> {
 
   /// Alternates between IPv4 and IPv6, starting with the family of the first address. The order within each
   /// family is preserved.
-  static Endpoints in_turns(const std::vector<boost::asio::ip::address>& addresses, std::uint16_t port);
+  static Endpoints interleave_families(const std::vector<boost::asio::ip::address>& addresses,
+                                       std::uint16_t port);
 
  private:
   static constexpr auto stagger = std::chrono::milliseconds(250);
@@ -47,9 +48,9 @@ class Connector : public std::enable_shared_from_this<Connector> {
   void try_next();
   void retry_after(std::chrono::milliseconds pause);
   void retry();
-  void connected(Socket& socket, const boost::asio::ip::tcp::endpoint& endpoint,
-                 const boost::system::error_code& error);
-  void failed(const boost::asio::ip::tcp::endpoint& endpoint, const std::string& why);
+  void on_connect(Socket& socket, const boost::asio::ip::tcp::endpoint& endpoint,
+                  const boost::system::error_code& error);
+  void on_failure(const boost::asio::ip::tcp::endpoint& endpoint, const std::string& why);
   void finish(Result<Socket> result);
 
   boost::asio::io_context& context_;

@@ -39,15 +39,15 @@ class FrameQueue {
   }
 
   /// Points `buffers` at the next bytes of the stream. Returns the number of entries used.
-  std::size_t gather(std::span<iovec> room) const noexcept {
+  std::size_t gather(std::span<iovec> buffers) const noexcept {
     std::size_t count = 0;
-    std::size_t gone = gone_;
+    std::size_t skip = offset_;
     const auto add = [&](const std::byte* data, std::size_t size) {
-      const std::size_t skipped = std::min(gone, size);
-      gone -= skipped;
-      if (skipped != size) room[count++] = {const_cast<std::byte*>(data) + skipped, size - skipped};
+      const std::size_t skipped = std::min(skip, size);
+      skip -= skipped;
+      if (skipped != size) buffers[count++] = {const_cast<std::byte*>(data) + skipped, size - skipped};
     };
-    for (auto i = next_; i != pieces_.size() && count + 3 <= room.size(); ++i) {
+    for (auto i = next_; i != pieces_.size() && count + 3 <= buffers.size(); ++i) {
       const Piece& piece = pieces_[i];
       add(piece.head.data(), piece.head_size);
       add(piece.bytes.bytes().data(), piece.bytes.size());
@@ -59,28 +59,28 @@ class FrameQueue {
   /// Removes the next `count` bytes of the stream, which must have been gathered. Returns how many of them
   /// were payload. Partly written buffers count too, so that a large frame shows progress.
   std::size_t take(std::size_t count) {
-    const std::size_t told = empty() ? 0 : pieces_[next_].bytes_among(gone_);
+    const std::size_t reported = empty() ? 0 : pieces_[next_].payload_within(offset_);
     std::size_t bytes = 0;
-    for (gone_ += count; next_ != pieces_.size() && gone_ >= pieces_[next_].size(); ++next_) {
+    for (offset_ += count; next_ != pieces_.size() && offset_ >= pieces_[next_].size(); ++next_) {
       Piece& piece = pieces_[next_];
-      gone_ -= piece.size();
+      offset_ -= piece.size();
       bytes += piece.bytes.size();
       piece.bytes = {};
     }
     if (empty()) {
       clear();
     } else {
-      bytes += pieces_[next_].bytes_among(gone_);
+      bytes += pieces_[next_].payload_within(offset_);
     }
-    return bytes - told;
+    return bytes - reported;
   }
 
   void clear() {
     // Release the capacity that a burst needed.
-    if (pieces_.capacity() > kept_max) pieces_ = {};
+    if (pieces_.capacity() > retained_pieces_max) pieces_ = {};
     pieces_.clear();
     next_ = 0;
-    gone_ = 0;
+    offset_ = 0;
   }
 
  private:
@@ -91,19 +91,19 @@ class FrameQueue {
     std::uint8_t padding;
     std::size_t size() const noexcept { return head_size + bytes.size() + padding; }
     /// Returns how many of the piece's first `count` bytes are payload.
-    std::size_t bytes_among(std::size_t count) const noexcept {
+    std::size_t payload_within(std::size_t count) const noexcept {
       return std::min(count - std::min<std::size_t>(count, head_size), bytes.size());
     }
   };
 
   static constexpr std::array<std::byte, port::frame_alignment> zeros{};
-  static constexpr std::size_t kept_max = 4096;
+  static constexpr std::size_t retained_pieces_max = 4096;
 
   std::vector<Piece> pieces_;
   /// The index of the first piece that is not completely written.
   std::size_t next_ = 0;
   /// The bytes written of that piece: less than its size, and 0 if the queue is empty.
-  std::size_t gone_ = 0;
+  std::size_t offset_ = 0;
 };
 
 }  // namespace peerq::tcp

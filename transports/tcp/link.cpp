@@ -12,10 +12,10 @@ namespace peerq::tcp {
 namespace {
 
 /// A connection yields to the others after this many reads or writes.
-constexpr int turns_max = 16;
+constexpr int operations_per_turn = 16;
 
 /// The extra time for input that arrived before the deadline, but that a busy loop has not read yet.
-constexpr auto late_look_interval = std::chrono::milliseconds(500);
+constexpr auto deadline_extension = std::chrono::milliseconds(500);
 
 bool has_hung_up(int socket) noexcept {
   pollfd wanted{.fd = socket, .events = POLLRDHUP, .revents = 0};
@@ -45,7 +45,7 @@ Link::Link(std::shared_ptr<Loop> loop, Options options)
       splitter_(options_.limits.frame_bytes_max),
       deadline_(loop_->context()) {}
 
-std::shared_ptr<port::Connection> Link::for_user() {
+std::shared_ptr<port::Connection> Link::user_handle() {
   return {this, [self = shared_from_this()](port::Connection*) { self->cancel(); }};
 }
 
@@ -103,33 +103,33 @@ void Link::wait(Socket::wait_type readiness, Turn turn) {
   });
 }
 
-void Link::limit(Duration time) {
+void Link::set_deadline(Duration time) {
   if (time == Duration::zero()) return;
   deadline_.expires_after(time);
   deadline_.async_wait([self = shared_from_this()](const boost::system::error_code& error) {
-    if (!error && self->deadline_.expiry() <= std::chrono::steady_clock::now()) self->late();
+    if (!error && self->deadline_.expiry() <= std::chrono::steady_clock::now()) self->on_deadline();
   });
 }
 
 /// Moves the expiry, because cancelling would not stop a handler that is already queued.
-void Link::unlimit() { deadline_.expires_at(std::chrono::steady_clock::time_point::max()); }
+void Link::clear_deadline() { deadline_.expires_at(std::chrono::steady_clock::time_point::max()); }
 
-void Link::late() {
+void Link::on_deadline() {
   if (has_closed_) return end(errc::closed);
   if (write_error_.code != errc::ok) return fail(write_error_);
   // Input is waiting, so the delay is ours, as in a burst of connections. Extend the deadline.
   boost::system::error_code ignored;
-  if (is_step_queued_ || socket_.available(ignored) != 0) return limit(late_look_interval);
-  fail({errc::timeout, fmt::format("{} in time", awaited_)});
+  if (is_step_queued_ || socket_.available(ignored) != 0) return set_deadline(deadline_extension);
+  fail({errc::timeout, fmt::format("{} in time", timeout_text_)});
 }
 
 void Link::begin(Socket socket, std::unique_ptr<Stream> stream) {
-  undo_ = {};
+  cancel_connect_ = {};
   socket_ = std::move(socket);
   close_on_fork_ = os::CloseOnFork(socket_.native_handle());
   stream_ = std::move(stream);
-  if (options_.first_byte_time != Duration::zero()) awaited_ = "no data arrived";
-  if (!has_closed_) limit(options_.is_dialled ? options_.handshake_time : options_.first_byte_time);
+  if (options_.first_byte_time != Duration::zero()) timeout_text_ = "no data arrived";
+  if (!has_closed_) set_deadline(options_.is_dialled ? options_.handshake_time : options_.first_byte_time);
   handshake();
 }
 
@@ -139,7 +139,7 @@ void Link::handshake() {
   auto step = [weak = weak_from_this()] {
     if (const auto self = weak.lock()) self->costly_handshake_step();
   };
-  loop_->post_costly(std::move(step), is_new_caller_);
+  loop_->post_costly(std::move(step), is_new_client_);
 }
 
 /// A client may give up while its handshake is queued. A server that still answered all such clients would
@@ -149,7 +149,7 @@ void Link::costly_handshake_step() {
   boost::system::error_code ignored;
   if (!has_ended_ && socket_.available(ignored) != 0) {
     note_first_byte();
-    if (std::exchange(is_new_caller_, false) && has_hung_up(socket_.native_handle()))
+    if (std::exchange(is_new_client_, false) && has_hung_up(socket_.native_handle()))
       return fail(closed_in_handshake());
   }
   handshake_step();
@@ -157,24 +157,25 @@ void Link::costly_handshake_step() {
 
 void Link::handshake_step() {
   if (has_ended_) return;
-  Step step = stream_->handshake();
+  IoResult step = stream_->handshake();
   switch (step.state) {
-    case Step::State::done: return opened();
-    case Step::State::wants_read: return wait(Socket::wait_read, &Link::go_on_with_handshake);
-    case Step::State::wants_write: return wait(Socket::wait_write, &Link::handshake);
-    case Step::State::ended: return fail(closed_in_handshake());
-    case Step::State::failed: return fail(step.why);
+    case IoResult::State::done: return opened();
+    case IoResult::State::wants_read: return wait(Socket::wait_read, &Link::continue_handshake);
+    case IoResult::State::wants_write: return wait(Socket::wait_write, &Link::handshake);
+    case IoResult::State::ended: return fail(closed_in_handshake());
+    case IoResult::State::failed: return fail(step.why);
   }
 }
 
-void Link::go_on_with_handshake() {
+void Link::continue_handshake() {
   note_first_byte();
   handshake();
 }
 
 void Link::note_first_byte() {
-  awaited_ = "no TLS handshake";
-  if (!std::exchange(has_read_, true) && !has_closed_ && !options_.is_dialled) limit(options_.handshake_time);
+  timeout_text_ = "no TLS handshake";
+  if (!std::exchange(has_read_, true) && !has_closed_ && !options_.is_dialled)
+    set_deadline(options_.handshake_time);
 }
 
 void Link::opened() {
@@ -182,31 +183,31 @@ void Link::opened() {
   peer_.address = options_.address;
   has_opened_ = true;
   // An accepted connection keeps its deadline until the first byte arrives.
-  if (!has_closed_ && (has_read_ || options_.first_byte_time == Duration::zero())) unlimit();
+  if (!has_closed_ && (has_read_ || options_.first_byte_time == Duration::zero())) clear_deadline();
   queue_.open();
   handler_->on_open();
   is_reading_ = true;
   write_turn();
   if (has_ended_) return;
-  if (stream_->holds_input()) return read_turn();
+  if (stream_->has_buffered_input()) return read_turn();
   wait(Socket::wait_read, &Link::read_turn);
 }
 
 void Link::read_turn() {
   if (has_ended_) return;
   is_reading_ = true;
-  for (int turn = 0; turn != turns_max; ++turn) {
+  for (int turn = 0; turn != operations_per_turn; ++turn) {
     if (!has_closed_ && !deliver()) return;
-    Step step = stream_->read(splitter_.room());
+    IoResult step = stream_->read(splitter_.room());
     switch (step.state) {
-      case Step::State::done: break;
-      case Step::State::wants_read: return wait(Socket::wait_read, &Link::read_turn);
-      case Step::State::wants_write: return wait(Socket::wait_write, &Link::read_turn);
-      case Step::State::ended: return stream_ended();
-      case Step::State::failed: return fail(step.why);
+      case IoResult::State::done: break;
+      case IoResult::State::wants_read: return wait(Socket::wait_read, &Link::read_turn);
+      case IoResult::State::wants_write: return wait(Socket::wait_write, &Link::read_turn);
+      case IoResult::State::ended: return stream_ended();
+      case IoResult::State::failed: return fail(step.why);
     }
     if (has_closed_) continue;  // input after `close` is discarded
-    if (!std::exchange(has_read_, true)) unlimit();
+    if (!std::exchange(has_read_, true)) clear_deadline();
     splitter_.filled(step.count);
     has_new_bytes_ = true;
     received_bytes_.fetch_add(step.count, std::memory_order_relaxed);
@@ -250,10 +251,10 @@ void Link::resume_turn() {
 }
 
 void Link::write_turn() {
-  for (int turn = 0; turn != turns_max; ++turn) {
+  for (int turn = 0; turn != operations_per_turn; ++turn) {
     if (has_ended_) return;
-    Step step = stream_->write(queue_.outgoing());
-    if (step.state == Step::State::failed) {
+    IoResult step = stream_->write(queue_.outgoing());
+    if (step.state == IoResult::State::failed) {
       write_error_ = std::move(step.why);
       return write_failed();
     }
@@ -261,22 +262,22 @@ void Link::write_turn() {
     if (progress.is_writable_again && !progress.is_closing && !is_cancelled_.load()) handler_->on_writable();
     if (progress.is_idle && progress.is_closing) finish();
     if (progress.is_idle) return;
-    if (step.state == Step::State::wants_write) return wait(Socket::wait_write, &Link::write_turn);
+    if (step.state == IoResult::State::wants_write) return wait(Socket::wait_write, &Link::write_turn);
   }
   post(&Link::write_turn);
 }
 
 /// Reads the remaining input first, because it may explain why the remote side disconnected.
 void Link::write_failed() {
-  awaited_ = "";
-  if (is_reading_) return limit(std::chrono::seconds(1));
+  timeout_text_ = "";
+  if (is_reading_) return set_deadline(std::chrono::seconds(1));
   fail(write_error_);
 }
 
 void Link::close_turn() {
   if (has_ended_) return;
   has_closed_ = true;
-  limit(options_.closing_time);
+  set_deadline(options_.closing_time);
   if (!has_opened_) return;
   if (queue_.try_become_writer()) write_turn();
   if (!is_reading_) read_turn();
@@ -284,7 +285,7 @@ void Link::close_turn() {
 
 /// Shuts down the sending direction, once all frames have been written after `close`.
 void Link::finish() {
-  if (!has_ended_ && stream_->finish().state == Step::State::wants_write)
+  if (!has_ended_ && stream_->finish().state == IoResult::State::wants_write)
     wait(Socket::wait_write, &Link::finish);
 }
 
@@ -293,15 +294,15 @@ void Link::end(Error why) {
   // Errors after a local close are not reported.
   if (has_closed_ && has_opened_) why = errc::closed;
   deadline_.cancel();
-  if (undo_) std::exchange(undo_, {})();
-  if (stream_) stream_->shut();
+  if (cancel_connect_) std::exchange(cancel_connect_, {})();
+  if (stream_) stream_->stop_writes();
   boost::system::error_code ignored;
   close_on_fork_ = {};
   socket_.close(ignored);
   const auto dropped = queue_.discard();
   if (handler_) handler_->on_end(why);
   handler_.reset();
-  place_.reset();
+  slot_.reset();
   loop_->remove(this);
 }
 

@@ -21,7 +21,7 @@
 
 namespace peerq::tcp {
 
-class Link final : public port::Connection, public Member, public std::enable_shared_from_this<Link> {
+class Link final : public port::Connection, public LoopMember, public std::enable_shared_from_this<Link> {
  public:
   using Socket = boost::asio::ip::tcp::socket;
   using Duration = std::chrono::steady_clock::duration;
@@ -43,7 +43,7 @@ class Link final : public port::Connection, public Member, public std::enable_sh
   Link(std::shared_ptr<Loop> loop, Options options);
 
   /// Returns the pointer for the user. Destroying its last copy cancels the connection.
-  std::shared_ptr<port::Connection> for_user();
+  std::shared_ptr<port::Connection> user_handle();
 
   Result<void> send(std::span<const SharedBytes> parts) override;
   Result<void> send_all(std::span<const std::vector<SharedBytes>> frames) override;
@@ -65,14 +65,14 @@ class Link final : public port::Connection, public Member, public std::enable_sh
   /// Call it before `begin`. A link that is refused has no handler.
   void set_handler(std::shared_ptr<port::ConnectionHandler> handler) { handler_ = std::move(handler); }
   /// Sets the listener's connection slot, which is released when the link ends.
-  void set_place(std::shared_ptr<void> place) { place_ = std::move(place); }
+  void set_slot(std::shared_ptr<void> slot) { slot_ = std::move(slot); }
   /// Sets the task with which `end` cancels a pending connect.
-  void set_undo(Task undo) { undo_ = std::move(undo); }
+  void set_cancel_connect(Task task) { cancel_connect_ = std::move(task); }
 
   /// Sets what a timeout error reports as missing. `what` must be a string literal.
-  void await(const char* what) noexcept { awaited_ = what; }
+  void set_timeout_text(const char* what) noexcept { timeout_text_ = what; }
   /// Ends the connection with `timeout` unless it opens within this time. Replaces the previous deadline.
-  void limit(Duration time);
+  void set_deadline(Duration time);
 
   /// Starts the handshake on a connected socket. Call it at most once.
   void begin(Socket socket, std::unique_ptr<Stream> stream);
@@ -80,7 +80,7 @@ class Link final : public port::Connection, public Member, public std::enable_sh
   void end(Error why);
   /// Like `end`, but adds the remote address to the error.
   void fail(const Error& why);
-  void end_with_loop() override { end(errc::closed); }
+  void on_stop() override { end(errc::closed); }
   bool has_ended() const noexcept { return has_ended_; }
 
  private:
@@ -92,11 +92,11 @@ class Link final : public port::Connection, public Member, public std::enable_sh
 
   // Called on the loop's thread.
   void wait(Socket::wait_type readiness, Turn turn);
-  void unlimit();
+  void clear_deadline();
   void handshake();
   void costly_handshake_step();
   void handshake_step();
-  void go_on_with_handshake();
+  void continue_handshake();
   void note_first_byte();
   void opened();
   void read_turn();
@@ -107,7 +107,7 @@ class Link final : public port::Connection, public Member, public std::enable_sh
   void write_failed();
   void close_turn();
   void finish();
-  void late();
+  void on_deadline();
   void cancel_turn() { end(errc::closed); }
   void drop_slow_reader() { end(errc::slow_consumer); }
 
@@ -128,18 +128,18 @@ class Link final : public port::Connection, public Member, public std::enable_sh
   std::unique_ptr<Stream> stream_;
   port::FrameSplitter splitter_;
   boost::asio::steady_timer deadline_;
-  const char* awaited_ = "";
+  const char* timeout_text_ = "";
   /// The error of a failed write, after which nothing more is written.
   Error write_error_;
-  std::shared_ptr<void> place_;
-  Task undo_;
+  std::shared_ptr<void> slot_;
+  Task cancel_connect_;
   bool has_read_ = false;
   /// Bytes were read since the last check for a partial frame.
   bool has_new_bytes_ = false;
   /// A step of the handshake is queued on the loop.
   bool is_step_queued_ = false;
   /// It was accepted, and no step of the handshake has had input yet.
-  bool is_new_caller_ = !options_.is_dialled;
+  bool is_new_client_ = !options_.is_dialled;
   bool has_opened_ = false;
   bool has_closed_ = false;
   bool has_ended_ = false;

@@ -24,14 +24,14 @@ Error bind_error(int code, std::uint16_t port) {
 
 }  // namespace
 
-Listening::Listening(std::shared_ptr<Loop> loop, Options options, port::Acceptor acceptor)
+Listener::Listener(std::shared_ptr<Loop> loop, Options options, port::Acceptor acceptor)
     : loop_(std::move(loop)),
       options_(std::move(options)),
       acceptor_(std::move(acceptor)),
       socket_(loop_->context()),
       pause_(loop_->context()) {}
 
-Result<std::string> Listening::listen(const Endpoint& endpoint) {
+Result<std::string> Listener::listen(const Endpoint& endpoint) {
   boost::system::error_code error;
   const std::lock_guard lock(mutex_);
   error = open_socket(socket_, endpoint.protocol());
@@ -46,12 +46,12 @@ Result<std::string> Listening::listen(const Endpoint& endpoint) {
   if (!error) socket_.listen(boost::asio::socket_base::max_listen_connections, error);
   if (os::is_resource_error(error.value())) return os::shortage(error.value());
   if (error) return bind_error(error.value(), endpoint.port());
-  std::string address = text_of(options_.tls != nullptr, socket_.local_endpoint());
+  std::string address = address_text(options_.tls != nullptr, socket_.local_endpoint());
   log_ = os::AcceptLog(options_.listen.observer, address);
   return address;
 }
 
-void Listening::accept_next() {
+void Listener::accept_next() {
   if (is_waiting_) return;
   if (connections_count_ >= options_.listen.connections_max)
     return log_.full(options_.listen.connections_max);
@@ -66,27 +66,27 @@ void Listening::accept_next() {
   is_waiting_ = true;
 }
 
-bool Listening::resume() {
+bool Listener::resume() {
   accept_next();
   return true;
 }
 
-boost::system::error_code Listening::accept(Link::Socket& socket) {
+boost::system::error_code Listener::accept(Link::Socket& socket) {
   const std::lock_guard lock(mutex_);
   if (is_stopped_) return boost::asio::error::operation_aborted;
   return accept_socket(socket_, socket, from_);
 }
 
-void Listening::accepted(const boost::system::error_code& error, Link::Socket socket) {
+void Listener::accepted(const boost::system::error_code& error, Link::Socket socket) {
   if (error == boost::asio::error::operation_aborted) return;
   if (error == boost::asio::error::would_block) return accept_next();
   if (error) return pause(error);
   log_.accepted();
-  welcome(std::move(socket));
+  admit(std::move(socket));
   accept_next();
 }
 
-void Listening::pause(const boost::system::error_code& error) {
+void Listener::pause(const boost::system::error_code& error) {
   log_.paused(os::error_text(error.value()));
   pause_.expires_after(os::accept_retry_interval);
   pause_.async_wait([self = shared_from_this()](const boost::system::error_code&) {
@@ -96,17 +96,17 @@ void Listening::pause(const boost::system::error_code& error) {
   is_waiting_ = true;
 }
 
-void Listening::welcome(Link::Socket socket) {
+void Listener::admit(Link::Socket socket) {
   const int handle = socket.native_handle();
   Link::Options options = options_.link;
-  options.address = text_of(options_.tls != nullptr, from_);
+  options.address = address_text(options_.tls != nullptr, from_);
   const auto link = std::make_shared<Link>(loop_, std::move(options));
-  link->set_place(take_place());
+  link->set_slot(acquire_slot());
   std::shared_ptr<port::ConnectionHandler> handler;
   {
     const std::lock_guard lock(mutex_);
     if (is_stopped_) return;
-    handler = acceptor_(link->for_user());
+    handler = acceptor_(link->user_handle());
   }
   if (!handler) return link->end(errc::peer_rejected);
   link->set_handler(std::move(handler));
@@ -117,25 +117,25 @@ void Listening::welcome(Link::Socket socket) {
   link->begin(std::move(socket), std::move(*stream));
 }
 
-std::shared_ptr<void> Listening::take_place() {
+std::shared_ptr<void> Listener::acquire_slot() {
   ++connections_count_;
   return {this, [self = shared_from_this()](void*) {
             // Not at once: a connection may be refused while another is being accepted.
             self->loop_->post([weak = self->weak_from_this()] {
-              const auto listening = weak.lock();
-              if (!listening) return;
-              --listening->connections_count_;
-              listening->accept_next();
+              const auto listener = weak.lock();
+              if (!listener) return;
+              --listener->connections_count_;
+              listener->accept_next();
             });
           }};
 }
 
-void Listening::end_with_loop() {
+void Listener::on_stop() {
   stop();
   pause_.cancel();
 }
 
-void Listening::stop() {
+void Listener::stop() {
   port::Acceptor acceptor;  // destroyed without the lock
   const std::lock_guard lock(mutex_);
   is_stopped_ = true;

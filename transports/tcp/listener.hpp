@@ -18,7 +18,7 @@
 
 namespace peerq::tcp {
 
-class Listening final : public Member, public std::enable_shared_from_this<Listening> {
+class Listener final : public LoopMember, public std::enable_shared_from_this<Listener> {
  public:
   using Endpoint = boost::asio::ip::tcp::endpoint;
 
@@ -31,7 +31,7 @@ class Listening final : public Member, public std::enable_shared_from_this<Liste
     Link::Options link;
   };
 
-  Listening(std::shared_ptr<Loop> loop, Options options, port::Acceptor acceptor);
+  Listener(std::shared_ptr<Loop> loop, Options options, port::Acceptor acceptor);
 
   /// Returns the address with the assigned port. **Errors** in_use, invalid_argument, limit_exceeded.
   Result<std::string> listen(const Endpoint& endpoint);
@@ -40,15 +40,15 @@ class Listening final : public Member, public std::enable_shared_from_this<Liste
 
   /// Stops listening, and waits for a running acceptor to return. **Thread** any, but not from the acceptor.
   void stop();
-  void end_with_loop() override;
+  void on_stop() override;
   bool resume() override;
 
  private:
   boost::system::error_code accept(Link::Socket& socket);
   void accepted(const boost::system::error_code& error, Link::Socket socket);
-  void welcome(Link::Socket socket);
+  void admit(Link::Socket socket);
   void pause(const boost::system::error_code& error);
-  std::shared_ptr<void> take_place();
+  std::shared_ptr<void> acquire_slot();
 
   const std::shared_ptr<Loop> loop_;
   const Options options_;

@@ -32,26 +32,26 @@ void Loop::start_thread_once() {
     thread_ = os::start_thread("peerq-tcp", [self = shared_from_this()] { self->run(); });
 }
 
-void Loop::add(std::shared_ptr<Member> member) {
+void Loop::add(std::shared_ptr<LoopMember> member) {
   const std::lock_guard lock(mutex_);
   if (is_stopping_) {
     // A connection was accepted on the loop's thread during shutdown.
-    boost::asio::post(context_, [member] { member->end_with_loop(); });
+    boost::asio::post(context_, [member] { member->on_stop(); });
   } else {
     start_thread_once();
   }
-  const Member* const key = member.get();
+  const LoopMember* const key = member.get();
   members_.emplace(key, std::move(member));
 }
 
-void Loop::remove(const Member* member) {
+void Loop::remove(const LoopMember* member) {
   decltype(members_)::node_type removed;  // destroyed without the lock
   const std::lock_guard lock(mutex_);
   removed = members_.extract(member);
 }
 
-void Loop::post_costly(Task task, bool is_for_new_caller) {
-  std::deque<Task>& tasks = is_for_new_caller ? new_caller_tasks_ : costly_tasks_;
+void Loop::post_costly(Task task, bool is_for_new_client) {
+  std::deque<Task>& tasks = is_for_new_client ? new_client_tasks_ : costly_tasks_;
   tasks.push_back(std::move(task));
   if (costly_count() == 1) boost::asio::post(context_, [this] { run_next_costly(); });
 }
@@ -59,8 +59,8 @@ void Loop::post_costly(Task task, bool is_for_new_caller) {
 // Asio polls the sockets before it runs a handler that another has posted.
 void Loop::run_next_costly() {
   if (costly_count() == 0) return;
-  is_new_callers_turn_ = costly_tasks_.empty() || (!is_new_callers_turn_ && !new_caller_tasks_.empty());
-  std::deque<Task>& tasks = is_new_callers_turn_ ? new_caller_tasks_ : costly_tasks_;
+  is_new_clients_turn_ = costly_tasks_.empty() || (!is_new_clients_turn_ && !new_client_tasks_.empty());
+  std::deque<Task>& tasks = is_new_clients_turn_ ? new_client_tasks_ : costly_tasks_;
   Task task = std::move(tasks.front());
   tasks.pop_front();
   if (costly_count() != 0) boost::asio::post(context_, [this] { run_next_costly(); });
@@ -84,7 +84,7 @@ void Loop::stop() {
 }
 
 void Loop::run() {
-  runs_on_.store(std::this_thread::get_id());
+  running_thread_.store(std::this_thread::get_id());
   while (work_.owns_work() || must_recover_.load()) {
     try {
       context_.restart();
@@ -95,13 +95,13 @@ void Loop::run() {
       std::this_thread::sleep_for(std::chrono::milliseconds(1));
     }
   }
-  runs_on_.store(std::thread::id());  // the system may reuse the id
+  running_thread_.store(std::thread::id());  // the system may reuse the id
 }
 
 /// Ends the existing connections and resumes the listeners. Connections dialled meanwhile are kept.
 void Loop::recover() {
   costly_tasks_.clear();
-  new_caller_tasks_.clear();
+  new_client_tasks_.clear();
   std::unique_lock lock(mutex_);
   if (is_stopping_) {
     lock.unlock();
@@ -114,7 +114,7 @@ void Loop::recover() {
     if (broken == members_.end()) return;
     auto member = std::move(members_.extract(broken).mapped());
     lock.unlock();
-    std::exchange(member, nullptr)->end_with_loop();
+    std::exchange(member, nullptr)->on_stop();
     lock.lock();
   }
 }
@@ -125,7 +125,7 @@ void Loop::end_members() {
   while (!members_.empty()) {
     auto member = std::move(members_.extract(members_.begin()).mapped());
     lock.unlock();
-    std::exchange(member, nullptr)->end_with_loop();
+    std::exchange(member, nullptr)->on_stop();
     lock.lock();
   }
   work_.reset();

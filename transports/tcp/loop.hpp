@@ -19,11 +19,11 @@
 namespace peerq::tcp {
 
 /// A link or listener that is registered with a loop, and must end before the loop does.
-class Member {
+class LoopMember {
  public:
-  virtual ~Member() = default;
+  virtual ~LoopMember() = default;
   /// Called on the loop's thread when it stops, or when `resume` has returned false.
-  virtual void end_with_loop() = 0;
+  virtual void on_stop() = 0;
   /// Called after an exception on the loop, which may have lost a handler of this member. Returns false if
   /// the member must end. It must not call the loop.
   virtual bool resume() { return false; }
@@ -39,14 +39,14 @@ class Loop : public std::enable_shared_from_this<Loop> {
   boost::asio::io_context& context() noexcept { return context_; }
 
   /// Whether the caller is the loop's thread.
-  bool runs_caller() const noexcept { return runs_on_.load() == std::this_thread::get_id(); }
+  bool runs_caller() const noexcept { return running_thread_.load() == std::this_thread::get_id(); }
 
   /// Creates Asio's descriptors and the thread now, instead of on first use. **Errors** limit_exceeded.
   Result<void> start();
 
   /// Keeps the member until `remove`. The first one starts the thread.
-  void add(std::shared_ptr<Member> member);
-  void remove(const Member* member);
+  void add(std::shared_ptr<LoopMember> member);
+  void remove(const LoopMember* member);
 
   /// For destructors and other callers that cannot retry. If there is no memory for the task, all connections
   /// end instead.
@@ -64,7 +64,7 @@ class Loop : public std::enable_shared_from_this<Loop> {
   /// cannot hold up the frames of open connections. Tasks for new clients alternate with the others, so that
   /// a handshake in progress does not wait behind all of them.
   /// **Thread** the loop's.
-  void post_costly(Task task, bool is_for_new_caller);
+  void post_costly(Task task, bool is_for_new_client);
 
   /// Ends all members and joins the thread. If called on that thread, it returns first, and the thread exits
   /// soon afterwards.
@@ -75,25 +75,25 @@ class Loop : public std::enable_shared_from_this<Loop> {
   void start_thread_once();
   void run();
   void run_next_costly();
-  std::size_t costly_count() const noexcept { return costly_tasks_.size() + new_caller_tasks_.size(); }
+  std::size_t costly_count() const noexcept { return costly_tasks_.size() + new_client_tasks_.size(); }
   void recover();
   void end_members();
 
   // Asked for one thread, Asio spares locks where the loop posts to itself; others may still post.
   boost::asio::io_context context_{1};
   boost::asio::executor_work_guard<boost::asio::io_context::executor_type> work_{context_.get_executor()};
-  std::atomic<std::thread::id> runs_on_{};
+  std::atomic<std::thread::id> running_thread_{};
   /// Set after an exception, which leaves the connections in an unknown state. Their owners reconnect.
   std::atomic<bool> must_recover_{false};
   /// Guards the next three fields.
   std::mutex mutex_;
-  std::unordered_map<const Member*, std::shared_ptr<Member>> members_;
+  std::unordered_map<const LoopMember*, std::shared_ptr<LoopMember>> members_;
   std::thread thread_;
   bool is_stopping_ = false;
   /// Used only on the loop's thread. `run_next_costly` is posted while there are tasks in either queue.
   std::deque<Task> costly_tasks_;
-  std::deque<Task> new_caller_tasks_;
-  bool is_new_callers_turn_ = false;
+  std::deque<Task> new_client_tasks_;
+  bool is_new_clients_turn_ = false;
 };
 
 }  // namespace peerq::tcp

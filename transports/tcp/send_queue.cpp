@@ -67,7 +67,7 @@ std::array<FrameQueue, 2> SendQueue::discard() {
   return {std::exchange(incoming_, {}), is_direct_ ? FrameQueue() : std::exchange(outgoing_, {})};
 }
 
-bool SendQueue::end_direct_write(const Step& step) {
+bool SendQueue::end_direct_write(const IoResult& step) {
   FrameQueue dropped;  // destroyed without the lock
   const std::lock_guard lock(mutex_);
   is_direct_ = false;
@@ -76,18 +76,19 @@ bool SendQueue::end_direct_write(const Step& step) {
     return false;
   }
   unsent_bytes_.fetch_sub(step.count, std::memory_order_relaxed);
-  const bool is_drained = step.state == Step::State::done && outgoing_.empty() && incoming_.empty();
+  const bool is_drained = step.state == IoResult::State::done && outgoing_.empty() && incoming_.empty();
   if (!is_drained || is_closing_ || was_above_low_) return true;
   has_writer_ = false;
   last_write_ = std::chrono::steady_clock::now();
   return false;
 }
 
-SendQueue::Progress SendQueue::end_loop_write(const Step& step) {
+SendQueue::Progress SendQueue::end_loop_write(const IoResult& step) {
   const std::lock_guard lock(mutex_);
   const std::size_t unsent = unsent_bytes_.fetch_sub(step.count, std::memory_order_relaxed) - step.count;
   const bool is_writable_again = unsent <= limits_.unsent_bytes_low && std::exchange(was_above_low_, false);
-  if (step.state != Step::State::done || !outgoing_.empty()) return {.is_writable_again = is_writable_again};
+  if (step.state != IoResult::State::done || !outgoing_.empty())
+    return {.is_writable_again = is_writable_again};
   std::swap(incoming_, outgoing_);
   const bool is_idle = outgoing_.empty();
   if (is_idle) {

@@ -60,9 +60,9 @@ class SendQueue {
 
   FrameQueue& outgoing() noexcept { return outgoing_; }
   /// Returns whether the writer's role passes to the loop's thread.
-  bool end_direct_write(const Step& step);
+  bool end_direct_write(const IoResult& step);
   /// Refills `outgoing` if it has become empty.
-  Progress end_loop_write(const Step& step);
+  Progress end_loop_write(const IoResult& step);
 
  private:
   template <class Frames>

@@ -13,7 +13,7 @@
 namespace peerq::tcp {
 
 /// The result of one operation on a stream.
-struct Step {
+struct IoResult {
   enum class State {
     done,
     wants_read,   ///< Retry when the socket is readable.
@@ -26,7 +26,7 @@ struct Step {
   std::size_t count = 0;
   Error why{};
 
-  static Step fails(Error error) { return {State::failed, 0, std::move(error)}; }
+  static IoResult failure(Error error) { return {State::failed, 0, std::move(error)}; }
 };
 
 /// **Thread** any for `write` and `stop_writes`; the loop's for the other methods.
@@ -37,23 +37,23 @@ class Stream {
   /// Whether the steps of the handshake use public-key cryptography, and take a millisecond or more each.
   virtual bool has_costly_handshake() const noexcept { return false; }
   /// Advances the handshake. Repeat the call while it returns `wants_read` or `wants_write`.
-  virtual Step handshake() = 0;
+  virtual IoResult handshake() = 0;
   /// Valid after the handshake. The caller fills in the address.
   virtual port::PeerIdentity identity() const = 0;
 
-  virtual Step read(std::span<std::byte> room) = 0;
+  virtual IoResult read(std::span<std::byte> buffer) = 0;
   /// Whether the stream has buffered input, which does not make the socket readable.
-  virtual bool holds_input() const = 0;
+  virtual bool has_buffered_input() const = 0;
 
   /// Writes data from the front of the queue. `done` means that the caller may write again without waiting.
   /// With an empty queue, it only flushes the stream's own buffer.
-  virtual Step write(FrameQueue& queue) = 0;
+  virtual IoResult write(FrameQueue& queue) = 0;
 
   /// Shuts down the sending direction. Repeat the call while it returns `wants_write`.
-  virtual Step finish() = 0;
+  virtual IoResult finish() = 0;
 
   /// Waits for a `write` in progress, and makes later ones fail. The socket may then be closed.
-  virtual void shut() = 0;
+  virtual void stop_writes() = 0;
 };
 
 /// Does not own the socket.

@@ -168,7 +168,7 @@ std::optional<port::CertificateValidity> shortest_validity(SSL_CTX* context) {
 
 /// Sets the host that the server's certificate must match. A name is also sent to the server (SNI).
 bool expect_host(SSL* ssl, const std::string& host) {
-  if (in_numbers(host)) return X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), host.c_str()) == 1;
+  if (parse_ip(host)) return X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), host.c_str()) == 1;
   SSL_set_hostflags(ssl, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
   return SSL_set1_host(ssl, host.c_str()) == 1 && SSL_set_tlsext_host_name(ssl, host.c_str()) == 1;
 }
@@ -208,7 +208,7 @@ Result<void> Tls::check_for_listening() {
 Result<port::PeerIdentity> Tls::own_identity() {
   const auto context = this->context();
   if (!context) return context.error();
-  return identity_by(SSL_CTX_get0_certificate(context->get()));
+  return identity_of(SSL_CTX_get0_certificate(context->get()));
 }
 
 std::optional<port::CertificateValidity> Tls::validity() {

@@ -8,9 +8,9 @@ namespace peerq::tcp {
 
 namespace {
 
-std::string words_of(unsigned long error) {
-  const char* const words = ERR_reason_error_string(error);
-  return words != nullptr ? words : fmt::format("OpenSSL error {:#x}", error);
+std::string reason_text(unsigned long error) {
+  const char* const reason = ERR_reason_error_string(error);
+  return reason != nullptr ? reason : fmt::format("OpenSSL error {:#x}", error);
 }
 
 /// Whether the handshake had completed. `SSL_is_init_finished` is false again after a fatal error.
@@ -20,7 +20,7 @@ bool was_open(const SSL* ssl) {
 }
 
 /// Converts an error that this side detected, as opposed to an alert from the remote side.
-Error found_here(const SSL* ssl, unsigned long error) {
+Error local_tls_error(const SSL* ssl, unsigned long error) {
   switch (ERR_GET_REASON(error)) {
     case SSL_R_CERTIFICATE_VERIFY_FAILED:
       return {errc::peer_rejected, fmt::format("the other side's certificate is not accepted: {}",
@@ -37,7 +37,7 @@ Error found_here(const SSL* ssl, unsigned long error) {
       return {errc::unreachable, was_open(ssl)
                                      ? "the connection was cut off"
                                      : "the other side closed the connection during the TLS handshake"};
-    default: return {errc::frame_invalid, "TLS: " + words_of(error)};
+    default: return {errc::frame_invalid, "TLS: " + reason_text(error)};
   }
 }
 
@@ -52,14 +52,14 @@ Error tls_error(const SSL* ssl, int result) {
                ? socket_error(error_number)
                : Error(errc::unreachable, "the connection was cut off");
   if (ERR_GET_LIB(error) == ERR_LIB_SSL && ERR_GET_REASON(error) >= SSL_AD_REASON_OFFSET)
-    return {errc::peer_rejected, "the other side rejected the TLS connection: " + words_of(error)};
-  return found_here(ssl, error);
+    return {errc::peer_rejected, "the other side rejected the TLS connection: " + reason_text(error)};
+  return local_tls_error(ssl, error);
 }
 
 std::string last_tls_text() {
   const unsigned long error = ERR_peek_last_error();
   ERR_clear_error();
-  return words_of(error);
+  return reason_text(error);
 }
 
 }  // namespace peerq::tcp

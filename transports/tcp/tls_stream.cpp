@@ -59,18 +59,18 @@ std::string common_name_in(const X509* certificate) {
 /// common name. It stays empty if that name is not printable.
 void read_names(const X509* certificate, port::PeerIdentity& identity) {
   std::string name;
-  auto* const others =
+  auto* const alternatives =
       static_cast<GENERAL_NAMES*>(X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr));
-  for (int i = 0; i < sk_GENERAL_NAME_num(others); ++i) {
-    const GENERAL_NAME* const other = sk_GENERAL_NAME_value(others, i);
-    std::string host = host_in(*other);
-    if (name.empty() && other->type == GEN_DNS) name = host;
+  for (int i = 0; i < sk_GENERAL_NAME_num(alternatives); ++i) {
+    const GENERAL_NAME* const alternative = sk_GENERAL_NAME_value(alternatives, i);
+    std::string host = host_in(*alternative);
+    if (name.empty() && alternative->type == GEN_DNS) name = host;
     if (!host.empty()) identity.certificate_hosts.push_back(std::move(host));
-    if (other->type != GEN_URI) continue;
-    std::string uri = string_of(other->d.uniformResourceIdentifier);
+    if (alternative->type != GEN_URI) continue;
+    std::string uri = string_of(alternative->d.uniformResourceIdentifier);
     if (is_printable(uri)) identity.certificate_uris.push_back(std::move(uri));
   }
-  GENERAL_NAMES_free(others);
+  GENERAL_NAMES_free(alternatives);
   if (name.empty()) name = common_name_in(certificate);
   if (is_printable(name)) identity.certificate_name = std::move(name);
 }
@@ -82,16 +82,16 @@ class TlsStream final : public Stream {
     method_.reset(BIO_meth_new(BIO_TYPE_SOURCE_SINK, "socket of peerq"));
     if (!method_) throw std::bad_alloc();
     BIO_meth_set_read_ex(method_.get(), [](BIO* bio, char* data, std::size_t size, std::size_t* count) {
-      return of(bio).receive(bio, data, size, *count);
+      return stream_of(bio).receive(bio, data, size, *count);
     });
     BIO_meth_set_write_ex(method_.get(),
                           [](BIO* bio, const char* data, std::size_t size, std::size_t* count) {
-                            of(bio).send(std::as_bytes(std::span(data, size)));
+                            stream_of(bio).send(std::as_bytes(std::span(data, size)));
                             *count = size;
                             return 1;
                           });
     BIO_meth_set_ctrl(method_.get(), [](BIO* bio, int command, long, void*) -> long {
-      if (command == BIO_CTRL_EOF) return of(bio).ended_ ? 1 : 0;
+      if (command == BIO_CTRL_EOF) return stream_of(bio).ended_ ? 1 : 0;
       return command == BIO_CTRL_FLUSH ? 1 : 0;
     });
     BIO* const bio = BIO_new(method_.get());
@@ -102,33 +102,33 @@ class TlsStream final : public Stream {
     // OpenSSL keeps reading until it gets application data or the stream ends. Stop an endless series of
     // control messages by marking the stream as ended.
     SSL_set_msg_callback_arg(ssl_.get(), this);
-    SSL_set_msg_callback(ssl_.get(),
-                         [](int is_sent, int, int type, const void*, std::size_t, SSL* own, void* self) {
-                           if (is_sent != 0 || type != SSL3_RT_HANDSHAKE) return;
-                           if (++static_cast<TlsStream*>(self)->messages_count_ > messages_max)
-                             SSL_set_shutdown(own, SSL_RECEIVED_SHUTDOWN);
-                         });
+    SSL_set_msg_callback(
+        ssl_.get(), [](int is_sent, int, int type, const void*, std::size_t, SSL* own, void* self) {
+          if (is_sent != 0 || type != SSL3_RT_HANDSHAKE) return;
+          if (++static_cast<TlsStream*>(self)->control_messages_count_ > control_messages_max)
+            SSL_set_shutdown(own, SSL_RECEIVED_SHUTDOWN);
+        });
   }
 
   bool has_costly_handshake() const noexcept override { return true; }
 
-  Step handshake() override {
+  IoResult handshake() override {
     const std::lock_guard lock(mutex_);
     ERR_clear_error();
     const int result = SSL_do_handshake(ssl_.get());
-    if (!flush()) return {Step::State::wants_write};
+    if (!flush()) return {IoResult::State::wants_write};
     if (result == 1) return {};
-    Step step = not_done(result);
+    IoResult step = result_of(result);
     // OpenSSL sends no alert to a client that does not use TLS at all.
-    if (step.state == Step::State::failed && SSL_get_state(ssl_.get()) == TLS_ST_BEFORE)
-      send_now(tls_spoken_here);
+    if (step.state == IoResult::State::failed && SSL_get_state(ssl_.get()) == TLS_ST_BEFORE)
+      send_now(tls_required_alert);
     return step;
   }
 
   port::PeerIdentity identity() const override {
     const std::lock_guard lock(mutex_);
     // If there is a certificate, the handshake has verified it.
-    port::PeerIdentity identity = identity_by(SSL_get0_peer_certificate(ssl_.get()));
+    port::PeerIdentity identity = identity_of(SSL_get0_peer_certificate(ssl_.get()));
     constexpr std::string_view label = "EXPORTER-peerq";
     auto& binding = identity.channel_binding.emplace();
     if (SSL_export_keying_material(ssl_.get(), reinterpret_cast<unsigned char*>(binding.data()),
@@ -137,56 +137,56 @@ class TlsStream final : public Stream {
     return identity;
   }
 
-  Step read(std::span<std::byte> room) override {
+  IoResult read(std::span<std::byte> buffer) override {
     const std::lock_guard lock(mutex_);
     ERR_clear_error();
     std::size_t count = 0;
-    const int result = SSL_read_ex(ssl_.get(), room.data(), room.size(), &count);
-    if (messages_count_ > messages_max)
-      return Step::fails(
+    const int result = SSL_read_ex(ssl_.get(), buffer.data(), buffer.size(), &count);
+    if (control_messages_count_ > control_messages_max)
+      return IoResult::failure(
           {errc::frame_invalid, "the other side keeps sending TLS control messages and no data"});
     if (unsent_.size() > unsent_bytes_max)
-      return Step::fails(
+      return IoResult::failure(
           {errc::slow_consumer, "the other side requests TLS key updates but does not read the responses"});
-    if (result != 1) return not_done(result);
-    messages_count_ = 0;
-    return {Step::State::done, count};
+    if (result != 1) return result_of(result);
+    control_messages_count_ = 0;
+    return {IoResult::State::done, count};
   }
 
-  bool holds_input() const override {
+  bool has_buffered_input() const override {
     const std::lock_guard lock(mutex_);
     return SSL_has_pending(ssl_.get()) == 1;
   }
 
-  Step write(FrameQueue& queue) override {
+  IoResult write(FrameQueue& queue) override {
     std::size_t released = 0;
     for (int i = 0;; ++i) {
       std::size_t count = 0;
       {
         // Locked once per record, so that the reader is not starved.
         const std::lock_guard lock(mutex_);
-        if (shut_) return Step::fails(errc::closed);
-        if (!flush()) return {Step::State::wants_write, released};
-        if (send_error_ != 0) return Step::fails(socket_error(send_error_));
-        if (queue.empty() || i == records_max) return {Step::State::done, released};
+        if (is_stopped_) return IoResult::failure(errc::closed);
+        if (!flush()) return {IoResult::State::wants_write, released};
+        if (send_error_ != 0) return IoResult::failure(socket_error(send_error_));
+        if (queue.empty() || i == records_max) return {IoResult::State::done, released};
         count = encrypt(queue);
-        if (count == 0) return Step::fails(tls_error(ssl_.get(), SSL_ERROR_SSL));
+        if (count == 0) return IoResult::failure(tls_error(ssl_.get(), SSL_ERROR_SSL));
       }
       released += queue.take(count);
     }
   }
 
-  Step finish() override {
+  IoResult finish() override {
     const std::lock_guard lock(mutex_);
     if ((SSL_get_shutdown(ssl_.get()) & SSL_SENT_SHUTDOWN) == 0) SSL_shutdown(ssl_.get());
-    if (!flush()) return {Step::State::wants_write};
+    if (!flush()) return {IoResult::State::wants_write};
     ::shutdown(socket_, SHUT_WR);
     return {};
   }
 
-  void shut() override {
+  void stop_writes() override {
     const std::lock_guard lock(mutex_);
-    shut_ = true;
+    is_stopped_ = true;
   }
 
  private:
@@ -196,16 +196,16 @@ class TlsStream final : public Stream {
   /// AES-GCM is safe for 2^24.5 records per key (RFC 8446, 5.5).
   static constexpr std::uint64_t records_per_key = std::uint64_t{1} << 23;
   /// The limit for consecutive control messages. A handshake needs fewer, and key updates are rare.
-  static constexpr int messages_max = 16;
+  static constexpr int control_messages_max = 16;
   /// Enough for one record and the replies to key updates.
   static constexpr std::size_t unsent_bytes_max = record_size + std::size_t{64} * 1024;
 
   /// An unencrypted alert, from which a remote `PlainStream` detects that this side uses TLS.
-  static constexpr auto tls_spoken_here =
+  static constexpr auto tls_required_alert =
       std::to_array<std::byte>({std::byte{SSL3_RT_ALERT}, std::byte{3}, std::byte{3}, std::byte{0},
                                 std::byte{2}, std::byte{SSL3_AL_FATAL}, std::byte{TLS1_AD_PROTOCOL_VERSION}});
 
-  static TlsStream& of(BIO* bio) noexcept { return *static_cast<TlsStream*>(BIO_get_data(bio)); }
+  static TlsStream& stream_of(BIO* bio) noexcept { return *static_cast<TlsStream*>(BIO_get_data(bio)); }
 
   int receive(BIO* bio, char* data, std::size_t size, std::size_t& count) noexcept {
     BIO_clear_retry_flags(bio);
@@ -267,12 +267,12 @@ class TlsStream final : public Stream {
     return SSL_write_ex(ssl_.get(), data, size, &count) == 1 ? count : 0;
   }
 
-  Step not_done(int result) {
+  IoResult result_of(int result) {
     switch (const int error = SSL_get_error(ssl_.get(), result)) {
-      case SSL_ERROR_WANT_READ: return {Step::State::wants_read};
-      case SSL_ERROR_WANT_WRITE: return {Step::State::wants_write};
-      case SSL_ERROR_ZERO_RETURN: return {Step::State::ended};
-      default: return Step::fails(tls_error(ssl_.get(), error));
+      case SSL_ERROR_WANT_READ: return {IoResult::State::wants_read};
+      case SSL_ERROR_WANT_WRITE: return {IoResult::State::wants_write};
+      case SSL_ERROR_ZERO_RETURN: return {IoResult::State::ended};
+      default: return IoResult::failure(tls_error(ssl_.get(), error));
     }
   }
 
@@ -286,15 +286,15 @@ class TlsStream final : public Stream {
   std::vector<std::byte> unsent_;
   std::uint64_t records_count_ = 0;
   /// The number of control messages since the last application data.
-  int messages_count_ = 0;
+  int control_messages_count_ = 0;
   int send_error_ = 0;
   bool ended_ = false;
-  bool shut_ = false;
+  bool is_stopped_ = false;
 };
 
 }  // namespace
 
-port::PeerIdentity identity_by(const X509* certificate) {
+port::PeerIdentity identity_of(const X509* certificate) {
   port::PeerIdentity identity;
   identity.is_private = true;
   if (certificate != nullptr) read_names(certificate, identity);

@@ -18,7 +18,7 @@ using SslPointer = std::unique_ptr<SSL, FreeSsl>;
 std::unique_ptr<Stream> make_tls_stream(int socket, SslPointer ssl);
 
 /// The identity of a TLS peer that presents this certificate, which is null if it has none.
-port::PeerIdentity identity_by(const X509* certificate);
+port::PeerIdentity identity_of(const X509* certificate);
 
 /// Converts and clears OpenSSL's error queue. `result` is the value of SSL_get_error.
 Error tls_error(const SSL* ssl, int result);

@@ -10,11 +10,11 @@
 #include "link.hpp"
 #include "listener.hpp"
 #include "loop.hpp"
-#include "names.hpp"
 #include "os/descriptors.hpp"
 #include "os/listeners.hpp"
 #include "os/uncancellable.hpp"
 #include "peerq/transports/tcp.hpp"
+#include "resolver.hpp"
 #include "tls.hpp"
 
 namespace peerq {
@@ -26,7 +26,7 @@ namespace {
 /// A listener resolves no names except "localhost", which always means loopback (RFC 6761).
 std::optional<boost::asio::ip::address> address_to_listen_on(const std::string& host) {
   if (host == "localhost") return boost::asio::ip::address_v4::loopback();
-  return in_numbers(host);
+  return parse_ip(host);
 }
 
 /// Adds the certificate's validity to a listener.
@@ -47,13 +47,13 @@ class TcpTransport final : public port::Transport {
  public:
   explicit TcpTransport(TcpOptions options)
       : options_(std::move(options)),
-        names_(std::make_shared<Names>(options_.look_up)),
+        resolver_(std::make_shared<Resolver>(options_.look_up)),
         tls_(std::make_shared<Tls>(options_.tls)),
-        dialler_(std::make_shared<Dialler>(names_, tls_, options_.keepalive_time)) {}
+        dialler_(std::make_shared<Dialler>(resolver_, tls_, options_.keepalive_time)) {}
   TcpTransport(const TcpTransport&) = delete;
   TcpTransport& operator=(const TcpTransport&) = delete;
   ~TcpTransport() override {
-    names_->stop();
+    resolver_->stop();
     loop_->stop();
   }
 
@@ -78,7 +78,7 @@ class TcpTransport final : public port::Transport {
     loop_->add(link);
     const auto timeout = std::max(options.timeout, std::chrono::milliseconds(1));
     boost::asio::post(loop_->context(), [=, dialler = dialler_] { dialler->dial(link, address, timeout); });
-    return link->for_user();
+    return link->user_handle();
   }
 
   Result<port::PeerIdentity> own_identity(const std::string& address) override {
@@ -115,7 +115,7 @@ class TcpTransport final : public port::Transport {
 
   const TcpOptions options_;
   const std::shared_ptr<Loop> loop_ = std::make_shared<Loop>();
-  const std::shared_ptr<Names> names_;
+  const std::shared_ptr<Resolver> resolver_;
   const std::shared_ptr<Tls> tls_;
   const std::shared_ptr<Dialler> dialler_;
 };
@@ -134,24 +134,23 @@ Result<std::unique_ptr<port::Listener>> TcpTransport::listen(const std::string& 
   if (const auto allowed = check_listening(*parsed, *host); !allowed) return allowed.error();
   if (parsed->is_tls) tls_->log_to(options.observer);
 
-  Listening::Options listening_options{
+  Listener::Options listener_options{
       .listen = options,
       .tls = parsed->is_tls ? tls_ : nullptr,
       .keepalive_time = options_.keepalive_time,
       .link = {options.limits, {}, options_.closing_time, options_.first_byte_time, options_.handshake_time}};
-  const auto listening =
-      std::make_shared<Listening>(loop_, std::move(listening_options), std::move(acceptor));
-  const auto bound = listening->listen({*host, parsed->port});
+  const auto listener = std::make_shared<Listener>(loop_, std::move(listener_options), std::move(acceptor));
+  const auto bound = listener->listen({*host, parsed->port});
   if (!bound)
     return Error(bound.error().code, fmt::format("cannot listen on {}: {}", address, bound.error().detail));
-  loop_->add(listening);
-  boost::asio::post(loop_->context(), [listening] { listening->accept_next(); });
-  auto listener = os::make_listener(*bound, [loop = loop_, listening] {
-    listening->stop();
-    loop->remove(listening.get());
+  loop_->add(listener);
+  boost::asio::post(loop_->context(), [listener] { listener->accept_next(); });
+  auto handle = os::make_listener(*bound, [loop = loop_, listener] {
+    listener->stop();
+    loop->remove(listener.get());
   });
-  if (parsed->is_tls) listener = std::make_unique<TlsListener>(std::move(listener), tls_);
-  return listener;
+  if (parsed->is_tls) handle = std::make_unique<TlsListener>(std::move(handle), tls_);
+  return handle;
 }
 
 }  // namespace

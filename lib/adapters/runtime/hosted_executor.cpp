@@ -28,10 +28,10 @@ class Strand : public LaneTasks, public std::enable_shared_from_this<Strand> {
 
   void set_timer(const void* owner, SteadyTime at, Task task) {
     timers_.set(owner, at, std::move(task));
-    if (at < asked_for_.load()) schedule();
+    if (at < host_timer_at_.load()) schedule();
   }
 
-  void ask_to_stop() noexcept { stopping_.store(true); }
+  void request_stop() noexcept { stopping_.store(true); }
 
   /// Waits for the running task and destroys the pending ones. Call it after `request_stop`. An exception can
   /// make a task the last owner of its own executor, in which case it does not wait for itself.
@@ -44,7 +44,7 @@ class Strand : public LaneTasks, public std::enable_shared_from_this<Strand> {
         break;
       }
     }
-    destroy_waiting();
+    destroy_pending();
   }
 
  private:
@@ -55,29 +55,29 @@ class Strand : public LaneTasks, public std::enable_shared_from_this<Strand> {
   static constexpr std::uint32_t ended = 3;
   /// The strand yields the application's thread after this many tasks.
   static constexpr int tasks_per_turn = 32;
-  static constexpr std::chrono::nanoseconds longest_request = std::chrono::seconds(1);
+  static constexpr std::chrono::nanoseconds host_timer_max = std::chrono::seconds(1);
 
   void schedule() {
     std::uint32_t expected = idle;
-    if (state_.compare_exchange_strong(expected, scheduled)) hand_to_host();
+    if (state_.compare_exchange_strong(expected, scheduled)) post_to_host();
   }
 
-  void hand_to_host() {
+  void post_to_host() {
     const auto turn = [self = shared_from_this()] { self->run(); };
-    const bool is_taken = ask_host([&] {
+    const bool is_posted = call_host([&] {
       if (lane_ == port::Lane::core) {
         host_.post(turn);
       } else {
         host_.post_blocking(turn);
       }
     });
-    if (!is_taken && lane_ == port::Lane::callback) turn();
+    if (!is_posted && lane_ == port::Lane::callback) turn();
   }
 
-  template <class Ask>
-  bool ask_host(Ask ask) {
+  template <class Call>
+  bool call_host(Call call) {
     try {
-      ask();
+      call();
       return true;
     } catch (...) {
       if (!on_exception_) throw;
@@ -90,39 +90,39 @@ class Strand : public LaneTasks, public std::enable_shared_from_this<Strand> {
   void run() noexcept {
     std::uint32_t expected = scheduled;
     if (!state_.compare_exchange_strong(expected, running)) return;
-    runs_on_.store(std::this_thread::get_id());
+    running_thread_.store(std::this_thread::get_id());
     for (int i = 0; i < tasks_per_turn && !stopping_.load(); ++i) {
       if (!run_next()) break;
     }
-    if (!stopping_.load()) ask_host_for_timer();
-    runs_on_.store(std::thread::id());
-    leave();
+    if (!stopping_.load()) request_host_timer();
+    running_thread_.store(std::thread::id());
+    end_turn();
   }
 
   /// The application's timers cannot be cancelled. If an earlier one is pending, the next is requested when
   /// it fires. The delay is capped, because a long timer would keep the application's loop running after the
   /// node has closed.
-  void ask_host_for_timer() {
+  void request_host_timer() {
     const SteadyTime next = timers_.next();
-    if (asked_for_.load() <= next) return;
-    const SteadyTime at = std::min(next, steady_now() + longest_request);
-    asked_for_.store(at);
+    if (host_timer_at_.load() <= next) return;
+    const SteadyTime at = std::min(next, steady_now() + host_timer_max);
+    host_timer_at_.store(at);
     const auto delay = std::max(at - steady_now(), std::chrono::nanoseconds(0));
-    ask_host([&] { host_.post_after(delay, [self = shared_from_this(), at] { self->fired(at); }); });
+    call_host([&] { host_.post_after(delay, [self = shared_from_this(), at] { self->on_host_timer(at); }); });
   }
 
   /// A timer that was superseded by an earlier one leaves `host_timer_at_` unchanged.
-  void fired(SteadyTime at) {
-    asked_for_.compare_exchange_strong(at, SteadyTime::never());
+  void on_host_timer(SteadyTime at) {
+    host_timer_at_.compare_exchange_strong(at, SteadyTime::never());
     schedule();
   }
 
-  void leave() {
-    const bool more = queue_.has_taken();
+  void end_turn() {
+    const bool more = queue_.has_ready();
     state_.store(idle);
     if (stopping_.load()) {
       futex_wake_all(state_);
-    } else if (more || !queue_.empty() || asked_for_.load() > timers_.next()) {
+    } else if (more || !queue_.empty() || host_timer_at_.load() > timers_.next()) {
       // A task or timer that arrived or fired during this turn could not schedule the next one.
       schedule();
     }
@@ -132,7 +132,7 @@ class Strand : public LaneTasks, public std::enable_shared_from_this<Strand> {
   const port::Lane lane_;
   const std::function<void()> on_exception_;
   /// The time of the earliest timer requested from the application; never once that timer has fired.
-  std::atomic<SteadyTime> asked_for_{SteadyTime::never()};
+  std::atomic<SteadyTime> host_timer_at_{SteadyTime::never()};
   /// Cycles through idle, scheduled and running. Only the thread that set `running` changes it again.
   std::atomic<std::uint32_t> state_{idle};
 };

@@ -95,10 +95,10 @@ class LaneTasks {
  public:
   /// Whether the calling thread is running this lane. The application's executor may run one lane inside a
   /// task of another.
-  bool runs_caller() const noexcept { return runs_on_.load() == std::this_thread::get_id(); }
+  bool runs_caller() const noexcept { return running_thread_.load() == std::this_thread::get_id(); }
 
   /// Destroys the queued tasks and the timers. Requires that the lane never runs again.
-  void destroy_waiting() {
+  void destroy_pending() {
     queue_.close();
     timers_.close();
   }
@@ -120,13 +120,13 @@ class LaneTasks {
   }
 
   /// The thread that is running the lane, if any. At most one thread does so at a time.
-  std::atomic<std::thread::id> runs_on_{};
+  std::atomic<std::thread::id> running_thread_{};
   TaskQueue queue_;
   TimerSet timers_;
   std::atomic<bool> stopping_{false};
 };
 
-/// `Runner` derives from `LaneTasks`, and adds `set_timer` and `ask_to_stop`. A derived executor fills
+/// `Runner` derives from `LaneTasks`, and adds `set_timer` and `request_stop`. A derived executor fills
 /// `lanes_` in its constructor, and calls `stop` in its destructor.
 template <class Runner>
 class LaneExecutor : public port::Executor {
@@ -148,7 +148,7 @@ class LaneExecutor : public port::Executor {
 
   void stop() final {
     if (stopping_.exchange(true)) return stopped_.wait(false);
-    for (auto& lane : lanes_) lane->ask_to_stop();
+    for (auto& lane : lanes_) lane->request_stop();
     finish_lanes();
     stopped_.store(true);
     stopped_.notify_all();

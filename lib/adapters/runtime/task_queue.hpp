@@ -39,7 +39,7 @@ class TaskQueue {
   bool empty() const noexcept { return incoming_.load() == nullptr; }
 
   /// Whether the consumer holds detached tasks, which `empty` does not count.
-  bool has_taken() const noexcept { return ready_ != nullptr; }
+  bool has_ready() const noexcept { return ready_ != nullptr; }
 
   /// Destroys the queued tasks, including any that their destructors push.
   void clear() {

@@ -38,9 +38,9 @@ class LaneThread : public LaneTasks {
     if (state_.load() != expected || !state_.compare_exchange_strong(expected, State::starting)) return;
     try {
       thread_ = os::start_thread(name_, [this] { run(); });
-      become(State::started);
+      set_state(State::started);
     } catch (...) {
-      become(State::idle);
+      set_state(State::idle);
       throw;
     }
   }
@@ -50,16 +50,16 @@ class LaneThread : public LaneTasks {
     do {
       auto expected = State::idle;
       if (!state_.compare_exchange_strong(expected, State::starting)) return;
-      runs_on_.store(std::this_thread::get_id());
+      running_thread_.store(std::this_thread::get_id());
       while (!stopping_.load() && run_next()) {
       }
-      runs_on_.store(std::thread::id());
-      become(State::idle);
+      running_thread_.store(std::thread::id());
+      set_state(State::idle);
     } while (!stopping_.load() && !queue_.empty());
   }
 
   /// Makes the thread exit after its current task.
-  void ask_to_stop() noexcept {
+  void request_stop() noexcept {
     stopping_.store(true);
     wake_if(true);
   }
@@ -84,7 +84,7 @@ class LaneThread : public LaneTasks {
  private:
   enum class State : std::uint32_t { idle, starting, started, ended };
 
-  void become(State state) noexcept {
+  void set_state(State state) noexcept {
     state_.store(state);
     state_.notify_all();
   }
@@ -95,11 +95,11 @@ class LaneThread : public LaneTasks {
   }
 
   void run() {
-    runs_on_.store(std::this_thread::get_id());
+    running_thread_.store(std::this_thread::get_id());
     while (!stopping_.load()) {
       if (!run_next()) sleep();
     }
-    runs_on_.store(std::thread::id());  // the system may reuse the id
+    running_thread_.store(std::thread::id());  // the system may reuse the id
   }
 
   void sleep() noexcept {
@@ -138,7 +138,7 @@ class ThreadExecutor final : public LaneExecutor<LaneThread> {
     if (stopping_.load()) return;
     LaneThread& thread = at(lane);
     thread.post(std::move(task));
-    if ((lane != port::Lane::helper && lane != port::Lane::callback) || start_late(thread)) return;
+    if ((lane != port::Lane::helper && lane != port::Lane::callback) || start_lazily(thread)) return;
     try {
       at(port::Lane::checkpoint).post([&thread] { thread.run_on_caller(); });
     } catch (const std::bad_alloc&) {
@@ -150,11 +150,11 @@ class ThreadExecutor final : public LaneExecutor<LaneThread> {
  private:
   void finish_lanes() override {
     for (auto& thread : lanes_) thread->join();
-    for (auto& thread : lanes_) thread->destroy_waiting();
+    for (auto& thread : lanes_) thread->destroy_pending();
   }
 
   /// Returns false if the thread cannot be created.
-  bool start_late(LaneThread& thread) noexcept {
+  bool start_lazily(LaneThread& thread) noexcept {
     try {
       const Result<void> started = os::catch_shortage([&thread]() -> Result<void> {
         thread.start();

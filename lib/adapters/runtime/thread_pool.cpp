@@ -27,10 +27,10 @@ class ElasticPool final : public ThreadPool {
   ~ElasticPool() override { ElasticPool::stop(); }
 
   void post(Task task) override {
-    add([&] { short_tasks_.emplace(at_once, std::move(task)); });
+    add([&] { short_tasks_.emplace(immediately, std::move(task)); });
   }
   void post_blocking(Task task) override {
-    add([&] { blocking_tasks_.emplace(at_once, std::move(task)); });
+    add([&] { blocking_tasks_.emplace(immediately, std::move(task)); });
   }
   void post_after(std::chrono::nanoseconds delay, Task task) override {
     add([&] { timers_.emplace(Clock::now() + delay, std::move(task)); });
@@ -59,7 +59,7 @@ class ElasticPool final : public ThreadPool {
   /// Tasks with equal times stay in insertion order. All queues have this type, so that a due timer can move
   /// to the short tasks without an allocation, whose failure a worker could not report.
   using Tasks = std::multimap<Clock::time_point, Task>;
-  static constexpr Clock::time_point at_once{};
+  static constexpr Clock::time_point immediately{};
 
   struct Worker {
     std::thread thread;
@@ -75,13 +75,13 @@ class ElasticPool final : public ThreadPool {
     Lock lock(mutex_);
     if (is_stopped_) return;
     insert();
-    delegate(lock);
+    dispatch(lock);
   }
 
   bool can_run_short() const noexcept { return !short_tasks_.empty() && running_short_ < processors_; }
 
   /// Wakes or starts a worker if one is needed, and releases the lock.
-  void delegate(Lock& lock) {
+  void dispatch(Lock& lock) {
     const auto covers_timer = [this](const Worker* worker) {
       return worker->wakes_at <= timers_.begin()->first;
     };
@@ -126,7 +126,7 @@ class ElasticPool final : public ThreadPool {
       const auto now = Clock::now();
       while (!timers_.empty() && timers_.begin()->first <= now) {
         auto timer = timers_.extract(timers_.begin());
-        timer.key() = at_once;
+        timer.key() = immediately;
         short_tasks_.insert(std::move(timer));
       }
       if (can_run_short() || !blocking_tasks_.empty()) {
@@ -143,7 +143,7 @@ class ElasticPool final : public ThreadPool {
     std::thread previous = std::exchange(ended_, std::move(worker->thread));
     workers_.erase(worker);
     all_ended_.notify_all();
-    delegate(lock);
+    dispatch(lock);
     if (previous.joinable()) previous.join();
   }
 
@@ -153,7 +153,7 @@ class ElasticPool final : public ThreadPool {
     Task task = std::move(tasks.extract(tasks.begin()).mapped());
     running_short_ += is_short ? 1 : 0;
     --searching_;
-    delegate(lock);
+    dispatch(lock);
     task();
     task = {};
     lock.lock();

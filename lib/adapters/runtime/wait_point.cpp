@@ -7,7 +7,7 @@ namespace peerq::runtime {
 
 namespace {
 
-void relax() noexcept {
+void cpu_relax() noexcept {
 #if defined(__x86_64__) || defined(__i386__)
   __builtin_ia32_pause();
 #elif defined(__aarch64__)
@@ -40,18 +40,18 @@ void WaitPoint::wake(std::atomic<std::uint32_t>& word) noexcept {
 /// success therefore restores the full spin time, and each failure halves it, until only the periodic probes
 /// spin.
 bool WaitPoint::spin(const std::atomic<std::uint32_t>& word, std::uint32_t old) noexcept {
-  constexpr int looks_between_clocks = 16;
+  constexpr int polls_per_clock_read = 16;
   const bool probe = spins_.fetch_add(1, std::memory_order_relaxed) % probe_interval == 0;
   const std::uint32_t budget = probe ? spin_max_ns : spin_ns_.load(std::memory_order_relaxed);
   if (budget < spin_min_ns) return false;
   const SteadyTime until = steady_now() + std::chrono::nanoseconds(budget);
   do {
-    for (int i = 0; i < looks_between_clocks; ++i) {
+    for (int i = 0; i < polls_per_clock_read; ++i) {
       if (word.load(std::memory_order_acquire) != old) {
         spin_ns_.store(spin_max_ns, std::memory_order_relaxed);
         return true;
       }
-      relax();
+      cpu_relax();
     }
   } while (steady_now() < until);
   if (!probe) spin_ns_.store(budget / 2, std::memory_order_relaxed);

@@ -42,7 +42,7 @@ class Intruder {
   explicit Intruder(RingMemory& memory) noexcept : memory_(memory) {}
 
   void act(Script& script) {
-    shm::RingHead& head = memory_.head();
+    shm::RingHeader& head = memory_.head();
     switch (script.take<std::uint8_t>() % 8) {
       case 0: return append(script.take_bytes(script.take<std::uint8_t>()));
       case 1: return append(port::frame_head(script.take<std::uint8_t>() + std::size_t{1}));
@@ -84,12 +84,12 @@ bool read_all(shm::FrameReader& reader) {
 
 /// Returns whether the writer can continue.
 bool write_some(shm::RingWriter& writer, Bytes bytes) {
-  const auto room = writer.room(bytes.size());
+  const auto room = writer.free_space(bytes.size());
   if (!room) return false;
   PEERQ_ASSERT(*room <= fuzzed_ring_size);
   writer.write(bytes.first(std::min(bytes.size(), *room)));
   static_cast<void>(writer.publish());
-  return *room != 0 || writer.wait_for_room() || writer.room(1).has_value();
+  return *room != 0 || writer.wait_for_space() || writer.free_space(1).has_value();
 }
 
 }  // namespace

@@ -82,8 +82,8 @@ std::uint64_t odd_number(crash::Random& random, std::uint64_t near) {
 }
 
 void intrude(RawSide& side, crash::Random& random) {
-  const shm::Ring& out = side.wire().outgoing;
-  const shm::Ring& in = side.wire().incoming;
+  const shm::Ring& out = side.channel().outgoing;
+  const shm::Ring& in = side.channel().incoming;
   switch (random.below(8)) {
     case 0: out.head->written.store(odd_number(random, out.head->written.load())); break;
     case 1: in.head->read.store(odd_number(random, in.head->read.load())); break;
@@ -103,7 +103,7 @@ void intrude(RawSide& side, crash::Random& random) {
       out.head->written.store(written + random.below(hostile_ring_bytes));
     }
   }
-  if (random.chance(1, 2)) side.wire().wake_other();
+  if (random.chance(1, 2)) side.channel().wake_remote();
 }
 
 /// Whether a well-behaved connection receives its echo.

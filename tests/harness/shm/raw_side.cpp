@@ -14,13 +14,13 @@ namespace peerq::test {
 
 namespace {
 
-shm::Wire connect_by_hand(const std::string& address) {
+shm::Channel connect_by_hand(const std::string& address) {
   shm::Descriptor socket = shm::make_socket();
-  shm::Connected connected{};
-  while ((connected = shm::connect_to(socket, shm::path_of(address).value())) == shm::Connected::busy) {
+  shm::ConnectResult connected{};
+  while ((connected = shm::connect_to(socket, shm::path_of(address).value())) == shm::ConnectResult::busy) {
     ::usleep(1'000);
   }
-  if (connected != shm::Connected::yes || !shm::send_hello(socket))
+  if (connected != shm::ConnectResult::connected || !shm::send_hello(socket))
     throw std::runtime_error("no server is listening");
   pollfd waiting{socket.get(), POLLIN, 0};
   ::poll(&waiting, 1, -1);
@@ -30,15 +30,15 @@ shm::Wire connect_by_hand(const std::string& address) {
 }  // namespace
 
 RawSide::RawSide(const std::string& address)
-    : wire_(connect_by_hand(address)), writer_(wire_.outgoing), reader_(wire_.incoming) {}
+    : channel_(connect_by_hand(address)), writer_(channel_.outgoing), reader_(channel_.incoming) {}
 
 bool RawSide::write(Bytes bytes) {
   while (!bytes.empty()) {
-    const std::size_t count = std::min(writer_.room(bytes.size()).value(), bytes.size());
+    const std::size_t count = std::min(writer_.free_space(bytes.size()).value(), bytes.size());
     writer_.write(bytes.first(count));
     bytes = bytes.subspan(count);
-    if (writer_.publish()) wire_.wake_other();
-    if (!bytes.empty() && writer_.wait_for_room() && !sleep()) return false;
+    if (writer_.publish()) channel_.wake_remote();
+    if (!bytes.empty() && writer_.wait_for_space() && !sleep()) return false;
   }
   return true;
 }
@@ -48,7 +48,7 @@ std::size_t RawSide::read(std::span<std::byte> room) {
     if (reader_.sleep() && !sleep() && reader_.available().value() == 0) return 0;
   }
   const std::size_t count = std::min(reader_.available().value(), room.size());
-  if (reader_.read(room.first(count))) wire_.wake_other();
+  if (reader_.read(room.first(count))) channel_.wake_remote();
   return count;
 }
 
@@ -60,11 +60,11 @@ bool RawSide::wait_for_end() {
 
 bool RawSide::sleep() {
   std::array<pollfd, 2> waiting{
-      {{wire_.socket.get(), POLLIN | POLLRDHUP, 0}, {wire_.own_event.get(), POLLIN, 0}}};
+      {{channel_.socket.get(), POLLIN | POLLRDHUP, 0}, {channel_.local_event.get(), POLLIN, 0}}};
   ::poll(waiting.data(), waiting.size(), -1);
   std::array<std::byte, 64> wakeups;
-  if (waiting[1].revents != 0) return ::read(wire_.own_event.get(), wakeups.data(), 8) == 8;
-  return ::recv(wire_.socket.get(), wakeups.data(), wakeups.size(), MSG_DONTWAIT) > 0;
+  if (waiting[1].revents != 0) return ::read(channel_.local_event.get(), wakeups.data(), 8) == 8;
+  return ::recv(channel_.socket.get(), wakeups.data(), wakeups.size(), MSG_DONTWAIT) > 0;
 }
 
 }  // namespace peerq::test

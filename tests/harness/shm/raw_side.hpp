@@ -4,7 +4,7 @@
 #include <chrono>
 #include <string>
 
-#include "transports/shm/wire.hpp"
+#include "transports/shm/channel.hpp"
 
 namespace peerq::test {
 
@@ -24,7 +24,7 @@ class RawSide {
   /// Blocks until the other side disconnects. Returns whether it closed cleanly.
   bool wait_for_end();
 
-  shm::Wire& wire() noexcept { return wire_; }
+  shm::Channel& channel() noexcept { return channel_; }
   shm::RingWriter& writer() noexcept { return writer_; }
   shm::RingReader& reader() noexcept { return reader_; }
 
@@ -32,7 +32,7 @@ class RawSide {
   /// Blocks until the next event. Returns false if the other side disconnected.
   bool sleep();
 
-  shm::Wire wire_;
+  shm::Channel channel_;
   shm::RingWriter writer_;
   shm::RingReader reader_;
 };

@@ -10,14 +10,14 @@ namespace peerq::test {
 
 class RingMemory {
  public:
-  explicit RingMemory(std::size_t size) : head_(std::make_unique<shm::RingHead>()), bytes_(size) {}
+  explicit RingMemory(std::size_t size) : head_(std::make_unique<shm::RingHeader>()), bytes_(size) {}
 
   shm::Ring ring() noexcept { return {head_.get(), bytes_.data(), bytes_.size()}; }
-  shm::RingHead& head() noexcept { return *head_; }
+  shm::RingHeader& head() noexcept { return *head_; }
   std::vector<std::byte>& bytes() noexcept { return bytes_; }
 
  private:
-  std::unique_ptr<shm::RingHead> head_;
+  std::unique_ptr<shm::RingHeader> head_;
   std::vector<std::byte> bytes_;
 };
 

@@ -75,7 +75,8 @@ class LateCaller {
 
   bool connect() const {
     if (is_shm())
-      return shm::connect_to(socket_, address_.substr(address_.find('/') + 2)) == shm::Connected::yes;
+      return shm::connect_to(socket_, address_.substr(address_.find('/') + 2)) ==
+             shm::ConnectResult::connected;
     sockaddr_in to{};
     to.sin_family = AF_INET;
     to.sin_addr.s_addr = htonl(INADDR_LOOPBACK);

@@ -10,8 +10,8 @@
 #include "integration/support/recorder.hpp"
 #include "integration/support/temporary_directory.hpp"
 #include "peerq/transports/shm.hpp"
+#include "transports/shm/channel.hpp"
 #include "transports/shm/socket_file.hpp"
-#include "transports/shm/wire.hpp"
 
 namespace peerq::test {
 
@@ -57,7 +57,7 @@ TEST_CASE("shm: a handshake after the listener stops fails as unreachable", "[tr
   const auto transport = make_shm_transport();
   RecordingHost host(*transport, "shm://" + directory.inside("socket"));
   shm::Descriptor late = shm::make_socket();
-  REQUIRE(shm::connect_to(late, directory.inside("socket")) == shm::Connected::yes);
+  REQUIRE(shm::connect_to(late, directory.inside("socket")) == shm::ConnectResult::connected);
   // Accepted after it.
   REQUIRE(dial(*transport, host.address()).recorder->opens());
   host.stop();

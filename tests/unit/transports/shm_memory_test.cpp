@@ -17,7 +17,7 @@ constexpr std::size_t small_ring = 4'096;
 constexpr int all_seals = F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_SEAL;
 
 /// Memory as a listener would make it, but for what a test changes.
-Descriptor file_with(std::size_t size, int seals, const MemoryHead& head) {
+Descriptor file_with(std::size_t size, int seals, const MemoryHeader& head) {
   Descriptor file(::memfd_create("test", MFD_CLOEXEC | MFD_ALLOW_SEALING));
   REQUIRE(::ftruncate(file.get(), static_cast<off_t>(size)) == 0);
   REQUIRE(::pwrite(file.get(), &head, 16, 0) == 16);
@@ -53,7 +53,7 @@ TEST_CASE("both sides see the same rings in sealed memory", "[transports]") {
 }
 
 TEST_CASE("memory that could be taken away or is wrong is refused", "[transports]") {
-  MemoryHead head{};
+  MemoryHeader head{};
   head.magic = magic;
   head.version = version;
   head.ring_bytes = small_ring;

@@ -22,15 +22,15 @@ TEST_CASE("shm outbox: batches arrive in order, whether or not they fit the ring
   const auto size = static_cast<std::size_t>(GENERATE(1, 1001, 1016, 5000));
   auto offer = make_offer(Descriptor(), ring_bytes_min, true);
   REQUIRE(offer);
-  const auto wire = std::make_shared<Wire>(std::move(offer->wire));
+  const auto channel = std::make_shared<Channel>(std::move(offer->channel));
   Outbox outbox({}, [] {});
-  outbox.open(wire);
+  outbox.open(channel);
   Frames frames;
   for (char value = 'a'; value <= 'z'; ++value) frames.push_back({filled(size, value)});
   REQUIRE(outbox.try_send_all(std::span(frames).first(10)));
   REQUIRE(outbox.try_send_all(std::span(frames).subspan(10)));
 
-  FrameReader reader(wire->outgoing);
+  FrameReader reader(channel->outgoing);
   for (const auto& parts : frames) {
     auto frame = reader.next(size);
     while (frame && !*frame && outbox.flush()) frame = reader.next(size);

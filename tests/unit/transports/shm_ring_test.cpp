@@ -33,7 +33,7 @@ TEST_CASE("a ring gives the bytes in order, however they are cut", "[transports]
   std::uint64_t written = 0;
   std::uint64_t read = 0;
   while (read < 100 * ring_size) {
-    const auto room = writer.room(ring_size);
+    const auto room = writer.free_space(ring_size);
     REQUIRE(room == ring_size - (written - read));
     const auto bytes = numbered(written, random.below(*room + 1));
     writer.write(bytes);
@@ -62,14 +62,14 @@ TEST_CASE("a thread sleeping on a ring is woken once, when it can make progress"
 
   writer.write(Bytes(bytes).first(ring_size - 10));
   CHECK_FALSE(writer.publish());
-  REQUIRE(writer.room(1) == 0);
-  REQUIRE(writer.wait_for_room());
+  REQUIRE(writer.free_space(1) == 0);
+  REQUIRE(writer.wait_for_space());
   std::vector<std::byte> come(ring_size / 2 - 1);
   REQUIRE(reader.available() == ring_size);
   CHECK_FALSE(reader.read(come));
   CHECK(reader.read(std::span(come).first(1)));  // now half is free
   CHECK_FALSE(reader.read(std::span(come).first(1)));
-  CHECK_FALSE(writer.wait_for_room());  // there is room
+  CHECK_FALSE(writer.wait_for_space());  // there is room
 }
 
 TEST_CASE("an impossible index of the other side is found", "[transports]") {
@@ -81,13 +81,13 @@ TEST_CASE("an impossible index of the other side is found", "[transports]") {
 
   SECTION("by the writer: more read than written") {
     memory.head().read.store(101);
-    CHECK_FALSE(writer.room(ring_size));
+    CHECK_FALSE(writer.free_space(ring_size));
   }
   SECTION("by the writer: less read than before") {
     memory.head().read.store(50);
-    REQUIRE(writer.room(ring_size) == ring_size - 50);
+    REQUIRE(writer.free_space(ring_size) == ring_size - 50);
     memory.head().read.store(49);
-    CHECK_FALSE(writer.room(ring_size));
+    CHECK_FALSE(writer.free_space(ring_size));
   }
   RingReader reader(memory.ring());
   SECTION("by the reader: more written than fits") {
@@ -134,12 +134,12 @@ TEST_CASE("two threads that sleep at a ring never miss each other", "[transports
     crash::Random random(2);
     const std::vector<std::byte> bytes(ring_size);
     for (std::uint64_t written = 0; written < total;) {
-      const std::size_t room = *writer.room(1);
+      const std::size_t room = *writer.free_space(1);
       const std::size_t count = std::min({1 + random.below(room), room, std::size_t(total - written)});
       writer.write(Bytes(bytes).first(count));
       written += count;
       if (count != 0 && writer.publish()) wake(reader_event);
-      if (count == 0 && writer.wait_for_room()) sleep(writer_event);
+      if (count == 0 && writer.wait_for_space()) sleep(writer_event);
     }
   });
   RingReader reader(memory.ring());

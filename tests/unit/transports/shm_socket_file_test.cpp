@@ -52,12 +52,12 @@ TEST_CASE("a socket's file is its owner's alone, and goes with it", "[transports
     const auto file = SocketFile::make(path, false);
     REQUIRE(file);
     CHECK(rights_of(path) == 0600);
-    CHECK(connect_to(make_socket(), path) == Connected::yes);
+    CHECK(connect_to(make_socket(), path) == ConnectResult::connected);
     CHECK(SocketFile::make(path, false).error() == errc::in_use);
-    CHECK(connect_to(make_socket(), path) == Connected::yes);
+    CHECK(connect_to(make_socket(), path) == ConnectResult::connected);
   }
   CHECK_FALSE(std::filesystem::exists(path));
-  CHECK(connect_to(make_socket(), path) == Connected::no_one);
+  CHECK(connect_to(make_socket(), path) == ConnectResult::no_listener);
   const auto file = SocketFile::make(path, true);
   CHECK(rights_of(path) == 0666);
 }
@@ -75,7 +75,7 @@ TEST_CASE("the socket of a dead process is replaced, by one of many", "[transpor
       }
     }
     CHECK(std::count_if(files.begin(), files.end(), [](const auto& file) { return file->has_value(); }) == 1);
-    CHECK(connect_to(make_socket(), path) == Connected::yes);
+    CHECK(connect_to(make_socket(), path) == ConnectResult::connected);
   }
 }
 
@@ -108,7 +108,7 @@ TEST_CASE("a listener leaves the file of its successor alone", "[transports]") {
   const auto second = SocketFile::make(path, false);
   REQUIRE(second);
   { const auto gone = std::move(first); }
-  CHECK(connect_to(make_socket(), path) == Connected::yes);
+  CHECK(connect_to(make_socket(), path) == ConnectResult::connected);
 }
 
 }  // namespace peerq::shm

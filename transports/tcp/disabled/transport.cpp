@@ -24,12 +24,12 @@ class EndedConnection final : public port::Connection {
   void pause_reading() override {}
   void resume_reading() override {}
   void allow_frames(std::size_t) override {}
-  const port::PeerIdentity& peer() const noexcept override { return nobody_; }
+  const port::PeerIdentity& peer() const noexcept override { return peer_; }
   void close() override {}
   void cancel() override {}
 
  private:
-  port::PeerIdentity nobody_;
+  port::PeerIdentity peer_;
 };
 
 class DisabledTransport final : public port::Transport {

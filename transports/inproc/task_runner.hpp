@@ -9,9 +9,9 @@
 namespace peerq::inproc {
 
 /// **Thread** any.
-class Lane {
+class TaskRunner {
  public:
-  virtual ~Lane() = default;
+  virtual ~TaskRunner() = default;
   /// Runs `task` after those posted earlier. After `finish`, it is destroyed without running.
   virtual void post(Task task) = 0;
   /// Waits until all tasks posted so far have run or been discarded. A task must not call it.
@@ -20,6 +20,6 @@ class Lane {
 
 /// Runs the tasks on the core queue of `executor`, or on a new thread if that is null.
 /// **Errors** throws std::system_error if the thread cannot be created.
-std::unique_ptr<Lane> make_lane(std::shared_ptr<port::Executor> executor);
+std::unique_ptr<TaskRunner> make_task_runner(std::shared_ptr<port::Executor> executor);
 
 }  // namespace peerq::inproc

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "support/net/process_facts.hpp"
-#include "transports/shm/wire.hpp"
+#include "transports/shm/channel.hpp"
 
 namespace peerq::shm {
 
@@ -23,11 +23,11 @@ std::pair<Descriptor, Descriptor> connected_sockets() {
 
 /// What `send_offer` says, with so many descriptors more.
 void send_with_more(const Offer& offer, std::size_t more) {
-  const Wire& wire = offer.wire;
-  std::vector<int> files{offer.memory_file.get(), wire.own_event.get(), wire.other_event.get()};
-  files.resize(files.size() + more, wire.own_event.get());
+  const Channel& channel = offer.channel;
+  std::vector<int> files{offer.memory_file.get(), channel.local_event.get(), channel.remote_event.get()};
+  files.resize(files.size() + more, channel.local_event.get());
   const std::size_t files_size = files.size() * sizeof(int);
-  Welcome welcome{.answer = Answer::welcome, .ring_bytes = wire.incoming.size};
+  Welcome welcome{.answer = Answer::welcome, .ring_bytes = channel.incoming.size};
   std::vector<std::uint64_t> control(CMSG_SPACE(files_size) / sizeof(std::uint64_t));
   iovec part{&welcome, sizeof welcome};
   msghdr head{};
@@ -40,7 +40,7 @@ void send_with_more(const Offer& offer, std::size_t more) {
   rights->cmsg_type = SCM_RIGHTS;
   rights->cmsg_len = CMSG_LEN(files_size);
   std::memcpy(CMSG_DATA(rights), files.data(), files_size);
-  REQUIRE(::sendmsg(wire.socket.get(), &head, 0) == sizeof welcome);
+  REQUIRE(::sendmsg(channel.socket.get(), &head, 0) == sizeof welcome);
 }
 
 }  // namespace
@@ -53,8 +53,8 @@ TEST_CASE("a listener that sends more descriptors than asked for is refused, and
     auto [listening, dialling] = connected_sockets();
     const Offer offer = make_offer(std::move(listening), 4'096, true).value();
     send_with_more(offer, more);
-    const auto wire = receive_welcome(std::move(dialling), true);
-    CHECK((!wire && wire.error() == errc::shm_corrupt));
+    const auto channel = receive_welcome(std::move(dialling), true);
+    CHECK((!channel && channel.error() == errc::shm_corrupt));
   }
   CHECK(test::open_descriptors() == before);
 }

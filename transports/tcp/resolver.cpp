@@ -1,4 +1,4 @@
-#include "names.hpp"
+#include "resolver.hpp"
 
 #include <fmt/format.h>
 
@@ -17,7 +17,7 @@ namespace peerq::tcp {
 
 namespace {
 
-Result<std::vector<std::string>> ask_system(const std::string& name) {
+Result<std::vector<std::string>> system_look_up(const std::string& name) {
   // This name always means loopback (RFC 6761, 6.3), but /etc/hosts often lists only one of the addresses.
   if (name == "localhost") return std::vector<std::string>{"127.0.0.1", "::1"};
   os::reserve_standard_descriptors();
@@ -30,13 +30,13 @@ Result<std::vector<std::string>> ask_system(const std::string& name) {
   return addresses;
 }
 
-Result<Names::Addresses> ask(const LookUp& look_up, const std::string& name) {
+Result<Resolver::Addresses> look_up_addresses(const LookUp& look_up, const std::string& name) {
   const auto found = look_up(name);
   if (!found)
     return Error(found.error().code, fmt::format("cannot resolve {}: {}", name, found.error().detail));
-  Names::Addresses addresses;
+  Resolver::Addresses addresses;
   for (const std::string& text : *found) {
-    const auto address = in_numbers(text);
+    const auto address = parse_ip(text);
     if (!address)
       return Error(errc::unreachable,
                    fmt::format("cannot resolve {}: \"{}\" is not an IP address", name, text));
@@ -49,9 +49,9 @@ Result<Names::Addresses> ask(const LookUp& look_up, const std::string& name) {
 
 }  // namespace
 
-Names::Names(LookUp look_up) : look_up_(look_up ? std::move(look_up) : ask_system) {}
+Resolver::Resolver(LookUp look_up) : look_up_(look_up ? std::move(look_up) : system_look_up) {}
 
-void Names::find(const std::string& name, std::weak_ptr<const void> owner, Done done) {
+void Resolver::resolve(const std::string& name, std::weak_ptr<const void> owner, Done done) {
   join_finished_workers();
   const auto now = std::chrono::steady_clock::now();
   {
@@ -74,7 +74,7 @@ void Names::find(const std::string& name, std::weak_ptr<const void> owner, Done 
   }
 }
 
-void Names::stop() {
+void Resolver::stop() {
   std::map<std::string, Pending> dropped;  // destroyed without the lock
   std::unique_lock lock(mutex_);
   is_stopped_ = true;
@@ -91,13 +91,13 @@ void Names::stop() {
   join_finished_workers();
 }
 
-void Names::start_worker(const std::string& name) {
+void Resolver::start_worker(const std::string& name) {
   std::list<Worker> started(1);
   Worker* const worker = &started.front();
   const std::lock_guard lock(mutex_);
   if (is_stopped_) return;
   worker->thread = os::start_thread("peerq-names", [self = shared_from_this(), own = name, worker] {
-    self->resolve(own);
+    self->run_look_up(own);
     const std::lock_guard finishing(self->mutex_);
     worker->is_finished = true;
     self->worker_finished_.notify_all();
@@ -105,7 +105,7 @@ void Names::start_worker(const std::string& name) {
   workers_.splice(workers_.end(), started);
 }
 
-void Names::join_finished_workers() {
+void Resolver::join_finished_workers() {
   const std::lock_guard lock(mutex_);
   for (Worker& worker : workers_) {
     if (worker.is_finished && worker.thread.joinable()) worker.thread.join();
@@ -114,10 +114,10 @@ void Names::join_finished_workers() {
 }
 
 /// After an exception the waiters get no answer, and their dials time out.
-void Names::resolve(const std::string& name) {
+void Resolver::run_look_up(const std::string& name) {
   std::optional<Result<Addresses>> found;
   try {
-    found.emplace(ask(look_up_, name));
+    found.emplace(look_up_addresses(look_up_, name));
     for (Waiter& waiter : end_look_up(name)) waiter.done(*found);
   } catch (...) {
     if (!found.has_value()) end_look_up(name);
@@ -125,7 +125,7 @@ void Names::resolve(const std::string& name) {
 }
 
 /// Returns the waiters, which the caller answers.
-std::vector<Names::Waiter> Names::end_look_up(const std::string& name) {
+std::vector<Resolver::Waiter> Resolver::end_look_up(const std::string& name) {
   const std::lock_guard lock(mutex_);
   const auto found = pending_.find(name);
   if (found == pending_.end()) return {};

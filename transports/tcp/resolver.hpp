@@ -24,17 +24,17 @@ namespace peerq::tcp {
 using LookUp = std::function<Result<std::vector<std::string>>(const std::string& name)>;
 
 /// **Thread** any.
-class Names : public std::enable_shared_from_this<Names> {
+class Resolver : public std::enable_shared_from_this<Resolver> {
  public:
   using Addresses = std::vector<boost::asio::ip::address>;
   using Done = UniqueFunction<void(Result<Addresses>)>;
 
   /// An empty function selects the system's resolver.
-  explicit Names(LookUp look_up);
+  explicit Resolver(LookUp look_up);
 
   /// Calls `done` on another thread, with at least one address or `unreachable`. Once `owner` has expired,
   /// `done` may be dropped instead.
-  void find(const std::string& name, std::weak_ptr<const void> owner, Done done);
+  void resolve(const std::string& name, std::weak_ptr<const void> owner, Done done);
 
   /// Drops the callbacks that are waiting and those of later calls. Joins the threads that finish within
   /// `stop_wait_max`, and detaches the others. It must be called before the object is released.
@@ -62,7 +62,7 @@ class Names : public std::enable_shared_from_this<Names> {
 
   void start_worker(const std::string& name);
   void join_finished_workers();
-  void resolve(const std::string& name);
+  void run_look_up(const std::string& name);
   std::vector<Waiter> end_look_up(const std::string& name);
 
   static constexpr int look_ups_per_name_max = 8;

@@ -1,4 +1,4 @@
-#include "lane.hpp"
+#include "task_runner.hpp"
 
 #include <atomic>
 #include <condition_variable>
@@ -13,31 +13,31 @@ namespace peerq::inproc {
 
 namespace {
 
-class ExecutorLane final : public Lane {
+class ExecutorRunner final : public TaskRunner {
  public:
-  explicit ExecutorLane(std::shared_ptr<port::Executor> executor) : executor_(std::move(executor)) {}
+  explicit ExecutorRunner(std::shared_ptr<port::Executor> executor) : executor_(std::move(executor)) {}
 
   void post(Task task) override { executor_->post(port::Lane::core, std::move(task)); }
 
   void finish() override {
-    const auto passed = std::make_shared<std::atomic<std::uint32_t>>(0);
+    const auto is_done = std::make_shared<std::atomic<std::uint32_t>>(0);
     // The task is destroyed after it has run, or without running if the executor was stopped.
-    const auto report = [executor = executor_, passed](void*) {
-      passed->store(1);
-      executor->wake(*passed);
+    const auto report = [executor = executor_, is_done](void*) {
+      is_done->store(1);
+      executor->wake(*is_done);
     };
     post([guard = std::shared_ptr<void>(nullptr, report)] {});
-    while (passed->load() == 0) executor_->wait(*passed, 0, SteadyTime::never());
+    while (is_done->load() == 0) executor_->wait(*is_done, 0, SteadyTime::never());
   }
 
  private:
   std::shared_ptr<port::Executor> executor_;
 };
 
-class ThreadLane final : public Lane {
+class ThreadRunner final : public TaskRunner {
  public:
-  ThreadLane() : thread_(os::start_thread("peerq-inproc", [this] { run(); })) {}
-  ~ThreadLane() override { finish(); }
+  ThreadRunner() : thread_(os::start_thread("peerq-inproc", [this] { run(); })) {}
+  ~ThreadRunner() override { finish(); }
 
   void post(Task task) override {
     bool wakes = false;
@@ -91,9 +91,9 @@ class ThreadLane final : public Lane {
 
 }  // namespace
 
-std::unique_ptr<Lane> make_lane(std::shared_ptr<port::Executor> executor) {
-  if (executor == nullptr) return std::make_unique<ThreadLane>();
-  return std::make_unique<ExecutorLane>(std::move(executor));
+std::unique_ptr<TaskRunner> make_task_runner(std::shared_ptr<port::Executor> executor) {
+  if (executor == nullptr) return std::make_unique<ThreadRunner>();
+  return std::make_unique<ExecutorRunner>(std::move(executor));
 }
 
 }  // namespace peerq::inproc

@@ -14,7 +14,7 @@ namespace peerq::shm {
 
 /// Accepts sockets, and creates a link for each that sends a valid `Hello`. It pauses, and logs why, at the
 /// connection limit and when the system runs out of file descriptors or memory.
-class Listening final : public Source, public std::enable_shared_from_this<Listening> {
+class Listener final : public Source, public std::enable_shared_from_this<Listener> {
  public:
   struct Options {
     port::ListenOptions listen;
@@ -24,7 +24,7 @@ class Listening final : public Source, public std::enable_shared_from_this<Liste
     std::string address;
   };
 
-  Listening(std::shared_ptr<Loop> loop, Options options, SocketFile file, port::Acceptor acceptor)
+  Listener(std::shared_ptr<Loop> loop, Options options, SocketFile file, port::Acceptor acceptor)
       : loop_(std::move(loop)),
         options_(std::move(options)),
         log_(options_.listen.observer, options_.address),
@@ -39,12 +39,12 @@ class Listening final : public Source, public std::enable_shared_from_this<Liste
   /// Starts or resumes accepting.
   void resume();
   /// Creates the link for a socket that has sent its `Hello`.
-  void admit(Descriptor socket, const Peer& peer);
+  void admit(Descriptor socket, const PeerCredentials& peer);
   /// Called when a handshake or a link ends.
-  void leave();
+  void release_slot();
 
   void on_event(int, std::uint32_t) override { accept_one(); }
-  void on_time() override;
+  void on_timer() override;
   void on_stop() override;
   bool is_listener() const noexcept override { return true; }
 
@@ -57,8 +57,8 @@ class Listening final : public Source, public std::enable_shared_from_this<Liste
   void back_off(const std::string& cause);
   /// Returns null if the listener has stopped, or if the acceptor refuses. The client is notified of a
   /// refusal.
-  std::shared_ptr<port::ConnectionHandler> ask_acceptor(const std::shared_ptr<Link>& link,
-                                                        const Descriptor& socket);
+  std::shared_ptr<port::ConnectionHandler> call_acceptor(const std::shared_ptr<Link>& link,
+                                                         const Descriptor& socket);
 
   const std::shared_ptr<Loop> loop_;
   const Options options_;

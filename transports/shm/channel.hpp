@@ -10,31 +10,31 @@
 namespace peerq::shm {
 
 /// One side's view of a connection.
-struct Wire {
+struct Channel {
   Descriptor socket;
   Memory memory;
   /// The eventfds that wake this side and the remote side; either both are set or neither. Processes of
   /// different users use the socket instead. Any holder of an eventfd can fill it and clear O_NONBLOCK, which
   /// blocks the next writer, whereas each send on a socket can be made non-blocking.
-  Descriptor own_event;
-  Descriptor other_event;
+  Descriptor local_event;
+  Descriptor remote_event;
   Ring incoming;
   Ring outgoing;
 
   /// **Thread** any; never blocks.
-  void wake_other() const noexcept;
+  void wake_remote() const noexcept;
 };
 
 /// The process at the other end of a socket, as the kernel reports it.
-struct Peer {
+struct PeerCredentials {
   std::uint32_t uid = 0;
   std::int32_t pid = 0;
 };
-std::optional<Peer> peer_of(const Descriptor& socket) noexcept;
+std::optional<PeerCredentials> credentials_of(const Descriptor& socket) noexcept;
 
 /// The listener's side of a new connection, and the memory's descriptor to send with the `Welcome`.
 struct Offer {
-  Wire wire;
+  Channel channel;
   Descriptor memory_file;
 };
 /// **Errors** limit_exceeded: out of memory or descriptors.
@@ -49,6 +49,6 @@ void send_refusal(const Descriptor& socket) noexcept;
 /// Reads the `Welcome`, and returns the client's side of the connection.
 /// **Errors** peer_rejected: the server refused; unreachable: it disconnected; shm_corrupt: its reply or its
 /// memory is invalid; limit_exceeded.
-Result<Wire> receive_welcome(Descriptor socket, bool with_events);
+Result<Channel> receive_welcome(Descriptor socket, bool with_events);
 
 }  // namespace peerq::shm

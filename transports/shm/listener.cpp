@@ -1,4 +1,4 @@
-#include "listening.hpp"
+#include "listener.hpp"
 
 #include <sys/socket.h>
 
@@ -13,48 +13,49 @@ namespace peerq::shm {
 
 namespace {
 
-constexpr auto greeting_time = std::chrono::seconds(2);
+constexpr auto hello_timeout = std::chrono::seconds(2);
 /// Connections beyond this number get no eventfds: at that scale, descriptors matter more than latency.
 constexpr std::size_t events_max = 1'000;
 
 /// An accepted socket whose `Hello` has not arrived yet. It holds a connection slot until `on_stop`.
-class Greeting final : public Source, public std::enable_shared_from_this<Greeting> {
+class Handshake final : public Source, public std::enable_shared_from_this<Handshake> {
  public:
-  Greeting(std::shared_ptr<Loop> loop, std::shared_ptr<Listening> listening, Descriptor socket, Peer peer)
-      : loop_(std::move(loop)), listening_(std::move(listening)), socket_(std::move(socket)), peer_(peer) {}
+  Handshake(std::shared_ptr<Loop> loop, std::shared_ptr<Listener> listener, Descriptor socket,
+            PeerCredentials peer)
+      : loop_(std::move(loop)), listener_(std::move(listener)), socket_(std::move(socket)), peer_(peer) {}
 
   void begin() {
-    loop_->set_timer(shared_from_this(), Clock::now() + greeting_time);
+    loop_->set_timer(shared_from_this(), Clock::now() + hello_timeout);
     if (!loop_->watch(shared_from_this(), socket_.get(), EPOLLIN | EPOLLRDHUP)) on_stop();
   }
 
   void on_event(int, std::uint32_t) override {
     if (!receive_hello(socket_)) return on_stop();
-    let_go();
-    listening_->admit(std::move(socket_), peer_);
+    unregister();
+    listener_->admit(std::move(socket_), peer_);
   }
-  void on_time() override { on_stop(); }
+  void on_timer() override { on_stop(); }
   void on_stop() override {
-    let_go();
+    unregister();
     socket_ = {};
-    listening_->leave();
+    listener_->release_slot();
   }
 
  private:
-  void let_go() {
+  void unregister() {
     loop_->clear_timer(*this);
-    loop_->forget(socket_.get());
+    loop_->unwatch(socket_.get());
   }
 
   const std::shared_ptr<Loop> loop_;
-  const std::shared_ptr<Listening> listening_;
+  const std::shared_ptr<Listener> listener_;
   Descriptor socket_;
-  const Peer peer_;
+  const PeerCredentials peer_;
 };
 
 }  // namespace
 
-void Listening::end() {
+void Listener::end() {
   {
     const std::lock_guard lock(mutex_);
     if (!acceptor_) return;
@@ -64,7 +65,7 @@ void Listening::end() {
   loop_->post([self = shared_from_this()] { self->on_stop(); });
 }
 
-void Listening::on_stop() {
+void Listener::on_stop() {
   is_ended_ = true;
   pause();
   loop_->clear_timer(*this);
@@ -74,33 +75,33 @@ void Listening::on_stop() {
   file_.close();
 }
 
-void Listening::watch() {
+void Listener::watch() {
   if (!is_watched_) is_watched_ = loop_->watch(shared_from_this(), file_.socket().get(), EPOLLIN);
   if (!is_watched_) back_off("cannot watch the socket: " + os::error_text(errno));
 }
 
-void Listening::pause() {
-  if (std::exchange(is_watched_, false)) loop_->forget(file_.socket().get());
+void Listener::pause() {
+  if (std::exchange(is_watched_, false)) loop_->unwatch(file_.socket().get());
 }
 
-void Listening::back_off(const std::string& cause) {
+void Listener::back_off(const std::string& cause) {
   log_.paused(cause);
   is_backing_off_ = true;
   pause();
   loop_->set_timer(shared_from_this(), Clock::now() + os::accept_retry_interval);
 }
 
-void Listening::on_time() {
+void Listener::on_timer() {
   is_backing_off_ = false;
   resume();
 }
 
-void Listening::resume() {
+void Listener::resume() {
   if (!is_ended_ && !is_backing_off_ && !is_full()) watch();
 }
 
 /// Accepts one connection per event, so that the standard descriptors are reserved after it has arrived.
-void Listening::accept_one() {
+void Listener::accept_one() {
   if (is_ended_ || is_backing_off_ || is_full()) return;
   os::reserve_standard_descriptors();
   if (!os::has_descriptor_for_client()) return back_off(os::error_text(EMFILE));
@@ -110,47 +111,47 @@ void Listening::accept_one() {
     if (errno != EAGAIN && errno != EINTR && errno != ECONNABORTED) back_off(os::error_text(errno));
     return;
   }
-  const auto peer = peer_of(socket);
+  const auto peer = credentials_of(socket);
   if (!peer || !options_.users.allow(*peer)) return send_refusal(socket);
   ++connections_count_;
-  std::make_shared<Greeting>(loop_, shared_from_this(), std::move(socket), *peer)->begin();
+  std::make_shared<Handshake>(loop_, shared_from_this(), std::move(socket), *peer)->begin();
   if (!is_full()) return;
   log_.full(options_.listen.connections_max);
   pause();
 }
 
-void Listening::admit(Descriptor socket, const Peer& peer) {
+void Listener::admit(Descriptor socket, const PeerCredentials& peer) {
   const bool with_events = options_.users.trust(peer) && connections_count_ <= events_max;
   auto offer = make_offer(std::move(socket), options_.ring_bytes, with_events);
   if (!offer) {
     back_off(offer.error().detail);
-    return leave();
+    return release_slot();
   }
   log_.accepted();
   const auto link = std::make_shared<Link>(loop_, options_.listen.limits);
-  auto handler = ask_acceptor(link, offer->wire.socket);
+  auto handler = call_acceptor(link, offer->channel.socket);
   if (handler == nullptr) {
     link->end(errc::peer_rejected);
-    return leave();
+    return release_slot();
   }
   link->set_handler(std::move(handler));
-  link->set_after_end([self = shared_from_this()] { self->leave(); });
+  link->set_cleanup([self = shared_from_this()] { self->release_slot(); });
   if (!send_offer(*offer))
     return link->end(Error(errc::unreachable, "the other process exited or dropped the connection"));
-  link->open(std::move(offer->wire), identity_of(peer, "process " + std::to_string(peer.pid)));
+  link->open(std::move(offer->channel), identity_of(peer, "process " + std::to_string(peer.pid)));
 }
 
-std::shared_ptr<port::ConnectionHandler> Listening::ask_acceptor(const std::shared_ptr<Link>& link,
+std::shared_ptr<port::ConnectionHandler> Listener::call_acceptor(const std::shared_ptr<Link>& link,
                                                                  const Descriptor& socket) {
   const std::lock_guard lock(mutex_);
   // A late client is not rejected: it finds no listener and may retry.
   if (!acceptor_) return nullptr;
-  auto handler = acceptor_(link->for_user());
+  auto handler = acceptor_(link->user_handle());
   if (handler == nullptr) send_refusal(socket);
   return handler;
 }
 
-void Listening::leave() {
+void Listener::release_slot() {
   --connections_count_;
   resume();
 }
