@@ -50,6 +50,7 @@ class BareStore {
       lmdb_.emplace(folder / "lmdb");
     } else {
       file_.emplace(::open((folder / "file").c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
+      require(file_->number() >= 0, "bare descriptor");
     }
   }
 
@@ -58,13 +59,13 @@ class BareStore {
       lmdb_->append({.sizes = {bytes.size()}});
       return;
     }
-    const ssize_t written = ::write(file_->get(), bytes.data(), bytes.size());
-    require(written == static_cast<ssize_t>(bytes.size()) && ::fdatasync(file_->get()) == 0, "bare write");
+    const ssize_t written = ::write(file_->number(), bytes.data(), bytes.size());
+    require(written == static_cast<ssize_t>(bytes.size()) && ::fdatasync(file_->number()) == 0, "bare write");
   }
 
  private:
   std::optional<LmdbFloor> lmdb_;
-  std::optional<Descriptor> file_;
+  std::optional<os::Descriptor> file_;
 };
 
 struct BareCluster::Follower {
@@ -109,8 +110,8 @@ double BareCluster::append(const Commits& commits) {
 void BareCluster::append_one(std::uint64_t bytes) {
   bytes_.resize(bytes, std::byte{'b'});
   for (const auto& follower : followers_) {
-    write_all(follower->socket.get(), &bytes, sizeof bytes);
-    write_all(follower->socket.get(), bytes_.data(), bytes_.size());
+    write_all(follower->socket.number(), &bytes, sizeof bytes);
+    write_all(follower->socket.number(), bytes_.data(), bytes_.size());
   }
   store_->keep(bytes_);
   await_one(++batches_);
@@ -121,7 +122,7 @@ void BareCluster::await_one(std::uint64_t batch) {
   while (std::ranges::none_of(followers_, [&](const auto& one) { return one->kept >= batch; })) {
     std::array<pollfd, 2> ready{};
     for (std::size_t i = 0; i < ready.size(); ++i)
-      ready[i] = {.fd = followers_[i]->socket.get(), .events = POLLIN, .revents = 0};
+      ready[i] = {.fd = followers_[i]->socket.number(), .events = POLLIN, .revents = 0};
     const int time_ms = std::chrono::milliseconds(silence_max).count();
     require(::poll(ready.data(), ready.size(), time_ms) > 0, "no server answered");
     for (std::size_t i = 0; i < ready.size(); ++i) {
@@ -136,11 +137,11 @@ int run_bare_follower(const std::vector<std::string>& arguments) {
   const BareSocket socket(dial_loopback(static_cast<std::uint16_t>(std::stoi(arguments.at(0)))));
   std::vector<std::byte> bytes;
   std::uint64_t size = 0;
-  for (std::uint64_t kept = 1; read_all(socket.get(), &size, sizeof size); ++kept) {
+  for (std::uint64_t kept = 1; read_all(socket.number(), &size, sizeof size); ++kept) {
     bytes.resize(size);
-    if (!read_all(socket.get(), bytes.data(), bytes.size())) break;
+    if (!read_all(socket.number(), bytes.data(), bytes.size())) break;
     store.keep(bytes);
-    write_all(socket.get(), &kept, sizeof kept);
+    write_all(socket.number(), &kept, sizeof kept);
   }
   return 0;
 }

@@ -24,9 +24,8 @@ void require(bool worked, const char* what) {
   if (!worked) throw CannotMeasure(fmt::format("{}: {}", what, std::strerror(errno)));
 }
 
-Descriptor::~Descriptor() { ::close(number_); }
-
 BareSocket::BareSocket(int number) : Descriptor(number) {
+  require(number >= 0, "bare descriptor");
   const int on = 1;
   const timeval time{.tv_sec = silence_max.count(), .tv_usec = 0};
   ::setsockopt(number, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
@@ -51,15 +50,15 @@ sockaddr_in loopback(std::uint16_t port) {
 LoopbackListener::LoopbackListener() : socket_(new_socket()) {
   sockaddr_in address = loopback(0);
   socklen_t size = sizeof address;
-  require(::bind(socket_.get(), reinterpret_cast<const sockaddr*>(&address), size) == 0 &&
-              ::listen(socket_.get(), 1) == 0 &&
-              ::getsockname(socket_.get(), reinterpret_cast<sockaddr*>(&address), &size) == 0,
+  require(::bind(socket_.number(), reinterpret_cast<const sockaddr*>(&address), size) == 0 &&
+              ::listen(socket_.number(), 1) == 0 &&
+              ::getsockname(socket_.number(), reinterpret_cast<sockaddr*>(&address), &size) == 0,
           "bare listener");
   port_ = ::ntohs(address.sin_port);
 }
 
 int LoopbackListener::accept() const {
-  const int socket = ::accept4(socket_.get(), nullptr, nullptr, SOCK_CLOEXEC);
+  const int socket = ::accept4(socket_.number(), nullptr, nullptr, SOCK_CLOEXEC);
   require(socket >= 0, "no client connected");
   return socket;
 }
@@ -90,7 +89,7 @@ class SocketEnd final : public End {
       msghdr message{};
       message.msg_iov = parts.data();
       message.msg_iovlen = count;
-      const ssize_t sent = ::sendmsg(socket_.get(), &message, MSG_NOSIGNAL);
+      const ssize_t sent = ::sendmsg(socket_.number(), &message, MSG_NOSIGNAL);
       require(sent == static_cast<ssize_t>(count * frame.size()), "bare send");
       times -= count;
     }
@@ -98,7 +97,7 @@ class SocketEnd final : public End {
   void receive(std::size_t frame_bytes, std::uint64_t frames) override {
     for (std::uint64_t left = frame_bytes * frames; left > 0;) {
       const ssize_t count =
-          ::recv(socket_.get(), room_.data(), std::min<std::uint64_t>(left, room_.size()), 0);
+          ::recv(socket_.number(), room_.data(), std::min<std::uint64_t>(left, room_.size()), 0);
       require(count > 0, "bare receive");
       left -= static_cast<std::uint64_t>(count);
     }
@@ -135,7 +134,7 @@ class TlsEnd final : public End {
         ssl_(SSL_new(context_.get()), SSL_free),
         room_(record_bytes) {
     std::signal(SIGPIPE, SIG_IGN);  // OpenSSL writes to sockets as to files
-    SSL_set_fd(ssl_.get(), socket_.get());
+    SSL_set_fd(ssl_.get(), socket_.number());
     require(shake(ssl_.get()) == 1, "bare TLS handshake");
   }
 

@@ -4,27 +4,15 @@
 
 #include <cstdint>
 
+#include "os/descriptor.hpp"
+
 namespace peerq::bench {
 
 /// Throws when something has not `worked`.
 void require(bool worked, const char* what);
 
-/// A file or a socket that is closed in the end.
-class Descriptor {
- public:
-  explicit Descriptor(int number) : number_(number) { require(number >= 0, "bare descriptor"); }
-  Descriptor(const Descriptor&) = delete;
-  Descriptor& operator=(const Descriptor&) = delete;
-  ~Descriptor();
-
-  int get() const noexcept { return number_; }
-
- private:
-  int number_;
-};
-
 /// Sends without delay. No call on it waits longer than `silence_max`.
-class BareSocket : public Descriptor {
+class BareSocket : public os::Descriptor {
  public:
   explicit BareSocket(int number);
 };

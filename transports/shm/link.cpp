@@ -70,8 +70,8 @@ void Link::open(Channel channel, port::PeerIdentity peer) {
   channel_ = std::make_shared<Channel>(std::move(channel));
   reader_.emplace(channel_->incoming);
   const auto self = shared_from_this();
-  if (!loop_->watch(self, channel_->socket.get(), EPOLLIN | EPOLLRDHUP) ||
-      (channel_->local_event && !loop_->watch(self, channel_->local_event.get(), EPOLLIN | EPOLLET))) {
+  if (!loop_->watch(self, channel_->socket.number(), EPOLLIN | EPOLLRDHUP) ||
+      (channel_->local_event && !loop_->watch(self, channel_->local_event.number(), EPOLLIN | EPOLLET))) {
     return end(Error(errc::limit_exceeded, "cannot watch the connection: out of memory or epoll watches"));
   }
   handler_->on_open();
@@ -86,10 +86,10 @@ void Link::end(const Error& why) {
   loop_->clear_timer(*this);
   if (const auto connector = std::exchange(connector_, nullptr)) connector->on_stop();
   if (channel_ != nullptr) {
-    loop_->unwatch(channel_->socket.get());
-    if (channel_->local_event) loop_->unwatch(channel_->local_event.get());
+    loop_->unwatch(channel_->socket.number());
+    if (channel_->local_event) loop_->unwatch(channel_->local_event.number());
     // Notify the remote side now, because a sending thread may keep the channel open a little longer.
-    ::shutdown(channel_->socket.get(), SHUT_RDWR);
+    ::shutdown(channel_->socket.number(), SHUT_RDWR);
     reader_.reset();
     channel_.reset();
   }
@@ -98,7 +98,7 @@ void Link::end(const Error& why) {
 }
 
 void Link::on_event(int descriptor, std::uint32_t events) {
-  if (descriptor == channel_->socket.get()) {
+  if (descriptor == channel_->socket.number()) {
     std::array<std::byte, 4096> wakeups;
     const ssize_t size = ::recv(descriptor, wakeups.data(), wakeups.size(), MSG_DONTWAIT);
     if (size == 0 || (events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0) return on_disconnect();
@@ -151,7 +151,7 @@ bool Link::read() {
 }
 
 void Link::on_disconnect() {
-  loop_->mute(channel_->socket.get());
+  loop_->mute(channel_->socket.number());
   const auto was_closed = reader_->ring().freeze();
   if (!was_closed) return end(ring_index_error());
   is_disconnected_ = true;

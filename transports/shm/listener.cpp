@@ -20,13 +20,13 @@ constexpr std::size_t events_max = 1'000;
 /// An accepted socket whose `Hello` has not arrived yet. It holds a connection slot until `on_stop`.
 class Handshake final : public Source, public std::enable_shared_from_this<Handshake> {
  public:
-  Handshake(std::shared_ptr<Loop> loop, std::shared_ptr<Listener> listener, Descriptor socket,
+  Handshake(std::shared_ptr<Loop> loop, std::shared_ptr<Listener> listener, os::Descriptor socket,
             PeerCredentials peer)
       : loop_(std::move(loop)), listener_(std::move(listener)), socket_(std::move(socket)), peer_(peer) {}
 
   void begin() {
     loop_->set_timer(shared_from_this(), Clock::now() + hello_timeout);
-    if (!loop_->watch(shared_from_this(), socket_.get(), EPOLLIN | EPOLLRDHUP)) on_stop();
+    if (!loop_->watch(shared_from_this(), socket_.number(), EPOLLIN | EPOLLRDHUP)) on_stop();
   }
 
   void on_event(int, std::uint32_t) override {
@@ -44,12 +44,12 @@ class Handshake final : public Source, public std::enable_shared_from_this<Hands
  private:
   void unregister() {
     loop_->clear_timer(*this);
-    loop_->unwatch(socket_.get());
+    loop_->unwatch(socket_.number());
   }
 
   const std::shared_ptr<Loop> loop_;
   const std::shared_ptr<Listener> listener_;
-  Descriptor socket_;
+  os::Descriptor socket_;
   const PeerCredentials peer_;
 };
 
@@ -76,12 +76,12 @@ void Listener::on_stop() {
 }
 
 void Listener::watch() {
-  if (!is_watched_) is_watched_ = loop_->watch(shared_from_this(), file_.socket().get(), EPOLLIN);
+  if (!is_watched_) is_watched_ = loop_->watch(shared_from_this(), file_.socket().number(), EPOLLIN);
   if (!is_watched_) back_off("cannot watch the socket: " + os::error_text(errno));
 }
 
 void Listener::pause() {
-  if (std::exchange(is_watched_, false)) loop_->unwatch(file_.socket().get());
+  if (std::exchange(is_watched_, false)) loop_->unwatch(file_.socket().number());
 }
 
 void Listener::back_off(const std::string& cause) {
@@ -105,8 +105,8 @@ void Listener::accept_one() {
   if (is_ended_ || is_backing_off_ || is_full()) return;
   os::reserve_standard_descriptors();
   if (!os::has_descriptor_for_client()) return back_off(os::error_text(EMFILE));
-  Descriptor socket = Descriptor::closed_on_fork(
-      [this] { return ::accept4(file_.socket().get(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK); });
+  os::Descriptor socket = os::Descriptor::closed_on_fork(
+      [this] { return ::accept4(file_.socket().number(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK); });
   if (!socket) {
     if (errno != EAGAIN && errno != EINTR && errno != ECONNABORTED) back_off(os::error_text(errno));
     return;
@@ -120,7 +120,7 @@ void Listener::accept_one() {
   pause();
 }
 
-void Listener::admit(Descriptor socket, const PeerCredentials& peer) {
+void Listener::admit(os::Descriptor socket, const PeerCredentials& peer) {
   const bool with_events = options_.users.trust(peer) && connections_count_ <= events_max;
   auto offer = make_offer(std::move(socket), options_.ring_bytes, with_events);
   if (!offer) {
@@ -142,7 +142,7 @@ void Listener::admit(Descriptor socket, const PeerCredentials& peer) {
 }
 
 std::shared_ptr<port::ConnectionHandler> Listener::call_acceptor(const std::shared_ptr<Link>& link,
-                                                                 const Descriptor& socket) {
+                                                                 const os::Descriptor& socket) {
   const std::lock_guard lock(mutex_);
   // A late client is not rejected: it finds no listener and may retry.
   if (!acceptor_) return nullptr;

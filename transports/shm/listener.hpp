@@ -39,7 +39,7 @@ class Listener final : public Source, public std::enable_shared_from_this<Listen
   /// Starts or resumes accepting.
   void resume();
   /// Creates the link for a socket that has sent its `Hello`.
-  void admit(Descriptor socket, const PeerCredentials& peer);
+  void admit(os::Descriptor socket, const PeerCredentials& peer);
   /// Called when a handshake or a link ends.
   void release_slot();
 
@@ -58,7 +58,7 @@ class Listener final : public Source, public std::enable_shared_from_this<Listen
   /// Returns null if the listener has stopped, or if the acceptor refuses. The client is notified of a
   /// refusal.
   std::shared_ptr<port::ConnectionHandler> call_acceptor(const std::shared_ptr<Link>& link,
-                                                         const Descriptor& socket);
+                                                         const os::Descriptor& socket);
 
   const std::shared_ptr<Loop> loop_;
   const Options options_;

@@ -22,9 +22,9 @@ constexpr std::size_t spinning_max = 4;
 /// How often a busy loop polls its descriptors and timers.
 constexpr auto events_interval = std::chrono::microseconds(50);
 
-Descriptor checked(int descriptor) {
+os::Descriptor checked(int descriptor) {
   if (descriptor < 0) throw std::system_error(errno, std::generic_category(), "peerq: shm transport");
-  return Descriptor(descriptor);
+  return os::Descriptor(descriptor);
 }
 
 }  // namespace
@@ -39,11 +39,11 @@ Loop::Loop() : spin_policy_(std::thread::hardware_concurrency() > 1) {
 
 void Loop::open_descriptors() {
   os::reserve_standard_descriptors();
-  Descriptor poll = checked(::epoll_create1(EPOLL_CLOEXEC));
-  Descriptor wake = checked(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
+  os::Descriptor poll = checked(::epoll_create1(EPOLL_CLOEXEC));
+  os::Descriptor wake = checked(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
   // Edge-triggered, so each write causes an event and the counter never has to be read.
-  epoll_event event{EPOLLIN | EPOLLET, {.u64 = static_cast<std::uint32_t>(wake.get())}};
-  if (::epoll_ctl(poll.get(), EPOLL_CTL_ADD, wake.get(), &event) != 0) checked(-1);
+  epoll_event event{EPOLLIN | EPOLLET, {.u64 = static_cast<std::uint32_t>(wake.number())}};
+  if (::epoll_ctl(poll.number(), EPOLL_CTL_ADD, wake.number(), &event) != 0) checked(-1);
   epoll_ = std::move(poll);
   event_ = std::move(wake);
 }
@@ -78,22 +78,22 @@ void Loop::wake() noexcept {
   has_tasks_.store(true);
   const std::uint64_t one = 1;
   if (is_sleeping_.load() && is_sleeping_.exchange(false))
-    static_cast<void>(::write(event_.get(), &one, sizeof one));
+    static_cast<void>(::write(event_.number(), &one, sizeof one));
 }
 
 bool Loop::watch(std::shared_ptr<Source> source, int descriptor, std::uint32_t events) {
   const std::uint64_t key = std::uint64_t{++generation_} << 32 | static_cast<std::uint32_t>(descriptor);
   epoll_event event{events, {.u64 = key}};
   watched_[descriptor] = {std::move(source), generation_};  // first, because it may throw
-  if (::epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, descriptor, &event) == 0) return true;
+  if (::epoll_ctl(epoll_.number(), EPOLL_CTL_ADD, descriptor, &event) == 0) return true;
   watched_.erase(descriptor);
   return false;
 }
 
-void Loop::mute(int descriptor) { ::epoll_ctl(epoll_.get(), EPOLL_CTL_DEL, descriptor, nullptr); }
+void Loop::mute(int descriptor) { ::epoll_ctl(epoll_.number(), EPOLL_CTL_DEL, descriptor, nullptr); }
 
 void Loop::unwatch(int descriptor) {
-  if (watched_.erase(descriptor) != 0) ::epoll_ctl(epoll_.get(), EPOLL_CTL_DEL, descriptor, nullptr);
+  if (watched_.erase(descriptor) != 0) ::epoll_ctl(epoll_.number(), EPOLL_CTL_DEL, descriptor, nullptr);
 }
 
 void Loop::set_timer(const std::shared_ptr<Source>& source, Clock::time_point at) {
@@ -221,7 +221,7 @@ void Loop::sleep() {
 
 void Loop::poll_events(int timeout_ms) {
   std::array<epoll_event, 64> events;
-  const int count = ::epoll_wait(epoll_.get(), events.data(), static_cast<int>(events.size()), timeout_ms);
+  const int count = ::epoll_wait(epoll_.number(), events.data(), static_cast<int>(events.size()), timeout_ms);
   PEERQ_ASSERT(count >= 0 || errno == EINTR);
   for (int i = 0; i < count; ++i) {
     const auto descriptor = static_cast<int>(events[i].data.u64 & 0xffffffff);

@@ -21,7 +21,7 @@
 #include <utility>
 #include <vector>
 
-#include "descriptor.hpp"
+#include "os/descriptor.hpp"
 #include "peerq/base/unique_function.hpp"
 
 namespace peerq::shm {
@@ -143,9 +143,9 @@ class Loop {
   /// Returns whether the loop may exit, which requires that no task is left.
   bool stop_all();
 
-  Descriptor epoll_;
+  os::Descriptor epoll_;
   /// Wakes the thread for a task.
-  Descriptor event_;
+  os::Descriptor event_;
   std::thread thread_;
 
   std::mutex mutex_;

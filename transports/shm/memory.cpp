@@ -20,24 +20,24 @@ constexpr int seals = F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_SEAL;
 /// MFD_NOEXEC_SEAL, for headers older than Linux 6.3.
 constexpr unsigned not_executable = 8;
 
-Descriptor make_file() {
+os::Descriptor make_file() {
   os::reserve_standard_descriptors();
-  Descriptor file(::memfd_create("peerq", MFD_CLOEXEC | MFD_ALLOW_SEALING | not_executable));
+  os::Descriptor file(::memfd_create("peerq", MFD_CLOEXEC | MFD_ALLOW_SEALING | not_executable));
   if (file || errno != EINVAL) return file;
-  return Descriptor(::memfd_create("peerq", MFD_CLOEXEC | MFD_ALLOW_SEALING));
+  return os::Descriptor(::memfd_create("peerq", MFD_CLOEXEC | MFD_ALLOW_SEALING));
 }
 
 /// Returns why the file is unsafe to map, or null if it is safe.
-const char* validate_file(const Descriptor& file, std::size_t ring_bytes) {
+const char* validate_file(const os::Descriptor& file, std::size_t ring_bytes) {
   if (!is_valid_ring_size(ring_bytes)) return "the server announced an invalid ring size";
-  const int actual_seals = ::fcntl(file.get(), F_GET_SEALS);
+  const int actual_seals = ::fcntl(file.number(), F_GET_SEALS);
   if (actual_seals < 0 || (actual_seals & seals) != seals) return "the server's shared memory is not sealed";
   // A file of huge pages can be sealed too, but accessing it can still fail with SIGBUS.
   struct statfs system {};
-  if (::fstatfs(file.get(), &system) != 0 || system.f_type != TMPFS_MAGIC)
+  if (::fstatfs(file.number(), &system) != 0 || system.f_type != TMPFS_MAGIC)
     return "the server sent a descriptor that is not shared memory";
   struct stat status {};
-  if (::fstat(file.get(), &status) != 0 ||
+  if (::fstat(file.number(), &status) != 0 ||
       static_cast<std::size_t>(status.st_size) != memory_bytes(ring_bytes)) {
     return "the server's shared memory does not have the announced size";
   }
@@ -55,17 +55,17 @@ Memory::~Memory() {
   if (start_ != nullptr) ::munmap(start_, memory_bytes(ring_bytes_));
 }
 
-Result<Memory> Memory::map(const Descriptor& descriptor, std::size_t ring_bytes) {
+Result<Memory> Memory::map(const os::Descriptor& descriptor, std::size_t ring_bytes) {
   void* const start =
-      ::mmap(nullptr, memory_bytes(ring_bytes), PROT_READ | PROT_WRITE, MAP_SHARED, descriptor.get(), 0);
+      ::mmap(nullptr, memory_bytes(ring_bytes), PROT_READ | PROT_WRITE, MAP_SHARED, descriptor.number(), 0);
   if (start == MAP_FAILED) return system_error(errc::limit_exceeded, "cannot map shared memory");
   return Memory(start, ring_bytes);
 }
 
-Result<std::pair<Memory, Descriptor>> Memory::make(std::size_t ring_bytes) {
-  Descriptor file = make_file();
-  if (!file || ::ftruncate(file.get(), static_cast<off_t>(memory_bytes(ring_bytes))) != 0 ||
-      ::fcntl(file.get(), F_ADD_SEALS, seals) != 0) {
+Result<std::pair<Memory, os::Descriptor>> Memory::make(std::size_t ring_bytes) {
+  os::Descriptor file = make_file();
+  if (!file || ::ftruncate(file.number(), static_cast<off_t>(memory_bytes(ring_bytes))) != 0 ||
+      ::fcntl(file.number(), F_ADD_SEALS, seals) != 0) {
     return system_error(errc::limit_exceeded, "cannot create shared memory");
   }
   auto memory = map(file, ring_bytes);
@@ -77,7 +77,7 @@ Result<std::pair<Memory, Descriptor>> Memory::make(std::size_t ring_bytes) {
   return std::pair(std::move(*memory), std::move(file));
 }
 
-Result<Memory> Memory::open(const Descriptor& descriptor, std::size_t ring_bytes) {
+Result<Memory> Memory::open(const os::Descriptor& descriptor, std::size_t ring_bytes) {
   if (const char* const problem = validate_file(descriptor, ring_bytes))
     return Error(errc::shm_corrupt, problem);
   auto memory = map(descriptor, ring_bytes);

@@ -4,7 +4,7 @@
 #include <cstddef>
 #include <utility>
 
-#include "descriptor.hpp"
+#include "os/descriptor.hpp"
 #include "peerq/base/result.hpp"
 #include "ring.hpp"
 
@@ -20,18 +20,18 @@ class Memory {
 
   /// Creates the memory, and returns it with the descriptor to send to the client.
   /// **Errors** limit_exceeded: out of memory or descriptors.
-  static Result<std::pair<Memory, Descriptor>> make(std::size_t ring_bytes);
+  static Result<std::pair<Memory, os::Descriptor>> make(std::size_t ring_bytes);
 
   /// Maps memory that the remote side created, after checking that it cannot be truncated.
   /// **Errors** shm_corrupt: the seals, the size or the header are wrong; limit_exceeded.
-  static Result<Memory> open(const Descriptor& descriptor, std::size_t ring_bytes);
+  static Result<Memory> open(const os::Descriptor& descriptor, std::size_t ring_bytes);
 
   /// The client writes ring 0, and the listener writes ring 1.
   Ring ring(std::size_t index) const noexcept;
 
  private:
   Memory(void* start, std::size_t ring_bytes) noexcept : start_(start), ring_bytes_(ring_bytes) {}
-  static Result<Memory> map(const Descriptor& descriptor, std::size_t ring_bytes);
+  static Result<Memory> map(const os::Descriptor& descriptor, std::size_t ring_bytes);
   MemoryHeader& head() const noexcept { return *static_cast<MemoryHeader*>(start_); }
 
   void* start_;

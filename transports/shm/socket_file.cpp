@@ -30,27 +30,28 @@ bool fits_address(const std::string& path) noexcept { return path.size() < sizeo
 
 /// Calls `bind` or `connect` with a path that `path_of` has accepted. A long path is reached through a
 /// descriptor of its directory.
-int call_with_path(decltype(&::connect) call, const Descriptor& socket, const std::string& path) {
+int call_with_path(decltype(&::connect) call, const os::Descriptor& socket, const std::string& path) {
   sockaddr_un name{};
   name.sun_family = AF_UNIX;
-  Descriptor folder;
+  os::Descriptor folder;
   std::string short_path = path;
   if (!fits_address(path)) {
     const std::size_t slash = path.rfind('/');
-    folder = Descriptor(os::open_file(path.substr(0, slash), O_PATH | O_DIRECTORY));
+    folder = os::Descriptor(os::open_file(path.substr(0, slash), O_PATH | O_DIRECTORY));
     if (!folder) return -1;
-    short_path = "/proc/thread-self/fd/" + std::to_string(folder.get()) + path.substr(slash);
+    short_path = "/proc/thread-self/fd/" + std::to_string(folder.number()) + path.substr(slash);
   }
   PEERQ_ASSERT(fits_address(short_path));
   std::memcpy(name.sun_path, short_path.data(), short_path.size());
-  return call(socket.get(), reinterpret_cast<const sockaddr*>(&name), sizeof name);
+  return call(socket.number(), reinterpret_cast<const sockaddr*>(&name), sizeof name);
 }
 
 /// Locks the directory of `path`, so that only one process at a time replaces a stale socket.
-Descriptor lock_folder(const std::string& path) {
+os::Descriptor lock_folder(const std::string& path) {
   const std::string folder = path.substr(0, path.rfind('/') + 1);
-  Descriptor lock = Descriptor::closed_on_fork([&] { return os::open_file(folder, O_RDONLY | O_DIRECTORY); });
-  for (int attempt = 0; lock && ::flock(lock.get(), LOCK_EX | LOCK_NB) != 0; ++attempt) {
+  os::Descriptor lock =
+      os::Descriptor::closed_on_fork([&] { return os::open_file(folder, O_RDONLY | O_DIRECTORY); });
+  for (int attempt = 0; lock && ::flock(lock.number(), LOCK_EX | LOCK_NB) != 0; ++attempt) {
     // peerq holds the lock only briefly, but another program might never release it.
     if (errno != EWOULDBLOCK || attempt == 1'000) return {};
     std::this_thread::sleep_for(std::chrono::milliseconds(1));
@@ -60,7 +61,7 @@ Descriptor lock_folder(const std::string& path) {
 
 /// Removes a stale socket, which it detects by connecting `probe`. Returns why the path cannot be used, or an
 /// empty string if it is free.
-std::string remove_stale_socket(const std::string& path, const Descriptor& probe) {
+std::string remove_stale_socket(const std::string& path, const os::Descriptor& probe) {
   struct stat status {};
   if (::lstat(path.c_str(), &status) != 0) return errno == ENOENT ? "" : os::error_text(errno);
   if (!S_ISSOCK(status.st_mode)) return "the path exists and is not a socket; choose another path";
@@ -75,14 +76,14 @@ std::string remove_stale_socket(const std::string& path, const Descriptor& probe
 /// Does not follow a symbolic link, with which the directory's owner could replace root's socket. The check
 /// and the change can race only if /proc is unavailable.
 bool set_socket_mode(const std::string& path, mode_t mode) {
-  const Descriptor file(os::open_file(path, O_PATH | O_NOFOLLOW));
+  const os::Descriptor file(os::open_file(path, O_PATH | O_NOFOLLOW));
   struct stat status {};
-  if (!file || ::fstat(file.get(), &status) != 0) return false;
+  if (!file || ::fstat(file.number(), &status) != 0) return false;
   if (!S_ISSOCK(status.st_mode)) {
     errno = ENOTSOCK;
     return false;
   }
-  const std::string opened = "/proc/thread-self/fd/" + std::to_string(file.get());
+  const std::string opened = "/proc/thread-self/fd/" + std::to_string(file.number());
   return ::chmod(opened.c_str(), mode) == 0 || ::chmod(path.c_str(), mode) == 0;
 }
 
@@ -103,13 +104,13 @@ Result<std::string> path_of(const std::string& address) {
   return path;
 }
 
-Descriptor make_socket() {
+os::Descriptor make_socket() {
   os::reserve_standard_descriptors();
-  return Descriptor::closed_on_fork(
+  return os::Descriptor::closed_on_fork(
       [] { return ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0); });
 }
 
-ConnectResult connect_to(const Descriptor& socket, const std::string& path) {
+ConnectResult connect_to(const os::Descriptor& socket, const std::string& path) {
   if (call_with_path(::connect, socket, path) == 0) return ConnectResult::connected;
   switch (errno) {
     case EAGAIN: return ConnectResult::busy;
@@ -123,9 +124,9 @@ ConnectResult connect_to(const Descriptor& socket, const std::string& path) {
 
 Result<SocketFile> SocketFile::make(const std::string& path, bool allows_other_users) {
   const std::string failure = "cannot listen on shm://" + path;
-  const Descriptor lock = lock_folder(path);
+  const os::Descriptor lock = lock_folder(path);
   if (!lock) return system_error(errc::invalid_argument, failure + ": cannot open and lock its directory");
-  const Descriptor probe = make_socket();
+  const os::Descriptor probe = make_socket();
   if (!probe) return system_error(errc::limit_exceeded, "cannot create a socket");
   if (const std::string obstacle = remove_stale_socket(path, probe); !obstacle.empty())
     return Error(errc::in_use, failure + ": " + obstacle);
@@ -141,7 +142,7 @@ Result<SocketFile> SocketFile::make(const std::string& path, bool allows_other_u
   }
   // No client can connect before `listen`, so these permissions apply to every client.
   if (!set_socket_mode(path, allows_other_users ? 0666 : 0600) ||
-      ::listen(file.socket_.get(), backlog) != 0) {
+      ::listen(file.socket_.number(), backlog) != 0) {
     return system_error(errc::invalid_argument, failure);
   }
   return file;

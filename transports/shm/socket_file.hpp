@@ -5,7 +5,7 @@
 
 #include <string>
 
-#include "descriptor.hpp"
+#include "os/descriptor.hpp"
 #include "peerq/base/result.hpp"
 
 namespace peerq::shm {
@@ -26,7 +26,7 @@ class SocketFile {
   SocketFile& operator=(SocketFile&&) = delete;
   ~SocketFile() { remove(); }
 
-  const Descriptor& socket() const noexcept { return socket_; }
+  const os::Descriptor& socket() const noexcept { return socket_; }
   /// Removes the file unless it has been replaced. New clients can then no longer connect.
   void remove() noexcept;
   void close() noexcept { socket_ = {}; }
@@ -34,7 +34,7 @@ class SocketFile {
  private:
   SocketFile() = default;
 
-  Descriptor socket_;
+  os::Descriptor socket_;
   std::string path_;
   dev_t device_ = 0;
   ino_t inode_ = 0;
@@ -43,8 +43,8 @@ class SocketFile {
 enum class ConnectResult { connected, busy, no_listener, denied, failed };
 
 /// Connects without blocking. Returns `busy` if the listener's backlog is full.
-ConnectResult connect_to(const Descriptor& socket, const std::string& path);
+ConnectResult connect_to(const os::Descriptor& socket, const std::string& path);
 
-Descriptor make_socket();
+os::Descriptor make_socket();
 
 }  // namespace peerq::shm

@@ -53,7 +53,7 @@ class Connector final : public Source, public std::enable_shared_from_this<Conne
   const Users& users_;
   const std::string path_;
   const Clock::time_point deadline_;
-  Descriptor socket_;
+  os::Descriptor socket_;
   bool is_connected_ = false;
   PeerCredentials peer_;
 };
@@ -93,13 +93,13 @@ void Connector::begin() {
   peer_ = *peer;
   loop_->set_timer(shared_from_this(), deadline_);
   if (!send_hello(socket_)) return finish(Error(errc::unreachable, "the server closed the connection"));
-  if (!loop_->watch(shared_from_this(), socket_.get(), EPOLLIN | EPOLLRDHUP)) {
+  if (!loop_->watch(shared_from_this(), socket_.number(), EPOLLIN | EPOLLRDHUP)) {
     return finish(system_error(errc::limit_exceeded, "cannot watch a socket"));
   }
 }
 
 void Connector::on_event(int, std::uint32_t) {
-  loop_->unwatch(socket_.get());
+  loop_->unwatch(socket_.number());
   // A process that began as root may have become the server's user since.
   const bool is_trusted = users_.trust(peer_) || (users_.own == 0 && peer_.uid == ::geteuid());
   auto channel = receive_welcome(std::move(socket_), is_trusted);
@@ -116,7 +116,7 @@ void Connector::finish(const Error& why) {
 void Connector::on_stop() {
   const auto self = shared_from_this();
   loop_->clear_timer(*this);
-  if (socket_) loop_->unwatch(socket_.get());
+  if (socket_) loop_->unwatch(socket_.number());
   socket_ = {};
   if (const auto link = std::exchange(link_, nullptr)) link->end(errc::closed);
 }

@@ -15,14 +15,14 @@ namespace peerq::test {
 namespace {
 
 shm::Channel connect_by_hand(const std::string& address) {
-  shm::Descriptor socket = shm::make_socket();
+  os::Descriptor socket = shm::make_socket();
   shm::ConnectResult connected{};
   while ((connected = shm::connect_to(socket, shm::path_of(address).value())) == shm::ConnectResult::busy) {
     ::usleep(1'000);
   }
   if (connected != shm::ConnectResult::connected || !shm::send_hello(socket))
     throw std::runtime_error("no server is listening");
-  pollfd waiting{socket.get(), POLLIN, 0};
+  pollfd waiting{socket.number(), POLLIN, 0};
   ::poll(&waiting, 1, -1);
   return shm::receive_welcome(std::move(socket), true).value();
 }
@@ -60,11 +60,11 @@ bool RawSide::wait_for_end() {
 
 bool RawSide::sleep() {
   std::array<pollfd, 2> waiting{
-      {{channel_.socket.get(), POLLIN | POLLRDHUP, 0}, {channel_.local_event.get(), POLLIN, 0}}};
+      {{channel_.socket.number(), POLLIN | POLLRDHUP, 0}, {channel_.local_event.number(), POLLIN, 0}}};
   ::poll(waiting.data(), waiting.size(), -1);
   std::array<std::byte, 64> wakeups;
-  if (waiting[1].revents != 0) return ::read(channel_.local_event.get(), wakeups.data(), 8) == 8;
-  return ::recv(channel_.socket.get(), wakeups.data(), wakeups.size(), MSG_DONTWAIT) > 0;
+  if (waiting[1].revents != 0) return ::read(channel_.local_event.number(), wakeups.data(), 8) == 8;
+  return ::recv(channel_.socket.number(), wakeups.data(), wakeups.size(), MSG_DONTWAIT) > 0;
 }
 
 }  // namespace peerq::test

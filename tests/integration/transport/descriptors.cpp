@@ -71,7 +71,7 @@ class LateCaller {
   explicit LateCaller(std::string address)
       : address_(std::move(address)),
         socket_(is_shm() ? shm::make_socket()
-                         : shm::Descriptor(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0))) {}
+                         : os::Descriptor(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0))) {}
 
   bool connect() const {
     if (is_shm())
@@ -81,14 +81,14 @@ class LateCaller {
     to.sin_family = AF_INET;
     to.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     to.sin_port = htons(static_cast<std::uint16_t>(std::stoi(address_.substr(address_.rfind(':') + 1))));
-    return ::connect(socket_.get(), reinterpret_cast<const sockaddr*>(&to), sizeof to) == 0;
+    return ::connect(socket_.number(), reinterpret_cast<const sockaddr*>(&to), sizeof to) == 0;
   }
 
  private:
   bool is_shm() const { return address_.starts_with("shm://"); }
 
   std::string address_;
-  shm::Descriptor socket_;
+  os::Descriptor socket_;
 };
 
 TEST_CASE("descriptors: a server logs why it accepts nobody, serves its clients, and recovers",
@@ -124,12 +124,12 @@ TEST_CASE("descriptors: clients leave the last descriptors to the application", 
   auto server = Server::start(node, {address_to_listen_at(scheme, directory)}, {.insecure = true}).value();
   std::list<LateCaller> callers;
   for (int i = 0; i < 100; ++i) callers.emplace_back(server.addresses().front());
-  const rlim_t lowest_free = static_cast<rlim_t>(shm::Descriptor(::dup(0)).get());
+  const rlim_t lowest_free = static_cast<rlim_t>(os::Descriptor(::dup(0)).number());
   const NoDescriptors shortage(lowest_free + 50);
   for (const LateCaller& caller : callers) REQUIRE(caller.connect());
   CHECK(eventually([&] { return log->count(LogLevel::warning, "Too many open files") > 0; }));
-  std::vector<shm::Descriptor> own;
-  for (int i = 0; i < 10; ++i) CHECK(own.emplace_back(::dup(0)).get() >= 0);
+  std::vector<os::Descriptor> own;
+  for (int i = 0; i < 10; ++i) CHECK(own.emplace_back(::dup(0)).number() >= 0);
 }
 
 TEST_CASE("descriptors: a paused listener stays idle when one of its connections ends", "[no_descriptors]") {

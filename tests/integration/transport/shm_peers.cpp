@@ -56,13 +56,13 @@ TEST_CASE("shm: a handshake after the listener stops fails as unreachable", "[tr
   const TemporaryDirectory directory;
   const auto transport = make_shm_transport();
   RecordingHost host(*transport, "shm://" + directory.inside("socket"));
-  shm::Descriptor late = shm::make_socket();
+  os::Descriptor late = shm::make_socket();
   REQUIRE(shm::connect_to(late, directory.inside("socket")) == shm::ConnectResult::connected);
   // Accepted after it.
   REQUIRE(dial(*transport, host.address()).recorder->opens());
   host.stop();
   (void)shm::send_hello(late);  // on a slow machine the socket may be closed by now
-  pollfd answer{late.get(), POLLIN, 0};
+  pollfd answer{late.number(), POLLIN, 0};
   REQUIRE(::poll(&answer, 1, 20'000) == 1);
   const auto welcome = shm::receive_welcome(std::move(late), true);
   CHECK(welcome.error() == errc::unreachable);

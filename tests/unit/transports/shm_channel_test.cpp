@@ -15,17 +15,18 @@ namespace peerq::shm {
 
 namespace {
 
-std::pair<Descriptor, Descriptor> connected_sockets() {
+std::pair<os::Descriptor, os::Descriptor> connected_sockets() {
   std::array<int, 2> ends{};
   REQUIRE(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, ends.data()) == 0);
-  return {Descriptor(ends[0]), Descriptor(ends[1])};
+  return {os::Descriptor(ends[0]), os::Descriptor(ends[1])};
 }
 
 /// What `send_offer` says, with so many descriptors more.
 void send_with_more(const Offer& offer, std::size_t more) {
   const Channel& channel = offer.channel;
-  std::vector<int> files{offer.memory_file.get(), channel.local_event.get(), channel.remote_event.get()};
-  files.resize(files.size() + more, channel.local_event.get());
+  std::vector<int> files{offer.memory_file.number(), channel.local_event.number(),
+                         channel.remote_event.number()};
+  files.resize(files.size() + more, channel.local_event.number());
   const std::size_t files_size = files.size() * sizeof(int);
   Welcome welcome{.answer = Answer::welcome, .ring_bytes = channel.incoming.size};
   std::vector<std::uint64_t> control(CMSG_SPACE(files_size) / sizeof(std::uint64_t));
@@ -40,7 +41,7 @@ void send_with_more(const Offer& offer, std::size_t more) {
   rights->cmsg_type = SCM_RIGHTS;
   rights->cmsg_len = CMSG_LEN(files_size);
   std::memcpy(CMSG_DATA(rights), files.data(), files_size);
-  REQUIRE(::sendmsg(channel.socket.get(), &head, 0) == sizeof welcome);
+  REQUIRE(::sendmsg(channel.socket.number(), &head, 0) == sizeof welcome);
 }
 
 }  // namespace

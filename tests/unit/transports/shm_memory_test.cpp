@@ -17,15 +17,15 @@ constexpr std::size_t small_ring = 4'096;
 constexpr int all_seals = F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_SEAL;
 
 /// Memory as a listener would make it, but for what a test changes.
-Descriptor file_with(std::size_t size, int seals, const MemoryHeader& head) {
-  Descriptor file(::memfd_create("test", MFD_CLOEXEC | MFD_ALLOW_SEALING));
-  REQUIRE(::ftruncate(file.get(), static_cast<off_t>(size)) == 0);
-  REQUIRE(::pwrite(file.get(), &head, 16, 0) == 16);
-  REQUIRE(::fcntl(file.get(), F_ADD_SEALS, seals) == 0);
+os::Descriptor file_with(std::size_t size, int seals, const MemoryHeader& head) {
+  os::Descriptor file(::memfd_create("test", MFD_CLOEXEC | MFD_ALLOW_SEALING));
+  REQUIRE(::ftruncate(file.number(), static_cast<off_t>(size)) == 0);
+  REQUIRE(::pwrite(file.number(), &head, 16, 0) == 16);
+  REQUIRE(::fcntl(file.number(), F_ADD_SEALS, seals) == 0);
   return file;
 }
 
-void check_refused(const Descriptor& file, std::size_t ring_bytes) {
+void check_refused(const os::Descriptor& file, std::size_t ring_bytes) {
   const auto memory = Memory::open(file, ring_bytes);
   REQUIRE_FALSE(memory);
   CHECK(memory.error() == errc::shm_corrupt);
@@ -47,9 +47,9 @@ TEST_CASE("both sides see the same rings in sealed memory", "[transports]") {
     CHECK(there.bytes[small_ring - 1] == static_cast<std::byte>(index + 1));
     CHECK(there.head->written.load() == index + 7);
   }
-  CHECK(::ftruncate(file.get(), 0) != 0);
-  CHECK(::ftruncate(file.get(), 1'000'000) != 0);
-  CHECK(::fcntl(file.get(), F_ADD_SEALS, F_SEAL_WRITE) != 0);
+  CHECK(::ftruncate(file.number(), 0) != 0);
+  CHECK(::ftruncate(file.number(), 1'000'000) != 0);
+  CHECK(::fcntl(file.number(), F_ADD_SEALS, F_SEAL_WRITE) != 0);
 }
 
 TEST_CASE("memory that could be taken away or is wrong is refused", "[transports]") {
@@ -76,8 +76,8 @@ TEST_CASE("memory that could be taken away or is wrong is refused", "[transports
 
 TEST_CASE("a file of the disk is no shared memory", "[transports]") {
   const test::ScratchDirectory directory;
-  const Descriptor file(::open((directory / "file").c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
-  REQUIRE(::ftruncate(file.get(), static_cast<off_t>(memory_bytes(small_ring))) == 0);
+  const os::Descriptor file(::open((directory / "file").c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
+  REQUIRE(::ftruncate(file.number(), static_cast<off_t>(memory_bytes(small_ring))) == 0);
   check_refused(file, small_ring);
 }
 

@@ -20,7 +20,7 @@ SharedBytes filled(std::size_t size, char value) {
 
 TEST_CASE("shm outbox: batches arrive in order, whether or not they fit the ring", "[transports]") {
   const auto size = static_cast<std::size_t>(GENERATE(1, 1001, 1016, 5000));
-  auto offer = make_offer(Descriptor(), ring_bytes_min, true);
+  auto offer = make_offer(os::Descriptor(), ring_bytes_min, true);
   REQUIRE(offer);
   const auto channel = std::make_shared<Channel>(std::move(offer->channel));
   Outbox outbox({}, [] {});

@@ -82,10 +82,10 @@ TEST_CASE("the socket of a dead process is replaced, by one of many", "[transpor
 TEST_CASE("a socket of another kind stays, though nobody can connect to it", "[transports]") {
   const test::ScratchDirectory directory;
   const std::string path = directory / "log";
-  const Descriptor datagrams(::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+  const os::Descriptor datagrams(::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0));
   sockaddr_un name{.sun_family = AF_UNIX, .sun_path = {}};
   path.copy(name.sun_path, sizeof name.sun_path - 1);
-  REQUIRE(::bind(datagrams.get(), reinterpret_cast<const sockaddr*>(&name), sizeof name) == 0);
+  REQUIRE(::bind(datagrams.number(), reinterpret_cast<const sockaddr*>(&name), sizeof name) == 0);
   CHECK(SocketFile::make(path, false).error() == errc::in_use);
   CHECK(std::filesystem::exists(path));
 }

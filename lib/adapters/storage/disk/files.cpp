@@ -12,10 +12,6 @@
 
 namespace peerq::storage {
 
-Descriptor::~Descriptor() {
-  if (number_ >= 0) close(number_);
-}
-
 Error file_error(int code, const std::string& path, std::string_view what) {
   std::string detail = fmt::format("{}: {}: {}", path, what, os::error_text(code));
   if (code == ENOSPC || code == EDQUOT) return {errc::storage_full, std::move(detail)};

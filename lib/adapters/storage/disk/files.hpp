@@ -8,26 +8,12 @@
 #include <system_error>
 #include <utility>
 
+#include "os/descriptor.hpp"
 #include "peerq/base/result.hpp"
 
 namespace peerq::storage {
 
-/// Owns a file descriptor and closes it on destruction. A negative number means none.
-class Descriptor {
- public:
-  explicit Descriptor(int number = -1) noexcept : number_(number) {}
-  Descriptor(Descriptor&& other) noexcept : number_(std::exchange(other.number_, -1)) {}
-  Descriptor& operator=(Descriptor&& other) noexcept {
-    std::swap(number_, other.number_);
-    return *this;
-  }
-  ~Descriptor();
-
-  int number() const noexcept { return number_; }
-
- private:
-  int number_;
-};
+using os::Descriptor;
 
 /// Maps an errno value: storage_full for a full disk, limit_exceeded for a resource limit, else
 /// data_dir_unsupported.
