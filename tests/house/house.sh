@@ -49,6 +49,7 @@ layers_of() {
   put include/peerq/queue.hpp '#include "peerq/base/ids.hpp"\n'
   put include/peerq/asio.hpp '#include <boost/asio.hpp>\n#include "peerq/queue.hpp"\n'
   put lib/os/checksum/checksum.hpp '#include <xxhash.h>\n'
+  put lib/os/net/tls.hpp '#include <boost/asio/post.hpp>\n#include <openssl/ssl.h>\n'
   put lib/adapters/wire/codec.hpp '#include <capnp/message.h>\n#include "peerq/port/log.hpp"\n'
   put lib/adapters/storage/log.cpp \
     '#include <lmdb.h>\n#include <fmt/format.h>\n#include "os/checksum/checksum.hpp"\n'
@@ -99,6 +100,12 @@ test_layers() {
   layers_of 'does not belong' 1 lib/http/sqs/bad.cpp '#include <nlohmann/json.hpp>\n'
   layers_of 'does not belong' 1 transports/shm/bad.cpp '#include <boost/asio/post.hpp>\n'
   layers_of 'does not belong' 1 lib/api/bad.cpp '#include <prometheus/counter.h>\n'
+  layers_of '.' 0 lib/http/server/sound.cpp '#include "os/net/tls.hpp"\n'
+  layers_of '.' 0 transports/tcp/sound.cpp '#include "os/net/tls.hpp"\n'
+  layers_of 'only the TCP transport' 1 transports/shm/bad.cpp '#include "os/net/tls.hpp"\n'
+  layers_of 'only the TCP transport' 1 lib/http/sqs/bad.cpp '#include "os/net/tls.hpp"\n'
+  layers_of 'does not belong' 1 lib/os/bad.hpp '#include <boost/asio/post.hpp>\n'
+  layers_of 'does not belong' 1 lib/os/net/bad.hpp '#include <openssl/ssl.h>\n'
   layers_of 'no layer' 1 lib/elsewhere/bad.cpp 'int x;\n'
 }
 

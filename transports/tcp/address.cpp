@@ -37,11 +37,4 @@ std::optional<boost::asio::ip::address> parse_ip(const std::string& host) {
   return address;
 }
 
-std::string address_text(bool is_tls, const boost::asio::ip::tcp::endpoint& endpoint) {
-  const std::string host = endpoint.address().to_string();
-  const bool needs_brackets = endpoint.address().is_v6();
-  return fmt::format("{}://{}{}{}:{}", is_tls ? "tls" : "tcp", needs_brackets ? "[" : "", host,
-                     needs_brackets ? "]" : "", endpoint.port());
-}
-
 }  // namespace peerq::tcp

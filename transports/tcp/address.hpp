@@ -2,7 +2,6 @@
 // Parses the addresses `tcp://host:port` and `tls://host:port`.
 
 #include <boost/asio/ip/address.hpp>
-#include <boost/asio/ip/tcp.hpp>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -25,7 +24,5 @@ Result<Address> parse_address(const std::string& text);
 
 /// Returns nothing if `host` is not an IP address.
 std::optional<boost::asio::ip::address> parse_ip(const std::string& host);
-
-std::string address_text(bool is_tls, const boost::asio::ip::tcp::endpoint& endpoint);
 
 }  // namespace peerq::tcp

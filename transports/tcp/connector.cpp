@@ -6,8 +6,8 @@
 #include <boost/asio/post.hpp>
 #include <iterator>
 #include <utility>
+
 #include "os/resource_limits.hpp"
-#include "socket.hpp"
 
 namespace peerq::tcp {
 
@@ -56,7 +56,8 @@ void Connector::try_next() {
   auto finished = [self = shared_from_this(), &socket, &endpoint](const boost::system::error_code& error) {
     self->on_connect(socket, endpoint, error);
   };
-  if (const auto error = open_socket(socket, endpoint.protocol())) {
+  if (const int code = os::open_socket(socket, endpoint.protocol())) {
+    const boost::system::error_code error(code, boost::system::system_category());
     boost::asio::post(context_, [finished, error] { finished(error); });
   } else {
     socket.async_connect(endpoint, std::move(finished));
@@ -81,14 +82,14 @@ void Connector::retry() {
   if (retry_ != nullptr) retry_->close(ignored);
   retry_ = std::make_shared<Socket>(context_);
   const auto& endpoint = endpoints_[retries_++ % next_];
-  if (open_socket(*retry_, endpoint.protocol())) return;
+  if (os::open_socket(*retry_, endpoint.protocol()) != 0) return;
   retry_->async_connect(endpoint, [self = shared_from_this(), socket = retry_](const auto& error) {
     if (!error && self->done_ && socket->is_open() && !is_self_connected(*socket))
       self->finish(std::move(*socket));
   });
 }
 
-void Connector::on_connect(Socket& socket, const boost::asio::ip::tcp::endpoint& endpoint,
+void Connector::on_connect(Socket& socket, const os::TcpEndpoint& endpoint,
                            const boost::system::error_code& error) {
   if (!done_) return;
   if (error) return on_failure(endpoint, os::error_text(error.value()));
@@ -96,7 +97,7 @@ void Connector::on_connect(Socket& socket, const boost::asio::ip::tcp::endpoint&
   finish(std::move(socket));
 }
 
-void Connector::on_failure(const boost::asio::ip::tcp::endpoint& endpoint, const std::string& why) {
+void Connector::on_failure(const os::TcpEndpoint& endpoint, const std::string& why) {
   // The caller's message names the address, so list the addresses only if there are several.
   if (endpoints_.size() == 1) return finish(Error(errc::unreachable, why));
   fmt::format_to(std::back_inserter(failures_), "{}{}: {}", failures_.empty() ? "" : "; ",

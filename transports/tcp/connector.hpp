@@ -5,15 +5,13 @@
 // The kernel repeats an unanswered SYN at growing intervals, so it is slow to notice that a network is back.
 // While the attempts are pending, an additional one is therefore started afresh at a fixed interval.
 
-#include <boost/asio/io_context.hpp>
-#include <boost/asio/ip/tcp.hpp>
-#include <boost/asio/steady_timer.hpp>
 #include <chrono>
 #include <list>
 #include <memory>
 #include <string>
 #include <vector>
 
+#include "os/net/sockets.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/base/unique_function.hpp"
 
@@ -22,8 +20,8 @@ namespace peerq::tcp {
 /// **Thread** the loop's.
 class Connector : public std::enable_shared_from_this<Connector> {
  public:
-  using Socket = boost::asio::ip::tcp::socket;
-  using Endpoints = std::vector<boost::asio::ip::tcp::endpoint>;
+  using Socket = os::TcpSocket;
+  using Endpoints = std::vector<os::TcpEndpoint>;
   using Done = UniqueFunction<void(Result<Socket>)>;
 
   /// `endpoints` must not be empty. `done` is called once, unless the connector is cancelled first.
@@ -48,9 +46,8 @@ class Connector : public std::enable_shared_from_this<Connector> {
   void try_next();
   void retry_after(std::chrono::milliseconds pause);
   void retry();
-  void on_connect(Socket& socket, const boost::asio::ip::tcp::endpoint& endpoint,
-                  const boost::system::error_code& error);
-  void on_failure(const boost::asio::ip::tcp::endpoint& endpoint, const std::string& why);
+  void on_connect(Socket& socket, const os::TcpEndpoint& endpoint, const boost::system::error_code& error);
+  void on_failure(const os::TcpEndpoint& endpoint, const std::string& why);
   void finish(Result<Socket> result);
 
   boost::asio::io_context& context_;
@@ -63,11 +60,11 @@ class Connector : public std::enable_shared_from_this<Connector> {
   std::list<Socket> attempts_;
   std::size_t failed_count_ = 0;
   std::string failures_;
-  boost::asio::steady_timer timer_{context_};
+  os::LoopTimer timer_{context_};
   /// The additional attempt. Its failure is ignored, since the first attempt at that address fails too.
   std::shared_ptr<Socket> retry_;
   std::size_t retries_ = 0;
-  boost::asio::steady_timer retry_timer_{context_};
+  os::LoopTimer retry_timer_{context_};
 };
 
 }  // namespace peerq::tcp

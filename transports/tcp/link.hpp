@@ -5,8 +5,6 @@
 // writes.
 
 #include <atomic>
-#include <boost/asio/ip/tcp.hpp>
-#include <boost/asio/steady_timer.hpp>
 #include <chrono>
 #include <memory>
 #include <string>
@@ -14,6 +12,7 @@
 
 #include "loop.hpp"
 #include "os/close_on_fork.hpp"
+#include "os/net/sockets.hpp"
 #include "peerq/port/framing.hpp"
 #include "peerq/port/transport.hpp"
 #include "send_queue.hpp"
@@ -23,7 +22,7 @@ namespace peerq::tcp {
 
 class Link final : public port::Connection, public LoopMember, public std::enable_shared_from_this<Link> {
  public:
-  using Socket = boost::asio::ip::tcp::socket;
+  using Socket = os::TcpSocket;
   using Duration = std::chrono::steady_clock::duration;
 
   struct Options {
@@ -127,7 +126,7 @@ class Link final : public port::Connection, public LoopMember, public std::enabl
   /// Set once, before `queue_` opens, so a sender that becomes the writer can use it without a lock.
   std::unique_ptr<Stream> stream_;
   port::FrameSplitter splitter_;
-  boost::asio::steady_timer deadline_;
+  os::LoopTimer deadline_;
   const char* timeout_text_ = "";
   /// The error of a failed write, after which nothing more is written.
   Error write_error_;

@@ -1,11 +1,9 @@
 #include "listener.hpp"
 
-#include <boost/asio/error.hpp>
-#include <boost/asio/ip/v6_only.hpp>
 #include <cerrno>
 #include <utility>
 
-#include "address.hpp"
+#include "os/descriptors.hpp"
 #include "os/resource_limits.hpp"
 #include "socket.hpp"
 
@@ -28,25 +26,19 @@ Listener::Listener(std::shared_ptr<Loop> loop, Options options, port::Acceptor a
     : loop_(std::move(loop)),
       options_(std::move(options)),
       acceptor_(std::move(acceptor)),
-      socket_(loop_->context()),
-      pause_(loop_->context()) {}
+      socket_(loop_->context()) {}
 
-Result<std::string> Listener::listen(const Endpoint& endpoint) {
-  boost::system::error_code error;
+std::string Listener::url_of(const os::TcpEndpoint& endpoint) const {
+  return os::endpoint_url(options_.tls != nullptr ? "tls" : "tcp", endpoint);
+}
+
+Result<std::string> Listener::listen(const os::TcpEndpoint& endpoint) {
   const std::lock_guard lock(mutex_);
-  error = open_socket(socket_, endpoint.protocol());
-  if (!error) {
-    close_on_fork_ = os::CloseOnFork(socket_.native_handle());
-    set_options(socket_.native_handle(), options_.keepalive_time);
-    socket_.set_option(boost::asio::socket_base::reuse_address(true), error);
-  }
-  // [::] stands for every address, those of IPv4 too.
-  if (!error && endpoint.address().is_v6()) socket_.set_option(boost::asio::ip::v6_only(false), error);
-  if (!error) socket_.bind(endpoint, error);
-  if (!error) socket_.listen(boost::asio::socket_base::max_listen_connections, error);
-  if (os::is_resource_error(error.value())) return os::shortage(error.value());
-  if (error) return bind_error(error.value(), endpoint.port());
-  std::string address = address_text(options_.tls != nullptr, socket_.local_endpoint());
+  const int error =
+      socket_.listen(endpoint, [this](int socket) { set_options(socket, options_.keepalive_time); });
+  if (os::is_resource_error(error)) return os::shortage(error);
+  if (error != 0) return bind_error(error, endpoint.port());
+  std::string address = url_of(socket_.endpoint());
   log_ = os::AcceptLog(options_.listen.observer, address);
   return address;
 }
@@ -56,13 +48,8 @@ void Listener::accept_next() {
   if (connections_count_ >= options_.listen.connections_max)
     return log_.full(options_.listen.connections_max);
   const std::lock_guard lock(mutex_);
-  if (is_stopped_) return;
-  socket_.async_wait(Link::Socket::wait_read, [self = shared_from_this()](boost::system::error_code error) {
-    self->is_waiting_ = false;
-    Link::Socket socket(self->loop_->context());
-    if (!error) error = self->accept(socket);
-    self->accepted(error, std::move(socket));
-  });
+  if (!socket_.is_open()) return;
+  socket_.wait([self = shared_from_this()] { self->on_readable(); });
   is_waiting_ = true;
 }
 
@@ -71,41 +58,43 @@ bool Listener::resume() {
   return true;
 }
 
-boost::system::error_code Listener::accept(Link::Socket& socket) {
-  const std::lock_guard lock(mutex_);
-  if (is_stopped_) return boost::asio::error::operation_aborted;
-  return accept_socket(socket_, socket, from_);
-}
-
-void Listener::accepted(const boost::system::error_code& error, Link::Socket socket) {
-  if (error == boost::asio::error::operation_aborted) return;
-  if (error == boost::asio::error::would_block) return accept_next();
-  if (error) return pause(error);
+void Listener::on_readable() {
+  is_waiting_ = false;
+  std::unique_lock lock(mutex_);
+  if (!socket_.is_open()) return;
+  os::reserve_standard_descriptors();
+  os::ListeningSocket::Accepted accepted{{}, {}, EMFILE};
+  if (os::has_descriptor_for_client()) accepted = socket_.accept();
+  lock.unlock();
+  if (accepted.error == EAGAIN) return accept_next();
+  if (accepted.error != 0) return pause(accepted.error);
+  Link::Socket socket(loop_->context());
+  if (const int error = os::adopt_socket(socket, accepted.from.protocol(), std::move(accepted.socket)))
+    return pause(error);
   log_.accepted();
-  admit(std::move(socket));
+  admit(std::move(socket), accepted.from);
   accept_next();
 }
 
-void Listener::pause(const boost::system::error_code& error) {
-  log_.paused(os::error_text(error.value()));
-  pause_.expires_after(os::accept_retry_interval);
-  pause_.async_wait([self = shared_from_this()](const boost::system::error_code&) {
+void Listener::pause(int error_number) {
+  log_.paused(os::error_text(error_number));
+  socket_.pause([self = shared_from_this()] {
     self->is_waiting_ = false;
     self->accept_next();
   });
   is_waiting_ = true;
 }
 
-void Listener::admit(Link::Socket socket) {
+void Listener::admit(Link::Socket socket, const os::TcpEndpoint& from) {
   const int handle = socket.native_handle();
   Link::Options options = options_.link;
-  options.address = address_text(options_.tls != nullptr, from_);
+  options.address = url_of(from);
   const auto link = std::make_shared<Link>(loop_, std::move(options));
   link->set_slot(acquire_slot());
   std::shared_ptr<port::ConnectionHandler> handler;
   {
     const std::lock_guard lock(mutex_);
-    if (is_stopped_) return;
+    if (!socket_.is_open()) return;
     handler = acceptor_(link->user_handle());
   }
   if (!handler) return link->end(errc::peer_rejected);
@@ -132,17 +121,14 @@ std::shared_ptr<void> Listener::acquire_slot() {
 
 void Listener::on_stop() {
   stop();
-  pause_.cancel();
+  socket_.cancel_pause();
 }
 
 void Listener::stop() {
   port::Acceptor acceptor;  // destroyed without the lock
   const std::lock_guard lock(mutex_);
-  is_stopped_ = true;
   std::swap(acceptor, acceptor_);
-  boost::system::error_code ignored;
-  close_on_fork_ = {};
-  socket_.close(ignored);
+  socket_.close();
 }
 
 }  // namespace peerq::tcp

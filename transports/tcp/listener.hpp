@@ -2,8 +2,6 @@
 // A listening TCP socket. It pauses, and logs why, at the connection limit and when the system runs out of
 // file descriptors or memory. New connections wait in the kernel's backlog meanwhile.
 
-#include <boost/asio/ip/tcp.hpp>
-#include <boost/asio/steady_timer.hpp>
 #include <chrono>
 #include <memory>
 #include <mutex>
@@ -11,8 +9,8 @@
 
 #include "link.hpp"
 #include "loop.hpp"
-#include "os/close_on_fork.hpp"
 #include "os/listeners.hpp"
+#include "os/net/sockets.hpp"
 #include "peerq/port/transport.hpp"
 #include "tls.hpp"
 
@@ -20,8 +18,6 @@ namespace peerq::tcp {
 
 class Listener final : public LoopMember, public std::enable_shared_from_this<Listener> {
  public:
-  using Endpoint = boost::asio::ip::tcp::endpoint;
-
   struct Options {
     port::ListenOptions listen;
     /// Null for `tcp://`.
@@ -34,7 +30,7 @@ class Listener final : public LoopMember, public std::enable_shared_from_this<Li
   Listener(std::shared_ptr<Loop> loop, Options options, port::Acceptor acceptor);
 
   /// Returns the address with the assigned port. **Errors** in_use, invalid_argument, limit_exceeded.
-  Result<std::string> listen(const Endpoint& endpoint);
+  Result<std::string> listen(const os::TcpEndpoint& endpoint);
   /// Call it after `listen`. **Thread** the loop's.
   void accept_next();
 
@@ -44,10 +40,10 @@ class Listener final : public LoopMember, public std::enable_shared_from_this<Li
   bool resume() override;
 
  private:
-  boost::system::error_code accept(Link::Socket& socket);
-  void accepted(const boost::system::error_code& error, Link::Socket socket);
-  void admit(Link::Socket socket);
-  void pause(const boost::system::error_code& error);
+  std::string url_of(const os::TcpEndpoint& endpoint) const;
+  void on_readable();
+  void admit(Link::Socket socket, const os::TcpEndpoint& from);
+  void pause(int error_number);
   std::shared_ptr<void> acquire_slot();
 
   const std::shared_ptr<Loop> loop_;
@@ -56,13 +52,10 @@ class Listener final : public LoopMember, public std::enable_shared_from_this<Li
   /// Guards the fields below, and is held while the acceptor runs.
   std::mutex mutex_;
   port::Acceptor acceptor_;
-  boost::asio::ip::tcp::acceptor socket_;
-  os::CloseOnFork close_on_fork_;
-  bool is_stopped_ = false;
+  /// Closed by `stop`. Its pauses need no lock, because only the loop's thread uses them.
+  os::ListeningSocket socket_;
 
   // Used only on the loop's thread.
-  boost::asio::steady_timer pause_;
-  Endpoint from_;
   /// The number of slots that links hold; at most `connections_max`.
   std::size_t connections_count_ = 0;
   /// An accept or a pause is pending. There is never more than one of them.

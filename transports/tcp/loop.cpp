@@ -2,25 +2,15 @@
 
 #include <algorithm>
 #include <boost/asio/post.hpp>
-#include <boost/asio/steady_timer.hpp>
-#include <chrono>
 #include <utility>
 
-#include "os/descriptors.hpp"
-#include "os/resource_limits.hpp"
 #include "os/threads.hpp"
 
 namespace peerq::tcp {
 
 Result<void> Loop::start() {
-  os::reserve_standard_descriptors();
-  try {
-    const boost::asio::steady_timer timer(
-        context_);  // the first I/O object makes Asio create its descriptors
-  } catch (const boost::system::system_error& error) {
-    return os::shortage(error.code().value());
-  }
-  return os::catch_shortage([this]() -> Result<void> {
+  return os::start_event_loop([this]() -> Result<void> {
+    const os::LoopTimer timer(context());  // the first I/O object makes Asio create its descriptors
     const std::lock_guard lock(mutex_);
     if (!is_stopping_) start_thread_once();
     return {};
@@ -36,7 +26,7 @@ void Loop::add(std::shared_ptr<LoopMember> member) {
   const std::lock_guard lock(mutex_);
   if (is_stopping_) {
     // A connection was accepted on the loop's thread during shutdown.
-    boost::asio::post(context_, [member] { member->on_stop(); });
+    boost::asio::post(context(), [member] { member->on_stop(); });
   } else {
     start_thread_once();
   }
@@ -53,7 +43,7 @@ void Loop::remove(const LoopMember* member) {
 void Loop::post_costly(Task task, bool is_for_new_client) {
   std::deque<Task>& tasks = is_for_new_client ? new_client_tasks_ : costly_tasks_;
   tasks.push_back(std::move(task));
-  if (costly_count() == 1) boost::asio::post(context_, [this] { run_next_costly(); });
+  if (costly_count() == 1) boost::asio::post(context(), [this] { run_next_costly(); });
 }
 
 // Asio polls the sockets before it runs a handler that another has posted.
@@ -63,7 +53,7 @@ void Loop::run_next_costly() {
   std::deque<Task>& tasks = is_new_clients_turn_ ? new_client_tasks_ : costly_tasks_;
   Task task = std::move(tasks.front());
   tasks.pop_front();
-  if (costly_count() != 0) boost::asio::post(context_, [this] { run_next_costly(); });
+  if (costly_count() != 0) boost::asio::post(context(), [this] { run_next_costly(); });
   task();
 }
 
@@ -85,16 +75,11 @@ void Loop::stop() {
 
 void Loop::run() {
   running_thread_.store(std::this_thread::get_id());
-  while (work_.owns_work() || must_recover_.load()) {
-    try {
-      context_.restart();
-      if (must_recover_.exchange(false)) recover();
-      context_.run();
-    } catch (...) {
-      must_recover_.store(true);
-      std::this_thread::sleep_for(std::chrono::milliseconds(1));
-    }
-  }
+  const auto prepare = [this] {
+    context().restart();
+    if (must_recover_.exchange(false)) recover();
+  };
+  while (!may_exit() || must_recover_.load()) run_handlers(prepare, [this] { must_recover_.store(true); });
   running_thread_.store(std::thread::id());  // the system may reuse the id
 }
 
@@ -128,7 +113,7 @@ void Loop::end_members() {
     std::exchange(member, nullptr)->on_stop();
     lock.lock();
   }
-  work_.reset();
+  allow_exit();
 }
 
 }  // namespace peerq::tcp

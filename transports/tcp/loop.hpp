@@ -2,17 +2,14 @@
 // The transport's event loop. Its thread does all the work except direct writes and name resolution.
 
 #include <atomic>
-#include <boost/asio/executor_work_guard.hpp>
-#include <boost/asio/io_context.hpp>
-#include <boost/asio/post.hpp>
 #include <deque>
 #include <memory>
 #include <mutex>
-#include <new>
 #include <thread>
 #include <unordered_map>
 #include <utility>
 
+#include "os/net/event_loop.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/base/unique_function.hpp"
 
@@ -34,10 +31,8 @@ class LoopMember {
 };
 
 /// **Thread** any.
-class Loop : public std::enable_shared_from_this<Loop> {
+class Loop : public os::EventLoop, public std::enable_shared_from_this<Loop> {
  public:
-  boost::asio::io_context& context() noexcept { return context_; }
-
   /// Whether the caller is the loop's thread.
   bool runs_caller() const noexcept { return running_thread_.load() == std::this_thread::get_id(); }
 
@@ -52,12 +47,9 @@ class Loop : public std::enable_shared_from_this<Loop> {
   /// end instead.
   template <class Function>
   void post(Function&& function) noexcept {
-    try {
-      boost::asio::post(context_, std::forward<Function>(function));
-    } catch (const std::bad_alloc&) {
-      must_recover_.store(true);
-      context_.stop();
-    }
+    if (try_post(std::forward<Function>(function))) return;
+    must_recover_.store(true);
+    context().stop();
   }
 
   /// Queues a CPU-intensive task. The loop serves all ready sockets between two such tasks, so that they
@@ -79,9 +71,6 @@ class Loop : public std::enable_shared_from_this<Loop> {
   void recover();
   void end_members();
 
-  // Asked for one thread, Asio spares locks where the loop posts to itself; others may still post.
-  boost::asio::io_context context_{1};
-  boost::asio::executor_work_guard<boost::asio::io_context::executor_type> work_{context_.get_executor()};
   std::atomic<std::thread::id> running_thread_{};
   /// Set after an exception, which leaves the connections in an unknown state. Their owners reconnect.
   std::atomic<bool> must_recover_{false};

@@ -3,14 +3,13 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <boost/asio/io_context.hpp>
-#include <boost/asio/ip/tcp.hpp>
 #include <exception>
 #include <optional>
 #include <utility>
 
 #include "address.hpp"
 #include "os/descriptors.hpp"
+#include "os/net/sockets.hpp"
 #include "os/threads.hpp"
 
 namespace peerq::tcp {
@@ -23,7 +22,8 @@ Result<std::vector<std::string>> system_look_up(const std::string& name) {
   os::reserve_standard_descriptors();
   boost::asio::io_context context;
   boost::system::error_code error;
-  const auto found = boost::asio::ip::tcp::resolver(context).resolve(name, "", error);
+  boost::asio::ip::basic_resolver<boost::asio::ip::tcp, os::LoopExecutor> resolver(context);
+  const auto found = resolver.resolve(name, "", error);
   if (error) return Error(errc::unreachable, error.message());
   std::vector<std::string> addresses;
   for (const auto& entry : found) addresses.push_back(entry.endpoint().address().to_string());

@@ -5,16 +5,14 @@
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
-#include <unistd.h>
 
 #include <cerrno>
+#include <ctime>
 #include <utility>
 
 #include "address.hpp"
 #include "os/descriptors.hpp"
 #include "os/resource_limits.hpp"
-#include "peerq/base/input.hpp"
-#include "peerq/base/secret_file.hpp"
 #include "tls_stream.hpp"
 
 namespace peerq::tcp {
@@ -42,19 +40,6 @@ Error cannot_load(const char* option, const std::string& file) {
   return unusable(option, file, "cannot load a PEM certificate from it (" + text + ")");
 }
 
-/// Allows only TLS 1.3, without resumption or early data.
-void restrict_protocol(SSL_CTX* context) {
-  SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION);
-  SSL_CTX_set_options(context, SSL_OP_NO_TICKET | SSL_OP_NO_COMPRESSION | SSL_OP_NO_RENEGOTIATION);
-  SSL_CTX_set_num_tickets(context, 0);
-  SSL_CTX_set_max_early_data(context, 0);
-  SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
-  // An idle connection keeps no buffers; a busy one reads several records at once.
-  SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);
-  SSL_CTX_set_read_ahead(context, 1);
-  SSL_CTX_set_default_read_buffer_len(context, std::size_t{64} * 1024);
-}
-
 Result<void> use_key(SSL_CTX* context, const TlsOptions& options) {
   const std::string& file = options.key_file;
   if (file.empty()) return Error(errc::invalid_argument, "certificate_file is set, but key_file is not");
@@ -63,18 +48,14 @@ Result<void> use_key(SSL_CTX* context, const TlsOptions& options) {
   // Unbuffered, so that no copy of the key stays behind.
   const std::unique_ptr<BIO, int (*)(BIO*)> bio(BIO_new_fd(opened, BIO_CLOSE), BIO_free);
   struct stat status {};
-  if (::fstat(opened, &status) != 0 ||
-      (!detail::input::is_private_mode(status.st_mode, status.st_uid == ::geteuid()) &&
-       !detail::input::is_mounted_secret(file)))
+  if (::fstat(opened, &status) != 0 || !os::is_protected_key(file, status))
     return Error(
         errc::config_insecure,
         fmt::format("the TLS key_file {} has mode {:04o}, so other users have access; run chmod 600 on it, "
                     "or chmod 440 to let its group read it",
                     file, status.st_mode & 07777));
-  // Without this function OpenSSL would ask for a password on the terminal.
-  const auto no_password = [](char*, int, int, void*) { return -1; };
   const std::unique_ptr<EVP_PKEY, void (*)(EVP_PKEY*)> key(
-      PEM_read_bio_PrivateKey(bio.get(), nullptr, no_password, nullptr), EVP_PKEY_free);
+      PEM_read_bio_PrivateKey(bio.get(), nullptr, os::refuse_tls_password, nullptr), EVP_PKEY_free);
   if (!key) return unusable("key_file", file, "not an unencrypted PEM private key (" + last_tls_text() + ")");
   // SSL_CTX_use_PrivateKey compares the key only with a certificate of the same algorithm.
   if (X509_check_private_key(SSL_CTX_get0_certificate(context), key.get()) != 1) {
@@ -173,23 +154,33 @@ bool expect_host(SSL* ssl, const std::string& host) {
   return SSL_set1_host(ssl, host.c_str()) == 1 && SSL_set_tlsext_host_name(ssl, host.c_str()) == 1;
 }
 
+Result<std::shared_ptr<SSL_CTX>> load_tls_context(const TlsOptions& options) {
+  auto context = os::new_ssl_context(TLS_method(), TLS1_3_VERSION);
+  if (!context) return Error(errc::limit_exceeded, "cannot set up TLS: " + last_tls_text());
+  // A busy connection reads several records at once.
+  SSL_CTX_set_read_ahead(context.get(), 1);
+  SSL_CTX_set_default_read_buffer_len(context.get(), std::size_t{64} * 1024);
+  if (!options.certificate_file.empty()) {
+    if (auto used = use_certificate(context.get(), options); !used) return std::move(used).error();
+  }
+  if (auto used = use_authority(context.get(), options.authority_file); !used) return std::move(used).error();
+  build_chain_once(context.get());
+  return context;
+}
+
+constexpr os::TlsContext::Profile tls_profile{
+    .load = load_tls_context,
+    .reloaded_text = "reloaded the TLS files; new connections use them",
+    .reload_failed_text = "cannot reload the TLS files, the previous ones stay in use: "};
+
 }  // namespace
 
-Tls::Stamp Tls::Stamp::of(const std::string& file) noexcept {
-  struct stat status {};
-  if (file.empty() || ::stat(file.c_str(), &status) != 0) return {};
-  return {status.st_dev, status.st_ino, status.st_size, status.st_ctim};
-}
-
-bool Tls::Stamp::operator==(const Stamp& other) const noexcept {
-  return device == other.device && number == other.number && size == other.size &&
-         changed.tv_sec == other.changed.tv_sec && changed.tv_nsec == other.changed.tv_nsec;
-}
+Tls::Tls(TlsOptions options) : options_(std::move(options)), context_(options_, tls_profile) {}
 
 void Tls::log_to(const std::shared_ptr<Observer>& observer) {
   if (!observer) return;
   const std::lock_guard lock(mutex_);
-  observer_ = observer;
+  context_.log_to(observer);
 }
 
 Result<void> Tls::check_for_listening() {
@@ -212,9 +203,13 @@ Result<port::PeerIdentity> Tls::own_identity() {
 }
 
 std::optional<port::CertificateValidity> Tls::validity() {
-  if (!context()) return std::nullopt;
   const std::lock_guard lock(mutex_);
-  if (!validity_) validity_ = shortest_validity(context_.get());
+  const auto context = context_.current();
+  if (!context) return std::nullopt;
+  if (!validity_ || validity_context_.lock() != *context) {
+    validity_ = shortest_validity(context->get());
+    validity_context_ = *context;
+  }
   return validity_;
 }
 
@@ -242,55 +237,9 @@ Result<std::unique_ptr<Stream>> Tls::connect(int socket, const std::string& host
   return make_tls_stream(socket, std::move(ssl));
 }
 
-Result<std::shared_ptr<ssl_ctx_st>> Tls::context() {
+Result<std::shared_ptr<SSL_CTX>> Tls::context() {
   const std::lock_guard lock(mutex_);
-  const Stamps stamps{Stamp::of(options_.certificate_file), Stamp::of(options_.key_file),
-                      Stamp::of(options_.authority_file)};
-  if (!context_) {
-    auto first = read_files();
-    if (!first) return first;
-    context_ = std::move(*first);
-    stamps_ = stamps;
-  } else if (stamps == stamps_) {
-    reload_error_.clear();
-  } else if (std::chrono::steady_clock::now() >= next_try_) {
-    reload(stamps);
-  }
-  return context_;
-}
-
-void Tls::reload(const Stamps& stamps) {
-  auto context = read_files();
-  if (context) {
-    context_ = std::move(*context);
-    stamps_ = stamps;
-    validity_.reset();
-    reload_error_.clear();
-    return log(LogLevel::info, "reloaded the TLS files; new connections use them");
-  }
-  // The files may be in the middle of being replaced.
-  next_try_ = std::chrono::steady_clock::now() + std::chrono::seconds(1);
-  if (reload_error_ == context.error().detail) return;
-  reload_error_ = context.error().detail;
-  log(LogLevel::warning, "cannot reload the TLS files, the previous ones stay in use: " + reload_error_);
-}
-
-void Tls::log(LogLevel level, const std::string& line) const {
-  if (const auto observer = observer_.lock()) observer->log(level, line);
-}
-
-Result<std::shared_ptr<ssl_ctx_st>> Tls::read_files() const {
-  ERR_clear_error();
-  std::shared_ptr<SSL_CTX> context(SSL_CTX_new(TLS_method()), SSL_CTX_free);
-  if (!context) return Error(errc::limit_exceeded, "cannot set up TLS: " + last_tls_text());
-  restrict_protocol(context.get());
-  if (!options_.certificate_file.empty()) {
-    if (auto used = use_certificate(context.get(), options_); !used) return std::move(used).error();
-  }
-  if (auto used = use_authority(context.get(), options_.authority_file); !used)
-    return std::move(used).error();
-  build_chain_once(context.get());
-  return context;
+  return context_.current();
 }
 
 }  // namespace peerq::tcp

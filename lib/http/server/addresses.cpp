@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "os/net/sockets.hpp"
 #include "os/url.hpp"
 
 namespace peerq::http::server {
@@ -17,11 +18,7 @@ bool is_web_url(const os::Url& url) {
 
 }  // namespace
 
-std::string ListenAddress::url() const {
-  std::string host = endpoint.address().to_string();
-  if (endpoint.address().is_v6()) host = "[" + host + "]";
-  return fmt::format("{}://{}:{}", is_tls ? "https" : "http", host, endpoint.port());
-}
+std::string ListenAddress::url() const { return os::endpoint_url(is_tls ? "https" : "http", endpoint); }
 
 Result<ListenAddress> parse_listen_address(const std::string& text) {
   const auto invalid = [&text](const char* reason) {

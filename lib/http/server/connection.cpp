@@ -55,8 +55,8 @@ class Connection::Responder {
   std::shared_ptr<Connection> connection_;
 };
 
-Connection::Connection(std::shared_ptr<IoLoop> loop, boost::asio::ip::tcp::socket socket,
-                       std::shared_ptr<SSL_CTX> tls, Admission admission)
+Connection::Connection(std::shared_ptr<IoLoop> loop, os::TcpSocket socket, std::shared_ptr<SSL_CTX> tls,
+                       Admission admission)
     : loop_(std::move(loop)),
       admission_(std::move(admission)),
       socket_(std::move(socket)),

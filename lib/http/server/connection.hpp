@@ -2,7 +2,6 @@
 // One client connection: reads a request, passes it to the handler, writes the response, and repeats.
 
 #include <atomic>
-#include <boost/asio/ip/tcp.hpp>
 #include <memory>
 #include <stop_token>
 #include <string>
@@ -11,6 +10,7 @@
 #include "http/server/request_reader.hpp"
 #include "http/server/stream.hpp"
 #include "os/close_on_fork.hpp"
+#include "os/net/sockets.hpp"
 
 namespace peerq::http::server {
 
@@ -30,7 +30,7 @@ struct Admission {
 /// **Thread** its loop's. Callers hold a reference, because any call may remove the loop's.
 class Connection : public std::enable_shared_from_this<Connection> {
  public:
-  Connection(std::shared_ptr<IoLoop> loop, boost::asio::ip::tcp::socket socket, std::shared_ptr<SSL_CTX> tls,
+  Connection(std::shared_ptr<IoLoop> loop, os::TcpSocket socket, std::shared_ptr<SSL_CTX> tls,
              Admission admission);
 
   void start();
@@ -103,7 +103,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
 
   const std::shared_ptr<IoLoop> loop_;
   const Admission admission_;
-  boost::asio::ip::tcp::socket socket_;
+  os::TcpSocket socket_;
   os::CloseOnFork close_on_fork_;
   Stream stream_;
   RequestReader reader_;

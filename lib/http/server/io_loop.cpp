@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <boost/asio/post.hpp>
-#include <thread>
 #include <utility>
 #include <vector>
 
@@ -13,17 +12,11 @@ namespace peerq::http::server {
 
 /// Connections and listeners catch their own exceptions, so one that arrives here is the loop's.
 void IoLoop::run() noexcept {
-  for (;;) {
-    try {
-      if (is_stopping_) stop();
-      schedule_deadline_check();
-      context_.run();
-      return;
-    } catch (...) {
-      os::log_exception(*shared_->log, "an HTTP thread");
-      std::this_thread::sleep_for(std::chrono::milliseconds(1));
-    }
-  }
+  const auto prepare = [this] {
+    if (is_stopping_) stop();
+    schedule_deadline_check();
+  };
+  run_handlers(prepare, [this] { os::log_exception(*shared_->log, "an HTTP thread"); });
 }
 
 void IoLoop::stop() {
@@ -33,7 +26,7 @@ void IoLoop::stop() {
   end_if_done();
 }
 
-void IoLoop::post(Task task) { boost::asio::post(context_, std::move(task)); }
+void IoLoop::post(Task task) { boost::asio::post(context(), std::move(task)); }
 
 void IoLoop::add(std::shared_ptr<Connection> connection) {
   connections_.insert(std::move(connection));
@@ -69,7 +62,7 @@ void IoLoop::check_deadlines() {
 void IoLoop::end_if_done() {
   if (!is_stopping_ || !connections_.empty()) return;
   timer_.cancel();
-  work_.reset();
+  allow_exit();
 }
 
 }  // namespace peerq::http::server

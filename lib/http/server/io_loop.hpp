@@ -2,22 +2,20 @@
 // One I/O thread's event loop and its connections.
 
 #include <array>
-#include <boost/asio/executor_work_guard.hpp>
-#include <boost/asio/io_context.hpp>
-#include <boost/asio/steady_timer.hpp>
 #include <memory>
 #include <span>
 #include <unordered_set>
 
 #include "http/server/shared_state.hpp"
+#include "os/net/event_loop.hpp"
 #include "peerq/base/unique_function.hpp"
 
 namespace peerq::http::server {
 
 class Connection;
 
-/// **Thread** the one that calls `run`, except for `post`.
-class IoLoop {
+/// **Thread** the one that calls `run`, except for `post` and `try_post`.
+class IoLoop : public os::EventLoop {
  public:
   /// Throws `boost::system::system_error` for lack of descriptors.
   explicit IoLoop(std::shared_ptr<SharedState> shared) : shared_(std::move(shared)) {}
@@ -32,7 +30,6 @@ class IoLoop {
   void add(std::shared_ptr<Connection> connection);
   void remove(const std::shared_ptr<Connection>& connection);
 
-  boost::asio::io_context& context() noexcept { return context_; }
   SharedState& shared() const noexcept { return *shared_; }
   bool is_stopping() const noexcept { return is_stopping_; }
   /// All connections read into this, so a waiting one needs no buffer.
@@ -45,9 +42,7 @@ class IoLoop {
   void end_if_done();
 
   const std::shared_ptr<SharedState> shared_;
-  boost::asio::io_context context_{1};
-  boost::asio::executor_work_guard<boost::asio::io_context::executor_type> work_{context_.get_executor()};
-  boost::asio::steady_timer timer_{context_};
+  os::LoopTimer timer_{context()};
   std::unordered_set<std::shared_ptr<Connection>> connections_;
   bool is_check_scheduled_ = false;
   bool is_stopping_ = false;

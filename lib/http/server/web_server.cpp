@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "http/server/listener.hpp"
-#include "os/descriptors.hpp"
+#include "http/server/tls_profile.hpp"
 #include "os/resource_limits.hpp"
 #include "os/threads.hpp"
 
@@ -100,30 +100,24 @@ class AsioWebServer final : public WebServer {
   /// If there is no memory for the task, all loops end at once, and their requests stay unanswered.
   template <class Function>
   void post_or_halt(IoLoop& target, Function function) noexcept {
-    try {
-      target.post(std::move(function));
-    } catch (const std::bad_alloc&) {
-      for (const auto& loop : loops_) loop->context().stop();
-    }
+    if (target.try_post(std::move(function))) return;
+    for (const auto& loop : loops_) loop->context().stop();
   }
 
   Result<void> add_loop() {
-    os::reserve_standard_descriptors();
-    try {
-      return os::catch_shortage([this]() -> Result<void> {
-        auto loop = std::make_shared<IoLoop>(shared_);
-        threads_.push_back(os::start_thread("peerq-http", [loop] { loop->run(); }));
-        loops_.push_back(std::move(loop));
-        return {};
-      });
-    } catch (const boost::system::system_error& error) {
-      return os::shortage(error.code().value());
-    }
+    return os::start_event_loop([this]() -> Result<void> {
+      auto loop = std::make_shared<IoLoop>(shared_);
+      threads_.push_back(os::start_thread("peerq-http", [loop] { loop->run(); }));
+      loops_.push_back(std::move(loop));
+      return {};
+    });
   }
 
   Result<void> add_listener(const ListenAddress& address, const HttpOptions& options) {
     if (address.is_tls && !tls_) {
-      if (auto loaded = tls_.emplace(options.tls, shared_->log).load(); !loaded) return loaded;
+      tls_.emplace(options.tls, https_profile());
+      tls_->log_to(shared_->log);
+      if (auto loaded = tls_->current(); !loaded) return std::move(loaded).error();
     }
     const bool checks_host = options.insecure && address.endpoint.address().is_loopback();
     listeners_.push_back(std::make_unique<Listener>(loops_, address.is_tls ? &*tls_ : nullptr, checks_host));
@@ -136,7 +130,7 @@ class AsioWebServer final : public WebServer {
   const std::shared_ptr<SharedState> shared_;
   std::vector<std::shared_ptr<IoLoop>> loops_;
   std::vector<std::thread> threads_;
-  std::optional<TlsContext> tls_;
+  std::optional<os::TlsContext> tls_;
   std::vector<std::unique_ptr<Listener>> listeners_;
   std::vector<std::string> addresses_;
 };
