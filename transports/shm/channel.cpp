@@ -139,8 +139,8 @@ Result<Channel> receive_welcome(os::Descriptor socket, bool with_events) {
   const bool is_truncated = (message.head.msg_flags & MSG_CTRUNC) != 0;
   if (is_truncated && !files.back()) return os::shortage(EMFILE);
   const bool has_events = welcome.answer == Answer::welcome;
-  if (is_truncated || !files[0] || has_events != static_cast<bool>(files[2]) ||
-      (has_events && !with_events)) {
+  const bool has_expected_files = has_events ? static_cast<bool>(files[2]) : files[0] && !files[1];
+  if (is_truncated || !has_expected_files || (has_events && !with_events)) {
     return Error(errc::shm_corrupt, "the server sent the wrong descriptors");
   }
   auto memory = Memory::open(files[0], welcome.ring_bytes);

@@ -1,4 +1,4 @@
-// What a dialler takes from a listener that may lie.
+// The client's validation of a listener's reply.
 
 #include <sys/socket.h>
 
@@ -21,14 +21,14 @@ std::pair<os::Descriptor, os::Descriptor> connected_sockets() {
   return {os::Descriptor(ends[0]), os::Descriptor(ends[1])};
 }
 
-/// What `send_offer` says, with so many descriptors more.
-void send_with_more(const Offer& offer, std::size_t more) {
+/// Like `send_offer`, but with any answer and number of descriptors.
+void send_welcome(const Offer& offer, Answer answer, std::size_t files_count) {
   const Channel& channel = offer.channel;
   std::vector<int> files{offer.memory_file.number(), channel.local_event.number(),
                          channel.remote_event.number()};
-  files.resize(files.size() + more, channel.local_event.number());
+  files.resize(files_count, channel.local_event.number());
   const std::size_t files_size = files.size() * sizeof(int);
-  Welcome welcome{.answer = Answer::welcome, .ring_bytes = channel.incoming.size};
+  Welcome welcome{.answer = answer, .ring_bytes = channel.incoming.size};
   std::vector<std::uint64_t> control(CMSG_SPACE(files_size) / sizeof(std::uint64_t));
   iovec part{&welcome, sizeof welcome};
   msghdr head{};
@@ -53,11 +53,20 @@ TEST_CASE("a listener that sends more descriptors than asked for is refused, and
   {
     auto [listening, dialling] = connected_sockets();
     const Offer offer = make_offer(std::move(listening), 4'096, true).value();
-    send_with_more(offer, more);
+    send_welcome(offer, Answer::welcome, 3 + more);
     const auto channel = receive_welcome(std::move(dialling), true);
     CHECK((!channel && channel.error() == errc::shm_corrupt));
   }
   CHECK(test::open_descriptors() == before);
+}
+
+TEST_CASE("a listener that announces no eventfds but sends some is refused", "[transports]") {
+  const std::size_t files_count = GENERATE(2, 3);
+  auto [listening, dialling] = connected_sockets();
+  const Offer offer = make_offer(std::move(listening), 4'096, true).value();
+  send_welcome(offer, Answer::welcome_without_events, files_count);
+  const auto channel = receive_welcome(std::move(dialling), false);
+  CHECK((!channel && channel.error() == errc::shm_corrupt));
 }
 
 }  // namespace peerq::shm
