@@ -123,10 +123,10 @@ Result<void> Link::send(Role from, std::span<const SharedBytes> parts) {
     for (const Role role : {from, opposite(from)}) update.end(role, errc::slow_consumer, true);
     return errc::slow_consumer;
   }
+  Side& reader = at(opposite(from));
+  reader.incoming.push_back(std::move(frame));  // first, because it may throw
   side.unsent += size;
   side.is_above_low = side.is_above_low || side.unsent > side.limits.unsent_bytes_low;
-  Side& reader = at(opposite(from));
-  reader.incoming.push_back(std::move(frame));
   if (!reader.paused) update.request_turn(opposite(from));
   return {};
 }

@@ -64,9 +64,11 @@ class ListenerState {
     }
     if (!link->prepare(options_.limits)) return;
     const auto connection = std::make_shared<Handle>(link, Role::server);
+    // Nothing may throw once there is a handler, or it would never receive `on_end`.
+    auto slot = acquire_slot();
     auto handler = acceptor_(connection);
     if (handler == nullptr) return link->fail(errc::peer_rejected);
-    link->open(std::move(handler), acquire_slot());
+    link->open(std::move(handler), std::move(slot));
   }
 
   /// Stops accepting, and waits for a running acceptor to return.

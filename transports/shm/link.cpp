@@ -93,8 +93,8 @@ void Link::end(const Error& why) {
     reader_.reset();
     channel_.reset();
   }
+  if (cleanup_) std::exchange(cleanup_, {})();  // before the handler, which may throw
   if (const auto handler = std::exchange(handler_, nullptr)) handler->on_end(why);
-  if (cleanup_) std::exchange(cleanup_, {})();
 }
 
 void Link::on_event(int descriptor, std::uint32_t events) {

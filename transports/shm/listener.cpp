@@ -26,27 +26,26 @@ class Handshake final : public Source, public std::enable_shared_from_this<Hands
 
   void begin() {
     loop_->set_timer(shared_from_this(), Clock::now() + hello_timeout);
+    listener_->acquire_slot();
     if (!loop_->watch(shared_from_this(), socket_.number(), EPOLLIN | EPOLLRDHUP)) on_stop();
   }
 
   void on_event(int, std::uint32_t) override {
     if (!receive_hello(socket_)) return on_stop();
-    unregister();
+    loop_->unwatch(socket_.number());
+    // The timer is still set, so the loop calls `on_stop` if this throws.
     listener_->admit(std::move(socket_), peer_);
+    on_stop();
   }
   void on_timer() override { on_stop(); }
   void on_stop() override {
-    unregister();
+    loop_->clear_timer(*this);
+    loop_->unwatch(socket_.number());
     socket_ = {};
     listener_->release_slot();
   }
 
  private:
-  void unregister() {
-    loop_->clear_timer(*this);
-    loop_->unwatch(socket_.number());
-  }
-
   const std::shared_ptr<Loop> loop_;
   const std::shared_ptr<Listener> listener_;
   os::Descriptor socket_;
@@ -67,7 +66,7 @@ void Listener::end() {
 
 void Listener::on_stop() {
   is_ended_ = true;
-  pause();
+  if (std::exchange(is_watched_, false)) loop_->unwatch(file_.socket().number());
   loop_->clear_timer(*this);
   const std::lock_guard lock(mutex_);
   acceptor_ = {};
@@ -76,19 +75,20 @@ void Listener::on_stop() {
 }
 
 void Listener::watch() {
-  if (!is_watched_) is_watched_ = loop_->watch(shared_from_this(), file_.socket().number(), EPOLLIN);
+  if (is_watched_) return loop_->set_events(file_.socket().number(), EPOLLIN);
+  is_watched_ = loop_->watch(shared_from_this(), file_.socket().number(), EPOLLIN);
   if (!is_watched_) back_off("cannot watch the socket: " + os::error_text(errno));
 }
 
 void Listener::pause() {
-  if (std::exchange(is_watched_, false)) loop_->unwatch(file_.socket().number());
+  if (is_watched_) loop_->set_events(file_.socket().number(), 0);
 }
 
 void Listener::back_off(const std::string& cause) {
   log_.paused(cause);
+  loop_->set_timer(shared_from_this(), Clock::now() + os::accept_retry_interval);
   is_backing_off_ = true;
   pause();
-  loop_->set_timer(shared_from_this(), Clock::now() + os::accept_retry_interval);
 }
 
 void Listener::on_timer() {
@@ -113,7 +113,6 @@ void Listener::accept_one() {
   }
   const auto peer = credentials_of(socket);
   if (!peer || !options_.users.allow(*peer)) return send_refusal(socket);
-  ++connections_count_;
   std::make_shared<Handshake>(loop_, shared_from_this(), std::move(socket), *peer)->begin();
   if (!is_full()) return;
   log_.full(options_.listen.connections_max);
@@ -123,22 +122,22 @@ void Listener::accept_one() {
 void Listener::admit(os::Descriptor socket, const PeerCredentials& peer) {
   const bool with_events = options_.users.trust(peer) && connections_count_ <= events_max;
   auto offer = make_offer(std::move(socket), options_.ring_bytes, with_events);
-  if (!offer) {
-    back_off(offer.error().detail);
-    return release_slot();
-  }
+  if (!offer) return back_off(offer.error().detail);
   log_.accepted();
   const auto link = std::make_shared<Link>(loop_, options_.listen.limits);
-  auto handler = call_acceptor(link, offer->channel.socket);
-  if (handler == nullptr) {
-    link->end(errc::peer_rejected);
-    return release_slot();
-  }
-  link->set_handler(std::move(handler));
   link->set_cleanup([self = shared_from_this()] { self->release_slot(); });
-  if (!send_offer(*offer))
-    return link->end(Error(errc::unreachable, "the other process exited or dropped the connection"));
-  link->open(std::move(offer->channel), identity_of(peer, "process " + std::to_string(peer.pid)));
+  acquire_slot();
+  try {
+    auto handler = call_acceptor(link, offer->channel.socket);
+    if (handler == nullptr) return link->end(errc::peer_rejected);
+    link->set_handler(std::move(handler));
+    if (!send_offer(*offer))
+      return link->end(Error(errc::unreachable, "the other process exited or dropped the connection"));
+    link->open(std::move(offer->channel), identity_of(peer, "process " + std::to_string(peer.pid)));
+  } catch (...) {
+    link->on_stop();  // it may not be registered with the loop yet
+    throw;
+  }
 }
 
 std::shared_ptr<port::ConnectionHandler> Listener::call_acceptor(const std::shared_ptr<Link>& link,

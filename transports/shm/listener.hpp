@@ -40,7 +40,8 @@ class Listener final : public Source, public std::enable_shared_from_this<Listen
   void resume();
   /// Creates the link for a socket that has sent its `Hello`.
   void admit(os::Descriptor socket, const PeerCredentials& peer);
-  /// Called when a handshake or a link ends.
+  /// Each handshake and each link calls these once.
+  void acquire_slot() noexcept { ++connections_count_; }
   void release_slot();
 
   void on_event(int, std::uint32_t) override { accept_one(); }

@@ -27,6 +27,10 @@ os::Descriptor checked(int descriptor) {
   return os::Descriptor(descriptor);
 }
 
+epoll_event make_epoll_event(int descriptor, std::uint32_t generation, std::uint32_t events) noexcept {
+  return {events, {.u64 = std::uint64_t{generation} << 32 | static_cast<std::uint32_t>(descriptor)}};
+}
+
 }  // namespace
 
 Loop::Loop() : spin_policy_(std::thread::hardware_concurrency() > 1) {
@@ -42,7 +46,7 @@ void Loop::open_descriptors() {
   os::Descriptor poll = checked(::epoll_create1(EPOLL_CLOEXEC));
   os::Descriptor wake = checked(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
   // Edge-triggered, so each write causes an event and the counter never has to be read.
-  epoll_event event{EPOLLIN | EPOLLET, {.u64 = static_cast<std::uint32_t>(wake.number())}};
+  epoll_event event = make_epoll_event(wake.number(), 0, EPOLLIN | EPOLLET);
   if (::epoll_ctl(poll.number(), EPOLL_CTL_ADD, wake.number(), &event) != 0) checked(-1);
   epoll_ = std::move(poll);
   event_ = std::move(wake);
@@ -82,12 +86,17 @@ void Loop::wake() noexcept {
 }
 
 bool Loop::watch(std::shared_ptr<Source> source, int descriptor, std::uint32_t events) {
-  const std::uint64_t key = std::uint64_t{++generation_} << 32 | static_cast<std::uint32_t>(descriptor);
-  epoll_event event{events, {.u64 = key}};
+  ++generation_;
+  epoll_event event = make_epoll_event(descriptor, generation_, events);
   watched_[descriptor] = {std::move(source), generation_};  // first, because it may throw
   if (::epoll_ctl(epoll_.number(), EPOLL_CTL_ADD, descriptor, &event) == 0) return true;
   watched_.erase(descriptor);
   return false;
+}
+
+void Loop::set_events(int descriptor, std::uint32_t events) {
+  epoll_event event = make_epoll_event(descriptor, watched_.at(descriptor).generation, events);
+  ::epoll_ctl(epoll_.number(), EPOLL_CTL_MOD, descriptor, &event);
 }
 
 void Loop::mute(int descriptor) { ::epoll_ctl(epoll_.number(), EPOLL_CTL_DEL, descriptor, nullptr); }
@@ -97,8 +106,9 @@ void Loop::unwatch(int descriptor) {
 }
 
 void Loop::set_timer(const std::shared_ptr<Source>& source, Clock::time_point at) {
+  const auto timer = timers_.emplace(at, source);  // first, because it may throw
   clear_timer(*source);
-  source->timer_ = timers_.emplace(at, source);
+  source->timer_ = timer;
 }
 
 void Loop::clear_timer(Source& source) {
@@ -106,8 +116,9 @@ void Loop::clear_timer(Source& source) {
 }
 
 void Loop::mark_busy(std::shared_ptr<Source> source) {
-  if (std::exchange(source->is_busy_, true)) return;
+  if (source->is_busy_) return;
   busy_.push_back(std::move(source));
+  busy_.back()->is_busy_ = true;
 }
 
 void Loop::run() {

@@ -26,8 +26,6 @@
 
 namespace peerq::shm {
 
-/// Whether a thread that has nothing to do looks again for a moment instead of going to sleep: waking it
-/// costs both sides some microseconds, but unsuccessful polling takes a processor from other work.
 /// Decides whether an idle thread spins briefly before it sleeps. A wake-up costs both sides some
 /// microseconds, but unsuccessful spinning takes a processor from other work. **Thread** one.
 class SpinPolicy {
@@ -119,6 +117,8 @@ class Loop {
 
   /// Calls `on_event` until `unwatch`. Returns false if epoll refuses the descriptor.
   bool watch(std::shared_ptr<Source> source, int descriptor, std::uint32_t events);
+  /// Changes the events of a watched descriptor, without allocating.
+  void set_events(int descriptor, std::uint32_t events);
   /// Stops all events of the descriptor for good. Its source still receives `on_stop`.
   void mute(int descriptor);
   /// Must be called before the descriptor is closed.

@@ -2,6 +2,7 @@
 
 #include <array>
 #include <limits>
+#include <new>
 #include <utility>
 
 #include "peerq/port/framing.hpp"
@@ -79,12 +80,25 @@ void Outbox::write_or_queue(std::span<Parts> frames, Lock& lock) {
   }
   publish();
   lock.lock();
-  if (outcome == Outcome::corrupt) fail(ring_index_error());
-  if (outcome == Outcome::ring_full) {
-    enqueue(writing_, frames.front(), progress);
-    for (const auto& parts : frames.subspan(1)) enqueue(writing_, parts, {.left = padded(size_of(parts))});
+  try {
+    if (outcome == Outcome::corrupt) fail(ring_index_error());
+    if (outcome == Outcome::ring_full) {
+      enqueue(writing_, frames.front(), progress);
+      for (const auto& parts : frames.subspan(1)) enqueue(writing_, parts, {.left = padded(size_of(parts))});
+    }
+    write_queued(lock);
+  } catch (const std::bad_alloc&) {
+    abort_writing(lock);
+    throw;
   }
-  write_queued(lock);
+  has_writer_ = false;
+  unlock_and_notify(lock);
+}
+
+/// The ring may end in the middle of a frame, so nothing more may be written to it.
+void Outbox::abort_writing(Lock& lock) {
+  ring_.reset();
+  fail(errc::unreachable);
   has_writer_ = false;
   unlock_and_notify(lock);
 }

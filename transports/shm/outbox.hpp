@@ -84,6 +84,7 @@ class Outbox {
   void write_or_queue(std::span<Parts> frames, Lock& lock);
   void enqueue(std::deque<Frame>& queue, std::span<const SharedBytes> parts, Progress progress);
   void write_queued(Lock& lock);
+  void abort_writing(Lock& lock);
   void fail(Error why);
   /// Determines the events that the last change caused, releases the lock, and reports them.
   void unlock_and_notify(Lock& lock);

@@ -23,8 +23,6 @@ namespace peerq::shm {
 
 namespace {
 
-/// The making of a connection by the side that dials.
-///
 /// The client's side of the handshake: connects to the listener's socket, sends the `Hello`, and then opens
 /// or ends the link.
 class Connector final : public Source, public std::enable_shared_from_this<Connector> {
@@ -44,6 +42,7 @@ class Connector final : public Source, public std::enable_shared_from_this<Conne
   void on_stop() override;
 
  private:
+  void try_connect();
   void finish(const Error& why);
 
   const std::shared_ptr<Loop> loop_;
@@ -62,6 +61,14 @@ class Connector final : public Source, public std::enable_shared_from_this<Conne
 constexpr auto retry_interval = std::chrono::milliseconds(2);
 
 void Connector::begin() {
+  try {
+    try_connect();
+  } catch (const std::bad_alloc&) {
+    on_stop();  // the loop cannot stop a connector whose timer is not set
+  }
+}
+
+void Connector::try_connect() {
   const auto now = Clock::now();
   if (now >= deadline_) return finish(Error(errc::timeout, "timed out connecting to shm://" + path_));
   if (is_connected_) return;
@@ -104,9 +111,9 @@ void Connector::on_event(int, std::uint32_t) {
   const bool is_trusted = users_.trust(peer_) || (users_.own == 0 && peer_.uid == ::geteuid());
   auto channel = receive_welcome(std::move(socket_), is_trusted);
   if (!channel) return finish(channel.error());
+  link_->open(std::move(*channel), identity_of(peer_, "shm://" + path_));
+  link_ = nullptr;
   loop_->clear_timer(*this);
-  const auto link = std::exchange(link_, nullptr);
-  link->open(std::move(*channel), identity_of(peer_, "shm://" + path_));
 }
 
 void Connector::finish(const Error& why) {
@@ -168,13 +175,7 @@ class ShmTransport final : public port::Transport {
     const auto connector =
         std::make_shared<Connector>(loop_, link, users_, std::move(*path), Clock::now() + options.timeout);
     link->set_connector(connector);
-    loop_->post_or_throw([connector] {
-      try {
-        connector->begin();
-      } catch (const std::bad_alloc&) {
-        connector->on_stop();  // the loop may not know of it yet
-      }
-    });
+    loop_->post_or_throw([connector] { connector->begin(); });
     return connection;
   }
 

@@ -38,6 +38,13 @@ class FrameQueue {
     pieces_.back().padding = static_cast<std::uint8_t>(port::padding_of(size));
   }
 
+  /// Returns the current end of the queue, for `truncate`.
+  std::size_t end_position() const noexcept { return pieces_.size(); }
+  /// Undoes the pushes since `end_position` returned `position`, including one that threw.
+  void truncate(std::size_t position) noexcept {
+    while (pieces_.size() > position) pieces_.pop_back();
+  }
+
   /// Points `buffers` at the next bytes of the stream. Returns the number of entries used.
   std::size_t gather(std::span<iovec> buffers) const noexcept {
     std::size_t count = 0;

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <limits>
+#include <new>
 #include <utility>
 
 namespace peerq::tcp {
@@ -72,15 +73,22 @@ Result<void> Link::send_all(std::span<const std::vector<SharedBytes>> frames) {
 Result<void> Link::perform(SendQueue::Action action) {
   switch (action) {
     case SendQueue::Action::none: break;
-    case SendQueue::Action::write_now:
-      // If the write fails, the loop's next attempt gets the same error.
-      if (queue_.end_direct_write(stream_->write(queue_.outgoing()))) post(&Link::write_turn);
-      break;
+    case SendQueue::Action::write_now: write_directly(); break;
     case SendQueue::Action::write_on_loop: post(&Link::write_turn); break;
     case SendQueue::Action::refuse: return errc::closed;
     case SendQueue::Action::overflow: post(&Link::drop_slow_reader); return errc::slow_consumer;
   }
   return {};
+}
+
+void Link::write_directly() {
+  try {
+    // If the write fails, the loop's next attempt gets the same error.
+    if (queue_.end_direct_write(stream_->write(queue_.outgoing()))) post(&Link::write_turn);
+  } catch (const std::bad_alloc&) {
+    cancel();  // it is unknown how much was written, so the stream cannot continue
+    throw;
+  }
 }
 
 void Link::resume_reading() {
@@ -230,7 +238,10 @@ bool Link::deliver() {
     handler_->on_frame(std::move(**frame));
   }
   if (has_burst) handler_->on_burst_end();
-  if (is_stopped) return is_reading_ = false;
+  if (is_stopped) {
+    is_reading_ = false;
+    return false;
+  }
   if (!frame) {
     fail(frame.error());
     return false;
@@ -300,9 +311,9 @@ void Link::end(Error why) {
   close_on_fork_ = {};
   socket_.close(ignored);
   const auto dropped = queue_.discard();
+  slot_.reset();
   if (handler_) handler_->on_end(why);
   handler_.reset();
-  slot_.reset();
   loop_->remove(this);
 }
 

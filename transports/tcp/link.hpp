@@ -88,6 +88,7 @@ class Link final : public port::Connection, public LoopMember, public std::enabl
   // Called on any thread.
   void post(Turn turn);
   Result<void> perform(SendQueue::Action action);
+  void write_directly();
 
   // Called on the loop's thread.
   void wait(Socket::wait_type readiness, Turn turn);

@@ -91,15 +91,14 @@ void Listener::admit(Link::Socket socket, const os::TcpEndpoint& from) {
   options.address = url_of(from);
   const auto link = std::make_shared<Link>(loop_, std::move(options));
   link->set_slot(acquire_slot());
+  loop_->add(link);  // from here on, the loop ends the link after an exception
   std::shared_ptr<port::ConnectionHandler> handler;
   {
     const std::lock_guard lock(mutex_);
-    if (!socket_.is_open()) return;
-    handler = acceptor_(link->user_handle());
+    if (socket_.is_open()) handler = acceptor_(link->user_handle());
   }
   if (!handler) return link->end(errc::peer_rejected);
   link->set_handler(std::move(handler));
-  loop_->add(link);
   auto stream = options_.tls ? options_.tls->accept(handle)
                              : Result<std::unique_ptr<Stream>>(make_plain_stream(handle));
   if (!stream) return link->end(std::move(stream).error());
@@ -108,15 +107,15 @@ void Listener::admit(Link::Socket socket, const os::TcpEndpoint& from) {
 
 std::shared_ptr<void> Listener::acquire_slot() {
   ++connections_count_;
-  return {this, [self = shared_from_this()](void*) {
-            // Not at once: a connection may be refused while another is being accepted.
-            self->loop_->post([weak = self->weak_from_this()] {
-              const auto listener = weak.lock();
-              if (!listener) return;
-              --listener->connections_count_;
-              listener->accept_next();
-            });
-          }};
+  return {this, [self = shared_from_this()](void*) { self->release_slot(); }};
+}
+
+void Listener::release_slot() noexcept {
+  --connections_count_;
+  // Posted, because this may run inside `admit` or a destructor.
+  loop_->post([weak = weak_from_this()] {
+    if (const auto self = weak.lock()) self->accept_next();
+  });
 }
 
 void Listener::on_stop() {

@@ -45,6 +45,7 @@ class Listener final : public LoopMember, public std::enable_shared_from_this<Li
   void admit(Link::Socket socket, const os::TcpEndpoint& from);
   void pause(int error_number);
   std::shared_ptr<void> acquire_slot();
+  void release_slot() noexcept;
 
   const std::shared_ptr<Loop> loop_;
   const Options options_;

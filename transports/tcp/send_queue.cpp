@@ -23,7 +23,13 @@ SendQueue::Action SendQueue::push_frames(const Frames& frames) {
     refuses_frames_ = true;
     return Action::overflow;
   }
-  for (const auto& parts : frames) incoming_.push(parts, size_of(parts));
+  const std::size_t previous_end = incoming_.end_position();
+  try {
+    for (const auto& parts : frames) incoming_.push(parts, size_of(parts));
+  } catch (...) {
+    incoming_.truncate(previous_end);
+    throw;
+  }
   unsent_bytes_.store(unsent, std::memory_order_relaxed);
   if (unsent > limits_.unsent_bytes_low) was_above_low_ = true;
   if (!is_open_ || has_writer_) return Action::none;

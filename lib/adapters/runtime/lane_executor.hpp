@@ -22,12 +22,11 @@
 
 namespace peerq::runtime {
 
-/// The timers of an executor; see `port::Executor::set_timer`.
-///
-/// Only `set` allocates. Tasks are destroyed outside the lock, because their destructors may set timers.
-/// **Thread** any.
+//// The timers of an executor; see `port::Executor::set_timer`. Tasks are destroyed outside the lock, because
+/// their destructors may set timers. **Thread** any.
 class TimerSet {
  public:
+  /// The only method that allocates. If it throws, the owner has no timer.
   void set(const void* owner, SteadyTime at, Task task) {
     Timers::node_type replaced;
     const std::lock_guard lock(mutex_);
@@ -37,9 +36,15 @@ class TimerSet {
     }
     if (task && !is_closed_) {
       const Key key{at, ++last_number_};
-      if (owner != nullptr) keys_.emplace(owner, key);
-      Timer& timer = timers_[key];
-      timer = {owner, std::move(task)};
+      try {
+        if (owner != nullptr) keys_.emplace(owner, key);
+        Timer& timer = timers_[key];
+        timer = {owner, std::move(task)};
+      } catch (...) {
+        keys_.erase(owner);
+        update_next();
+        throw;
+      }
     }
     update_next();
   }
