@@ -8,6 +8,7 @@
 #include <new>
 #include <utility>
 
+#include "peerq/base/assert.hpp"
 #include "peerq/port/framing.hpp"
 
 namespace peerq::inproc {
@@ -102,6 +103,7 @@ bool Link::prepare(const port::ConnectionLimits& limits) {
 }
 
 void Link::open(std::shared_ptr<port::ConnectionHandler> server_handler, std::shared_ptr<void> slot) {
+  PEERQ_ASSERT(!open_);
   at(Role::server).handler = std::move(server_handler);
   slot_ = std::move(slot);
   open_ = true;
@@ -189,6 +191,7 @@ void Link::deliver_events(Role role) {
   {
     const std::lock_guard lock(mutex_);
     side.is_turn_pending = false;
+    PEERQ_ASSERT(side.end || !side.ends_now);
     ends_now = side.ends_now;
   }
   if (side.handler == nullptr) return;
@@ -200,6 +203,7 @@ void Link::deliver_events(Role role) {
   {
     Update update(*this);
     Side& sender = at(opposite(role));
+    PEERQ_ASSERT(sender.end || delivered <= sender.unsent);
     if (!sender.end) sender.unsent -= delivered;
     if (sender.is_above_low && sender.unsent <= sender.limits.unsent_bytes_low) {
       sender.is_above_low = false;

@@ -5,6 +5,8 @@
 #include <array>
 #include <utility>
 
+#include "peerq/base/assert.hpp"
+
 namespace peerq::shm {
 
 namespace {
@@ -65,6 +67,7 @@ void Link::begin_closing() {
 }
 
 void Link::open(Channel channel, port::PeerIdentity peer) {
+  PEERQ_ASSERT(channel_ == nullptr && !is_ended_);
   connector_ = nullptr;
   peer_ = std::move(peer);
   channel_ = std::make_shared<Channel>(std::move(channel));
@@ -98,6 +101,7 @@ void Link::end(const Error& why) {
 }
 
 void Link::on_event(int descriptor, std::uint32_t events) {
+  PEERQ_ASSERT(channel_ != nullptr);
   if (descriptor == channel_->socket.number()) {
     std::array<std::byte, 4096> wakeups;
     const ssize_t size = ::recv(descriptor, wakeups.data(), wakeups.size(), MSG_DONTWAIT);

@@ -8,6 +8,7 @@
 #include "os/descriptors.hpp"
 #include "os/listeners.hpp"
 #include "os/resource_limits.hpp"
+#include "peerq/base/assert.hpp"
 
 namespace peerq::shm {
 
@@ -151,6 +152,7 @@ std::shared_ptr<port::ConnectionHandler> Listener::call_acceptor(const std::shar
 }
 
 void Listener::release_slot() {
+  PEERQ_ASSERT(connections_count_ > 0);
   --connections_count_;
   resume();
 }

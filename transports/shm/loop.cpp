@@ -197,6 +197,7 @@ bool Loop::poll_busy() {
   bool has_worked = false;
   for (std::size_t i = 0; i < busy_.size();) {
     Source& source = *busy_[i];
+    PEERQ_ASSERT(source.is_busy_);
     const bool has_more = source.poll();
     has_worked |= has_more;
     if (has_more || busy_.size() <= spinning_max || !source.try_sleep()) {

@@ -5,6 +5,7 @@
 #include <new>
 #include <utility>
 
+#include "peerq/base/assert.hpp"
 #include "peerq/port/framing.hpp"
 
 namespace peerq::shm {
@@ -68,6 +69,7 @@ void Outbox::write_or_queue(std::span<Parts> frames, Lock& lock) {
     for (const auto& parts : frames) enqueue(waiting_, parts, {.left = padded(size_of(parts))});
     return;
   }
+  PEERQ_ASSERT(unsent_bytes() == 0 && unpublished_ == 0);
   has_writer_ = true;
   lock.unlock();
   Outcome outcome = Outcome::written;
@@ -153,6 +155,7 @@ Outbox::Outcome Outbox::write_batch(std::size_t& written) {
 }
 
 void Outbox::write_queued(Lock& lock) {
+  PEERQ_ASSERT(has_writer_);
   std::size_t written = 0;
   while (!is_ended_) {
     if (writing_.empty()) writing_.swap(waiting_);
@@ -166,6 +169,7 @@ void Outbox::write_queued(Lock& lock) {
     const Outcome outcome = write_batch(written);
     lock.lock();
     if (is_ended_) return;
+    PEERQ_ASSERT(written - before <= unsent_bytes());
     unsent_ -= written - before;
     if (outcome == Outcome::corrupt) return fail(ring_index_error());
     // No write can succeed until the reader has freed space, and then it wakes this side.
@@ -216,6 +220,7 @@ void Outbox::close() {
 void Outbox::open(std::shared_ptr<const Channel> channel) {
   {
     const Lock lock(mutex_);
+    PEERQ_ASSERT(channel_ == nullptr && !is_ended_);
     channel_ = std::move(channel);
     ring_.emplace(channel_->outgoing);
   }

@@ -15,6 +15,7 @@
 #include "os/listeners.hpp"
 #include "os/resource_limits.hpp"
 #include "os/uncancellable.hpp"
+#include "peerq/base/assert.hpp"
 #include "socket_file.hpp"
 #include "system_error.hpp"
 #include "users.hpp"
@@ -106,6 +107,7 @@ void Connector::try_connect() {
 }
 
 void Connector::on_event(int, std::uint32_t) {
+  PEERQ_ASSERT(link_ != nullptr);
   loop_->unwatch(socket_.number());
   // A process that began as root may have become the server's user since.
   const bool is_trusted = users_.trust(peer_) || (users_.own == 0 && peer_.uid == ::geteuid());

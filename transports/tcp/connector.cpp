@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "os/resource_limits.hpp"
+#include "peerq/base/assert.hpp"
 
 namespace peerq::tcp {
 
@@ -51,6 +52,7 @@ void Connector::cancel() {
 }
 
 void Connector::try_next() {
+  PEERQ_ASSERT(next_ < endpoints_.size());
   const auto& endpoint = endpoints_[next_++];
   Socket& socket = attempts_.emplace_back(context_);
   auto finished = [self = shared_from_this(), &socket, &endpoint](const boost::system::error_code& error) {

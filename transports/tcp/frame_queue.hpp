@@ -10,6 +10,7 @@
 #include <span>
 #include <vector>
 
+#include "peerq/base/assert.hpp"
 #include "peerq/base/bytes.hpp"
 #include "peerq/port/framing.hpp"
 
@@ -75,6 +76,7 @@ class FrameQueue {
       piece.bytes = {};
     }
     if (empty()) {
+      PEERQ_ASSERT(offset_ == 0);
       clear();
     } else {
       bytes += pieces_[next_].payload_within(offset_);

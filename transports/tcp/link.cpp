@@ -8,6 +8,8 @@
 #include <new>
 #include <utility>
 
+#include "peerq/base/assert.hpp"
+
 namespace peerq::tcp {
 
 namespace {
@@ -132,6 +134,7 @@ void Link::on_deadline() {
 }
 
 void Link::begin(Socket socket, std::unique_ptr<Stream> stream) {
+  PEERQ_ASSERT(stream_ == nullptr);
   cancel_connect_ = {};
   socket_ = std::move(socket);
   close_on_fork_ = os::CloseOnFork(socket_.native_handle());
@@ -203,6 +206,7 @@ void Link::opened() {
 
 void Link::read_turn() {
   if (has_ended_) return;
+  PEERQ_ASSERT(has_opened_);
   is_reading_ = true;
   for (int turn = 0; turn != operations_per_turn; ++turn) {
     if (!has_closed_ && !deliver()) return;
@@ -301,6 +305,7 @@ void Link::finish() {
 }
 
 void Link::end(Error why) {
+  PEERQ_ASSERT(loop_->runs_caller());
   if (std::exchange(has_ended_, true)) return;
   // Errors after a local close are not reported.
   if (has_closed_ && has_opened_) why = errc::closed;

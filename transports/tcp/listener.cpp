@@ -5,6 +5,7 @@
 
 #include "os/descriptors.hpp"
 #include "os/resource_limits.hpp"
+#include "peerq/base/assert.hpp"
 #include "socket.hpp"
 
 namespace peerq::tcp {
@@ -59,6 +60,7 @@ bool Listener::resume() {
 }
 
 void Listener::on_readable() {
+  PEERQ_ASSERT(is_waiting_);
   is_waiting_ = false;
   std::unique_lock lock(mutex_);
   if (!socket_.is_open()) return;
@@ -111,6 +113,7 @@ std::shared_ptr<void> Listener::acquire_slot() {
 }
 
 void Listener::release_slot() noexcept {
+  PEERQ_ASSERT(connections_count_ > 0);
   --connections_count_;
   // Posted, because this may run inside `admit` or a destructor.
   loop_->post([weak = weak_from_this()] {

@@ -11,6 +11,7 @@
 #include "os/descriptors.hpp"
 #include "os/net/sockets.hpp"
 #include "os/threads.hpp"
+#include "peerq/base/assert.hpp"
 
 namespace peerq::tcp {
 
@@ -130,6 +131,7 @@ std::vector<Resolver::Waiter> Resolver::end_look_up(const std::string& name) {
   const auto found = pending_.find(name);
   if (found == pending_.end()) return {};
   Pending& pending = found->second;
+  PEERQ_ASSERT(pending.look_ups > 0);
   auto waiters = std::exchange(pending.waiters, {});
   pending.retry_at = {};
   if (--pending.look_ups == 0) pending_.erase(found);

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "peerq/base/assert.hpp"
+
 namespace peerq::tcp {
 
 namespace {
@@ -33,6 +35,7 @@ SendQueue::Action SendQueue::push_frames(const Frames& frames) {
   unsent_bytes_.store(unsent, std::memory_order_relaxed);
   if (unsent > limits_.unsent_bytes_low) was_above_low_ = true;
   if (!is_open_ || has_writer_) return Action::none;
+  PEERQ_ASSERT(outgoing_.empty());
   has_writer_ = true;
   if (std::chrono::steady_clock::now() - last_write_ < stream_gap) return Action::write_on_loop;
   is_direct_ = true;
@@ -50,6 +53,7 @@ SendQueue::Action SendQueue::push_all(std::span<const std::vector<SharedBytes>> 
 
 void SendQueue::open() {
   const std::lock_guard lock(mutex_);
+  PEERQ_ASSERT(!is_open_ && !has_writer_);
   is_open_ = has_writer_ = true;
 }
 
@@ -76,11 +80,13 @@ std::array<FrameQueue, 2> SendQueue::discard() {
 bool SendQueue::end_direct_write(const IoResult& step) {
   FrameQueue dropped;  // destroyed without the lock
   const std::lock_guard lock(mutex_);
+  PEERQ_ASSERT(has_writer_ && is_direct_);
   is_direct_ = false;
   if (is_discarded_) {
     std::swap(dropped, outgoing_);
     return false;
   }
+  PEERQ_ASSERT(step.count <= unsent_bytes());
   unsent_bytes_.fetch_sub(step.count, std::memory_order_relaxed);
   const bool is_drained = step.state == IoResult::State::done && outgoing_.empty() && incoming_.empty();
   if (!is_drained || is_closing_ || was_above_low_) return true;
@@ -91,6 +97,8 @@ bool SendQueue::end_direct_write(const IoResult& step) {
 
 SendQueue::Progress SendQueue::end_loop_write(const IoResult& step) {
   const std::lock_guard lock(mutex_);
+  PEERQ_ASSERT(has_writer_ && !is_direct_ && !is_discarded_);
+  PEERQ_ASSERT(step.count <= unsent_bytes());
   const std::size_t unsent = unsent_bytes_.fetch_sub(step.count, std::memory_order_relaxed) - step.count;
   const bool is_writable_again = unsent <= limits_.unsent_bytes_low && std::exchange(was_above_low_, false);
   if (step.state != IoResult::State::done || !outgoing_.empty())

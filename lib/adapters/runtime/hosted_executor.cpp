@@ -6,6 +6,7 @@
 #include <thread>
 #include <utility>
 
+#include "peerq/base/assert.hpp"
 #include "runtime/futex.hpp"
 #include "runtime/lane_executor.hpp"
 #include "runtime/system_clock.hpp"
@@ -90,12 +91,12 @@ class Strand : public LaneTasks, public std::enable_shared_from_this<Strand> {
   void run() noexcept {
     std::uint32_t expected = scheduled;
     if (!state_.compare_exchange_strong(expected, running)) return;
-    running_thread_.store(std::this_thread::get_id());
+    begin_running();
     for (int i = 0; i < tasks_per_turn && !stopping_.load(); ++i) {
       if (!run_next()) break;
     }
     if (!stopping_.load()) request_host_timer();
-    running_thread_.store(std::thread::id());
+    end_running();
     end_turn();
   }
 
@@ -119,7 +120,8 @@ class Strand : public LaneTasks, public std::enable_shared_from_this<Strand> {
 
   void end_turn() {
     const bool more = queue_.has_ready();
-    state_.store(idle);
+    const std::uint32_t previous = state_.exchange(idle);
+    PEERQ_ASSERT(previous == running || previous == ended);
     if (stopping_.load()) {
       futex_wake_all(state_);
     } else if (more || !queue_.empty() || host_timer_at_.load() > timers_.next()) {

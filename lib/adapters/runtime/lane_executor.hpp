@@ -13,6 +13,7 @@
 #include <unordered_map>
 #include <utility>
 
+#include "peerq/base/assert.hpp"
 #include "peerq/base/time.hpp"
 #include "peerq/base/unique_function.hpp"
 #include "peerq/port/executor.hpp"
@@ -22,7 +23,7 @@
 
 namespace peerq::runtime {
 
-//// The timers of an executor; see `port::Executor::set_timer`. Tasks are destroyed outside the lock, because
+/// The timers of an executor; see `port::Executor::set_timer`. Tasks are destroyed outside the lock, because
 /// their destructors may set timers. **Thread** any.
 class TimerSet {
  public:
@@ -32,6 +33,7 @@ class TimerSet {
     const std::lock_guard lock(mutex_);
     if (const auto found = keys_.find(owner); found != keys_.end()) {
       replaced = timers_.extract(found->second);
+      PEERQ_ASSERT(!replaced.empty());
       keys_.erase(found);
     }
     if (task && !is_closed_) {
@@ -104,11 +106,19 @@ class LaneTasks {
 
   /// Destroys the queued tasks and the timers. Requires that the lane never runs again.
   void destroy_pending() {
+    PEERQ_ASSERT(stopping_.load());
     queue_.close();
     timers_.close();
   }
 
  protected:
+  void begin_running() noexcept {
+    const std::thread::id previous = running_thread_.exchange(std::this_thread::get_id());
+    PEERQ_ASSERT(previous == std::thread::id());
+  }
+  /// A thread must also call this before it exits, because the system may reuse its id.
+  void end_running() noexcept { running_thread_.store(std::thread::id()); }
+
   /// Runs one timer if any is due, and then one task. Returns false if there was neither.
   bool run_next() {
     const bool is_due = timers_.next() != SteadyTime::never() && run_due_timer();

@@ -4,6 +4,7 @@
 #include <atomic>
 #include <utility>
 
+#include "peerq/base/assert.hpp"
 #include "peerq/base/unique_function.hpp"
 
 namespace peerq::runtime {
@@ -50,6 +51,7 @@ class TaskQueue {
   /// Destroys the queued tasks and accepts no more. Call once. A later caller destroys only its own task:
   /// it may hold a lock that another task's destructor takes.
   void close() {
+    PEERQ_ASSERT(incoming_.load() != &closed_);
     clear();
     ready_ = reversed(incoming_.exchange(&closed_));
     clear();

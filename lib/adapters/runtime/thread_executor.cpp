@@ -9,6 +9,7 @@
 
 #include "os/resource_limits.hpp"
 #include "os/threads.hpp"
+#include "peerq/base/assert.hpp"
 #include "runtime/futex.hpp"
 #include "runtime/lane_executor.hpp"
 
@@ -50,10 +51,10 @@ class LaneThread : public LaneTasks {
     do {
       auto expected = State::idle;
       if (!state_.compare_exchange_strong(expected, State::starting)) return;
-      running_thread_.store(std::this_thread::get_id());
+      begin_running();
       while (!stopping_.load() && run_next()) {
       }
-      running_thread_.store(std::thread::id());
+      end_running();
       set_state(State::idle);
     } while (!stopping_.load() && !queue_.empty());
   }
@@ -95,11 +96,11 @@ class LaneThread : public LaneTasks {
   }
 
   void run() {
-    running_thread_.store(std::this_thread::get_id());
+    begin_running();
     while (!stopping_.load()) {
       if (!run_next()) sleep();
     }
-    running_thread_.store(std::thread::id());  // the system may reuse the id
+    end_running();
   }
 
   void sleep() noexcept {

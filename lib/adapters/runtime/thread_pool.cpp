@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "os/threads.hpp"
+#include "peerq/base/assert.hpp"
 
 namespace peerq::runtime {
 
@@ -41,6 +42,7 @@ class ElasticPool final : public ThreadPool {
     is_stopped_ = true;
     for (Worker* worker : sleeping_) worker->wake->notify_one();
     all_ended_.wait(lock, [this] { return workers_.empty(); });
+    PEERQ_ASSERT(sleeping_.empty() && searching_ == 0 && running_short_ == 0);
     const auto dropped = std::tuple(std::exchange(short_tasks_, {}), std::exchange(blocking_tasks_, {}),
                                     std::exchange(timers_, {}));
     std::thread last = std::move(ended_);
@@ -76,6 +78,11 @@ class ElasticPool final : public ThreadPool {
     if (is_stopped_) return;
     insert();
     dispatch(lock);
+  }
+
+  void end_search() noexcept {
+    PEERQ_ASSERT(searching_ > 0);
+    --searching_;
   }
 
   bool can_run_short() const noexcept { return !short_tasks_.empty() && running_short_ < processors_; }
@@ -114,7 +121,7 @@ class ElasticPool final : public ThreadPool {
       workers_.splice(workers_.end(), added);
       return true;
     } catch (...) {
-      --searching_;
+      end_search();
       if (workers_.empty()) throw;
       return false;
     }
@@ -138,7 +145,7 @@ class ElasticPool final : public ThreadPool {
         sleep(lock, *worker, now >= idle_until ? Clock::time_point::max() : idle_until);
       }
     }
-    --searching_;
+    end_search();
     // Each thread joins the one that ended before it, and `stop` joins the last.
     std::thread previous = std::exchange(ended_, std::move(worker->thread));
     workers_.erase(worker);
@@ -152,7 +159,8 @@ class ElasticPool final : public ThreadPool {
     auto& tasks = is_short ? short_tasks_ : blocking_tasks_;
     Task task = std::move(tasks.extract(tasks.begin()).mapped());
     running_short_ += is_short ? 1 : 0;
-    --searching_;
+    PEERQ_ASSERT(running_short_ <= processors_);
+    end_search();
     dispatch(lock);
     task();
     task = {};
@@ -170,8 +178,9 @@ class ElasticPool final : public ThreadPool {
       until = std::min(until, timers_.begin()->first);
     worker.wakes_at = until;
     worker.is_woken = false;
+    PEERQ_ASSERT(sleeping_.size() < sleeping_.capacity());
     sleeping_.push_back(&worker);
-    --searching_;
+    end_search();
     if (worker.wake->wait_until(lock, until, [&] { return worker.is_woken || is_stopped_; }) &&
         worker.is_woken)
       return;
