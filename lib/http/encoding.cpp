@@ -4,7 +4,6 @@
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 
-#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <cstring>
@@ -16,24 +15,7 @@
 namespace peerq::http {
 namespace {
 
-constexpr std::string_view base64_alphabet =
-    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-constexpr std::uint8_t not_base64 = 0xff;
-constexpr auto base64_values = [] {
-  std::array<std::uint8_t, 256> values{};
-  values.fill(not_base64);
-  for (std::size_t i = 0; i < base64_alphabet.size(); ++i) {
-    values[static_cast<unsigned char>(base64_alphabet[i])] = static_cast<std::uint8_t>(i);
-  }
-  return values;
-}();
-
 unsigned byte_of(char c) noexcept { return static_cast<unsigned char>(c); }
-
-std::string_view without_padding(std::string_view text) noexcept {
-  for (int i = 0; i < 2 && text.ends_with('='); ++i) text.remove_suffix(1);
-  return text;
-}
 
 const unsigned char* unsigned_data(std::string_view bytes) noexcept {
   // OpenSSL takes a null key to mean the previous key.
@@ -116,41 +98,6 @@ std::mt19937_64 make_seeded_generator() {
 
 }  // namespace
 
-std::string base64_encode(std::string_view bytes) {
-  std::string text((bytes.size() + 2) / 3 * 4, '=');
-  std::size_t length = 0;
-  unsigned pending = 0;
-  unsigned bits = 0;
-  for (const char c : bytes) {
-    pending = pending << 8 | byte_of(c);
-    for (bits += 8; bits >= 6; bits -= 6) text[length++] = base64_alphabet[pending >> (bits - 6) & 63];
-  }
-  if (bits != 0) text[length] = base64_alphabet[pending << (6 - bits) & 63];
-  return text;
-}
-
-bool is_base64(std::string_view text) noexcept {
-  return text.size() % 4 == 0 && std::ranges::none_of(without_padding(text), [](char c) {
-           return base64_values[byte_of(c)] == not_base64;
-         });
-}
-
-std::optional<std::string> base64_decode(std::string_view text) {
-  if (!is_base64(text)) return std::nullopt;
-  std::string bytes;
-  bytes.reserve(text.size() / 4 * 3);
-  unsigned pending = 0;
-  unsigned bits = 0;
-  for (const char c : without_padding(text)) {
-    pending = pending << 6 | base64_values[byte_of(c)];
-    bits += 6;
-    if (bits < 8) continue;
-    bits -= 8;
-    bytes += static_cast<char>(pending >> bits & 0xff);
-  }
-  return bytes;
-}
-
 std::string to_hex(std::string_view bytes) {
   constexpr std::string_view digits = "0123456789abcdef";
   std::string text(bytes.size() * 2, '0');
@@ -184,7 +131,8 @@ std::string percent_encode(std::string_view bytes) {
   std::string text;
   text.reserve(bytes.size());
   for (const char c : bytes) {
-    if (base64_values[byte_of(c)] < 62 || c == '-' || c == '.' || c == '_' || c == '~') {
+    const bool is_alphanumeric = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
+    if (is_alphanumeric || c == '-' || c == '.' || c == '_' || c == '~') {
       text += c;
     } else {
       text += {'%', digits[byte_of(c) >> 4], digits[byte_of(c) & 15]};

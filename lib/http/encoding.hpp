@@ -6,14 +6,13 @@
 #include <string>
 #include <string_view>
 
+#include "peerq/base/base64.hpp"
+
 namespace peerq::http {
 
-/// Uses the standard alphabet, with padding.
-std::string base64_encode(std::string_view bytes);
-/// Returns nothing unless `is_base64(text)`.
-std::optional<std::string> base64_decode(std::string_view text);
-/// Accepts the standard alphabet with padding, and no white space.
-bool is_base64(std::string_view text) noexcept;
+using detail::base64_decode;
+using detail::base64_encode;
+using detail::is_base64;
 
 /// Uses lower-case digits.
 std::string to_hex(std::string_view bytes);

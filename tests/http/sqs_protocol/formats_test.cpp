@@ -32,6 +32,9 @@ TEST_CASE("SQS encodings match the vectors of their standards", "[sqs]") {
     CHECK(base64_decode(text) == bytes);
   }
   for (const char* text : {"Zg", "Z===", "====", "Zg=a", "Zm8\n", "-__-"}) CHECK_FALSE(base64_decode(text));
+  constexpr auto as_imported = detail::Base64Padding::optional;
+  for (const char* text : {"Zg", "Zg=", "Zg=="}) CHECK(base64_decode(text, as_imported) == "f");
+  for (const char* text : {"Z", "Z==", "Zg===", "Zm8\n"}) CHECK_FALSE(base64_decode(text, as_imported));
   CHECK(md5_hex("abc") == "900150983cd24fb0d6963f7d28e17f72");
   CHECK(sha256_hex("") == "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855");
   CHECK(to_hex(hmac_sha256("Jefe", "what do ya want for nothing?")) ==

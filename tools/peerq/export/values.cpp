@@ -6,45 +6,17 @@
 #include <algorithm>
 #include <cmath>
 
+#include "peerq/base/base64.hpp"
 #include "peerq/parameters.hpp"
 
 namespace peerq::tool::exported {
 
 namespace {
 
-constexpr std::string_view base64_digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-
-std::string to_base64(std::string_view bytes) {
-  std::string out;
-  out.reserve(bytes.size() / 3 * 4 + 4);
-  std::uint32_t bits = 0;
-  int count = 0;
-  for (const char byte : bytes) {
-    bits = bits << 8U | static_cast<unsigned char>(byte);
-    for (count += 8; count >= 6; count -= 6) out += base64_digits[bits >> (count - 6) & 63U];
-  }
-  if (count > 0) out += base64_digits[bits << (6 - count) & 63U];
-  while (out.size() % 4 != 0) out += '=';
-  return out;
-}
-
 std::string from_base64(std::string_view text) {
-  for (int padding = 0; padding < 2 && text.ends_with('='); ++padding) text.remove_suffix(1);
-  if (text.size() % 4 == 1) throw BadExportValue{"is not valid base64"};
-  std::string out;
-  out.reserve(text.size() / 4 * 3 + 2);
-  std::uint32_t bits = 0;
-  int count = 0;
-  for (const char digit : text) {
-    const std::size_t value = base64_digits.find(digit);
-    if (value == std::string_view::npos) throw BadExportValue{"is not valid base64"};
-    bits = bits << 6U | static_cast<std::uint32_t>(value);
-    count += 6;
-    if (count < 8) continue;
-    count -= 8;
-    out += static_cast<char>(bits >> count & 255U);
-  }
-  return out;
+  auto bytes = detail::base64_decode(text, detail::Base64Padding::optional);
+  if (!bytes) throw BadExportValue{"is not valid base64"};
+  return std::move(*bytes);
 }
 
 /// UTF-8 without the control characters for which JSON needs six bytes.
@@ -222,7 +194,7 @@ void refuse_value(const Json& value, std::string_view wanted) {
 }
 
 Json bytes_json(std::string_view bytes) {
-  return is_text(bytes) ? Json(bytes) : Json{{"base64", to_base64(bytes)}};
+  return is_text(bytes) ? Json(bytes) : Json{{"base64", detail::base64_encode(bytes)}};
 }
 
 Json options_json(const QueueOptions& options) {
