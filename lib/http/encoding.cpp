@@ -108,24 +108,6 @@ std::string to_hex(std::string_view bytes) {
   return text;
 }
 
-std::optional<std::string> percent_decode(std::string_view text) {
-  std::string bytes(text.size(), ' ');
-  std::size_t length = 0;
-  for (std::size_t i = 0; i < text.size(); ++i, ++length) {
-    if (text[i] == '%') {
-      if (text.size() - i < 3) return std::nullopt;
-      const int high = hex_digit_value(text[++i]);
-      const int low = hex_digit_value(text[++i]);
-      if (high < 0 || low < 0) return std::nullopt;
-      bytes[length] = static_cast<char>(high * 16 + low);
-    } else if (text[i] != '+') {
-      bytes[length] = text[i];
-    }
-  }
-  bytes.resize(length);
-  return bytes;
-}
-
 std::string percent_encode(std::string_view bytes) {
   constexpr std::string_view digits = "0123456789ABCDEF";
   std::string text;

@@ -2,7 +2,6 @@
 // Text encodings and digests. Binary data is passed in strings. **Thread** any.
 
 #include <cstddef>
-#include <optional>
 #include <string>
 #include <string_view>
 
@@ -17,16 +16,6 @@ using detail::is_base64;
 /// Uses lower-case digits.
 std::string to_hex(std::string_view bytes);
 
-/// Returns -1 if this is not a hexadecimal digit.
-inline int hex_digit_value(char c) noexcept {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return -1;
-}
-
-/// Decodes `%XX`, and `+` as a space. Returns nothing if a `%` lacks its two digits.
-std::optional<std::string> percent_decode(std::string_view text);
 /// Encodes every byte except letters, digits and `-._~`.
 std::string percent_encode(std::string_view bytes);
 

@@ -2,26 +2,10 @@
 
 #include <fmt/format.h>
 
+#include "os/escapes.hpp"
 #include "peerq/base/limits.hpp"
 
 namespace peerq::http {
-
-namespace {
-
-/// Errors quote the client's input, which must not forge a line or control a terminal.
-std::string escaped_for_log(std::string_view text, bool is_quoted = false) {
-  std::string escaped;
-  for (const char c : text) {
-    if (c >= ' ' && c <= '~' && !(is_quoted && c == '"')) {
-      escaped += c;
-    } else {
-      escaped += fmt::format("\\x{:02x}", static_cast<unsigned char>(c));
-    }
-  }
-  return escaped;
-}
-
-}  // namespace
 
 std::string RefusalLog::count(const RefusalReport& report) {
   const auto now = std::chrono::steady_clock::now();
@@ -36,11 +20,11 @@ std::string RefusalLog::count(const RefusalReport& report) {
 
   std::string line = fmt::format("{}: refused {}", subject_, report.what);
   if (const std::string_view user = report.user.substr(0, limits::queue_name_size_max); !user.empty())
-    line += fmt::format(" by user \"{}\"", escaped_for_log(user, true));
+    line += fmt::format(" by user \"{}\"", os::escape_bytes(user, "\""));
   line += fmt::format(" from {}: {}: {}", report.address, report.code, report.cause);
   if (line.ends_with('\n')) line.pop_back();  // the cause may be the body of a plain response
   if (unlogged > 0) line += fmt::format(" ({} more with this code since the last such line)", unlogged);
-  return escaped_for_log(line);
+  return os::escape_bytes(line);  // errors quote the client's input
 }
 
 RefusalLog::Counts RefusalLog::counts() const {

@@ -11,6 +11,8 @@
 #include <string_view>
 #include <utility>
 
+#include "os/escapes.hpp"
+
 namespace peerq::os {
 
 /// Compares ASCII text, whatever the locale is.
@@ -75,21 +77,11 @@ struct Url {
 
   /// Replaces each `%XX`. Returns nothing if there is a character that neither a host name nor `others` has.
   static std::optional<std::string> decoded(std::string_view text, std::string_view others) {
-    std::string bytes;
-    for (std::size_t i = 0; i < text.size(); ++i) {
-      char c = text[i];
-      if (c == '%' && text.size() - i >= 3) {
-        std::uint8_t byte = 0;
-        const char* const digits = text.data() + i + 1;
-        if (std::from_chars(digits, digits + 2, byte, 16).ptr != digits + 2) return std::nullopt;
-        c = static_cast<char>(byte);
-        i += 2;
-      } else if (!is_letter(c) && !is_digit(c) && !is_among(c, "-._~!$&'()*+,;=") && !is_among(c, others)) {
+    for (const char c : text) {
+      if (!is_letter(c) && !is_digit(c) && !is_among(c, "%-._~!$&'()*+,;=") && !is_among(c, others))
         return std::nullopt;
-      }
-      bytes += c;
     }
-    return bytes;
+    return percent_decode(text, PlusSign::literal);
   }
 
   bool read_authority(std::string_view text) {

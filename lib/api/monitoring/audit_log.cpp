@@ -11,6 +11,7 @@
 
 #include "call/meters.hpp"
 #include "call/reply_queues.hpp"
+#include "os/escapes.hpp"
 #include "peerq/parameters.hpp"
 
 namespace peerq::detail {
@@ -19,12 +20,7 @@ namespace {
 /// Names and ids can have any bytes. Escaped, they cannot pass for another part of the line.
 std::string audit_quoted(std::string_view text) {
   constexpr std::size_t shown_max = 256;
-  std::string out = "\"";
-  for (const char byte : text.substr(0, shown_max)) {
-    const bool is_plain = byte >= ' ' && byte <= '~' && byte != '"' && byte != '\\';
-    out += is_plain ? std::string(1, byte) : fmt::format("\\x{:02x}", static_cast<unsigned char>(byte));
-  }
-  return out + (text.size() > shown_max ? "...\"" : "\"");
+  return fmt::format("\"{}\"", os::escape_excerpt(text, shown_max));
 }
 
 /// A client that retries a dead letter first cancels an id that no message has, to learn whether it may.

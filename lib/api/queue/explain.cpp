@@ -7,6 +7,7 @@
 
 #include "api/arguments.hpp"
 #include "api/calls.hpp"
+#include "os/escapes.hpp"
 
 namespace peerq {
 
@@ -51,18 +52,6 @@ Hold hold_of(const detail::QueueHandle& queue, const engine::Hold& hold, const p
   return out;
 }
 
-/// Escapes bytes that are not printable ASCII as hex.
-std::string shown(std::string_view group) {
-  std::string out;
-  for (const char c : group) {
-    if (c >= ' ' && c <= '~' && c != '\\')
-      out.push_back(c);
-    else
-      out += fmt::format("\\x{:02x}", static_cast<unsigned char>(c));
-  }
-  return out;
-}
-
 std::string what_of(HoldKind kind, const std::string& group) {
   switch (kind) {
     case HoldKind::queue_paused: return "the queue is paused";
@@ -96,7 +85,7 @@ std::string shown(TimePoint time) {
 }  // namespace
 
 std::string to_string(const Explanation& explanation) {
-  const std::string group = shown(std::string_view(explanation.group_id));
+  const std::string group = os::escape_bytes(explanation.group_id, "\\");
   std::string out;
   for (const Hold& hold : explanation.holds) {
     if (!out.empty()) out += "; ";

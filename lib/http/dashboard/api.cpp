@@ -10,6 +10,7 @@
 #include "http/dashboard/health.hpp"
 #include "http/dashboard/overview.hpp"
 #include "http/encoding.hpp"
+#include "os/escapes.hpp"
 #include "peerq/dead_letter.hpp"
 #include "peerq/sqs_rules.hpp"
 #include "peerq/tool_support.hpp"
@@ -263,8 +264,8 @@ class ApiCall {
     const std::string digits = text(name);
     std::string bytes;
     for (std::size_t at = 0; at < digits.size(); at += 2) {
-      const int high = hex_digit_value(digits[at]);
-      const int low = at + 1 < digits.size() ? hex_digit_value(digits[at + 1]) : -1;
+      const int high = os::hex_digit_value(digits[at]);
+      const int low = at + 1 < digits.size() ? os::hex_digit_value(digits[at + 1]) : -1;
       if (high < 0 || low < 0) refuse(std::string(name) + " must consist of pairs of hexadecimal digits");
       bytes.push_back(static_cast<char>(16 * high + low));
     }

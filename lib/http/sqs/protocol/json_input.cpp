@@ -8,6 +8,7 @@
 
 #include "http/encoding.hpp"
 #include "http/sqs/protocol/limits.hpp"
+#include "os/escapes.hpp"
 
 namespace peerq::http::sqs::protocol {
 namespace {
@@ -156,7 +157,7 @@ int code_unit(std::string_view text) noexcept {
   if (text.size() < 4) return -1;
   int unit = 0;
   for (std::size_t i = 0; i < 4; ++i) {
-    const int digit = hex_digit_value(text[i]);
+    const int digit = os::hex_digit_value(text[i]);
     if (digit < 0) return -1;
     unit = unit * 16 + digit;
   }

@@ -7,6 +7,7 @@
 
 #include "http/encoding.hpp"
 #include "http/sqs/protocol/limits.hpp"
+#include "os/escapes.hpp"
 
 namespace peerq::http::sqs::protocol {
 namespace {
@@ -138,8 +139,8 @@ Refusal parse_form(std::string_view text, Form& form) {
     if (pair.empty()) continue;
     if (form.size() >= max_parameters) return too_many_parameters();
     std::string_view rest = pair;
-    auto name = percent_decode(take_until(rest, '='));
-    auto value = percent_decode(rest);
+    auto name = os::percent_decode(take_until(rest, '='), os::PlusSign::space);
+    auto value = os::percent_decode(rest, os::PlusSign::space);
     if (!name || !value) {
       return refuse(
           ErrorCode::malformed_query_string,

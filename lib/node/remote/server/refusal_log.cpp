@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "call/meters.hpp"
+#include "os/escapes.hpp"
 
 namespace peerq::remote {
 
@@ -20,16 +21,6 @@ constexpr auto streak_warning_after = std::chrono::seconds(60);
 constexpr auto streak_gap_max = std::chrono::seconds(30);
 constexpr std::size_t streaks_max = 64;
 
-/// Returns one line of printable ASCII that cannot end a quotation.
-std::string escaped(std::string_view text) {
-  std::string out;
-  for (const char one : text.substr(0, text_max)) {
-    const bool is_plain = one >= ' ' && one <= '~' && one != '\\' && one != '"';
-    out += is_plain ? std::string(1, one) : fmt::format("\\x{:02x}", static_cast<unsigned char>(one));
-  }
-  return text.size() > text_max ? out + "..." : out;
-}
-
 }  // namespace
 
 void RefusalLog::record(std::string_view address, std::string_view user, const Error& why, RefusalKind kind) {
@@ -38,10 +29,10 @@ void RefusalLog::record(std::string_view address, std::string_view user, const E
   const auto& meters = service_->environment().meters;
   if (level == LogLevel::warning && meters != nullptr) ++meters->refused_connections;
   if (!level || !may_write()) return;
-  std::string line = address.empty() ? "a client" : "client " + escaped(address);
-  if (!user.empty()) line += fmt::format(", user \"{}\"", escaped(user));
+  std::string line = address.empty() ? "a client" : "client " + os::escape_excerpt(address, text_max);
+  if (!user.empty()) line += fmt::format(", user \"{}\"", os::escape_excerpt(user, text_max));
   line += fmt::format(": {}", name_of(why.code));
-  if (!why.detail.empty()) line += ": " + escaped(why.detail);
+  if (!why.detail.empty()) line += ": " + os::escape_excerpt(why.detail, text_max);
   service_->observer().log(*level, line);
 }
 
