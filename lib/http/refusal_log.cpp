@@ -8,14 +8,12 @@
 namespace peerq::http {
 
 std::string RefusalLog::count(const RefusalReport& report) {
-  const auto now = std::chrono::steady_clock::now();
+  const auto now = std::chrono::steady_clock::now().time_since_epoch();
   std::unique_lock lock(mutex_);
   Tally& tally = tallies_[std::string(report.code)];
-  const std::uint64_t unlogged = tally.total - tally.logged;
   ++tally.total;
-  if (now < tally.quiet_until) return {};
-  tally.quiet_until = now + std::chrono::seconds(1);
-  tally.logged = tally.total;
+  const std::uint64_t unlogged = tally.lines.end_interval_if_due(now);
+  if (!tally.lines.admit(now)) return {};
   lock.unlock();
 
   std::string line = fmt::format("{}: refused {}", subject_, report.what);

@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "os/log_limit.hpp"
 #include "peerq/port/observer.hpp"
 
 namespace peerq::http {
@@ -43,9 +44,7 @@ class RefusalLog {
  private:
   struct Tally {
     std::uint64_t total = 0;
-    /// The value of `total` when the last line was written.
-    std::uint64_t logged = 0;
-    std::chrono::steady_clock::time_point quiet_until = std::chrono::steady_clock::time_point::min();
+    os::LogLimit lines{1, std::chrono::seconds(1)};
   };
 
   /// Returns the line to log, or an empty string if the last one is too recent.

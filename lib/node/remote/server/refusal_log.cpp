@@ -4,7 +4,6 @@
 
 #include <chrono>
 #include <string>
-#include <utility>
 
 #include "call/meters.hpp"
 #include "os/escapes.hpp"
@@ -13,8 +12,6 @@ namespace peerq::remote {
 
 namespace {
 
-constexpr std::uint32_t lines_max = 20;
-constexpr auto lines_interval = std::chrono::seconds(10);
 constexpr std::size_t text_max = 200;
 constexpr auto streak_warning_after = std::chrono::seconds(60);
 /// Longer than any pause between the dials of a rejected peer.
@@ -51,21 +48,14 @@ std::optional<LogLevel> RefusalLog::note_transient(const std::string& detail) {
 
 bool RefusalLog::may_write() {
   const std::lock_guard lock(mutex_);
-  if (written_ == lines_max) {
-    ++suppressed_;
-    return false;
-  }
-  if (written_++ == 0) interval_start_ = service_->clock().steady();
-  return true;
+  return lines_.admit(service_->clock().steady() - SteadyTime());
 }
 
 void RefusalLog::poll() {
   std::uint64_t suppressed = 0;
   {
     const std::lock_guard lock(mutex_);
-    if (written_ == 0 || interval_start_ + lines_interval > service_->clock().steady()) return;
-    written_ = 0;
-    suppressed = std::exchange(suppressed_, 0);
+    suppressed = lines_.end_interval_if_due(service_->clock().steady() - SteadyTime());
   }
   if (suppressed != 0)
     service_->observer().log(LogLevel::warning,

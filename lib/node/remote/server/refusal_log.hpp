@@ -2,6 +2,7 @@
 // Logs why clients were rejected or disconnected. The host needs this, because clients that have not logged
 // in are told only an error code.
 
+#include <chrono>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -11,6 +12,7 @@
 #include <string_view>
 
 #include "call/service.hpp"
+#include "os/log_limit.hpp"
 
 namespace peerq::remote {
 
@@ -41,10 +43,7 @@ class RefusalLog {
 
   const std::shared_ptr<node::Service> service_;
   std::mutex mutex_;
-  /// An interval starts with its first line. The counts are of the current one.
-  SteadyTime interval_start_;
-  std::uint32_t written_ = 0;
-  std::uint64_t suppressed_ = 0;
+  os::LogLimit lines_{20, std::chrono::seconds(10)};
   /// The recent transient refusals, by their detail.
   std::map<std::string, Streak> streaks_;
 };
