@@ -11,14 +11,6 @@ constexpr std::uint64_t credit_per_send = 4;
 
 }  // namespace
 
-void SendPacer::Pace::advance(SteadyTime now) noexcept {
-  if (now < window_end) return;
-  const bool is_adjacent = now < window_end + window;
-  delivered_before = is_adjacent ? delivered : 0;
-  delivered = 0;
-  window_end = (is_adjacent ? window_end : now) + window;
-}
-
 void SendPacer::note_receive(QueueId queue) {
   if (const auto found = paces_.find(queue); found != paces_.end()) grant_credit(found->second);
 }
@@ -28,9 +20,8 @@ void SendPacer::note_delivery(QueueId queue, SteadyTime now, std::uint64_t messa
   const bool is_behind = backlog >= backlog_min;
   if (!is_behind && !paces_.contains(queue)) return;
   Pace& pace = paces_[queue];
-  pace.advance(now);
   pace.is_behind = is_behind;
-  pace.delivered += messages;
+  pace.delivered.add(now, messages);
   pace.earned += messages * credit_per_delivery;
   if (!is_remote) grant_credit(pace);
 }
@@ -56,14 +47,15 @@ void SendPacer::end_step(SteadyTime now, Done& finished, Done& done) {
   finished.clear();
   for (auto at = paces_.begin(); at != paces_.end();) {
     Pace& pace = at->second;
-    pace.advance(now);
+    pace.delivered.advance(now);
     const bool holds = pace.is_behind && pace.held.size() > held_min;
     const auto is_oldest_due = [&] {
       return pace.credit >= credit_per_send || pace.held_messages > pace.held_messages_max() ||
              pace.held.front().until <= now;
     };
     while (!pace.held.empty() && (!holds || is_oldest_due())) release_oldest(pace, done);
-    at = pace.delivered + pace.delivered_before == 0 && pace.held.empty() ? paces_.erase(at) : std::next(at);
+    const bool is_idle = pace.delivered.current + pace.delivered.previous == 0 && pace.held.empty();
+    at = is_idle ? paces_.erase(at) : std::next(at);
   }
 }
 
@@ -85,7 +77,7 @@ void SendPacer::release_all(Done& done) {
 SteadyTime SendPacer::next_deadline() const noexcept {
   SteadyTime earliest = SteadyTime::never();
   for (const auto& [queue, pace] : paces_) {
-    if (!pace.held.empty()) earliest = std::min({earliest, pace.window_end, pace.held.front().until});
+    if (!pace.held.empty()) earliest = std::min({earliest, pace.delivered.end, pace.held.front().until});
   }
   return earliest;
 }

@@ -16,6 +16,7 @@
 #include <map>
 
 #include "call/completion.hpp"
+#include "shard/rate_window.hpp"
 
 namespace peerq::node {
 
@@ -53,14 +54,13 @@ class SendPacer {
     SteadyTime until;
   };
   struct Pace {
-    void advance(SteadyTime now) noexcept;
-    std::uint64_t held_messages_max() const noexcept { return std::max(delivered, delivered_before) / 2; }
+    std::uint64_t held_messages_max() const noexcept {
+      return std::max(delivered.current, delivered.previous) / 2;
+    }
 
     bool is_behind = false;
-    /// The messages that were delivered in the window that ends then, and in the one before.
-    SteadyTime window_end;
-    std::uint64_t delivered = 0;
-    std::uint64_t delivered_before = 0;
+    /// The messages that were delivered. The first delivery starts a window.
+    RateWindow delivered{.length = window, .end = {}};
     /// The sends of how many more messages may complete now, and in addition after the next receive. Both are
     /// in quarters of a message.
     std::uint64_t credit = 0;
