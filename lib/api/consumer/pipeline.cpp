@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "api/queue/receive.hpp"
-#include "call/submit_batch.hpp"
+#include "call/batches.hpp"
 
 namespace peerq::detail {
 

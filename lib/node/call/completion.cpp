@@ -4,7 +4,7 @@
 #include <exception>
 #include <utility>
 
-#include "call/completion_batch.hpp"
+#include "call/batches.hpp"
 #include "call/guard/exception_guard.hpp"
 #include "call/meters.hpp"
 #include "call/send_pool.hpp"

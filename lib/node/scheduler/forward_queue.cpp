@@ -1,7 +1,7 @@
 #include "scheduler/forward_queue.hpp"
 
+#include "call/batches.hpp"
 #include "call/completion.hpp"
-#include "call/submit_batch.hpp"
 #include "call/tasks.hpp"
 
 namespace peerq::node {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "call/submit_batch.hpp"
+#include "call/batches.hpp"
 #include "call/tasks.hpp"
 
 namespace peerq::node {

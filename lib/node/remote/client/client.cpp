@@ -6,9 +6,9 @@
 #include <utility>
 #include <variant>
 
+#include "call/batches.hpp"
 #include "call/completion.hpp"
 #include "call/guard/adapters.hpp"
-#include "call/submit_batch.hpp"
 #include "remote/client/calls.hpp"
 #include "remote/forwarding.hpp"
 #include "remote/frame_limits.hpp"

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <vector>
 
-#include "call/completion_batch.hpp"
+#include "call/batches.hpp"
 #include "call/meters.hpp"
 #include "call/own_payloads.hpp"
 #include "call/reorder_buffer.hpp"
