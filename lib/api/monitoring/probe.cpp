@@ -12,6 +12,8 @@
 namespace peerq::detail {
 namespace {
 
+constexpr std::size_t queues_read_per_step = 64;
+
 /// Runs `read` on the shard's strand and waits for its result. `read` may outlive the call.
 template <class Read, class Value = std::invoke_result_t<Read, node::ShardRunner&>>
 Result<Value> read_on_strand(const ShardProbe& probe, Read read) {
@@ -99,12 +101,9 @@ ShardReading reading_of(const node::ShardRunner& runner) {
   return out;
 }
 
-}  // namespace
-
-Result<ShardReading> ShardProbe::read_shard() const { return read_on_strand(*this, &reading_of); }
-
-Result<std::vector<std::optional<QueueReading>>> ShardProbe::read_queues(std::vector<QueueId> ids) const {
-  return read_on_strand(*this, [ids = std::move(ids)](node::ShardRunner& runner) {
+Result<std::vector<std::optional<QueueReading>>> read_in_one_step(const ShardProbe& probe,
+                                                                  std::vector<QueueId> ids) {
+  return read_on_strand(probe, [ids = std::move(ids)](node::ShardRunner& runner) {
     std::vector<std::optional<QueueReading>> out(ids.size());
     node::Replica& replica = runner.replica;
     if (replica.is_stopped()) return out;
@@ -122,12 +121,29 @@ Result<std::vector<std::optional<QueueReading>>> ShardProbe::read_queues(std::ve
   });
 }
 
+}  // namespace
+
+Result<ShardReading> ShardProbe::read_shard() const { return read_on_strand(*this, &reading_of); }
+
+Result<void> ShardProbe::read_queues(
+    std::span<const QueueId> ids,
+    UniqueFunction<void(std::size_t position, std::optional<QueueReading>&)> visit) const {
+  for (std::size_t first = 0; first < ids.size(); first += queues_read_per_step) {
+    const auto some = ids.subspan(first, std::min(queues_read_per_step, ids.size() - first));
+    auto readings = read_in_one_step(*this, std::vector(some.begin(), some.end()));
+    if (readings.error() == errc::closed) break;
+    if (!readings) return std::move(readings).error();
+    for (std::size_t i = 0; i < some.size(); ++i) visit(first + i, (*readings)[i]);
+  }
+  return {};
+}
+
 Result<std::vector<engine::QueueConfig>> ShardProbe::list_queues(std::string after, std::size_t max) const {
   using Listed = std::pair<Error, std::vector<engine::QueueConfig>>;
-  auto listed = read_on_strand(*this, [after = std::move(after), max](node::ShardRunner& runner) -> Listed {
-    if (runner.replica.is_stopped()) return {runner.replica.stopped, {}};
-    auto queues = runner.services.context.catalog().list("", after, max);
-    return {runner.replica.machine->damage(), std::move(queues)};
+  auto listed = read_on_strand(*this, [after = std::move(after), max](node::ShardRunner& catalog) -> Listed {
+    if (catalog.replica.is_stopped()) return {catalog.replica.stopped, {}};
+    auto queues = catalog.services.context.catalog().list("", after, max);
+    return {catalog.replica.machine->damage(), std::move(queues)};
   });
   if (!listed) return std::move(listed).error();
   if (listed->first != errc::ok) return std::move(listed->first);

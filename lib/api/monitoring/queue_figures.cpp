@@ -17,8 +17,8 @@ namespace peerq {
 namespace detail {
 namespace {
 
-/// How many queues a shard reads in one step. Requests are served in between.
-constexpr std::size_t figures_per_step = 128;
+/// How many queues the catalog lists in one step. Requests are served in between.
+constexpr std::size_t figures_per_page = 128;
 constexpr std::chrono::seconds local_figures_timeout{10};
 constexpr std::chrono::seconds remote_figures_timeout{2};
 
@@ -54,15 +54,15 @@ class FiguresReader {
   Result<std::vector<QueueFigures>> read_all(const std::stop_token& stop) {
     std::vector<QueueFigures> out;
     for (std::string after; !stop.stop_requested();) {
-      auto listed = probe_of(catalog_shard).list_queues(after, figures_per_step);
+      auto listed = probe_of(catalog_shard).list_queues(after, figures_per_page);
       if (!listed) return std::move(listed).error();
       if (listed->empty()) return out;
       after = listed->back().name;
       Page page;
       for (const engine::QueueConfig& queue : *listed) {
-        if (!queue.name.starts_with("_sys.")) page.push_back({&queue, without_counts(queue)});
+        if (is_monitored(queue.name)) page.push_back({&queue, without_counts(queue)});
       }
-      if (auto read = read_local_parts(page); !read) return std::move(read).error();
+      read_local_parts(page);
       ask_for_the_rest(page);
       for (Entry& entry : page) out.push_back(std::move(entry.figures));
     }
@@ -77,6 +77,11 @@ class FiguresReader {
     std::vector<ShardId> missing = {};
   };
   using Page = std::vector<Entry>;
+  /// The parts of a page that one shard has, and the entry of each.
+  struct Batch {
+    std::vector<QueueId> parts;
+    std::vector<Entry*> entries;
+  };
   /// A shard, and the home peer of its queue or 0.
   using Place = std::pair<ShardId, std::uint64_t>;
 
@@ -91,11 +96,7 @@ class FiguresReader {
     return {node_.root(), shard, deadline};
   }
 
-  Result<void> read_local_parts(Page& page) {
-    struct Batch {
-      std::vector<QueueId> parts;
-      std::vector<Entry*> entries;
-    };
+  void read_local_parts(Page& page) {
     std::map<ShardId, Batch> batches;
     for (Entry& entry : page) {
       const engine::QueueConfig& queue = *entry.config;
@@ -108,23 +109,18 @@ class FiguresReader {
         batch.entries.push_back(&entry);
       }
     }
-    for (auto& [shard, batch] : batches) {
-      const ShardProbe probe = probe_of(shard);
-      if (probe.runner == nullptr) continue;
-      Result<std::vector<std::optional<QueueReading>>> readings = errc::timeout;
-      if (!slow_.contains(shard)) readings = probe.read_queues(std::move(batch.parts));
-      if (readings.error() == errc::timeout) {
-        slow_.insert(shard);
-        for (const Entry* entry : batch.entries) silent_.insert({shard, home_of(*entry->config)});
-        continue;
-      }
-      if (readings.error() == errc::closed) continue;  // the replica has moved to another peer
-      if (!readings) return readings.error();
-      for (std::size_t i = 0; i < readings->size(); ++i) {
-        if ((*readings)[i]) add_reading(*batch.entries[i], shard, *(*readings)[i]);
-      }
-    }
-    return {};
+    for (const auto& [shard, batch] : batches) read_batch(shard, batch);
+  }
+
+  void read_batch(ShardId shard, const Batch& batch) {
+    const ShardProbe probe = probe_of(shard);
+    if (probe.runner == nullptr) return;
+    const auto note_reading = [&](std::size_t position, const std::optional<QueueReading>& reading) {
+      if (reading) add_reading(*batch.entries[position], shard, *reading);
+    };
+    if (!slow_.contains(shard) && probe.read_queues(batch.parts, note_reading)) return;
+    slow_.insert(shard);
+    for (const Entry* entry : batch.entries) silent_.insert({shard, home_of(*entry->config)});
   }
 
   static void add_reading(Entry& entry, ShardId shard, const QueueReading& reading) {

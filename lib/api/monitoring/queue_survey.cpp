@@ -11,8 +11,6 @@ namespace {
 
 /// How many queues a run reads besides those that it reports.
 constexpr std::size_t surveyed_per_run = 4'096;
-/// How many queues are read in one step of a shard. Requests are served in between.
-constexpr std::size_t surveyed_per_step = 64;
 constexpr std::size_t remembered_reports_max = 8;
 constexpr std::chrono::duration<double> peak_half_life = std::chrono::minutes(5);
 
@@ -68,7 +66,7 @@ void QueueSurvey::list_queues(std::span<const ShardProbe> shards, const node::Ca
   for (std::size_t i = 0; i < shards.size(); ++i) {
     shards[i].runner->board()->get(shards[i].shard)->queues.visit_keys([&](QueueId id) {
       const node::QueuePlace* const place = catalog.find_part(id);
-      if (place != nullptr && !place->name.starts_with("_sys.")) stored.emplace_back(id, i);
+      if (place != nullptr && is_monitored(place->name)) stored.emplace_back(id, i);
     });
   }
   std::ranges::sort(stored);
@@ -115,14 +113,9 @@ Result<void> QueueSurvey::read(Records records, std::span<const ShardProbe> shar
   for (std::size_t first = 0, end = 0; first < records.size(); first = end) {
     const std::size_t shard = records[first]->shard;
     std::vector<QueueId> ids;
-    while (end < records.size() && records[end]->shard == shard && ids.size() < surveyed_per_step)
-      ids.push_back(records[end++]->id);
-    auto found = shards[shard].read_queues(std::move(ids));
-    if (found.error() == errc::closed) continue;  // the replica has moved to another peer
-    if (!found) return std::move(found).error();
-    for (std::size_t i = first; i < end; ++i) {
-      Record& record = *records[i];
-      std::optional<QueueReading>& reading = (*found)[i - first];
+    while (end < records.size() && records[end]->shard == shard) ids.push_back(records[end++]->id);
+    const auto note_reading = [&](std::size_t position, std::optional<QueueReading>& reading) {
+      Record& record = *records[first + position];
       const QueueStatistics seen = reading ? reading->metrics.statistics : QueueStatistics();
       record.figures = {.ready = seen.ready,
                         .delayed = seen.delayed,
@@ -134,7 +127,8 @@ Result<void> QueueSurvey::read(Records records, std::span<const ShardProbe> shar
       record.peak = std::max(depth, decayed_peak(record.peak, now - record.read_at));
       record.read_at = now;
       if (reading) readings.emplace(record.id, std::move(reading->metrics));
-    }
+    };
+    if (auto done = shards[shard].read_queues(ids, note_reading); !done) return done;
   }
   return {};
 }
