@@ -84,14 +84,25 @@ class JobReturnTime {
   SteadyTime deadline_;
 };
 
-/// The state of `return_failed_jobs`. The handler of the request in flight owns it.
+/// What the delay of a message depends on.
+struct JobAttempt {
+  MessageId id;
+  std::uint32_t receive_count = 0;
+  std::uint32_t lease_number = 0;
+};
+
+/// The state of a return. The handler of the request in flight owns it.
 struct JobReturn {
   JobReturnTime time;
-  std::vector<Delivery> deliveries;
+  /// The messages: either deliveries, or one receipt. The requests for a receipt block.
+  std::vector<Delivery> deliveries = {};
+  std::string_view receipt = {};
+  /// One for each message.
+  std::vector<JobAttempt> attempts = {};
   FailedJob job;
   UniqueFunction<void(ReturnedJobs)> answer;
   ReturnedJobs results;
-  /// Positions in `deliveries` of the messages that are still to be nacked, and to be released.
+  /// Positions of the messages that are still to be nacked, and to be released.
   std::vector<std::size_t> to_nack = {};
   std::vector<std::size_t> to_release = {};
   std::optional<RetryPolicy> backoff = {};
@@ -125,13 +136,16 @@ void release_free_jobs(std::unique_ptr<JobReturn> work) {
 void nack_counted_jobs(std::unique_ptr<JobReturn> work) {
   if (work->to_nack.empty()) return release_free_jobs(std::move(work));
   const Queue queue = work->time.for_settling();
-  const std::vector<Delivery> deliveries = work->deliveries_at(work->to_nack);
-  const NackOptions options{.delay = work->job.delay, .reason = work->job.reason};
+  const std::string_view receipt = work->receipt;
+  std::vector<Delivery> deliveries;
+  if (receipt.empty()) deliveries = work->deliveries_at(work->to_nack);
+  NackOptions options{.delay = work->job.delay, .reason = work->job.reason};
   std::vector<Milliseconds> delays;
   if (const auto& policy = work->backoff) {
-    delays.reserve(deliveries.size());
-    for (const Delivery& one : deliveries)
-      delays.emplace_back(engine::retry_delay_ms(*policy, one.receive_count(), one.id(), one.attempt()));
+    for (const std::size_t position : work->to_nack) {
+      const JobAttempt& one = work->attempts[position];
+      delays.emplace_back(engine::retry_delay_ms(*policy, one.receive_count, one.id, one.lease_number));
+    }
   }
   auto nacked = [owned = std::move(work)](const Result<ReturnedJobs>& batch) mutable {
     auto rest = std::move(owned);
@@ -142,7 +156,9 @@ void nack_counted_jobs(std::unique_ptr<JobReturn> work) {
     rest->job.reason.clear();
     nack_counted_jobs(std::move(rest));
   };
-  nack_with_delays(queue, deliveries, options, delays, std::move(nacked));
+  if (receipt.empty()) return nack_with_delays(queue, deliveries, options, delays, std::move(nacked));
+  if (!delays.empty()) options.delay = delays.front();
+  nacked(ReturnedJobs(1, queue.nack(receipt, options)));
 }
 
 void log_failed_job(const Queue& queue, const Delivery& delivery, std::string_view reason) {
@@ -170,6 +186,7 @@ void return_failed_jobs(const Queue& queue, std::span<const Delivery> deliveries
   for (std::size_t i = 0; i < deliveries.size(); ++i) {
     auto& positions = counts_as_attempt(work->job.end, deliveries[i]) ? work->to_nack : work->to_release;
     positions.push_back(i);
+    work->attempts.push_back({deliveries[i].id(), deliveries[i].receive_count(), deliveries[i].attempt()});
   }
   if (work->to_nack.empty() || work->job.delay) return nack_counted_jobs(std::move(work));
   for (const std::size_t position : work->to_nack)
@@ -185,16 +202,20 @@ void return_failed_jobs(const Queue& queue, std::span<const Delivery> deliveries
 Result<Returned> return_failed_job(const Queue& queue, std::string_view receipt, std::string_view reason) {
   const auto parts = Access::handle(queue)->node->sealer().open(receipt);
   if (!parts) return errc::invalid_receipt;
-  const JobReturnTime time(queue);
-  NackOptions options{.reason = std::string(reason)};
-  if (const auto policy = backoff_policy(time.for_reading_policy().options())) {
-    const engine::LeaseRef lease = parts->lease;
-    options.delay = Milliseconds(
-        engine::retry_delay_ms(*policy, lease.attempt, {parts->queue, lease.sequence}, lease.attempt));
-  }
-  auto nacked = time.for_settling().nack(receipt, options);
-  if (!must_drop_reason(nacked, reason)) return nacked;
-  return time.for_settling().nack(receipt, {.delay = options.delay});
+  const engine::LeaseRef lease = parts->lease;
+  const JobAttempt attempt{{parts->queue, lease.sequence}, lease.attempt, lease.attempt};
+  ReturnedJobs returned;
+  const auto keep = [&returned](ReturnedJobs results) { returned = std::move(results); };
+  auto work = std::make_unique<JobReturn>(JobReturn{.time = JobReturnTime(queue),
+                                                    .receipt = receipt,
+                                                    .attempts = {attempt},
+                                                    .job = {.reason = std::string(reason)},
+                                                    .answer = keep,
+                                                    .results = ReturnedJobs(1, Returned()),
+                                                    .to_nack = {0}});
+  work->backoff = backoff_policy(work->time.for_reading_policy().options());
+  nack_counted_jobs(std::move(work));
+  return std::move(returned.front());
 }
 
 }  // namespace peerq::detail
