@@ -14,7 +14,101 @@ namespace {
 constexpr std::size_t examined_max = 4'096;
 constexpr auto expiry_pause = std::chrono::milliseconds(10);
 
+void publish_freshness(ShardComponents& parts) {
+  parts.catalog->publisher.set_freshness(parts.raft->status.freshness());
+}
+
+void add_store_hooks(ShardHooks& hooks) {
+  hooks.after_entries.push_back([](ShardComponents& parts) {
+    parts.shrinker->poll();
+    parts.backups->poll();
+  });
+  hooks.deadlines.push_back([](const ShardComponents& parts) {
+    return std::min(parts.shrinker->next_deadline(), parts.backups->next_deadline());
+  });
+}
+
+void add_cluster_manager_hooks(ShardHooks& hooks) {
+  hooks.before_entries.push_back([](ShardComponents& parts) { parts.catalog->cluster.poll(); });
+  hooks.deadlines.push_back(
+      [](const ShardComponents& parts) { return parts.catalog->cluster.next_deadline(); });
+}
+
+void add_catalog_hooks(ShardHooks& hooks) {
+  hooks.resume.push_back([](ShardComponents& parts) {
+    parts.catalog->configurator.resume();
+    if (parts.runner.view.serves_both()) parts.catalog->configurator.resume_reply_queues();
+  });
+  hooks.before_entries.push_back([](ShardComponents& parts) {
+    parts.catalog->configurator.poll();
+    parts.catalog->spreader.poll();
+    parts.catalog->barrier.poll();
+  });
+  hooks.after_entries.push_back([](ShardComponents& parts) { parts.catalog->collector.poll(); });
+  hooks.deadlines.push_back([](const ShardComponents& parts) {
+    if (!parts.context.life.is_running()) return SteadyTime::never();
+    return std::min({parts.catalog->collector.next_deadline(), parts.catalog->configurator.next_deadline(),
+                     parts.catalog->spreader.next_deadline()});
+  });
+  hooks.end_waiting.push_back(
+      [](ShardComponents& parts) { parts.catalog->cluster.leadership().end_transfers(); });
+}
+
+void add_replica_manager_hooks(ShardHooks& hooks) {
+  hooks.before_entries.push_back([](ShardComponents& parts) { parts.spread->manager->poll(); });
+  hooks.deadlines.push_back([](const ShardComponents& parts) {
+    if (!parts.context.life.is_running()) return SteadyTime::never();
+    return parts.spread->manager->next_deadline();
+  });
+}
+
+void add_copier_hooks(ShardHooks& hooks) {
+  hooks.resume.push_back([](ShardComponents& parts) {
+    if (parts.runner.replica.serves) parts.copier->resume();
+  });
+  hooks.before_entries.push_back([](ShardComponents& parts) { parts.copier->poll(); });
+  hooks.deadlines.push_back([](const ShardComponents& parts) {
+    if (!parts.context.life.is_running()) return SteadyTime::never();
+    return parts.copier->next_deadline();
+  });
+  hooks.end_waiting.push_back([](ShardComponents& parts) { parts.copier->reset(); });
+}
+
+void add_spread_hooks(ShardHooks& hooks) {
+  hooks.resume.push_back([](ShardComponents& parts) {
+    if (parts.runner.replica.serves) drop_deleted_queues(parts.runner);
+  });
+  hooks.after_entries.push_back([](ShardComponents& parts) { parts.spread->collector.poll(); });
+  hooks.deadlines.push_back([](const ShardComponents& parts) {
+    if (!parts.context.life.is_running()) return SteadyTime::never();
+    return parts.spread->collector.next_deadline();
+  });
+}
+
+void add_raft_hooks(ShardHooks& hooks, bool is_catalog) {
+  if (is_catalog) {
+    hooks.after_entries.push_back(publish_freshness);
+  } else {
+    hooks.after_entries.push_back([](ShardComponents& parts) { parts.raft->health.poll(); });
+  }
+  hooks.deadlines.push_back([](const ShardComponents& parts) { return parts.raft->next_deadline(); });
+}
+
 }  // namespace
+
+// The order of these lines is the order of the calls in every phase.
+ShardHooks::ShardHooks(const ShardComponents& parts) {
+  const bool is_catalog = parts.catalog != nullptr;
+  const bool is_spread = parts.spread != nullptr;
+  const bool is_replicated = parts.raft != nullptr;
+  if (parts.runner.replica.id == data_shard) add_store_hooks(*this);
+  if (is_catalog && is_replicated) add_cluster_manager_hooks(*this);
+  if (is_catalog) add_catalog_hooks(*this);
+  if (is_spread && is_replicated) add_replica_manager_hooks(*this);
+  if (parts.copier != nullptr) add_copier_hooks(*this);
+  if (is_spread) add_spread_hooks(*this);
+  if (is_replicated) add_raft_hooks(*this, is_catalog);
+}
 
 ShardComponents::ShardComponents(ShardId id, ShardParts&& parts, SharedParts& shared, Stepper& stepper,
                                  const std::vector<ShardRunner*>& runners, PeerOutbox* outbox,
@@ -46,9 +140,10 @@ ShardComponents::ShardComponents(ShardId id, ShardParts&& parts, SharedParts& sh
 
 void ShardLoop::open() {
   load_state(context_.is_clustered() ? port::Freshness::unknown : port::Freshness::current);
-  if (parts.raft != nullptr) replica_.start_group();
-  if (parts.raft != nullptr && parts.catalog != nullptr)
-    parts.catalog->publisher.set_freshness(parts.raft->status.freshness());
+  if (parts.raft != nullptr) {
+    replica_.start_group();
+    if (parts.catalog != nullptr) publish_freshness(parts);
+  }
   runner_.stop_if_damaged();
   runner_.view.publish();
 }
@@ -73,11 +168,7 @@ void ShardLoop::start() {
 void ShardLoop::resume() {
   runner_.resolver.resume();
   parts.mover.resume();
-  if (parts.copier != nullptr && replica_.serves) parts.copier->resume();
-  if (parts.spread != nullptr && replica_.serves) drop_deleted_queues(runner_);
-  if (parts.catalog == nullptr) return;
-  parts.catalog->configurator.resume();
-  if (runner_.view.serves_both()) parts.catalog->configurator.resume_reply_queues();
+  run_hooks(hooks_.resume);
 }
 
 void ShardLoop::step(Round& round) {
@@ -97,23 +188,13 @@ void ShardLoop::step(Round& round) {
   take_mail(std::move(mail));
   expire();
   if (raft != nullptr && raft->poll()) snapshot_installed();
-  poll_services();
+  run_hooks(hooks_.before_entries);
   poll_clock();
   make_progress();
   runner_.watchers.poll();
   parts.checkpointer.poll();
   parts.end_recorder.poll();
-  if (parts.shrinker != nullptr) parts.shrinker->poll();
-  if (parts.backups != nullptr) parts.backups->poll();
-  if (parts.catalog != nullptr) parts.catalog->collector.poll();
-  if (parts.spread != nullptr) parts.spread->collector.poll();
-  if (raft != nullptr) {
-    if (parts.catalog != nullptr) {
-      parts.catalog->publisher.set_freshness(raft->status.freshness());
-    } else {
-      raft->health.poll();
-    }
-  }
+  run_hooks(hooks_.after_entries);
   if (context_.life.is_closing()) end_waiting();
   if (parts.dispatcher.drain() || parts.sequencer.can_release()) parts.strand.run_again();
   if (raft != nullptr) raft->flush();
@@ -194,18 +275,6 @@ void ShardLoop::snapshot_installed() {
   }
   context_.observer->event(NodeEvent::state_received, replica_.name, 1);
   runner_.services.storage.refresh();
-}
-
-void ShardLoop::poll_services() {
-  if (CatalogServices* const catalog = parts.catalog.get()) {
-    if (parts.raft != nullptr) catalog->cluster.poll();
-    catalog->configurator.poll();
-    catalog->spreader.poll();
-    catalog->barrier.poll();
-  } else if (parts.spread != nullptr && parts.spread->manager != nullptr) {
-    parts.spread->manager->poll();
-  }
-  if (parts.copier != nullptr) parts.copier->poll();
 }
 
 /// The change of a shard's status makes the others read their clocks too.
@@ -304,28 +373,14 @@ void ShardLoop::end_waiting() {
   } else {
     runner_.end_waiting(errc::closed);
   }
-  if (parts.catalog != nullptr) parts.catalog->cluster.leadership().end_transfers();
-  if (parts.copier != nullptr) parts.copier->reset();
+  run_hooks(hooks_.end_waiting);
 }
 
 void ShardLoop::arm_timer() {
   SteadyTime at =
       std::min({context_.next_deadline, parts.checkpointer.next_deadline(),
                 parts.end_recorder.next_deadline(), parts.mover.next_deadline(), runner_.next_deadline()});
-  if (parts.copier != nullptr && context_.life.is_running()) at = std::min(at, parts.copier->next_deadline());
-  if (parts.shrinker != nullptr) at = std::min(at, parts.shrinker->next_deadline());
-  if (parts.backups != nullptr) at = std::min(at, parts.backups->next_deadline());
-  if (parts.raft != nullptr) at = std::min(at, parts.raft->next_deadline());
-  if (parts.catalog != nullptr && parts.raft != nullptr)
-    at = std::min(at, parts.catalog->cluster.next_deadline());
-  if (parts.catalog != nullptr && context_.life.is_running())
-    at = std::min({at, parts.catalog->collector.next_deadline(), parts.catalog->configurator.next_deadline(),
-                   parts.catalog->spreader.next_deadline()});
-  if (const SpreadServices* const spread = parts.spread.get();
-      spread != nullptr && context_.life.is_running()) {
-    at = std::min(at, spread->collector.next_deadline());
-    if (spread->manager != nullptr) at = std::min(at, spread->manager->next_deadline());
-  }
+  for (const auto deadline_of : hooks_.deadlines) at = std::min(at, deadline_of(parts));
   parts.strand.arm(at);
 }
 
@@ -333,12 +388,13 @@ void ShardLoop::shut_down() {
   runner_.end_all(errc::closed);
   parts.sequencer.end_all(errc::closed);
   parts.handover.end_all();
-  if (parts.copier != nullptr) parts.copier->reset();
-  if (parts.catalog != nullptr) parts.catalog->cluster.leadership().end_transfers();
+  run_hooks(hooks_.end_waiting);
   parts.dispatcher.drain();
-  if (parts.catalog != nullptr) parts.catalog->configurator.end_all(errc::closed);
-  if (parts.catalog != nullptr) parts.catalog->barrier.end_all();
-  if (parts.catalog != nullptr) parts.catalog->cluster.feature_admission().end_all();
+  if (parts.catalog != nullptr) {
+    parts.catalog->configurator.end_all(errc::closed);
+    parts.catalog->barrier.end_all();
+    parts.catalog->cluster.feature_admission().end_all();
+  }
   forwards_.publish(context_.forwards);
   release_store();
 }

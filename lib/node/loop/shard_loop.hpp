@@ -49,6 +49,24 @@ struct ShardComponents {
   Dispatcher dispatcher;
 };
 
+/// What the components that only some shards have do in each phase of the loop. A list holds only the calls
+/// of the components that this shard has, in the order in which they run.
+struct ShardHooks {
+  using Calls = std::vector<void (*)(ShardComponents&)>;
+
+  explicit ShardHooks(const ShardComponents& parts);
+
+  /// At the start, and when this peer becomes the active leader.
+  Calls resume;
+  /// In each step, before and after entries are proposed and applied.
+  Calls before_entries;
+  Calls after_entries;
+  /// Each returns when its components need the next step.
+  std::vector<SteadyTime (*)(const ShardComponents&)> deadlines;
+  /// While the node closes: ends or hands back the requests that wait.
+  Calls end_waiting;
+};
+
 /// **Thread** the shard's strand.
 class ShardLoop final : Stepper {
  public:
@@ -71,6 +89,9 @@ class ShardLoop final : Stepper {
 
  private:
   void step(Round& round) override;
+  void run_hooks(const ShardHooks::Calls& calls) {
+    for (const auto call : calls) call(parts);
+  }
   void pass_on_finished(Round& round);
   void see_others();
   void take_written();
@@ -79,7 +100,6 @@ class ShardLoop final : Stepper {
   void load_state(port::Freshness freshness);
   void snapshot_installed();
   void poll_clock();
-  void poll_services();
   void make_progress();
   bool apply();
   void entry_applied(port::EntryType type);
@@ -93,6 +113,7 @@ class ShardLoop final : Stepper {
   ShardRunner& runner_ = parts.runner;
   Replica& replica_ = parts.runner.replica;
   ForwardQueue& forwards_;
+  const ShardHooks hooks_{parts};
   /// The `CatalogView::users_version` against which the waiting receives were checked.
   std::uint64_t users_version_ = 0;
   /// The terms of the catalog and the data shard in which this peer last became the active leader.
