@@ -3,6 +3,7 @@
 import base64
 import http.client
 import json
+import pathlib
 import re
 import select
 import socket
@@ -40,6 +41,15 @@ class RefusalTest(ActionTest):
         response = self.enterContext(http.client.HTTPResponse(client))
         response.begin()
         return response
+
+    def wait_until_all_is_read(self):
+        """Waits until the kernel holds no data of an established connection to the server."""
+        port = urllib.parse.urlsplit(self.server.endpoint).port
+        busy = re.compile(rf":{port:04X} (\S+ )?01 (?!0+:0+ )")
+        deadline = time.monotonic() + harness.PATIENCE
+        while busy.search(pathlib.Path("/proc/net/tcp").read_text()):
+            self.assertLess(time.monotonic(), deadline)
+            time.sleep(0.01)
 
     def log(self):
         return self.server.peers[0].process.output()
@@ -87,6 +97,19 @@ class Secure(RefusalTest):
         self.assertIn(b"unfinished requests from this address", self.response_of(answered[-1]).read())
         self.send(url, "x" * MIB)
         self.assertIn("from 127.0.0.2: memory_limit: status 503", self.log())
+
+    def test_unfinished_uploads_of_many_addresses_are_evicted_for_a_signed_send(self):
+        url = self.queue()
+        headers = self.server.sign("POST", "/", key=self.server.key._replace(secret="wrong"))
+        uploads = [self.begin("/", 8 * MIB, headers, f"127.0.0.{2 + i % 4}") for i in range(32)]
+        for _ in range(8):
+            for upload in uploads:
+                upload.sendall(bytes(MIB - 1))
+        self.wait_until_all_is_read()
+        self.send(url, "x" * MIB)
+        answered, _, _ = select.select(uploads, [], [], harness.PATIENCE)
+        self.assertIn(b"this address has the most", self.response_of(answered[0]).read())
+        self.assertEqual(len(answered), 1)
 
     def test_metrics_and_the_dashboard_share_the_limit_on_wrong_passwords(self):
         def scrape():

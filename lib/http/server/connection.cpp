@@ -162,6 +162,7 @@ void Connection::parse(std::string_view bytes) {
   const bool is_complete = status == RequestReader::Status::complete;
   if (!admit_request(reader_.has_headers() && !had_headers, is_complete)) return;
   if (is_complete) return dispatch();
+  track_upload();
 
   const bool has_begun = state_ == State::idle && reader_.buffered_bytes() > 0;
   if (has_begun) {
@@ -199,6 +200,7 @@ bool Connection::admit_request(bool has_new_headers, bool is_complete) {
 }
 
 void Connection::dispatch() {
+  forget_upload();
   const SharedState& shared = loop_->shared();
   output_.form = reader_.response_form();
   Request request = reader_.take_request();
@@ -273,6 +275,8 @@ void Connection::record_refusal(std::string_view code, std::string_view cause, s
 void Connection::respond_early(Response response) {
   output_.form = {.keep_alive = false, .omit_body = reader_.response_form().omit_body};
   reader_.clear();
+  account();
+  forget_upload();
   respond(std::move(response));
 }
 
@@ -328,6 +332,7 @@ void Connection::close() {
   reader_.clear();
   shares_.handled_bytes = 0;
   account();
+  forget_upload();
   --admission_.usage->connections;
   --(admission_.is_surplus() ? loop_->shared().surplus_connections : loop_->shared().connections);
   close_on_fork_ = {};
@@ -337,18 +342,48 @@ void Connection::close() {
   loop_->remove(shared_from_this());
 }
 
+void Connection::track_upload() {
+  const std::size_t bytes = reader_.buffered_bytes();
+  if (bytes <= uncounted_bytes && shares_.upload == 0) return;
+  UploadTable& uploads = loop_->shared().uploads;
+  if (shares_.upload == 0) {
+    // The loop keeps this connection until `close`, which removes the upload.
+    shares_.upload = uploads.add(*admission_.usage, [this](UploadTable::Ticket ticket) {
+      loop_->post([self = shared_from_this(), ticket] { self->evict_upload(ticket); });
+    });
+  }
+  uploads.set_bytes(*admission_.usage, shares_.upload, bytes - std::min(bytes, uncounted_bytes));
+}
+
+void Connection::forget_upload() {
+  if (shares_.upload != 0)
+    loop_->shared().uploads.remove(*admission_.usage, std::exchange(shares_.upload, 0));
+}
+
+void Connection::evict_upload(UploadTable::Ticket ticket) {
+  if (shares_.upload != ticket) return;
+  attempt([this] {
+    if (state_ == State::continuing) return close();
+    refuse(
+        "memory_limit",
+        refusal(503,
+                "the server's buffers are full, and this address has the most bytes in unfinished requests"));
+  });
+}
+
 std::string Connection::account(std::size_t response_bytes) {
   const std::size_t input_bytes = reader_.buffered_bytes();
   const bool request_fits = shares_.of_address_requests.set(input_bytes);
   const bool response_fits = shares_.of_address_responses.set(response_bytes);
   const bool all_fits = shares_.of_server.set(input_bytes + shares_.handled_bytes + response_bytes);
-  const SizeLimits& limits = loop_->shared().limits;
+  SharedState& shared = loop_->shared();
+  const SizeLimits& limits = shared.limits;
   if (!request_fits)
     return fmt::format("the unfinished requests from this address exceed {} bytes", limits.address_bytes);
   if (!response_fits)
     return fmt::format("the responses that this address has not read yet exceed {} bytes",
                        limits.address_bytes);
-  if (!all_fits)
+  if (!all_fits && !shared.uploads.make_room(*admission_.usage, shared.buffered_bytes, limits.buffered_bytes))
     return fmt::format("the server's pending requests and responses exceed {} bytes", limits.buffered_bytes);
   return {};
 }

@@ -71,6 +71,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
     ByteShare of_address_responses;
     /// The size of the request that the handler has. It counts only for the server.
     std::size_t handled_bytes = 0;
+    /// 0 unless the request that is being read is in the `UploadTable`.
+    UploadTable::Ticket upload = 0;
   };
 
   void attempt(auto&& work) noexcept;
@@ -94,6 +96,12 @@ class Connection : public std::enable_shared_from_this<Connection> {
   void flush();
   void after_write();
   void close();
+
+  /// Keeps the request that is being read in the server's `UploadTable`.
+  void track_upload();
+  void forget_upload();
+  /// Refuses the request, unless it has ended since the table chose it.
+  void evict_upload(UploadTable::Ticket ticket);
 
   /// Counts the input that the reader holds, and a response of this size. Returns the limit that they exceed,
   /// in words, or an empty string.

@@ -10,6 +10,7 @@
 #include "http/handler.hpp"
 #include "http/refusal_log.hpp"
 #include "http/server/limits.hpp"
+#include "http/server/upload_table.hpp"
 #include "http/server/usage.hpp"
 #include "peerq/port/observer.hpp"
 
@@ -17,7 +18,7 @@ namespace peerq::http::server {
 
 using SteadyClock = std::chrono::steady_clock;
 
-/// Only the counters and `addresses` change after the start. **Thread** any.
+/// Only the counters and the tables change after the start. **Thread** any.
 struct SharedState {
   /// Valid while the I/O threads run.
   Handler* handler = nullptr;
@@ -35,6 +36,7 @@ struct SharedState {
   std::atomic<std::size_t> surplus_connections = 0;
   /// Counts towards `SizeLimits::buffered_bytes`.
   std::atomic<std::size_t> buffered_bytes = 0;
+  UploadTable uploads;
   /// Only the listeners use it.
   AddressTable addresses;
 };

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "http/server/echo_server.hpp"
+#include "http/server/upload_table.hpp"
 
 namespace peerq::test {
 
@@ -32,6 +33,36 @@ TEST_CASE("server: an unread response counts against its address until the clien
   SECTION("it reads") { CHECK(stalled.receive().body.size() == size); }
   SECTION("it leaves") { stalled.close(); }
   CHECK(comes_true([&] { return echo.connect().request({"PUT", "/", {}, body}).status == 200; }));
+}
+
+TEST_CASE("server: the address that holds the most loses its newest upload, to an address that holds less") {
+  using http::server::AddressUsage;
+  using http::server::UploadTable;
+  UploadTable table;
+  std::atomic<std::size_t> sum = 0;
+  std::vector<UploadTable::Ticket> evicted;
+  const auto begin = [&](AddressUsage& address, std::size_t bytes) {
+    const auto ticket = table.add(address, [&evicted](UploadTable::Ticket own) { evicted.push_back(own); });
+    table.set_bytes(address, ticket, bytes);
+    address.request_bytes += bytes;
+    sum += bytes;
+    return ticket;
+  };
+  AddressUsage heavy;
+  AddressUsage light;
+  begin(heavy, 40);
+  const auto newest = begin(heavy, 30);
+  begin(light, 40);
+  CHECK(table.make_room(light, sum, 110));
+  CHECK_FALSE(table.make_room(heavy, sum, 109));
+  CHECK(evicted.empty());
+  CHECK(table.make_room(light, sum, 109));
+  CHECK(table.make_room(light, sum, 80));        // the evicted upload is about to end
+  CHECK_FALSE(table.make_room(light, sum, 79));  // both now hold the same
+  table.remove(heavy, newest);
+  sum -= 30;
+  CHECK_FALSE(table.make_room(light, sum, 79));
+  CHECK(evicted == std::vector{newest});
 }
 
 TEST_CASE("server: one address cannot take the last tenth of the connections") {
