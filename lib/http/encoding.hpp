@@ -2,32 +2,20 @@
 // Text encodings and digests. Binary data is passed in strings. **Thread** any.
 
 #include <cstddef>
-#include <optional>
 #include <string>
 #include <string_view>
 
+#include "peerq/base/base64.hpp"
+
 namespace peerq::http {
 
-/// Uses the standard alphabet, with padding.
-std::string base64_encode(std::string_view bytes);
-/// Returns nothing unless `is_base64(text)`.
-std::optional<std::string> base64_decode(std::string_view text);
-/// Accepts the standard alphabet with padding, and no white space.
-bool is_base64(std::string_view text) noexcept;
+using detail::base64_decode;
+using detail::base64_encode;
+using detail::is_base64;
 
 /// Uses lower-case digits.
 std::string to_hex(std::string_view bytes);
 
-/// Returns -1 if this is not a hexadecimal digit.
-inline int hex_digit_value(char c) noexcept {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return -1;
-}
-
-/// Decodes `%XX`, and `+` as a space. Returns nothing if a `%` lacks its two digits.
-std::optional<std::string> percent_decode(std::string_view text);
 /// Encodes every byte except letters, digits and `-._~`.
 std::string percent_encode(std::string_view bytes);
 

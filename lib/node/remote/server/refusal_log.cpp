@@ -4,31 +4,19 @@
 
 #include <chrono>
 #include <string>
-#include <utility>
 
 #include "call/meters.hpp"
+#include "os/escapes.hpp"
 
 namespace peerq::remote {
 
 namespace {
 
-constexpr std::uint32_t lines_max = 20;
-constexpr auto lines_interval = std::chrono::seconds(10);
 constexpr std::size_t text_max = 200;
 constexpr auto streak_warning_after = std::chrono::seconds(60);
 /// Longer than any pause between the dials of a rejected peer.
 constexpr auto streak_gap_max = std::chrono::seconds(30);
 constexpr std::size_t streaks_max = 64;
-
-/// Returns one line of printable ASCII that cannot end a quotation.
-std::string escaped(std::string_view text) {
-  std::string out;
-  for (const char one : text.substr(0, text_max)) {
-    const bool is_plain = one >= ' ' && one <= '~' && one != '\\' && one != '"';
-    out += is_plain ? std::string(1, one) : fmt::format("\\x{:02x}", static_cast<unsigned char>(one));
-  }
-  return text.size() > text_max ? out + "..." : out;
-}
 
 }  // namespace
 
@@ -38,10 +26,10 @@ void RefusalLog::record(std::string_view address, std::string_view user, const E
   const auto& meters = service_->environment().meters;
   if (level == LogLevel::warning && meters != nullptr) ++meters->refused_connections;
   if (!level || !may_write()) return;
-  std::string line = address.empty() ? "a client" : "client " + escaped(address);
-  if (!user.empty()) line += fmt::format(", user \"{}\"", escaped(user));
+  std::string line = address.empty() ? "a client" : "client " + os::escape_excerpt(address, text_max);
+  if (!user.empty()) line += fmt::format(", user \"{}\"", os::escape_excerpt(user, text_max));
   line += fmt::format(": {}", name_of(why.code));
-  if (!why.detail.empty()) line += ": " + escaped(why.detail);
+  if (!why.detail.empty()) line += ": " + os::escape_excerpt(why.detail, text_max);
   service_->observer().log(*level, line);
 }
 
@@ -60,21 +48,14 @@ std::optional<LogLevel> RefusalLog::note_transient(const std::string& detail) {
 
 bool RefusalLog::may_write() {
   const std::lock_guard lock(mutex_);
-  if (written_ == lines_max) {
-    ++suppressed_;
-    return false;
-  }
-  if (written_++ == 0) interval_start_ = service_->clock().steady();
-  return true;
+  return lines_.admit(service_->clock().steady() - SteadyTime());
 }
 
 void RefusalLog::poll() {
   std::uint64_t suppressed = 0;
   {
     const std::lock_guard lock(mutex_);
-    if (written_ == 0 || interval_start_ + lines_interval > service_->clock().steady()) return;
-    written_ = 0;
-    suppressed = std::exchange(suppressed_, 0);
+    suppressed = lines_.end_interval_if_due(service_->clock().steady() - SteadyTime());
   }
   if (suppressed != 0)
     service_->observer().log(LogLevel::warning,
