@@ -1,10 +1,10 @@
 #pragma once
-// The one thread of a transport object: it waits for descriptors, times and tasks, and gives turns to the
-// connections on which something happens.
+// The transport's event loop. Its thread waits for descriptors, timers and tasks, and polls the busy
+// connections.
 //
-// A busy connection is looked at again and again, without a system call on either side. When it has nothing
-// more, the thread looks at it a little longer if such patience has paid lately; then the connection says to
-// the other side that it sleeps, and an event wakes it.
+// Polling a busy connection needs no system call on either side. When the connection becomes idle, the thread
+// keeps polling it briefly if that has recently been successful. Then the connection sets its sleep flag, and
+// the remote side wakes it with an event.
 
 #include <sys/epoll.h>
 
@@ -21,23 +21,22 @@
 #include <utility>
 #include <vector>
 
-#include "descriptor.hpp"
+#include "os/descriptor.hpp"
 #include "peerq/base/unique_function.hpp"
 
 namespace peerq::shm {
 
-/// Whether a thread that has nothing to do looks again for a moment instead of going to sleep: waking it
-/// costs both sides some microseconds, but unsuccessful polling takes a processor from other work.
-/// **Thread** one.
-class Patience {
+/// Decides whether an idle thread spins briefly before it sleeps. A wake-up costs both sides some
+/// microseconds, but unsuccessful spinning takes a processor from other work. **Thread** one.
+class SpinPolicy {
  public:
   using Clock = std::chrono::steady_clock;
 
-  /// `spinning` is off where only one processor would run both sides.
-  explicit Patience(bool spinning) noexcept : spinning_(spinning) {}
+  /// Pass false on a machine with one processor.
+  explicit SpinPolicy(bool spinning) noexcept : spinning_(spinning) {}
 
-  /// Nothing was found. **Returns** whether to look again at once.
-  bool look_again(Clock::time_point now) noexcept {
+  /// Call it after a poll that found no work. Returns whether to poll again immediately.
+  bool should_spin(Clock::time_point now) noexcept {
     if (!is_waiting_) {
       is_waiting_ = true;
       since_ = now;
@@ -45,8 +44,9 @@ class Patience {
     return spinning_ && credit_ > 0 && now - since_ < limit;
   }
 
-  /// Something was found, asleep or not. Short waits speak for looking, long ones against it.
-  void found(Clock::time_point now) noexcept {
+  /// Records that work was found. A short idle period counts in favour of spinning, and a long one against
+  /// it.
+  void record_work(Clock::time_point now) noexcept {
     if (!is_waiting_) return;
     is_waiting_ = false;
     credit_ = now - since_ < limit ? std::min(credit_ + 1, credit_max) : std::max(credit_ - 1, 0);
@@ -64,26 +64,28 @@ class Patience {
 
 using Clock = std::chrono::steady_clock;
 
-/// What the loop calls. All calls come from its thread.
+/// An event source: a listener, a handshake or a link. The loop makes all calls on its own thread.
 class Source {
  public:
   virtual ~Source() = default;
-  /// `events` of epoll on one of the source's descriptors.
+  /// Reports the epoll `events` of one of the source's descriptors.
   virtual void on_event(int descriptor, std::uint32_t events) = 0;
-  virtual void on_time() {}
-  /// Does what can be done now. **Returns** whether there was anything.
-  virtual bool take_turn() { return false; }
-  /// From now on an event comes when there is something to do. **Returns** false if there is already.
-  virtual bool fall_asleep() { return true; }
-  /// The loop ends, or has met an exception.
+  virtual void on_timer() {}
+  /// Does the work that is ready, and returns whether there was any.
+  virtual bool poll() { return false; }
+  /// Requests an event for when there is new work. Returns false if there is work already.
+  virtual bool try_sleep() { return true; }
+  /// Called when the loop stops or has caught an exception. The source must remove its timer and descriptors.
   virtual void on_stop() = 0;
-  /// A listener goes on after an exception.
+  /// Listeners are not stopped after an exception.
   virtual bool is_listener() const noexcept { return false; }
 
  private:
   friend class Loop;
   using Timers = std::multimap<Clock::time_point, std::shared_ptr<Source>>;
+  /// Set exactly while the source is in `Loop::timers_`.
   std::optional<Timers::iterator> timer_;
+  /// Set while the source is in `Loop::busy_`, so that it is never added twice.
   bool is_busy_ = false;
 };
 
@@ -92,14 +94,15 @@ class Loop {
  public:
   Loop();
 
-  /// Starts the thread if need be. Throws std::system_error for lack of threads or descriptors.
+  /// Starts the thread unless it is running. Throws std::system_error for lack of threads or descriptors.
   void start();
-  /// Ends every source, then the thread. **Thread** not the loop's.
+  /// Stops all sources and joins the thread. **Thread** any but the loop's.
   void stop();
 
-  /// Runs the task soon. After `stop` it is destroyed unrun. **Thread** any.
+  /// Queues the task. After `stop`, it is destroyed without running. **Thread** any.
   void post_or_throw(Task task);
-  /// The same for destructors. If there is no memory for the task, all connections end instead.
+  /// Like `post_or_throw`, but safe in destructors: if there is no memory for the task, all connections end
+  /// instead.
   template <class Function>
   void post(Function&& function) noexcept {
     try {
@@ -110,62 +113,64 @@ class Loop {
     }
   }
 
-  // The loop's thread:
+  // Only the loop's thread may call the methods below.
 
-  /// Calls `on_event` until `forget`. False when the system refuses.
+  /// Calls `on_event` until `unwatch`. Returns false if epoll refuses the descriptor.
   bool watch(std::shared_ptr<Source> source, int descriptor, std::uint32_t events);
-  /// No event of it comes any more, but the loop still ends its source when it stops.
-  void silence(int descriptor);
-  /// Before the descriptor is closed.
-  void forget(int descriptor);
-  /// Calls `on_time` once; replaces an earlier time.
+  /// Changes the events of a watched descriptor, without allocating.
+  void set_events(int descriptor, std::uint32_t events);
+  /// Stops all events of the descriptor for good. Its source still receives `on_stop`.
+  void mute(int descriptor);
+  /// Must be called before the descriptor is closed.
+  void unwatch(int descriptor);
+  /// Schedules one call of `on_timer`, replacing the source's previous timer.
   void set_timer(const std::shared_ptr<Source>& source, Clock::time_point at);
   void clear_timer(Source& source);
-  /// Gives turns until it falls asleep.
-  void keep_busy(std::shared_ptr<Source> source);
+  /// Polls the source until its `try_sleep` succeeds.
+  void mark_busy(std::shared_ptr<Source> source);
 
  private:
   void open_descriptors();
   void wake() noexcept;
   void run();
-  bool take_turn();
+  bool run_once();
   void end_connections();
   bool run_tasks();
-  bool give_turns();
-  bool let_all_sleep();
+  bool poll_busy();
+  bool try_sleep_all();
   void sleep();
-  void look_for_events(int time_ms);
-  /// **Returns** whether nothing can come any more.
+  void poll_events(int timeout_ms);
+  /// Returns whether the loop may exit, which requires that no task is left.
   bool stop_all();
 
-  Descriptor poll_;
+  os::Descriptor epoll_;
   /// Wakes the thread for a task.
-  Descriptor event_;
+  os::Descriptor event_;
   std::thread thread_;
 
   std::mutex mutex_;
-  // Under the lock:
+  // Guarded by `mutex_`. Once `is_stopped_` is set, `tasks_` stays empty.
   std::vector<Task> tasks_;
   bool is_stopped_ = false;
 
   std::atomic<bool> is_stopping_{false};
-  /// After an exception it is unknown which connection is in what state. Their owners reconnect.
+  /// Set after an exception, which leaves the connections in an unknown state. Their owners reconnect.
   std::atomic<bool> must_end_connections_{false};
   std::atomic<bool> has_tasks_{false};
-  std::atomic<bool> sleeps_{false};
+  std::atomic<bool> is_sleeping_{false};
 
-  // The thread's:
+  // Used only on the loop's thread.
   struct Watched {
     std::shared_ptr<Source> source;
-    /// Tells events of a closed descriptor from those of its successor.
+    /// Distinguishes stale events of a closed descriptor from those of a new one with the same number.
     std::uint32_t generation;
   };
   std::unordered_map<int, Watched> watched_;
   std::uint32_t generation_ = 0;
   Source::Timers timers_;
   std::vector<std::shared_ptr<Source>> busy_;
-  Clock::time_point looked_at_{};
-  Patience patience_;
+  Clock::time_point polled_at_{};
+  SpinPolicy spin_policy_;
 };
 
 }  // namespace peerq::shm

@@ -5,17 +5,20 @@
 
 #include <cstdint>
 #include <limits>
+#include <new>
 #include <utility>
+
+#include "peerq/base/assert.hpp"
 
 namespace peerq::tcp {
 
 namespace {
 
-/// Turns of one connection before others get theirs.
-constexpr int turns_max = 16;
+/// A connection yields to the others after this many reads or writes.
+constexpr int operations_per_turn = 16;
 
-/// Until what has come in time is read, when much else has come too.
-constexpr auto late_look_interval = std::chrono::milliseconds(500);
+/// The extra time for input that arrived before the deadline, but that a busy loop has not read yet.
+constexpr auto deadline_extension = std::chrono::milliseconds(500);
 
 bool has_hung_up(int socket) noexcept {
   pollfd wanted{.fd = socket, .events = POLLRDHUP, .revents = 0};
@@ -45,11 +48,11 @@ Link::Link(std::shared_ptr<Loop> loop, Options options)
       splitter_(options_.limits.frame_bytes_max),
       deadline_(loop_->context()) {}
 
-std::shared_ptr<port::Connection> Link::for_user() {
+std::shared_ptr<port::Connection> Link::user_handle() {
   return {this, [self = shared_from_this()](port::Connection*) { self->cancel(); }};
 }
 
-// The loop keeps its members alive; what is posted after their end does nothing.
+// The loop keeps a link alive until it ends. A task that runs after that does nothing.
 void Link::post(Turn turn) {
   loop_->post([weak = weak_from_this(), turn] {
     if (const auto self = weak.lock()) (self.get()->*turn)();
@@ -72,15 +75,22 @@ Result<void> Link::send_all(std::span<const std::vector<SharedBytes>> frames) {
 Result<void> Link::perform(SendQueue::Action action) {
   switch (action) {
     case SendQueue::Action::none: break;
-    case SendQueue::Action::write_now:
-      // If the write fails, the loop's next attempt gets the same error.
-      if (queue_.end_direct_write(stream_->write(queue_.outgoing()))) post(&Link::write_turn);
-      break;
+    case SendQueue::Action::write_now: write_directly(); break;
     case SendQueue::Action::write_on_loop: post(&Link::write_turn); break;
     case SendQueue::Action::refuse: return errc::closed;
     case SendQueue::Action::overflow: post(&Link::drop_slow_reader); return errc::slow_consumer;
   }
   return {};
+}
+
+void Link::write_directly() {
+  try {
+    // If the write fails, the loop's next attempt gets the same error.
+    if (queue_.end_direct_write(stream_->write(queue_.outgoing()))) post(&Link::write_turn);
+  } catch (const std::bad_alloc&) {
+    cancel();  // it is unknown how much was written, so the stream cannot continue
+    throw;
+  }
 }
 
 void Link::resume_reading() {
@@ -97,39 +107,40 @@ void Link::cancel() {
 }
 
 void Link::wait(Socket::wait_type readiness, Turn turn) {
-  // Whatever is wrong with the socket, the turn finds it.
+  // The error is ignored, because the next read or write reports it.
   socket_.async_wait(readiness, [self = shared_from_this(), turn](const boost::system::error_code&) {
     if (!self->has_ended_) (self.get()->*turn)();
   });
 }
 
-void Link::limit(Duration time) {
+void Link::set_deadline(Duration time) {
   if (time == Duration::zero()) return;
   deadline_.expires_after(time);
   deadline_.async_wait([self = shared_from_this()](const boost::system::error_code& error) {
-    if (!error && self->deadline_.expiry() <= std::chrono::steady_clock::now()) self->late();
+    if (!error && self->deadline_.expiry() <= std::chrono::steady_clock::now()) self->on_deadline();
   });
 }
 
-/// Also what is on its way already: a timer that went off cannot be cancelled any more.
-void Link::unlimit() { deadline_.expires_at(std::chrono::steady_clock::time_point::max()); }
+/// Moves the expiry, because cancelling would not stop a handler that is already queued.
+void Link::clear_deadline() { deadline_.expires_at(std::chrono::steady_clock::time_point::max()); }
 
-void Link::late() {
+void Link::on_deadline() {
   if (has_closed_) return end(errc::closed);
   if (write_error_.code != errc::ok) return fail(write_error_);
-  // The other side has said something: it is this one that is late, as with a thousand who come at once.
+  // Input is waiting, so the delay is ours, as in a burst of connections. Extend the deadline.
   boost::system::error_code ignored;
-  if (is_step_queued_ || socket_.available(ignored) != 0) return limit(late_look_interval);
-  fail({errc::timeout, fmt::format("{} in time", awaited_)});
+  if (is_step_queued_ || socket_.available(ignored) != 0) return set_deadline(deadline_extension);
+  fail({errc::timeout, fmt::format("{} in time", timeout_text_)});
 }
 
 void Link::begin(Socket socket, std::unique_ptr<Stream> stream) {
-  undo_ = {};
+  PEERQ_ASSERT(stream_ == nullptr);
+  cancel_connect_ = {};
   socket_ = std::move(socket);
   close_on_fork_ = os::CloseOnFork(socket_.native_handle());
   stream_ = std::move(stream);
-  if (options_.first_byte_time != Duration::zero()) awaited_ = "no data arrived";
-  if (!has_closed_) limit(options_.is_dialled ? options_.handshake_time : options_.first_byte_time);
+  if (options_.first_byte_time != Duration::zero()) timeout_text_ = "no data arrived";
+  if (!has_closed_) set_deadline(options_.is_dialled ? options_.handshake_time : options_.first_byte_time);
   handshake();
 }
 
@@ -139,17 +150,17 @@ void Link::handshake() {
   auto step = [weak = weak_from_this()] {
     if (const auto self = weak.lock()) self->costly_handshake_step();
   };
-  loop_->post_costly(std::move(step), is_new_caller_);
+  loop_->post_costly(std::move(step), is_new_client_);
 }
 
-/// A caller may give up while it waits for its turn. A server that still answered all such callers would
-/// fall further behind with each of their redials.
+/// A client may give up while its handshake is queued. A server that still answered all such clients would
+/// fall further behind with each of their retries.
 void Link::costly_handshake_step() {
   is_step_queued_ = false;
   boost::system::error_code ignored;
   if (!has_ended_ && socket_.available(ignored) != 0) {
     note_first_byte();
-    if (std::exchange(is_new_caller_, false) && has_hung_up(socket_.native_handle()))
+    if (std::exchange(is_new_client_, false) && has_hung_up(socket_.native_handle()))
       return fail(closed_in_handshake());
   }
   handshake_step();
@@ -157,56 +168,58 @@ void Link::costly_handshake_step() {
 
 void Link::handshake_step() {
   if (has_ended_) return;
-  Step step = stream_->handshake();
+  IoResult step = stream_->handshake();
   switch (step.state) {
-    case Step::State::done: return opened();
-    case Step::State::wants_read: return wait(Socket::wait_read, &Link::go_on_with_handshake);
-    case Step::State::wants_write: return wait(Socket::wait_write, &Link::handshake);
-    case Step::State::ended: return fail(closed_in_handshake());
-    case Step::State::failed: return fail(step.why);
+    case IoResult::State::done: return opened();
+    case IoResult::State::wants_read: return wait(Socket::wait_read, &Link::continue_handshake);
+    case IoResult::State::wants_write: return wait(Socket::wait_write, &Link::handshake);
+    case IoResult::State::ended: return fail(closed_in_handshake());
+    case IoResult::State::failed: return fail(step.why);
   }
 }
 
-void Link::go_on_with_handshake() {
+void Link::continue_handshake() {
   note_first_byte();
   handshake();
 }
 
 void Link::note_first_byte() {
-  awaited_ = "no TLS handshake";
-  if (!std::exchange(has_read_, true) && !has_closed_ && !options_.is_dialled) limit(options_.handshake_time);
+  timeout_text_ = "no TLS handshake";
+  if (!std::exchange(has_read_, true) && !has_closed_ && !options_.is_dialled)
+    set_deadline(options_.handshake_time);
 }
 
 void Link::opened() {
   peer_ = stream_->identity();
   peer_.address = options_.address;
   has_opened_ = true;
-  // Of who was dialled and has heard nothing yet, the first byte is still awaited.
-  if (!has_closed_ && (has_read_ || options_.first_byte_time == Duration::zero())) unlimit();
+  // An accepted connection keeps its deadline until the first byte arrives.
+  if (!has_closed_ && (has_read_ || options_.first_byte_time == Duration::zero())) clear_deadline();
   queue_.open();
   handler_->on_open();
   is_reading_ = true;
   write_turn();
   if (has_ended_) return;
-  if (stream_->holds_input()) return read_turn();
+  if (stream_->has_buffered_input()) return read_turn();
   wait(Socket::wait_read, &Link::read_turn);
 }
 
 void Link::read_turn() {
   if (has_ended_) return;
+  PEERQ_ASSERT(has_opened_);
   is_reading_ = true;
-  for (int turn = 0; turn != turns_max; ++turn) {
+  for (int turn = 0; turn != operations_per_turn; ++turn) {
     if (!has_closed_ && !deliver()) return;
-    Step step = stream_->read(splitter_.room());
+    IoResult step = stream_->read(splitter_.room());
     switch (step.state) {
-      case Step::State::done: break;
-      case Step::State::wants_read: return wait(Socket::wait_read, &Link::read_turn);
-      case Step::State::wants_write: return wait(Socket::wait_write, &Link::read_turn);
-      case Step::State::ended: return stream_ended();
-      case Step::State::failed: return fail(step.why);
+      case IoResult::State::done: break;
+      case IoResult::State::wants_read: return wait(Socket::wait_read, &Link::read_turn);
+      case IoResult::State::wants_write: return wait(Socket::wait_write, &Link::read_turn);
+      case IoResult::State::ended: return stream_ended();
+      case IoResult::State::failed: return fail(step.why);
     }
-    if (has_closed_) continue;  // what comes after `close` is dropped
-    if (!std::exchange(has_read_, true)) unlimit();
+    if (has_closed_) continue;  // input after `close` is discarded
+    if (!std::exchange(has_read_, true)) clear_deadline();
     splitter_.filled(step.count);
     has_new_bytes_ = true;
     received_bytes_.fetch_add(step.count, std::memory_order_relaxed);
@@ -214,7 +227,7 @@ void Link::read_turn() {
   post(&Link::read_turn);
 }
 
-/// Passes the complete frames to the handler as one burst, and returns whether reading goes on.
+/// Passes the complete frames to the handler as one burst, and returns whether to continue reading.
 bool Link::deliver() {
   Result<std::optional<SharedBytes>> frame = std::optional<SharedBytes>();
   bool has_burst = false;
@@ -229,7 +242,10 @@ bool Link::deliver() {
     handler_->on_frame(std::move(**frame));
   }
   if (has_burst) handler_->on_burst_end();
-  if (is_stopped) return is_reading_ = false;
+  if (is_stopped) {
+    is_reading_ = false;
+    return false;
+  }
   if (!frame) {
     fail(frame.error());
     return false;
@@ -250,10 +266,10 @@ void Link::resume_turn() {
 }
 
 void Link::write_turn() {
-  for (int turn = 0; turn != turns_max; ++turn) {
+  for (int turn = 0; turn != operations_per_turn; ++turn) {
     if (has_ended_) return;
-    Step step = stream_->write(queue_.outgoing());
-    if (step.state == Step::State::failed) {
+    IoResult step = stream_->write(queue_.outgoing());
+    if (step.state == IoResult::State::failed) {
       write_error_ = std::move(step.why);
       return write_failed();
     }
@@ -261,47 +277,48 @@ void Link::write_turn() {
     if (progress.is_writable_again && !progress.is_closing && !is_cancelled_.load()) handler_->on_writable();
     if (progress.is_idle && progress.is_closing) finish();
     if (progress.is_idle) return;
-    if (step.state == Step::State::wants_write) return wait(Socket::wait_write, &Link::write_turn);
+    if (step.state == IoResult::State::wants_write) return wait(Socket::wait_write, &Link::write_turn);
   }
   post(&Link::write_turn);
 }
 
-/// What the other side said before it went is read first: it may tell why.
+/// Reads the remaining input first, because it may explain why the remote side disconnected.
 void Link::write_failed() {
-  awaited_ = "";
-  if (is_reading_) return limit(std::chrono::seconds(1));
+  timeout_text_ = "";
+  if (is_reading_) return set_deadline(std::chrono::seconds(1));
   fail(write_error_);
 }
 
 void Link::close_turn() {
   if (has_ended_) return;
   has_closed_ = true;
-  limit(options_.closing_time);
+  set_deadline(options_.closing_time);
   if (!has_opened_) return;
   if (queue_.try_become_writer()) write_turn();
   if (!is_reading_) read_turn();
 }
 
-/// Everything has gone after `close`.
+/// Shuts down the sending direction, once all frames have been written after `close`.
 void Link::finish() {
-  if (!has_ended_ && stream_->finish().state == Step::State::wants_write)
+  if (!has_ended_ && stream_->finish().state == IoResult::State::wants_write)
     wait(Socket::wait_write, &Link::finish);
 }
 
 void Link::end(Error why) {
+  PEERQ_ASSERT(loop_->runs_caller());
   if (std::exchange(has_ended_, true)) return;
   // Errors after a local close are not reported.
   if (has_closed_ && has_opened_) why = errc::closed;
   deadline_.cancel();
-  if (undo_) std::exchange(undo_, {})();
-  if (stream_) stream_->shut();
+  if (cancel_connect_) std::exchange(cancel_connect_, {})();
+  if (stream_) stream_->stop_writes();
   boost::system::error_code ignored;
   close_on_fork_ = {};
   socket_.close(ignored);
   const auto dropped = queue_.discard();
+  slot_.reset();
   if (handler_) handler_->on_end(why);
   handler_.reset();
-  place_.reset();
   loop_->remove(this);
 }
 

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "peerq/base/assert.hpp"
+
 namespace peerq::tcp {
 
 namespace {
@@ -23,10 +25,17 @@ SendQueue::Action SendQueue::push_frames(const Frames& frames) {
     refuses_frames_ = true;
     return Action::overflow;
   }
-  for (const auto& parts : frames) incoming_.push(parts, size_of(parts));
+  const std::size_t previous_end = incoming_.end_position();
+  try {
+    for (const auto& parts : frames) incoming_.push(parts, size_of(parts));
+  } catch (...) {
+    incoming_.truncate(previous_end);
+    throw;
+  }
   unsent_bytes_.store(unsent, std::memory_order_relaxed);
   if (unsent > limits_.unsent_bytes_low) was_above_low_ = true;
   if (!is_open_ || has_writer_) return Action::none;
+  PEERQ_ASSERT(outgoing_.empty());
   has_writer_ = true;
   if (std::chrono::steady_clock::now() - last_write_ < stream_gap) return Action::write_on_loop;
   is_direct_ = true;
@@ -44,6 +53,7 @@ SendQueue::Action SendQueue::push_all(std::span<const std::vector<SharedBytes>> 
 
 void SendQueue::open() {
   const std::lock_guard lock(mutex_);
+  PEERQ_ASSERT(!is_open_ && !has_writer_);
   is_open_ = has_writer_ = true;
 }
 
@@ -67,27 +77,32 @@ std::array<FrameQueue, 2> SendQueue::discard() {
   return {std::exchange(incoming_, {}), is_direct_ ? FrameQueue() : std::exchange(outgoing_, {})};
 }
 
-bool SendQueue::end_direct_write(const Step& step) {
+bool SendQueue::end_direct_write(const IoResult& step) {
   FrameQueue dropped;  // destroyed without the lock
   const std::lock_guard lock(mutex_);
+  PEERQ_ASSERT(has_writer_ && is_direct_);
   is_direct_ = false;
   if (is_discarded_) {
     std::swap(dropped, outgoing_);
     return false;
   }
+  PEERQ_ASSERT(step.count <= unsent_bytes());
   unsent_bytes_.fetch_sub(step.count, std::memory_order_relaxed);
-  const bool is_drained = step.state == Step::State::done && outgoing_.empty() && incoming_.empty();
+  const bool is_drained = step.state == IoResult::State::done && outgoing_.empty() && incoming_.empty();
   if (!is_drained || is_closing_ || was_above_low_) return true;
   has_writer_ = false;
   last_write_ = std::chrono::steady_clock::now();
   return false;
 }
 
-SendQueue::Progress SendQueue::end_loop_write(const Step& step) {
+SendQueue::Progress SendQueue::end_loop_write(const IoResult& step) {
   const std::lock_guard lock(mutex_);
+  PEERQ_ASSERT(has_writer_ && !is_direct_ && !is_discarded_);
+  PEERQ_ASSERT(step.count <= unsent_bytes());
   const std::size_t unsent = unsent_bytes_.fetch_sub(step.count, std::memory_order_relaxed) - step.count;
   const bool is_writable_again = unsent <= limits_.unsent_bytes_low && std::exchange(was_above_low_, false);
-  if (step.state != Step::State::done || !outgoing_.empty()) return {.is_writable_again = is_writable_again};
+  if (step.state != IoResult::State::done || !outgoing_.empty())
+    return {.is_writable_again = is_writable_again};
   std::swap(incoming_, outgoing_);
   const bool is_idle = outgoing_.empty();
   if (is_idle) {

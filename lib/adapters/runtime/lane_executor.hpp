@@ -1,5 +1,6 @@
 #pragma once
-// What the executor with its own threads and the one on a host's threads have in common.
+// The code shared by the thread executor and the hosted executor. A lane is one of an executor's task queues
+// (`port::Lane`).
 
 #include <algorithm>
 #include <array>
@@ -12,6 +13,7 @@
 #include <unordered_map>
 #include <utility>
 
+#include "peerq/base/assert.hpp"
 #include "peerq/base/time.hpp"
 #include "peerq/base/unique_function.hpp"
 #include "peerq/port/executor.hpp"
@@ -21,24 +23,30 @@
 
 namespace peerq::runtime {
 
-/// The timers of an executor; see `port::Executor::set_timer`.
-///
-/// Only `set` allocates. Tasks are destroyed outside the lock, because their destructors may set timers.
-/// **Thread** any.
+/// The timers of an executor; see `port::Executor::set_timer`. Tasks are destroyed outside the lock, because
+/// their destructors may set timers. **Thread** any.
 class TimerSet {
  public:
+  /// The only method that allocates. If it throws, the owner has no timer.
   void set(const void* owner, SteadyTime at, Task task) {
     Timers::node_type replaced;
     const std::lock_guard lock(mutex_);
     if (const auto found = keys_.find(owner); found != keys_.end()) {
       replaced = timers_.extract(found->second);
+      PEERQ_ASSERT(!replaced.empty());
       keys_.erase(found);
     }
     if (task && !is_closed_) {
       const Key key{at, ++last_number_};
-      if (owner != nullptr) keys_.emplace(owner, key);
-      Timer& timer = timers_[key];
-      timer = {owner, std::move(task)};
+      try {
+        if (owner != nullptr) keys_.emplace(owner, key);
+        Timer& timer = timers_[key];
+        timer = {owner, std::move(task)};
+      } catch (...) {
+        keys_.erase(owner);
+        update_next();
+        throw;
+      }
     }
     update_next();
   }
@@ -81,25 +89,36 @@ class TimerSet {
 
   std::mutex mutex_;
   Timers timers_;
+  /// Has exactly one entry for each timer in `timers_` whose owner is not null.
   std::unordered_map<const void*, Key> keys_;
   std::uint64_t last_number_ = 0;
   bool is_closed_ = false;
+  /// The time of the first entry of `timers_`. It is written under the lock and read without it.
   std::atomic<SteadyTime> next_{SteadyTime::never()};
 };
 
 /// The tasks and the timers of one lane. A derived class provides the thread that runs them.
 class LaneTasks {
  public:
-  /// Whether the calling thread is running this lane. A host may run one lane inside a task of another.
-  bool runs_caller() const noexcept { return runs_on_.load() == std::this_thread::get_id(); }
+  /// Whether the calling thread is running this lane. The application's executor may run one lane inside a
+  /// task of another.
+  bool runs_caller() const noexcept { return running_thread_.load() == std::this_thread::get_id(); }
 
   /// Destroys the queued tasks and the timers. Requires that the lane never runs again.
-  void destroy_waiting() {
+  void destroy_pending() {
+    PEERQ_ASSERT(stopping_.load());
     queue_.close();
     timers_.close();
   }
 
  protected:
+  void begin_running() noexcept {
+    const std::thread::id previous = running_thread_.exchange(std::this_thread::get_id());
+    PEERQ_ASSERT(previous == std::thread::id());
+  }
+  /// A thread must also call this before it exits, because the system may reuse its id.
+  void end_running() noexcept { running_thread_.store(std::thread::id()); }
+
   /// Runs one timer if any is due, and then one task. Returns false if there was neither.
   bool run_next() {
     const bool is_due = timers_.next() != SteadyTime::never() && run_due_timer();
@@ -115,14 +134,14 @@ class LaneTasks {
     return static_cast<bool>(task);
   }
 
-  /// The thread that is running the lane, if any.
-  std::atomic<std::thread::id> runs_on_{};
+  /// The thread that is running the lane, if any. At most one thread does so at a time.
+  std::atomic<std::thread::id> running_thread_{};
   TaskQueue queue_;
   TimerSet timers_;
   std::atomic<bool> stopping_{false};
 };
 
-/// `Runner` derives from `LaneTasks`, and adds `set_timer` and `ask_to_stop`. A derived executor fills
+/// `Runner` derives from `LaneTasks`, and adds `set_timer` and `request_stop`. A derived executor fills
 /// `lanes_` in its constructor, and calls `stop` in its destructor.
 template <class Runner>
 class LaneExecutor : public port::Executor {
@@ -144,7 +163,7 @@ class LaneExecutor : public port::Executor {
 
   void stop() final {
     if (stopping_.exchange(true)) return stopped_.wait(false);
-    for (auto& lane : lanes_) lane->ask_to_stop();
+    for (auto& lane : lanes_) lane->request_stop();
     finish_lanes();
     stopped_.store(true);
     stopped_.notify_all();

@@ -9,6 +9,7 @@
 
 #include "os/resource_limits.hpp"
 #include "os/threads.hpp"
+#include "peerq/base/assert.hpp"
 #include "runtime/futex.hpp"
 #include "runtime/lane_executor.hpp"
 
@@ -16,7 +17,7 @@ namespace peerq::runtime {
 
 namespace {
 
-/// One lane on one thread, which sleeps when there is nothing to do. Without a thread tasks only wait.
+/// Runs one lane on a dedicated thread, which sleeps while idle. Tasks are queued until the thread starts.
 class LaneThread : public LaneTasks {
  public:
   explicit LaneThread(const char* name) noexcept : name_(name) {}
@@ -32,15 +33,15 @@ class LaneThread : public LaneTasks {
     wake_if(at < wakes_at_.load());
   }
 
-  /// Once; later calls do nothing. **Errors** as std::thread; may be tried again then.
+  /// Starts the thread, unless it has been started. **Errors** as for std::thread; the call may be retried.
   void start() {
     auto expected = State::idle;
     if (state_.load() != expected || !state_.compare_exchange_strong(expected, State::starting)) return;
     try {
       thread_ = os::start_thread(name_, [this] { run(); });
-      become(State::started);
+      set_state(State::started);
     } catch (...) {
-      become(State::idle);
+      set_state(State::idle);
       throw;
     }
   }
@@ -50,21 +51,21 @@ class LaneThread : public LaneTasks {
     do {
       auto expected = State::idle;
       if (!state_.compare_exchange_strong(expected, State::starting)) return;
-      runs_on_.store(std::this_thread::get_id());
+      begin_running();
       while (!stopping_.load() && run_next()) {
       }
-      runs_on_.store(std::thread::id());
-      become(State::idle);
+      end_running();
+      set_state(State::idle);
     } while (!stopping_.load() && !queue_.empty());
   }
 
-  /// The running task ends, then the thread.
-  void ask_to_stop() noexcept {
+  /// Makes the thread exit after its current task.
+  void request_stop() noexcept {
     stopping_.store(true);
     wake_if(true);
   }
 
-  /// After `ask_to_stop`. No thread starts any more.
+  /// Call it after `request_stop`. It also prevents the thread from starting later.
   void join() {
     for (auto state = State::idle; !state_.compare_exchange_strong(state, State::ended);
          state = State::idle) {
@@ -84,7 +85,7 @@ class LaneThread : public LaneTasks {
  private:
   enum class State : std::uint32_t { idle, starting, started, ended };
 
-  void become(State state) noexcept {
+  void set_state(State state) noexcept {
     state_.store(state);
     state_.notify_all();
   }
@@ -95,18 +96,18 @@ class LaneThread : public LaneTasks {
   }
 
   void run() {
-    runs_on_.store(std::this_thread::get_id());
+    begin_running();
     while (!stopping_.load()) {
       if (!run_next()) sleep();
     }
-    runs_on_.store(std::thread::id());  // the system gives the id to another thread
+    end_running();
   }
 
   void sleep() noexcept {
     const SteadyTime until = timers_.next();
     wakes_at_.store(until);
     sleeping_.store(1);
-    // Other threads add their work before they read `sleeping_`; here it is the other way round.
+    // Producers add their work and then read `sleeping_`. The reverse order here prevents a lost wake-up.
     if (queue_.empty() && timers_.next() >= until && !stopping_.load()) futex_wait(sleeping_, 1, until);
     sleeping_.store(0);
   }
@@ -114,6 +115,8 @@ class LaneThread : public LaneTasks {
   const char* const name_;
   std::atomic<std::uint32_t> sleeping_{0};
   std::atomic<SteadyTime> wakes_at_{SteadyTime::never()};
+  /// Only the thread that changed it to `starting` may create `thread_` or run tasks in its place. `thread_`
+  /// is joinable if it is `started`.
   std::atomic<State> state_{State::idle};
   std::thread thread_;
 };
@@ -136,7 +139,7 @@ class ThreadExecutor final : public LaneExecutor<LaneThread> {
     if (stopping_.load()) return;
     LaneThread& thread = at(lane);
     thread.post(std::move(task));
-    if ((lane != port::Lane::helper && lane != port::Lane::callback) || start_late(thread)) return;
+    if ((lane != port::Lane::helper && lane != port::Lane::callback) || start_lazily(thread)) return;
     try {
       at(port::Lane::checkpoint).post([&thread] { thread.run_on_caller(); });
     } catch (const std::bad_alloc&) {
@@ -148,11 +151,11 @@ class ThreadExecutor final : public LaneExecutor<LaneThread> {
  private:
   void finish_lanes() override {
     for (auto& thread : lanes_) thread->join();
-    for (auto& thread : lanes_) thread->destroy_waiting();
+    for (auto& thread : lanes_) thread->destroy_pending();
   }
 
   /// Returns false if the thread cannot be created.
-  bool start_late(LaneThread& thread) noexcept {
+  bool start_lazily(LaneThread& thread) noexcept {
     try {
       const Result<void> started = os::catch_shortage([&thread]() -> Result<void> {
         thread.start();

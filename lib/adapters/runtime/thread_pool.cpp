@@ -12,14 +12,15 @@
 #include <vector>
 
 #include "os/threads.hpp"
+#include "peerq/base/assert.hpp"
 
 namespace peerq::runtime {
 
 namespace {
 
-/// A free thread is *searching* from when it is woken until it takes a task or sleeps. Whoever adds work or
-/// takes a task makes sure that one is searching if work is left, and that one is free if there are timers.
-/// The thread that went to sleep last is woken first, so that the others reach their idle time.
+/// A free worker is *searching* from when it is woken until it takes a task or sleeps. A thread that adds or
+/// takes a task ensures that a worker is searching if work remains, and that one is free if there are timers.
+/// The worker that went to sleep last is woken first, so that the others reach their idle timeout.
 class ElasticPool final : public ThreadPool {
  public:
   ElasticPool(std::shared_ptr<Observer> observer, std::chrono::nanoseconds idle_time)
@@ -27,10 +28,10 @@ class ElasticPool final : public ThreadPool {
   ~ElasticPool() override { ElasticPool::stop(); }
 
   void post(Task task) override {
-    add([&] { short_tasks_.emplace(at_once, std::move(task)); });
+    add([&] { short_tasks_.emplace(immediately, std::move(task)); });
   }
   void post_blocking(Task task) override {
-    add([&] { blocking_tasks_.emplace(at_once, std::move(task)); });
+    add([&] { blocking_tasks_.emplace(immediately, std::move(task)); });
   }
   void post_after(std::chrono::nanoseconds delay, Task task) override {
     add([&] { timers_.emplace(Clock::now() + delay, std::move(task)); });
@@ -41,6 +42,7 @@ class ElasticPool final : public ThreadPool {
     is_stopped_ = true;
     for (Worker* worker : sleeping_) worker->wake->notify_one();
     all_ended_.wait(lock, [this] { return workers_.empty(); });
+    PEERQ_ASSERT(sleeping_.empty() && searching_ == 0 && running_short_ == 0);
     const auto dropped = std::tuple(std::exchange(short_tasks_, {}), std::exchange(blocking_tasks_, {}),
                                     std::exchange(timers_, {}));
     std::thread last = std::move(ended_);
@@ -56,17 +58,17 @@ class ElasticPool final : public ThreadPool {
  private:
   using Clock = std::chrono::steady_clock;
   using Lock = std::unique_lock<std::mutex>;
-  /// In the order of their insertion if the times are equal. A timer joins the short tasks without an
-  /// allocation, which a worker could not report.
+  /// Tasks with equal times stay in insertion order. All queues have this type, so that a due timer can move
+  /// to the short tasks without an allocation, whose failure a worker could not report.
   using Tasks = std::multimap<Clock::time_point, Task>;
-  static constexpr Clock::time_point at_once{};
+  static constexpr Clock::time_point immediately{};
 
   struct Worker {
     std::thread thread;
     /// Shared, because it is notified without the lock, and the worker may end meanwhile.
     std::shared_ptr<std::condition_variable> wake = std::make_shared<std::condition_variable>();
     bool is_woken = false;
-    /// While it sleeps.
+    /// Valid while the worker sleeps.
     Clock::time_point wakes_at;
   };
 
@@ -75,13 +77,18 @@ class ElasticPool final : public ThreadPool {
     Lock lock(mutex_);
     if (is_stopped_) return;
     insert();
-    delegate(lock);
+    dispatch(lock);
+  }
+
+  void end_search() noexcept {
+    PEERQ_ASSERT(searching_ > 0);
+    --searching_;
   }
 
   bool can_run_short() const noexcept { return !short_tasks_.empty() && running_short_ < processors_; }
 
-  /// Unlocks.
-  void delegate(Lock& lock) {
+  /// Wakes or starts a worker if one is needed, and releases the lock.
+  void dispatch(Lock& lock) {
     const auto covers_timer = [this](const Worker* worker) {
       return worker->wakes_at <= timers_.begin()->first;
     };
@@ -114,7 +121,7 @@ class ElasticPool final : public ThreadPool {
       workers_.splice(workers_.end(), added);
       return true;
     } catch (...) {
-      --searching_;
+      end_search();
       if (workers_.empty()) throw;
       return false;
     }
@@ -126,7 +133,7 @@ class ElasticPool final : public ThreadPool {
       const auto now = Clock::now();
       while (!timers_.empty() && timers_.begin()->first <= now) {
         auto timer = timers_.extract(timers_.begin());
-        timer.key() = at_once;
+        timer.key() = immediately;
         short_tasks_.insert(std::move(timer));
       }
       if (can_run_short() || !blocking_tasks_.empty()) {
@@ -138,12 +145,12 @@ class ElasticPool final : public ThreadPool {
         sleep(lock, *worker, now >= idle_until ? Clock::time_point::max() : idle_until);
       }
     }
-    --searching_;
+    end_search();
     // Each thread joins the one that ended before it, and `stop` joins the last.
     std::thread previous = std::exchange(ended_, std::move(worker->thread));
     workers_.erase(worker);
     all_ended_.notify_all();
-    delegate(lock);
+    dispatch(lock);
     if (previous.joinable()) previous.join();
   }
 
@@ -152,8 +159,9 @@ class ElasticPool final : public ThreadPool {
     auto& tasks = is_short ? short_tasks_ : blocking_tasks_;
     Task task = std::move(tasks.extract(tasks.begin()).mapped());
     running_short_ += is_short ? 1 : 0;
-    --searching_;
-    delegate(lock);
+    PEERQ_ASSERT(running_short_ <= processors_);
+    end_search();
+    dispatch(lock);
     task();
     task = {};
     lock.lock();
@@ -170,8 +178,9 @@ class ElasticPool final : public ThreadPool {
       until = std::min(until, timers_.begin()->first);
     worker.wakes_at = until;
     worker.is_woken = false;
+    PEERQ_ASSERT(sleeping_.size() < sleeping_.capacity());
     sleeping_.push_back(&worker);
-    --searching_;
+    end_search();
     if (worker.wake->wait_until(lock, until, [&] { return worker.is_woken || is_stopped_; }) &&
         worker.is_woken)
       return;
@@ -182,14 +191,18 @@ class ElasticPool final : public ThreadPool {
   const std::shared_ptr<Observer> observer_;
   const std::chrono::nanoseconds idle_time_;
   const unsigned processors_ = std::max(std::thread::hardware_concurrency(), 1U);
+  /// Guards the fields below.
   mutable std::mutex mutex_;
   Tasks short_tasks_;
   Tasks blocking_tasks_;
   Tasks timers_;
+  /// Each worker is either sleeping, searching or running a task.
   std::list<Worker> workers_;
-  /// It has the capacity for all workers.
+  /// Its capacity covers all workers, so that going to sleep never allocates.
   std::vector<Worker*> sleeping_;
+  /// The number of searching workers. A worker is counted by the thread that wakes or starts it.
   unsigned searching_ = 0;
+  /// The number of workers that are running a short task; at most `processors_`.
   unsigned running_short_ = 0;
   std::thread ended_;
   std::condition_variable all_ended_;

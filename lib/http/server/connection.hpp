@@ -2,7 +2,6 @@
 // One client connection: reads a request, passes it to the handler, writes the response, and repeats.
 
 #include <atomic>
-#include <boost/asio/ip/tcp.hpp>
 #include <memory>
 #include <stop_token>
 #include <string>
@@ -11,6 +10,7 @@
 #include "http/server/request_reader.hpp"
 #include "http/server/stream.hpp"
 #include "os/close_on_fork.hpp"
+#include "os/net/sockets.hpp"
 
 namespace peerq::http::server {
 
@@ -30,7 +30,7 @@ struct Admission {
 /// **Thread** its loop's. Callers hold a reference, because any call may remove the loop's.
 class Connection : public std::enable_shared_from_this<Connection> {
  public:
-  Connection(std::shared_ptr<IoLoop> loop, boost::asio::ip::tcp::socket socket, std::shared_ptr<SSL_CTX> tls,
+  Connection(std::shared_ptr<IoLoop> loop, os::TcpSocket socket, std::shared_ptr<SSL_CTX> tls,
              Admission admission);
 
   void start();
@@ -71,6 +71,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
     ByteShare of_address_responses;
     /// The size of the request that the handler has. It counts only for the server.
     std::size_t handled_bytes = 0;
+    /// 0 unless the request that is being read is in the `UploadTable`.
+    UploadTable::Ticket upload = 0;
   };
 
   void attempt(auto&& work) noexcept;
@@ -95,6 +97,12 @@ class Connection : public std::enable_shared_from_this<Connection> {
   void after_write();
   void close();
 
+  /// Keeps the request that is being read in the server's `UploadTable`.
+  void track_upload();
+  void forget_upload();
+  /// Refuses the request, unless it has ended since the table chose it.
+  void evict_upload(UploadTable::Ticket ticket);
+
   /// Counts the input that the reader holds, and a response of this size. Returns the limit that they exceed,
   /// in words, or an empty string.
   std::string account(std::size_t response_bytes = 0);
@@ -103,7 +111,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
 
   const std::shared_ptr<IoLoop> loop_;
   const Admission admission_;
-  boost::asio::ip::tcp::socket socket_;
+  os::TcpSocket socket_;
   os::CloseOnFork close_on_fork_;
   Stream stream_;
   RequestReader reader_;

@@ -1,4 +1,4 @@
-// What a dialler takes from a listener that may lie.
+// The client's validation of a listener's reply.
 
 #include <sys/socket.h>
 
@@ -9,25 +9,26 @@
 #include <vector>
 
 #include "support/net/process_facts.hpp"
-#include "transports/shm/wire.hpp"
+#include "transports/shm/channel.hpp"
 
 namespace peerq::shm {
 
 namespace {
 
-std::pair<Descriptor, Descriptor> connected_sockets() {
+std::pair<os::Descriptor, os::Descriptor> connected_sockets() {
   std::array<int, 2> ends{};
   REQUIRE(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, ends.data()) == 0);
-  return {Descriptor(ends[0]), Descriptor(ends[1])};
+  return {os::Descriptor(ends[0]), os::Descriptor(ends[1])};
 }
 
-/// What `send_offer` says, with so many descriptors more.
-void send_with_more(const Offer& offer, std::size_t more) {
-  const Wire& wire = offer.wire;
-  std::vector<int> files{offer.memory_file.get(), wire.own_event.get(), wire.other_event.get()};
-  files.resize(files.size() + more, wire.own_event.get());
+/// Like `send_offer`, but with any answer and number of descriptors.
+void send_welcome(const Offer& offer, Answer answer, std::size_t files_count) {
+  const Channel& channel = offer.channel;
+  std::vector<int> files{offer.memory_file.number(), channel.local_event.number(),
+                         channel.remote_event.number()};
+  files.resize(files_count, channel.local_event.number());
   const std::size_t files_size = files.size() * sizeof(int);
-  Welcome welcome{.answer = Answer::welcome, .ring_bytes = wire.incoming.size};
+  Welcome welcome{.answer = answer, .ring_bytes = channel.incoming.size};
   std::vector<std::uint64_t> control(CMSG_SPACE(files_size) / sizeof(std::uint64_t));
   iovec part{&welcome, sizeof welcome};
   msghdr head{};
@@ -40,7 +41,7 @@ void send_with_more(const Offer& offer, std::size_t more) {
   rights->cmsg_type = SCM_RIGHTS;
   rights->cmsg_len = CMSG_LEN(files_size);
   std::memcpy(CMSG_DATA(rights), files.data(), files_size);
-  REQUIRE(::sendmsg(wire.socket.get(), &head, 0) == sizeof welcome);
+  REQUIRE(::sendmsg(channel.socket.number(), &head, 0) == sizeof welcome);
 }
 
 }  // namespace
@@ -52,11 +53,20 @@ TEST_CASE("a listener that sends more descriptors than asked for is refused, and
   {
     auto [listening, dialling] = connected_sockets();
     const Offer offer = make_offer(std::move(listening), 4'096, true).value();
-    send_with_more(offer, more);
-    const auto wire = receive_welcome(std::move(dialling), true);
-    CHECK((!wire && wire.error() == errc::shm_corrupt));
+    send_welcome(offer, Answer::welcome, 3 + more);
+    const auto channel = receive_welcome(std::move(dialling), true);
+    CHECK((!channel && channel.error() == errc::shm_corrupt));
   }
   CHECK(test::open_descriptors() == before);
+}
+
+TEST_CASE("a listener that announces no eventfds but sends some is refused", "[transports]") {
+  const std::size_t files_count = GENERATE(2, 3);
+  auto [listening, dialling] = connected_sockets();
+  const Offer offer = make_offer(std::move(listening), 4'096, true).value();
+  send_welcome(offer, Answer::welcome_without_events, files_count);
+  const auto channel = receive_welcome(std::move(dialling), false);
+  CHECK((!channel && channel.error() == errc::shm_corrupt));
 }
 
 }  // namespace peerq::shm
