@@ -1,16 +1,16 @@
 #pragma once
-// The memory that both sides of a connection share: made and sealed here, or received and not trusted.
+// The shared memory of a connection. The listener creates and seals it, and the client validates it.
 
 #include <cstddef>
 #include <utility>
 
-#include "descriptor.hpp"
+#include "os/descriptor.hpp"
 #include "peerq/base/result.hpp"
 #include "ring.hpp"
 
 namespace peerq::shm {
 
-/// **Ownership** unmapped at its end; the other side's view of it stays.
+/// **Ownership** the destructor unmaps the memory, which does not affect the remote side's mapping.
 class Memory {
  public:
   Memory(Memory&& other) noexcept
@@ -18,20 +18,21 @@ class Memory {
   Memory& operator=(Memory&&) = delete;
   ~Memory();
 
-  /// New memory and the descriptor to hand over. **Errors** limit_exceeded: no memory, no descriptors.
-  static Result<std::pair<Memory, Descriptor>> make(std::size_t ring_bytes);
+  /// Creates the memory, and returns it with the descriptor to send to the client.
+  /// **Errors** limit_exceeded: out of memory or descriptors.
+  static Result<std::pair<Memory, os::Descriptor>> make(std::size_t ring_bytes);
 
-  /// Memory that the other side made. Nothing that it can do later takes a page away.
-  /// **Errors** shm_corrupt: it could, or the size or the head is wrong; limit_exceeded.
-  static Result<Memory> open(const Descriptor& descriptor, std::size_t ring_bytes);
+  /// Maps memory that the remote side created, after checking that it cannot be truncated.
+  /// **Errors** shm_corrupt: the seals, the size or the header are wrong; limit_exceeded.
+  static Result<Memory> open(const os::Descriptor& descriptor, std::size_t ring_bytes);
 
-  /// 0: what the dialler sends, 1: what the listener sends.
+  /// The client writes ring 0, and the listener writes ring 1.
   Ring ring(std::size_t index) const noexcept;
 
  private:
   Memory(void* start, std::size_t ring_bytes) noexcept : start_(start), ring_bytes_(ring_bytes) {}
-  static Result<Memory> map(const Descriptor& descriptor, std::size_t ring_bytes);
-  MemoryHead& head() const noexcept { return *static_cast<MemoryHead*>(start_); }
+  static Result<Memory> map(const os::Descriptor& descriptor, std::size_t ring_bytes);
+  MemoryHeader& head() const noexcept { return *static_cast<MemoryHeader*>(start_); }
 
   void* start_;
   std::size_t ring_bytes_;

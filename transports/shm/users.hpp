@@ -1,13 +1,13 @@
 #pragma once
-// Whom this process talks to, by the kernel's word.
+// Access control by the user id that the kernel reports for the remote process.
 
 #include <algorithm>
 #include <cstdint>
 #include <string>
 #include <vector>
 
+#include "channel.hpp"
 #include "peerq/port/transport.hpp"
-#include "wire.hpp"
 
 namespace peerq::shm {
 
@@ -16,14 +16,14 @@ struct Users {
   std::uint32_t own = 0;
   std::vector<std::uint32_t> others;
 
-  bool allow(const Peer& peer) const noexcept {
+  bool allow(const PeerCredentials& peer) const noexcept {
     return peer.uid == own || std::find(others.begin(), others.end(), peer.uid) != others.end();
   }
-  /// Whether the other process could harm this one anyway.
-  bool trust(const Peer& peer) const noexcept { return peer.uid == own; }
+  /// A process of the same user is trusted, because it could harm this one anyway.
+  bool trust(const PeerCredentials& peer) const noexcept { return peer.uid == own; }
 };
 
-/// `address` is how texts name the other side.
-port::PeerIdentity identity_of(const Peer& peer, std::string address);
+/// `address` names the remote side in messages.
+port::PeerIdentity identity_of(const PeerCredentials& peer, std::string address);
 
 }  // namespace peerq::shm

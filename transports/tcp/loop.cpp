@@ -2,25 +2,15 @@
 
 #include <algorithm>
 #include <boost/asio/post.hpp>
-#include <boost/asio/steady_timer.hpp>
-#include <chrono>
 #include <utility>
 
-#include "os/descriptors.hpp"
-#include "os/resource_limits.hpp"
 #include "os/threads.hpp"
 
 namespace peerq::tcp {
 
 Result<void> Loop::start() {
-  os::reserve_standard_descriptors();
-  try {
-    const boost::asio::steady_timer timer(
-        context_);  // the first I/O object makes Asio create its descriptors
-  } catch (const boost::system::system_error& error) {
-    return os::shortage(error.code().value());
-  }
-  return os::catch_shortage([this]() -> Result<void> {
+  return os::start_event_loop([this]() -> Result<void> {
+    const os::LoopTimer timer(context());  // the first I/O object makes Asio create its descriptors
     const std::lock_guard lock(mutex_);
     if (!is_stopping_) start_thread_once();
     return {};
@@ -32,38 +22,38 @@ void Loop::start_thread_once() {
     thread_ = os::start_thread("peerq-tcp", [self = shared_from_this()] { self->run(); });
 }
 
-void Loop::add(std::shared_ptr<Member> member) {
+void Loop::add(std::shared_ptr<LoopMember> member) {
   const std::lock_guard lock(mutex_);
   if (is_stopping_) {
-    // Accepted on the loop's thread while it stops.
-    boost::asio::post(context_, [member] { member->end_with_loop(); });
+    // A connection was accepted on the loop's thread during shutdown.
+    boost::asio::post(context(), [member] { member->on_stop(); });
   } else {
     start_thread_once();
   }
-  const Member* const key = member.get();
+  const LoopMember* const key = member.get();
   members_.emplace(key, std::move(member));
 }
 
-void Loop::remove(const Member* member) {
+void Loop::remove(const LoopMember* member) {
   decltype(members_)::node_type removed;  // destroyed without the lock
   const std::lock_guard lock(mutex_);
   removed = members_.extract(member);
 }
 
-void Loop::post_costly(Task task, bool is_for_new_caller) {
-  std::deque<Task>& tasks = is_for_new_caller ? new_caller_tasks_ : costly_tasks_;
+void Loop::post_costly(Task task, bool is_for_new_client) {
+  std::deque<Task>& tasks = is_for_new_client ? new_client_tasks_ : costly_tasks_;
   tasks.push_back(std::move(task));
-  if (costly_count() == 1) boost::asio::post(context_, [this] { run_next_costly(); });
+  if (costly_count() == 1) boost::asio::post(context(), [this] { run_next_costly(); });
 }
 
 // Asio polls the sockets before it runs a handler that another has posted.
 void Loop::run_next_costly() {
   if (costly_count() == 0) return;
-  is_new_callers_turn_ = costly_tasks_.empty() || (!is_new_callers_turn_ && !new_caller_tasks_.empty());
-  std::deque<Task>& tasks = is_new_callers_turn_ ? new_caller_tasks_ : costly_tasks_;
+  is_new_clients_turn_ = costly_tasks_.empty() || (!is_new_clients_turn_ && !new_client_tasks_.empty());
+  std::deque<Task>& tasks = is_new_clients_turn_ ? new_client_tasks_ : costly_tasks_;
   Task task = std::move(tasks.front());
   tasks.pop_front();
-  if (costly_count() != 0) boost::asio::post(context_, [this] { run_next_costly(); });
+  if (costly_count() != 0) boost::asio::post(context(), [this] { run_next_costly(); });
   task();
 }
 
@@ -84,24 +74,19 @@ void Loop::stop() {
 }
 
 void Loop::run() {
-  runs_on_.store(std::this_thread::get_id());
-  while (work_.owns_work() || must_recover_.load()) {
-    try {
-      context_.restart();
-      if (must_recover_.exchange(false)) recover();
-      context_.run();
-    } catch (...) {
-      must_recover_.store(true);
-      std::this_thread::sleep_for(std::chrono::milliseconds(1));
-    }
-  }
-  runs_on_.store(std::thread::id());  // the system gives the id to another thread
+  running_thread_.store(std::this_thread::get_id());
+  const auto prepare = [this] {
+    context().restart();
+    if (must_recover_.exchange(false)) recover();
+  };
+  while (!may_exit() || must_recover_.load()) run_handlers(prepare, [this] { must_recover_.store(true); });
+  running_thread_.store(std::thread::id());  // the system may reuse the id
 }
 
-/// Ends the connections, of which the owners may dial new ones meanwhile, and resumes the listeners.
+/// Ends the existing connections and resumes the listeners. Connections dialled meanwhile are kept.
 void Loop::recover() {
   costly_tasks_.clear();
-  new_caller_tasks_.clear();
+  new_client_tasks_.clear();
   std::unique_lock lock(mutex_);
   if (is_stopping_) {
     lock.unlock();
@@ -114,21 +99,21 @@ void Loop::recover() {
     if (broken == members_.end()) return;
     auto member = std::move(members_.extract(broken).mapped());
     lock.unlock();
-    std::exchange(member, nullptr)->end_with_loop();
+    std::exchange(member, nullptr)->on_stop();
     lock.lock();
   }
 }
 
-// The thread ends when nothing is left to do, and without members nothing comes in any more.
+// Without members no new work arrives, so the thread exits once the pending handlers have run.
 void Loop::end_members() {
   std::unique_lock lock(mutex_);
   while (!members_.empty()) {
     auto member = std::move(members_.extract(members_.begin()).mapped());
     lock.unlock();
-    std::exchange(member, nullptr)->end_with_loop();
+    std::exchange(member, nullptr)->on_stop();
     lock.lock();
   }
-  work_.reset();
+  allow_exit();
 }
 
 }  // namespace peerq::tcp
