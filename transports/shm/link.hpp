@@ -1,28 +1,28 @@
 #pragma once
-// One side of a connection from its dial or its accept to its end.
+// One side of a connection, from the dial or accept until it ends.
 
 #include <atomic>
 #include <memory>
 #include <optional>
 
+#include "channel.hpp"
 #include "frame_reader.hpp"
 #include "loop.hpp"
 #include "outbox.hpp"
 #include "peerq/port/transport.hpp"
-#include "wire.hpp"
 
 namespace peerq::shm {
 
 class Link final : public port::Connection, public Source, public std::enable_shared_from_this<Link> {
  public:
-  /// `loop` lives as long as anything that it made.
+  /// The link keeps `loop` alive, because it may outlive the transport.
   Link(std::shared_ptr<Loop> loop, const port::ConnectionLimits& limits)
       : loop_(std::move(loop)),
         frame_bytes_max_(limits.frame_bytes_max),
-        outbox_(limits, [this] { ask_for_turn(); }) {}
+        outbox_(limits, [this] { request_turn(); }) {}
 
   /// Returns the pointer for the user. Destroying its last copy cancels the connection.
-  std::shared_ptr<port::Connection> for_user();
+  std::shared_ptr<port::Connection> user_handle();
 
   Result<void> send(std::span<const SharedBytes> parts) override { return outbox_.send(parts); }
   Result<void> send_all(std::span<const std::vector<SharedBytes>> frames) override {
@@ -36,51 +36,53 @@ class Link final : public port::Connection, public Source, public std::enable_sh
   void close() override;
   void cancel() override;
 
-  // The loop's thread:
+  // Once the loop knows the link, only its thread may call the methods below.
 
-  /// The connection's creator, notified by `on_stop` if it ends before it is open.
-  void set_maker(std::shared_ptr<Source> maker) { maker_ = std::move(maker); }
-  /// Called at the end, after the handler.
-  void set_after_end(Task task) { after_end_ = std::move(task); }
+  /// The connector's `on_stop` is called if the link ends before it has opened.
+  void set_connector(std::shared_ptr<Source> connector) { connector_ = std::move(connector); }
+  /// Sets a task that runs when the link ends.
+  void set_cleanup(Task task) { cleanup_ = std::move(task); }
   void set_handler(std::shared_ptr<port::ConnectionHandler> handler) { handler_ = std::move(handler); }
-  void open(Wire wire, port::PeerIdentity peer);
+  /// Call it at most once, and not after `end`.
+  void open(Channel channel, port::PeerIdentity peer);
   void end(const Error& why);
 
   void on_event(int descriptor, std::uint32_t events) override;
-  void on_time() override { end(errc::closed); }
-  bool take_turn() override;
-  bool fall_asleep() override;
+  void on_timer() override { end(errc::closed); }
+  bool poll() override;
+  bool try_sleep() override;
   void on_stop() override { end(errc::closed); }
 
  private:
-  void ask_for_turn();
+  void request_turn();
   void wake_up();
   void begin_closing();
-  void hear_news();
+  void handle_outbox_events();
   bool read();
-  void lose_other_side();
-  void end_after_other_side();
+  void on_disconnect();
+  void end_after_disconnect();
 
   const std::shared_ptr<Loop> loop_;
   std::atomic<std::size_t> frame_bytes_max_;
   std::atomic<bool> is_paused_{false};
-  /// `close` or `cancel` was called: the handler gets no frame any more.
+  /// `close` or `cancel` was called, so no more frames are delivered.
   std::atomic<bool> drops_frames_{false};
   Outbox outbox_;
   port::PeerIdentity peer_;
 
-  // The loop's thread's:
+  // Used only on the loop's thread.
   std::shared_ptr<port::ConnectionHandler> handler_;
-  std::shared_ptr<Source> maker_;
-  Task after_end_;
-  std::shared_ptr<Wire> wire_;
+  std::shared_ptr<Source> connector_;
+  Task cleanup_;
+  /// Both are set from `open` until `end`. The loop watches the channel's descriptors only during that time.
+  std::shared_ptr<Channel> channel_;
   std::optional<FrameReader> reader_;
   bool is_closing_ = false;
   bool is_ended_ = false;
-  /// The other side is gone; what it had sent is still to be read.
-  bool is_alone_ = false;
-  /// It said so before it went.
-  bool was_closed_ = false;
+  /// The remote side has disconnected. The ring may still hold its last frames.
+  bool is_disconnected_ = false;
+  /// The remote side closed the ring before it disconnected.
+  bool is_remote_closed_ = false;
 };
 
 }  // namespace peerq::shm

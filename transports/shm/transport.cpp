@@ -1,4 +1,4 @@
-// Shared memory as a transport: the parts put together.
+// The shared-memory transport, and the client's side of its handshake.
 
 #include "transport.hpp"
 
@@ -10,11 +10,12 @@
 #include <string>
 
 #include "link.hpp"
-#include "listening.hpp"
+#include "listener.hpp"
 #include "memory.hpp"
 #include "os/listeners.hpp"
 #include "os/resource_limits.hpp"
 #include "os/uncancellable.hpp"
+#include "peerq/base/assert.hpp"
 #include "socket_file.hpp"
 #include "system_error.hpp"
 #include "users.hpp"
@@ -23,13 +24,12 @@ namespace peerq::shm {
 
 namespace {
 
-/// The making of a connection by the side that dials.
-///
-/// Finds the listener's socket, greets, and opens or ends its link.
-class Dial final : public Source, public std::enable_shared_from_this<Dial> {
+/// The client's side of the handshake: connects to the listener's socket, sends the `Hello`, and then opens
+/// or ends the link.
+class Connector final : public Source, public std::enable_shared_from_this<Connector> {
  public:
-  Dial(std::shared_ptr<Loop> loop, std::shared_ptr<Link> link, const Users& users, std::string path,
-       Clock::time_point deadline)
+  Connector(std::shared_ptr<Loop> loop, std::shared_ptr<Link> link, const Users& users, std::string path,
+            Clock::time_point deadline)
       : loop_(std::move(loop)),
         link_(std::move(link)),
         users_(users),
@@ -38,49 +38,60 @@ class Dial final : public Source, public std::enable_shared_from_this<Dial> {
 
   void begin();
   void on_event(int descriptor, std::uint32_t events) override;
-  void on_time() override { begin(); }
-  /// The link has ended, or the loop does.
+  void on_timer() override { begin(); }
+  /// Called when the link has ended or the loop stops.
   void on_stop() override;
 
  private:
+  void try_connect();
   void finish(const Error& why);
 
   const std::shared_ptr<Loop> loop_;
+  /// Null once the link has opened or ended. Until then the connector has a timer, through which the loop can
+  /// stop it.
   std::shared_ptr<Link> link_;
   const Users& users_;
   const std::string path_;
   const Clock::time_point deadline_;
-  Descriptor socket_;
+  os::Descriptor socket_;
   bool is_connected_ = false;
-  Peer peer_;
+  PeerCredentials peer_;
 };
 
-/// The system does not tell when there is room again for one more that waits to be accepted.
+/// The system does not signal when a full backlog has space again, so the connect is retried.
 constexpr auto retry_interval = std::chrono::milliseconds(2);
 
-void Dial::begin() {
+void Connector::begin() {
+  try {
+    try_connect();
+  } catch (const std::bad_alloc&) {
+    on_stop();  // the loop cannot stop a connector whose timer is not set
+  }
+}
+
+void Connector::try_connect() {
   const auto now = Clock::now();
   if (now >= deadline_) return finish(Error(errc::timeout, "timed out connecting to shm://" + path_));
   if (is_connected_) return;
   if (!socket_) socket_ = make_socket();
   if (!socket_) return finish(system_error(errc::limit_exceeded, "cannot create a socket"));
   switch (connect_to(socket_, path_)) {
-    case Connected::busy:
+    case ConnectResult::busy:
       return loop_->set_timer(shared_from_this(), std::min(deadline_, now + retry_interval));
-    case Connected::failed: {
+    case ConnectResult::failed: {
       const std::string cause = os::error_text(errno);
       return finish(Error(errc::unreachable, "cannot connect to shm://" + path_ + ": " + cause));
     }
-    case Connected::no_one:
+    case ConnectResult::no_listener:
       return finish(Error(errc::unreachable, "no server is listening on shm://" + path_));
-    case Connected::no_right:
+    case ConnectResult::denied:
       return finish(
           Error(errc::peer_rejected,
                 "cannot connect to shm://" + path_ +
                     ": Permission denied; check the owner and mode of the socket and its directory"));
-    case Connected::yes: is_connected_ = true;
+    case ConnectResult::connected: is_connected_ = true;
   }
-  const auto peer = peer_of(socket_);
+  const auto peer = credentials_of(socket_);
   if (!peer) return finish(Error(errc::peer_rejected, "cannot determine which user runs the server"));
   if (!users_.allow(*peer)) {
     return finish(Error(errc::peer_rejected, "the server runs as another user, uid " +
@@ -90,30 +101,31 @@ void Dial::begin() {
   peer_ = *peer;
   loop_->set_timer(shared_from_this(), deadline_);
   if (!send_hello(socket_)) return finish(Error(errc::unreachable, "the server closed the connection"));
-  if (!loop_->watch(shared_from_this(), socket_.get(), EPOLLIN | EPOLLRDHUP)) {
+  if (!loop_->watch(shared_from_this(), socket_.number(), EPOLLIN | EPOLLRDHUP)) {
     return finish(system_error(errc::limit_exceeded, "cannot watch a socket"));
   }
 }
 
-void Dial::on_event(int, std::uint32_t) {
-  loop_->forget(socket_.get());
+void Connector::on_event(int, std::uint32_t) {
+  PEERQ_ASSERT(link_ != nullptr);
+  loop_->unwatch(socket_.number());
   // A process that began as root may have become the server's user since.
   const bool is_trusted = users_.trust(peer_) || (users_.own == 0 && peer_.uid == ::geteuid());
-  auto wire = receive_welcome(std::move(socket_), is_trusted);
-  if (!wire) return finish(wire.error());
+  auto channel = receive_welcome(std::move(socket_), is_trusted);
+  if (!channel) return finish(channel.error());
+  link_->open(std::move(*channel), identity_of(peer_, "shm://" + path_));
+  link_ = nullptr;
   loop_->clear_timer(*this);
-  const auto link = std::exchange(link_, nullptr);
-  link->open(std::move(*wire), identity_of(peer_, "shm://" + path_));
 }
 
-void Dial::finish(const Error& why) {
+void Connector::finish(const Error& why) {
   if (const auto link = link_) link->end(why);
 }
 
-void Dial::on_stop() {
+void Connector::on_stop() {
   const auto self = shared_from_this();
   loop_->clear_timer(*this);
-  if (socket_) loop_->forget(socket_.get());
+  if (socket_) loop_->unwatch(socket_.number());
   socket_ = {};
   if (const auto link = std::exchange(link_, nullptr)) link->end(errc::closed);
 }
@@ -140,14 +152,15 @@ class ShmTransport final : public port::Transport {
     if (auto ready = prepare_to_dial(); !ready) return std::move(ready).error();
     if (auto allowed = check_shared_memory(); !allowed) return std::move(allowed).error();
     // Root needs no permission.
-    const bool is_for_all = std::ranges::any_of(users_.others, [](std::uint32_t uid) { return uid != 0; });
-    auto file = SocketFile::make(*path, is_for_all);
+    const bool allows_other_users =
+        std::ranges::any_of(users_.others, [](std::uint32_t uid) { return uid != 0; });
+    auto file = SocketFile::make(*path, allows_other_users);
     if (!file) return file.error();
-    auto listening =
-        std::make_shared<Listening>(loop_, Listening::Options{options, ring_bytes_, users_, address},
-                                    std::move(*file), std::move(acceptor));
-    loop_->post_or_throw([listening] { listening->resume(); });
-    return os::make_listener(address, [listening] { listening->end(); });
+    auto listener =
+        std::make_shared<Listener>(loop_, Listener::Options{options, ring_bytes_, users_, address},
+                                   std::move(*file), std::move(acceptor));
+    loop_->post_or_throw([listener] { listener->resume(); });
+    return os::make_listener(address, [listener] { listener->end(); });
   }
 
   std::shared_ptr<port::Connection> dial(const std::string& address, const port::DialOptions& options,
@@ -155,22 +168,16 @@ class ShmTransport final : public port::Transport {
     loop_->start();
     const auto link = std::make_shared<Link>(loop_, options.limits);
     link->set_handler(std::move(handler));
-    auto connection = link->for_user();
+    auto connection = link->user_handle();
     auto path = path_of(address);
     if (!path) {
       loop_->post_or_throw([link, why = path.error()] { link->end(why); });
       return connection;
     }
-    const auto dial =
-        std::make_shared<Dial>(loop_, link, users_, std::move(*path), Clock::now() + options.timeout);
-    link->set_maker(dial);
-    loop_->post_or_throw([dial] {
-      try {
-        dial->begin();
-      } catch (const std::bad_alloc&) {
-        dial->on_stop();  // the loop may not know of it yet
-      }
-    });
+    const auto connector =
+        std::make_shared<Connector>(loop_, link, users_, std::move(*path), Clock::now() + options.timeout);
+    link->set_connector(connector);
+    loop_->post_or_throw([connector] { connector->begin(); });
     return connection;
   }
 
@@ -189,7 +196,7 @@ class ShmTransport final : public port::Transport {
 
 }  // namespace
 
-port::PeerIdentity identity_of(const Peer& peer, std::string address) {
+port::PeerIdentity identity_of(const PeerCredentials& peer, std::string address) {
   port::PeerIdentity identity;
   identity.same_process = peer.pid == ::getpid();
   identity.uid = peer.uid;

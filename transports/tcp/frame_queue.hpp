@@ -1,5 +1,5 @@
 #pragma once
-// Frames on their way out: shared buffers, with what stands between them in the stream (port/framing.hpp).
+// A queue of outgoing frames: their shared buffers, with the headers and padding of port/framing.hpp.
 
 #include <sys/uio.h>
 
@@ -10,6 +10,7 @@
 #include <span>
 #include <vector>
 
+#include "peerq/base/assert.hpp"
 #include "peerq/base/bytes.hpp"
 #include "peerq/port/framing.hpp"
 
@@ -27,7 +28,7 @@ class FrameQueue {
  public:
   bool empty() const noexcept { return next_ == pieces_.size(); }
 
-  /// A frame of `size` bytes, which is the sum of the parts and not 0.
+  /// Appends a frame. `size` must be the total size of the parts, and must not be 0.
   void push(std::span<const SharedBytes> parts, std::size_t size) {
     std::uint8_t head_size = port::frame_head_size;
     for (const SharedBytes& part : parts) {
@@ -38,16 +39,23 @@ class FrameQueue {
     pieces_.back().padding = static_cast<std::uint8_t>(port::padding_of(size));
   }
 
-  /// Fills `room` with the next bytes of the stream. Returns how many entries.
-  std::size_t gather(std::span<iovec> room) const noexcept {
+  /// Returns the current end of the queue, for `truncate`.
+  std::size_t end_position() const noexcept { return pieces_.size(); }
+  /// Undoes the pushes since `end_position` returned `position`, including one that threw.
+  void truncate(std::size_t position) noexcept {
+    while (pieces_.size() > position) pieces_.pop_back();
+  }
+
+  /// Points `buffers` at the next bytes of the stream. Returns the number of entries used.
+  std::size_t gather(std::span<iovec> buffers) const noexcept {
     std::size_t count = 0;
-    std::size_t gone = gone_;
+    std::size_t skip = offset_;
     const auto add = [&](const std::byte* data, std::size_t size) {
-      const std::size_t skipped = std::min(gone, size);
-      gone -= skipped;
-      if (skipped != size) room[count++] = {const_cast<std::byte*>(data) + skipped, size - skipped};
+      const std::size_t skipped = std::min(skip, size);
+      skip -= skipped;
+      if (skipped != size) buffers[count++] = {const_cast<std::byte*>(data) + skipped, size - skipped};
     };
-    for (auto i = next_; i != pieces_.size() && count + 3 <= room.size(); ++i) {
+    for (auto i = next_; i != pieces_.size() && count + 3 <= buffers.size(); ++i) {
       const Piece& piece = pieces_[i];
       add(piece.head.data(), piece.head_size);
       add(piece.bytes.bytes().data(), piece.bytes.size());
@@ -56,31 +64,32 @@ class FrameQueue {
     return count;
   }
 
-  /// The next `count` bytes of the stream are gone. Returns how many of them were the buffers': a large one
-  /// that goes slowly is seen to go.
+  /// Removes the next `count` bytes of the stream, which must have been gathered. Returns how many of them
+  /// were payload. Partly written buffers count too, so that a large frame shows progress.
   std::size_t take(std::size_t count) {
-    const std::size_t told = empty() ? 0 : pieces_[next_].bytes_among(gone_);
+    const std::size_t reported = empty() ? 0 : pieces_[next_].payload_within(offset_);
     std::size_t bytes = 0;
-    for (gone_ += count; next_ != pieces_.size() && gone_ >= pieces_[next_].size(); ++next_) {
+    for (offset_ += count; next_ != pieces_.size() && offset_ >= pieces_[next_].size(); ++next_) {
       Piece& piece = pieces_[next_];
-      gone_ -= piece.size();
+      offset_ -= piece.size();
       bytes += piece.bytes.size();
       piece.bytes = {};
     }
     if (empty()) {
+      PEERQ_ASSERT(offset_ == 0);
       clear();
     } else {
-      bytes += pieces_[next_].bytes_among(gone_);
+      bytes += pieces_[next_].payload_within(offset_);
     }
-    return bytes - told;
+    return bytes - reported;
   }
 
   void clear() {
-    // What a burst needed is not kept for good.
-    if (pieces_.capacity() > kept_max) pieces_ = {};
+    // Release the capacity that a burst needed.
+    if (pieces_.capacity() > retained_pieces_max) pieces_ = {};
     pieces_.clear();
     next_ = 0;
-    gone_ = 0;
+    offset_ = 0;
   }
 
  private:
@@ -90,19 +99,20 @@ class FrameQueue {
     std::uint8_t head_size;
     std::uint8_t padding;
     std::size_t size() const noexcept { return head_size + bytes.size() + padding; }
-    /// How many of its first `count` bytes are the buffer's.
-    std::size_t bytes_among(std::size_t count) const noexcept {
+    /// Returns how many of the piece's first `count` bytes are payload.
+    std::size_t payload_within(std::size_t count) const noexcept {
       return std::min(count - std::min<std::size_t>(count, head_size), bytes.size());
     }
   };
 
   static constexpr std::array<std::byte, port::frame_alignment> zeros{};
-  static constexpr std::size_t kept_max = 4096;
+  static constexpr std::size_t retained_pieces_max = 4096;
 
   std::vector<Piece> pieces_;
+  /// The index of the first piece that is not completely written.
   std::size_t next_ = 0;
-  /// Of the next piece.
-  std::size_t gone_ = 0;
+  /// The bytes written of that piece: less than its size, and 0 if the queue is empty.
+  std::size_t offset_ = 0;
 };
 
 }  // namespace peerq::tcp

@@ -2,8 +2,6 @@
 // A listening TCP socket. It pauses, and logs why, at the connection limit and when the system runs out of
 // file descriptors or memory. New connections wait in the kernel's backlog meanwhile.
 
-#include <boost/asio/ip/tcp.hpp>
-#include <boost/asio/steady_timer.hpp>
 #include <chrono>
 #include <memory>
 #include <mutex>
@@ -11,17 +9,15 @@
 
 #include "link.hpp"
 #include "loop.hpp"
-#include "os/close_on_fork.hpp"
 #include "os/listeners.hpp"
+#include "os/net/sockets.hpp"
 #include "peerq/port/transport.hpp"
 #include "tls.hpp"
 
 namespace peerq::tcp {
 
-class Listening final : public Member, public std::enable_shared_from_this<Listening> {
+class Listener final : public LoopMember, public std::enable_shared_from_this<Listener> {
  public:
-  using Endpoint = boost::asio::ip::tcp::endpoint;
-
   struct Options {
     port::ListenOptions listen;
     /// Null for `tcp://`.
@@ -31,38 +27,37 @@ class Listening final : public Member, public std::enable_shared_from_this<Liste
     Link::Options link;
   };
 
-  Listening(std::shared_ptr<Loop> loop, Options options, port::Acceptor acceptor);
+  Listener(std::shared_ptr<Loop> loop, Options options, port::Acceptor acceptor);
 
   /// Returns the address with the assigned port. **Errors** in_use, invalid_argument, limit_exceeded.
-  Result<std::string> listen(const Endpoint& endpoint);
-  /// On the loop's thread, after `listen`.
+  Result<std::string> listen(const os::TcpEndpoint& endpoint);
+  /// Call it after `listen`. **Thread** the loop's.
   void accept_next();
 
-  /// Returns when the acceptor is not running any more. **Thread** any; not the acceptor itself.
+  /// Stops listening, and waits for a running acceptor to return. **Thread** any, but not from the acceptor.
   void stop();
-  void end_with_loop() override;
+  void on_stop() override;
   bool resume() override;
 
  private:
-  boost::system::error_code accept(Link::Socket& socket);
-  void accepted(const boost::system::error_code& error, Link::Socket socket);
-  void welcome(Link::Socket socket);
-  void pause(const boost::system::error_code& error);
-  std::shared_ptr<void> take_place();
+  std::string url_of(const os::TcpEndpoint& endpoint) const;
+  void on_readable();
+  void admit(Link::Socket socket, const os::TcpEndpoint& from);
+  void pause(int error_number);
+  std::shared_ptr<void> acquire_slot();
+  void release_slot() noexcept;
 
   const std::shared_ptr<Loop> loop_;
   const Options options_;
 
-  /// Held while the acceptor runs, and over `socket_`.
+  /// Guards the fields below, and is held while the acceptor runs.
   std::mutex mutex_;
   port::Acceptor acceptor_;
-  boost::asio::ip::tcp::acceptor socket_;
-  os::CloseOnFork close_on_fork_;
-  bool is_stopped_ = false;
+  /// Closed by `stop`. Its pauses need no lock, because only the loop's thread uses them.
+  os::ListeningSocket socket_;
 
-  // Of the loop's thread.
-  boost::asio::steady_timer pause_;
-  Endpoint from_;
+  // Used only on the loop's thread.
+  /// The number of slots that links hold; at most `connections_max`.
   std::size_t connections_count_ = 0;
   /// An accept or a pause is pending. There is never more than one of them.
   bool is_waiting_ = false;

@@ -60,26 +60,30 @@ class SendQueue {
 
   FrameQueue& outgoing() noexcept { return outgoing_; }
   /// Returns whether the writer's role passes to the loop's thread.
-  bool end_direct_write(const Step& step);
+  bool end_direct_write(const IoResult& step);
   /// Refills `outgoing` if it has become empty.
-  Progress end_loop_write(const Step& step);
+  Progress end_loop_write(const IoResult& step);
 
  private:
   template <class Frames>
   Action push_frames(const Frames& frames);
 
   const port::ConnectionLimits limits_;
+  /// The payload in both queues, plus what the writer has written and not yet reported; 0 after `discard`.
   /// Changed only under the lock.
   std::atomic<std::size_t> unsent_bytes_{0};
-  /// The frames being written. They belong to the writer, and precede `incoming_`.
+  /// The frames being written. They belong to the writer and precede `incoming_`. Empty if there is no
+  /// writer.
   FrameQueue outgoing_;
 
   /// Guards the fields below.
   std::mutex mutex_;
+  /// Holds only complete frames.
   FrameQueue incoming_;
   bool is_open_ = false;
+  /// A thread has the writer's role, or the role is being passed to the loop. Implies `is_open_`.
   bool has_writer_ = false;
-  /// The writer is a sender, not the loop's thread.
+  /// The writer is a sender, not the loop. Implies `has_writer_`.
   bool is_direct_ = false;
   /// Set by `close`, `discard` and an overflow.
   bool refuses_frames_ = false;

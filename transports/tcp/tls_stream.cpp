@@ -26,12 +26,12 @@ std::string string_of(const ASN1_STRING* value) {
           static_cast<std::size_t>(ASN1_STRING_length(value))};
 }
 
-/// Names are compared and written down.
+/// Names must be printable, because they are compared and logged.
 bool is_printable(const std::string& name) {
   return std::all_of(name.begin(), name.end(), [](char c) { return c > ' ' && c < 0x7f; });
 }
 
-/// A host that a certificate is for: a name, or an address in numbers. Empty: neither.
+/// Returns the DNS name or IP address in an alternative name, or an empty string for other types.
 std::string host_in(const GENERAL_NAME& name) {
   if (name.type == GEN_DNS) return string_of(name.d.dNSName);
   if (name.type != GEN_IPADD) return {};
@@ -55,22 +55,22 @@ std::string common_name_in(const X509* certificate) {
   return name;
 }
 
-/// The name that a certificate was made for: the first DNS name among its alternative names, else its common
-/// name. Empty when that is not printable.
+/// Copies the certificate's names to `identity`. The main name is the first DNS alternative name, or else the
+/// common name. It stays empty if that name is not printable.
 void read_names(const X509* certificate, port::PeerIdentity& identity) {
   std::string name;
-  auto* const others =
+  auto* const alternatives =
       static_cast<GENERAL_NAMES*>(X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr));
-  for (int i = 0; i < sk_GENERAL_NAME_num(others); ++i) {
-    const GENERAL_NAME* const other = sk_GENERAL_NAME_value(others, i);
-    std::string host = host_in(*other);
-    if (name.empty() && other->type == GEN_DNS) name = host;
+  for (int i = 0; i < sk_GENERAL_NAME_num(alternatives); ++i) {
+    const GENERAL_NAME* const alternative = sk_GENERAL_NAME_value(alternatives, i);
+    std::string host = host_in(*alternative);
+    if (name.empty() && alternative->type == GEN_DNS) name = host;
     if (!host.empty()) identity.certificate_hosts.push_back(std::move(host));
-    if (other->type != GEN_URI) continue;
-    std::string uri = string_of(other->d.uniformResourceIdentifier);
+    if (alternative->type != GEN_URI) continue;
+    std::string uri = string_of(alternative->d.uniformResourceIdentifier);
     if (is_printable(uri)) identity.certificate_uris.push_back(std::move(uri));
   }
-  GENERAL_NAMES_free(others);
+  GENERAL_NAMES_free(alternatives);
   if (name.empty()) name = common_name_in(certificate);
   if (is_printable(name)) identity.certificate_name = std::move(name);
 }
@@ -82,16 +82,16 @@ class TlsStream final : public Stream {
     method_.reset(BIO_meth_new(BIO_TYPE_SOURCE_SINK, "socket of peerq"));
     if (!method_) throw std::bad_alloc();
     BIO_meth_set_read_ex(method_.get(), [](BIO* bio, char* data, std::size_t size, std::size_t* count) {
-      return of(bio).receive(bio, data, size, *count);
+      return stream_of(bio).receive(bio, data, size, *count);
     });
     BIO_meth_set_write_ex(method_.get(),
                           [](BIO* bio, const char* data, std::size_t size, std::size_t* count) {
-                            of(bio).send(std::as_bytes(std::span(data, size)));
+                            stream_of(bio).send(std::as_bytes(std::span(data, size)));
                             *count = size;
                             return 1;
                           });
     BIO_meth_set_ctrl(method_.get(), [](BIO* bio, int command, long, void*) -> long {
-      if (command == BIO_CTRL_EOF) return of(bio).ended_ ? 1 : 0;
+      if (command == BIO_CTRL_EOF) return stream_of(bio).ended_ ? 1 : 0;
       return command == BIO_CTRL_FLUSH ? 1 : 0;
     });
     BIO* const bio = BIO_new(method_.get());
@@ -99,35 +99,36 @@ class TlsStream final : public Stream {
     BIO_set_data(bio, this);
     BIO_set_init(bio, 1);
     SSL_set_bio(ssl_.get(), bio, bio);
-    // OpenSSL reads on until there is data, whatever comes instead, or until it takes the stream for ended.
+    // OpenSSL keeps reading until it gets application data or the stream ends. Stop an endless series of
+    // control messages by marking the stream as ended.
     SSL_set_msg_callback_arg(ssl_.get(), this);
-    SSL_set_msg_callback(ssl_.get(),
-                         [](int is_sent, int, int type, const void*, std::size_t, SSL* own, void* self) {
-                           if (is_sent != 0 || type != SSL3_RT_HANDSHAKE) return;
-                           if (++static_cast<TlsStream*>(self)->messages_count_ > messages_max)
-                             SSL_set_shutdown(own, SSL_RECEIVED_SHUTDOWN);
-                         });
+    SSL_set_msg_callback(
+        ssl_.get(), [](int is_sent, int, int type, const void*, std::size_t, SSL* own, void* self) {
+          if (is_sent != 0 || type != SSL3_RT_HANDSHAKE) return;
+          if (++static_cast<TlsStream*>(self)->control_messages_count_ > control_messages_max)
+            SSL_set_shutdown(own, SSL_RECEIVED_SHUTDOWN);
+        });
   }
 
   bool has_costly_handshake() const noexcept override { return true; }
 
-  Step handshake() override {
+  IoResult handshake() override {
     const std::lock_guard lock(mutex_);
     ERR_clear_error();
     const int result = SSL_do_handshake(ssl_.get());
-    if (!flush()) return {Step::State::wants_write};
+    if (!flush()) return {IoResult::State::wants_write};
     if (result == 1) return {};
-    Step step = not_done(result);
-    // OpenSSL has no answer for who does not speak TLS at all.
-    if (step.state == Step::State::failed && SSL_get_state(ssl_.get()) == TLS_ST_BEFORE)
-      send_now(tls_spoken_here);
+    IoResult step = result_of(result);
+    // OpenSSL sends no alert to a client that does not use TLS at all.
+    if (step.state == IoResult::State::failed && SSL_get_state(ssl_.get()) == TLS_ST_BEFORE)
+      send_now(tls_required_alert);
     return step;
   }
 
   port::PeerIdentity identity() const override {
     const std::lock_guard lock(mutex_);
-    // Whatever certificate there is here has been accepted.
-    port::PeerIdentity identity = identity_by(SSL_get0_peer_certificate(ssl_.get()));
+    // If there is a certificate, the handshake has verified it.
+    port::PeerIdentity identity = identity_of(SSL_get0_peer_certificate(ssl_.get()));
     constexpr std::string_view label = "EXPORTER-peerq";
     auto& binding = identity.channel_binding.emplace();
     if (SSL_export_keying_material(ssl_.get(), reinterpret_cast<unsigned char*>(binding.data()),
@@ -136,75 +137,75 @@ class TlsStream final : public Stream {
     return identity;
   }
 
-  Step read(std::span<std::byte> room) override {
+  IoResult read(std::span<std::byte> buffer) override {
     const std::lock_guard lock(mutex_);
     ERR_clear_error();
     std::size_t count = 0;
-    const int result = SSL_read_ex(ssl_.get(), room.data(), room.size(), &count);
-    if (messages_count_ > messages_max)
-      return Step::fails(
+    const int result = SSL_read_ex(ssl_.get(), buffer.data(), buffer.size(), &count);
+    if (control_messages_count_ > control_messages_max)
+      return IoResult::failure(
           {errc::frame_invalid, "the other side keeps sending TLS control messages and no data"});
     if (unsent_.size() > unsent_bytes_max)
-      return Step::fails(
+      return IoResult::failure(
           {errc::slow_consumer, "the other side requests TLS key updates but does not read the responses"});
-    if (result != 1) return not_done(result);
-    messages_count_ = 0;
-    return {Step::State::done, count};
+    if (result != 1) return result_of(result);
+    control_messages_count_ = 0;
+    return {IoResult::State::done, count};
   }
 
-  bool holds_input() const override {
+  bool has_buffered_input() const override {
     const std::lock_guard lock(mutex_);
     return SSL_has_pending(ssl_.get()) == 1;
   }
 
-  Step write(FrameQueue& queue) override {
+  IoResult write(FrameQueue& queue) override {
     std::size_t released = 0;
     for (int i = 0;; ++i) {
       std::size_t count = 0;
       {
-        // Taken for each record, so that the reader gets its turn.
+        // Locked once per record, so that the reader is not starved.
         const std::lock_guard lock(mutex_);
-        if (shut_) return Step::fails(errc::closed);
-        if (!flush()) return {Step::State::wants_write, released};
-        if (send_error_ != 0) return Step::fails(socket_error(send_error_));
-        if (queue.empty() || i == records_max) return {Step::State::done, released};
+        if (is_stopped_) return IoResult::failure(errc::closed);
+        if (!flush()) return {IoResult::State::wants_write, released};
+        if (send_error_ != 0) return IoResult::failure(socket_error(send_error_));
+        if (queue.empty() || i == records_max) return {IoResult::State::done, released};
         count = encrypt(queue);
-        if (count == 0) return Step::fails(tls_error(ssl_.get(), SSL_ERROR_SSL));
+        if (count == 0) return IoResult::failure(tls_error(ssl_.get(), SSL_ERROR_SSL));
       }
       released += queue.take(count);
     }
   }
 
-  Step finish() override {
+  IoResult finish() override {
     const std::lock_guard lock(mutex_);
     if ((SSL_get_shutdown(ssl_.get()) & SSL_SENT_SHUTDOWN) == 0) SSL_shutdown(ssl_.get());
-    if (!flush()) return {Step::State::wants_write};
+    if (!flush()) return {IoResult::State::wants_write};
     ::shutdown(socket_, SHUT_WR);
     return {};
   }
 
-  void shut() override {
+  void stop_writes() override {
     const std::lock_guard lock(mutex_);
-    shut_ = true;
+    is_stopped_ = true;
   }
 
  private:
   static constexpr std::size_t record_size = SSL3_RT_MAX_PLAIN_LENGTH;
-  /// That one call of `write` makes.
+  /// The limit for one call of `write`.
   static constexpr int records_max = 16;
-  /// AES-GCM is good for 2^24.5 records of one key (RFC 8446, 5.5).
+  /// AES-GCM is safe for 2^24.5 records per key (RFC 8446, 5.5).
   static constexpr std::uint64_t records_per_key = std::uint64_t{1} << 23;
-  /// Of TLS itself, one after the other: a handshake has fewer, and then there is a new key now and then.
-  static constexpr int messages_max = 16;
-  /// A record, and answers to new keys.
+  /// The limit for consecutive control messages. A handshake needs fewer, and key updates are rare.
+  static constexpr int control_messages_max = 16;
+  /// Enough for one record and the replies to key updates.
   static constexpr std::size_t unsent_bytes_max = record_size + std::size_t{64} * 1024;
 
-  /// An alert in plain text, by which the plain stream of the other side knows what it has met.
-  static constexpr auto tls_spoken_here =
+  /// An unencrypted alert, from which a remote `PlainStream` detects that this side uses TLS.
+  static constexpr auto tls_required_alert =
       std::to_array<std::byte>({std::byte{SSL3_RT_ALERT}, std::byte{3}, std::byte{3}, std::byte{0},
                                 std::byte{2}, std::byte{SSL3_AL_FATAL}, std::byte{TLS1_AD_PROTOCOL_VERSION}});
 
-  static TlsStream& of(BIO* bio) noexcept { return *static_cast<TlsStream*>(BIO_get_data(bio)); }
+  static TlsStream& stream_of(BIO* bio) noexcept { return *static_cast<TlsStream*>(BIO_get_data(bio)); }
 
   int receive(BIO* bio, char* data, std::size_t size, std::size_t& count) noexcept {
     BIO_clear_retry_flags(bio);
@@ -218,13 +219,14 @@ class TlsStream final : public Stream {
     return 0;
   }
 
-  /// Never blocks and never fails for OpenSSL: what the socket does not take waits for `flush`.
+  /// Never blocks or reports a failure to OpenSSL. Bytes that the socket does not accept are kept for
+  /// `flush`.
   void send(Bytes bytes) {
     if (unsent_.empty()) bytes = bytes.subspan(send_now(bytes));
     unsent_.insert(unsent_.end(), bytes.begin(), bytes.end());
   }
 
-  /// Returns how many bytes are done with; after an error all are.
+  /// Returns the number of bytes consumed. After an error, all bytes are discarded.
   std::size_t send_now(Bytes bytes) noexcept {
     if (send_error_ != 0) return bytes.size();
     const ssize_t count = ::send(socket_, bytes.data(), bytes.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
@@ -242,8 +244,8 @@ class TlsStream final : public Stream {
     return unsent_.empty();
   }
 
-  /// Sends the next record: out of one buffer if that has enough, else out of several. Returns its size, 0
-  /// when that failed.
+  /// Sends the next record, joining several buffers if the first does not fill it. Returns the size of its
+  /// plaintext, or 0 on failure.
   std::size_t encrypt(const FrameQueue& queue) {
     std::array<iovec, 64> parts;  // NOLINT: filled as far as it is used
     const std::size_t parts_count = queue.gather(parts);
@@ -265,33 +267,34 @@ class TlsStream final : public Stream {
     return SSL_write_ex(ssl_.get(), data, size, &count) == 1 ? count : 0;
   }
 
-  Step not_done(int result) {
+  IoResult result_of(int result) {
     switch (const int error = SSL_get_error(ssl_.get(), result)) {
-      case SSL_ERROR_WANT_READ: return {Step::State::wants_read};
-      case SSL_ERROR_WANT_WRITE: return {Step::State::wants_write};
-      case SSL_ERROR_ZERO_RETURN: return {Step::State::ended};
-      default: return Step::fails(tls_error(ssl_.get(), error));
+      case SSL_ERROR_WANT_READ: return {IoResult::State::wants_read};
+      case SSL_ERROR_WANT_WRITE: return {IoResult::State::wants_write};
+      case SSL_ERROR_ZERO_RETURN: return {IoResult::State::ended};
+      default: return IoResult::failure(tls_error(ssl_.get(), error));
     }
   }
 
   const int socket_;
+  /// Guards the fields below.
   mutable std::mutex mutex_;
   // Used by the BIO that `ssl_` owns, so destroyed after it.
   std::unique_ptr<BIO_METHOD, FreeBioMethod> method_;
   SslPointer ssl_;
-  /// Encrypted bytes that the socket did not take: of one record, and of what OpenSSL itself has to say.
+  /// Encrypted bytes that the socket has not accepted: at most one data record, and control messages.
   std::vector<std::byte> unsent_;
   std::uint64_t records_count_ = 0;
-  /// Since the last data.
-  int messages_count_ = 0;
+  /// The number of control messages since the last application data.
+  int control_messages_count_ = 0;
   int send_error_ = 0;
   bool ended_ = false;
-  bool shut_ = false;
+  bool is_stopped_ = false;
 };
 
 }  // namespace
 
-port::PeerIdentity identity_by(const X509* certificate) {
+port::PeerIdentity identity_of(const X509* certificate) {
   port::PeerIdentity identity;
   identity.is_private = true;
   if (certificate != nullptr) read_names(certificate, identity);

@@ -51,6 +51,15 @@ Result<void> reserve_upgrade_space(const DataDirectory& directory) {
   return written;
 }
 
+void warn_if_unmarked(const DirectoryLock& lock, const port::StoreOptions& options, Observer& observer) {
+  if (lock.mark_error() == 0 || options.has_only_data) return;
+  const Error cause =
+      file_error(lock.mark_error(), options.directory, "the directory itself cannot be locked");
+  observer.log(LogLevel::warning,
+               cause.detail +
+                   "; only its files LOCK and log/lock.mdb keep a second writer out, so do not remove them");
+}
+
 /// The port::Store over an open data directory.
 class DirectoryStore final : public port::Store {
  public:
@@ -116,6 +125,11 @@ class DirectoryStore final : public port::Store {
     return lock ? shrinker_->step() : port::ShrinkProgress::blocked;
   }
   bool claim_room(std::uint64_t bytes) override { return space_->claim_sends(bytes); }
+  bool reserve_replicas(std::uint32_t count) override {
+    space_->measure_room(budget_->total());
+    return space_->reserve_replicas(count);
+  }
+  void release_replicas() override { space_->release_replicas(); }
 
  private:
   SpacePlan allocate_space(const port::StoreOptions& options, std::uint64_t disk_bytes, Observer& observer);
@@ -229,6 +243,7 @@ Result<void> DirectoryStore::open(const port::StoreOptions& options, const Direc
                                    bytes_without_holes(directory_.state_folder() + "/data.mdb");
   auto lock = DirectoryLock::take(directory_.path(), sharing);
   if (!lock) return std::move(lock).error();
+  warn_if_unmarked(**lock, options, observer);
   // The facts were read without the lock. Files that another process has completed must not count as partial.
   const auto format = directory_.format();
   if (!format) return format.error();
@@ -276,6 +291,7 @@ Result<void> DirectoryStore::open(const port::StoreOptions& options, const Direc
                                                                   .budget = budget_.get(),
                                                                   .surplus_min = plan.surplus_min,
                                                                   .options = shrink_});
+  space_->end_reservation();
   return {};
 }
 
@@ -414,6 +430,9 @@ Result<std::unique_ptr<port::Store>> open_store(const port::StoreOptions& option
   if (!maps) return std::move(maps).error();
   auto member = join_share(std::move(share), options, *facts, *maps);
   if (!member) return std::move(member).error();
+  // The reserves are sized for the space that this store may use.
+  if (*member != nullptr && facts->free_bytes > (*member)->withheld_bytes())
+    facts->free_bytes -= (*member)->withheld_bytes();
   if (!facts->complete()) {
     if (auto made = directory.make(); !made) return std::move(made).error();
   }

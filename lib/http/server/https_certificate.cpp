@@ -4,7 +4,7 @@
 #include <optional>
 #include <utility>
 
-#include "http/server/tls_context.hpp"
+#include "http/server/tls_profile.hpp"
 #include "os/net/tls_validity.hpp"
 
 namespace peerq::http::server {
@@ -14,7 +14,7 @@ namespace {
 class HttpsCertificate final : public port::Listener {
  public:
   HttpsCertificate(std::string address, const TlsOptions& options)
-      : address_(std::move(address)), tls_(options, std::make_shared<Observer>()) {}
+      : address_(std::move(address)), tls_(options, https_profile()) {}
 
   const std::string& address() const noexcept override { return address_; }
 
@@ -22,14 +22,14 @@ class HttpsCertificate final : public port::Listener {
     const std::lock_guard lock(mutex_);
     const auto context = tls_.current();
     if (!context) return std::nullopt;
-    return os::shortest_validity(context.get());
+    return os::shortest_validity(context->get());
   }
 
  private:
   const std::string address_;
   mutable std::mutex mutex_;
   /// The listeners' context belongs to their thread. This one logs no reloads, because that one does.
-  mutable TlsContext tls_;
+  mutable os::TlsContext tls_;
 };
 
 }  // namespace

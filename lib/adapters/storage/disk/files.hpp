@@ -8,26 +8,12 @@
 #include <system_error>
 #include <utility>
 
+#include "os/descriptor.hpp"
 #include "peerq/base/result.hpp"
 
 namespace peerq::storage {
 
-/// Owns a file descriptor and closes it on destruction. A negative number means none.
-class Descriptor {
- public:
-  explicit Descriptor(int number = -1) noexcept : number_(number) {}
-  Descriptor(Descriptor&& other) noexcept : number_(std::exchange(other.number_, -1)) {}
-  Descriptor& operator=(Descriptor&& other) noexcept {
-    std::swap(number_, other.number_);
-    return *this;
-  }
-  ~Descriptor();
-
-  int number() const noexcept { return number_; }
-
- private:
-  int number_;
-};
+using os::Descriptor;
 
 /// Maps an errno value: storage_full for a full disk, limit_exceeded for a resource limit, else
 /// data_dir_unsupported.
@@ -58,6 +44,11 @@ bool is_unlinked(int descriptor) noexcept;
 
 /// The free space of the file system that holds an open file; 0 on an error.
 std::uint64_t free_bytes_of(int descriptor);
+
+/// Keeps root from following the symbolic links in another user's data directory, except those that lead to a
+/// folder of the same user. LMDB opens its files by path, so they are checked beforehand.
+/// **Errors** data_dir_unsupported.
+Result<void> check_links(const std::string& directory);
 
 /// Succeeds if the path exists already.
 Result<void> make_directory(const std::string& path);
