@@ -10,11 +10,13 @@ void DispatchOrder::add(HeldPtr held) {
   if (lease == nullptr) return ready_.push_back(std::move(held));
   const auto [at, is_new] = groups_.try_emplace(std::string(held->delivery.group_id()));
   Group& group = at->second;
-  if (group.newest != lease) group.newest_renewal = std::make_shared<LeaseRenewal>();
-  group.newest = lease;
-  held->shared_renewal = group.newest_renewal;
-  group.waiting.push_back(std::move(held));
-  if (is_new) advance(at);
+  if (is_new) group.current = held;
+  // The previous message keeps its lease alive, so no other lease can have that address.
+  const Held& previous = group.waiting.empty() ? *group.current : *group.waiting.back();
+  const bool shares_lease = !is_new && previous.group_lease() == lease;
+  held->shared_renewal = shares_lease ? previous.shared_renewal : std::make_shared<LeaseRenewal>();
+  std::deque<HeldPtr>& queue = is_new ? ready_ : group.waiting;
+  queue.push_back(std::move(held));
 }
 
 HeldPtr DispatchOrder::take() {
@@ -74,7 +76,7 @@ DispatchOrder::Groups::iterator DispatchOrder::group_of(const Held& held) {
 }
 
 void DispatchOrder::advance(Groups::iterator group) {
-  auto& [current, waiting, newest, renewal] = group->second;
+  auto& [current, waiting] = group->second;
   if (waiting.empty()) {
     groups_.erase(group);
     return;

@@ -58,7 +58,7 @@ using HeldPtr = std::shared_ptr<Held>;
 /// **Thread** one at a time: guarded by its consumer's mutex.
 class DispatchOrder {
  public:
-  /// Adds a received message. Messages of one group must be added in their order.
+  /// Adds a received message. Messages of one group must be added in their order, one lease after the other.
   void add(HeldPtr held);
   /// The number of messages that `take` could return now.
   std::size_t ready() const noexcept { return ready_.size(); }
@@ -80,9 +80,6 @@ class DispatchOrder {
     /// The head of the group: either ready or being handled.
     HeldPtr current;
     std::deque<HeldPtr> waiting;
-    /// The lease of the most recently added message, and its renewal state.
-    const GroupLease* newest = nullptr;
-    std::shared_ptr<LeaseRenewal> newest_renewal;
   };
   using Groups = std::unordered_map<std::string, Group>;
 

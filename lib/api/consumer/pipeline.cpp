@@ -273,7 +273,10 @@ void ConsumerPipeline::call_executor() {
   }
   try {
     const UserCode scope(with_.key, UserCode::Kind::executor);
-    with_.options.executor([self = shared_from_this()] { self->run_next(); });
+    // The task counts once in `scheduled_`, even if the executor runs it again.
+    with_.options.executor([self = shared_from_this()]() mutable {
+      if (const auto pipeline = std::exchange(self, nullptr)) pipeline->run_next();
+    });
   } catch (...) {
     contain([this] {
       const Error error(errc::limit_exceeded, "the consumer's executor refused a task: " +

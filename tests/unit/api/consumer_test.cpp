@@ -1,0 +1,73 @@
+// A consumer's bookkeeping, in virtual time or without a node.
+
+#include <catch2/catch_test_macros.hpp>
+#include <chrono>
+#include <memory>
+#include <utility>
+
+#include "api/consumer/dispatch_order.hpp"
+#include "api/node_state.hpp"
+#include "peerq/consumer.hpp"
+#include "peerq/testkit/node.hpp"
+
+namespace peerq::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+detail::HeldPtr held_under(detail::GroupLease& lease) {
+  auto state = std::make_shared<detail::DeliveryState>();
+  state->group_id = "group";
+  state->group_lease = std::shared_ptr<detail::GroupLease>(&lease, [](detail::GroupLease*) {});
+  return std::make_shared<detail::Held>(detail::Access::delivery(std::move(state)));
+}
+
+TEST_CASE("S65 a group's new lease is extended although it has the address of a lease that was lost") {
+  detail::GroupLease of_running_handler;
+  detail::GroupLease reused_by_allocator;
+  detail::DispatchOrder order;
+  order.add(held_under(of_running_handler));
+  REQUIRE(order.take()->begun);
+  {
+    const auto lost = held_under(reused_by_allocator);
+    order.add(lost);
+    lost->renewal().extend_after = SteadyTime::never();
+    REQUIRE(order.drop_lease_of(*lost).size() == 1);
+  }
+  const auto first = held_under(reused_by_allocator);
+  const auto second = held_under(reused_by_allocator);
+  order.add(first);
+  order.add(second);
+  CHECK(first->renewal().extend_after == SteadyTime());
+  CHECK(&first->renewal() == &second->renewal());
+}
+
+TEST_CASE("a consumer goes on if its executor runs a task twice") {
+  testkit::Simulation simulation;
+  Node node = testkit::open_node(simulation).value();
+  const Queue queue = node.create_queue("jobs").value();
+  for (int i = 0; i < 3; ++i) REQUIRE(queue.send("job"));
+  const auto run_twice = [](Task task) {
+    task();
+    task();
+  };
+  const Consumer consumer(queue, {.executor = run_twice}, [](const Delivery&) {});
+  simulation.run_for(1s);
+  CHECK(consumer.statistics().handled == 3);
+  CHECK(queue.statistics().value().deleted == 3);
+}
+
+TEST_CASE("a consumer whose executor drops its tasks releases their messages when it stops") {
+  testkit::Simulation simulation;
+  Node node = testkit::open_node(simulation).value();
+  const Queue queue = node.create_queue("jobs").value();
+  REQUIRE(queue.send("job"));
+  Consumer consumer(queue, {.executor = [](const Task&) {}}, [](const Delivery&) {});
+  simulation.run_for(1s);
+  REQUIRE(queue.statistics().value().in_flight == 1);
+  CHECK(consumer.stop_within(1s));
+  CHECK(queue.statistics().value().ready == 1);
+}
+
+}  // namespace
+}  // namespace peerq::test
