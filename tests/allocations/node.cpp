@@ -2,9 +2,13 @@
 
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
+#include <cstdint>
+#include <optional>
 #include <thread>
 
 #include "allocations/sweep.hpp"
+#include "integration/support/eventually.hpp"
+#include "integration/support/temporary_directory.hpp"
 #include "runtime/thread_pool.hpp"
 
 namespace peerq::test {
@@ -129,6 +133,25 @@ TEST_CASE("allocations: calls of several steps are answered once") {
 
 TEST_CASE("allocations: a consumer stops, whichever allocation fails") {
   CHECK(sweep_allocations(use_consumer, GENERATE(std::int64_t{1}, FailingAllocations::all), 20) == "");
+}
+
+TEST_CASE("allocations: a consumer returns a failed message or reports an error") {
+  const std::int64_t successes = GENERATE(0, 1, 2);
+  const TemporaryDirectory directory;
+  Node node = Node::open({.data_dir = directory.inside("data")}).value();
+  QueueOptions options;
+  options.max_receives = 2;
+  const Queue queue = node.create_queue("orders", options).value();
+  REQUIRE(queue.send("fails once"));
+  std::optional<FailingAllocations> failing;
+  const Consumer consumer(queue, {.concurrency = 2}, [&](const Delivery& delivery) {
+    if (delivery.receive_count() == 2) return done;
+    std::this_thread::sleep_for(50ms);  // the other threads become idle
+    failing.emplace(successes);
+    return retry_in(0ms);
+  });
+  const FailingAllocations::Exempt exempt;
+  CHECK(eventually([&] { return consumer.statistics().handled == 2 || !consumer.status(); }));
 }
 
 }  // namespace

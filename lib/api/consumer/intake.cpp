@@ -1,6 +1,7 @@
 #include "api/consumer/intake.hpp"
 
 #include <algorithm>
+#include <new>
 #include <utility>
 
 namespace peerq::detail {
@@ -61,13 +62,17 @@ bool ConsumerIntake::must_run_alone(const Delivery& delivery) const {
   return delivery.failure().last_error.empty() || delivery.sent_at() < started_;
 }
 
-void ConsumerIntake::note_handled(const Delivery& delivery, bool succeeded) {
+void ConsumerIntake::note_handled(const Delivery& delivery, bool succeeded) noexcept {
   if (!may_isolate_) return;
   if (is_last(delivery)) {
     failed_here_.erase(delivery.id());
   } else if (!succeeded && delivery.receive_count() + 1 == max_receives_) {
     if (failed_here_.size() == failed_here_max) failed_here_.clear();
-    failed_here_.insert(delivery.id());
+    try {
+      failed_here_.insert(delivery.id());
+    } catch (const std::bad_alloc&) {
+      // At worst, the message's last attempt runs alone.
+    }
   }
 }
 

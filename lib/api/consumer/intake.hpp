@@ -40,7 +40,7 @@ class ConsumerIntake {
   void note_arrival(const ReceiveOptions& options, std::span<const Delivery> arrived,
                     const std::unordered_set<HeldPtr>& held);
   /// A handler has ended for this delivery, so the attempt did not end in a crash.
-  void note_handled(const Delivery& delivery, bool succeeded);
+  void note_handled(const Delivery& delivery, bool succeeded) noexcept;
   bool must_run_alone(const Delivery& delivery) const;
   /// Messages are taken one at a time.
   bool is_isolating() const noexcept { return isolating_; }
