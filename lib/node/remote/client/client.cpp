@@ -209,12 +209,12 @@ void Client::on_answer(std::uint64_t link, port::Answer& answer) {
   // If the call was abandoned, this may be the last owner of its request, which must not be destroyed under
   // the lock.
   std::shared_ptr<Request> abandoned;
-  std::vector<std::shared_ptr<node::SettleRequest>> releases;
   {
     std::unique_lock lock(mutex_);
     const ClientLink& current = connections_.connector().link();
     PendingCall* const call = dispatcher_.find(answer.number);
-    if (link != current.id || call == nullptr) return;
+    // Only a faulty server answers a call twice, or one that this connection has not carried.
+    if (link != current.id || call == nullptr || !call->sent) return;
     // A failed host is about to unlock, and the next one gets the calls. A backup can fail without its node.
     if (config_.directory != nullptr && answer.error == errc::node_failed &&
         !node::asks(*call->request, port::Question::backup)) {
@@ -222,15 +222,21 @@ void Client::on_answer(std::uint64_t link, port::Answer& answer) {
       return on_end(link, answer.error);
     }
     if (call->is_abandoned) abandoned = call->request;
+    const bool is_of_consumer = call->request->is_of_consumer;
     const bool is_in_burst = link == burst_link_;
     // For answers that finish their calls, once at the end of the burst is enough.
     if (!is_in_burst || call->is_abandoned || answer.error.code != errc::ok) connections_.on_answer();
-    releases = dispatcher_.on_answer(*call, std::move(answer), current.server_time,
-                                     is_in_burst ? answered_ : effects.done);
+    const auto releases = dispatcher_.on_answer(*call, std::move(answer), current.server_time,
+                                                is_in_burst ? answered_ : effects.done);
     if (is_in_burst && releases.empty()) return;
+    // The releases replace the receive under the same lock, so a close that waited for it waits for them.
+    for (const auto& release : releases) {
+      release->is_of_consumer = is_of_consumer;
+      dispatcher_.add(release);
+      connections_.on_call_added();
+    }
     effects.made_progress = is_closing_;
   }
-  for (auto& release : releases) submit(std::move(release));
   effects.flushes = true;
   perform(effects);
 }

@@ -84,6 +84,46 @@ TEST_CASE("a client that closes in the middle of a burst completes the calls tha
   CHECK(told == errc::ok);
 }
 
+TEST_CASE("a client ignores answers to calls that are finished or unknown or not yet sent") {
+  std::optional<errc> told;
+  SimulatedServer served;
+  const Queue queue = served.client.create_queue("orders").value();
+  REQUIRE(queue.send("first"));
+  served.wire->frozen.insert(first_address);
+  served.wire->lose();
+  queue.send_async("second", {}, noting<Sent>(told));
+  served.run_for(200ms);
+  REQUIRE(served.wire->dials() == 2);
+  // The new connection has not logged in, so it has carried no call.
+  port::Answer answer;
+  answer.reply.items.resize(1);
+  for (answer.number = 0; answer.number < 20; ++answer.number)
+    served.wire->say(wire::make_protocol_codec()->encode(answer).front());
+  served.run_for(100ms);
+  CHECK_FALSE(told.has_value());
+  served.wire->thaw();
+  served.run_for(1s);
+  CHECK(told == errc::ok);
+  CHECK(drained(queue) == std::vector<std::string>{"first", "second"});
+}
+
+TEST_CASE("S23 a client that is closing releases the messages in a late answer") {
+  std::optional<errc> told;
+  SimulatedServer served({first_address}, {.disk = {.log_sync = {50ms, 50ms}}});
+  const Queue queue = served.client.create_queue("orders").value();
+  const Queue at_server = served.node.open_queue("orders").value();
+  REQUIRE(at_server.send("job"));
+  queue.receive_async({.timeout = 500ms}, noting<std::vector<Delivery>>(told));
+  served.run_for(20ms);
+  served.network->set_paused(true);
+  served.run_for(1s);
+  REQUIRE(told == errc::timeout);
+  REQUIRE(at_server.statistics().value().in_flight == 1);
+  served.simulation.scheduler().after(10ms, [&served] { served.network->set_paused(false); });
+  CHECK(served.client.close());
+  CHECK(at_server.statistics().value().ready == 1);
+}
+
 TEST_CASE("a client that closes first writes the sends that linger") {
   int succeeded = 0;
   SimulatedServer served;
