@@ -128,7 +128,15 @@ void StoreRunner::find_held_calls(const std::shared_ptr<std::atomic<bool>>& foun
 }
 
 void StoreRunner::cancel(Cancellation cancellation) {
-  Strand& strand = strand_of(*cancellation.target);
+  Request& target = *cancellation.target;
+  // The shard is read once, because the router may be taking the target to a spread shard right now.
+  const ShardId shard = target.shard;
+  const bool is_for_root_queue = parts_->is_root() && target.scope == Scope::queue;
+  if (is_for_root_queue && engine::is_spread(shard)) {
+    target.cancelled = true;
+    return;
+  }
+  Strand& strand = is_for_root_queue ? parts_->shard(shard).strand : strand_of(target);
   const auto has_strand = [&strand](const auto& loop) { return &loop->parts.strand == &strand; };
   Dispatcher& dispatcher = (*std::ranges::find_if(parts_->loops, has_strand))->parts.dispatcher;
   strand.post(Task([&dispatcher, cancellation = std::move(cancellation)]() mutable {

@@ -324,9 +324,14 @@ bool Router::try_cancel(const node::Cancellation& cancellation) {
   // A request that names spread queues and a shard of the root may not have reached the router yet.
   const ShardId shard = target->shard;
   if (shard == node::undecided_shard || (is_spread && !engine::is_spread(shard))) return false;
+  // Neither may a request for a queue that has left the root, unless it has been waiting there since before.
+  const bool may_be_unrouted = names_moved_queue(*target);
+  const bool is_receive = target->kind == node::Kind::receive;
+  // The root's strand must not find it waiting at another shard, so the mark comes before `cancel_sent` reads
+  // the shard again. A receive is never passed on as a whole.
+  if (may_be_unrouted && !is_receive) target->cancelled = true;
   cancel_sent(cancellation);
-  // Neither may a receive for a queue that has left the root, unless it has been waiting there since before.
-  return target->kind != node::Kind::receive || !names_moved_queue(*target);
+  return target->shard == shard && !(may_be_unrouted && is_receive);
 }
 
 bool Router::cancel_split(const node::Cancellation& cancellation) {
