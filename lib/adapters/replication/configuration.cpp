@@ -55,14 +55,20 @@ bool take_server(Bytes& rest, Server& server) {
 
 }  // namespace
 
+bool is_valid_configuration(const std::vector<Server>& servers) {
+  for (const Server& server : servers) {
+    if (server.id == PeerId(0) || server.address.find('\0') != std::string::npos) return false;
+  }
+  return !servers.empty() && distinct(servers);
+}
+
 SharedBytes encode_configuration(const std::vector<Server>& servers) {
-  PEERQ_ASSERT(!servers.empty() && distinct(servers));
+  PEERQ_ASSERT(is_valid_configuration(servers));
   std::string out;
   engine::RowWriter writer(out);
   writer.field(format);
   writer.field(std::uint64_t{servers.size()});
   for (const auto& server : servers) {
-    PEERQ_ASSERT(server.id != PeerId(0) && server.address.find('\0') == std::string::npos);
     writer.field(server.id);
     writer.rest(server.address);
     writer.field(std::uint8_t{0});

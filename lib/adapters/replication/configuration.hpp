@@ -44,7 +44,10 @@ inline port::LogRecord configuration_of(const port::SnapshotMeta& snapshot) {
           SharedBytes::copy(as_bytes(snapshot.configuration))};
 }
 
-/// The servers, in the order that the cluster agreed on: at least one, ids and addresses distinct.
+/// Whether there is a server, ids and addresses are distinct, no id is 0, and no address has a NUL character.
+bool is_valid_configuration(const std::vector<Server>& servers);
+
+/// The servers, in the order that the cluster agreed on. Requires `is_valid_configuration`.
 PEERQ_TESTKIT_API SharedBytes encode_configuration(const std::vector<Server>& servers);
 
 /// **Errors** corrupt: not what `encode_configuration` could have written, to the last byte.

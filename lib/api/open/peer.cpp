@@ -166,6 +166,7 @@ Error PeerOpening::check() const {
   if (!setup_.is_listed()) in_order.push_back(setup_.options.address);
   for (const auto& [address, local] : setup_.options.local_addresses) in_order.push_back(local);
   for (const std::string& address : in_order) {
+    if (address.find('\0') != std::string::npos) return invalid("an address contains a NUL character");
     if (remote::transport_for(setup_.transports, address) == nullptr)
       return invalid(remote::no_transport_text(address));
     const bool is_open =
@@ -215,6 +216,9 @@ Result<void> PeerOpening::bootstrap(const NodeDependencies& parts, port::StoreOp
   if (setup_.is_listed()) {
     const auto formed = discover_initial_members(setup_, parts, *id);
     if (formed) {
+      if (!replication::is_valid_configuration(formed->members))
+        return Error(errc::frame_invalid,
+                     "cluster: a peer reported an initial member with an invalid or repeated id or address");
       store.identity = formed->identity;
       store.identity->peer = *id;
       store.initial_configuration = replication::encode_configuration(formed->members);

@@ -1,0 +1,73 @@
+// Initial members that cannot be stored in a log make `Node::open` fail.
+
+#include <catch2/catch_test_macros.hpp>
+#include <chrono>
+#include <memory>
+#include <string>
+#include <utility>
+#include <variant>
+
+#include "harness/storage/scratch_directory.hpp"
+#include "peerq/node.hpp"
+#include "peerq/transports/inproc.hpp"
+#include "wire/protocol.hpp"
+
+namespace peerq::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+/// The second of two initial members. It reports that its id is 0.
+class MemberWithoutId final : public port::ConnectionHandler {
+ public:
+  explicit MemberWithoutId(std::shared_ptr<port::Connection> connection)
+      : connection_(std::move(connection)) {}
+
+  void on_open() override {}
+  void on_frame(SharedBytes frame) override {
+    const auto decoder = codec_->make_decoder();
+    const port::ProtocolMessage* const message = decoder->decode_from_peer(std::move(frame)).value().message;
+    if (const auto* hello = std::get_if<port::Hello>(message)) {
+      send(port::Greeting{.cluster = hello->cluster, .peer = PeerId(2)});
+    } else if (std::holds_alternative<port::Login>(*message)) {
+      send(port::Welcome());
+    } else {
+      send(port::BootstrapStatus{.peer = PeerId(0)});
+    }
+  }
+  void on_end(const Error&) override { connection_.reset(); }
+
+ private:
+  void send(const port::ProtocolMessage& message) { (void)connection_->send(codec_->encode(message)); }
+
+  std::shared_ptr<port::Connection> connection_;
+  const std::shared_ptr<port::ProtocolCodec> codec_ = wire::make_protocol_codec();
+};
+
+TEST_CASE("initial members: a peer that reports the id 0 is an error") {
+  const ScratchDirectory scratch;
+  const auto transport = make_inproc_transport();
+  const auto listener = transport->listen("inproc://b", {}, [](std::shared_ptr<port::Connection> connection) {
+    return std::make_shared<MemberWithoutId>(std::move(connection));
+  });
+  REQUIRE(listener);
+  NodeOptions options{.data_dir = scratch / "data"};
+  options.cluster = ClusterOptions{.address = "inproc://a",
+                                   .peers = {"inproc://a", "inproc://b"},
+                                   .forming_timeout = 20s,
+                                   .transports = {transport}};
+  CHECK(Node::open(options).error() == errc::frame_invalid);
+}
+
+TEST_CASE("initial members: an address with a NUL character is an error") {
+  const ScratchDirectory scratch;
+  NodeOptions options{.data_dir = scratch / "data"};
+  SECTION("in a new directory") {}
+  SECTION("in the directory of a single node") { REQUIRE(Node::open(options)); }
+  const std::string address = std::string("inproc://a") + '\0';
+  options.cluster = ClusterOptions{.address = address, .peers = {address}};
+  CHECK(Node::open(options).error() == errc::invalid_argument);
+}
+
+}  // namespace
+}  // namespace peerq::test
