@@ -2,6 +2,7 @@
 
 #include <openssl/core_names.h>
 #include <openssl/crypto.h>
+#include <openssl/err.h>
 #include <openssl/evp.h>
 
 #include <algorithm>
@@ -10,8 +11,7 @@
 #include <cstring>
 #include <memory>
 #include <random>
-
-#include "peerq/base/assert.hpp"
+#include <stdexcept>
 
 namespace peerq::http {
 namespace {
@@ -40,12 +40,20 @@ const unsigned char* unsigned_data(std::string_view bytes) noexcept {
   return reinterpret_cast<const unsigned char*>(bytes.empty() ? "" : bytes.data());
 }
 
+/// The exception fails the request, and is logged.
+void require_of_openssl(bool has_succeeded, const char* algorithm) {
+  if (has_succeeded) return;
+  ERR_clear_error();  // the thread's TLS connections would take these errors for theirs
+  throw std::runtime_error(std::string("OpenSSL cannot compute ") + algorithm +
+                           ": it is out of memory, or its configuration does not provide that algorithm");
+}
+
 /// Fetching an algorithm costs more than hashing a small message, so each thread keeps one of these.
 class Digest {
  public:
   // MD5 serves only as a checksum, so it must be available on a system in FIPS mode too.
   explicit Digest(const char* name) : algorithm_(EVP_MD_fetch(nullptr, name, "-fips"), EVP_MD_free) {
-    PEERQ_ASSERT(algorithm_ != nullptr && context_ != nullptr);
+    require_of_openssl(algorithm_ != nullptr && context_ != nullptr, name);
   }
 
   std::string hex_of(std::string_view bytes) {
@@ -54,7 +62,7 @@ class Digest {
     const bool done = EVP_DigestInit_ex2(context_.get(), algorithm_.get(), nullptr) == 1 &&
                       EVP_DigestUpdate(context_.get(), bytes.data(), bytes.size()) == 1 &&
                       EVP_DigestFinal_ex(context_.get(), digest.data(), &size) == 1;
-    PEERQ_ASSERT(done);
+    require_of_openssl(done, EVP_MD_get0_name(algorithm_.get()));
     return to_hex({reinterpret_cast<const char*>(digest.data()), size});
   }
 
@@ -68,13 +76,13 @@ using MacContext = std::unique_ptr<EVP_MAC_CTX, void (*)(EVP_MAC_CTX*)>;
 MacContext make_hmac_sha256_context() {
   const std::unique_ptr<EVP_MAC, void (*)(EVP_MAC*)> hmac(EVP_MAC_fetch(nullptr, "HMAC", nullptr),
                                                           EVP_MAC_free);
-  PEERQ_ASSERT(hmac != nullptr);
+  require_of_openssl(hmac != nullptr, "HMAC-SHA256");
   MacContext context(EVP_MAC_CTX_new(hmac.get()), EVP_MAC_CTX_free);
   std::string digest = "SHA256";
   const std::array parameters = {OSSL_PARAM_construct_utf8_string(OSSL_MAC_PARAM_DIGEST, digest.data(), 0),
                                  OSSL_PARAM_construct_end()};
   const bool ready = context != nullptr && EVP_MAC_CTX_set_params(context.get(), parameters.data()) == 1;
-  PEERQ_ASSERT(ready);
+  require_of_openssl(ready, "HMAC-SHA256");
   return context;
 }
 
@@ -211,7 +219,7 @@ std::string hmac_sha256(std::string_view key, std::string_view bytes) {
       EVP_MAC_init(context.get(), unsigned_data(key), key.size(), nullptr) == 1 &&
       EVP_MAC_update(context.get(), unsigned_data(bytes), bytes.size()) == 1 &&
       EVP_MAC_final(context.get(), reinterpret_cast<unsigned char*>(mac.data()), &size, mac.size()) == 1;
-  PEERQ_ASSERT(done && size == mac.size());
+  require_of_openssl(done && size == mac.size(), "HMAC-SHA256");
   return mac;
 }
 
