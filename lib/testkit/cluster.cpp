@@ -14,7 +14,6 @@
 #include "api/open/identification.hpp"
 #include "api/open/node_dependencies.hpp"
 #include "api/open/peer.hpp"
-#include "peerq/base/assert.hpp"
 #include "peerq/port/executor.hpp"
 #include "peerq/port/observer.hpp"
 #include "remote/peer/peer_certificate.hpp"
@@ -259,11 +258,23 @@ class SimCluster::Network final : public port::PeerNetwork {
   std::shared_ptr<int> alive_ = std::make_shared<int>();
 };
 
+namespace {
+
+Error wrong_peer_state(std::size_t peer, const char* state) {
+  return {errc::invalid_argument, "simulated peer " + std::to_string(peer) + " is " + state};
+}
+
+Error needs_full_stack(const std::string& feature) {
+  return {errc::invalid_argument, feature + " needs SimClusterOptions::full_stack"};
+}
+
+}  // namespace
+
 SimCluster::SimCluster(const SimClusterOptions& options)
     : options_(options),
       scheduler_(options.seed),
       network_(std::make_unique<SimNetwork>(scheduler_, options_.links)) {
-  PEERQ_ASSERT(options.full_stack || !options.spread);
+  if (options.spread && !options.full_stack) throw BadResult(needs_full_stack("spread"));
   // Of its own, so that what else the seed decides does not depend on these clocks.
   std::mt19937_64 random(options.seed ^ 0xc10c'c10c);
   for (std::size_t i = 0; i < options.peers; ++i) {
@@ -330,7 +341,7 @@ Result<std::unique_ptr<port::Store>> SimCluster::open_store(Machine& machine) {
 
 Result<void> SimCluster::start(std::size_t peer) {
   Machine& machine = *machines_.at(peer);
-  PEERQ_ASSERT(!machine.node);
+  if (machine.node) return wrong_peer_state(peer, "already running");
   machine.release();
   auto store = open_store(machine);
   if (!store) return std::move(store).error();
@@ -412,7 +423,7 @@ void SimCluster::cut(std::size_t from, std::size_t to) { network_->cut(from, to)
 void SimCluster::heal() { network_->heal(); }
 
 void SimCluster::set_rate(std::size_t peer, std::uint64_t bytes_per_second) {
-  PEERQ_ASSERT(options_.full_stack);
+  if (!options_.full_stack) throw BadResult(needs_full_stack("set_rate"));
   network_->set_rate(peer, bytes_per_second);
 }
 
@@ -429,7 +440,7 @@ SimDisk* SimCluster::replica_disk(std::size_t peer, port::ReplicaName replica) c
 }
 
 void SimCluster::lose_replica(std::size_t peer, port::ReplicaName replica) {
-  PEERQ_ASSERT(!runs(peer));
+  if (runs(peer)) throw BadResult(wrong_peer_state(peer, "still running"));
   machines_[peer]->release();
   machines_[peer]->replicas->lose(replica);
 }
@@ -443,7 +454,7 @@ void SimCluster::set_zone(std::size_t peer, std::string zone) { machines_.at(pee
 bool SimCluster::runs(std::size_t peer) const noexcept { return machines_[peer]->node.has_value(); }
 
 Node& SimCluster::node(std::size_t peer) {
-  PEERQ_ASSERT(runs(peer));
+  if (!runs(peer)) throw BadResult(wrong_peer_state(peer, "not running"));
   return *machines_[peer]->node;
 }
 
@@ -502,7 +513,7 @@ Result<void> SimCluster::close(std::size_t peer, Milliseconds deadline) {
 }
 
 Result<std::string> SimCluster::state(std::size_t peer, ShardId shard) {
-  PEERQ_ASSERT(!runs(peer));
+  if (runs(peer)) return wrong_peer_state(peer, "still running");
   machines_[peer]->release();
   auto store = open_store(*machines_[peer]);
   if (!store) return std::move(store).error();
@@ -526,11 +537,10 @@ bool SimCluster::serves(std::size_t peer) const {
 
 SimPeerProgress SimCluster::progress(std::size_t peer, ShardId shard) const {
   const auto& machine = *machines_.at(peer);
-  PEERQ_ASSERT(machine.node);
+  if (!machine.node) throw BadResult(wrong_peer_state(peer, "not running"));
   port::Store& store = machine.root->store();
-  const auto log = store.log().state(shard);
-  PEERQ_ASSERT(log.has_value());
-  return {machine_of(store, shard).applied(), log->first, log->last};
+  const auto log = store.log().state(shard).value();
+  return {machine_of(store, shard).applied(), log.first, log.last};
 }
 
 port::Store* SimCluster::store(std::size_t peer) const {

@@ -90,6 +90,8 @@ struct SimPeerProgress {
 };
 
 /// A simulated cluster. Peers are numbered from 0, and a peer's id is its number plus one.
+/// **Errors** invalid_argument, thrown as `BadResult` by a call without a `Result`: it needs a running peer
+/// and gets a stopped one or the reverse, or `spread` or `set_rate` is used without `full_stack`.
 /// **Thread** one thread only.
 class SimCluster {
  public:

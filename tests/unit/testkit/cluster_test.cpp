@@ -10,6 +10,18 @@
 using namespace peerq;
 using namespace std::chrono_literals;
 
+TEST_CASE("a simulated cluster reports a call that does not suit its options or the peer's state") {
+  CHECK_THROWS_AS(testkit::SimCluster({.spread = true}), BadResult);
+  testkit::SimCluster cluster;
+  CHECK_THROWS_AS(cluster.set_rate(0, 1), BadResult);
+  CHECK_THROWS_AS(cluster.node(0), BadResult);
+  CHECK_THROWS_AS(cluster.progress(0, data_shard), BadResult);
+  REQUIRE(cluster.start(0));
+  CHECK(cluster.start(0).error() == errc::invalid_argument);
+  CHECK(cluster.state(0, data_shard).error() == errc::invalid_argument);
+  CHECK_THROWS_AS(cluster.lose_replica(0, {}), BadResult);
+}
+
 TEST_CASE("a paused peer does nothing, is replaced, and follows when it goes on") {
   testkit::SimCluster cluster;
   for (std::size_t i = 0; i < cluster.size(); ++i) REQUIRE(cluster.start(i));
