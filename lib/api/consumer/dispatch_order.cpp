@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <iterator>
 
+#include "peerq/base/assert.hpp"
+
 namespace peerq::detail {
 
 void DispatchOrder::add(HeldPtr held) {
@@ -23,6 +25,7 @@ HeldPtr DispatchOrder::take() {
   PEERQ_ASSERT(!ready_.empty());
   HeldPtr held = std::move(ready_.front());
   ready_.pop_front();
+  PEERQ_ASSERT(!held->begun && !held->settled);
   held->begun = true;
   return held;
 }

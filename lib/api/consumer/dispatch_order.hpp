@@ -17,6 +17,7 @@ namespace peerq::detail {
 
 /// The state of the extensions of one lease.
 struct LeaseRenewal {
+  /// An extension is in flight. A lease has at most one, however many messages share it.
   bool extending = false;
   /// No extension before this: the last one failed, or gave all that `max_lease_time` allows.
   SteadyTime extend_after{};
@@ -37,15 +38,17 @@ struct Held {
   /// The source of the handler's stop token.
   std::stop_source stop;
 
-  // Guarded by the pipeline's mutex.
+  // Guarded by the pipeline's mutex. None of these flags is ever reset.
   /// No other handler may run beside its own.
   bool runs_alone = false;
   /// A handler has taken it.
   bool begun = false;
   /// It is being settled or released.
   bool settled = false;
-  /// It is being deleted or rejected, and the next receive does not wait for that.
+  /// It is being deleted or rejected, and the next receive does not wait for that. Implies `begun`, `settled`
+  /// and not `lost`.
   bool is_leaving = false;
+  /// Its lease ended, or was about to, before it was `settled`.
   bool lost = false;
 
   // Guarded by the lease keeper's mutex.
@@ -77,8 +80,9 @@ class DispatchOrder {
 
  private:
   struct Group {
-    /// The head of the group: either ready or being handled.
+    /// The head of the group: either ready or being handled. Never null, because an empty group is erased.
     HeldPtr current;
+    /// The later messages, in order. None has begun, and none is in `ready_`.
     std::deque<HeldPtr> waiting;
   };
   using Groups = std::unordered_map<std::string, Group>;
@@ -86,6 +90,7 @@ class DispatchOrder {
   Groups::iterator group_of(const Held& held);
   void advance(Groups::iterator group);
 
+  /// The messages that may start, with at most one of each group. None has begun or is settled.
   std::deque<HeldPtr> ready_;
   Groups groups_;
 };

@@ -50,12 +50,13 @@ class ErrorReporter : public std::enable_shared_from_this<ErrorReporter> {
   const ConsumerKey consumer_;
   const std::function<void(const Error&)> on_error_;
 
+  /// Guards the fields below.
   std::mutex mutex_;
   std::condition_variable drained_;
   std::deque<Error> pending_;
   /// When an error with each code may be logged again.
   std::map<errc, SteadyTime> silent_until_;
-  /// The thread inside `drain`.
+  /// The thread inside `drain`. Only it calls `on_error`, and it leaves only when `pending_` is empty.
   std::optional<std::thread::id> drainer_;
   bool closed_ = false;
 };

@@ -4,6 +4,8 @@
 #include <new>
 #include <utility>
 
+#include "peerq/base/assert.hpp"
+
 namespace peerq::detail {
 
 namespace {
@@ -44,8 +46,10 @@ std::optional<ReceiveOptions> ConsumerIntake::begin_receive(std::size_t held, st
 }
 
 void ConsumerIntake::end_receive(const ReceiveOptions& options) {
+  PEERQ_ASSERT(receives_ > 0 && requested_ >= options.max_messages);
   --receives_;
   requested_ -= options.max_messages;
+  PEERQ_ASSERT((receives_ == 0) == (requested_ == 0));
 }
 
 std::stop_source ConsumerIntake::take_cancellation() { return std::exchange(cancellation_, {}); }

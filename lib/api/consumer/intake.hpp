@@ -65,8 +65,10 @@ class ConsumerIntake {
   const bool may_isolate_;
   const std::chrono::system_clock::time_point started_;
 
-  /// Receives in flight, and the most messages that they may bring.
+  /// Receives in flight. Each `begin_receive` that returns options is followed by at most one `end_receive`.
   std::size_t receives_ = 0;
+  /// The sum of their `max_messages`, so it is 0 exactly if `receives_` is. It does not depend on how many
+  /// messages a server returns, and may exceed `capacity` after that has fallen.
   std::size_t requested_ = 0;
   std::stop_source cancellation_;
   bool paused_ = false;

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "api/consumer/settlement.hpp"
+#include "peerq/base/assert.hpp"
 
 namespace peerq::detail {
 
@@ -110,6 +111,7 @@ void LeaseKeeper::extended(const HeldPtr& held, const Result<Extended>& result) 
     const bool is_longest = result && result->granted < length;  // `max_lease_time` is reached
     const Milliseconds pause =
         std::max(result ? Milliseconds(0) : length / extend_retry_part, Milliseconds(1));
+    PEERQ_ASSERT(held->renewal().extending);
     held->renewal().extending = false;
     held->renewal().extend_after =
         lost || is_longest ? SteadyTime::never() : node().core().clock().steady() + pause;

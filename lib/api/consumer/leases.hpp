@@ -43,8 +43,9 @@ class LeaseKeeper : public std::enable_shared_from_this<LeaseKeeper> {
   const bool extend_;
   const std::function<void(const HeldPtr&)> on_lost_;
 
-  /// Also guards the lease fields of `Held`.
+  /// Guards the fields below, and the lease fields of `Held`.
   std::mutex mutex_;
+  /// The pipeline's messages that are not `Held::settled`.
   std::unordered_set<HeldPtr> watched_;
   /// The time of the earliest timer.
   SteadyTime armed_at_ = SteadyTime::never();

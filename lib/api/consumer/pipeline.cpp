@@ -8,6 +8,7 @@
 
 #include "api/queue/receive.hpp"
 #include "call/submit_batch.hpp"
+#include "peerq/base/assert.hpp"
 
 namespace peerq::detail {
 
@@ -98,9 +99,19 @@ void ConsumerPipeline::start() {
   }
 }
 
+/// Under the lock. No allocation separates the updates of these counters, so this holds after an exception
+/// too.
+void ConsumerPipeline::assert_counters() const noexcept {
+  PEERQ_ASSERT(activity_.handlers <= with_.options.concurrency);
+  PEERQ_ASSERT(scheduled_ <= with_.options.concurrency);
+  PEERQ_ASSERT(settling_ <= activity_.requests);
+  PEERQ_ASSERT(leaving_ <= settling_ && leaving_ <= held_.size());
+}
+
 /// Called after every change of state: starts whatever has become possible.
 void ConsumerPipeline::advance() {
   std::unique_lock lock(mutex_);
+  assert_counters();
   if (stopping_) return advance_stop(lock);
   const std::size_t tasks = startable() - std::min(startable(), scheduled_);
   scheduled_ += tasks;
@@ -172,6 +183,7 @@ void ConsumerPipeline::received(const ReceiveOptions& options, std::vector<Deliv
   bool needs_limit = false;
   {
     const std::lock_guard lock(mutex_);
+    PEERQ_ASSERT(activity_.requests > 0);
     --activity_.requests;
     intake_.end_receive(options);
     intake_.note_arrival(options, deliveries, held_);
@@ -232,6 +244,7 @@ void ConsumerPipeline::receive_failed(const ReceiveOptions& options, const Error
   if (!was_cancelled) with_.errors->report(error);
   {
     const std::lock_guard lock(mutex_);
+    PEERQ_ASSERT(activity_.requests > 0);
     --activity_.requests;
     intake_.end_receive(options);
     if (pauses) intake_.set_paused(true);
@@ -298,9 +311,11 @@ void ConsumerPipeline::run_next() {
   std::shared_ptr<HandlerRunner> runner;
   {
     const std::lock_guard lock(mutex_);
+    PEERQ_ASSERT(scheduled_ > 0);
     --scheduled_;
     if (startable() == 0) return;
     held = order_.take();
+    PEERQ_ASSERT(runner_ != nullptr);
     runner = runner_;
     ++activity_.handlers;
   }
@@ -334,6 +349,7 @@ void ConsumerPipeline::finished(const HeldPtr& held, const Verdict& verdict, boo
   bool lends_thread = false;
   {
     const std::lock_guard lock(mutex_);
+    PEERQ_ASSERT(held->begun && activity_.handlers > 0);
     held->is_leaving = !stopping_ && !held->lost && removes_message(decision);
     leaving_ += held->is_leaving ? 1U : 0U;
     ++settling_;
@@ -375,6 +391,7 @@ void ConsumerPipeline::settled(const HeldPtr& held, const Settlement& settlement
   HeldList successors;
   {
     const std::lock_guard lock(mutex_);
+    PEERQ_ASSERT(held->settled && settling_ > 0);
     --activity_.requests;
     --settling_;
     leaving_ -= held->is_leaving ? 1U : 0U;
@@ -455,6 +472,7 @@ void ConsumerPipeline::release_all(const HeldList& messages) {
         if (!result && !ends_consumer(result.error().code)) self.with_.errors->report(result.error());
         {
           const std::lock_guard lock(self.mutex_);
+          PEERQ_ASSERT(self.activity_.requests >= batch.size());
           self.activity_.requests -= batch.size();
           for (const auto& held : batch) self.held_.erase(held);
         }

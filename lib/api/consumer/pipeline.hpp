@@ -34,10 +34,12 @@ namespace peerq::detail {
 
 /// What a consumer has in progress.
 struct ConsumerActivity {
+  /// Handlers that have taken a message and have not ended. At most `ConsumerOptions::concurrency`.
   std::size_t handlers = 0;
-  /// Calls of `ConsumerOptions::executor`.
+  /// Calls of `ConsumerOptions::executor` that have not returned.
   std::size_t executor_calls = 0;
-  /// Receives and settlements.
+  /// Receives and settlements in flight, and one for each lease that is being released. A request counts
+  /// before it is submitted, so an exception can leave this too high but never too low.
   std::size_t requests = 0;
   /// After an exception, `requests` may count some that will never end.
   bool has_given_up = false;
@@ -113,6 +115,7 @@ class ConsumerPipeline : public std::enable_shared_from_this<ConsumerPipeline> {
   void received(const ReceiveOptions& options, std::vector<Delivery> deliveries);
   void receive_failed(const ReceiveOptions& options, const Error& error, bool is_final);
   void resume_receiving();
+  void assert_counters() const noexcept;
   std::size_t occupancy() const;
   HeldList drop_surplus();
   std::size_t startable() const;
@@ -132,26 +135,34 @@ class ConsumerPipeline : public std::enable_shared_from_this<ConsumerPipeline> {
   NodeState& node() const noexcept { return *Access::handle(with_.queue)->node; }
 
   const PipelineDependencies with_;
+  /// Set by `start`, before the first receive, and constant afterwards.
   std::shared_ptr<LeaseKeeper> leases_;
 
+  /// Guards the fields below that are not atomic. It is taken before the lease keeper's mutex.
   mutable std::mutex mutex_;
   /// Signalled only after `stop`.
   std::condition_variable changed_;
   /// Counts the same signals, for a wait in virtual time.
   std::atomic<std::uint32_t> changes_{0};
+  /// Null only after `drop_handler`, when `stopping_` keeps handlers from starting.
   std::shared_ptr<HandlerRunner> runner_;
   ConsumerIntake intake_;
   DispatchOrder order_;
-  /// Every message from its arrival until its settlement is durable.
+  /// Every message from its arrival until its settlement is durable, including all that are
+  /// `Held::is_leaving`. The message of an abandoned handler is removed once it is released, while the
+  /// handler may still run.
   std::unordered_set<HeldPtr> held_;
   ConsumerActivity activity_;
-  /// The messages whose handlers have ended, and those of them that are `Held::is_leaving`.
+  /// Messages whose handlers have ended and whose settlements have not. At most `activity_.requests`.
   std::size_t settling_ = 0;
+  /// Those of them that are `Held::is_leaving`. At most `settling_` and `held_.size()`.
   std::size_t leaving_ = 0;
-  /// Tasks that were posted and have not yet taken a message.
+  /// Tasks that were posted and have not yet run. At most `ConsumerOptions::concurrency`. A task that is
+  /// dropped counts for good, so stopping does not wait for this to reach 0.
   std::size_t scheduled_ = 0;
   /// A thread is inside `receive_more`.
   bool receiving_ = false;
+  /// No receive and no handler starts any more. It is never reset.
   bool stopping_ = false;
   /// The timer of `watch_interrupted` has been set.
   bool watching_ = false;
@@ -160,6 +171,7 @@ class ConsumerPipeline : public std::enable_shared_from_this<ConsumerPipeline> {
   std::atomic<bool> has_warned_of_number_{false};
   std::vector<Task> when_idle_;
   ConsumerStatistics statistics_;
+  /// The first error that ended the consumer. It is ok unless `stopping_`.
   Error status_;
 };
 

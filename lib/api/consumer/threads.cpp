@@ -5,6 +5,7 @@
 #include <system_error>
 #include <utility>
 
+#include "peerq/base/assert.hpp"
 #include "peerq/port/signals.hpp"
 
 namespace peerq::detail {
@@ -44,6 +45,7 @@ void HandlerThreads::post(Task task) {
 /// Threads are woken one after the other, each by the one before. Short handlers thus run on the few threads
 /// that are awake, and save the others a switch each. Unlocks.
 void HandlerThreads::wake_one(std::unique_lock<std::mutex>& lock) {
+  PEERQ_ASSERT(!is_waking_ || sleeping_ > 0);
   const bool wakes = !tasks_.empty() && sleeping_ > 0 && !std::exchange(is_waking_, true);
   lock.unlock();
   if (wakes) has_work_.notify_one();

@@ -35,11 +35,14 @@ class HandlerThreads : public std::enable_shared_from_this<HandlerThreads> {
   void wake_one(std::unique_lock<std::mutex>& lock);
 
   const std::shared_ptr<ThreadRegistry> registry_;
+  /// Guards the fields below.
   mutable std::mutex mutex_;
   std::condition_variable has_work_;
   std::deque<Task> tasks_;
+  /// The threads that wait for `has_work_`. At most `started_`.
   std::size_t sleeping_ = 0;
-  /// A sleeping thread has been notified and has not run yet.
+  /// A sleeping thread has been notified and has not run yet. Implies `sleeping_ > 0`: otherwise no thread
+  /// would reset it, and none would be woken again.
   bool is_waking_ = false;
   bool stopping_ = false;
   std::size_t started_ = 0;
