@@ -7,6 +7,7 @@
 #include "call/reorder_buffer.hpp"
 #include "call/retries.hpp"
 #include "call/shard_errors.hpp"
+#include "peerq/base/assert.hpp"
 #include "remote/client/calls.hpp"
 #include "remote/encodings.hpp"
 #include "remote/forwarding.hpp"
@@ -133,6 +134,7 @@ CallDispatcher::CallDispatcher(const ClientConfig& config, const port::Clock& cl
 
 /// Inserts by call number, so that a resent call precedes the younger ones that are waiting (S61).
 void CallDispatcher::enqueue(PendingCall& call) {
+  PEERQ_ASSERT(!call.sent && !call.is_abandoned);
   Request& request = *call.request;
   if (needs_attempt_id(request))
     request.get<node::ReceiveRequest>().attempt_id = attempt_prefix_ + std::to_string(call.number);
@@ -206,7 +208,8 @@ void CallDispatcher::take_front(std::deque<std::uint64_t>& queue, const ClientLi
                                 node::Done& done) {
   PendingCall* const call = calls_.find(queue.front());
   queue.pop_front();
-  if (call == nullptr || call->is_abandoned) return;
+  if (call == nullptr) return;
+  PEERQ_ASSERT(!call->sent && !call->is_abandoned);
   if (config_.forwards && backoff_.defer(*call, clock_.steady()))
     return timer_.fire_by(backoff_.next_deadline());
   Request& request = *call->request;
@@ -269,6 +272,7 @@ std::vector<std::shared_ptr<node::SettleRequest>> CallDispatcher::on_answer(Pend
                                                                             port::Answer&& answer,
                                                                             const ServerTime& time,
                                                                             node::Done& done) {
+  PEERQ_ASSERT(call.sent);
   std::vector<std::shared_ptr<node::SettleRequest>> releases;
   // Any peer opens a session, so that answer says nothing about the server.
   if (call.request->kind != Kind::session)

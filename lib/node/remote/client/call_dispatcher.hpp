@@ -70,8 +70,8 @@ class CallDispatcher {
   /// Marks the next calls as sent, and returns them with all cancellations. Requires a connection that is
   /// logged in. With `holds_calls`, returns only cancellations.
   CallBatch take_batch(const ClientLink& link, bool holds_calls, node::Done& done);
-  /// Finishes or requeues the call. If it was abandoned, returns the requests that release the messages in
-  /// the answer (S23).
+  /// Finishes or requeues the call, which must be `sent`. If it was abandoned, returns the requests that
+  /// release the messages in the answer (S23).
   std::vector<std::shared_ptr<node::SettleRequest>> on_answer(PendingCall& call, port::Answer&& answer,
                                                               const ServerTime& time, node::Done& done);
   /// Asks the server to cancel the long polls in flight, which are then requeued. Messages that are granted
@@ -132,7 +132,8 @@ class CallDispatcher {
   PartAvoidance avoidance_;
   bool was_refused_ = false;
   /// The numbers of unsent calls in ascending order: those that can be sent as they are, and those that need
-  /// a sequence number first. Both may contain calls that have finished meanwhile.
+  /// a sequence number first. Both may contain calls that have finished meanwhile. An unsent call appears
+  /// once: in one of the two, or among the deferred calls of `backoff_`.
   std::deque<std::uint64_t> sendable_;
   std::deque<std::uint64_t> unsequenced_;
   std::vector<port::CancelCall> cancels_;

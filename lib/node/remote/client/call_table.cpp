@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "call/retries.hpp"
+#include "peerq/base/assert.hpp"
 
 namespace peerq::remote {
 
@@ -74,14 +75,17 @@ PendingCall* CallTable::find(std::uint64_t number) noexcept {
 }
 
 void CallTable::erase(const PendingCall& call) {
+  const auto found = locate(call.number);
+  PEERQ_ASSERT(found != calls_.end() && bytes_ >= call.bytes);
   set_bytes(bytes_ - call.bytes);
   if (call.is_send) --send_count_;
-  Calls::node_type spare = calls_.extract(locate(call.number));
+  Calls::node_type spare = calls_.extract(found);
   spare.mapped() = {};
   if (spare_nodes_.size() < spare_nodes_max) spare_nodes_.push_back(std::move(spare));
 }
 
 void CallTable::fail(PendingCall& call, Error error, node::Done& done) {
+  PEERQ_ASSERT(!call.is_abandoned);
   call.request->error = std::move(error);
   done.push_back(call.request);
   call.is_abandoned = true;
@@ -101,8 +105,8 @@ void CallTable::fail_all(const Error& error, node::Done& done) {
   for_each([&](PendingCall& call) {
     if (!call.is_abandoned) fail_unanswered(call, error, done);
   });
+  PEERQ_ASSERT(bytes_ == 0 && send_count_ == 0);  // only abandoned receives are left
   calls_.clear();
-  set_bytes(0);
 }
 
 }  // namespace peerq::remote

@@ -20,7 +20,8 @@ struct PendingCall {
   std::shared_ptr<node::Request> request;
   /// Stored because `request` is moved out before the call is erased.
   bool is_send = false;
-  /// The call is in flight on the current connection, which is therefore logged in.
+  /// The call is in flight on the current connection, which is therefore logged in. Only such a call accepts
+  /// an answer, and it is in none of the dispatcher's queues.
   bool sent = false;
   /// An earlier attempt may have taken effect.
   bool sent_before = false;
@@ -33,6 +34,7 @@ struct PendingCall {
   /// The server was asked to cancel this long poll, so that it can be resent to the leader.
   bool is_recalled = false;
   /// The caller already has its result. The call remains so that messages in a late answer can be released.
+  /// Implies that it is a receive and is `sent`; it is never resent or failed again.
   bool is_abandoned = false;
   /// Unless ok: the server was asked to cancel the call, it is never resent, and the caller gets this code.
   errc cancel_code = errc::ok;
@@ -116,11 +118,13 @@ class CallTable {
   const std::uint64_t bytes_max_;
   /// May be null.
   const node::SharedTotal total_;
+  /// By `PendingCall::number`. All numbers are below `next_number_`, and none is used again.
   Calls calls_;
   /// Map nodes for reuse. One thread adds calls and another erases them, which defeats the allocator's cache.
   std::vector<Calls::node_type> spare_nodes_;
-  /// The sum of `PendingCall::bytes`.
+  /// The sum of `PendingCall::bytes`, which is also this table's share of `total_`.
   std::uint64_t bytes_ = 0;
+  /// The number of calls with `PendingCall::is_send`.
   std::size_t send_count_ = 0;
   std::uint64_t next_number_ = 1;
 };

@@ -9,6 +9,7 @@
 #include "call/completion.hpp"
 #include "call/guard/adapters.hpp"
 #include "call/submit_batch.hpp"
+#include "peerq/base/assert.hpp"
 #include "remote/client/calls.hpp"
 #include "remote/forwarding.hpp"
 #include "remote/frame_limits.hpp"
@@ -191,6 +192,7 @@ void Client::flush() {
 /// Ends this thread's turn at flushing when nothing is left to send.
 Client::Outgoing Client::next_outgoing(node::Done& refused) {
   const std::lock_guard lock(mutex_);
+  PEERQ_ASSERT(is_flushing_);
   if (connections_.connector().is_ready()) {
     const ClientLink& link = connections_.connector().link();
     add_session_calls(dispatcher_.maybe_open_session());

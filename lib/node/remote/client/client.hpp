@@ -119,6 +119,7 @@ class Client final : public node::Service, public DialListener, public std::enab
   /// `mutex_`.
   std::mutex encode_mutex_;
 
+  /// Guards the fields below.
   mutable std::mutex mutex_;
   ClientTimer timer_;
   /// For jitter.
@@ -129,8 +130,11 @@ class Client final : public node::Service, public DialListener, public std::enab
   /// the client closes.
   std::uint64_t burst_link_ = 0;
   node::Done answered_;
+  /// Callers' new requests are refused. The client still adds its own, for sessions and to release the
+  /// messages of abandoned receives. It is never reset.
   bool is_closing_ = false;
-  /// A thread is in the loop of `flush`, and will send whatever is queued meanwhile.
+  /// A thread is in the loop of `flush`, and will send whatever is queued meanwhile. Only that thread takes
+  /// batches, so they reach the connection in order.
   bool is_flushing_ = false;
 };
 

@@ -4,6 +4,8 @@
 #include <array>
 #include <utility>
 
+#include "peerq/base/assert.hpp"
+
 namespace peerq::remote {
 
 namespace {
@@ -45,6 +47,8 @@ bool ClientSession::can_assign(const CallTable& calls) {
 }
 
 void ClientSession::assign(PendingCall& call) noexcept {
+  PEERQ_ASSERT(!call.has_sequence);  // under a second number it could be applied twice
+  PEERQ_ASSERT(current_.is_open && current_.next < current_.end);
   call.has_sequence = true;
   call.request->in_order = call.request->kind == node::Kind::send;
   call.request->origin.session = current_.id;
@@ -71,6 +75,7 @@ ClientSession::Requests ClientSession::close(const CallTable& calls, SteadyTime 
 
 std::optional<Error> ClientSession::on_reply(SessionId id, const Error& error) {
   if (id != current_.id) return std::nullopt;
+  PEERQ_ASSERT(current_.replies_awaited > 0);
   // A stopped shard reports its error to every call anyway, and the other shards work without it.
   const bool is_stopped = error.code == errc::corrupt || error.code == errc::version_mismatch;
   if (error.code != errc::ok && !is_stopped && current_.error.code == errc::ok) current_.error = error;

@@ -51,7 +51,9 @@ class ClientSession {
     /// The sequence numbers in [next, end) may be assigned.
     std::uint64_t next = 1;
     std::uint64_t end = 1;
+    /// All shards have opened it, and none has reported it expired. Implies `replies_awaited == 0`.
     bool is_open = false;
+    /// The requests of `open` that have not ended. Each ends once, whatever the server sends.
     std::size_t replies_awaited = 0;
     /// The first error that prevents the session from opening.
     Error error = {};
@@ -61,6 +63,7 @@ class ClientSession {
 
   bool is_for_data_;
   Current current_;
+  /// Earlier sessions that have not been closed. The current one is never among them.
   std::vector<SessionId> retired_;
 };
 

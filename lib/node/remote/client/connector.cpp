@@ -67,6 +67,7 @@ int Connector::patience() const noexcept {
 }
 
 void Connector::dial_next() {
+  PEERQ_ASSERT(next_address_ < addresses_.size());
   stage_ = Stage::connecting;
   link_.address = addresses_[next_address_];
   dial(link_);

@@ -135,10 +135,11 @@ class Connector {
   const Dial dial_;
   std::minstd_rand& random_;
   Stage stage_ = Stage::waiting;
+  /// Its id is 0 in the stages `waiting` and `closed`, so events of an earlier connection do not match it.
   ClientLink link_;
   SpareLinks spares_;
   std::uint64_t last_id_ = 0;
-  /// The index of the address that `dial_next` uses.
+  /// The index of the address that `dial_next` uses. It is in range unless there is no address.
   std::size_t next_address_ = 0;
   /// Attempts in a row that ended before the login.
   std::uint32_t failures_ = 0;

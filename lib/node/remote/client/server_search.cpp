@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "peerq/base/assert.hpp"
+
 namespace peerq::remote {
 
 namespace {
@@ -23,6 +25,7 @@ constexpr Milliseconds probe_refused_pause{5'000};
 }  // namespace
 
 void ServerSearch::start(const std::vector<std::string>& addresses, bool backs_off, SteadyTime now) {
+  PEERQ_ASSERT(!is_running());
   backs_off_ = backs_off;
   for (const std::string& address : addresses) probes_.push_back({{.address = address}, now});
   dial_at_ = now;

@@ -58,6 +58,7 @@ class ServerSearch {
   Probe* probe_of(std::uint64_t link) noexcept;
   static std::shared_ptr<port::Connection> disconnect(Probe& probe, SteadyTime dial_at) noexcept;
 
+  /// One for each address. It does not grow between `start` and `stop`, because the client points into it.
   std::vector<Probe> probes_;
   /// No dial starts before this time.
   SteadyTime dial_at_;

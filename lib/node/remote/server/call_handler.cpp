@@ -7,6 +7,7 @@
 #include "call/meters.hpp"
 #include "call/own_payloads.hpp"
 #include "call/reorder_buffer.hpp"
+#include "peerq/base/assert.hpp"
 #include "remote/forwarding.hpp"
 #include "remote/releases.hpp"
 
@@ -123,6 +124,7 @@ void CallHandler::waits(std::uint64_t call_number, bool is_forwarded) {
 void CallHandler::on_finished(node::Request& request) {
   std::unique_lock lock(mutex_);
   auto call = calls_.remove(request.call_number);
+  PEERQ_ASSERT(call.get() == &request);
   if (!tally_ && serves_client_ && engine::is_spread(request.shard.load())) tally_.emplace();
   if (tally_) tally_->add(request);
   if (has_ended_) {
@@ -173,7 +175,9 @@ void CallHandler::send_deliveries() {
   while (!deliveries_.empty() && channel_->connection().unsent_bytes() <= answers_unsent_max) {
     const auto request = std::move(deliveries_.front());
     deliveries_.pop_front();
-    delivery_bytes_ -= granted_bytes(*request);
+    const std::size_t bytes = granted_bytes(*request);
+    PEERQ_ASSERT(delivery_bytes_ >= bytes);
+    delivery_bytes_ -= bytes;
     is_delivering_ = true;
     lock.unlock();
     (void)channel_->connection().send(encode_answer(*request));

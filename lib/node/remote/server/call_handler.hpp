@@ -119,14 +119,17 @@ class CallHandler final : public node::WaitObserver, public std::enable_shared_f
   std::mutex mutex_;
   bool has_ended_ = false;
   bool is_paused_ = false;
+  /// A request is here from before its submission until it finishes, even after the connection has ended. One
+  /// whose number is in use is never submitted, so a finished request finds itself under its number.
   OpenCalls calls_;
   /// Empty until a client uses a spread queue.
   std::optional<ShardTally> tally_;
   bool serves_client_ = false;
   /// Finished calls other than receives. If there are any, a thread is about to call `send_finished`.
   std::vector<node::RequestPointer> finished_;
-  /// Finished receives whose answers wait until the client has read earlier ones, and their payload bytes.
+  /// Finished receives whose answers wait until the client has read earlier ones. Empty once `has_ended_`.
   std::deque<std::shared_ptr<node::Request>> deliveries_;
+  /// The sum of their payload bytes. An exception can leave it too high, but never too low.
   std::size_t delivery_bytes_ = 0;
   /// A thread is in the loop of `send_deliveries`, and will send whatever is queued meanwhile.
   bool is_delivering_ = false;

@@ -4,6 +4,8 @@
 #include <string>
 #include <utility>
 
+#include "peerq/base/assert.hpp"
+
 namespace peerq::remote {
 
 namespace {
@@ -77,6 +79,8 @@ OpenCalls::Pointer OpenCalls::remove(std::uint64_t number) {
   calls_.erase(found);
   discount(call);
   if (const auto* receive = call.request->as<node::ReceiveRequest>()) receive_bytes_ -= receive->max_bytes;
+  PEERQ_ASSERT(load_.calls + waiting_ == calls_.size());
+  PEERQ_ASSERT(!calls_.empty() || (load_.bytes == 0 && load_.queries == 0 && receive_bytes_ == 0));
   return std::move(call.request);
 }
 

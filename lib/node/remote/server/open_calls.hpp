@@ -57,10 +57,12 @@ class OpenCalls {
   void count(const Call& call);
   void discount(const Call& call);
 
+  /// By call number. Each call counts in either `load_` or `waiting_`, so the two add up to the size.
   std::map<std::uint64_t, Call> calls_;
   Load load_;
+  /// The number of calls with `Call::waits`.
   std::size_t waiting_ = 0;
-  /// The sum of `max_bytes` over all receives.
+  /// The sum of `max_bytes` over all receives. Nothing may change that field while a receive is here.
   std::uint64_t receive_bytes_ = 0;
 };
 
