@@ -8,6 +8,7 @@
 #include "call/completion.hpp"
 #include "call/retries.hpp"
 #include "call/tasks.hpp"
+#include "peerq/base/assert.hpp"
 #include "peerq/engine/wording.hpp"
 
 namespace peerq::routing {
@@ -29,6 +30,7 @@ Error too_many_held() { return engine::limit_reached(limits::waiters_max, "calls
 RequestGate::Entry RequestGate::enter(const RequestPointer& request) {
   const std::lock_guard lock(mutex_);
   if (is_open_) {
+    PEERQ_ASSERT(held_.empty());
     ++inside_;
     return Entry::passed;
   }

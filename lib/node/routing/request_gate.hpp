@@ -49,13 +49,16 @@ class RequestGate : public std::enable_shared_from_this<RequestGate> {
   const std::shared_ptr<port::Executor> executor_;
   const std::shared_ptr<const port::Clock> clock_;
 
+  /// Guards the fields below.
   mutable std::mutex mutex_;
+  /// New requests pass. Implies that `held_` is empty, so none overtakes a held one (S61).
   bool is_open_;
   bool is_delivering_ = false;
   bool is_expiring_ = false;
   std::deque<RequestPointer> held_;
   /// The requests that have passed and not left.
   std::size_t inside_ = 0;
+  /// The task of `close`, of which there is one at a time. It is set only while `inside_ > 0`.
   Task on_empty_;
 };
 

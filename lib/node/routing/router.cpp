@@ -135,6 +135,7 @@ struct Router::Split {
   const RequestPointer whole;
   const Requests parts;
   Join join;
+  /// The parts that have not ended. The thread that lowers it to 0 calls `join`.
   std::atomic<std::size_t> open;
 };
 
@@ -285,7 +286,9 @@ void Router::fan_out(const RequestPointer& whole, Requests parts, Join join) {
   for (const RequestPointer& part : split->parts) {
     part->inline_done = true;
     part->on_done = [self = shared_from_this(), split](node::Request&) {
-      if (split->open.fetch_sub(1) != 1) return;
+      const std::size_t open = split->open.fetch_sub(1);
+      PEERQ_ASSERT(open > 0);
+      if (open != 1) return;
       {
         const std::lock_guard lock(self->splits_mutex_);
         self->splits_.erase(split->whole.get());

@@ -129,6 +129,7 @@ class Router : public std::enable_shared_from_this<Router> {
   /// The catalog that `follow_catalog` has last seen.
   std::shared_ptr<const node::CatalogView> followed_;
 
+  /// Guards `forwarding_` and `routes_`.
   mutable std::mutex mutex_;
   /// Empty after `stop`.
   std::optional<Forwarding> forwarding_;
@@ -136,6 +137,8 @@ class Router : public std::enable_shared_from_this<Router> {
   std::map<ShardId, std::shared_ptr<ShardRoute>> routes_;
 
   std::mutex splits_mutex_;
+  /// The requests that have unfinished parts, guarded by `splits_mutex_`. An entry is removed before its
+  /// `Join` runs, which may split the request again.
   std::unordered_map<const node::Request*, std::shared_ptr<Split>> splits_;
 };
 

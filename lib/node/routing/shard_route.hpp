@@ -140,16 +140,18 @@ class ShardRoute final : public node::Forwarder {
   /// The thread that raises it from 0 redirects the client.
   std::atomic<std::uint32_t> steers_{0};
 
+  /// Guards the fields below.
   mutable std::mutex mutex_;
   /// Constant for the root.
   std::shared_ptr<node::StoreRunner> replica_;
-  /// `replica_` has recovered.
+  /// `replica_` has recovered, and is therefore not null.
   bool is_running_ = is_root();
   bool is_closed_ = false;
   Error failure_;
   engine::ShardPlace place_;
   /// The leader's id in the Raft group, as the local replica knows it; 0 = unknown.
   PeerId leader_;
+  /// The local replica leads, so the client needs no address. It excludes `has_stepped_down_`.
   bool leads_here_ = false;
   /// The local replica has led and knows of no successor, so calls may wait in its log.
   bool has_stepped_down_ = false;

@@ -6,6 +6,7 @@
 
 #include "call/retries.hpp"
 #include "call/tasks.hpp"
+#include "peerq/base/assert.hpp"
 
 namespace peerq::routing {
 namespace {
@@ -25,6 +26,7 @@ void GenerationGate::submit(QueueId id, Send send, Caller caller) {
       return router_.end(send.request, too_many_held());
     }
     if (queue.is_releasing || !queue.held.empty() || !queue.admits(send)) {
+      PEERQ_ASSERT(queue.is_releasing || !queue.pending.empty());
       queue.held.push_back(std::move(send));
       if (std::exchange(is_expiring_, true)) return;
       return router_.environment().executor->set_timer(this, router_.now() + held_send_check_interval,

@@ -42,9 +42,12 @@ class GenerationGate {
 
  private:
   struct Queue {
-    /// By generation.
+    /// By generation: how many sends that may be relayed have started and not ended. No count is 0.
     std::map<std::size_t, std::size_t> pending;
+    /// Oldest first. Only `ended` starts them, so there are some only while a send is pending or
+    /// `is_releasing`.
     std::deque<Send> held;
+    /// A thread is in the loop of `ended`. No other starts a send of this queue or erases it meanwhile.
     bool is_releasing = false;
 
     bool admits(const Send& send) const noexcept {
@@ -55,7 +58,9 @@ class GenerationGate {
   void expire();
 
   Router& router_;
+  /// Whether `queues_` is empty. It is written under the mutex.
   std::atomic<bool> is_idle_{true};
+  /// Guards the fields below.
   std::mutex mutex_;
   std::map<QueueId, Queue> queues_;
   bool is_expiring_ = false;

@@ -7,6 +7,7 @@
 #include "call/reply_queues.hpp"
 #include "call/retries.hpp"
 #include "call/tasks.hpp"
+#include "peerq/base/assert.hpp"
 #include "peerq/engine/wording.hpp"
 #include "routing/parts/assignment.hpp"
 #include "routing/shard_monitor.hpp"
@@ -139,6 +140,7 @@ void PartReceiver::follow_parts(const node::CatalogView& catalog) {
 }
 
 void PartReceiver::advance(const ReceivePointer& receive, Actions& actions) {
+  PEERQ_ASSERT(!receive->is_waiting && receive->trying == nullptr);
   const ReceiveRequest& request = *receive->request;
   if (is_closed_ || request.cancelled) {
     for (const Source& source : std::exchange(receive->first, {})) maybe_watch(source, actions);
@@ -201,6 +203,7 @@ void PartReceiver::try_part(const ReceivePointer& receive, const Source& source,
 
 void PartReceiver::tried(const ReceivePointer& receive, const Source& source, ReceiveRequest& ended,
                          Actions& actions) {
+  PEERQ_ASSERT(receive->trying.get() == &ended);
   actions.emplace_back([keep = std::move(receive->trying)] {});
   Part& part = source.part();
   PEERQ_ASSERT(part.tries > 0);
@@ -412,6 +415,7 @@ void PartReceiver::watch(const Source& source, const Address& address) {
 void PartReceiver::watched(const Source& source, const node::Request& ended, Actions& actions) {
   Queue& queue = *source.queue;
   Part& part = source.part();
+  PEERQ_ASSERT(part.is_watched);
   part.is_watched = false;
   part.is_unreachable = ended.error != errc::ok;
   const bool is_final = ended.error == errc::queue_deleted || ended.error == errc::closed;

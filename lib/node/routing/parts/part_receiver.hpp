@@ -63,6 +63,7 @@ class PartReceiver {
     bool is_draining = false;
     /// False from an empty answer until a watch or a probe says otherwise.
     bool may_have = true;
+    /// A watch is scheduled or in flight. A part has at most one.
     bool is_watched = false;
     /// Its last call was not answered.
     bool is_unreachable = false;
@@ -77,10 +78,11 @@ class PartReceiver {
   struct Queue {
     QueueId id;
     bool is_fifo = false;
+    /// It never shrinks, so a `Source` stays valid.
     std::vector<Part> parts = {};
     /// Where the rotation continues.
     std::size_t next = 0;
-    /// By ticket, so oldest first.
+    /// By ticket, so oldest first. Each `is_waiting`.
     std::map<std::uint64_t, ReceivePointer> waiters = {};
     SteadyTime used_at = {};
     /// The receive that last began its final probe, until that has ended.
@@ -118,7 +120,8 @@ class PartReceiver {
     /// The receives whose waits were extended to the end of its probe.
     std::vector<std::weak_ptr<Receive>> joiners = {};
     bool has_joined = false;
-    /// The receive that a part is working on.
+    /// The receive that a part is working on. There is one at a time, so that all messages come from one
+    /// part. It is null while the receive waits or probes, and when it finishes.
     RequestPointer trying = nullptr;
     /// It is among the waiters of its queues, and has a timer.
     bool is_waiting = false;
@@ -153,6 +156,7 @@ class PartReceiver {
   void watched(const Source& source, const node::Request& ended, Actions& actions);
 
   Router& router_;
+  /// Guards the fields below, and every `Queue`, `Part` and `Receive`.
   std::mutex mutex_;
   std::map<QueueId, QueuePointer> queues_;
   /// Unused queues are forgotten when there are this many.
