@@ -3,6 +3,7 @@
 #include "call/completion.hpp"
 #include "call/submit_batch.hpp"
 #include "call/tasks.hpp"
+#include "peerq/base/assert.hpp"
 
 namespace peerq::node {
 namespace {
@@ -62,6 +63,7 @@ void ForwardQueue::flush(port::Executor& lanes, port::Executor& executor,
 void ForwardQueue::run(port::Executor& lanes, port::Executor& executor, const std::shared_ptr<void>& alive,
                        bool is_stopped) {
   std::uint32_t seen = flushes_.load(std::memory_order_acquire);
+  PEERQ_ASSERT(seen != 0);
   for (int rounds = 1; is_stopped || rounds <= rounds_max; ++rounds) {
     const auto forwarder = forwarder_.lock();
     const auto hand_over = [&](RequestPointer request) {

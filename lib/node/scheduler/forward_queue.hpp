@@ -56,7 +56,8 @@ class ForwardQueue {
   std::weak_ptr<Forwarder> forwarder_;
   std::weak_ptr<Service> front_;
   Mailbox published_;
-  /// Whoever raises it from 0 calls the forwarder.
+  /// Whoever raises it from 0 calls the forwarder, and only that thread or the task that continues for it
+  /// resets it. So `published_` is drained by one thread at a time.
   std::atomic<std::uint32_t> flushes_{0};
 };
 

@@ -5,6 +5,8 @@
 #include <iterator>
 #include <utility>
 
+#include "peerq/base/assert.hpp"
+
 namespace peerq::node {
 namespace {
 
@@ -69,6 +71,7 @@ void LogWriter::take_written(ShardId shard, UniqueFunction<void(const std::vecto
   Slot& slot = slots_[shard.value];
   {
     const std::lock_guard lock(mutex_);
+    PEERQ_ASSERT(slot.committed <= slot.outstanding);
     slot.taken.swap(slot.written);
     slot.outstanding -= std::exchange(slot.committed, 0);
     slot.has_written.store(false, std::memory_order_relaxed);
@@ -81,6 +84,7 @@ void LogWriter::take_written(ShardId shard, UniqueFunction<void(const std::vecto
 bool LogWriter::start(SteadyTime now) {
   const std::lock_guard lock(mutex_);
   if (now < due_at()) return false;
+  PEERQ_ASSERT(idle());
   busy_since_.store(now);
   update_due();
   return true;
@@ -95,6 +99,7 @@ bool LogWriter::grant_turn(ShardId shard) noexcept {
 /// those that do not.
 void LogWriter::take_queued() {
   const std::lock_guard lock(mutex_);
+  PEERQ_ASSERT(!idle() && committing_.writes.empty());
   commits_begun_.fetch_add(1, std::memory_order_relaxed);
   auto& writes = queued_.writes;
   const auto count = static_cast<std::ptrdiff_t>(std::min(writes_max_, writes.size()));

@@ -97,6 +97,7 @@ class LogWriter {
     std::atomic<Turn> turn{Turn::none};
     /// Only the shard's strand uses these two. `taken` is a field to keep its memory.
     std::vector<port::LogWrite> taken;
+    /// The writes and trims that the shard has queued and not taken back. At least `committed`.
     std::size_t outstanding = 0;
   };
   /// The first `trims` of the writes are trims.
@@ -119,7 +120,7 @@ class LogWriter {
   mutable std::mutex mutex_;
   std::vector<Slot> slots_;
   Batch queued_;
-  /// Belongs to the committing thread until `commit` has the result.
+  /// Belongs to the committing thread until `commit` has the result. It has no writes between commits.
   Batch committing_;
   /// When the queued writes are due, and when they are retried instead if `is_retrying_`.
   SteadyTime flush_at_ = SteadyTime::never();
@@ -128,7 +129,9 @@ class LogWriter {
   std::size_t writes_max_ = std::numeric_limits<std::size_t>::max();
   int failures_while_closing_ = 0;
   bool is_halted_ = false;
+  /// Never while a commit is in progress, which is what keeps a second one from starting.
   std::atomic<SteadyTime> due_at_{SteadyTime::never()};
+  /// Set from a successful `start` to the end of its `commit`, and never otherwise.
   std::atomic<SteadyTime> busy_since_{SteadyTime::never()};
   std::atomic<bool> is_retrying_{false};
   std::atomic<std::uint64_t> room_needed_{0};

@@ -222,7 +222,9 @@ void Scheduler::gather(StrandGroup& group, Runner runner) {
   for (Strand* strand : group.strands_) {
     if (strand->shard_ && group.writer_.grant_turn(*strand->shard_)) take_turn(runner, round, {strand});
   }
-  if (round.steps != 0 || !round.empty()) finish(group, runner, round);
+  if (round.steps == 0 && round.empty()) return;
+  const bool must_commit = finish(group, runner, round);
+  PEERQ_ASSERT(!must_commit);  // no commit starts before that of this thread has ended
 }
 
 /// Blocks on the disk, then runs a round for the shards that waited. Returns as `finish`.

@@ -1,5 +1,6 @@
 #include "scheduler/strand.hpp"
 
+#include "peerq/base/assert.hpp"
 #include "scheduler/scheduler.hpp"
 
 namespace peerq::node {
@@ -18,6 +19,7 @@ bool Strand::is_current() const noexcept {
 void Strand::poke() { group_.scheduler.poke(*this); }
 
 void Strand::step(Round& round) {
+  PEERQ_ASSERT(stepping_on_.load(std::memory_order_relaxed) == std::thread::id());
   stepping_on_.store(std::this_thread::get_id(), std::memory_order_relaxed);
   stepper_.step(round);
   deliver(round);

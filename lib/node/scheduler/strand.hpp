@@ -127,17 +127,20 @@ class Strand {
   Stepper& stepper_;
   const std::optional<ShardId> shard_;
   Mailbox mailbox_;
-  /// How many arrivals the holder has not seen; 0 = the strand is free.
+  /// How many arrivals the holder has not seen; 0 = the strand is free. The thread that raises it from 0
+  /// holds the strand, and only the holder resets it. After an exception the strand stays held.
   std::atomic<std::uint32_t> arrivals_{0};
   /// Counts the sends that could have waited for a later step.
   std::atomic<std::uint32_t> deferred_{1};
   std::atomic<SteadyTime> due_at_{SteadyTime::never()};
-  /// The closing strand holds this one for good.
+  /// The closing strand holds this one for good: `arrivals_` is never reset again.
   std::atomic<bool> is_surrendered_{false};
-  /// The thread that is in a step, if any.
+  /// The thread that is in a step, if any. Steps of one strand neither overlap nor nest.
   std::atomic<std::thread::id> stepping_on_{};
+  /// What `send` has collected. Only the holder uses this and the fields below.
   std::vector<std::pair<Strand*, Task>> unsent_;
   bool runs_again_ = false;
+  /// Calls of `offload` whose results have not come back to the strand.
   int offloaded_ = 0;
 };
 

@@ -1,5 +1,7 @@
 #include "scheduler/table_lock.hpp"
 
+#include "peerq/base/assert.hpp"
+
 namespace peerq::node {
 
 void TableLock::wait(ShardId shard) {
@@ -22,6 +24,7 @@ bool TableLock::try_lock(ShardId shard) {
 
 void TableLock::unlock(bool has_written) {
   const std::lock_guard lock(mutex_);
+  PEERQ_ASSERT(is_locked_ && stale_ == 0);
   is_locked_ = false;
   if (!has_written) return wake_if_free();
   for (Slot& slot : slots_) {
@@ -33,6 +36,7 @@ void TableLock::unlock(bool has_written) {
 
 void TableLock::refreshed(ShardId shard) {
   const std::lock_guard lock(mutex_);
+  PEERQ_ASSERT(must_refresh(shard) && stale_ > 0);
   slots_[shard.value].is_stale.store(false);
   --stale_;
   wake_if_free();

@@ -61,10 +61,13 @@ class TableLock {
   void wake_if_free();
 
   Lifecycle& life_;
+  /// Guards `waiting_`, `is_locked_`, `stale_` and the changes of `Slot::is_stale`.
   std::mutex mutex_;
   std::vector<Slot> slots_;
+  /// The shards with `Slot::waits`, each once, in the order in which they asked.
   std::deque<ShardId> waiting_;
   bool is_locked_ = false;
+  /// The number of shards with `Slot::is_stale`. It is 0 while the lock is held.
   std::size_t stale_ = 0;
 };
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "call/reorder_buffer.hpp"
+#include "peerq/base/assert.hpp"
 #include "peerq/base/plant.hpp"
 #include "peerq/engine/wording.hpp"
 
@@ -121,6 +122,28 @@ void SendSequencer::end_all(const Error& error) {
   }
 }
 
+void SendSequencer::resume() noexcept {
+  PEERQ_ASSERT(pauses_ > 0);
+  --pauses_;
+  has_progressed_ = true;
+}
+
+void SendSequencer::note_relay_ended() noexcept {
+  PEERQ_ASSERT(relayed_ > 0);
+  --relayed_;
+}
+
+void SendSequencer::note_detour_ended(const Request& request) noexcept {
+  if (!is_returned(request)) return;
+  PEERQ_ASSERT(returned_on_detour_ > 0);
+  --returned_on_detour_;
+}
+
+void SendSequencer::note_sends_returned() noexcept {
+  PEERQ_ASSERT(returns_awaited_ > 0);
+  --returns_awaited_;
+}
+
 void SendSequencer::announce_leader() {
   const NodeView& view = shard_.view;
   const ShardStatus& catalog = view[view.led_together().front()];
@@ -134,7 +157,7 @@ void SendSequencer::announce_leader() {
     ++returns_awaited_;
     Strand& strand = shard_.services.strand;
     done = [this, &strand, weak = std::weak_ptr(strand.keep_alive())] {
-      if (const auto alive = weak.lock()) strand.post(Task([this] { --returns_awaited_; }));
+      if (const auto alive = weak.lock()) strand.post(Task([this] { note_sends_returned(); }));
     };
   }
   context_.forwards.emplace_back(LeaderChange{now.leader, now.is_here, std::move(done)});

@@ -55,19 +55,14 @@ class SendSequencer {
 
   /// Holds all sends until `resume` has been called as often.
   void pause() noexcept { ++pauses_; }
-  void resume() noexcept {
-    --pauses_;
-    has_progressed_ = true;
-  }
+  void resume() noexcept;
   /// A send of this peer's callers has been passed on to other parts, or has ended there.
   void note_relayed() noexcept { ++relayed_; }
-  void note_relay_ended() noexcept { --relayed_; }
+  void note_relay_ended() noexcept;
 
   /// The request waits for its session or is relayed, or has stopped doing so.
   void note_detour(const Request& request) noexcept { returned_on_detour_ += is_returned(request) ? 1 : 0; }
-  void note_detour_ended(const Request& request) noexcept {
-    returned_on_detour_ -= is_returned(request) ? 1 : 0;
-  }
+  void note_detour_ended(const Request& request) noexcept;
 
   /// An entry of any shard was applied, so requests that wait for a queue or a user try again.
   void note_progress() noexcept { has_progressed_ = true; }
@@ -97,24 +92,33 @@ class SendSequencer {
   std::array<ReorderBuffer*, 3> buffers() noexcept { return {&own_, &forwarded_, &early_}; }
   bool is_closed(const ReorderBuffer& buffer) const;
   bool can_release(const ReorderBuffer& buffer);
+  void note_sends_returned() noexcept;
   bool find_undecided() const;
 
   Context& context_;
   const ShardRunner& shard_;
   const ForwardQueue& forwards_;
   /// Sends of this peer's callers; sends that other peers forwarded and will resend themselves; requests for
-  /// a home.
+  /// a home. A request in `Stage::held` is in the one that `buffer_of` names, under an `arrival` that is not
+  /// 0.
   ReorderBuffer own_;
   ReorderBuffer forwarded_;
   ReorderBuffer early_;
+  /// An entry was applied, or a pause has ended, since `early_` was last released.
   bool has_progressed_ = false;
   /// Sends that this peer proposed before it stepped down may have to be resent.
   bool has_undecided_ = false;
+  /// The seals in progress. Each `pause` is followed by at most one `resume`.
   int pauses_ = 0;
+  /// The sends of this peer's callers in `Stage::relayed`. A shard that shuts down ends them without lowering
+  /// it.
   std::size_t relayed_ = 0;
+  /// The sends in `Stage::unopened` or `Stage::relayed` for which `is_returned` holds, which must not change
+  /// in those stages. Nothing is released from `own_` until this is 0.
   std::size_t returned_on_detour_ = 0;
   std::optional<Announcement> announced_;
-  /// How many changes that return sends to this peer are not done.
+  /// The announcements that this peer leads, for which the forwarder has not yet returned all sends. It
+  /// reports each once, behind those sends in the mailbox.
   int returns_awaited_ = 0;
   std::atomic<bool> is_active_leader_{false};
 };
