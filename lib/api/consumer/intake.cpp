@@ -1,7 +1,10 @@
 #include "api/consumer/intake.hpp"
 
 #include <algorithm>
+#include <new>
 #include <utility>
+
+#include "peerq/base/assert.hpp"
 
 namespace peerq::detail {
 
@@ -43,8 +46,10 @@ std::optional<ReceiveOptions> ConsumerIntake::begin_receive(std::size_t held, st
 }
 
 void ConsumerIntake::end_receive(const ReceiveOptions& options) {
+  PEERQ_ASSERT(receives_ > 0 && requested_ >= options.max_messages);
   --receives_;
   requested_ -= options.max_messages;
+  PEERQ_ASSERT((receives_ == 0) == (requested_ == 0));
 }
 
 std::stop_source ConsumerIntake::take_cancellation() { return std::exchange(cancellation_, {}); }
@@ -61,13 +66,17 @@ bool ConsumerIntake::must_run_alone(const Delivery& delivery) const {
   return delivery.failure().last_error.empty() || delivery.sent_at() < started_;
 }
 
-void ConsumerIntake::note_handled(const Delivery& delivery, bool succeeded) {
+void ConsumerIntake::note_handled(const Delivery& delivery, bool succeeded) noexcept {
   if (!may_isolate_) return;
   if (is_last(delivery)) {
     failed_here_.erase(delivery.id());
   } else if (!succeeded && delivery.receive_count() + 1 == max_receives_) {
     if (failed_here_.size() == failed_here_max) failed_here_.clear();
-    failed_here_.insert(delivery.id());
+    try {
+      failed_here_.insert(delivery.id());
+    } catch (const std::bad_alloc&) {
+      // At worst, the message's last attempt runs alone.
+    }
   }
 }
 

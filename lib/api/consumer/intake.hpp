@@ -40,7 +40,7 @@ class ConsumerIntake {
   void note_arrival(const ReceiveOptions& options, std::span<const Delivery> arrived,
                     const std::unordered_set<HeldPtr>& held);
   /// A handler has ended for this delivery, so the attempt did not end in a crash.
-  void note_handled(const Delivery& delivery, bool succeeded);
+  void note_handled(const Delivery& delivery, bool succeeded) noexcept;
   bool must_run_alone(const Delivery& delivery) const;
   /// Messages are taken one at a time.
   bool is_isolating() const noexcept { return isolating_; }
@@ -65,8 +65,10 @@ class ConsumerIntake {
   const bool may_isolate_;
   const std::chrono::system_clock::time_point started_;
 
-  /// Receives in flight, and the most messages that they may bring.
+  /// Receives in flight. Each `begin_receive` that returns options is followed by at most one `end_receive`.
   std::size_t receives_ = 0;
+  /// The sum of their `max_messages`, so it is 0 exactly if `receives_` is. It does not depend on how many
+  /// messages a server returns, and may exceed `capacity` after that has fallen.
   std::size_t requested_ = 0;
   std::stop_source cancellation_;
   bool paused_ = false;
