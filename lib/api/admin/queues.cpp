@@ -106,7 +106,7 @@ Result<engine::QueueConfig> declare_without_quorum(NodeState& state, std::string
                                                    const Error& no_quorum) {
   constexpr Milliseconds local_timeout{2'000};
   const auto lookup = node::make_query({.question = Question::find_queue, .name = name, .stale_ok = true});
-  lookup->allows_partial = true;
+  lookup->accepts_unconfirmed = true;
   state.call(lookup, std::min(local_timeout, state.call_timeout()));
   if (lookup->error != errc::ok) return no_quorum;
   engine::QueueConfig& queue = lookup->answer.configs.front();

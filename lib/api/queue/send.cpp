@@ -109,20 +109,22 @@ Result<Batch> make_batch(const QueueHandle& queue, std::span<const Message> mess
   return batch;
 }
 
-/// The error of a request, or of one part of it, that failed as a whole. An atomic batch fails with the code
-/// of one message.
-Error whole_error(const QueueHandle& queue, const Error& error) {
-  if (error.code != errc::queue_full) return error;
-  if (error.detail.empty()) return detail::full_error(queue);
-  if (!queue.divides_limits) return error;
-  // A shard knows only its own share of the limits.
+/// A shard that refuses a send at once names the limit, but knows only its own share of it.
+Error with_share_of_limit(const QueueHandle& queue, const Error& error) {
+  if (error.code != errc::queue_full || !queue.divides_limits) return error;
   return {errc::queue_full, error.detail + " in this part, which is its share of the queue's limit"};
+}
+
+/// The error of a request that failed as a whole. An atomic batch fails with the code of one message.
+Error whole_error(const QueueHandle& queue, const SendRequest& send) {
+  if (send.error == errc::queue_full && send.has_waited_for_capacity) return detail::full_error(queue);
+  return with_share_of_limit(queue, send.error);
 }
 
 Result<Sent> single_result(const QueueHandle& queue, const node::Request& request) {
   const auto& send = request.get<SendRequest>();
   detail::note_options(queue, send);
-  if (request.error.code != errc::ok) return whole_error(queue, request.error);
+  if (request.error.code != errc::ok) return whole_error(queue, send);
   PEERQ_ASSERT(request.reply.items.size() == 1);
   return detail::sent_of(queue, send, 0, request.reply.items[0]);
 }
@@ -133,7 +135,7 @@ Result<std::vector<Result<Sent>>> results_of(const QueueHandle& queue, const Sen
   // If the only message of a request is too large, admission rejects the whole request.
   const bool alone = !send.atomic && send.items.size() == 1 && send.error.code == errc::message_too_large;
   if (alone) return std::vector<Result<Sent>>{send.error};
-  if (send.error.code != errc::ok) return whole_error(queue, send.error);
+  if (send.error.code != errc::ok) return whole_error(queue, send);
   std::vector<Result<Sent>> out;
   out.reserve(send.reply.items.size());
   for (std::size_t i = 0; i < send.reply.items.size(); ++i) {
@@ -142,7 +144,7 @@ Result<std::vector<Result<Sent>>> results_of(const QueueHandle& queue, const Sen
     if (item.code == errc::ok || why.empty()) {
       out.push_back(detail::sent_of(queue, send, i, item));
     } else {
-      out.emplace_back(whole_error(queue, Error(item.code, std::string(why))));
+      out.emplace_back(with_share_of_limit(queue, Error(item.code, std::string(why))));
     }
   }
   return out;

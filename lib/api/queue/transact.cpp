@@ -6,7 +6,6 @@
 #include "api/handles.hpp"
 #include "api/node_state.hpp"
 #include "api/queue/outgoing.hpp"
-#include "peerq/engine/commands/validate.hpp"
 #include "peerq/engine/wording.hpp"
 
 namespace peerq {
@@ -148,9 +147,10 @@ Result<Sents> result_of(const TransactRequest& request, const std::vector<Handle
     next += request.parts[i].erases.size();
     sends += request.parts[i].places.size();
   }
-  // The detail of this error is the name of the queue.
-  if (request.error == errc::queue_deleted && engine::validate_any_name(request.error.detail) == errc::ok)
-    return Error(errc::queue_deleted, fmt::format("queue \"{}\" was deleted", request.error.detail));
+  if (request.error == errc::queue_deleted && request.deleted_part) {
+    const std::string& name = queues[*request.deleted_part]->name;
+    return Error(errc::queue_deleted, fmt::format("queue \"{}\" was deleted", name));
+  }
   if (request.error.code != errc::ok) return request.error;
   PEERQ_ASSERT(request.reply.items.size() == next + sends);
   Sents out(sends);

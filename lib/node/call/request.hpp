@@ -228,8 +228,8 @@ struct TransactRequest final : Request {
   engine::CommandBody command() const override;
 
   std::vector<Part> parts;
-  /// With the error `queue_deleted`: the part whose queue it is.
-  std::size_t deleted_part = 0;
+  /// With the error `queue_deleted`: the part whose queue it is, if that is known.
+  std::optional<std::size_t> deleted_part;
 
  private:
   mutable std::vector<engine::Transact::Part> views_;
@@ -304,10 +304,11 @@ struct QueryRequest final : Request {
   /// For `Question::available`, instead of the other fields of those two.
   Availability availability;
   /// For statistics, messages and groups: the answer may leave out parts, and then lists their shards (S85).
-  /// For a `find_queue` with `stale_ok`: the catalog answers even if a crash has left it, or the queue's
-  /// shard, at its last checkpoint (S48).
   bool allows_partial = false;
   std::vector<std::uint32_t> missing_shards;
+  /// For a `find_queue` with `stale_ok`: the catalog answers even if a crash has left it, or the queue's
+  /// shard, at its last checkpoint (S48). It is not sent to a server.
+  bool accepts_unconfirmed = false;
 
  private:
   std::string name_;

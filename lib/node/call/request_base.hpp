@@ -243,6 +243,8 @@ struct CallResult {
   bool is_message_corrupt = false;
   /// `error` is that of a spread shard that is down (S85), so a prompt retry is futile.
   bool is_shard_down = false;
+  /// `error` is `queue_full` because a blocked send could wait no longer, so it names no limit (S15).
+  bool has_waited_for_capacity = false;
   engine::Reply reply;
   /// If only some parts of a split batch have failed: for each item, the detail of its error code.
   std::vector<std::string> item_details;

@@ -86,7 +86,7 @@ void CatalogRequests::find_queue(const RequestPointer& request) {
   const Error& stopped = catalog_.view[shard_of(*found)].stopped;
   if (found->shards.empty() && !placement_.is_remote(home_of(*found)) && stopped != errc::ok)
     return catalog_.finish_read(request, stopped);
-  const bool is_usable = query.allows_partial || configurator_.is_usable(*found);
+  const bool is_usable = query.accepts_unconfirmed || configurator_.is_usable(*found);
   if (!is_usable && !catalog_.view.serves_both())
     return catalog_.finish_read(request, engine::no_such_queue(query.ask.name));
   query.answer.created.push_back(context_.catalog().created(query.ask.name));

@@ -36,7 +36,8 @@ inline void encode_result(const node::Request& request, port::Answer& answer) {
     answer.reply.count = found.is_remembered ? remembered_count : found.count;
   }
   const auto* transact = request.as<node::TransactRequest>();
-  if (transact != nullptr && answer.error == errc::queue_deleted) answer.reply.count = transact->deleted_part;
+  if (transact != nullptr && answer.error == errc::queue_deleted)
+    answer.reply.count = transact->deleted_part.value_or(0);
   for (const std::string& detail : request.item_details) {
     for (const char letter : detail) answer.error.detail += letter == '\n' ? ' ' : letter;
     answer.error.detail += '\n';
@@ -50,7 +51,11 @@ inline void decode_result(node::Request& request) {
     found.is_remembered = request.reply.count == remembered_count;
     found.count = found.is_remembered ? 0 : request.reply.count;
   }
-  if (auto* transact = request.as<node::TransactRequest>()) transact->deleted_part = request.reply.count;
+  auto* const transact = request.as<node::TransactRequest>();
+  if (transact != nullptr && request.error == errc::queue_deleted &&
+      request.reply.count < transact->parts.size())
+    transact->deleted_part = request.reply.count;
+  request.has_waited_for_capacity = request.error == errc::queue_full && request.error.detail.empty();
   // The protocol has one code for a corrupt message and for a stopped shard.
   request.is_message_corrupt = request.error == errc::corrupt && request.error.detail.starts_with("message ");
   if (request.error != errc::ok || request.error.detail.empty()) return;

@@ -357,7 +357,7 @@ std::optional<Error> Admission::admit_transact(const RequestPointer& request) {
     const auto* config = machine.config(part.queue);
     if (config == nullptr) {
       transact.deleted_part = i;
-      return Error(errc::queue_deleted, part.name);
+      return Error(errc::queue_deleted);
     }
     part.name = config->name;  // a client sends no names
   }

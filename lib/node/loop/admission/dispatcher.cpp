@@ -178,8 +178,8 @@ Error Dispatcher::check_caught_up(const Request& request) const {
     const Role role = view_.role(shard);
     return !role.is_stopped() && !role.covers_state;
   };
-  const bool accepts_checkpoint =
-      asks(request, port::Question::find_queue) && request.get<QueryRequest>().allows_partial;
+  const auto* query = request.as<QueryRequest>();
+  const bool accepts_checkpoint = query != nullptr && query->accepts_unconfirmed;
   const bool reads_stale = request.stale_ok && !accepts_checkpoint && shard_.replica.group != nullptr;
   const bool lacks_state = reads_stale && std::ranges::any_of(leader_shards, is_behind);
   const bool lacks_users = request.origin.principal != PrincipalId() && !view_.knows_access();

@@ -172,6 +172,7 @@ void Handover::relayed(const RequestPointer& request, Request& copy) {
     receive->epochs = granted.epochs;
   }
   request->is_message_corrupt = copy.is_message_corrupt;
+  request->has_waited_for_capacity = copy.has_waited_for_capacity;
   context_.results.finish(request, std::move(error));
 }
 

@@ -93,14 +93,6 @@ bool take_outcome(Request& request, port::Answer& answer) {
   return true;
 }
 
-/// The server does not know the name of a queue that was deleted.
-void name_deleted(node::TransactRequest& request) {
-  const std::size_t part = request.deleted_part;
-  if (request.error.code != errc::queue_deleted || !request.error.detail.empty()) return;
-  if (part >= request.parts.size()) return;
-  request.error.detail = "queue \"" + request.parts[part].name + "\" was deleted";
-}
-
 }  // namespace
 
 port::Call call_of(const Request& request, std::uint64_t number, SteadyTime now, const ServerTime& time,
@@ -142,7 +134,6 @@ void take_answer(Request& request, port::Answer&& answer, const ServerTime& time
   request.stamped_lease = answer.stamped_lease;
   request.is_shard_down = answer.is_shard_down;
   decode_result(request);
-  if (auto* transact = request.as<node::TransactRequest>()) name_deleted(*transact);
   if (request.error.code != errc::ok || take_outcome(request, answer)) return;
   request.error = Error(errc::frame_invalid, "the server's response does not match the request");
 }

@@ -91,6 +91,8 @@ Error item_error(const node::Request& part) {
 void join_items(Router& router, const RequestPointer& whole, const Requests& parts,
                 const Positions& positions) {
   const auto has_failed = [](const RequestPointer& part) { return part->error != errc::ok; };
+  // If all parts have failed, the whole gets the error of the first.
+  whole->has_waited_for_capacity = parts.front()->has_waited_for_capacity;
   if (parts.size() == 1) {
     if (!has_failed(parts.front())) whole->take_result(*parts.front());
     return router.end(whole, parts.front()->error);
@@ -203,7 +205,7 @@ Error check_family(node::TransactRequest& transact, const node::CatalogView& cat
     const node::QueuePlace* const place = catalog.queues.find(transact.parts[i].queue);
     if (place == nullptr) {
       transact.deleted_part = i;
-      return {errc::queue_deleted, transact.parts[i].name};
+      return errc::queue_deleted;
     }
     if (first == nullptr) first = place;
     const bool are_spread = first->spread != nullptr && place->spread != nullptr;

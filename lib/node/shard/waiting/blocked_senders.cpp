@@ -221,9 +221,13 @@ void BlockedSenders::end(const SendRequest& send, Error error) {
   context_.results.finish(taken, std::move(error));
 }
 
+void BlockedSenders::end_wait(SendRequest& send) {
+  send.has_waited_for_capacity = true;
+  end(send, errc::queue_full);
+}
+
 void BlockedSenders::expire() {
-  while (!by_deadline_.empty() && next_deadline() <= context_.now)
-    end(*by_deadline_.begin()->second, errc::queue_full);
+  while (!by_deadline_.empty() && next_deadline() <= context_.now) end_wait(*by_deadline_.begin()->second);
 }
 
 void BlockedSenders::queue_deleted(QueueId queue) {
@@ -233,7 +237,7 @@ void BlockedSenders::queue_deleted(QueueId queue) {
 
 void BlockedSenders::close(QueueId queue) {
   closed_.insert(queue);
-  while (has_waiting(queue)) end(*queues_.at(queue).waiting.begin()->second, errc::queue_full);
+  while (has_waiting(queue)) end_wait(*queues_.at(queue).waiting.begin()->second);
 }
 
 std::vector<BlockedSenders::Send> BlockedSenders::take_all() {

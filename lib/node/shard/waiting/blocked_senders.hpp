@@ -73,6 +73,7 @@ class BlockedSenders {
   void propose(Send send);
   void reserve_and_propose(WaitQueue& queue, Send send);
   void wait(Send send);
+  void end_wait(SendRequest& send);
   Send take_first(WaitQueue& queue) { return take(queue, queue.waiting.begin()->first); }
   Send take(WaitQueue& queue, std::uint64_t position);
 
@@ -84,7 +85,7 @@ class BlockedSenders {
   std::set<QueueId> woken_;
   std::multiset<QueueId> closed_;
   /// Every waiting send, by deadline and position.
-  std::map<std::pair<SteadyTime, std::uint64_t>, const SendRequest*> by_deadline_;
+  std::map<std::pair<SteadyTime, std::uint64_t>, SendRequest*> by_deadline_;
   Gauge bytes_;
   std::uint64_t last_position_ = 0;
 };
