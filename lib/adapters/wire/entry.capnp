@@ -14,7 +14,7 @@
 #            `changeMembers`, with `zone` and `reserve`; `duplicateOf` and `pasts` of a send; the right
 #            `monitor`; `sqsRules` (S87), which is ignored in an older entry. Two rules: `createPlacedQueue`
 #            leaves out shards without a majority, and a session's settlement can take several entries (S44).
-#   8        `setClockLag` and `replanSchedule`.
+#   8        `row`, with row kind 1 (`SetClockLag`), and `replanSchedule`.
 @0x85d25a62806e87d8;
 
 using Cxx = import "/capnp/c++.capnp";
@@ -84,7 +84,8 @@ struct Command {
     # The layout of engine::GroupRange.
     awaitGroups @41 :Data;
     configurePart @42 :ConfigurePart;
-    setClockLag @43 :ClockLag;
+    # Every command that has no member here.
+    row @43 :RowCommand;
     # The runs replace the planned ones.
     replanSchedule @44 :ExtendSchedule;
   }
@@ -312,9 +313,10 @@ struct ExtendSchedule {
   afterMs @4 :Int64;
 }
 
-struct ClockLag {
-  totalMs @0 :Int64;
-  confirmedMs @1 :Int64;
+struct RowCommand {
+  # The `row_kind` in the command's traits.
+  kind @0 :UInt16;
+  fields @1 :Data;
 }
 
 struct PutUser {

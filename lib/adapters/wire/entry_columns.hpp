@@ -72,6 +72,10 @@ std::string row_bytes(const Row& row) {
   return bytes;
 }
 
+/// The words that a command takes outside its `schema::Command`. It must not be a send or a transaction,
+/// whose payloads lie behind the structure.
+std::size_t measure_by_writing(const engine::CommandBody& body);
+
 /// Whether the command needs a `schema::PlacedQueue`.
 inline bool is_placed(const engine::CreateQueue& create) noexcept {
   return !create.holders.empty() || !create.options.beside.empty();

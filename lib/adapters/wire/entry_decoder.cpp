@@ -6,12 +6,14 @@
 #include <cstring>
 #include <deque>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "wire/entry.hpp"
 #include "wire/pool.hpp"
 #include "wire/protocol_reading.hpp"
 #include "wire/queue_options.hpp"
+#include "wire/row_command.hpp"
 #include "wire/segment.hpp"
 
 namespace peerq::wire {
@@ -59,6 +61,7 @@ class Decoder final : public port::EntryDecoder {
   Pool<PublicKey> keys_;
   Pool<engine::PresentMember> members_;
   Pool<engine::ShardHolder> holders_;
+  RowCommandLists row_lists_;
   std::deque<SharedBytes> shares_;
   SharedBytes bytes_;
   std::size_t words_ = 0;
@@ -75,6 +78,7 @@ Result<engine::EntryView> Decoder::decode(SharedBytes bytes) {
   keys_.reset();
   members_.reset();
   holders_.reset();
+  row_lists_.clear();
   shares_.clear();
   if (payloads_ == PayloadsAs::shares) bytes_ = bytes;
   if (bytes.empty()) return errc::corrupt;
@@ -114,6 +118,26 @@ Result<engine::EntryView> Decoder::read(schema::Entry::Reader entry, SharedBytes
   return view;
 }
 
+template <class Enum>
+Enum command_enum(std::uint8_t number, const char* what) {
+  const auto value = static_cast<Enum>(number);
+  require(engine::is_enumerator(value), what);
+  return value;
+}
+
+template <class... Bodies>
+void read_row_command(schema::RowCommand::Reader row, std::variant<Bodies...>& out, RowCommandLists& lists) {
+  const auto read_as = [&]<class Body>(const Body*) {
+    if constexpr (RowCommand<Body>) {
+      if (row.getKind() != Body::traits.row_kind) return false;
+      Body& body = out.template emplace<Body>();
+      require(decode_fields(from_data(row.getFields()), body, lists), "invalid fields of a command");
+    }
+    return RowCommand<Body>;
+  };
+  require((read_as(static_cast<const Bodies*>(nullptr)) || ...), "an unknown kind of command");
+}
+
 engine::Receive read_receive(QueueId queue, schema::Receive::Reader receive) {
   return {.queue = queue,
           .max_messages = receive.getMaxMessages(),
@@ -148,7 +172,7 @@ void read_named(QueueId queue, schema::NamedQueue::Reader named, Named& out) {
 }
 
 engine::ChangeGroup read_change(QueueId queue, schema::ChangeGroup::Reader change) {
-  const auto verb = enumerator(change.getVerb(), engine::GroupVerb::unpark, "an unknown verb");
+  const auto verb = command_enum<engine::GroupVerb>(change.getVerb(), "an unknown verb");
   return {queue, verb, from_data(change.getGroupId())};
 }
 
@@ -181,12 +205,12 @@ engine::Arrive read_arrive(QueueId queue, schema::Arrive::Reader arrive) {
 }
 
 engine::Moved read_moved(QueueId queue, schema::Moved::Reader moved) {
-  require(name_of(static_cast<errc>(moved.getRefused())) != "unknown", "an unknown error");
+  require(engine::is_enumerator(static_cast<errc>(moved.getRefused())), "an unknown error");
   return {queue, QueueId(moved.getTarget()), moved.getTransfer(), static_cast<errc>(moved.getRefused())};
 }
 
 engine::ChangeShards read_shard_change(schema::ChangeShards::Reader change) {
-  return {.verb = enumerator(change.getVerb(), engine::ShardVerb::recover, "an unknown verb"),
+  return {.verb = command_enum<engine::ShardVerb>(change.getVerb(), "an unknown verb"),
           .shard = ShardId(change.getShard()),
           .version = change.getVersion(),
           .replica = ReplicaId(change.getReplica()),
@@ -279,11 +303,7 @@ void Decoder::read_second_body(schema::Command::Reader command, CommandBody& out
                                    replaces};
       return;
     }
-    case schema::Command::SET_CLOCK_LAG: {
-      const auto lag = command.getSetClockLag();
-      out = engine::SetClockLag{{lag.getTotalMs(), lag.getConfirmedMs()}};
-      return;
-    }
+    case schema::Command::ROW: return read_row_command(command.getRow(), out, row_lists_);
     case schema::Command::REMOVE_SCHEDULE:
       out = engine::RemoveSchedule{queue, from_text(command.getRemoveSchedule())};
       return;
@@ -391,7 +411,7 @@ engine::PutUser Decoder::read_user(schema::PutUser::Reader put) {
 }
 
 engine::ChangeMembers Decoder::read_members(schema::ChangeMembers::Reader change) {
-  const auto verb = enumerator(change.getVerb(), engine::MemberVerb::pass_vote, "an unknown verb");
+  const auto verb = command_enum<engine::MemberVerb>(change.getVerb(), "an unknown verb");
   const auto from = change.getPresent();
   require(fits<schema::ChangeMembers::Member>(from.size(), words_), "more members than fit");
   const auto present = members_.take(from.size());
@@ -423,7 +443,7 @@ std::span<const engine::ShardHolder> Decoder::read_holders(
 
 engine::PutSchedule Decoder::read_schedule(QueueId queue, schema::PutSchedule::Reader put) {
   engine::PutSchedule out;
-  out.missed = enumerator(put.getMissed(), MissedRuns::all, "an unknown policy for missed runs");
+  out.missed = command_enum<MissedRuns>(put.getMissed(), "an unknown policy for missed runs");
   out.queue = queue;
   out.name = from_text(put.getName());
   out.specification = from_text(put.getSpecification());
@@ -471,7 +491,7 @@ engine::Send Decoder::read_send(QueueId queue, schema::Send::Reader send) {
 }
 
 engine::Settle Decoder::read_settle(QueueId queue, schema::Settle::Reader settle) {
-  const auto verb = enumerator(settle.getVerb(), engine::Verb::reject, "an unknown verb");
+  const auto verb = command_enum<engine::Verb>(settle.getVerb(), "an unknown verb");
   const auto leases = settle.getLeases();
   const unsigned count = leases.size();
   require(fits<schema::Settle::Lease>(count, words_), "more leases than fit");

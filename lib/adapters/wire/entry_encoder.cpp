@@ -4,12 +4,17 @@
 #include <capnp/any.h>
 #include <entry.capnp.h>
 
+#include <algorithm>
+#include <cstdint>
+#include <string>
 #include <variant>
+#include <vector>
 
 #include "peerq/base/assert.hpp"
 #include "wire/entry.hpp"
 #include "wire/entry_columns.hpp"
 #include "wire/queue_options.hpp"
+#include "wire/row_command.hpp"
 #include "wire/segment.hpp"
 
 namespace peerq::wire {
@@ -98,6 +103,13 @@ class Writer {
  public:
   Writer(schema::Command::Builder to, PayloadPointers& payloads) : to_(to), payloads_(&payloads) {}
 
+  template <RowCommand Body>
+  void operator()(const Body& body) {
+    auto out = to_.initRow();
+    out.setKind(Body::traits.row_kind);
+    if (const std::string fields = encode_fields(body); !fields.empty())
+      out.setFields(to_data(as_bytes(fields)));
+  }
   void operator()(const engine::Tick&) { to_.setTick(); }
   void operator()(const engine::Send& send) { write_send(to_.initSend(), send); }
   void operator()(const engine::Receive& receive) {
@@ -193,11 +205,6 @@ class Writer {
     if (!extend.runs_ms.empty()) set_each(out.initRunsMs(list_size(extend.runs_ms)), extend.runs_ms);
     out.setMissed(extend.missed);
     out.setAfterMs(extend.after_ms);
-  }
-  void operator()(const engine::SetClockLag& set) {
-    auto out = to_.initSetClockLag();
-    out.setTotalMs(set.lag.total_ms);
-    out.setConfirmedMs(set.lag.confirmed_ms);
   }
   void operator()(const engine::RemoveSchedule& remove) {
     auto room = to_.initRemoveSchedule(list_size(remove.name));
@@ -397,7 +404,37 @@ void write_origin(schema::Command::Builder to, const engine::Origin& origin) {
   out.setPrincipal(origin.principal.value);
 }
 
+void write_command_body(schema::Command::Builder to, const engine::CommandBody& body,
+                        PayloadPointers& payloads) {
+  const auto write = [&](const auto& held) {
+    if constexpr (requires { held.queue; }) to.setQueue(held.queue.value);
+    Writer(to, payloads)(held);
+  };
+  std::visit(write, body);
+}
+
+/// Grows like `capnp::MallocMessageBuilder`, but throws `std::bad_alloc` when it cannot.
+class ScratchEntryBuilder final : public capnp::MessageBuilder {
+ public:
+  kj::ArrayPtr<capnp::word> allocateSegment(unsigned words_min) override {
+    constexpr unsigned usual_words = 128;
+    auto& segment = segments_.emplace_back(std::max(words_min, usual_words));
+    return {reinterpret_cast<capnp::word*>(segment.data()), segment.size()};
+  }
+
+ private:
+  std::vector<std::vector<std::uint64_t>> segments_;
+};
+
 }  // namespace
+
+std::size_t measure_by_writing(const engine::CommandBody& body) {
+  ScratchEntryBuilder builder;
+  auto command = builder.initRoot<schema::Command>();
+  PayloadPointers no_payloads(nullptr);
+  write_command_body(command, body, no_payloads);
+  return static_cast<std::size_t>(command.totalSize().wordCount) - schema_words<schema::Command>;
+}
 
 void write_structure(const engine::EntryHeader& header, std::span<const Command> commands,
                      std::span<std::byte> room) {
@@ -416,11 +453,7 @@ void write_structure(const engine::EntryHeader& header, std::span<const Command>
     auto list = entry.initCommands(list_size(commands));
     for (unsigned i = 0; i < list.size(); ++i) {
       write_origin(list[i], commands[i].origin);
-      const auto write_body = [&](const auto& body) {
-        if constexpr (requires { body.queue; }) list[i].setQueue(body.queue.value);
-        Writer(list[i], payloads)(body);
-      };
-      std::visit(write_body, commands[i].body);
+      write_command_body(list[i], commands[i].body, payloads);
     }
   }
   // The computed size must be what was built: nothing is left, nothing was missing.

@@ -6,6 +6,7 @@
 #include <array>
 #include <new>
 #include <string>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -46,57 +47,52 @@ std::string audit_options(const QueueOptions& options) {
   return parts.empty() ? "default options" : fmt::format("{}", fmt::join(parts, ", "));
 }
 
-/// Says what a command asks for, without passwords, secrets or message bodies. Empty if it is not audited.
 class ChangeWording {
  public:
   explicit ChangeWording(const node::CatalogView& catalog) noexcept : catalog_(catalog) {}
 
-  std::string operator()(const engine::CreateQueue& command) const {
-    return of_queue("create", command.name);
+  template <class Command>
+  std::string operator()([[maybe_unused]] const Command& command) const {
+    if constexpr (Command::traits.scope == node::Scope::catalog) {
+      if (node::is_reply_queue(command.name)) return {};  // every session with requests has one
+    }
+    std::string text;
+    if constexpr (Command::traits.audit == engine::custom_audit) {
+      text = custom(command);
+    } else if constexpr (!Command::traits.audit.empty()) {
+      Command::fields(command, [this, &text](const auto&... fields) {
+        text = fmt::format(Command::traits.audit, this->shown(fields)...);
+      });
+    } else {
+      static_assert(Command::traits.scope == node::Scope::internal || Command::traits.has_own_request,
+                    "an administrative command needs an audit text");
+    }
+    return text;
   }
-  std::string operator()(const engine::UpdateQueue& command) const {
-    const std::string what = of_queue("update", command.name);
-    return what.empty() ? what : fmt::format("{} ({})", what, audit_options(command.options));
+
+ private:
+  std::string custom(const engine::PauseQueue& command) const {
+    return fmt::format("{} queue {}", command.paused ? "pause" : "resume", audit_quoted(command.name));
   }
-  std::string operator()(const engine::DeleteQueue& command) const {
-    return of_queue("delete", command.name);
-  }
-  std::string operator()(const engine::SpreadQueue& command) const {
-    return of_queue("spread", command.name);
-  }
-  std::string operator()(const engine::PauseQueue& command) const {
-    return of_queue(command.paused ? "pause" : "resume", command.name);
-  }
-  std::string operator()(const engine::Purge& command) const { return "purge " + queue(command.queue); }
-  std::string operator()(const engine::Kick& command) const {
+  std::string custom(const engine::Kick& command) const {
     const std::string which = command.ids.empty() ? "parked messages" : messages(command.ids);
     return fmt::format("kick {} of {}", which, queue(command.queue));
   }
-  std::string operator()(const engine::Cancel& command) const {
+  std::string custom(const engine::Cancel& command) const {
     if (is_check_of_rights(command)) return "cancel a message of " + queue(command.queue);
     return fmt::format("cancel {} of {}", messages(command.ids), queue(command.queue));
   }
-  std::string operator()(const engine::ChangeGroup& command) const {
+  std::string custom(const engine::ChangeGroup& command) const {
     constexpr std::array verbs{"pause", "resume", "park", "unpark"};
     return fmt::format("{} group {} of {}", verbs.at(static_cast<std::size_t>(command.verb)),
                        audit_quoted(as_text(command.group_id)), queue(command.queue));
   }
-  std::string operator()(const engine::StartRedrive& command) const {
+  std::string custom(const engine::StartRedrive& command) const {
     return "redrive " + queue(command.queue) +
            (command.target == QueueId() ? "" : " to " + queue(command.target));
   }
-  std::string operator()(const engine::StopRedrive& command) const {
-    return "stop the redrive of " + queue(command.queue);
-  }
-  std::string operator()(const engine::PutSchedule& command) const {
-    return fmt::format("set schedule {} of {} to {}", audit_quoted(command.name), queue(command.queue),
-                       audit_quoted(command.specification));
-  }
-  std::string operator()(const engine::RemoveSchedule& command) const {
-    return fmt::format("remove schedule {} of {}", audit_quoted(command.name), queue(command.queue));
-  }
 
-  std::string operator()(const engine::PutUser& command) const {
+  std::string custom(const engine::PutUser& command) const {
     std::vector<std::string> parts;
     if (command.administrator && (*command.administrator || !command.create))
       parts.emplace_back(*command.administrator ? "administrator" : "no administrator");
@@ -107,26 +103,8 @@ class ChangeWording {
     return fmt::format("{} user {}{}", command.create ? "add" : "update", audit_quoted(command.name),
                        parts.empty() ? "" : fmt::format(" ({})", fmt::join(parts, ", ")));
   }
-  std::string operator()(const engine::RemoveUser& command) const {
-    return "remove user " + audit_quoted(command.name);
-  }
-  std::string operator()(const engine::GrantRights& command) const {
-    return fmt::format("grant {} on {} to user {}", to_string(command.rights), audit_quoted(command.pattern),
-                       audit_quoted(command.user));
-  }
-  std::string operator()(const engine::RevokeRights& command) const {
-    return fmt::format("revoke {} on {} from user {}", to_string(command.rights),
-                       audit_quoted(command.pattern), audit_quoted(command.user));
-  }
-  std::string operator()(const engine::AddAccessKey& command) const {
-    return fmt::format("add access key {} to user {}", audit_quoted(command.id), audit_quoted(command.user));
-  }
-  std::string operator()(const engine::RemoveAccessKey& command) const {
-    return fmt::format("remove access key {} of user {}", audit_quoted(command.id),
-                       audit_quoted(command.user));
-  }
 
-  std::string operator()(const engine::ChangeMembers& command) const {
+  std::string custom(const engine::ChangeMembers& command) const {
     const std::string peer = "peer " + (command.peer != PeerId() ? std::to_string(command.peer.value)
                                                                  : audit_quoted(command.address));
     switch (command.verb) {
@@ -140,7 +118,7 @@ class ChangeWording {
       default: return "change the membership of " + peer;
     }
   }
-  std::string operator()(const engine::ChangeShards& command) const {
+  std::string custom(const engine::ChangeShards& command) const {
     if (command.verb != engine::ShardVerb::configure)
       return fmt::format("recover shard {}", command.shard.value);
     return fmt::format("set the options of shards (spread_by_default {}, replicas {}, replicas_per_peer {})",
@@ -148,17 +126,19 @@ class ChangeWording {
                        command.options.replicas_per_peer);
   }
 
-  /// No caller can send the other commands.
-  template <class Other>
-  std::string operator()(const Other&) const {
-    return {};
+  std::string shown(QueueId id) const { return queue(id); }
+  static std::string shown(std::string_view text) { return audit_quoted(text); }
+  static std::string shown(Bytes id) { return audit_quoted(as_text(id)); }
+  static std::string shown(std::span<const MessageId> ids) { return messages(ids); }
+  static std::string shown(Rights rights) { return to_string(rights); }
+  static std::string shown(const QueueOptions& options) { return audit_options(options); }
+  /// Other fields, such as messages, are never shown.
+  template <class T>
+  static std::string shown([[maybe_unused]] const T& value) {
+    if constexpr (std::is_integral_v<T>) return fmt::format("{}", value);
+    return "?";
   }
 
- private:
-  /// Every session with requests has a reply queue.
-  static std::string of_queue(std::string_view verb, std::string_view name) {
-    return node::is_reply_queue(name) ? "" : fmt::format("{} queue {}", verb, audit_quoted(name));
-  }
   std::string queue(QueueId id) const {
     const node::QueuePlace* const place = catalog_.find_part(id);
     return "queue " + (place != nullptr ? audit_quoted(place->name) : std::to_string(id.value));
@@ -198,7 +178,7 @@ class AuditRecord {
     // A follower may have learnt of the queue only since.
     const auto alive = before_->find_part(request.queue) == nullptr ? node_.lock() : nullptr;
     const auto catalog = alive != nullptr ? alive->catalog() : before_;
-    const std::string what = std::visit(ChangeWording(*catalog), request.body);
+    const std::string what = audit_text(request.body, *catalog);
     if (what.empty()) return {};
     return fmt::format("audit: {}: {}: {}", who(request.origin.principal), what, result_of(request));
   }
@@ -218,7 +198,7 @@ class AuditRecord {
       for (const engine::ItemReply& item : request.reply.items)
         count += item.code == errc::ok && !item.already_gone ? 1 : 0;
     }
-    if (!node::holds<engine::Purge, engine::Kick, engine::Cancel>(request)) return "ok";
+    if (!request.traits().counts_messages) return "ok";
     return fmt::format("ok, {} message{}", count, count == 1 ? "" : "s");
   }
 
@@ -228,6 +208,10 @@ class AuditRecord {
 };
 
 }  // namespace
+
+std::string audit_text(const engine::CommandBody& body, const node::CatalogView& catalog) {
+  return std::visit(ChangeWording(catalog), body);
+}
 
 void enable_audit_log(const std::shared_ptr<node::LocalNode>& local) {
   const node::Environment& environment = local->environment();

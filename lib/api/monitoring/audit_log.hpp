@@ -3,10 +3,14 @@
 // answers.
 
 #include <memory>
+#include <string>
 
 #include "loop/local_node.hpp"
 
 namespace peerq::detail {
+
+/// Says what a command asks for, without passwords, secrets or message bodies. Empty if it is not audited.
+std::string audit_text(const engine::CommandBody& body, const node::CatalogView& catalog);
 
 /// Logs who has asked for which change, and the result, for each command that enters this peer through the
 /// API or from a client and has succeeded, was denied, or may have happened. Call it before the first

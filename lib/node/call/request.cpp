@@ -3,13 +3,12 @@
 #include <algorithm>
 #include <optional>
 #include <span>
-#include <type_traits>
+#include <utility>
+
+#include "peerq/engine/commands/fields.hpp"
 
 namespace peerq::node {
 namespace {
-
-template <class T, class... Types>
-concept OneOf = (std::is_same_v<T, Types> || ...);
 
 Scope scope_of_question(port::Question question) noexcept {
   switch (question) {
@@ -22,66 +21,51 @@ Scope scope_of_question(port::Question question) noexcept {
   }
 }
 
-/// Makes a command's views point into its request. A command that is not listed does not compile.
+/// Makes a command's views point into its request, and adds up `CommandRequest::variable_bytes`.
 class ViewCopier {
  public:
   explicit ViewCopier(CommandRequest& request) noexcept : request_(request) {}
 
-  void operator()(engine::Kick& command) { copy(command.ids); }
-  void operator()(engine::Cancel& command) { copy(command.ids); }
-  void operator()(engine::ChangeGroup& command) { copy(command.group_id); }
-  void operator()(engine::StartRedrive& command) { copy(command.source); }
-  void operator()(engine::SetWindow& command) { copy(command.turns_ms); }
-  void operator()(engine::ExtendSchedule& command) { copy_all(command.name, command.runs_ms); }
-  void operator()(engine::PutUser& command) { copy_all(command.name, command.password, command.keys); }
-  void operator()(engine::PutSchedule& command) {
-    copy_all(command.name, command.specification, command.zone, command.runs_ms);
-    copy_all(command.item.group_id, command.item.deduplication_id);
-    share(command.item.payload, command.item.own);
+  void operator()(std::string_view& text) {
+    request_.variable_bytes += text.size();
+    text = request_.keep(std::string(text));
   }
-  void operator()(engine::Arrive& command) {
-    copy_all(command.group_id, command.note);
-    share(command.payload, command.own);
+  // The leader fills in these lists, whatever the caller has sent.
+  void operator()(std::span<const engine::ShardHolder>& holders) { holders = {}; }
+  void operator()(std::span<const engine::PresentMember>& members) { members = {}; }
+  template <class T>
+  void operator()(std::span<const T>& view) {
+    request_.variable_bytes += view.size_bytes();
+    std::vector<T> items(view.begin(), view.end());
+    for (T& item : items) (*this)(item);
+    view = {};
+    if (!items.empty()) view = request_.keep(std::move(items));
   }
-  void operator()(engine::ChangeMembers& command) {
-    copy_all(command.address, command.zone);
-    command.present = {};  // the leader sets it
+  template <class T>
+  void operator()(std::optional<T>& value) {
+    if (value) (*this)(*value);
   }
-  void operator()(OneOf<engine::GrantRights, engine::RevokeRights> auto& command) {
-    copy_all(command.user, command.pattern);
-  }
-  void operator()(engine::AddAccessKey& command) { copy_all(command.user, command.id, command.secret); }
-  void operator()(engine::RemoveAccessKey& command) { copy_all(command.user, command.id); }
-  void operator()(OneOf<engine::CreateQueue, engine::SpreadQueue> auto& command) {
-    copy(command.name);
-    command.holders = {};  // the leader sets it
-  }
-  void operator()(OneOf<engine::UpdateQueue, engine::PauseQueue, engine::DeleteQueue, engine::RemoveSchedule,
-                        engine::RemoveUser> auto& command) {
-    copy(command.name);
-  }
-  void operator()(OneOf<engine::Tick, engine::Purge, engine::StopRedrive, engine::Moved, engine::Configure,
-                        engine::Configured, engine::NewEpoch, engine::ChangeShards, engine::AdvanceSpreading,
-                        engine::AwaitGroups, engine::SetClockLag> auto&) {}
-  void operator()(OneOf<engine::Send, engine::Receive, engine::ReceiveSeveral, engine::Settle,
-                        engine::Transact, engine::OpenSession, engine::CloseSession> auto&) {
-    PEERQ_ASSERT(false);  // these have request classes of their own
+  template <class T>
+  void operator()([[maybe_unused]] T& value) {
+    if constexpr (requires { value.own; }) {
+      share_payload(value);
+    } else if constexpr (engine::HasFields<T>) {
+      engine::for_each_field(value, *this);
+    } else if constexpr (engine::HasRowLayout<T>) {
+      std::string bytes;
+      engine::encode_row(value, bytes);
+      request_.variable_bytes += bytes.size();
+    }
   }
 
  private:
-  void copy(std::string_view& text) { text = request_.keep(std::string(text)); }
-  template <class T>
-  void copy(std::span<const T>& items) {
-    items = request_.keep(std::vector<T>(items.begin(), items.end()));
-  }
-  template <class View>
-  void copy(std::optional<View>& view) {
-    if (view) copy(*view);
-  }
-  void copy_all(auto&... views) { (copy(views), ...); }
-  void share(Bytes& payload, const SharedBytes*& own) {
-    own = &request_.keep(own != nullptr ? *own : SharedBytes::copy(payload));
-    payload = own->bytes();
+  /// A payload that has a buffer of its own is not copied.
+  void share_payload(auto& message) {
+    const Bytes payload = std::exchange(message.payload, {});
+    engine::for_each_field(message, *this);
+    message.own = &request_.keep(message.own != nullptr ? *message.own : SharedBytes::copy(payload));
+    message.payload = message.own->bytes();
+    request_.variable_bytes += message.payload.size();
   }
 
   CommandRequest& request_;
@@ -89,26 +73,15 @@ class ViewCopier {
 
 }  // namespace
 
-Scope scope_of(const engine::CommandBody& body) {
-  using namespace engine;
-  const auto of = []<class Command>(const Command&) {
-    if (OneOf<Command, CreateQueue, UpdateQueue, PauseQueue, DeleteQueue, SpreadQueue>) return Scope::catalog;
-    if (OneOf<Command, PutUser, RemoveUser, GrantRights, RevokeRights, AddAccessKey, RemoveAccessKey>)
-      return Scope::users;
-    if (OneOf<Command, ChangeMembers, ChangeShards>) return Scope::members;
-    if (OneOf<Command, Tick, Arrive, Moved, SetWindow, ExtendSchedule, Configure, Configured, NewEpoch,
-              AdvanceSpreading, AwaitGroups, SetClockLag>)
-      return Scope::internal;
-    return Scope::queue;
-  };
-  return std::visit(of, body);
-}
-
 CommandRequest::CommandRequest(Scope own_scope, engine::CommandBody&& command)
     : Request(own_kind, own_scope), body(std::move(command)) {
-  const auto adopt = [this](auto& held) {
-    ViewCopier (*this)(held);
+  PEERQ_ASSERT(!traits().has_own_request);
+  const auto adopt = [this]<class Body>(Body& held) {
+    static_assert(engine::HasFields<Body>, "a command must declare its `fields`");
+    ViewCopier copy(*this);
+    copy(held);
     if constexpr (requires { held.queue; }) queue = held.queue;
+    if constexpr (requires { held.ids; }) named_messages = held.ids.size();
   };
   std::visit(adopt, body);
 }
@@ -210,8 +183,7 @@ engine::Origin origin_of(const Request& request) {
 std::size_t items_of(const Request& request) {
   if (const auto* send = request.as<SendRequest>()) return send->items.size();
   if (const auto* settle = request.as<SettleRequest>()) return settle->items.size();
-  if (const auto* kick = command_if<engine::Kick>(request)) return kick->ids.size();
-  if (const auto* cancel = command_if<engine::Cancel>(request)) return cancel->ids.size();
+  if (const auto* command = request.as<CommandRequest>()) return command->named_messages;
   std::size_t items = 0;
   if (const auto* transact = request.as<TransactRequest>()) {
     for (const auto& part : transact->parts) items += part.erases.size() + part.sends.items.size();

@@ -254,10 +254,11 @@ struct CommandRequest final : Request {
   static constexpr Kind own_kind = Kind::command;
   /// Copies what the command's views point to. Takes `queue` from the command.
   explicit CommandRequest(engine::CommandBody command)
-      : CommandRequest(scope_of(command), std::move(command)) {}
+      : CommandRequest(engine::traits_of(command).scope, std::move(command)) {}
   CommandRequest(Scope own_scope, engine::CommandBody&& command);
 
   engine::CommandBody command() const override { return body; }
+  const engine::CommandTraits& traits() const noexcept { return engine::traits_of(body); }
   /// Stores a value for as long as the request lives, so that `body` can point into it.
   template <class T>
   const T& keep(T value) {
@@ -267,6 +268,10 @@ struct CommandRequest final : Request {
   }
 
   engine::CommandBody body;
+  /// The size of the texts, lists and payloads that the command had when the request was made.
+  std::size_t variable_bytes = 0;
+  /// The length of its field `ids`, if it has one. The reply has an item for each.
+  std::size_t named_messages = 0;
   /// For a command of the node itself: runs on its shard's strand when it has ended, instead of `on_done`.
   UniqueFunction<void(const CommandRequest&)> on_outcome;
   /// Writes the line of the audit log when the request has ended, before its caller learns that. May be
@@ -342,8 +347,7 @@ struct Cancellation {
 inline std::shared_ptr<CommandRequest> make_command(engine::CommandBody command) {
   return std::make_shared<CommandRequest>(std::move(command));
 }
-/// For `Configure`, `AwaitGroups` and `Arrive` on their way to another shard's leader, like a call for a
-/// queue.
+/// For a command of `engine::Callers::peers` on its way to another shard's leader, like a call for a queue.
 inline std::shared_ptr<CommandRequest> make_routed_command(engine::CommandBody command) {
   auto request = std::make_shared<CommandRequest>(Scope::queue, std::move(command));
   request->shard = data_shard;

@@ -28,17 +28,7 @@ enum class Kind : std::uint8_t {
   notification
 };
 
-/// What a request is about. It decides which component admits the request.
-enum class Scope : std::uint8_t {
-  queue,     ///< The messages of a queue, or a session. Goes to a shard of queues.
-  catalog,   ///< Which queues exist, and their options.
-  users,     ///< Users and their rights.
-  members,   ///< The members of the cluster.
-  node,      ///< The peer that is asked: its disk usage, its view of the cluster.
-  internal,  ///< A command that a node proposes for itself. It is never forwarded.
-};
-
-Scope scope_of(const engine::CommandBody& body);
+using engine::Scope;
 
 /// Where a request is. Only the strand of its shard reads or writes it.
 enum class Stage : std::uint8_t {

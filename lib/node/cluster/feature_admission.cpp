@@ -68,21 +68,8 @@ std::vector<engine::ShardHolder> holders_of(ShardRunner& catalog, const ClusterM
   return holders;
 }
 
-struct VersionedFeature {
-  std::uint16_t version;
-  const char* name;
-};
-
-/// The newest feature that the command uses. It must use one.
-VersionedFeature feature_of(const Request& request) {
-  const engine::CommandBody& body = request.get<CommandRequest>().body;
-  if (engine::is_shard_recovery(body)) return {engine::entry_version_shard_recovery, "shard recoveries"};
-  if (engine::concerns_spreading(body))
-    return {engine::entry_version_spreading, "changes of a queue's shards"};
-  if (engine::concerns_zones(body)) return {engine::entry_version_zones, "automatic joins"};
-  if (engine::concerns_monitor_right(body)) return {engine::entry_version_monitor_right, "monitor rights"};
-  if (engine::concerns_access_keys(body)) return {engine::entry_version_access_keys, "access keys"};
-  return {engine::entry_version_shards, "spread queues"};
+engine::Feature feature_of(const Request& request) {
+  return engine::feature_of(request.get<CommandRequest>().body);
 }
 
 bool has_monitor_right(const port::Permissions::UserPointer& user) {
@@ -113,11 +100,8 @@ bool FeatureAdmission::admit(const std::shared_ptr<CommandRequest>& request) {
   }
   if (auto* spread = std::get_if<engine::SpreadQueue>(&request->body))
     spread->holders = request->keep(holders_of(catalog_, members_));
-  const bool is_about_shards = engine::concerns_shards(request->body);
-  if (!is_about_shards && !engine::concerns_access_keys(request->body) &&
-      !engine::concerns_zones(request->body) && !engine::concerns_monitor_right(request->body))
-    return true;
-  if (is_about_shards && !context_.has_replica_stores) {
+  if (feature_of(*request).version == engine::entry_version_base) return true;
+  if (engine::concerns_shards(request->body) && !context_.has_replica_stores) {
     context_.results.finish(request,
                             Error(errc::not_supported, "this node's storage does not support spread queues"));
     return false;
@@ -198,7 +182,7 @@ void FeatureAdmission::refuse(const RequestPointer& request, const Obstacle& obs
   }
   const char* const reason = obstacle.is_older ? " has reported an older one; upgrade it"
                                                : " has not reported its version; start or remove it";
-  const std::string feature = feature_of(*request).name;
+  const std::string feature(feature_of(*request).name);
   context_.results.finish(
       request, Error(errc::not_supported, feature + " need a version that supports them on every peer, but " +
                                               context_.name_of_member(obstacle.peer) + reason));

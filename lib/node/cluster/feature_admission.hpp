@@ -1,6 +1,6 @@
 #pragma once
-// What the catalog's leader checks and decides before a command about spread shards, access keys, reserve
-// voters or the monitor right goes into its log. Older versions cannot read these commands.
+// What the catalog's leader checks and decides before it logs a command that older versions cannot read
+// (`engine::Feature`).
 
 #include <cstdint>
 #include <memory>
@@ -22,7 +22,7 @@ class FeatureAdmission {
       : catalog_(catalog), context_(catalog.services.context), members_(members) {}
 
   /// Decides whether a new queue is spread, and names the peers that can store it. Returns whether the
-  /// command may go on. A command about shards or access keys is refused with `not_supported` if a member
+  /// command may go on. A command that uses a newer feature is refused with `not_supported` if a member
   /// could not read it, and is held while a member has not reported its version. One that places replicas is
   /// also held while a zone is being recorded (R40).
   bool admit(const std::shared_ptr<CommandRequest>& request);

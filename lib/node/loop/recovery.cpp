@@ -21,7 +21,7 @@ bool changes_access(Replica& replica, const InFlightEntry& entry) {
   const auto view = replica.decode(entry.bytes);
   return !view ||
          std::any_of(view->commands.begin(), view->commands.end(), [](const engine::Command& command) {
-           const Scope scope = scope_of(command.body);
+           const Scope scope = engine::traits_of(command.body).scope;
            return scope == Scope::users || scope == Scope::members;
          });
 }

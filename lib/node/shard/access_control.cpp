@@ -8,9 +8,13 @@ namespace peerq::node {
 namespace {
 
 Right right_for(const Request& request) noexcept {
-  if (request.kind == Kind::send || asks(request, port::Question::outcome)) return Right::send;
-  if (request.kind == Kind::settle) return Right::receive;
-  return request.kind == Kind::query ? Right::look : Right::manage;
+  switch (request.kind) {
+    case Kind::send: return engine::Send::traits.right;
+    case Kind::settle: return engine::Settle::traits.right;
+    case Kind::command: return request.get<CommandRequest>().traits().right;
+    case Kind::query: return asks(request, port::Question::outcome) ? Right::send : Right::look;
+    default: return Right::manage;
+  }
 }
 
 bool asks_for_figures(const Request& request) noexcept {
@@ -42,11 +46,12 @@ Error AccessControl::check(port::QueueMachine& shard, const Request& request) co
   };
   if (const auto* transact = request.as<TransactRequest>()) {
     for (const auto& part : transact->parts) {
-      if (!part.erases.empty()) need(Right::receive, part.queue);
-      if (!part.sends.items.empty()) need(Right::send, part.queue);
+      if (!part.erases.empty()) need(engine::Settle::traits.right, part.queue);
+      if (!part.sends.items.empty()) need(engine::Send::traits.right, part.queue);
     }
   } else if (const auto* receive = request.as<ReceiveRequest>()) {
-    receive->visit_queues([&](QueueId queue) { need(Right::receive, queue); });
+    static_assert(engine::ReceiveSeveral::traits.right == engine::Receive::traits.right);
+    receive->visit_queues([&](QueueId queue) { need(engine::Receive::traits.right, queue); });
   } else {
     const engine::QueueConfig* const config =
         asks_for_figures(request) ? shard.config(request.queue) : nullptr;
@@ -74,7 +79,7 @@ Error AccessControl::check_catalog(port::CatalogMachine& catalog, const Request&
             "the user has no rights on queue " + engine::in_quotes(name) +
                 "; grant the one that is needed, such as \"send\" to send or \"receive\" to receive"};
   }
-  if (Error error = check_right(principal, Right::manage, name); error != errc::ok) return error;
+  if (Error error = check_right(principal, right_for(request), name); error != errc::ok) return error;
   const QueueOptions* options = options_of(request);
   if (options == nullptr || options->dead_letter_queue.empty()) return {};
   const auto existing = catalog.find(name);

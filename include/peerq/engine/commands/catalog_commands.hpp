@@ -12,6 +12,7 @@
 #include "peerq/base/rights.hpp"
 #include "peerq/base/shard_options.hpp"
 #include "peerq/engine/commands/spreading.hpp"
+#include "peerq/engine/commands/traits.hpp"
 
 namespace peerq::engine {
 inline namespace v1 {
@@ -21,6 +22,8 @@ inline namespace v1 {
 struct ShardHolder {
   PeerId peer;
   bool is_reachable = true;
+
+  static void fields(auto& self, auto visit) { visit(self.peer, self.is_reachable); }
 };
 
 struct CreateQueue {
@@ -30,6 +33,16 @@ struct CreateQueue {
   bool any_home = false;
   /// Set by the proposer if a new queue is to be spread over shards of its own choice.
   std::span<const ShardHolder> holders = {};
+
+  static constexpr CommandTraits traits{.scope = Scope::catalog,
+                                        .callers = Callers::clients,
+                                        .right = Right::manage,
+                                        .audit = "create queue {0}"};
+  static void fields(auto& self, auto visit) { visit(self.name, self.options, self.any_home, self.holders); }
+  Feature feature() const noexcept {
+    if (!holders.empty()) return features::live_shards;
+    return options.beside.empty() ? features::none : features::shards;
+  }
 };
 
 struct UpdateQueue {
@@ -37,12 +50,22 @@ struct UpdateQueue {
   /// The queue must still have this id; 0 accepts any queue of that name.
   QueueId queue;
   QueueOptions options;
+
+  static constexpr CommandTraits traits{.scope = Scope::catalog,
+                                        .callers = Callers::clients,
+                                        .right = Right::manage,
+                                        .audit = "update queue {0} ({2})"};
+  static void fields(auto& self, auto visit) { visit(self.name, self.queue, self.options); }
 };
 
 struct PauseQueue {
   std::string_view name;
   QueueId queue;
   bool paused = true;
+
+  static constexpr CommandTraits traits{
+      .scope = Scope::catalog, .callers = Callers::clients, .right = Right::manage, .audit = custom_audit};
+  static void fields(auto& self, auto visit) { visit(self.name, self.queue, self.paused); }
 };
 
 /// Callers name the queue by id, at the cost of a round trip, because a retry by name could delete a queue
@@ -52,6 +75,12 @@ struct DeleteQueue {
   std::string_view name;
   QueueId queue;
   bool force = false;
+
+  static constexpr CommandTraits traits{.scope = Scope::catalog,
+                                        .callers = Callers::clients,
+                                        .right = Right::manage,
+                                        .audit = "delete queue {0}"};
+  static void fields(auto& self, auto visit) { visit(self.name, self.queue, self.force); }
 };
 
 /// Gives a queue shards of its own, or more of them (S86).
@@ -61,6 +90,13 @@ struct SpreadQueue {
   SpreadOptions options;
   /// Set by the proposer.
   std::span<const ShardHolder> holders = {};
+
+  static constexpr CommandTraits traits{.scope = Scope::catalog,
+                                        .callers = Callers::clients,
+                                        .right = Right::manage,
+                                        .feature = features::spreading,
+                                        .audit = "spread queue {0}"};
+  static void fields(auto& self, auto visit) { visit(self.name, self.queue, self.options, self.holders); }
 };
 
 /// Begins the next stage of that, or records the figures of the present one.
@@ -68,12 +104,18 @@ struct AdvanceSpreading {
   QueueId queue;
   std::uint8_t generation = 0;
   SpreadProgress progress;
+
+  static constexpr CommandTraits traits{.scope = Scope::internal, .feature = features::spreading};
+  static void fields(auto& self, auto visit) { visit(self.queue, self.generation, self.progress); }
 };
 
 /// A data shard has applied `Configure(version)`.
 struct Configured {
   QueueId queue;
   std::uint64_t version = 0;
+
+  static constexpr CommandTraits traits{.scope = Scope::internal};
+  static void fields(auto& self, auto visit) { visit(self.queue, self.version); }
 };
 
 /// Creates or updates a user. Fields without a value stay unchanged.
@@ -86,10 +128,20 @@ struct PutUser {
   /// The password hash (`UserRow::password`); empty disables password login.
   std::optional<std::string_view> password = {};
   std::optional<std::span<const PublicKey>> keys = {};
+
+  static constexpr CommandTraits traits{
+      .scope = Scope::users, .callers = Callers::clients, .audit = custom_audit};
+  static void fields(auto& self, auto visit) {
+    visit(self.name, self.create, self.administrator, self.password, self.keys);
+  }
 };
 
 struct RemoveUser {
   std::string_view name;
+
+  static constexpr CommandTraits traits{
+      .scope = Scope::users, .callers = Callers::clients, .audit = "remove user {0}"};
+  static void fields(auto& self, auto visit) { visit(self.name); }
 };
 
 /// Grants rights on the queues that match a name or a prefix pattern: `orders`, `orders.*` or `*`.
@@ -97,6 +149,13 @@ struct GrantRights {
   std::string_view user;
   std::string_view pattern;
   Rights rights;
+
+  static constexpr CommandTraits traits{
+      .scope = Scope::users, .callers = Callers::clients, .audit = "grant {2} on {1} to user {0}"};
+  static void fields(auto& self, auto visit) { visit(self.user, self.pattern, self.rights); }
+  Feature feature() const noexcept {
+    return rights.has(Right::monitor) ? features::monitor_right : features::none;
+  }
 };
 
 /// Revokes rights that were granted for exactly this pattern.
@@ -104,6 +163,13 @@ struct RevokeRights {
   std::string_view user;
   std::string_view pattern;
   Rights rights;
+
+  static constexpr CommandTraits traits{
+      .scope = Scope::users, .callers = Callers::clients, .audit = "revoke {2} on {1} from user {0}"};
+  static void fields(auto& self, auto visit) { visit(self.user, self.pattern, self.rights); }
+  Feature feature() const noexcept {
+    return rights.has(Right::monitor) ? features::monitor_right : features::none;
+  }
 };
 
 /// Gives a user an access key. It also succeeds if the user has this id with this secret already.
@@ -113,6 +179,11 @@ struct AddAccessKey {
   std::string_view secret;
 
   friend bool operator==(const AddAccessKey&, const AddAccessKey&) = default;
+  static constexpr CommandTraits traits{.scope = Scope::users,
+                                        .callers = Callers::clients,
+                                        .feature = features::access_keys,
+                                        .audit = "add access key {1} to user {0}"};
+  static void fields(auto& self, auto visit) { visit(self.user, self.id, self.secret); }
 };
 
 struct RemoveAccessKey {
@@ -120,6 +191,11 @@ struct RemoveAccessKey {
   std::string_view id;
 
   friend bool operator==(const RemoveAccessKey&, const RemoveAccessKey&) = default;
+  static constexpr CommandTraits traits{.scope = Scope::users,
+                                        .callers = Callers::clients,
+                                        .feature = features::access_keys,
+                                        .audit = "remove access key {1} of user {0}"};
+  static void fields(auto& self, auto visit) { visit(self.user, self.id); }
 };
 
 /// A kind of membership change. The values are stored on disk.
@@ -142,6 +218,8 @@ struct PresentMember {
   PeerId peer;
   std::string_view address;
   bool votes = true;
+
+  static void fields(auto& self, auto visit) { visit(self.peer, self.address, self.votes); }
 };
 
 /// Changes the desired membership. The leader then reconciles the Raft configuration with it, one step at a
@@ -161,6 +239,17 @@ struct ChangeMembers {
   bool is_reserve = false;
   /// Only for `set_zone`, which has no `address`.
   std::string_view zone = {};
+
+  static constexpr CommandTraits traits{
+      .scope = Scope::members, .callers = Callers::clients, .audit = custom_audit};
+  static void fields(auto& self, auto visit) {
+    visit(self.verb, self.peer, self.address, self.votes, self.present, self.holds_shards, self.is_reserve,
+          self.zone);
+  }
+  Feature feature() const noexcept {
+    if (is_reserve || !zone.empty() || verb > MemberVerb::begin) return features::zones;
+    return holds_shards ? features::shards : features::none;
+  }
 };
 
 /// A kind of change of the shard map. The values are stored on disk.
@@ -186,6 +275,14 @@ struct ChangeShards {
   ShardOptions options = {};
 
   friend bool operator==(const ChangeShards&, const ChangeShards&) = default;
+  static constexpr CommandTraits traits{
+      .scope = Scope::members, .callers = Callers::clients, .audit = custom_audit};
+  static void fields(auto& self, auto visit) {
+    visit(self.verb, self.shard, self.version, self.replica, self.peer, self.options);
+  }
+  Feature feature() const noexcept {
+    return verb == ShardVerb::recover ? features::shard_recovery : features::shards;
+  }
 };
 
 }  // namespace v1

@@ -1,6 +1,7 @@
 #pragma once
 // The commands that a log entry carries. They are views that own nothing: each is valid as long as the
 // entry's bytes and the decoder that produced it. The codec port converts between bytes and commands.
+// Each command declares its `traits` (traits.hpp) and its layout, `fields` (fields.hpp).
 #include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
@@ -17,42 +18,11 @@
 #include "peerq/base/time.hpp"
 #include "peerq/engine/commands/catalog_commands.hpp"
 #include "peerq/engine/commands/config.hpp"
+#include "peerq/engine/commands/traits.hpp"
 #include "peerq/engine/rows/clock_state.hpp"
 
 namespace peerq::engine {
 inline namespace v1 {
-
-/// The newest version of the state machine's rules. A rule may change only under a new version, and an entry
-/// of a version above this one is refused (S53).
-inline constexpr std::uint16_t entry_version = 8;
-/// The version of an entry that needs no newer rule (`version_needed`), so that older releases can read it.
-inline constexpr std::uint16_t entry_version_base = 3;
-/// From this version on, a redrive is refunded for a message that its target refuses.
-inline constexpr std::uint16_t entry_version_refunds = 4;
-/// From this version on, the catalog has spread queues and their shards.
-inline constexpr std::uint16_t entry_version_shards = 5;
-/// From this version on, users have access keys.
-inline constexpr std::uint16_t entry_version_access_keys = 6;
-/// From this version on, there is the right `monitor`.
-inline constexpr std::uint16_t entry_version_monitor_right = 7;
-/// From this version on, a sent message can have a past.
-inline constexpr std::uint16_t entry_version_message_pasts = 7;
-/// From this version on, a spread shard that has lost its majority can be recovered.
-inline constexpr std::uint16_t entry_version_shard_recovery = 7;
-/// From this version on, members have zones, and the cluster can choose its voters.
-inline constexpr std::uint16_t entry_version_zones = 7;
-/// From this version on, a new queue gets fewer parts instead of one on a shard without a majority.
-inline constexpr std::uint16_t entry_version_live_shards = 7;
-/// From this version on, a queue can be spread after its creation.
-inline constexpr std::uint16_t entry_version_spreading = 7;
-/// From this version on, a session's settlement can take several entries too (S44). The leader asks for it
-/// when a queue has many leases.
-inline constexpr std::uint16_t entry_version_paced_settles = 7;
-/// From this version on, sends and settlements can follow the rules of SQS (S87). In an older entry the
-/// request for them is ignored, as older releases ignore it.
-inline constexpr std::uint16_t entry_version_sqs_rules = 7;
-/// From this version on, a shard stores its clock lag, and planned runs can be replaced (S64, S91).
-inline constexpr std::uint16_t entry_version_clock_steps = 8;
 
 /// The entry versions that the peers of a cluster can read. The leader writes no version that a peer cannot
 /// read.
@@ -123,13 +93,40 @@ struct SendItem {
   MessageId duplicate_of = {};
   /// Of an imported message: an encoded `MessagePast`. Otherwise empty.
   Bytes past = {};
+
+  static void fields(auto& self, auto visit) {
+    visit(self.payload, self.own, self.counted_bytes, self.priority, self.sqs_rules, self.due,
+          self.time_to_live_ms, self.group_id, self.deduplication_id, self.outcome_until, self.duplicate_of,
+          self.past);
+  }
 };
+
+inline bool have_pasts(std::span<const SendItem> items) noexcept {
+  for (const SendItem& item : items) {
+    if (!item.past.empty()) return true;
+  }
+  return false;
+}
+
+bool ask_for_sqs_rules(const auto& items) noexcept { return !items.empty() && items[0].sqs_rules; }
 
 struct Send {
   QueueId queue;
   /// All or nothing (S14).
   bool atomic = false;
   std::span<const SendItem> items;
+
+  static constexpr CommandTraits traits{.scope = Scope::queue,
+                                        .callers = Callers::clients,
+                                        .right = Right::send,
+                                        .fanout = Fanout::custom,
+                                        .has_own_request = true};
+  static void fields(auto& self, auto visit) { visit(self.queue, self.atomic, self.items); }
+  Feature feature() const noexcept {
+    // `duplicate_of` needs none: it follows an entry of the catalog that no older version passes.
+    if (have_pasts(items)) return features::message_pasts;
+    return ask_for_sqs_rules(items) ? features::sqs_rules : features::none;
+  }
 };
 
 struct Receive {
@@ -144,12 +141,24 @@ struct Receive {
   Bytes attempt_id = {};
   /// The leases end with the session of the command's origin (S70).
   bool bind_to_session = false;
+
+  static constexpr CommandTraits traits{.scope = Scope::queue,
+                                        .callers = Callers::clients,
+                                        .right = Right::receive,
+                                        .fanout = Fanout::custom,
+                                        .has_own_request = true};
+  static void fields(auto& self, auto visit) {
+    visit(self.queue, self.max_messages, self.max_bytes, self.visibility_ms, self.erase, self.attempt_id,
+          self.bind_to_session);
+  }
 };
 
 /// One queue of a `ReceiveSeveral`, and its weight.
 struct WeightedQueue {
   QueueId queue;
   std::uint32_t weight = 1;
+
+  static void fields(auto& self, auto visit) { visit(self.queue, self.weight); }
 };
 
 /// Receives up to `max_messages` in total from several queues of one shard, shared by weight (S27).
@@ -160,6 +169,15 @@ struct ReceiveSeveral {
   std::int64_t visibility_ms = 0;
   /// As in `Receive`.
   bool bind_to_session = false;
+
+  static constexpr CommandTraits traits{.scope = Scope::queue,
+                                        .callers = Callers::clients,
+                                        .right = Right::receive,
+                                        .fanout = Fanout::custom,
+                                        .has_own_request = true};
+  static void fields(auto& self, auto visit) {
+    visit(self.queues, self.max_messages, self.max_bytes, self.visibility_ms, self.bind_to_session);
+  }
 };
 
 /// Identifies one lease of one message in a queue. Attempt 0 stands for a lease of an earlier receipt epoch,
@@ -169,6 +187,7 @@ struct LeaseRef {
   std::uint32_t attempt = 0;
 
   friend constexpr auto operator<=>(const LeaseRef&, const LeaseRef&) = default;
+  static void fields(auto& self, auto visit) { visit(self.sequence, self.attempt); }
 };
 
 enum class Verb : std::uint8_t { erase, extend, nack, release, reject };
@@ -184,12 +203,24 @@ struct SettleItem {
   Bytes result = {};
   /// erase, extend: follows S87. All items of a command have the same value.
   bool sqs_rules = false;
+
+  static void fields(auto& self, auto visit) {
+    visit(self.lease, self.value_ms, self.reason, self.result, self.sqs_rules);
+  }
 };
 
 struct Settle {
   QueueId queue;
   Verb verb = Verb::erase;
   std::span<const SettleItem> items;
+
+  static constexpr CommandTraits traits{.scope = Scope::queue,
+                                        .callers = Callers::clients,
+                                        .right = Right::receive,
+                                        .fanout = Fanout::custom,
+                                        .has_own_request = true};
+  static void fields(auto& self, auto visit) { visit(self.queue, self.verb, self.items); }
+  Feature feature() const noexcept { return ask_for_sqs_rules(items) ? features::sqs_rules : features::none; }
 };
 
 /// Makes parked messages ready (S67): those in `ids`, or if it is empty, up to `max_messages` from the front.
@@ -197,16 +228,40 @@ struct Kick {
   QueueId queue;
   std::span<const MessageId> ids;
   std::uint32_t max_messages = 0;
+
+  static constexpr CommandTraits traits{.scope = Scope::queue,
+                                        .callers = Callers::clients,
+                                        .right = Right::manage,
+                                        .fanout = Fanout::custom,
+                                        .audit = custom_audit,
+                                        .counts_messages = true};
+  static void fields(auto& self, auto visit) { visit(self.queue, self.ids, self.max_messages); }
 };
 
 struct Purge {
   QueueId queue;
+
+  static constexpr CommandTraits traits{.scope = Scope::queue,
+                                        .callers = Callers::clients,
+                                        .right = Right::manage,
+                                        .fanout = Fanout::all_parts,
+                                        .audit = "purge {0}",
+                                        .counts_messages = true};
+  static void fields(auto& self, auto visit) { visit(self.queue); }
 };
 
 /// Deletes delayed, ready or parked messages (S66).
 struct Cancel {
   QueueId queue;
   std::span<const MessageId> ids;
+
+  static constexpr CommandTraits traits{.scope = Scope::queue,
+                                        .callers = Callers::clients,
+                                        .right = Right::manage,
+                                        .fanout = Fanout::all_parts,
+                                        .audit = custom_audit,
+                                        .counts_messages = true};
+  static void fields(auto& self, auto visit) { visit(self.queue, self.ids); }
 };
 
 /// Deletes and sends in one shard: all or nothing (S76).
@@ -215,12 +270,25 @@ struct Transact {
     QueueId queue;
     std::span<const SettleItem> erases;
     std::span<const SendItem> sends;
+
+    static void fields(auto& self, auto visit) { visit(self.queue, self.erases, self.sends); }
   };
   std::span<const Part> parts;
 
   /// How errors name a delete, by its position in its part. Sessions store this text: do not change it.
   static std::string name_of_erase(std::size_t place, std::string_view queue) {
     return "delete " + std::to_string(place) + " of queue " + std::string(queue);
+  }
+
+  /// A part needs the right of a `Settle` for its deletes, and that of a `Send` for its sends.
+  static constexpr CommandTraits traits{
+      .scope = Scope::queue, .callers = Callers::clients, .fanout = Fanout::custom, .has_own_request = true};
+  static void fields(auto& self, auto visit) { visit(self.parts); }
+  Feature feature() const noexcept {
+    for (const Part& part : parts) {
+      if (ask_for_sqs_rules(part.sends)) return features::sqs_rules;
+    }
+    return features::none;
   }
 };
 
@@ -236,6 +304,13 @@ struct ChangeGroup {
   QueueId queue;
   GroupVerb verb = GroupVerb::pause;
   Bytes group_id;
+
+  static constexpr CommandTraits traits{.scope = Scope::queue,
+                                        .callers = Callers::clients,
+                                        .right = Right::manage,
+                                        .fanout = Fanout::custom,
+                                        .audit = custom_audit};
+  static void fields(auto& self, auto visit) { visit(self.queue, self.verb, self.group_id); }
 };
 
 /// Moves the ready messages of a dead-letter queue back to their sources, or to `target` (S39). A queue runs
@@ -252,10 +327,26 @@ struct StartRedrive {
   std::uint32_t rate = 0;
   /// The maximum number of messages to move; 0 = all that are in the queue now.
   std::uint64_t max_messages = 0;
+
+  static constexpr CommandTraits traits{.scope = Scope::queue,
+                                        .callers = Callers::clients,
+                                        .right = Right::manage,
+                                        .fanout = Fanout::custom,
+                                        .audit = custom_audit};
+  static void fields(auto& self, auto visit) {
+    visit(self.queue, self.target, self.causes, self.source, self.rate, self.max_messages);
+  }
 };
 
 struct StopRedrive {
   QueueId queue;
+
+  static constexpr CommandTraits traits{.scope = Scope::queue,
+                                        .callers = Callers::clients,
+                                        .right = Right::manage,
+                                        .fanout = Fanout::all_parts,
+                                        .audit = "stop the redrive of {0}"};
+  static void fields(auto& self, auto visit) { visit(self.queue); }
 };
 
 /// A message that another shard dead-letters or redrives (S41). It arrives once, however often the command is
@@ -282,6 +373,13 @@ struct Arrive {
   Bytes group_id;
   /// Encoded `NoteRow`.
   Bytes note;
+
+  static constexpr CommandTraits traits{.scope = Scope::internal, .callers = Callers::peers};
+  static void fields(auto& self, auto visit) {
+    visit(self.queue, self.id, self.from, self.transfer, self.after, self.payload, self.own,
+          self.counted_bytes, self.priority, self.attempt, self.first_sent, self.time_to_live_ms,
+          self.redriven, self.group_id, self.note);
+  }
 };
 
 /// The target shard's answer to an `Arrive`. Unless `refused` is `ok`, the message stays in `queue`.
@@ -290,6 +388,10 @@ struct Moved {
   QueueId target = {};
   std::uint64_t transfer = 0;
   errc refused = errc::ok;
+
+  static constexpr CommandTraits traits{.scope = Scope::internal};
+  static void fields(auto& self, auto visit) { visit(self.queue, self.target, self.transfer, self.refused); }
+  Feature feature() const noexcept { return refused != errc::ok ? features::refunds : features::none; }
 };
 
 /// Opens the session, or keeps it alive (S18). The client chooses the id as 64 random bits.
@@ -297,10 +399,18 @@ struct OpenSession {
   SessionId session;
   /// The session ends this long after its last request. Ignored if it is already open.
   std::int64_t idle_ms = limits::session_idle_default.count();
+
+  static constexpr CommandTraits traits{
+      .scope = Scope::queue, .callers = Callers::clients, .has_own_request = true};
+  static void fields(auto& self, auto visit) { visit(self.session, self.idle_ms); }
 };
 
 struct CloseSession {
   SessionId session;
+
+  static constexpr CommandTraits traits{
+      .scope = Scope::queue, .callers = Callers::clients, .has_own_request = true};
+  static void fields(auto& self, auto visit) { visit(self.session); }
 };
 
 /// Creates or replaces a recurring schedule. The proposer resolves the times of its runs (S79).
@@ -318,6 +428,16 @@ struct PutSchedule {
   std::span<const std::int64_t> runs_ms;
   /// The number of schedules on other shards, because the limit applies to all shards together.
   std::uint32_t elsewhere = 0;
+
+  static constexpr CommandTraits traits{.scope = Scope::queue,
+                                        .callers = Callers::clients,
+                                        .right = Right::manage,
+                                        .fanout = Fanout::custom,
+                                        .audit = "set schedule {1} of {0} to {2}"};
+  static void fields(auto& self, auto visit) {
+    visit(self.queue, self.name, self.specification, self.zone, self.missed, self.anchor, self.item,
+          self.runs_ms, self.elsewhere);
+  }
 };
 
 struct ExtendSchedule {
@@ -332,11 +452,24 @@ struct ExtendSchedule {
   std::int64_t after_ms = 0;
   /// The runs take the place of all planned runs that are not due yet (S91).
   bool replaces = false;
+
+  static constexpr CommandTraits traits{.scope = Scope::internal};
+  static void fields(auto& self, auto visit) {
+    visit(self.queue, self.name, self.version, self.runs_ms, self.missed, self.after_ms, self.replaces);
+  }
+  Feature feature() const noexcept { return replaces ? features::clock_steps : features::none; }
 };
 
 struct RemoveSchedule {
   QueueId queue;
   std::string_view name;
+
+  static constexpr CommandTraits traits{.scope = Scope::queue,
+                                        .callers = Callers::clients,
+                                        .right = Right::manage,
+                                        .fanout = Fanout::all_parts,
+                                        .audit = "remove schedule {1} of {0}"};
+  static void fields(auto& self, auto visit) { visit(self.queue, self.name); }
 };
 
 /// The next times at which the queue's delivery windows alternately open and close, as resolved by the
@@ -347,6 +480,9 @@ struct SetWindow {
   std::uint64_t version = 0;
   bool open = true;
   std::span<const std::int64_t> turns_ms;
+
+  static constexpr CommandTraits traits{.scope = Scope::internal};
+  static void fields(auto& self, auto visit) { visit(self.queue, self.version, self.open, self.turns_ms); }
 };
 
 /// Passes a queue's configuration from the catalog to its shard. It is repeated until confirmed, and the
@@ -355,27 +491,46 @@ struct Configure {
   QueueConfig config;
   /// The queue is deleted: its rows are reclaimed in slices.
   bool removed = false;
+
+  static constexpr CommandTraits traits{.scope = Scope::internal, .callers = Callers::peers};
+  static void fields(auto& self, auto visit) { visit(self.config, self.removed); }
+  Feature feature() const noexcept { return config.role.is_used() ? features::spreading : features::none; }
 };
 
 /// Tells a new part which of its groups must wait for its parent (S86).
 struct AwaitGroups {
   QueueId queue;
   GroupRange range;
+
+  static constexpr CommandTraits traits{
+      .scope = Scope::internal, .callers = Callers::peers, .feature = features::spreading};
+  static void fields(auto& self, auto visit) { visit(self.queue, self.range); }
 };
 
 /// Used when the shard may have lost the end of its log. New messages get numbers of at least `number_floor`,
 /// and earlier receipts become stale (S58, S82). In the catalog, the floor applies to new queue ids.
 struct NewEpoch {
   std::uint64_t number_floor = 0;
+
+  static constexpr CommandTraits traits{.scope = Scope::internal};
+  static void fields(auto& self, auto visit) { visit(self.number_floor); }
 };
 
 /// Records a step of the clock, its correction or its confirmation (S64). It comes first in its entry.
 struct SetClockLag {
   ClockLag lag;
+
+  static constexpr CommandTraits traits{
+      .scope = Scope::internal, .feature = features::clock_steps, .row_kind = 1};
+  static void fields(auto& self, auto visit) { visit(self.lag); }
 };
 
 /// Does nothing. It gives an entry a reason to exist, so that its timestamps fire due timers.
-struct Tick {};
+struct Tick {
+  /// A client sends it to keep its session alive.
+  static constexpr CommandTraits traits{.scope = Scope::internal, .callers = Callers::clients};
+  static void fields(auto&, auto visit) { visit(); }
+};
 
 using CommandBody =
     std::variant<Tick, Send, Receive, Settle, Kick, Purge, Configure, CreateQueue, UpdateQueue, PauseQueue,
@@ -390,6 +545,46 @@ struct Command {
   CommandBody body;
 };
 
+// Whether a decoded number is a value of its enum. Every enum in a command needs an overload.
+constexpr bool is_enumerator(Verb verb) noexcept { return verb <= Verb::reject; }
+constexpr bool is_enumerator(GroupVerb verb) noexcept { return verb <= GroupVerb::unpark; }
+constexpr bool is_enumerator(MemberVerb verb) noexcept { return verb <= MemberVerb::pass_vote; }
+constexpr bool is_enumerator(ShardVerb verb) noexcept { return verb <= ShardVerb::recover; }
+constexpr bool is_enumerator(MissedRuns missed) noexcept { return missed <= MissedRuns::all; }
+inline bool is_enumerator(errc code) noexcept { return name_of(code) != "unknown"; }
+
+namespace detail {
+
+template <class Body>
+Feature feature_in([[maybe_unused]] const CommandBody& body) noexcept {
+  if constexpr (requires { &Body::feature; }) {
+    return std::get<Body>(body).feature();
+  } else {
+    return Body::traits.feature;
+  }
+}
+
+/// By the index in the variant. Tables compile much faster than `std::visit`.
+template <class Variant>
+struct CommandTable;
+template <class... Bodies>
+struct CommandTable<std::variant<Bodies...>> {
+  static constexpr const CommandTraits* traits[]{&Bodies::traits...};
+  using FeatureIn = Feature (*)(const CommandBody&) noexcept;
+  static constexpr FeatureIn feature[]{&feature_in<Bodies>...};
+};
+
+}  // namespace detail
+
+inline const CommandTraits& traits_of(const CommandBody& body) noexcept {
+  return *detail::CommandTable<CommandBody>::traits[body.index()];
+}
+
+/// The newest feature that the command uses.
+inline Feature feature_of(const CommandBody& body) noexcept {
+  return detail::CommandTable<CommandBody>::feature[body.index()](body);
+}
+
 /// Whether a version without spread shards would misread the command.
 inline bool concerns_shards(const CommandBody& body) noexcept {
   if (const auto* create = std::get_if<CreateQueue>(&body))
@@ -398,82 +593,14 @@ inline bool concerns_shards(const CommandBody& body) noexcept {
   return std::holds_alternative<ChangeShards>(body) || std::holds_alternative<SpreadQueue>(body);
 }
 
-inline bool concerns_access_keys(const CommandBody& body) noexcept {
-  return std::holds_alternative<AddAccessKey>(body) || std::holds_alternative<RemoveAccessKey>(body);
-}
-
-inline bool concerns_monitor_right(const CommandBody& body) noexcept {
-  if (const auto* grant = std::get_if<GrantRights>(&body)) return grant->rights.has(Right::monitor);
-  const auto* revoke = std::get_if<RevokeRights>(&body);
-  return revoke != nullptr && revoke->rights.has(Right::monitor);
-}
-
-inline bool have_pasts(std::span<const SendItem> items) noexcept {
-  for (const SendItem& item : items) {
-    if (!item.past.empty()) return true;
-  }
-  return false;
-}
-
 inline bool is_shard_recovery(const CommandBody& body) noexcept {
-  const auto* change = std::get_if<ChangeShards>(&body);
-  return change != nullptr && change->verb == ShardVerb::recover;
-}
-
-/// Whether a version without zones and reserve voters would misread the command.
-inline bool concerns_zones(const CommandBody& body) noexcept {
-  const auto* change = std::get_if<ChangeMembers>(&body);
-  return change != nullptr &&
-         (change->is_reserve || !change->zone.empty() || change->verb > MemberVerb::begin);
-}
-
-/// Whether a version that spreads only new queues would misread the command. A send with `duplicate_of` does
-/// not count: it follows an entry of the catalog that no such version passes.
-inline bool concerns_spreading(const CommandBody& body) noexcept {
-  if (const auto* configure = std::get_if<Configure>(&body)) return configure->config.role.is_used();
-  return std::holds_alternative<SpreadQueue>(body) || std::holds_alternative<AdvanceSpreading>(body) ||
-         std::holds_alternative<AwaitGroups>(body);
-}
-
-inline bool asks_for_sqs_rules(const CommandBody& body) noexcept {
-  const auto asks = [](const auto& items) { return !items.empty() && items[0].sqs_rules; };
-  if (const auto* send = std::get_if<Send>(&body)) return asks(send->items);
-  if (const auto* settle = std::get_if<Settle>(&body)) return asks(settle->items);
-  if (const auto* transact = std::get_if<Transact>(&body)) {
-    for (const Transact::Part& part : transact->parts) {
-      if (asks(part.sends)) return true;
-    }
-  }
-  return false;
-}
-
-inline bool concerns_clock_steps(const CommandBody& body) noexcept {
-  if (const auto* extend = std::get_if<ExtendSchedule>(&body)) return extend->replaces;
-  return std::holds_alternative<SetClockLag>(body);
-}
-
-/// The lowest entry version under which the command follows the current rules.
-inline std::uint16_t version_needed_by(const CommandBody& body) noexcept {
-  if (concerns_clock_steps(body)) return entry_version_clock_steps;
-  if (asks_for_sqs_rules(body)) return entry_version_sqs_rules;
-  if (is_shard_recovery(body)) return entry_version_shard_recovery;
-  if (concerns_zones(body)) return entry_version_zones;
-  if (concerns_spreading(body)) return entry_version_spreading;
-  if (concerns_monitor_right(body)) return entry_version_monitor_right;
-  const auto* send = std::get_if<Send>(&body);
-  if (send != nullptr && have_pasts(send->items)) return entry_version_message_pasts;
-  const auto* create = std::get_if<CreateQueue>(&body);
-  if (create != nullptr && !create->holders.empty()) return entry_version_live_shards;
-  if (concerns_access_keys(body)) return entry_version_access_keys;
-  if (concerns_shards(body)) return entry_version_shards;
-  const auto* moved = std::get_if<Moved>(&body);
-  return moved != nullptr && moved->refused != errc::ok ? entry_version_refunds : entry_version_base;
+  return feature_of(body) == features::shard_recovery;
 }
 
 /// The highest version that any of the commands needs.
 inline std::uint16_t version_needed(std::span<const Command> commands) noexcept {
   std::uint16_t version = entry_version_base;
-  for (const Command& command : commands) version = std::max(version, version_needed_by(command.body));
+  for (const Command& command : commands) version = std::max(version, feature_of(command.body).rules_version);
   return version;
 }
 

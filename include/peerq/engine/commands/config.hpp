@@ -36,6 +36,10 @@ struct QueueConfig {
   PartRole role = {};
 
   friend bool operator==(const QueueConfig&, const QueueConfig&) = default;
+  static void fields(auto& self, auto visit) {
+    visit(self.id, self.version, self.name, self.options, self.dead_letter, self.paused, self.shards,
+          self.family, self.spreading, self.role);
+  }
 };
 
 /// Whether two spread queues are of one family, so that their parts of the same number share a shard.

@@ -19,6 +19,7 @@ struct ClockLag {
   std::int64_t confirmed_ms = 0;
 
   friend bool operator==(const ClockLag&, const ClockLag&) = default;
+  static void fields(auto& self, auto visit) { visit(self.total_ms, self.confirmed_ms); }
 };
 
 /// A range of wall time in which the lag was constant. It begins where the previous period ends.

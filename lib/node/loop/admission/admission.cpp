@@ -159,6 +159,14 @@ bool adds_note(const CommandRequest& command) {
   return change->verb == engine::GroupVerb::pause || change->verb == engine::GroupVerb::park;
 }
 
+/// A peer sends a new command only after the catalog has established that all peers read it.
+Error check_peers_read(const Replica& replica, const CommandRequest& command) {
+  if (replica.group == nullptr || command.traits().callers != engine::Callers::clients) return {};
+  const engine::Feature feature = engine::feature_of(command.body);
+  if (feature.version <= std::max(replica.raft.entry_version, engine::entry_version_base)) return {};
+  return {errc::not_supported, fmt::format("{} need an upgrade of every peer", feature.name)};
+}
+
 /// The leases are counted only while the budget limits them.
 Error check_leases(ShardRunner& shard, const ReceiveRequest& receive) {
   if (receive.erase || !shard.services.storage.limits_leases()) return {};
@@ -389,15 +397,13 @@ std::optional<Error> Admission::admit_transact(const RequestPointer& request) {
 
 std::optional<Error> Admission::admit_command(const RequestPointer& request) {
   auto& command = request->get<CommandRequest>();
-  std::size_t bytes = command_bytes + sizeof(MessageId) * items_of(command);
+  if (Error error = check_peers_read(shard_.replica, command); error != errc::ok) return error;
+  std::size_t bytes = command_bytes + command.variable_bytes;
   if (auto* schedule = std::get_if<engine::PutSchedule>(&command.body)) {
     if (Error error = complete_schedule(command, *schedule); error != errc::ok) return error;
     bytes = schedule->item.payload.size() + 1024;
-  } else if (const auto* arrive = std::get_if<engine::Arrive>(&command.body)) {
-    bytes += arrive->payload.size() + arrive->note.size();
+  } else if (holds<engine::Arrive>(command)) {
     if (Error error = shard_.replica.check_room(bytes); error != errc::ok) return error;
-  } else if (const auto* await = std::get_if<engine::AwaitGroups>(&command.body)) {
-    for (const std::string& name : await->range.names) bytes += name.size();
   } else if (adds_note(command)) {
     bytes += note_bytes;
     if (Error error = shard_.replica.check_budget(Growth::notes, bytes); error != errc::ok) return error;

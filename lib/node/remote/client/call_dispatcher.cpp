@@ -41,7 +41,7 @@ bool needs_sequence(const Request& request) {
     case Kind::transact: return true;
     case Kind::command:
       return !node::is_for_node(request) &&
-             !node::holds<engine::Configure, engine::AwaitGroups, engine::Arrive>(request);
+             request.get<node::CommandRequest>().traits().callers != engine::Callers::peers;
     case Kind::settle: {
       const auto& settle = request.get<node::SettleRequest>();
       return settle.verb != engine::Verb::erase || !settle.results.empty();
@@ -248,7 +248,7 @@ Error CallDispatcher::check_features(const PendingCall& call, const ClientLink& 
     return {errc::not_supported, "spreading an existing queue needs an upgrade of every peer"};
   if ((link.features & feature_spreading) == 0) {  // the version that has it has these too
     const auto* command = request.as<node::CommandRequest>();
-    if (command != nullptr && engine::concerns_monitor_right(command->body))
+    if (command != nullptr && engine::feature_of(command->body) == engine::features::monitor_right)
       return {errc::not_supported, "the monitor right needs an upgrade of every peer"};
     if (const auto* send = request.as<node::SendRequest>();
         send != nullptr && engine::have_pasts(send->items))

@@ -59,20 +59,32 @@ bool is_from_node(const CallContext& context) {
   return context.is_forwarded && context.principal == PrincipalId();
 }
 
-/// Converts and validates each command that a client may send.
+/// Converts a command that the caller may send. Only one with checks of its own needs an overload of `of`.
 class RequestMaker {
  public:
   RequestMaker(const port::Call& call, const SharedBytes& frame, SteadyTime now, const CallContext& context)
       : call_(call), frame_(frame), now_(now), context_(context) {}
 
   Result<RequestPointer> make(const engine::Command& command) {
-    auto request = std::visit([this](const auto& body) { return of(body); }, command.body);
+    auto request = std::visit([this](const auto& body) { return admit(body); }, command.body);
     if (request == nullptr || error_.code != errc::ok) return refused();
     request->origin = command.origin;
     return request;
   }
 
  private:
+  /// Returns null if the caller may not send the command.
+  template <class Command>
+  RequestPointer admit([[maybe_unused]] const Command& command) {
+    if constexpr (Command::traits.callers == engine::Callers::clients) {
+      return of(command);
+    } else if constexpr (Command::traits.callers == engine::Callers::peers) {
+      return is_from_node(context_) ? node::make_routed_command(command) : nullptr;
+    } else {
+      return nullptr;
+    }
+  }
+
   Error refused() {
     return error_.code == errc::ok ? invalid("clients may not send this command") : std::move(error_);
   }
@@ -225,7 +237,6 @@ class RequestMaker {
     require(check_count(command.ids.size(), "message ids"));
     return accept(command);
   }
-  RequestPointer of(const engine::Purge& command) { return accept(command); }
   RequestPointer of(const engine::ChangeGroup& command) {
     if (command.group_id.empty() || command.group_id.size() > limits::group_id_size_max)
       require(out_of_range("the length of group_id", command.group_id.size(), 1, limits::group_id_size_max));
@@ -236,7 +247,6 @@ class RequestMaker {
     if (!command.source.empty()) require(engine::validate_name(command.source));
     return accept(command);
   }
-  RequestPointer of(const engine::StopRedrive& command) { return accept(command); }
 
   RequestPointer of(engine::PutSchedule command) {
     node::Outgoing message;
@@ -277,15 +287,10 @@ class RequestMaker {
     return request;
   }
 
-  RequestPointer of(const engine::PutUser& command) { return accept(command); }
-  RequestPointer of(const engine::RemoveUser& command) { return accept(command); }
-  RequestPointer of(const engine::GrantRights& command) { return accept(command); }
-  RequestPointer of(const engine::RevokeRights& command) { return accept(command); }
   RequestPointer of(const engine::AddAccessKey& command) {
     require(engine::validate(command));
     return accept(command);
   }
-  RequestPointer of(const engine::RemoveAccessKey& command) { return accept(command); }
 
   /// Clients may not use the verbs that are reserved for peers.
   RequestPointer of(const engine::ChangeMembers& command) {
@@ -299,33 +304,21 @@ class RequestMaker {
         command.verb == engine::ShardVerb::configure || command.verb == engine::ShardVerb::recover;
     return is_for_clients || is_from_node(context_) ? accept(command) : nullptr;
   }
-  RequestPointer of(const engine::Configure& command) { return between_shards(command); }
-  RequestPointer of(const engine::AwaitGroups& command) { return between_shards(command); }
-  RequestPointer of(const engine::Arrive& command) { return between_shards(command); }
-  RequestPointer between_shards(engine::CommandBody command) const {
-    return is_from_node(context_) ? node::make_routed_command(std::move(command)) : nullptr;
-  }
 
   RequestPointer of(const engine::SpreadQueue& command) {
     require(engine::validate_name(command.name));
     return accept(command);
   }
-  RequestPointer of(const engine::CreateQueue& command) { return change_queue(command); }
-  RequestPointer of(const engine::UpdateQueue& command) { return change_queue(command); }
-  RequestPointer of(const engine::PauseQueue& command) { return change_queue(command); }
-  RequestPointer of(const engine::DeleteQueue& command) { return change_queue(command); }
+
   template <class Command>
-  RequestPointer change_queue(const Command& command) {
-    const std::string_view name = command.name;
-    require(node::is_reply_queue(name) ? engine::validate_any_name(name) : engine::validate_name(name));
+  RequestPointer of(const Command& command) {
+    static_assert(!Command::traits.has_own_request, "an overload must make the command's request");
+    if constexpr (Command::traits.scope == node::Scope::catalog) {
+      const std::string_view name = command.name;
+      require(node::is_reply_queue(name) ? engine::validate_any_name(name) : engine::validate_name(name));
+    }
     if constexpr (requires { command.options; }) require(engine::validate(command.options));
     return accept(command);
-  }
-
-  /// Internal commands are rejected.
-  template <class Other>
-  RequestPointer of(const Other&) {
-    return nullptr;
   }
 
   const port::Call& call_;

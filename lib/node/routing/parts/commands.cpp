@@ -65,11 +65,20 @@ class CommandRouter {
   CommandRouter(Router& router, const RequestPointer& whole, const SpreadQueue& queue) noexcept
       : router_(router), whole_(whole), queue_(queue) {}
 
-  void operator()(const engine::Purge& command) const { to_all(command); }
-  void operator()(const engine::Cancel& command) const { to_all(command); }
-  void operator()(const engine::StopRedrive& command) const { to_all(command); }
-  void operator()(const engine::RemoveSchedule& command) const { to_all(command); }
-  void operator()(const engine::Kick& command) const {
+  template <class Command>
+  void operator()([[maybe_unused]] const Command& command) const {
+    if constexpr (Command::traits.scope != node::Scope::queue || Command::traits.has_own_request) {
+      router_.end(whole_, errc::not_supported);
+    } else if constexpr (Command::traits.fanout == engine::Fanout::all_parts) {
+      to_all(command);
+    } else {
+      static_assert(Command::traits.fanout == engine::Fanout::custom, "a command for a queue needs a fanout");
+      route(command);
+    }
+  }
+
+ private:
+  void route(const engine::Kick& command) const {
     if (command.ids.empty()) {
       kick_from(router_, whole_, queue_, {});
     } else {
@@ -77,7 +86,7 @@ class CommandRouter {
     }
   }
   /// The parts that had the group before may still have messages of it.
-  void operator()(const engine::ChangeGroup& command) const {
+  void route(const engine::ChangeGroup& command) const {
     std::set<std::size_t> owners;
     for (std::size_t generation = 0; generation <= queue_->spreading.generation(); ++generation)
       owners.insert(part_for_key(*queue_, generation, command.group_id));
@@ -87,7 +96,7 @@ class CommandRouter {
   }
 
   /// A schedule lives in its message's part. One that it replaces may have had another group.
-  void operator()(const engine::PutSchedule& command) const {
+  void route(const engine::PutSchedule& command) const {
     const std::size_t home =
         part_for_key(*queue_, queue_->spreading.generation(),
                      command.item.group_id.empty() ? as_bytes(command.name) : command.item.group_id);
@@ -108,14 +117,8 @@ class CommandRouter {
     router_.fan_out(whole_, {command_for_part(whole_, *queue_, home, command)}, std::move(then));
   }
 
-  void operator()(const engine::StartRedrive&) const { route_redrive(router_, whole_, queue_); }
+  void route(const engine::StartRedrive&) const { route_redrive(router_, whole_, queue_); }
 
-  template <class Other>
-  void operator()(const Other&) const {
-    router_.end(whole_, errc::not_supported);
-  }
-
- private:
   template <class Command>
   void to_all(const Command& command) const {
     Requests parts;

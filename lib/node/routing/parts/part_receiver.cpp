@@ -56,7 +56,7 @@ Error check_may_receive(const ReceiveRequest& receive, const node::CatalogView& 
   receive.visit_queues([&](QueueId queue) {
     const node::QueuePlace* const place = catalog.queues.find(queue);
     if (error == errc::ok && place != nullptr && !node::is_reply_queue(place->name))
-      error = catalog.permissions->check(principal, Right::receive, place->name);
+      error = catalog.permissions->check(principal, engine::Receive::traits.right, place->name);
   });
   return error;
 }

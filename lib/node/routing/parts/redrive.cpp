@@ -194,7 +194,8 @@ Error check_may_redrive(const node::Request& request, const engine::QueueConfig&
                         const node::CatalogView& catalog) {
   const PrincipalId principal = request.origin.principal;
   if (catalog.permissions->administrator(principal)) return {};
-  if (Error error = catalog.permissions->check(principal, Right::manage, queue.name); error != errc::ok)
+  if (Error error = catalog.permissions->check(principal, engine::StartRedrive::traits.right, queue.name);
+      error != errc::ok)
     return error;
   const node::QueuePlace* const target =
       catalog.queues.find(node::command_if<engine::StartRedrive>(request)->target);

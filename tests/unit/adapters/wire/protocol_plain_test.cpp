@@ -111,7 +111,7 @@ TEST_CASE("plain frames: a single send and a settlement keep their request for t
     const auto decoded = decoder->decode(test::joined(make_protocol_codec()->encode(call)));
     REQUIRE(decoded);
     const auto& arrived = std::get<port::Call>(*decoded->message);
-    return engine::asks_for_sqs_rules(std::get<engine::Command>(arrived.body).body);
+    return engine::feature_of(std::get<engine::Command>(arrived.body).body) == engine::features::sqs_rules;
   };
   for (const bool flag : {false, true}) {
     PlainSamples samples;

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <random>
 
+#include "unit/adapters/wire/command_variants.hpp"
 #include "wire/codec.hpp"
 
 namespace peerq::test {
@@ -412,151 +413,8 @@ Sample random_entry(const port::Codec& codec, std::uint64_t seed) {
   return sample;
 }
 
-namespace {
-
-bool same_item(const SendItem& a, const SendItem& b) {
-  return equal(a.payload, b.payload) && a.counted_bytes == b.counted_bytes && a.priority == b.priority &&
-         a.due == b.due && a.time_to_live_ms == b.time_to_live_ms && equal(a.group_id, b.group_id) &&
-         equal(a.deduplication_id, b.deduplication_id) && a.outcome_until == b.outcome_until;
-}
-
-bool same_settle(const SettleItem& a, const SettleItem& b) {
-  return a.lease == b.lease && a.value_ms == b.value_ms && equal(a.reason, b.reason) &&
-         equal(a.result, b.result);
-}
-
-struct SameBody {
-  bool operator()(const engine::Tick&, const engine::Tick&) const { return true; }
-  bool operator()(const engine::Send& a, const engine::Send& b) const {
-    return a.queue == b.queue && a.atomic == b.atomic &&
-           std::equal(a.items.begin(), a.items.end(), b.items.begin(), b.items.end(), same_item);
-  }
-  bool operator()(const engine::Receive& a, const engine::Receive& b) const {
-    return a.queue == b.queue && a.max_messages == b.max_messages && a.max_bytes == b.max_bytes &&
-           a.visibility_ms == b.visibility_ms && a.erase == b.erase && equal(a.attempt_id, b.attempt_id) &&
-           a.bind_to_session == b.bind_to_session;
-  }
-  bool operator()(const engine::Settle& a, const engine::Settle& b) const {
-    return a.queue == b.queue && a.verb == b.verb &&
-           std::equal(a.items.begin(), a.items.end(), b.items.begin(), b.items.end(), same_settle);
-  }
-  bool operator()(const engine::Kick& a, const engine::Kick& b) const {
-    return a.queue == b.queue && a.max_messages == b.max_messages && std::ranges::equal(a.ids, b.ids);
-  }
-  bool operator()(const engine::Purge& a, const engine::Purge& b) const { return a.queue == b.queue; }
-  bool operator()(const engine::Configure& a, const engine::Configure& b) const {
-    return a.config == b.config && a.removed == b.removed;
-  }
-  bool operator()(const engine::CreateQueue& a, const engine::CreateQueue& b) const {
-    return a.name == b.name && a.options == b.options && a.any_home == b.any_home;
-  }
-  bool operator()(const engine::UpdateQueue& a, const engine::UpdateQueue& b) const {
-    return a.name == b.name && a.queue == b.queue && a.options == b.options;
-  }
-  bool operator()(const engine::PauseQueue& a, const engine::PauseQueue& b) const {
-    return a.name == b.name && a.queue == b.queue && a.paused == b.paused;
-  }
-  bool operator()(const engine::DeleteQueue& a, const engine::DeleteQueue& b) const {
-    return a.name == b.name && a.queue == b.queue && a.force == b.force;
-  }
-  bool operator()(const engine::Configured& a, const engine::Configured& b) const {
-    return a.queue == b.queue && a.version == b.version;
-  }
-  bool operator()(const engine::NewEpoch& a, const engine::NewEpoch& b) const {
-    return a.number_floor == b.number_floor;
-  }
-  bool operator()(const engine::Cancel& a, const engine::Cancel& b) const {
-    return a.queue == b.queue && std::ranges::equal(a.ids, b.ids);
-  }
-  bool operator()(const engine::ChangeGroup& a, const engine::ChangeGroup& b) const {
-    return a.queue == b.queue && a.verb == b.verb && equal(a.group_id, b.group_id);
-  }
-  bool operator()(const engine::SetWindow& a, const engine::SetWindow& b) const {
-    return a.queue == b.queue && a.version == b.version && a.open == b.open &&
-           std::ranges::equal(a.turns_ms, b.turns_ms);
-  }
-  bool operator()(const engine::ReceiveSeveral& a, const engine::ReceiveSeveral& b) const {
-    const auto same_queue = [](const auto& x, const auto& y) {
-      return x.queue == y.queue && x.weight == y.weight;
-    };
-    return std::ranges::equal(a.queues, b.queues, same_queue) && a.bind_to_session == b.bind_to_session &&
-           a.max_messages == b.max_messages && a.max_bytes == b.max_bytes &&
-           a.visibility_ms == b.visibility_ms;
-  }
-  bool operator()(const engine::Transact& a, const engine::Transact& b) const {
-    return std::ranges::equal(a.parts, b.parts, [](const auto& x, const auto& y) {
-      return x.queue == y.queue && std::ranges::equal(x.erases, y.erases, same_settle) &&
-             std::ranges::equal(x.sends, y.sends, same_item);
-    });
-  }
-  bool operator()(const engine::OpenSession& a, const engine::OpenSession& b) const {
-    return a.session == b.session && a.idle_ms == b.idle_ms;
-  }
-  bool operator()(const engine::CloseSession& a, const engine::CloseSession& b) const {
-    return a.session == b.session;
-  }
-  bool operator()(const engine::StartRedrive& a, const engine::StartRedrive& b) const {
-    return a.queue == b.queue && a.target == b.target && a.causes == b.causes && a.source == b.source &&
-           a.rate == b.rate && a.max_messages == b.max_messages;
-  }
-  bool operator()(const engine::StopRedrive& a, const engine::StopRedrive& b) const {
-    return a.queue == b.queue;
-  }
-  bool operator()(const engine::Arrive& a, const engine::Arrive& b) const {
-    return a.queue == b.queue && a.id == b.id && a.from == b.from && a.transfer == b.transfer &&
-           a.after == b.after && equal(a.payload, b.payload) && a.counted_bytes == b.counted_bytes &&
-           a.priority == b.priority && a.attempt == b.attempt && a.first_sent == b.first_sent &&
-           a.time_to_live_ms == b.time_to_live_ms && a.redriven == b.redriven &&
-           equal(a.group_id, b.group_id) && equal(a.note, b.note);
-  }
-  bool operator()(const engine::Moved& a, const engine::Moved& b) const {
-    return a.queue == b.queue && a.target == b.target && a.transfer == b.transfer && a.refused == b.refused;
-  }
-  bool operator()(const engine::PutSchedule& a, const engine::PutSchedule& b) const {
-    return a.queue == b.queue && a.name == b.name && a.specification == b.specification && a.zone == b.zone &&
-           a.missed == b.missed && a.anchor == b.anchor && same_item(a.item, b.item) &&
-           std::ranges::equal(a.runs_ms, b.runs_ms) && a.elsewhere == b.elsewhere;
-  }
-  bool operator()(const engine::ExtendSchedule& a, const engine::ExtendSchedule& b) const {
-    return a.queue == b.queue && a.name == b.name && a.version == b.version &&
-           std::ranges::equal(a.runs_ms, b.runs_ms) && a.missed == b.missed && a.after_ms == b.after_ms;
-  }
-  bool operator()(const engine::RemoveSchedule& a, const engine::RemoveSchedule& b) const {
-    return a.queue == b.queue && a.name == b.name;
-  }
-  bool operator()(const engine::PutUser& a, const engine::PutUser& b) const {
-    return a.name == b.name && a.create == b.create && a.administrator == b.administrator &&
-           a.password == b.password && a.keys.has_value() == b.keys.has_value() &&
-           (!a.keys || std::ranges::equal(*a.keys, *b.keys));
-  }
-  bool operator()(const engine::RemoveUser& a, const engine::RemoveUser& b) const { return a.name == b.name; }
-  bool operator()(const engine::GrantRights& a, const engine::GrantRights& b) const {
-    return a.user == b.user && a.pattern == b.pattern && a.rights == b.rights;
-  }
-  bool operator()(const engine::RevokeRights& a, const engine::RevokeRights& b) const {
-    return a.user == b.user && a.pattern == b.pattern && a.rights == b.rights;
-  }
-  bool operator()(const engine::ChangeMembers& a, const engine::ChangeMembers& b) const {
-    const auto is_same = [](const engine::PresentMember& one, const engine::PresentMember& other) {
-      return one.peer == other.peer && one.address == other.address && one.votes == other.votes;
-    };
-    return a.verb == b.verb && a.peer == b.peer && a.address == b.address && a.votes == b.votes &&
-           a.holds_shards == b.holds_shards && a.is_reserve == b.is_reserve && a.zone == b.zone &&
-           std::ranges::equal(a.present, b.present, is_same);
-  }
-  bool operator()(const engine::ChangeShards& a, const engine::ChangeShards& b) const { return a == b; }
-  bool operator()(const engine::AddAccessKey& a, const engine::AddAccessKey& b) const { return a == b; }
-  bool operator()(const engine::RemoveAccessKey& a, const engine::RemoveAccessKey& b) const { return a == b; }
-  template <class A, class B>
-  bool operator()(const A&, const B&) const {
-    return false;
-  }
-};
-
-}  // namespace
-
 bool same(const Command& a, const Command& b) {
-  return a.origin == b.origin && std::visit(SameBody{}, a.body, b.body);
+  return a.origin == b.origin && CommandValues(a.body) == CommandValues(b.body);
 }
 
 bool same(const engine::EntryView& a, const Sample& b) {

@@ -1,0 +1,128 @@
+#pragma once
+// What a command declares about itself, so that the node needs no list of commands (docs/contributing.md,
+// adding a command).
+#include "peerq/base/header_begin.ipp"
+
+#include <cstdint>
+#include <string_view>
+
+#include "peerq/base/rights.hpp"
+
+namespace peerq::engine {
+inline namespace v1 {
+
+/// The newest version of the state machine's rules. A rule may change only under a new version, and an entry
+/// of a version above this one is refused (S53).
+inline constexpr std::uint16_t entry_version = 8;
+/// The version of an entry that needs no newer rule (`version_needed`), so that older releases can read it.
+inline constexpr std::uint16_t entry_version_base = 3;
+/// From this version on, a redrive is refunded for a message that its target refuses.
+inline constexpr std::uint16_t entry_version_refunds = 4;
+/// From this version on, the catalog has spread queues and their shards.
+inline constexpr std::uint16_t entry_version_shards = 5;
+/// From this version on, users have access keys.
+inline constexpr std::uint16_t entry_version_access_keys = 6;
+/// From this version on, there is the right `monitor`.
+inline constexpr std::uint16_t entry_version_monitor_right = 7;
+/// From this version on, a sent message can have a past.
+inline constexpr std::uint16_t entry_version_message_pasts = 7;
+/// From this version on, a spread shard that has lost its majority can be recovered.
+inline constexpr std::uint16_t entry_version_shard_recovery = 7;
+/// From this version on, members have zones, and the cluster can choose its voters.
+inline constexpr std::uint16_t entry_version_zones = 7;
+/// From this version on, a new queue gets fewer parts instead of one on a shard without a majority.
+inline constexpr std::uint16_t entry_version_live_shards = 7;
+/// From this version on, a queue can be spread after its creation.
+inline constexpr std::uint16_t entry_version_spreading = 7;
+/// From this version on, a session's settlement can take several entries too (S44). The leader asks for it
+/// when a queue has many leases.
+inline constexpr std::uint16_t entry_version_paced_settles = 7;
+/// From this version on, sends and settlements can follow the rules of SQS (S87). In an older entry the
+/// request for them is ignored, as older releases ignore it.
+inline constexpr std::uint16_t entry_version_sqs_rules = 7;
+/// From this version on, a shard stores its clock lag, and planned runs can be replaced (S64, S91).
+inline constexpr std::uint16_t entry_version_clock_steps = 8;
+
+/// Something that commands could not always do.
+struct Feature {
+  /// A plural, for the error of a cluster that is not upgraded yet.
+  std::string_view name = {};
+  /// A peer that reads only older entries would misread the command.
+  std::uint16_t version = entry_version_base;
+  /// The version under which the command follows the current rules. Its entry gets it if all peers read it.
+  std::uint16_t rules_version = version;
+
+  friend constexpr bool operator==(const Feature&, const Feature&) = default;
+};
+
+namespace features {
+
+inline constexpr Feature none{};
+inline constexpr Feature refunds{"refunds of redrives", entry_version_base, entry_version_refunds};
+inline constexpr Feature shards{"spread queues", entry_version_shards};
+inline constexpr Feature live_shards{"spread queues", entry_version_shards, entry_version_live_shards};
+inline constexpr Feature access_keys{"access keys", entry_version_access_keys};
+inline constexpr Feature monitor_right{"monitor rights", entry_version_monitor_right};
+inline constexpr Feature message_pasts{"pasts of messages", entry_version_message_pasts};
+inline constexpr Feature shard_recovery{"shard recoveries", entry_version_shard_recovery};
+inline constexpr Feature zones{"automatic joins", entry_version_zones};
+inline constexpr Feature spreading{"changes of a queue's shards", entry_version_spreading};
+inline constexpr Feature sqs_rules{"the rules of SQS", entry_version_base, entry_version_sqs_rules};
+inline constexpr Feature clock_steps{"steps of the clock", entry_version_clock_steps};
+
+}  // namespace features
+
+/// What a request is about. It decides which component admits the request.
+enum class Scope : std::uint8_t {
+  queue,     ///< The messages of a queue, or a session. Goes to a shard of queues.
+  catalog,   ///< Which queues exist, and their options.
+  users,     ///< Users and their rights.
+  members,   ///< The members of the cluster.
+  node,      ///< The peer that is asked: its disk usage, its view of the cluster.
+  internal,  ///< A command that a node proposes for itself. It is never forwarded.
+};
+
+/// From whom a server accepts a command.
+enum class Callers : std::uint8_t {
+  none,
+  peers,  ///< From another peer's shard. The command must be idempotent, because it has no session.
+  clients
+};
+
+/// How a command for a spread queue reaches the queue's parts.
+enum class Fanout : std::uint8_t {
+  none,       ///< It is not addressed to a whole queue.
+  all_parts,  ///< Each part gets a copy, and the replies are joined.
+  custom      ///< The router has code for it.
+};
+
+/// The `CommandTraits::audit` of a command whose wording depends on its fields. The audit log has code for
+/// it.
+inline constexpr std::string_view custom_audit = "custom";
+
+/// Each command has one as its static member `traits`. The defaults are those of a command that a node
+/// proposes for itself.
+struct CommandTraits {
+  Scope scope = Scope::internal;
+  Callers callers = Callers::none;
+  /// What a user needs on the queue. The scopes `users` and `members` need an administrator instead.
+  Right right = Right::manage;
+  /// If it depends on the fields, the command has a method `feature()` instead.
+  Feature feature = features::none;
+  Fanout fanout = Fanout::none;
+  /// What the audit log says was asked for. `{0}` shows the first field, and so on: a text in quotes, and the
+  /// id of a queue as `queue "name"`.
+  std::string_view audit = {};
+  /// The audit log also says how many messages were affected.
+  bool counts_messages = false;
+  /// The node has a request class for it, and never puts it into a `node::CommandRequest`.
+  bool has_own_request = false;
+  /// Unless it is 0, the command has no schema, and travels as the bytes of its fields under this number. The
+  /// numbers are stored on disk: never change or reuse one.
+  std::uint16_t row_kind = 0;
+};
+
+}  // namespace v1
+}  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"
