@@ -110,18 +110,6 @@ void read_windows(schema::QueueOptions::Reader from, std::vector<DeliveryWindow>
 
 }  // namespace
 
-std::size_t options_words(const QueueOptions& options) noexcept {
-  std::size_t words = schema_words<schema::QueueOptions> + text_words(options.dead_letter_queue);
-  if (has_weights(options)) words += words_of(options.weights.size() * sizeof(options.weights[0]));
-  words += list_words<schema::QueueOptions::Tag>(options.tags.size());
-  for (const auto& [key, value] : options.tags) words += text_words(key) + text_words(value);
-  words += list_words<schema::QueueOptions::Window>(options.windows.size());
-  for (const auto& window : options.windows) words += text_words(window.zone);
-  if (const std::size_t size = peerq::detail::numbered_options_size(options); size != 0)
-    words += 1 + words_of(size);
-  return words;
-}
-
 void write_options_at(capnp::AnyPointer::Builder pointer, const QueueOptions& options) {
   auto to = init_with_numbered(pointer, options);
   to.setType(static_cast<std::uint8_t>(options.type));

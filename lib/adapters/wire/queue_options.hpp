@@ -12,8 +12,6 @@
 
 namespace peerq::wire {
 
-/// Words that the struct and everything behind it take.
-std::size_t options_words(const QueueOptions& options) noexcept;
 
 void write_options_at(capnp::AnyPointer::Builder pointer, const QueueOptions& options);
 

@@ -28,17 +28,7 @@ enum class Kind : std::uint8_t {
   notification
 };
 
-/// What a request is about. It decides which component admits the request.
-enum class Scope : std::uint8_t {
-  queue,     ///< The messages of a queue, or a session. Goes to a shard of queues.
-  catalog,   ///< Which queues exist, and their options.
-  users,     ///< Users and their rights.
-  members,   ///< The members of the cluster.
-  node,      ///< The peer that is asked: its disk usage, its view of the cluster.
-  internal,  ///< A command that a node proposes for itself. It is never forwarded.
-};
-
-Scope scope_of(const engine::CommandBody& body);
+using engine::Scope;
 
 /// Where a request is. Only the strand of its shard reads or writes it.
 enum class Stage : std::uint8_t {
@@ -243,6 +233,8 @@ struct CallResult {
   bool is_message_corrupt = false;
   /// `error` is that of a spread shard that is down (S85), so a prompt retry is futile.
   bool is_shard_down = false;
+  /// `error` is `queue_full` because a blocked send could wait no longer, so it names no limit (S15).
+  bool has_waited_for_capacity = false;
   engine::Reply reply;
   /// If only some parts of a split batch have failed: for each item, the detail of its error code.
   std::vector<std::string> item_details;
