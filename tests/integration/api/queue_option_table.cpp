@@ -92,9 +92,9 @@ void check_formats(const QueueOptions& options, std::uint16_t version) {
   CHECK(through_entry(update).options == options);
   CHECK(through_entry(configure).config.options == options);
   CHECK(through_row(options) == options);
-  CHECK(engine::version_needed_by(engine::CreateQueue{"q", options}) == version);
-  CHECK(engine::version_needed_by(update) == version);
-  CHECK(engine::version_needed_by(configure) == version);
+  CHECK(engine::feature_of(engine::CreateQueue{"q", options}).version == version);
+  CHECK(engine::feature_of(update).version == version);
+  CHECK(engine::feature_of(configure).version == version);
 }
 
 QueueOptions of_newer_version() { return {.unknown_options = {{9'000, "value"}, {9'001, ""}}}; }
