@@ -13,7 +13,8 @@ namespace peerq::test {
 namespace {
 
 void check_worded_errors(QueueService& service, bool is_spread) {
-  QueueOptions options{.max_messages = 2, .overflow = Overflow::block};
+  // The batch below must fit into an empty part, or it would be refused without waiting (S15).
+  QueueOptions options{.max_messages = 16, .overflow = Overflow::block};
   options.placement = is_spread ? QueuePlacement::spread : QueuePlacement::shared;
   options.partitions = 2;
   const Queue full = service.create_queue("full", options).value();
@@ -25,10 +26,16 @@ void check_worded_errors(QueueService& service, bool is_spread) {
   constexpr std::chrono::milliseconds timeout{300};
   std::vector<Message> batch;
   for (int group = 0; group < 8; ++group) batch.push_back({"x", {.group_id = std::to_string(group)}});
-  REQUIRE(full.send(batch, {.timeout = timeout}));
+  int stored = 0;
+  for (const Message& message : batch) {
+    SendOptions in_group = message.options;
+    in_group.timeout = timeout;
+    while (stored < 16 && full.send("x", in_group)) ++stored;
+  }
+  REQUIRE(stored == 16);
   const std::string expected =
-      is_spread ? "a part of queue \"full\" has reached its share of the queue's limits; max_messages is 2"
-                : "queue \"full\" is full; max_messages is 2";
+      is_spread ? "a part of queue \"full\" has reached its share of the queue's limits; max_messages is 16"
+                : "queue \"full\" is full; max_messages is 16";
   CHECK(full.send("x", {.timeout = timeout}).error().detail == expected);
   CHECK(full.send(batch, {.timeout = timeout}).error().detail == expected);
   REQUIRE(service.delete_queue("full"));
