@@ -593,9 +593,10 @@ inline std::uint16_t version_of_options(const CommandBody& body) noexcept {
 
 /// The newest feature that the command uses.
 inline Feature feature_of(const CommandBody& body) noexcept {
-  if (const std::uint16_t version = version_of_options(body); version != 0)
-    return {"these queue options", version};
-  return detail::CommandTable<CommandBody>::feature[body.index()](body);
+  const Feature own = detail::CommandTable<CommandBody>::feature[body.index()](body);
+  const std::uint16_t of_options = version_of_options(body);
+  if (of_options <= own.version) return own;
+  return {"these queue options", of_options, std::max(of_options, own.rules_version)};
 }
 
 /// Whether a version without spread shards would misread the command.
