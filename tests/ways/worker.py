@@ -28,6 +28,7 @@ async def send_and_close(service: peerq.Service, jobs: peerq.Queue) -> None:
     async with service:
         sends = [asyncio.create_task(jobs.send_async("good")) for _ in range(2_000)]
         await asyncio.sleep(0)
+        await asyncio.to_thread(service.close, timeout=60)  # The ways compete for the processor.
     results = await asyncio.gather(*sends, return_exceptions=True)
     print("sent", sum(isinstance(result, peerq.Sent) for result in results))
 
