@@ -28,7 +28,7 @@ class MemberWithoutId final : public port::ConnectionHandler {
     const auto decoder = codec_->make_decoder();
     const port::ProtocolMessage* const message = decoder->decode_from_peer(std::move(frame)).value().message;
     if (const auto* hello = std::get_if<port::Hello>(message)) {
-      send(port::Greeting{.cluster = hello->cluster, .peer = PeerId(2)});
+      send(port::Greeting{.cluster = hello->cluster.value_or(ClusterId()), .peer = PeerId(2)});
     } else if (std::holds_alternative<port::Login>(*message)) {
       send(port::Welcome());
     } else {
