@@ -65,7 +65,8 @@ TEST_CASE("initial members: an address with a NUL character is an error") {
   SECTION("in a new directory") {}
   SECTION("in the directory of a single node") { REQUIRE(Node::open(options)); }
   const std::string address = std::string("inproc://a") + '\0';
-  options.cluster = ClusterOptions{.address = address, .peers = {address}};
+  options.cluster =
+      ClusterOptions{.address = address, .peers = {address}, .transports = {make_inproc_transport()}};
   CHECK(Node::open(options).error() == errc::invalid_argument);
 }
 

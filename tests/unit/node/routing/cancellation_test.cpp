@@ -36,6 +36,7 @@ TEST_CASE("a send that is cancelled before it is routed does not wait at another
   for (const auto& executor : test.executors) executor->set_paused(true);
   test.service().submit(earlier);
   test.service().cancel({send});
+  CHECK(send->cancelled);  // otherwise the part could admit it before the root gets to the cancellation
   test.service().submit(send);
   test.simulation.run_for(100ms);
   for (const auto& executor : test.executors) executor->set_paused(false);
