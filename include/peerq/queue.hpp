@@ -172,7 +172,8 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
   /// Unparks the group and resets the receive count of its first message.
   Result<void> resume_parked_group(std::string_view group_id) const;
 
-  // Non-blocking forms of the calls above. `answer` is called exactly once.
+  // Non-blocking forms of the calls above. `answer` is called exactly once. If it is empty, the call is still
+  // made, and its result is discarded.
 
   void send_async(std::string_view body, const SendOptions& options,
                   UniqueFunction<void(Result<Sent>)> answer, RunOn where = RunOn::callback_lane) const;

@@ -136,7 +136,7 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   template <class T>
   void respond(UniqueFunction<void(Result<T>)> answer, std::type_identity_t<Result<T>> result, RunOn where) {
     auto answer_now = [answer = std::move(answer), result = std::move(result)](node::Request&) mutable {
-      answer(std::move(result));
+      if (answer) answer(std::move(result));
     };
     notify(std::move(answer_now), where);
   }
@@ -250,10 +250,11 @@ Result<T> unless_out_of_memory(Make make) {
 }
 
 /// Calls the handler of an asynchronous call with the result of `make`. The handler is owed an answer even if
-/// there is no memory for the result.
+/// there is no memory for the result. An empty handler discards the result.
 template <class T, class Make>
 void answer_with(UniqueFunction<void(Result<T>)>& answer, Make make) {
-  answer(unless_out_of_memory<T>(std::move(make)));
+  Result<T> result = unless_out_of_memory<T>(std::move(make));
+  if (answer) answer(std::move(result));
 }
 
 inline engine::Origin origin_of(const RequestId& request) noexcept {

@@ -54,6 +54,7 @@ Result<void> Consumer::stop_within(Milliseconds timeout, std::optional<Milliseco
 
 void Consumer::stop_async(Milliseconds grace, UniqueFunction<void(Result<void>)> answer) {
   const os::CancellationDisabled no_cancellation;
+  if (!answer) answer = [](const Result<void>&) {};
   if (state_ == nullptr) return answer(errc::closed);
   state_->stop_async(detail::deadline_after(state_->now(), grace), std::move(answer));
 }

@@ -504,7 +504,7 @@ void QueueService::receive_from_async(std::span<const WeightedQueue> queues, con
   const auto result = std::make_shared<Result<Deliveries>>(Deliveries());
   auto carrier = std::make_shared<node::Notification>();
   carrier->on_done = [result, answer = std::move(answer)](node::Request&) mutable {
-    answer(std::move(*result));
+    if (answer) answer(std::move(*result));
   };
   auto deliver = [state = state_, result, carrier = std::move(carrier),
                   where](Result<Deliveries> got) mutable {

@@ -142,6 +142,7 @@ Result<RequestOutcome> Queue::outcome(const MessageId& id, const OutcomeOptions&
 
 void Queue::request_async(std::string_view body, const RequestOptions& options,
                           UniqueFunction<void(Result<RequestOutcome>)> answer, RunOn where) const {
+  if (!answer) answer = [](const Result<RequestOutcome>&) {};
   // Shared, so that it is not lost if the second request cannot be made.
   auto owed = std::make_shared<UniqueFunction<void(Result<RequestOutcome>)>>(std::move(answer));
   auto sent = [queue = handle_, stop = options.stop, owed = std::move(owed), where,
