@@ -28,7 +28,7 @@ class MemberWithoutId final : public port::ConnectionHandler {
     const auto decoder = codec_->make_decoder();
     const port::ProtocolMessage* const message = decoder->decode_from_peer(std::move(frame)).value().message;
     if (const auto* hello = std::get_if<port::Hello>(message)) {
-      send(port::Greeting{.cluster = hello->cluster, .peer = PeerId(2)});
+      send(port::Greeting{.cluster = hello->cluster.value_or(ClusterId()), .peer = PeerId(2)});
     } else if (std::holds_alternative<port::Login>(*message)) {
       send(port::Welcome());
     } else {
@@ -65,7 +65,8 @@ TEST_CASE("initial members: an address with a NUL character is an error") {
   SECTION("in a new directory") {}
   SECTION("in the directory of a single node") { REQUIRE(Node::open(options)); }
   const std::string address = std::string("inproc://a") + '\0';
-  options.cluster = ClusterOptions{.address = address, .peers = {address}};
+  options.cluster =
+      ClusterOptions{.address = address, .peers = {address}, .transports = {make_inproc_transport()}};
   CHECK(Node::open(options).error() == errc::invalid_argument);
 }
 
