@@ -15,6 +15,7 @@ include(PeerqPlatform)
 include(CMakeDependentOption)
 include(GNUInstallDirs)
 include(PeerqDevelopment)
+include(PeerqUnits)
 
 option(PEERQ_WITH_CLUSTER "Support clusters (uses libraft)" ON)
 option(PEERQ_WITH_TCP "Support tcp:// and tls:// (needs Boost and OpenSSL)" ON)

@@ -4,9 +4,17 @@ include(PeerqSymbols)
 
 option(PEERQ_WARNINGS "Compile peerq's own sources with many warnings" ${PROJECT_IS_TOP_LEVEL})
 set(PEERQ_UNITY all CACHE STRING "Sources that are compiled in groups: all, joined (larger), tests or none")
-set(PEERQ_UNITY_SIZE 48 CACHE STRING "The most library sources in a group; programs get half as many")
+# Larger groups compile in less time, but need more memory.
+cmake_host_system_information(RESULT memory_mib QUERY TOTAL_PHYSICAL_MEMORY)
+set(unity_size 200)
+if(memory_mib LESS 7000)
+  set(unity_size 48)
+endif()
+set(PEERQ_UNITY_SIZE ${unity_size} CACHE STRING
+  "The most library sources in a group; programs get half as many")
 set(PEERQ_SANITIZE "" CACHE STRING "Sanitizers for everything that is built, e.g. address,undefined")
 set(PEERQ_SANITIZE_EXCEPT "" CACHE STRING "Checks of those sanitizers to leave out, e.g. alignment,vptr")
+option(PEERQ_TEST_SAMPLE "Compile only the tests that tests/sample.cmake lists" OFF)
 set(PEERQ_TEST_PREFIX "" CACHE STRING "What the names of the tests begin with in this build")
 
 if(PROJECT_IS_TOP_LEVEL)
@@ -54,8 +62,8 @@ endif()
 
 # peerq_unity(<target> [LIBRARY] <sources>...): compiles the sources in groups, so that each group parses the
 # headers and instantiates their templates once. Small modules (a module is a folder with its sub-folders)
-# share a group, and a large one is split. The folders of tests/unit and tests/harness are modules of their
-# own, as is each folder in and below lib/http.
+# share a group, and a large one is split. The folders of lib/adapters, lib/node, tests/unit and tests/harness
+# are modules of their own.
 #
 # LIBRARY marks the sources that users build. Their modules share a group only with PEERQ_UNITY=joined:
 # otherwise the macros of a dependency, in whichever version the user has, would reach other modules.
@@ -73,10 +81,8 @@ function(peerq_unity target)
   foreach(source IN LISTS arg_UNPARSED_ARGUMENTS)
     cmake_path(GET source PARENT_PATH module)
     file(RELATIVE_PATH module "${PROJECT_SOURCE_DIR}" "${module}")
-    if(NOT module MATCHES "^lib/http/")
-      set(parents "(lib|tests/unit)/(adapters|node)|tests/(unit|harness)")
-      string(REGEX MATCH "^((${parents})/[^/]+|benchmarks|[^/]+(/[^/]+)?)" module "${module}")
-    endif()
+    set(parents "(lib|tests/unit)/(adapters|node)|tests/(unit|harness)")
+    string(REGEX MATCH "^((${parents})/[^/]+|benchmarks|[^/]+(/[^/]+)?)" module "${module}")
     string(MAKE_C_IDENTIFIER "${module}" module)
     list(APPEND modules ${module})
     list(APPEND in_${module} "${source}")

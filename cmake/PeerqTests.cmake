@@ -11,16 +11,35 @@ if(CMAKE_CROSSCOMPILING)
   set(CMAKE_CATCH_DISCOVER_TESTS_DISCOVERY_MODE PRE_TEST)
 endif()
 
+# peerq_only_sample(<list of sources>): with PEERQ_TEST_SAMPLE, leaves those that tests/sample.cmake lists.
+function(peerq_only_sample list)
+  if(NOT PEERQ_TEST_SAMPLE)
+    return()
+  endif()
+  set(kept ${${list}})
+  list(FILTER kept INCLUDE REGEX "/tests/unit/")
+  peerq_only_with_threads(kept "^$")
+  foreach(path IN LISTS peerq_sample_paths)
+    set(matches ${${list}})
+    list(FILTER matches INCLUDE REGEX "/tests/${path}")
+    list(APPEND kept ${matches})
+  endforeach()
+  list(REMOVE_DUPLICATES kept)
+  list(SORT kept)
+  set(${list} "${kept}" PARENT_SCOPE)
+endfunction()
+
 # peerq_test_support: what every test program links: tests/support and tests/harness, the libraries, and the
 # private headers. A test may include "support/<x>.hpp", "wire/<x>.hpp" (of lib/), "transports/<m>/<x>.hpp"
 # and everything public.
 function(peerq_test_support)
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/tests/support/*.cpp"
     "${PROJECT_SOURCE_DIR}/tests/harness/*.cpp")
+  peerq_only_sample(sources)
   add_library(peerq_test_support STATIC "${PROJECT_BINARY_DIR}/lib/empty.cpp" ${sources})
   peerq_target(peerq_test_support)
   peerq_unity(peerq_test_support ${sources})
-  if(PEERQ_SANITIZE MATCHES "thread") # it runs none of the models and few of the simulations
+  if(PEERQ_TEST_SAMPLE OR PEERQ_SANITIZE MATCHES "thread") # no models and few simulations run
     target_compile_options(peerq_test_support PRIVATE -O0)
   else()
     target_compile_options(peerq_test_support PRIVATE $<$<CONFIG:Release>:-O1>)
@@ -82,6 +101,7 @@ function(peerq_test_suite name)
   if(PEERQ_SANITIZE MATCHES "thread" AND arg_THREADS)
     peerq_only_with_threads(sources "/tests/${name}/(${arg_THREADS})")
   endif()
+  peerq_only_sample(sources)
   if(NOT sources)
     return()
   endif()

@@ -18,6 +18,7 @@ foreach(requirement "email CURL" "media PNG")
     list(APPEND skipped ${example})
   endif()
 endforeach()
+add_compile_options(${PEERQ_COLD_OPTIONS})
 peerq_programs(example_ LINK peerq::peerq fmt::fmt WITHOUT ${skipped})
 
 # Registers an example as a test, which must exit with 0 and print a line that matches a regular expression.

@@ -1,5 +1,4 @@
-# peerq_core is one library out of os, adapters, node and api. Each adapter names the third-party library that
-# it alone may use.
+# peerq_core is one library out of os, adapters, node and api.
 
 file(WRITE "${CMAKE_CURRENT_BINARY_DIR}/empty.cpp.new" "")
 file(COPY_FILE "${CMAKE_CURRENT_BINARY_DIR}/empty.cpp.new" "${CMAKE_CURRENT_BINARY_DIR}/empty.cpp"
@@ -19,8 +18,7 @@ function(peerq_library target output)
 endfunction()
 
 # peerq_folder(<target> [ALONE <files>...]): adds the sources in and below the calling folder to a target,
-# except those in disabled/. ALONE names files that take long to compile: they stay out of the groups, so that
-# editing a neighbour is cheap.
+# except those in disabled/. ALONE names files with compiler options of their own, which join no group.
 function(peerq_folder target)
   cmake_parse_arguments(arg "" "" "ALONE" ${ARGN})
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/*.cpp")
@@ -30,6 +28,13 @@ function(peerq_folder target)
     list(REMOVE_ITEM sources "${CMAKE_CURRENT_SOURCE_DIR}/${file}")
   endforeach()
   peerq_unity(${target} LIBRARY ${sources})
+endfunction()
+
+# Inside another project, the library is compiled only if it is linked or installed.
+function(peerq_build_on_demand target)
+  if(NOT PROJECT_IS_TOP_LEVEL AND NOT PEERQ_INSTALL)
+    set_target_properties(${target} PROPERTIES EXCLUDE_FROM_ALL ON)
+  endif()
 endfunction()
 
 peerq_library(peerq_core peerq)
@@ -42,12 +47,38 @@ endif()
 target_link_libraries(peerq_core PRIVATE fmt::fmt PUBLIC Threads::Threads)
 target_include_directories(peerq_core INTERFACE $<BUILD_INTERFACE:${PEERQ_GENERATED_INCLUDE_DIR}>)
 
-add_subdirectory(os/checksum)
-foreach(adapter wire storage replication security calendar runtime)
-  add_subdirectory(adapters/${adapter})
+file(GLOB_RECURSE node CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}"
+  api/*.cpp node/*.cpp adapters/calendar/*.cpp adapters/runtime/*.cpp adapters/storage/*.cpp)
+# The adapters come last, so that the macros of their libraries do not reach the other sources.
+peerq_take_sources(cold node
+  "api/(admin|monitoring|parameters)/"
+  "api/open/(authenticator|bootstrap|client|directory_|discovery|host_|identification|moved_from)"
+  "api/open/(peer|server|shards)"
+  "api/queue/(dead_letter|explain|groups|queries|redrive|schedules)"
+  "node/(catalog|placement)/"
+  "node/cluster/(cluster_|feature_|membership_|replica_manager|shard_re|snapshots/|voter_)"
+  "node/loop/(disk/(backup_source|table_collector)|health|recovery|shutdown)"
+  "node/remote/client/(connector|server_search)"
+  "node/remote/peer/(bootstrap|known_peers|peer_authenticator|peer_certificate)"
+  "node/remote/server/(certificate_watch|peer_admission|refusal_log)"
+  "node/routing/(node_queries|parts/(queries|redrive))"
+  "adapters/storage/(bootstrap_id|clock_file|closed_store|data_directory|directory_|machines/catalog_)"
+  "adapters/storage/(backup|inspect|salvage|shards|shrink|snapshot)/"
+  "adapters/calendar/")
+peerq_take_sources(storage node "adapters/storage/")
+
+# The linker keeps the first copy of an inline function that it meets, so the optimized units come first.
+# api/open/node.cpp is not cold for the same reason: it makes the linker load the storage's unit next.
+peerq_add_units(peerq_core node)
+# With the engine in this unit, g++'s usual inlining budget ends before it reaches even the key comparisons.
+peerq_add_units(peerq_core storage $<$<CXX_COMPILER_ID:GNU>:--param=inline-unit-growth=80>)
+peerq_add_units(peerq_core cold ${PEERQ_COLD_OPTIONS})
+peerq_use_library(peerq_core LMDB)
+target_link_libraries(peerq_core PRIVATE date::date-tz)
+
+foreach(folder os/checksum adapters/wire adapters/replication adapters/security)
+  add_subdirectory(${folder})
 endforeach()
-add_subdirectory(node)
-add_subdirectory(api)
 
 if(PEERQ_WITH_TESTKIT)
   peerq_library(peerq_testkit peerq_testkit)
@@ -55,6 +86,7 @@ if(PEERQ_WITH_TESTKIT)
   if(type STREQUAL "SHARED_LIBRARY") # its headers declare nearly all that it defines, without PEERQ_API
     set_target_properties(peerq_testkit PROPERTIES CXX_VISIBILITY_PRESET default)
   endif()
+  peerq_build_on_demand(peerq_testkit)
   add_subdirectory(testkit)
 else()
   # Code that uses the target gets an error that names the option (peerq/base/export.hpp).

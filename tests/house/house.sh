@@ -189,53 +189,66 @@ test_steps() {
 
 # tidy_says BODY: the findings of the lint on a small project, with a clang-tidy that does this.
 tidy_says() {
-  program tidy "[ \"\$1\" != --version ] || exit 0\n$1"
   rm -rf cache
-  "$tools/check_tidy.sh" "$work" "$work/build" "$work/tidy" "$work/cache" 1
+  tidy_again "$@"
 }
 
-# lint_keys: what decides the lint of each unit of a small project, as check_tidy.sh puts it together.
-lint_keys() {
-  find . -name '*.[ch]pp' | sed 's|^./||' | sort | xargs sha256sum >sums
-  { grep -rH '#include' include lib; grep -H '#include' "$work"/build/Unity/*; } >includes
-  awk -v root="$work" -v salt=s -f "$tools/tidy_units.awk" ./sums ./includes commands.json
+# tidy_again SCRIPT OPTION...: as tidy_says, but it keeps the record of the units that passed.
+tidy_again() {
+  program build/tidy.sh "[ \"\$1\" != --version ] || exit 0\n$1"
+  shift
+  python3 -B "$tools/check_tidy.py" "$work/build" "$work/build/tidy.sh" "$work/cache" 1 "$@"
+}
+
+# linted OPTION...: the names of the sources that clang-tidy is given, in brackets.
+linted() {
+  : >build/given
+  tidy_again '{ echo "$4"; cat "$4"; } >>build/given' "$@"
+  echo "[$(grep -o '[a-z]\.cpp' build/given | cut -c 1 | sort | tr -d '\n')]"
+}
+
+commit_all() {
+  git add .
+  git -c user.name=test -c user.email=test@example.org -c commit.gpgsign=false commit -qm sources
 }
 
 test_lint() {
   put include/peerq/a.hpp 'int a();\n'
-  put lib/x/b.hpp '#include "peerq/a.hpp"\n#include "x/c.hpp"\n'
-  put lib/x/c.hpp '#include "x/b.hpp"\n'
-  put lib/x/x.cpp '#include "b.hpp"\n#include <string>\n'
+  put lib/node/x/b.hpp '#include "peerq/a.hpp"\n#include "x/c.hpp"\n'
+  put lib/node/x/c.hpp '#include "x/b.hpp"\n'
+  put lib/node/x/x.cpp '#include "b.hpp"\n#include <string>\n'
   put lib/y/y.cpp 'int y;\n'
   put lib/y/z.cpp '#include "x/b.hpp"\n'
+  put build/generated.cpp ''
   put build/Unity/y.cxx "#include \"$work/lib/y/y.cpp\"\n#include \"$work/lib/y/z.cpp\"\n"
-  for file in lib/x/x.cpp build/Unity/y.cxx build/generated.cpp; do
-    printf '{\n  "command": "c++ -c x",\n  "file": "%s"\n}\n' "$work/$file"
-  done >commands.json
-  lint_keys >before
-  expect 2 . cat before
-  expect 1 '	.*/lib/x/x.cpp$' cat before
-  expect 1 '	.*/build/Unity/y.cxx$' cat before
-  lint_keys >again
-  expect 0 . cmp before again
-  for file in include/peerq/a.hpp lib/x/c.hpp lib/x/x.cpp; do
-    echo '// changed' >>$file
-    lint_keys >after
-    expect 1 differ cmp before after
-    mv after before
-  done
-  echo '// changed' >>lib/y/y.cpp
-  lint_keys >after
-  expect 1 . grep -vxFf before after
-  expect 1 'y.cxx$' grep -vxFf before after
-  mv commands.json build/compile_commands.json
+  for file in lib/node/x/x.cpp build/Unity/y.cxx build/generated.cpp; do
+    printf '{"directory": ".", "command": "c++ -c %s", "file": "%s"},' "$work/$file" "$work/$file"
+  done | sed 's/^/[/; s/,$/]/' >build/compile_commands.json
   put .clang-tidy ''
-  copy_tools
+  put .gitignore 'build\ncache\n'
   git init -q .
+  expect 1 '\[xyz]' linted
+  expect 1 '\[]' linted
+  for change in include/peerq/a.hpp=xyz lib/node/x/c.hpp=xyz lib/node/x/x.cpp=x lib/y/y.cpp=yz \
+    .clang-tidy=xyz; do
+    echo >>"${change%=*}"
+    expect 1 "\\[${change#*=}]" linted
+  done
+  for change in README= lib/y/y.cpp=y include/peerq/a.hpp=x .clang-tidy=xyz; do
+    commit_all
+    rm -r cache
+    echo >>"${change%=*}"
+    expect 1 "\\[${change#*=}]" linted --since HEAD
+  done
+  rm -r cache
+  expect 1 '\[xyz]' linted --since no_such_commit
+
   expect 0 . tidy_says 'exit 0'
-  expect 1 '^lib/x/x.cpp:1:2: error: bad' tidy_says 'echo "$PWD/lib/x/x.cpp:1:2: error: bad"; exit 1'
-  for end in 'exit 1' 'kill -11 $$' 'kill -9 $PPID'; do
-    expect 1 'failed without a finding on lib/x/x.cpp' tidy_says "$end"
+  finds='echo "$PWD/lib/y/y.cpp:1:2: error: bad"; exit 1'
+  expect 1 '^lib/y/y.cpp:1:2: error: bad' tidy_says "$finds"
+  expect 1 '^lib/y/y.cpp:1:2: error: bad' tidy_again "$finds"
+  for end in 'exit 1' 'kill -11 $$'; do
+    expect 1 'failed without a finding on lib/node/x/x.cpp' tidy_says "$end"
     expect 1 'failed without a finding on build/Unity/y.cxx' tidy_says "$end"
   done
   echo '[]' >build/compile_commands.json
@@ -340,6 +353,7 @@ test_tests() {
   done
   program ctest '[ "$3" != -N ] || { echo "Total Tests: 1"; exit; }
     mkdir -p "$2/Testing/Temporary"
+    [ "${2##*/}" = test ] || STEPS=0
     echo "model naive: steps $STEPS entries 1" >"$2/Testing/Temporary/LastTest.log"
     for output in "$2/report" /dev/stdout; do
       printf "100%% tests passed, 0 tests failed out of 1\\n\\nTotal Test time (real) = 1 sec\\n" >>$output

@@ -17,7 +17,7 @@ struct Amount {
 
 TEST_CASE("random logs agree with the model, S2 S3 S6-S11 S13-S18 S20 S21 S24-S47 S60 S62 S66-S74 S76-S79") {
   const auto [name, amount] =
-      GENERATE(Amount{"naive", 600'000}, Amount{"codec", 100'000}, Amount{"memory", 30'000},
+      GENERATE(Amount{"naive", 850'000}, Amount{"codec", 100'000}, Amount{"memory", 30'000},
                Amount{"delta", 30'000}, Amount{"lmdb", 6'000});
   const std::uint64_t steps = test::is_sanitized ? amount / 4 : amount;
   const auto& chosen = setting(name);

@@ -2,6 +2,7 @@
 # apart.
 
 jobs=${CMAKE_BUILD_PARALLEL_LEVEL:-$(nproc)}
+niceness=0
 # One compiler cache for all trees and clones.
 export CCACHE_NOHASHDIR=1 CCACHE_BASEDIR="$root"
 
@@ -51,14 +52,14 @@ configure() {
   done
   [ -z "$wanted" ] && [ -f "$tree/build.ninja" ] && return 0
   case $1 in
-    clang | asan | asan_full | tsan | fuzz | lint)
+    clang | asan | asan_full | tsan | tsan_full | fuzz | lint)
       command -v clang++-16 >/dev/null ||
         wanted="$wanted -DCMAKE_C_COMPILER=clang -DCMAKE_CXX_COMPILER=clang++"
       ;;
   esac
   # The thread sanitizer does not start where the kernel scatters addresses widely.
   random_bits=$(cat /proc/sys/vm/mmap_rnd_bits 2>/dev/null || echo 0)
-  if [ "$1" = tsan ] && [ "$random_bits" -gt 28 ] && setarch -R true; then
+  if [ "${1%_full}" = tsan ] && [ "$random_bits" -gt 28 ] && setarch -R true; then
     wanted="$wanted -DCMAKE_CROSSCOMPILING_EMULATOR=setarch;-R"
   fi
   mkdir -p "$tree"
@@ -85,6 +86,6 @@ build() {
   tree=$(tree_of "$preset")
   built_trees="${built_trees:-}
 $tree"
-  logged "$tree.build.log" flock "$tree.lock" $with_huge_pages \
+  logged "$tree.build.log" flock "$tree.lock" nice -n "$niceness" $with_huge_pages \
     cmake --build "$tree" -j "$jobs" -t "${@:-all}"
 }

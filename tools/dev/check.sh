@@ -41,8 +41,8 @@ if (build lint peerq_wire_generated peerq_headers_public); then
   # Beside the compiler's cache: for all trees and clones, too.
   tidy_cache=${XDG_CACHE_HOME:-${HOME:-$builds}/.cache}/peerq/tidy
   tidy=$(tool clang-tidy || echo clang-tidy)
-  $with_huge_pages tools/dev/check_tidy.sh "$root" "$(tree_of lint)" "$tidy" "$tidy_cache" "$jobs" \
-    >>"$findings"
+  $with_huge_pages "$python" tools/dev/check_tidy.py "$(tree_of lint)" "$tidy" "$tidy_cache" "$jobs" \
+    ${since:+--since "$since"} >>"$findings" || echo "check_tidy.py failed (messages are above)" >>"$findings"
 else
   echo "a header does not compile (messages are above), so clang-tidy did not run" >>"$findings"
 fi

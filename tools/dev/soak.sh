@@ -105,7 +105,7 @@ soak_matrix() {
   need examples clang package file_systems gcc11 arm64 image image_test network
   command -v micromamba >/dev/null || { echo "run: the matrix needs micromamba on the path" >&2; exit 1; }
   tests=0 && failed=0
-  for matrix_preset in release tsan asan_full; do
+  for matrix_preset in release tsan_full asan_full; do
     build $matrix_preset
     label=.
     [ $matrix_preset != release ] || label=matrix

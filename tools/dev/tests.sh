@@ -1,14 +1,14 @@
-# ./run test; sourced by run. The tests of all trees run together, so one ctest summary closes the report.
+# ./run test; sourced by run.
 
 # The least number of random commands that ./run test --all gives the model.
 steps_min=1000000
 
-# join_trees DIRECTORY TREE...: makes DIRECTORY a ctest directory with the tests of these build trees.
+# join_trees DIRECTORY PRESET...: makes DIRECTORY a ctest directory with the tests of these presets.
 join_trees() {
   directory=$1
   shift
   mkdir -p "$directory"
-  for tree in "$@"; do echo "subdirs(\"$tree\")"; done >"$directory/CTestTestfile.cmake"
+  for preset in "$@"; do echo "subdirs(\"$(tree_of "$preset")\")"; done >"$directory/CTestTestfile.cmake"
 }
 
 # run_ctest DIRECTORY ARGUMENTS...: a test's PROCESSORS count thirds of a core. Most tests wait much of
@@ -54,6 +54,39 @@ filter_expression() {
   fi
 }
 
+# test_directory DIRECTORY ARGUMENTS...: runs ctest, and adds the result to $status, $steps and $summaries.
+test_directory() {
+  run_ctest "$@" --output-log "$1/report" || status=1
+  steps=$((steps + $(random_steps "$1/Testing/Temporary/LastTest.log")))
+  [ ! -f "$1/report" ] || summaries=$(echo "$summaries" && summary "$1/report")
+}
+
+# A filter also reaches the tests that a plain run leaves out.
+test_filtered() {
+  for sanitizer in ${all:+$sanitizers}; do build "$sanitizer"; done
+  join_trees "$builds/test" "$(preset_for release)" ${all:+$sanitizers}
+  set -- -R "$(filter_expression "$builds/test" "$filter")"
+  ctest --test-dir "$builds/test" -N -L loop_device "$@" | grep -q 'Total Tests: 0' || need file_systems
+  ctest --test-dir "$builds/test" -N -L clients "$@" | grep -q 'Total Tests: 0' ||
+    { need clients; unpack_prometheus; }
+  test_directory "$builds/test" "$@"
+}
+
+# Many tests mostly wait, so the sanitized trees are built while the release tree is tested.
+test_everything() {
+  (
+    niceness=15
+    for sanitizer in $sanitizers; do build "$sanitizer"; done
+  ) >/dev/null 2>&1 &
+  building=$!
+  join_trees "$builds/test" release
+  test_directory "$builds/test" -LE '^matrix$'
+  wait "$building" || true # the next line reports a failure
+  for sanitizer in $sanitizers; do build "$sanitizer"; done
+  join_trees "$builds/test_sanitized" $sanitizers
+  test_directory "$builds/test_sanitized" -LE '^matrix$'
+}
+
 run_test() {
   all= && filter= && sanitizers="asan tsan"
   while [ $# -gt 0 ]; do
@@ -69,30 +102,22 @@ run_test() {
   [ -z "$all" ] || [ -z "$plant" ] || wrong_usage "test: --all takes no planted bug"
   need build test examples ${all:+clang file_systems package clients}
   [ -z "$all" ] || unpack_prometheus
-  trees=
-  for preset in $(preset_for release) ${all:+$sanitizers}; do
-    build "$preset"
-    trees="$trees $(tree_of "$preset")"
-  done
-  directory=$builds/test
-  join_trees "$directory" $trees
-  if [ -z "$filter" ]; then
-    set -- -LE "^(matrix$([ -n "$all" ] || echo '|packaging|loop_device|clients'))\$"
-  else # a filter reaches the tests that a plain run leaves out, too
-    set -- -R "$(filter_expression "$directory" "$filter")"
-    ctest --test-dir "$directory" -N -L loop_device "$@" | grep -q 'Total Tests: 0' || need file_systems
-    ctest --test-dir "$directory" -N -L clients "$@" | grep -q 'Total Tests: 0' ||
-      { need clients; unpack_prometheus; }
+  status=0 && steps=0 && summaries=
+  build "$(preset_for release)"
+  if [ -n "$filter" ]; then
+    test_filtered
+  elif [ -n "$all" ]; then
+    test_everything
+  else
+    join_trees "$builds/test" "$(preset_for release)"
+    test_directory "$builds/test" -LE '^(matrix|packaging|loop_device|clients)$'
   fi
-  status=0
-  run_ctest "$directory" --output-log "$directory/report" "$@" || status=$?
-  steps=$(random_steps "$directory/Testing/Temporary/LastTest.log")
   [ "$steps" -eq 0 ] || echo "random command steps $steps"
   if [ -n "$all" ] && [ -z "$filter" ] && [ "$steps" -lt "$steps_min" ]; then
     echo "run: a run of all tests has at least $steps_min random command steps" >&2
     status=1
   fi
-  [ "$steps" -eq 0 ] || summary "$directory/report"
+  [ "$steps" -eq 0 ] || echo "$summaries"
   return $status
 }
 

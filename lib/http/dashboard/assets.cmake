@@ -9,7 +9,6 @@ if(NOT CMAKE_SCRIPT_MODE_FILE)
     DEPENDS ${dashboard_assets} "${CMAKE_CURRENT_LIST_FILE}"
     COMMENT "Embedding the dashboard's assets" VERBATIM)
   target_sources(peerq_http PRIVATE "${dashboard_unit}")
-  set_source_files_properties("${dashboard_unit}" PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
   return()
 endif()
 

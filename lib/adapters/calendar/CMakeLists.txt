@@ -1,2 +1,0 @@
-peerq_folder(peerq_core)
-target_link_libraries(peerq_core PRIVATE date::date-tz)

@@ -1,1 +1,0 @@
-peerq_folder(peerq_core)

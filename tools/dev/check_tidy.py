@@ -1,0 +1,171 @@
+"""Runs clang-tidy on the project in the current directory, and prints one line for each finding.
+
+Most translation units join several sources (PEERQ_UNITY). A unit that passed is skipped until its command,
+one of its files or the configuration changes.
+"""
+import argparse
+import hashlib
+import json
+import os
+import re
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from functools import cache
+from pathlib import Path
+from typing import Iterable, Optional
+
+ROOT = Path.cwd()
+INCLUDE_ROOTS = ("", "include", "lib", "lib/adapters", "lib/node", "lib/bindings", "lib/adapters/wire",
+                 "lib/adapters/wire/compat", "tests", "benchmarks")
+INCLUDE = re.compile(r'^\s*#\s*include\s*[<"]([^>"]+)', re.MULTILINE)
+FINDING = re.compile(r"^.+:\d+:\d+: (?:error|warning): .*", re.MULTILINE)
+
+
+@dataclass
+class Unit:
+    file: Path
+    directory: str
+    command: str
+    sources: list[Path]
+
+
+def git_files(*arguments: str) -> set[Path]:
+    output = subprocess.check_output(["git", "-c", f"safe.directory={ROOT}", *arguments], text=True)
+    return {ROOT / name for name in output.split("\0") if (ROOT / name).is_file()}
+
+
+@cache
+def project_files() -> set[Path]:
+    return git_files("ls-files", "-zco", "--exclude-standard")
+
+
+@cache
+def includes(file: Path) -> list[Path]:
+    """The project's files that this one includes. A schema stands for the header that is made from it."""
+    found = []
+    for name in INCLUDE.findall(file.read_text(errors="replace")):
+        name = name.replace(".capnp.h", ".capnp")
+        for folder in (str(file.parent), *INCLUDE_ROOTS):
+            candidate = Path(os.path.normpath(os.path.join(ROOT, folder, name)))
+            if candidate.is_file() and candidate.resolve() in project_files():
+                found.append(candidate.resolve())
+                break
+    return found
+
+
+def with_includes(files: Iterable[Path]) -> set[Path]:
+    found = set(files)
+    pending = list(found)
+    while pending:
+        new = set(includes(pending.pop())) - found
+        found |= new
+        pending.extend(new)
+    return found
+
+
+def read_units(tree: Path) -> list[Unit]:
+    units = {}
+    for entry in json.loads((tree / "compile_commands.json").read_text()):
+        file = Path(entry["file"])
+        if file.parent.name == "Unity":
+            units[file] = Unit(file, entry["directory"], entry["command"], includes(file))
+        elif file.resolve() in project_files():
+            units[file] = Unit(file, entry["directory"], entry["command"], [file.resolve()])
+    return list(units.values())
+
+
+def changed_since(commit: str) -> Optional[set[Path]]:
+    """The files that differ from a commit, or None if everything must be checked."""
+    try:
+        changed = git_files("diff", "-z", "--name-only", commit, "--")
+    except subprocess.CalledProcessError:
+        print(f"check: {commit} is not in the history, so clang-tidy reads every source", file=sys.stderr)
+        return None
+    changed |= git_files("ls-files", "-zo", "--exclude-standard")
+    return None if any(file.name == ".clang-tidy" for file in changed) else changed
+
+
+def sources_covering(changed: set[Path], units: list[Unit]) -> set[Path]:
+    """The changed sources, and one more for each changed header that those do not include."""
+    sources = [source for unit in units for source in unit.sources]
+    chosen = changed.intersection(sources)
+    missing = changed - with_includes(chosen)
+    for source in sources:
+        covered = missing & with_includes([source])
+        if covered:
+            chosen.add(source)
+            missing -= covered
+    return chosen
+
+
+def narrow(unit: Unit, chosen: set[Path]) -> Unit:
+    sources = [source for source in unit.sources if source in chosen]
+    file = unit.file
+    if sources and sources != unit.sources:
+        file = file.with_suffix(".changed.cxx")
+        file.write_text("".join(f'#include "{source}"\n' for source in sources))
+    return Unit(file, unit.directory, unit.command.replace(str(unit.file), str(file)), sources)
+
+
+def key_of(unit: Unit, configuration: bytes) -> str:
+    command = unit.command.replace(str(ROOT), "")  # one result for all clones
+    digest = hashlib.sha256(configuration + command.encode())
+    for file in sorted(with_includes(unit.sources)):
+        digest.update(hashlib.sha256(file.read_bytes()).digest())
+    return digest.hexdigest()
+
+
+def write_database(folder: Path, units: list[Unit]) -> None:
+    entries = [{"file": str(unit.file), "directory": unit.directory, "command": unit.command}
+               for unit in units]
+    folder.mkdir(exist_ok=True)
+    (folder / "compile_commands.json").write_text(json.dumps(entries))
+
+
+def lint(tidy: str, database: Path, unit: Unit, stamp: Path) -> list[str]:
+    if stamp.exists():
+        return []
+    run = subprocess.run(["nice", tidy, "--quiet", "-p", str(database), str(unit.file)],
+                         stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace")
+    findings = FINDING.findall(run.stdout)
+    if findings:
+        return findings
+    if run.returncode != 0:
+        return [f"clang-tidy failed without a finding on {unit.file}"]
+    stamp.touch()
+    return []
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("tree", type=Path, help="a CMake tree with its generated headers")
+    parser.add_argument("tidy", help="the clang-tidy program")
+    parser.add_argument("cache", type=Path, help="the folder that records the units that passed")
+    parser.add_argument("jobs", type=int)
+    parser.add_argument("--since", metavar="COMMIT", help="check only what differs from this commit")
+    options = parser.parse_args()
+
+    units = read_units(options.tree)
+    if not units:
+        print(f"clang-tidy found no translation unit in {options.tree}")
+    changed = changed_since(options.since) if options.since else None
+    if changed is not None:
+        chosen = sources_covering(changed, units)
+        units = [narrow(unit, chosen) for unit in units]
+    units = sorted((unit for unit in units if unit.sources), key=lambda unit: -len(unit.sources))
+
+    database = options.tree / "tidy"
+    write_database(database, units)
+    options.cache.mkdir(parents=True, exist_ok=True)
+    configuration = subprocess.check_output([options.tidy, "--version"]) + (ROOT / ".clang-tidy").read_bytes()
+    with ThreadPoolExecutor(options.jobs) as pool:
+        runs = [pool.submit(lint, options.tidy, database, unit, options.cache / key_of(unit, configuration))
+                for unit in units]
+    for finding in sorted({finding for run in runs for finding in run.result()}):
+        print(finding.replace(f"{ROOT}/", ""))
+
+
+if __name__ == "__main__":
+    main()
