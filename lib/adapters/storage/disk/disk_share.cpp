@@ -9,10 +9,13 @@ std::unique_ptr<DiskShare::Member> DiskShare::Member::join(std::shared_ptr<DiskS
   std::unique_ptr<Member> member(new Member(std::move(share)));
   const std::lock_guard lock(member->share_->mutex_);
   const std::uint64_t others = member->others();
-  const bool fits =
-      demand.reserves <= demand.disk_free && (demand.limit == 0 || others + demand.reserves <= demand.limit);
+  const bool has_reservation = demand.is_new && member->share_->untaken_ > 0;
+  // The others can claim more than they were left, because a pending send that has its blocks counts twice.
+  const bool is_covered = has_reservation && demand.reserves <= member->share_->reservation_bytes_;
+  const bool is_within_limit = demand.limit == 0 || is_covered || others + demand.reserves <= demand.limit;
+  const bool fits = demand.reserves <= demand.disk_free && is_within_limit;
   if (demand.is_new && others != 0 && !fits) return nullptr;
-  if (demand.is_new && member->share_->untaken_ > 0) {
+  if (has_reservation) {
     --member->share_->untaken_;
     member->own_reservations_ = 1;
   }
