@@ -31,7 +31,6 @@ class QueueOptions(Case):
         ended = subprocess.run([os.environ["PEERQ_TEST_TOOL"], "--json", "--dir", directory, *arguments],
                                cwd=self.directory, capture_output=True, text=True, timeout=PATIENCE)
         self.assertEqual(ended.returncode, 0, ended.stderr)
-        return ended.stdout
 
     def set_in_python(self, service, name, form):
         """Returns the text and the JSON value of the sample that it has used."""
@@ -63,6 +62,7 @@ class QueueOptions(Case):
         service.queue("other", placement="spread")
         defaults = service.queue("default").options()
         expected = {}
+        expected_json = {}
         for name, form in QUEUE_OPTION_FORMS.items():
             text, in_json = self.set_in_python(service, name, form.decode())
             texts = {**NEEDS.get(name, {}), name: text}
@@ -71,8 +71,7 @@ class QueueOptions(Case):
             if name == "beside":  # it is not reported, but gives the queue the placement of the other one
                 texts = {"placement": "spread"}
             else:
-                shown = json.loads(self.tool("queue", "show", f"c.{name}"))
-                self.assertEqual(shown[name + "_ms" if b"TIME" in form else name], in_json, name)
+                expected_json[f"tool.{name}"] = (name + "_ms" if b"TIME" in form else name, in_json)
             expected.update({f"{way}.{name}": {**defaults, **texts} for way in ("python", "c", "tool")})
         self.assertIn("tool.priority_aging", expected)
 
@@ -85,10 +84,16 @@ class QueueOptions(Case):
 
         service.close()
         self.tool("export", "--output", "export.jsonl")
+        records = [json.loads(line) for line in (self.directory / "export.jsonl").read_text().splitlines()]
+        exported = {record["queue"]: record["options"] for record in records if record["type"] == "queue"}
+        for queue, (key, value) in expected_json.items():
+            self.assertEqual(exported[queue][key], value, queue)
         self.tool("import", "export.jsonl", directory="copy")
         for directory in ("data", "copy"):
             with peerq.open(self.directory / directory) as reopened:
                 for queue, options in expected.items():
+                    if directory == "copy":  # a peer's id means nothing in another cluster
+                        options = {**options, "home": "0"}
                     with self.subTest(directory=directory, queue=queue):
                         self.assertEqual(reopened.open_queue(queue).options(), options)
 
