@@ -25,8 +25,9 @@ foreach(release IN LISTS releases)
 endforeach()
 
 if(PEERQ_BUILD_TOOLS)
+  find_package(CLI11 REQUIRED CONFIG)
   set(name "interface: the tool's JSON, export and help for queue options are unchanged")
   add_test(NAME "${name}" COMMAND python3 -B "${here}/queue_option_output.py" $<TARGET_FILE:peerq_peerq>
-    "${here}/queue_option_output.txt")
+    "${here}/queue_option_output.txt" ${CLI11_VERSION})
   set_tests_properties("${name}" PROPERTIES LABELS tool TIMEOUT 300)
 endif()

@@ -1,12 +1,14 @@
 """Prints what the tool says about queue options, or compares it with a file, byte for byte.
 
-Usage: queue_option_output.py TOOL [EXPECTED_FILE]
+Usage: queue_option_output.py TOOL [EXPECTED_FILE [CLI11_VERSION]]
 
-After adding an option, write the file again, and check that the new option is the only difference.
+After adding an option, write the file again, and check that the new option is the only difference. The help
+is pinned as CLI11 2.1 lays it out, and is not compared with other versions.
 """
 
 import difflib
 import os
+import re
 import shlex
 import subprocess
 import sys
@@ -63,12 +65,25 @@ def transcript(tool: Path) -> bytes:
     return text
 
 
+def without_help(text: bytes) -> bytes:
+    return re.sub(rb"^\$ [^\n]* --help\n.*?^exit 0\n", b"", text, flags=re.M | re.S)
+
+
+def compare(actual: bytes, file: str, cli11_version: str = "2.1.") -> None:
+    expected = Path(file).read_bytes()
+    if not cli11_version.startswith("2.1."):
+        expected = without_help(expected)
+        actual = without_help(actual)
+    if actual != expected:
+        lines = [text.decode().splitlines(keepends=True) for text in (expected, actual)]
+        sys.exit("".join(difflib.unified_diff(*lines, "expected", "actual")))
+
+
 if __name__ == "__main__":
     if len(sys.argv) < 2:
         sys.exit(__doc__)
-    actual = transcript(Path(sys.argv[1]).resolve())
+    output = transcript(Path(sys.argv[1]).resolve())
     if len(sys.argv) == 2:
-        sys.stdout.buffer.write(actual)
-    elif actual != (expected := Path(sys.argv[2]).read_bytes()):
-        lines = [text.decode().splitlines(keepends=True) for text in (expected, actual)]
-        sys.exit("".join(difflib.unified_diff(*lines, "expected", "actual")))
+        sys.stdout.buffer.write(output)
+    else:
+        compare(output, *sys.argv[2:])
