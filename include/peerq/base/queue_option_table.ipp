@@ -225,12 +225,5 @@ constexpr QueueOption queue_option_rows[] = {
      .help =
          "Use the shards of this queue, so that one transaction can use both. It needs the same --partitions",
      .change = OptionChange::ignored},
-    {.name = "trial_pause",
-     .field = PEERQ_OPTION_FIELD(trial_pause),
-     .values = or_none(durations(limits::trial_pause_min, limits::trial_pause_max)),
-     .topic = OptionTopic::timing,
-     .help = "A trial option without an effect",
-     .number = 1,
-     .entry_version = 8},
     // New options go here, each with the next `number` and an unreleased `entry_version`.
 };

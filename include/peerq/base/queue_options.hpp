@@ -179,8 +179,6 @@ struct QueueOptions {
   /// that this version does not know. The queue can be used, but changing or exporting its options fails with
   /// `not_supported`, so that these are not lost.
   std::map<std::uint32_t, std::string> unknown_options = {};
-  /// A trial option without an effect: 1 s to 1 day, or 0 for off.
-  Milliseconds trial_pause{0};
 
   friend bool operator==(const QueueOptions&, const QueueOptions&) = default;
 };
