@@ -131,7 +131,7 @@ TEST_CASE("allocations: an inproc send that throws does not count as unsent") {
   const SharedBytes frame = frame_of_size(8);
   const bool is_sent = AllocationTrial::attempt([&] {
     const FailingAllocations failing(0, FailingAllocations::all);
-    return pair.connection->send(std::span(&frame, 1));
+    return pair.connection->send(std::span(&frame, 1)).has_value();
   });
   REQUIRE_FALSE(is_sent);
   CHECK(pair.connection->unsent_bytes() == 0);
@@ -173,7 +173,7 @@ TEST_CASE("allocations: a shm connection fails if the rest of a frame cannot be 
   shm::Outbox outbox({}, [] {});
   outbox.open(channel);
   const SharedBytes frame = frame_of_size(2 * shm::ring_bytes_min);
-  REQUIRE(throws_after(0, [&] { return outbox.send(std::span(&frame, 1)); }));
+  REQUIRE(throws_after(0, [&] { return outbox.send(std::span(&frame, 1)).has_value(); }));
   CHECK((outbox.take_events() & shm::Outbox::failed) != 0);
   CHECK_FALSE(outbox.send(std::span(&frame, 1)).has_value());
   outbox.end();
