@@ -226,7 +226,8 @@ class Turns(Case, unittest.IsolatedAsyncioTestCase):
         jobs = service.queue("jobs", max_messages=1, overflow="block")
         sends = [asyncio.create_task(jobs.send_async("job", timeout="1h")) for _ in range(300)]
         await asyncio.sleep(0)
-        self.assertRaises(peerq.Timeout, service.close, timeout=4)
+        with contextlib.suppress(peerq.Timeout):
+            service.close(timeout=4)
         results = await asyncio.gather(*sends, return_exceptions=True)
         self.assertEqual(sum(isinstance(result, peerq.Sent) for result in results), 1)
         self.assertIsInstance(results[-1], peerq.Closed)
@@ -243,6 +244,15 @@ class Turns(Case, unittest.IsolatedAsyncioTestCase):
 
         await asyncio.gather(receive_slowly(), *(jobs.send_async("job") for _ in range(25)))
         self.assertEqual(jobs.statistics().deleted, 25)
+
+    @mock.patch("peerq._turns.RUNNING_MAX", 1)
+    @mock.patch("peerq._turns.DEFAULT_TIMEOUT_SECONDS", 1)
+    async def test_waiting_sends_learn_that_the_queue_is_full(self) -> None:
+        jobs = self.open().queue("jobs", max_messages=1, overflow="block")
+        jobs.send("job")
+        sends = [jobs.send_async("job", timeout=1), jobs.send_async("job"), jobs.send_async("job")]
+        errors = await asyncio.gather(*sends, return_exceptions=True)
+        self.assertEqual(list(map(type, errors)), [peerq.QueueFull] * 3)
 
     async def test_the_wait_of_a_receive_includes_the_wait_for_a_turn(self) -> None:
         jobs = self.open().queue("jobs")

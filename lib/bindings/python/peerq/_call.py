@@ -155,9 +155,7 @@ def awaitable(start: Callable[P, Call[T]]) -> Callable[P, Coroutine[Any, Any, T]
         turns = turns_of(service, start, getattr(arguments[0], "name", None))
         await turns.acquire_for_call(keywords, service)
         try:
-            result = await start(*arguments, **keywords).wait_async()
-            turns.note_progress()
-            return result
+            return await turns.await_answer(start(*arguments, **keywords))
         finally:
             turns.release()
 

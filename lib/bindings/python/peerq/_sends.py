@@ -94,9 +94,7 @@ class WaitingSends:
             if call is None:
                 handed_over = await asyncio.wrap_future(send.outcome)
                 return await handed_over.wait_async()
-            result = await call.wait_async()
-            send.turns.note_progress()
-            return result
+            return await send.turns.await_answer(call)
         finally:
             with self._lock:
                 self._sends.pop(send, False)
@@ -111,8 +109,8 @@ class WaitingSends:
                 raise send.time.timeout_error()
             return send.start()
 
-    def finish(self, deadline: float) -> int:
-        """Makes the calls on this thread. Returns how many it could not make; those fail with Closed."""
+    def finish(self, deadline: float) -> None:
+        """Makes the calls on this thread. Those that it cannot make fail with Closed."""
         with self._lock:
             taken, self._sends = self._sends, {}
         try:
@@ -121,7 +119,6 @@ class WaitingSends:
                 by_turns[send.turns].append(send)
             for sends in by_turns.values():
                 _finish_in_order(sends, deadline)
-            return sum(not send.outcome.done() and not send.waiter.cancelled() for send in taken)
         finally:
             for send in taken:
                 if not send.outcome.done():

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Mapping
 from multiprocessing.reduction import ForkingPickler
 
 from ._call import interruptibly
-from ._errors import Closed, Forked, InvalidArgument, Timeout, not_hiding
+from ._errors import Closed, Forked, InvalidArgument, not_hiding
 from ._fork import PerProcess, close_when_worker_exits
 from ._native import Handle, c_text, create, invoke, library, record_items
 from ._options import Duration, Option, Path, duration_seconds, make_options
@@ -92,8 +92,9 @@ class Service:
     def close(self, *, timeout: Duration = 10) -> None:
         """Closes the service in this process. Consumer loops end, and later calls raise Closed.
 
-        Sends that have begun are finished first, including asynchronous ones that wait for their turn. If
-        that is not possible within `timeout`, it raises Timeout, and the service is closed anyway.
+        Sends that have begun are finished first, including asynchronous ones that wait for their turn. Those
+        that get no turn within `timeout` raise Closed. If a running call does not end in time, this raises
+        Timeout, and the service is closed anyway.
         """
         seconds = duration_seconds(timeout, "timeout")
         deadline = time.monotonic() + seconds
@@ -103,12 +104,10 @@ class Service:
             return
         reserved_for_library = seconds / 4
         try:
-            unsent = waiting_sends_of(self).finish(deadline - reserved_for_library)
+            waiting_sends_of(self).finish(deadline - reserved_for_library)
         finally:
             left = max(deadline - time.monotonic(), reserved_for_library)
             interruptibly(invoke, library.peerq_close_within, handle, min(round(left * 1_000), _C_INT_MAX))
-        if unsent:
-            raise Timeout(f"the service is closed, but {unsent} of its waiting sends did not get a turn")
 
     def __enter__(self) -> Service:
         return self

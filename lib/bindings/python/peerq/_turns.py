@@ -10,15 +10,18 @@ import collections
 import itertools
 import time
 import weakref
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar
 
-from ._errors import Timeout
+from ._errors import QueueFull, Timeout
 from ._options import duration_seconds
 
 if TYPE_CHECKING:
     import asyncio
 
+    from ._call import Call
     from ._service import Service
+
+T = TypeVar("T")
 
 RUNNING_MAX = 128
 # The library's default for `call_timeout`.
@@ -34,7 +37,7 @@ class CallTime:
     """The time of a call that begins to wait for its turn. `limit` is in seconds, or None for no limit.
 
     The default timeout sets no limit, because a program may gather more sends than fit into it. It counts
-    only the time since an earlier call last succeeded. Settlements and commits have no `service`.
+    only the time since an earlier call was last answered. Settlements and commits have no `service`.
     """
 
     def __init__(self, options: dict[str, Any], service: Service | None, turns: Turns) -> None:
@@ -82,6 +85,16 @@ class Turns:
     def note_progress(self) -> None:
         """Restarts the default timeout of the waiting calls."""
         self.progressed_at = time.monotonic()
+
+    async def await_answer(self, call: Call[T]) -> T:
+        """Waits for a call that has its turn. A full queue is progress too, since the server has answered."""
+        try:
+            result = await call.wait_async()
+        except QueueFull:
+            self.note_progress()
+            raise
+        self.note_progress()
+        return result
 
     def is_free(self) -> bool:
         return self._running < RUNNING_MAX and not self._waiters
