@@ -168,6 +168,20 @@ TEST_CASE("confined hosts: root refuses the links in a user's directory (S88)", 
   CHECK(std::filesystem::is_empty(target));
 }
 
+TEST_CASE("confined hosts: root's salvage refuses a link in the replica of a spread shard", "[process]") {
+  if (::geteuid() != 0) return;  // only root can give files away
+  const Scene scene;
+  prepare_for(scene, service_user);
+  Node node = Node::open({.data_dir = scene.path}).value();
+  REQUIRE(node.create_queue("q", {.partitions = 1, .placement = QueuePlacement::spread}).value().send("job"));
+  REQUIRE(node.close());
+  const auto link = std::filesystem::directory_iterator(scene.path + "/shards")->path() / "state/data.mdb";
+  std::filesystem::rename(link, scene.parent.inside("target"));
+  std::filesystem::create_symlink(scene.parent.inside("target"), link);
+  CHECK_THAT(salvage(scene.path, scene.parent.inside("saved")).error().text(),
+             ContainsSubstring(link.string() + ": is a symbolic link"));
+}
+
 TEST_CASE("confined hosts: root follows links to a user's folders, but no new link to a file", "[process]") {
   if (::geteuid() != 0) return;  // only root can give files away
   const Scene scene;

@@ -10,6 +10,7 @@
 
 #include "peerq/engine/catalog/catalog_engine.hpp"
 #include "storage/directory_lock.hpp"
+#include "storage/disk/files.hpp"
 #include "storage/journal/journal_file.hpp"
 #include "storage/machines/machines.hpp"
 #include "storage/salvage/intact_log.hpp"
@@ -281,6 +282,7 @@ Result<void> salvage_directory(const std::string& directory, port::EntryDecoder&
   if (auto loaded = root.load(directory, found->root); !loaded) return loaded;
   const auto replicas = most_advanced_replicas(*found);
   for (const auto& [shard, replica] : replicas) {
+    if (auto checked = check_links(directory + '/' + replica_path(replica->name)); !checked) return checked;
     StoreSalvage& store = stores.emplace_back(replica_path(replica->name) + '/', decoder, sink);
     if (auto loaded = store.load(directory, replica->store); !loaded) return loaded;
   }
