@@ -2,14 +2,29 @@
 # Nothing here acts when peerq is a part of another project, unless its option is set.
 include(PeerqSymbols)
 
+# Larger groups compile in less time, but need more memory. No more than four are large.
+function(peerq_default_unity_size variable)
+  cmake_host_system_information(RESULT memory_mib QUERY TOTAL_PHYSICAL_MEMORY)
+  cmake_host_system_information(RESULT compilers QUERY NUMBER_OF_LOGICAL_CORES)
+  if(compilers GREATER 4)
+    set(compilers 4)
+  endif()
+  math(EXPR needed_mib "3500 * ${compilers}")
+  math(EXPR needed_bytes "${needed_mib} * 1024 * 1024")
+  set(container_bytes max)
+  if(EXISTS /sys/fs/cgroup/memory.max)
+    file(STRINGS /sys/fs/cgroup/memory.max container_bytes)
+  endif()
+  if(memory_mib LESS needed_mib OR container_bytes LESS needed_bytes)
+    set(${variable} 48 PARENT_SCOPE)
+  else()
+    set(${variable} 200 PARENT_SCOPE)
+  endif()
+endfunction()
+peerq_default_unity_size(unity_size)
+
 option(PEERQ_WARNINGS "Compile peerq's own sources with many warnings" ${PROJECT_IS_TOP_LEVEL})
 set(PEERQ_UNITY all CACHE STRING "Sources that are compiled in groups: all, joined (larger), tests or none")
-# Larger groups compile in less time, but need more memory.
-cmake_host_system_information(RESULT memory_mib QUERY TOTAL_PHYSICAL_MEMORY)
-set(unity_size 200)
-if(memory_mib LESS 7000)
-  set(unity_size 48)
-endif()
 set(PEERQ_UNITY_SIZE ${unity_size} CACHE STRING
   "The most library sources in a group; programs get half as many")
 set(PEERQ_SANITIZE "" CACHE STRING "Sanitizers for everything that is built, e.g. address,undefined")

@@ -3,12 +3,12 @@
 # test that starts threads of its own is always part of the sample.
 set(peerq_sample_paths
   "support/(certificates|net/|paths|raw_socket|sandbox|test_peer)"
-  "harness/(crash/process|history/body|shm/|storage/)"
+  "harness/(crash/process|fuzz/|history/body|shm/|storage/)"
   "unit/(adapters/calendar/times|adapters/runtime/|node/remote/|transports/)"
   "conformance/transport_"
   "integration/(api|cluster|process|support|transport)/"
   "integration/faults/(failover|network|slow_reader)"
-  "integration/spread/(cluster|consumer|spreading)"
+  "integration/spread/(backup|cluster|consumer|rights|spreading)"
   "integration/storage/(backup\\.|journal_at_close|shrinking)"
   "http/")
 if(PEERQ_SANITIZE MATCHES "address") # the decoders read what other processes wrote
