@@ -165,7 +165,8 @@ void ConsumerState::stop(SteadyTime until) {
 /// thread of coroutines runs no commit, and may still use the handler.
 void ConsumerState::join_threads(bool is_settled) {
   if (host_ != nullptr) return threads_->join();
-  threads_->join(is_settled ? settlement_patience : Milliseconds(0));
+  constexpr Milliseconds exit_patience{500};  // enough for a thread that is not blocked
+  threads_->join(is_settled ? settlement_patience : exit_patience);
 }
 
 /// Every wait has the deadline, so none can deadlock. Stop callbacks run elsewhere, because they may block.
