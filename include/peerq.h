@@ -147,7 +147,7 @@ int peerq_create_key(const char* path, peerq_error** error);
  * closes when it and all handles obtained from it are freed, or when the process exits. */
 int peerq_close(peerq_service* service, peerq_error** error);
 /** As peerq_close, which allows 10 s for the calls that have started. PEERQ_TIMEOUT means that some were
- * unfinished; the service is closed anyway. */
+ * unfinished; the service is closed anyway. It first waits for a close that another thread has begun. */
 int peerq_close_within(peerq_service* service, int timeout_ms, peerq_error** error);
 void peerq_service_free(peerq_service* service);
 
