@@ -12,7 +12,6 @@
 
 namespace peerq::wire {
 
-
 void write_options_at(capnp::AnyPointer::Builder pointer, const QueueOptions& options);
 
 /// Sets the field `options` of `owner`. It must be the second pointer, as it is after `name`.

@@ -146,10 +146,10 @@ TEST_CASE("unreadable block: in a large body it costs only that message (S55)", 
 
 TEST_CASE("unreadable block: its messages can be cancelled and purged (S55)", "[loop_device]") {
   const FailingDisk disk;
-  const std::uint64_t large = read_file(disk.state).find("the large body") / FailingDisk::block_size;
+  const std::uint64_t large_block = read_file(disk.state).find("the large body") / FailingDisk::block_size;
   const bool is_large = GENERATE(false, true);
   CAPTURE(is_large);
-  disk.break_block(disk.state, is_large ? large : disk.leaf_of_jobs());
+  disk.break_block(disk.state, is_large ? large_block : disk.leaf_of_jobs());
   Node node = Node::open({.data_dir = disk.data}).value();
   CHECK(node.open_queue("jobs").value().cancel(disk.sent.at(41).id));
   const Queue files = node.open_queue("files").value();

@@ -30,7 +30,8 @@ class ShardTally {
     if (++total_ < calls_max) return;
     total_ /= 2;
     for (auto at = calls_.begin(); at != calls_.end();) {
-      if ((at->second /= 2) == 0) {
+      at->second /= 2;
+      if (at->second == 0) {
         at = calls_.erase(at);
       } else {
         ++at;
