@@ -94,7 +94,7 @@ endfunction()
 # transport, so outside USUAL_WAYS only cases tagged [every_way] run by default; the others get the label
 # `matrix`.
 # A usual way for only one kind of case is written api:<way> or cluster:<way>.
-# With a sanitizer, cases tagged [heavy] get the label `matrix` too.
+# With a sanitizer, cases tagged [heavy] get the label `matrix` too, and are not part of the sample.
 function(peerq_test_suite name)
   cmake_parse_arguments(arg "RECURSE" "COMPUTES;TIMEOUT;THREADS;PROGRAM" "WAYS;USUAL_WAYS;LIBRARIES" ${ARGN})
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/tests/${name}/*.cpp")
@@ -158,8 +158,10 @@ function(peerq_test_suite name)
       PROPERTIES LABELS loop_device TIMEOUT ${arg_TIMEOUT} PROCESSORS ${peerq_test_thirds})
   endif()
   if(PEERQ_SANITIZE)
-    peerq_discover(${name} "" "${others}[heavy]"
-      PROPERTIES LABELS matrix TIMEOUT ${arg_TIMEOUT} PROCESSORS ${peerq_test_thirds})
+    if(NOT PEERQ_TEST_SAMPLE)
+      peerq_discover(${name} "" "${others}[heavy]"
+        PROPERTIES LABELS matrix TIMEOUT ${arg_TIMEOUT} PROCESSORS ${peerq_test_thirds})
+    endif()
     string(APPEND others "~[heavy]")
   endif()
   peerq_discover(${name} "" "${others}" ${seeds_args}
