@@ -35,11 +35,14 @@ class ViewCopier {
   void operator()(std::span<const engine::PresentMember>& members) { members = {}; }
   template <class T>
   void operator()(std::span<const T>& view) {
+    if (view.empty()) {
+      view = {};
+      return;
+    }
     request_.variable_bytes += view.size_bytes();
     std::vector<T> items(view.begin(), view.end());
     for (T& item : items) (*this)(item);
-    view = {};
-    if (!items.empty()) view = request_.keep(std::move(items));
+    view = request_.keep(std::move(items));
   }
   template <class T>
   void operator()(std::optional<T>& value) {
