@@ -1,8 +1,9 @@
 # Helpers for tests/, benchmarks/, examples/ and tools/.
 
-# The share of a core that a test needs, in thirds (tools/dev/tests.sh). Under a sanitizer it hardly waits.
+# The share of a core that a test needs, in thirds (tools/dev/tests.sh). Under a sanitizer, the tests outside
+# the sample hardly wait.
 set(peerq_test_thirds 2)
-if(PEERQ_SANITIZE)
+if(PEERQ_SANITIZE AND NOT PEERQ_TEST_SAMPLE)
   set(peerq_test_thirds 3)
 endif()
 
