@@ -64,7 +64,9 @@ def check_declaration(include):
     """`QueueDeclaration` repeats the fields of `QueueOptions`, and refers to their descriptions."""
     text = code_of(include / "peerq/queue_declaration.hpp")
     declared = FIELD.findall(text[text.index("struct QueueDeclaration {"):])
-    if declared != dict(option_structs(include))["QueueOptions"]:
+    options = dict(option_structs(include))["QueueOptions"]
+    options.remove("unknown_options")  # Only the library sets it.
+    if declared != options:
         yield "QueueDeclaration does not have the fields of QueueOptions in their order"
 
 

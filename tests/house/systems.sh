@@ -13,7 +13,7 @@ mkdir tools utilities
 cp "$source_dir/run" .
 cp -r "$source_dir/tools/dev" tools/
 echo "etc=$work/system/etc system_prefixes=$work/system/usr" >>tools/dev/packages.sh
-for name in awk cat cut dirname env flock grep head mkdir nproc printenv sed sh tail tr wc xargs; do
+for name in awk cat cut dirname env flock grep head mkdir nice nproc printenv sed sh tail tr wc xargs; do
   ln -s "$(command -v $name)" utilities/
 done
 
