@@ -55,7 +55,7 @@ TEST_CASE("each peer leads a share of the shards, and any peer serves them throu
   sender.check(cluster.node(0).open_queue("jobs").value());
 }
 
-TEST_CASE("replicas move to a new peer and off a removed one while messages are sent (S84)") {
+TEST_CASE("replicas move to a new peer and off a removed one while messages are sent (S84)", "[heavy]") {
   Clustered cluster(4, 3, "tcp");
   cluster.open();
   REQUIRE(cluster.node(0).configure_shards({.replicas_per_peer = 4}));
@@ -74,7 +74,7 @@ TEST_CASE("replicas move to a new peer and off a removed one while messages are 
     return std::ranges::count(shards, cluster.id_at(0, 3), &ShardSummary::leader) == 1;
   }));
 
-  REQUIRE(cluster.node(0).remove_peer(cluster.id_at(0, 1)));
+  cluster.node(0).remove_peer(cluster.id_at(0, 1)).value();
   REQUIRE(in_the_end([&] { return has(0, 4) && has(2, 4) && has(3, 4) && cluster.id_at(0, 1) == 0; }));
   cluster.abandon(1);
   sender.check(cluster.node(3).open_queue("jobs").value());
