@@ -24,7 +24,7 @@ endfunction()
 peerq_default_unity_size(unity_size)
 
 option(PEERQ_WARNINGS "Compile peerq's own sources with many warnings" ${PROJECT_IS_TOP_LEVEL})
-set(PEERQ_UNITY all CACHE STRING "Sources that are compiled in groups: all, joined (larger), tests or none")
+set(PEERQ_UNITY all CACHE STRING "Sources that are compiled in groups: all, tests or none")
 set(PEERQ_UNITY_SIZE ${unity_size} CACHE STRING
   "The most library sources in a group; programs get a third as many")
 set(PEERQ_SANITIZE "" CACHE STRING "Sanitizers for everything that is built, e.g. address,undefined")
@@ -75,28 +75,21 @@ if(PEERQ_SANITIZE)
   endif()
 endif()
 
-# peerq_unity(<target> [LIBRARY] <sources>...): compiles the sources in groups, so that each group parses the
+# peerq_unity(<target> <sources>...): compiles a program's sources in groups, so that each group parses the
 # headers and instantiates their templates once. Small modules (a module is a folder with its sub-folders)
-# share a group, and a large one is split. The folders of lib/adapters, lib/node, tests/unit and tests/harness
-# are modules of their own.
-#
-# LIBRARY marks the sources that users build. Their modules share a group only with PEERQ_UNITY=joined:
-# otherwise the macros of a dependency, in whichever version the user has, would reach other modules.
+# share a group, and a large one is split. The folders of tests/unit and tests/harness are modules of their
+# own. For the libraries, see PeerqUnits.cmake.
 function(peerq_unity target)
-  cmake_parse_arguments(arg "LIBRARY" "" "" ${ARGN})
-  if(PEERQ_UNITY STREQUAL "none" OR (arg_LIBRARY AND PEERQ_UNITY STREQUAL "tests"))
+  if(PEERQ_UNITY STREQUAL "none")
     return()
   endif()
   set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
-  set(size ${PEERQ_UNITY_SIZE})
-  if(NOT arg_LIBRARY) # a source of a test is larger, and is edited more often
-    math(EXPR size "(${size} + 2) / 3")
-  endif()
+  math(EXPR size "(${PEERQ_UNITY_SIZE} + 2) / 3") # a source of a test is larger, and is edited more often
   set(modules)
-  foreach(source IN LISTS arg_UNPARSED_ARGUMENTS)
+  foreach(source IN LISTS ARGN)
     cmake_path(GET source PARENT_PATH module)
     file(RELATIVE_PATH module "${PROJECT_SOURCE_DIR}" "${module}")
-    set(parents "(lib|tests/unit)/(adapters|node)|tests/(unit|harness)")
+    set(parents "tests/unit/(adapters|node)|tests/(unit|harness)")
     string(REGEX MATCH "^((${parents})/[^/]+|benchmarks|[^/]+(/[^/]+)?)" module "${module}")
     string(MAKE_C_IDENTIFIER "${module}" module)
     list(APPEND modules ${module})
@@ -105,7 +98,7 @@ function(peerq_unity target)
   list(REMOVE_DUPLICATES modules)
   foreach(module IN LISTS modules)
     # The engine's tests import its namespace into peerq::test, which makes some public names ambiguous.
-    if(module STREQUAL "tests_unit_engine" OR (arg_LIBRARY AND NOT PEERQ_UNITY STREQUAL "joined"))
+    if(module STREQUAL "tests_unit_engine")
       peerq_new_groups(${target} ${module} ${size} ${in_${module}})
     else()
       peerq_shared_group(${target} ${module} ${size} ${in_${module}})
@@ -113,14 +106,23 @@ function(peerq_unity target)
   endforeach()
 endfunction()
 
-# peerq_new_groups(<target> <module> <size> <sources>...): splits the sources evenly into groups of their own.
-function(peerq_new_groups target module size)
+# peerq_group_numbers(<variable> <size> <sources>...): lists a group's number for each source, so that the
+# groups are even and have at most that size.
+function(peerq_group_numbers variable size)
   list(LENGTH ARGN count)
   math(EXPR groups "(${count} + ${size} - 1) / ${size}")
-  set(index 0)
-  foreach(source IN LISTS ARGN)
-    math(EXPR group "${index} * ${groups} / ${count}")
-    math(EXPR index "${index} + 1")
+  set(numbers)
+  foreach(position RANGE 1 ${count})
+    math(EXPR number "(${position} - 1) * ${groups} / ${count}")
+    list(APPEND numbers ${number})
+  endforeach()
+  set(${variable} "${numbers}" PARENT_SCOPE)
+endfunction()
+
+# peerq_new_groups(<target> <module> <size> <sources>...): splits the sources evenly into groups of their own.
+function(peerq_new_groups target module size)
+  peerq_group_numbers(numbers ${size} ${ARGN})
+  foreach(source group IN ZIP_LISTS ARGN numbers)
     set_property(SOURCE "${source}" TARGET_DIRECTORY ${target} PROPERTY UNITY_GROUP "${module}_${group}")
   endforeach()
 endfunction()

@@ -1,6 +1,6 @@
 # The large translation units of the libraries. Two things make them quick to compile:
 # - A unit joins many sources. Each unit of the node would spend a long time on the same headers.
-# - Cold code, which no message passes through, is hardly optimized. It is about half of the core library.
+# - Cold code, which sending, receiving and deleting hardly use, gets little optimization.
 
 option(PEERQ_OPTIMIZE_ALL "Optimize administration and other cold code as much as the path of a message" OFF)
 
@@ -17,9 +17,8 @@ function(peerq_lower_optimization variable option)
 endfunction()
 
 peerq_lower_optimization(PEERQ_COLD_OPTIONS -Og)
-if(PEERQ_TEST_SAMPLE)
-  set(PEERQ_COLD_OPTIONS -O0)
-endif()
+# With -O3, the adapters take a third longer to compile and save at most 2 % of a message's instructions.
+peerq_lower_optimization(PEERQ_ADAPTER_OPTIONS -O2)
 
 # peerq_take_sources(<variable> <list> <regular expression>...): moves the sources whose paths begin with one
 # of the expressions from the list to the variable, in the order of the expressions.
@@ -43,23 +42,28 @@ endfunction()
 # calling folder, as few units that are named after the list. CMake's own unity groups can have neither an
 # order nor compiler options.
 function(peerq_add_units target list)
-  set(units ${${list}})
-  if(PEERQ_UNITY MATCHES "^(all|joined)$")
-    list(LENGTH ${list} count)
-    math(EXPR groups "(${count} + ${PEERQ_UNITY_SIZE} - 1) / ${PEERQ_UNITY_SIZE}")
-    set(index 0)
-    foreach(source IN LISTS ${list})
-      math(EXPR group "1 + ${index} * ${groups} / ${count}")
-      math(EXPR index "${index} + 1")
-      string(APPEND includes_${group} "#include \"${CMAKE_CURRENT_SOURCE_DIR}/${source}\"\n")
+  list(TRANSFORM ${list} PREPEND "${CMAKE_CURRENT_SOURCE_DIR}/" OUTPUT_VARIABLE units)
+  if(NOT PEERQ_UNITY MATCHES "^(tests|none)$")
+    peerq_group_numbers(numbers ${PEERQ_UNITY_SIZE} ${units})
+    foreach(source number IN ZIP_LISTS units numbers)
+      string(APPEND includes_${number} "#include \"${source}\"\n")
     endforeach()
+    list(REMOVE_DUPLICATES numbers)
     set(units)
-    foreach(group RANGE 1 ${groups})
-      set(unit "${CMAKE_CURRENT_BINARY_DIR}/Unity/${list}_${group}.cxx")
-      file(CONFIGURE OUTPUT "${unit}" CONTENT "@includes_${group}@" @ONLY)
+    foreach(number IN LISTS numbers)
+      set(unit "${CMAKE_CURRENT_BINARY_DIR}/Unity/${list}_${number}.cxx")
+      file(CONFIGURE OUTPUT "${unit}" CONTENT "@includes_${number}@" @ONLY)
       list(APPEND units "${unit}")
     endforeach()
   endif()
   target_sources(${target} PRIVATE ${units})
-  set_property(SOURCE ${units} PROPERTY COMPILE_OPTIONS ${ARGN})
+  set_property(SOURCE ${units} TARGET_DIRECTORY ${target} PROPERTY COMPILE_OPTIONS ${ARGN})
+endfunction()
+
+# peerq_folder(<target> <compiler option>...): adds the sources in and below the calling folder, except those
+# in disabled/. They share no unit with another folder, which the macros of their dependencies must not reach.
+function(peerq_folder target)
+  file(GLOB_RECURSE sources CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}" *.cpp)
+  list(FILTER sources EXCLUDE REGEX "^disabled/")
+  peerq_add_units(${target} sources ${ARGN})
 endfunction()

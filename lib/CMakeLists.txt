@@ -17,19 +17,6 @@ function(peerq_library target output)
   endif()
 endfunction()
 
-# peerq_folder(<target> [ALONE <files>...]): adds the sources in and below the calling folder to a target,
-# except those in disabled/. ALONE names files with compiler options of their own, which join no group.
-function(peerq_folder target)
-  cmake_parse_arguments(arg "" "" "ALONE" ${ARGN})
-  file(GLOB_RECURSE sources CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/*.cpp")
-  list(FILTER sources EXCLUDE REGEX "/disabled/[^/]*$")
-  target_sources(${target} PRIVATE ${sources})
-  foreach(file IN LISTS arg_ALONE)
-    list(REMOVE_ITEM sources "${CMAKE_CURRENT_SOURCE_DIR}/${file}")
-  endforeach()
-  peerq_unity(${target} LIBRARY ${sources})
-endfunction()
-
 # Inside another project, the library is compiled only if it is linked or installed.
 function(peerq_build_on_demand target)
   if(NOT PROJECT_IS_TOP_LEVEL AND NOT PEERQ_INSTALL)
@@ -69,14 +56,17 @@ peerq_take_sources(storage node "adapters/storage/")
 
 # The linker keeps the first copy of an inline function that it meets, so the optimized units come first.
 # api/open/node.cpp is not cold for the same reason: it makes the linker load the storage's unit next.
+# Compilers also start in this order, and the small units at the end keep all of them busy.
 peerq_add_units(peerq_core node)
 # With the engine in this unit, g++'s usual inlining budget ends before it reaches even the key comparisons.
-peerq_add_units(peerq_core storage $<$<CXX_COMPILER_ID:GNU>:--param=inline-unit-growth=80>)
+peerq_add_units(peerq_core storage ${PEERQ_ADAPTER_OPTIONS}
+  $<$<CXX_COMPILER_ID:GNU>:--param=inline-unit-growth=80>)
+add_subdirectory(adapters/wire)
 peerq_add_units(peerq_core cold ${PEERQ_COLD_OPTIONS})
 peerq_use_library(peerq_core LMDB)
 target_link_libraries(peerq_core PRIVATE date::date-tz)
 
-foreach(folder os/checksum adapters/wire adapters/replication adapters/security)
+foreach(folder os/checksum adapters/replication adapters/security)
   add_subdirectory(${folder})
 endforeach()
 

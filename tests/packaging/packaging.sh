@@ -11,7 +11,6 @@ mkdir -p "$scratch"
 
 # Options of a project that builds peerq itself.
 quickly="-C $work/cache.cmake -DCMAKE_BUILD_TYPE=Release -DCMAKE_CXX_FLAGS_RELEASE=-O0"
-quickly="$quickly -DPEERQ_UNITY=joined -DPEERQ_UNITY_SIZE=240"
 if command -v ccache >/dev/null; then export CMAKE_CXX_COMPILER_LAUNCHER=ccache; fi
 
 # Installs elsewhere first and moves the tree: nothing in it may know where it was installed.

@@ -1,4 +1,4 @@
-peerq_folder(peerq_core ALONE checksum.cpp avx2.cpp avx512.cpp)
+target_sources(peerq_core PRIVATE checksum.cpp avx2.cpp avx512.cpp)
 target_link_libraries(peerq_core PRIVATE $<BUILD_INTERFACE:XxHash::headers>)
 
 # xxHash recommends -O3, which unrolls its loops.
