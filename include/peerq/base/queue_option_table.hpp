@@ -140,6 +140,9 @@ PEERQ_API std::size_t numbered_options_size(const QueueOptions& options) noexcep
 /// Sets the options of that list. Returns false if it is malformed.
 [[nodiscard]] PEERQ_API bool decode_numbered_options(std::string_view list, QueueOptions& options);
 
+/// Copies the numbered options, including the unknown ones.
+PEERQ_API void copy_numbered_options(const QueueOptions& from, QueueOptions& to);
+
 /// The entry version that the numbered options in use need, or 0 if none is in use.
 PEERQ_API std::uint16_t numbered_options_version(const QueueOptions& options) noexcept;
 

@@ -364,7 +364,8 @@ struct ChangeMembers {
 }
 
 struct NamedQueue {
-  # pauseQueue: paused; deleteQueue: force; createQueue: the home is for a new queue only.
+  # pauseQueue: paused; deleteQueue: force; createQueue: the home is for a new queue only;
+  # updateQueue: the numbered options keep their values.
   flag @0 :Bool;
   name @1 :Text;
   options @2 :QueueOptions;

@@ -164,6 +164,7 @@ void read_named(QueueId queue, schema::NamedQueue::Reader named, Named& out) {
   if constexpr (requires { out.queue; }) out.queue = queue;
   if constexpr (requires { out.any_home; }) out.any_home = named.getFlag();
   if constexpr (requires { out.paused; }) out.paused = named.getFlag();
+  if constexpr (requires { out.keeps_numbered_options; }) out.keeps_numbered_options = named.getFlag();
   if constexpr (requires { out.force; }) out.force = named.getFlag();
   out.name = from_text(named.getName());
   if constexpr (requires { out.options; }) {

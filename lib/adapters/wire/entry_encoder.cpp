@@ -297,7 +297,9 @@ class Writer {
     write_options(out, create.options);
   }
   void operator()(const engine::UpdateQueue& update) {
-    write_options(with_name(to_.initUpdateQueue(), update.name), update.options);
+    auto out = with_name(to_.initUpdateQueue(), update.name);
+    out.setFlag(update.keeps_numbered_options);
+    write_options(out, update.options);
   }
   void operator()(const engine::PauseQueue& pause) {
     with_name(to_.initPauseQueue(), pause.name).setFlag(pause.paused);

@@ -207,6 +207,11 @@ bool decode_numbered_options(std::string_view list, QueueOptions& options) {
   return true;
 }
 
+void copy_numbered_options(const QueueOptions& from, QueueOptions& to) {
+  for (const QueueOption& option : option_table::numbered) option.field.set(to, option.field.get(from));
+  to.unknown_options = from.unknown_options;
+}
+
 std::uint16_t numbered_options_version(const QueueOptions& options) noexcept {
   std::uint16_t version = 0;
   if (!options.unknown_options.empty()) version = engine::entry_version_numbered_options;

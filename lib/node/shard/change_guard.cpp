@@ -19,7 +19,7 @@ bool holds_for_queue(const Request& request, port::CatalogMachine& catalog) {
   // Equal options would prove nothing here: another caller's edit may have had the same result.
   if (request.condition.expected_version != 0) return queue->version == request.condition.expected_version;
   if (const auto* pause = command_if<engine::PauseQueue>(request)) return queue->paused == pause->paused;
-  return queue->options == engine::as_placed(*queue, *options_of(request));
+  return queue->options == engine::as_updated(*queue, *command_if<engine::UpdateQueue>(request));
 }
 
 bool holds_for_user(const Request& request, port::CatalogMachine& catalog) {

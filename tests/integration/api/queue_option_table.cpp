@@ -149,6 +149,17 @@ TEST_CASE("each queue option is declared, and survives reopening", "[api][ways][
   }
 }
 
+TEST_CASE("an older client's update keeps each numbered queue option, and replaces each other one") {
+  const engine::UpdateQueue update{.name = "q", .queue = {}, .options = {}, .keeps_numbered_options = true};
+  for (const QueueOption& option : queue_option_table()) {
+    if (option.number == 0 && option.change != OptionChange::allowed) continue;
+    CAPTURE(option.name);
+    engine::QueueConfig queue;
+    queue.options = sample(option);
+    CHECK(option.field.equal(engine::as_updated(queue, update), queue.options) == (option.number != 0));
+  }
+}
+
 TEST_CASE("the error about a queue option names it (S6, S9)") {
   using peerq::detail::option_named_by;
   for (const QueueOption& option : queue_option_table()) {

@@ -1,6 +1,7 @@
 #pragma once
 // A transport between client and server that a test can disturb: all that it carries goes through a real one.
 
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <set>
@@ -24,6 +25,8 @@ class Wire final : public port::Transport {
   std::set<std::string> frozen;
   /// Told of each frame of a client before it goes out.
   std::function<void(std::span<const SharedBytes>)> before_send;
+  /// Feature bits that are removed from each hello, so that both sides take the other for an older release.
+  std::uint64_t hidden_features = 0;
 
   /// How many connections clients have begun.
   std::size_t dials() const noexcept { return dials_; }

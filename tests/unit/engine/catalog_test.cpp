@@ -176,6 +176,22 @@ TEST_CASE("S7 old handles do not bind to a new incarnation") {
   CHECK(catalog.apply(PauseQueue{"nothing", QueueId{0}, true}).code == errc::queue_not_found);
 }
 
+TEST_CASE("S9 an update can keep the numbered queue options, which are then validated with the others") {
+  Catalog catalog;
+  catalog.confirm(catalog.create("q"));
+  const auto key = catalog.tables.rows<CatalogQueueRow>().begin()->first;
+  CatalogQueueRow row = catalog.tables.rows<CatalogQueueRow>().begin()->second;
+  row.config.options.unknown_options[9'000] = "value";  // stands for an option that no validation accepts
+  catalog.tables.update<CatalogQueueRow>(key, row);
+
+  UpdateQueue update{.name = "q", .queue = {}, .options = {}, .keeps_numbered_options = true};
+  CHECK(catalog.apply(update).config->options == row.config.options);
+  update.options.max_receives = 7;
+  CHECK(catalog.apply(update).code == errc::not_supported);
+  update.keeps_numbered_options = false;
+  CHECK(catalog.apply(update).config->options == update.options);
+}
+
 TEST_CASE(
     "S9 an update raises the version; an equal one does not; what is fixed at creation is refused by name") {
   Catalog catalog;

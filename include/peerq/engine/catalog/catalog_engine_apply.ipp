@@ -84,10 +84,14 @@ void CatalogEngine<T>::execute(const UpdateQueue& command, Reply& reply) {
   auto row = find_queue(command.name, command.queue, reply);
   if (!row) return;
   const QueueOptions& now = row->config.options;
-  const QueueOptions wanted = as_placed(row->config, command.options);
+  const QueueOptions wanted = as_updated(row->config, command);
   if (Error error = validate_change(now, wanted, row->config.shards.size() > 1); error.code != errc::ok)
     return detail::fail(reply, std::move(error));
   if (now == wanted) return reply_with(*row, reply);
+  // An option that was kept may conflict with one that has changed.
+  if (command.keeps_numbered_options && peerq::detail::numbered_options_size(wanted) != 0) {
+    if (Error error = validate(wanted); error.code != errc::ok) return detail::fail(reply, std::move(error));
+  }
   change_options(std::move(*row), wanted, reply);
 }
 

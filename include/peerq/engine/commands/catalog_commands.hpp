@@ -50,12 +50,17 @@ struct UpdateQueue {
   /// The queue must still have this id; 0 accepts any queue of that name.
   QueueId queue;
   QueueOptions options;
+  /// The caller does not know the numbered options, so they keep their values. This needs no entry version: a
+  /// peer that ignores it cannot have a queue with such an option.
+  bool keeps_numbered_options = false;
 
   static constexpr CommandTraits traits{.scope = Scope::catalog,
                                         .callers = Callers::clients,
                                         .right = Right::manage,
                                         .audit = "update queue {0} ({2})"};
-  static void fields(auto& self, auto visit) { visit(self.name, self.queue, self.options); }
+  static void fields(auto& self, auto visit) {
+    visit(self.name, self.queue, self.options, self.keeps_numbered_options);
+  }
 };
 
 struct PauseQueue {

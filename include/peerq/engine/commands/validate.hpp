@@ -12,7 +12,9 @@
 #include "peerq/base/errc.hpp"
 #include "peerq/base/export.hpp"
 #include "peerq/base/limits.hpp"
+#include "peerq/base/queue_option_table.hpp"
 #include "peerq/base/queue_options.hpp"
+#include "peerq/engine/commands/catalog_commands.hpp"
 #include "peerq/engine/commands/config.hpp"
 #include "peerq/engine/wording.hpp"
 
@@ -72,6 +74,13 @@ inline QueueOptions as_placed(const QueueConfig& queue, QueueOptions wanted, boo
   }
   if (queue.spreading.queue_scoped_parts != 0) wanted.deduplication_scope = queue.options.deduplication_scope;
   return at_home(queue.options, std::move(wanted), any_home);
+}
+
+/// The options that the update would give the queue.
+inline QueueOptions as_updated(const QueueConfig& queue, const UpdateQueue& update) {
+  QueueOptions wanted = as_placed(queue, update.options);
+  if (update.keeps_numbered_options) peerq::detail::copy_numbered_options(queue.options, wanted);
+  return wanted;
 }
 
 }  // namespace v1

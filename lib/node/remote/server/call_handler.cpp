@@ -53,6 +53,12 @@ void CallHandler::on_call(const port::Call& call, const SharedBytes& frame, Prin
     send->avoided_parts = call.avoided_parts;
     send->is_steerable = send->in_order;
   }
+  if (node::holds<engine::UpdateQueue>(*request)) {
+    request->condition.expected_version = call.expected_version;
+    // A peer that forwards the update of an older client has set this already.
+    auto& update = std::get<engine::UpdateQueue>(request->get<node::CommandRequest>().body);
+    if ((features_ & feature_numbered_options) == 0) update.keeps_numbered_options = true;
+  }
   if (request->may_relay) request->avoided_parts = call.avoided_parts;
   if (!is_forwarded) {
     if (meter_ == nullptr) meter_ = node::meter_of(channel_->service().environment().meters.get(), principal);

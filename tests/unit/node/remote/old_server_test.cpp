@@ -22,14 +22,6 @@ TEST_CASE("a server that is too old for a backup or for spread queues is reporte
         "the server is too old for spread queues");
 }
 
-TEST_CASE("a numbered queue option is not sent to a server that would drop it") {
-  SimulatedServer served;
-  use_server_without_features(served);
-  const engine::CreateQueue create{"jobs", {.unknown_options = {{9'000, "value"}}}};
-  CHECK(detail::execute(*detail::Access::state(served.client), create).error().detail ==
-        "the server is too old for these queue options; upgrade it");
-}
-
 TEST_CASE("only a query that names a schedule gets its message") {
   SimulatedServer served;
   const Queue queue = served.client.create_queue("jobs").value();
