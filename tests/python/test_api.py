@@ -370,6 +370,10 @@ class Managing(QueueCase):
         self.assertIn("retry_cap", durations)
         self.assertLessEqual(durations, _options.DURATIONS)
 
+    def test_statistics_have_each_counter_of_the_library(self):
+        of_library = dict(self.jobs._record(_native.library.peerq_queue_statistics))
+        self.assertEqual(set(vars(self.jobs.statistics())), {*of_library, "oldest_age"})
+
     def test_pause_purge_list_and_delete(self):
         self.assertIsNone(self.jobs.statistics().oldest_age)
         self.jobs.send_batch(["a", "b"])

@@ -76,6 +76,8 @@ void add_queue_series(const QueueMetrics& queue, Families& out) {
     out.add("queue_messages", "Messages in the queue.", count, with_label(labels, "state", state));
   out.add("queue_held_messages", "Ready messages that their group holds back.", stats.held, labels);
   out.add("queue_parked_groups", "Groups that wait for an operator.", stats.parked_groups, labels);
+  out.add("queue_paused_groups", "Groups that are paused.", stats.paused_groups, labels);
+  out.add("queue_moving_messages", "Messages in transfer to another queue.", stats.moving, labels);
   out.add("queue_bytes", "Size of the bodies and attributes in the queue.", stats.bytes, labels);
   out.add("queue_oldest_age_seconds", "How long the oldest message has been due; 0 if there is none.",
           seconds_in(stats.oldest_age.value_or(Milliseconds(0))), labels);

@@ -6,7 +6,9 @@
 #include <string>
 #include <thread>
 
+#include "http/monitoring/exposition.hpp"
 #include "http/support/served_node.hpp"
+#include "peerq/base/queue_counters.hpp"
 
 namespace peerq::test {
 namespace {
@@ -133,6 +135,18 @@ TEST_CASE("http monitoring: the number of series does not grow with the queues")
   const auto few = lines_with(0, 2);
   CHECK(lines_with(2, 12) == few);
   CHECK(page_has(served.get("/metrics"), "\npeerq_queues_omitted 10\n"));
+}
+
+TEST_CASE("each counter of a queue is in a series that has its name") {
+  for (const auto& counter : peerq::detail::queue_counters<QueueStatistics>) {
+    CAPTURE(counter.name);
+    Metrics metrics;
+    metrics.queues.emplace_back().statistics.*counter.field = 4'711;
+    const std::string page = peerq::http::monitoring::exposition_of(metrics, {}, {}, {}, {});
+    const auto end = page.find("} 4711");
+    REQUIRE(end != std::string::npos);
+    CHECK(page.find(counter.name, page.rfind('\n', end)) < end);
+  }
 }
 
 }  // namespace
