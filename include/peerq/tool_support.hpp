@@ -18,7 +18,8 @@
 
 namespace peerq::port {
 class Listener;
-}
+class Transport;
+}  // namespace peerq::port
 
 namespace peerq::detail {
 
@@ -74,8 +75,21 @@ PEERQ_API std::string access_key_warning(std::string_view user, std::string_view
 PEERQ_API std::shared_ptr<void> watch_certificate(const QueueService& node,
                                                   std::unique_ptr<port::Listener> listener);
 
+/// An error, and the option that it is about.
+struct OptionError {
+  Error error = {};
+  /// The path of a field of `NodeOptions`, such as `cluster.peers`.
+  std::string_view field = {};
+  /// For a list of addresses: the one that is wrong, unless the error is about all of them.
+  std::string value = {};
+};
+
 /// Checks the options as `Node::open` does before it looks at the data directory. It reads key files.
-PEERQ_API Result<void> check_node_options(const NodeOptions& options);
+PEERQ_API OptionError check_node_options(const NodeOptions& options);
+
+/// The transport with which a server would listen at the address. **Errors** invalid_argument.
+PEERQ_API Result<std::shared_ptr<port::Transport>> listening_transport(
+    const std::vector<std::shared_ptr<port::Transport>>& transports, const std::string& address);
 
 }  // namespace peerq::detail
 

@@ -185,6 +185,8 @@ bad_values() {
   refused 2 5 'listen = tls://127.0.0.1:0' 'cert-file = missing.crt' 'cert-key-file = key'
   refused 2 6 'listen = tls://127.0.0.1:0' 'cert-file = certificate' 'cert-key-file = missing'
   refused 2 5 "peer = $PEERQ_SERVER" 'election-timeout = 1ms'
+  refused 2 1 "peer = $PEERQ_SERVER, shm://$work/second" # the directory is a single server's
+  refused 2 5 "peer = $PEERQ_SERVER" "local = $PEERQ_SERVER=shm://$work/missing/socket"
 }
 
 # for_bad_settings CHECK: calls CHECK LINE SETTING... for settings, from line 3 on, that no server accepts.
@@ -213,6 +215,27 @@ for_bad_settings() {
   $1 3 'plain-http = true'
   $1 4 "peer = $PEERQ_SERVER" 'election-timeout = 1ms'
   $1 4 "peer = $PEERQ_SERVER" 'cluster-key-file = missing.key'
+  $1 4 "peer = $PEERQ_SERVER" 'zone = far east'
+  $1 3 "peer = $PEERQ_SERVER, $PEERQ_SERVER"
+  $1 4 "peer = $PEERQ_SERVER" 'peer = udp://127.0.0.1:1'
+  $1 4 "peer = $PEERQ_SERVER" 'peer = 127.0.0.1:1'
+  $1 4 "peer = $PEERQ_SERVER" 'address = udp://127.0.0.1:1'
+  $1 4 "peer = $PEERQ_SERVER" 'cluster-key-file = missing'
+  $1 4 "peer = $PEERQ_SERVER" 'second-key-file = missing'
+  $1 4 "peer = $PEERQ_SERVER" 'auto-join = true'
+  $1 4 "peer = $PEERQ_SERVER" 'local = incomplete'
+  $1 4 "peer = $PEERQ_SERVER" "local = $PEERQ_SERVER=udp://127.0.0.1:1"
+  $1 3 "listen = 127.0.0.1:$port"
+  $1 4 'http = http://127.0.0.1:0' 'http-public-url = nowhere'
+  cp key readable
+  chmod 644 readable
+  for secure in 'listen = tls://127.0.0.1:0' 'http = https://127.0.0.1:0'; do
+    $1 4 "$secure" 'cert-file = missing' 'cert-key-file = key'
+    $1 5 "$secure" 'cert-file = certificate' 'cert-key-file = missing'
+    $1 5 "$secure" 'cert-file = certificate' 'cert-key-file = readable'
+    $1 6 "$secure" 'cert-file = certificate' 'cert-key-file = key' 'client-ca-file = missing'
+    $1 6 "$secure" 'cert-file = certificate' 'cert-key-file = key' 'require-client-cert = true'
+  done
   $1 3 'http = http://0.0.0.0:0'
   $1 3 "http = http://127.0.0.1:$port"
 }

@@ -6,6 +6,7 @@
 #include <filesystem>
 #include <new>
 #include <string>
+#include <string_view>
 #include <thread>
 #include <vector>
 
@@ -72,25 +73,25 @@ std::string absolute_path(const std::string& path) {
 
 constexpr std::uint64_t max_disk_bytes_min = 1024 * 1024;
 
-Error check(const NodeOptions& options) {
+/// `limit` completes "must be ...".
+detail::OptionError wrong_node_size(std::string_view field, std::uint64_t size, const std::string& limit) {
+  const std::string text = std::string(field) + " is " + engine::size_text(size) + ", but must be " + limit;
+  return {Error(errc::invalid_argument, text), field};
+}
+
+detail::OptionError check(const NodeOptions& options) {
+  const auto at_least = [](std::uint64_t min) { return "at least " + engine::size_text(min); };
   if (options.data_dir.empty())
-    return {errc::invalid_argument, "data_dir is empty; it must name a directory"};
-  if (options.max_disk_bytes != 0 && options.max_disk_bytes < max_disk_bytes_min) {
-    return {errc::invalid_argument, "max_disk_bytes is " + engine::size_text(options.max_disk_bytes) +
-                                        ", but must be 0 (no limit) or at least " +
-                                        engine::size_text(max_disk_bytes_min)};
-  }
-  if (options.memory_budget < limits::memory_budget_min) {
-    return {errc::invalid_argument, "memory_budget is " + engine::size_text(options.memory_budget) +
-                                        ", but must be at least " +
-                                        engine::size_text(limits::memory_budget_min)};
-  }
-  if (options.max_waiting_bytes < limits::max_waiting_bytes_min) {
-    return {errc::invalid_argument, "max_waiting_bytes is " + engine::size_text(options.max_waiting_bytes) +
-                                        ", but must be at least " +
-                                        engine::size_text(limits::max_waiting_bytes_min)};
-  }
-  return detail::check_timeout(options.call_timeout);
+    return {Error(errc::invalid_argument, "data_dir is empty; it must name a directory"), "data_dir"};
+  if (options.max_disk_bytes != 0 && options.max_disk_bytes < max_disk_bytes_min)
+    return wrong_node_size("max_disk_bytes", options.max_disk_bytes,
+                           "0 (no limit) or " + at_least(max_disk_bytes_min));
+  if (options.memory_budget < limits::memory_budget_min)
+    return wrong_node_size("memory_budget", options.memory_budget, at_least(limits::memory_budget_min));
+  if (options.max_waiting_bytes < limits::max_waiting_bytes_min)
+    return wrong_node_size("max_waiting_bytes", options.max_waiting_bytes,
+                           at_least(limits::max_waiting_bytes_min));
+  return {detail::check_timeout(options.call_timeout), "call_timeout"};
 }
 
 /// The replicas run on the host's executor, or else on a pool that has no thread until one of them needs it.
@@ -333,7 +334,7 @@ Result<Node> open_shared(const NodeOptions& options) {
 }  // namespace
 
 Result<NodeOptions> detail::checked_options(NodeOptions options) {
-  if (Error error = peerq::check(options); error.code != errc::ok) return error;
+  if (Error error = peerq::check(options).error; error.code != errc::ok) return error;
   options.data_dir = absolute_path(options.data_dir);
   return options;
 }
@@ -353,17 +354,17 @@ Result<Node> detail::open_serving_node(const NodeOptions& options, storage::Shar
   return node;
 }
 
-/// The directory may be locked by a node that was just destroyed, which is worth waiting for.
-Result<void> detail::check_node_options(const NodeOptions& options) {
-  if (Error error = check(options); error.code != errc::ok) return error;
-  if (!options.cluster) return {};
-  return PeerOpening::begin(with_standard_addresses(*options.cluster)).error();
+detail::OptionError detail::check_node_options(const NodeOptions& options) {
+  OptionError found = peerq::check(options);
+  if (found.error != errc::ok || !options.cluster) return found;
+  return PeerOpening::check_options(with_standard_addresses(*options.cluster));
 }
 
+/// The directory may be locked by a node that was just destroyed, which is worth waiting for.
 Result<Node> Node::open(const NodeOptions& options) try {
   const os::CancellationDisabled no_cancellation;
   constexpr auto ending_node_wait = std::chrono::seconds(5);
-  if (Error error = check(options); error.code != errc::ok) return error;
+  if (Error error = check(options).error; error.code != errc::ok) return error;
   const auto deadline = std::chrono::steady_clock::now() + ending_node_wait;
   for (;;) {
     const bool may_wait = detail::EndingNodes::any() && std::chrono::steady_clock::now() < deadline;

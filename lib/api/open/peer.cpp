@@ -84,6 +84,21 @@ constexpr std::size_t auto_join_peers_min = 3;
 
 Error invalid(std::string detail) { return {errc::invalid_argument, "cluster: " + std::move(detail)}; }
 
+Error check_cluster_address(const PeerSetup& setup, const std::string& address) {
+  const ClusterOptions& options = setup.options;
+  if (address.find('\0') != std::string::npos) return invalid("an address contains a NUL character");
+  if (remote::transport_for(setup.transports, address) == nullptr)
+    return invalid(remote::no_transport_text(address));
+  if (address.starts_with("tcp://") && options.key_file.empty() && !options.insecure)
+    return {errc::config_insecure,
+            "cluster: tcp:// needs a key_file to authenticate the peers; set one, or use tls://"};
+  if (address.starts_with("tls://") && options.transports.empty() && options.tls.authority_file.empty())
+    return invalid(
+        "tls:// needs tls.authority_file (--client-ca-file), "
+        "the authority that signs the peers' certificates");
+  return {};
+}
+
 Error check_auto_join(const ClusterOptions& options) {
   if (!options.auto_join) return {};
   if (options.key_file.empty())
@@ -128,64 +143,71 @@ struct PeerOpening::Joined {
 
 Result<PeerOpening> PeerOpening::begin(const ClusterOptions& options) {
   PeerOpening out(options);
-  out.setup_.transports = options.transports;
-  if (out.setup_.transports.empty()) {
-    const bool plain = options.plain_tcp || options.insecure;
-    out.setup_.transports = options.make_transports({.tls = options.tls, .insecure = plain}, options.shm);
-  }
-  if (Error error = out.check(); error.code != errc::ok) return error;
-  if (!options.local_addresses.empty()) {
-    out.setup_.transports = {
-        std::make_shared<LocalTransport>(std::move(out.setup_.transports), options.local_addresses)};
-  }
-  if (!options.key_file.empty()) {
-    auto key = security::read_key_file(options.key_file);
-    if (!key) return std::move(key).error();
-    out.setup_.key = std::move(*key);
-  }
-  if (!options.second_key_file.empty()) {
-    if (options.key_file.empty()) return invalid("a peer with a second_key_file also needs a key_file");
-    const auto key = security::read_key_file(options.second_key_file);
-    if (!key) return key.error();
-    out.setup_.second_key = (*key)->public_key();
-  }
-  out.setup_.credentials = security::make_credentials();
-  out.setup_.protocol = wire::make_protocol_codec();
+  if (Error error = out.set_up().error; error != errc::ok) return error;
   return out;
 }
 
-Error PeerOpening::check() const {
-  const auto& peers = setup_.options.peers;
-  if (setup_.options.address.empty())
-    return invalid("address is empty; set it to the address at which the other peers reach this one");
-  if (peers.empty()) return invalid("peers is empty; list the initial or existing members");
-  auto in_order = peers;
+OptionError PeerOpening::check_options(const ClusterOptions& options) {
+  return PeerOpening(options).set_up();
+}
+
+OptionError PeerOpening::set_up() {
+  const ClusterOptions& options = setup_.options;
+  setup_.transports = options.transports;
+  if (setup_.transports.empty()) {
+    const bool plain = options.plain_tcp || options.insecure;
+    setup_.transports = options.make_transports({.tls = options.tls, .insecure = plain}, options.shm);
+  }
+  if (OptionError found = check(); found.error != errc::ok) return found;
+  if (!options.local_addresses.empty()) {
+    setup_.transports = {
+        std::make_shared<LocalTransport>(std::move(setup_.transports), options.local_addresses)};
+  }
+  if (!options.key_file.empty()) {
+    auto key = security::read_key_file(options.key_file);
+    if (!key) return {key.error(), "cluster.key_file"};
+    setup_.key = std::move(*key);
+  }
+  if (!options.second_key_file.empty()) {
+    if (options.key_file.empty())
+      return {invalid("a peer with a second_key_file also needs a key_file"), "cluster.second_key_file"};
+    const auto key = security::read_key_file(options.second_key_file);
+    if (!key) return {key.error(), "cluster.second_key_file"};
+    setup_.second_key = (*key)->public_key();
+  }
+  setup_.credentials = security::make_credentials();
+  setup_.protocol = wire::make_protocol_codec();
+  return {};
+}
+
+OptionError PeerOpening::check() const {
+  const ClusterOptions& options = setup_.options;
+  if (options.address.empty())
+    return {invalid("address is empty; set it to the address at which the other peers reach this one"),
+            "cluster.address"};
+  if (options.peers.empty())
+    return {invalid("peers is empty; list the initial or existing members"), "cluster.peers"};
+  auto in_order = options.peers;
   std::ranges::sort(in_order);
   const auto twice = std::adjacent_find(in_order.begin(), in_order.end());
-  if (twice != in_order.end()) return invalid("peers lists " + *twice + " twice");
-  if (!setup_.is_listed()) in_order.push_back(setup_.options.address);
-  for (const auto& [address, local] : setup_.options.local_addresses) in_order.push_back(local);
-  for (const std::string& address : in_order) {
-    if (address.find('\0') != std::string::npos) return invalid("an address contains a NUL character");
-    if (remote::transport_for(setup_.transports, address) == nullptr)
-      return invalid(remote::no_transport_text(address));
-    const bool is_open =
-        address.starts_with("tcp://") && setup_.options.key_file.empty() && !setup_.options.insecure;
-    if (is_open)
-      return {errc::config_insecure,
-              "cluster: tcp:// needs a key_file to authenticate the peers; set one, or use tls://"};
-    if (address.starts_with("tls://") && setup_.options.transports.empty() &&
-        setup_.options.tls.authority_file.empty())
-      return invalid(
-          "tls:// needs tls.authority_file (--client-ca-file), "
-          "the authority that signs the peers' certificates");
+  if (twice != in_order.end()) return {invalid("peers lists " + *twice + " twice"), "cluster.peers", *twice};
+  for (const std::string& peer : in_order) {
+    if (Error error = check_cluster_address(setup_, peer); error != errc::ok)
+      return {error, "cluster.peers", peer};
   }
-  if (setup_.options.election_timeout < election_timeout_min ||
-      setup_.options.election_timeout > election_timeout_max)
-    return engine::out_of_range("election_timeout", setup_.options.election_timeout, election_timeout_min,
-                                election_timeout_max);
-  if (Error error = engine::validate_peer_zone(setup_.options.zone); error != errc::ok) return error;
-  return check_auto_join(setup_.options);
+  if (Error error = check_cluster_address(setup_, options.address); error != errc::ok)
+    return {error, "cluster.address"};
+  for (const auto& [address, local] : options.local_addresses) {
+    if (Error error = check_cluster_address(setup_, local); error != errc::ok)
+      return {error, "cluster.local_addresses", local};
+  }
+  if (options.election_timeout < election_timeout_min || options.election_timeout > election_timeout_max)
+    return {engine::out_of_range("election_timeout", options.election_timeout, election_timeout_min,
+                                 election_timeout_max),
+            "cluster.election_timeout"};
+  if (Error error = engine::validate_peer_zone(options.zone); error != errc::ok)
+    return {error, "cluster.zone"};
+  return {check_auto_join(options), "cluster.auto_join"};
 }
 
 /// Checked here because the other peers would reject this one without giving a reason.

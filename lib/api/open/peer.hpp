@@ -10,6 +10,7 @@
 #include "api/open/node_dependencies.hpp"
 #include "os/testkit_api.hpp"
 #include "peerq/cluster.hpp"
+#include "peerq/tool_support.hpp"
 
 namespace peerq::detail {
 
@@ -39,6 +40,8 @@ class PEERQ_TESTKIT_API PeerOpening {
  public:
   /// **Errors** invalid_argument, config_insecure.
   static Result<PeerOpening> begin(const ClusterOptions& options);
+  /// The error that `begin` would return, with its option.
+  static OptionError check_options(const ClusterOptions& options);
 
   /// If there is no data directory yet, waits for the other initial members, or for admission to an existing
   /// cluster. Then sets the identity and the initial configuration in `store`.
@@ -60,7 +63,8 @@ class PEERQ_TESTKIT_API PeerOpening {
  private:
   explicit PeerOpening(const ClusterOptions& options) : setup_{.options = options} {}
 
-  Error check() const;
+  OptionError set_up();
+  OptionError check() const;
   Result<void> check_certificate(PeerId self) const;
   routing::Forwarding forwarding(const NodeDependencies& parts) const;
 

@@ -11,6 +11,7 @@
 #include "os/cancellation.hpp"
 #include "os/resource_limits.hpp"
 #include "peerq/base/input.hpp"
+#include "peerq/tool_support.hpp"
 #include "remote/server/server.hpp"
 #include "remote/transport_for.hpp"
 #include "security/system_entropy.hpp"
@@ -19,6 +20,13 @@
 namespace peerq {
 
 namespace detail {
+
+Result<std::shared_ptr<port::Transport>> listening_transport(
+    const std::vector<std::shared_ptr<port::Transport>>& transports, const std::string& address) {
+  auto transport = remote::transport_for(transports, address);
+  if (transport == nullptr) return Error(errc::invalid_argument, remote::no_transport_text(address));
+  return transport;
+}
 
 class ServerState {
  public:
@@ -34,9 +42,9 @@ class ServerState {
   }
 
   Result<void> listen(const std::string& address) {
-    const auto transport = remote::transport_for(transports_, address);
-    if (transport == nullptr) return Error(errc::invalid_argument, remote::no_transport_text(address));
-    auto at = server_->listen(transport, address);
+    const auto transport = listening_transport(transports_, address);
+    if (!transport) return transport.error();
+    auto at = server_->listen(*transport, address);
     if (!at) return std::move(at).error();
     addresses_.push_back(std::move(*at));
     return {};

@@ -1,6 +1,7 @@
 #pragma once
 // The framework around the commands: global options, help and error reports.
 
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -47,6 +48,11 @@ std::string describe_unknown_command(const CLI::App& parent, const std::string& 
 /// The candidate that `word` is most likely a mistyping of; empty if none is close.
 std::string closest_word(std::string_view word, const std::vector<std::string>& candidates);
 
+/// The flag of peerq serve for a field of the library's options, such as `cluster.peers`.
+std::string serve_flag_of(std::string_view field);
+/// The option of peerq serve with which an error begins. `Node::open`, the transports and the HTTP server
+/// return only an `Error`, so they have no other way to name one.
+std::optional<NamedOption> leading_server_option(const Error& error);
 /// Replaces the library's names for options (`max_disk_bytes`) with the tool's (`--max-disk`).
 std::string with_flag_names(std::string_view message, const CLI::App& command);
 /// The same for the detail of an error, which may begin with the name of its option.

@@ -185,24 +185,15 @@ class ConfigReader {
   std::map<const CLI::Option*, std::uint64_t> first_lines_;
 };
 
-/// Splits a value or a message at blanks, commas, quotes and the like.
+/// Splits a value, such as a list of addresses or a window, into its items.
 std::vector<std::string_view> config_words(std::string_view text) {
   std::vector<std::string_view> words;
   while (!text.empty()) {
-    std::string_view word = text.substr(0, text.find_first_of(" ,;=\"'()"));
+    std::string_view word = text.substr(0, text.find_first_of(" \t,="));
     text.remove_prefix(std::min(word.size() + 1, text.size()));
-    if (word.ends_with(':')) word.remove_suffix(1);
     if (!word.empty()) words.push_back(word);
   }
   return words;
-}
-
-bool is_quoted_as(const ConfigSetting& setting, std::string_view word) {
-  if (word.starts_with("--")) return word.substr(2) == setting.key;
-  if (word.find_first_of("/:.") == std::string_view::npos) return false;
-  return std::ranges::any_of(config_words(setting.value), [word](std::string_view value) {
-    return value == word || (word.ends_with("://") && value.starts_with(word));
-  });
 }
 
 struct OpenConfigFile {
@@ -274,15 +265,6 @@ std::optional<std::uint64_t> line_of(const NamedOption& option, const ConfigSect
     if (option.flag != "--" + setting.key) continue;
     if (option.value.empty() || option.value == setting.value) return setting.line;
     if (std::ranges::count(config_words(setting.value), option.value) != 0) return setting.line;
-  }
-  return std::nullopt;
-}
-
-std::optional<std::uint64_t> line_quoted_by(std::string_view text, const ConfigSection& section) {
-  for (const std::string_view word : config_words(text)) {
-    for (const ConfigSetting& setting : section.settings) {
-      if (is_quoted_as(setting, word)) return setting.line;
-    }
   }
   return std::nullopt;
 }

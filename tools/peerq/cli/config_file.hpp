@@ -49,10 +49,6 @@ void apply_settings(CLI::App& command, const std::string& path, const ConfigSect
 /// The line that sets the option, if the section has one.
 std::optional<std::uint64_t> line_of(const NamedOption& option, const ConfigSection& section);
 
-/// For an error of the library, which has only a text: the line of the first flag, address or path that the
-/// text contains as a word. A scheme such as `tls://` stands for the first address that has it.
-std::optional<std::uint64_t> line_quoted_by(std::string_view text, const ConfigSection& section);
-
 /// "PATH:LINE: TEXT".
 Failure config_failure(const std::string& path, std::uint64_t line, std::string_view text,
                        errc code = errc::invalid_argument);

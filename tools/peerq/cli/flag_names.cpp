@@ -1,4 +1,7 @@
 // The library's messages name its option fields. A user of the tool knows them as flags.
+//
+// This has to work on text: a message may come from a server of any release or from a log line, and its
+// advice often names other options than the one that is wrong.
 
 #include <fmt/format.h>
 
@@ -21,7 +24,6 @@ constexpr std::pair<std::string_view, std::string_view> advice_in_flags[] = {
     {"open it with NodeOptions::cluster", "start it with peerq serve --peer"},
     {"certificate_file on every peer", "--cert-file on every peer"},
     {"delete with force", "delete with --force"},
-    {"public_url must be", "--http-public-url must be"},
     {"set shards to 1", "use --shards 1"},
     {"raise replicas_per_peer", "raise --replicas-per-peer with peerq cluster shards"},
     {"set insecure", "set --insecure"},
@@ -29,6 +31,33 @@ constexpr std::pair<std::string_view, std::string_view> advice_in_flags[] = {
     {" (recover_from_lost_majority)", ""},
     {"tls.authority_file (--client-ca-file)", "--client-ca-file"},
     {"max_disk_bytes (--max-disk)", "--max-disk"}};
+
+/// A field whose flag differs from it by more than its dashes.
+struct RenamedField {
+  std::string_view field;
+  std::string_view of_server;
+  /// For the other commands than peerq serve.
+  std::string_view of_client = of_server;
+};
+
+constexpr RenamedField renamed_fields[] = {{"data_dir", "--dir"},
+                                           {"max_disk_bytes", "--max-disk"},
+                                           {"memory_budget", "--memory"},
+                                           {"max_waiting_bytes", "--max-waiting"},
+                                           {"certificate_file", "--cert-file", "--client-cert-file"},
+                                           {"authority_file", "--client-ca-file", "--ca-file"},
+                                           {"require_client_certificate", "--require-client-cert"},
+                                           {"allowed_uids", "--allow-uid", "--server-uid"},
+                                           {"public_url", "--http-public-url"},
+                                           {"cluster.peers", "--peer"},
+                                           {"cluster.local_addresses", "--local"},
+                                           {"cluster.key_file", "--cluster-key-file"}};
+
+std::string dashed_flag(std::string_view name) {
+  std::string flag = fmt::format("--{}", name);
+  std::ranges::replace(flag, '_', '-');
+  return flag;
+}
 
 bool is_field_character(char c) { return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '_'; }
 
@@ -93,8 +122,7 @@ class FlagNames {
         (rest.starts_with(" is ") || rest.starts_with(" must ") || rest.starts_with(" has "));
     if (word.find('_') == std::string::npos && !is_subject) return word;
     if (path_of(command_) == "peerq import") return word;  // a key of the file
-    std::string flag = "--" + word;
-    std::replace(flag.begin(), flag.end(), '_', '-');
+    const std::string flag = dashed_flag(word);
     const CLI::App* queue_options = program_->get_subcommand("queue")->get_subcommand("create");
     return has(command_, flag) || has(*queue_options, flag) ? flag : word;
   }
@@ -126,18 +154,9 @@ class FlagNames {
 
   /// Empty unless the flag differs from the field by more than its dashes.
   std::string renamed_flag(const std::string& field) const {
-    static const std::map<std::string, std::pair<std::string, std::string>> of_client_and_server{
-        {"certificate_file", {"--client-cert-file", "--cert-file"}},
-        {"authority_file", {"--ca-file", "--client-ca-file"}},
-        {"allowed_uids", {"--server-uid", "--allow-uid"}}};
-    static const std::map<std::string, std::string> of_all{
-        {"data_dir", "--dir"},          {"max_disk_bytes", "--max-disk"},
-        {"memory_budget", "--memory"},  {"max_waiting_bytes", "--max-waiting"},
-        {"local_addresses", "--local"}, {"require_client_certificate", "--require-client-cert"},
-        {"call_timeout", "--timeout"},  {"connect_timeout", "--timeout"}};
-    if (const auto found = of_all.find(field); found != of_all.end()) return found->second;
-    if (const auto found = of_client_and_server.find(field); found != of_client_and_server.end())
-      return serves() ? found->second.second : found->second.first;
+    for (const RenamedField& renamed : renamed_fields) {
+      if (renamed.field == field) return std::string(serves() ? renamed.of_server : renamed.of_client);
+    }
     if (field == "group_id" && has(command_, "--group")) return "--group";
     if (field == "deliver_at" && has(command_, "--at")) return "--at";
     const bool is_count = field == "max_messages" && text_.starts_with("invalid_argument");
@@ -152,6 +171,30 @@ class FlagNames {
 };
 
 }  // namespace
+
+std::string serve_flag_of(std::string_view field) {
+  for (const RenamedField& renamed : renamed_fields) {
+    if (renamed.field == field) return std::string(renamed.of_server);
+  }
+  return dashed_flag(field.substr(field.rfind('.') + 1));
+}
+
+std::optional<NamedOption> leading_server_option(const Error& error) {
+  constexpr std::pair<std::string_view, const char*> beginnings[] = {
+      {"certificate_file ", "--cert-file"},
+      {"key_file ", "--cert-key-file"},
+      {"the TLS key_file ", "--cert-key-file"},
+      {"other users have access to the TLS key_file ", "--cert-key-file"},
+      {"authority_file ", "--client-ca-file"},
+      {"require_client_certificate ", "--require-client-cert"},
+      {"public_url ", "--http-public-url"},
+      {"cluster: the certificate ", "--cert-file"},
+      {"cluster: this directory ", "--dir"}};
+  for (const auto& [beginning, flag] : beginnings) {
+    if (error.detail.starts_with(beginning)) return NamedOption{flag};
+  }
+  return std::nullopt;
+}
 
 std::string with_flag_names(std::string_view message, const CLI::App& command) {
   std::string text(message);

@@ -5,8 +5,11 @@
 #include <future>
 #include <mutex>
 #include <set>
+#include <string_view>
 #include <utility>
 
+#include "peerq/tool_support.hpp"
+#include "tools/peerq/cli/command_line.hpp"
 #include "tools/peerq/input/values.hpp"
 
 namespace peerq::tool {
@@ -78,15 +81,13 @@ class GatedTransport final : public port::Transport {
   const std::shared_ptr<ClientGate> gate_;
 };
 
-ServerOptions server_options_of(const Serve& wanted, const Common& common,
-                                const std::shared_ptr<ClientGate>& gate) {
+ServerOptions server_options_of(const Serve& wanted, const Common& common) {
   ServerOptions options{.tls = wanted.tls,
                         .shm = {.allowed_uids = wanted.allowed_uids},
                         .plain_tcp = wanted.plain_tcp,
                         .insecure = common.insecure};
   const bool is_plain = options.plain_tcp || options.insecure;
-  for (auto& transport : all_transports({.tls = options.tls, .insecure = is_plain}, options.shm))
-    options.transports.push_back(std::make_shared<GatedTransport>(std::move(transport), gate));
+  options.transports = all_transports({.tls = options.tls, .insecure = is_plain}, options.shm);
   return options;
 }
 
@@ -112,6 +113,16 @@ std::string socket_of(const std::string& address) {
   return error ? address : path.string();
 }
 
+Result<std::unique_ptr<port::Listener>> listen_without_serving(const ServerOptions& options,
+                                                               const std::string& address) {
+  const auto transport = detail::listening_transport(options.transports, address);
+  if (!transport) return transport.error();
+  const auto drop = [](const std::shared_ptr<port::Connection>&) -> std::shared_ptr<port::ConnectionHandler> {
+    return std::make_shared<DroppedConnection>();
+  };
+  return (*transport)->listen(address, {}, drop);
+}
+
 }  // namespace
 
 Listeners::Listeners(const Serve& wanted, const Common& common)
@@ -133,8 +144,10 @@ void Listeners::set_readiness([[maybe_unused]] const Readiness& readiness) {
 void Listeners::bind(const Node& node) {
   const std::vector<std::string> addresses(wanted_.addresses.begin() + (wanted_.peers.empty() ? 0 : 1),
                                            wanted_.addresses.end());
-  if (!addresses.empty())
-    native_ = need(Server::start(node, addresses, server_options_of(wanted_, common_, gate_)));
+  if (addresses.empty()) return;
+  ServerOptions options = server_options_of(wanted_, common_);
+  for (auto& transport : options.transports) transport = std::make_shared<GatedTransport>(transport, gate_);
+  native_ = need(Server::start(node, addresses, options));
 }
 
 std::vector<std::string> Listeners::serve([[maybe_unused]] const Node& node) {
@@ -154,30 +167,53 @@ std::vector<std::string> Listeners::serve([[maybe_unused]] const Node& node) {
   return bound;
 }
 
-void check_listeners(const Node& node, const Serve& wanted, const Common& common,
-                     const std::vector<std::string>& own) {
+std::vector<Failure> listener_failures(const Serve& wanted, const Common& common,
+                                       const std::vector<std::string>& own) {
+  std::vector<Failure> failures;
   std::set<std::string> seen;
   // A listener reports `in_use` only after its other checks.
-  const auto check = [&](const std::string& address, const Error& error) {
+  const auto check = [&](const std::string& address, const Error& error, const NamedOption& option) {
     const bool is_own = error == errc::in_use && std::ranges::count(own, socket_of(address), socket_of) != 0;
-    if (error != errc::ok && !(is_own && seen.insert(address).second)) throw Failure{error};
+    if (error == errc::ok || (is_own && seen.insert(address).second)) return;
+    failures.push_back({.error = error, .option = leading_server_option(error).value_or(option)});
   };
   // All stay bound until the end, because they may conflict with each other.
-  const auto gate = std::make_shared<ClientGate>();
-  gate->decide(false);
-  const ServerOptions options = server_options_of(wanted, common, gate);
-  std::vector<Result<Server>> native;
-  for (const std::string& address : wanted.addresses) {
-    native.push_back(Server::start(node, {address}, options));
-    check(standard_address(address, !wanted.tls.certificate_file.empty()), native.back().error());
-  }
+  const ServerOptions options = server_options_of(wanted, common);
+  std::vector<Result<std::unique_ptr<port::Listener>>> native;
+  const auto check_native = [&](const NamedOption& option) {
+    const std::string address = standard_address(option.value, !wanted.tls.certificate_file.empty());
+    native.push_back(listen_without_serving(options, address));
+    check(address, native.back().error(), option);
+  };
+  for (const std::string& address : wanted.addresses) check_native({"--listen", address});
+  if (const std::string local = own_local_address(wanted); !local.empty()) check_native({"--local", local});
 #ifndef PEERQ_WITHOUT_HTTP
   std::vector<Result<HttpServer>> http;
   for (const std::string& address : wanted.http.addresses) {
     http.push_back(HttpServer::listen({address}, http_options_of(wanted, common)));
-    check(address, http.back().error());
+    check(address, http.back().error(), {"--http", address});
   }
 #endif
+  return failures;
+}
+
+std::pair<std::string, std::string> split_local_option(const std::string& text) {
+  try {
+    return pair_of(text, "--local must be ADDRESS=LOCAL");
+  } catch (const Failure& failure) {
+    refuse_usage(failure.error.detail, {"--local", text});
+  }
+}
+
+std::string own_local_address(const Serve& wanted) {
+  if (wanted.peers.empty()) return {};
+  const bool uses_tls = !wanted.tls.certificate_file.empty();
+  const std::string& own = wanted.address.empty() ? wanted.addresses.front() : wanted.address;
+  for (const std::string& text : wanted.local_addresses) {
+    const auto [address, local] = split_local_option(text);
+    if (standard_address(address, uses_tls) == standard_address(own, uses_tls)) return local;
+  }
+  return {};
 }
 
 }  // namespace peerq::tool

@@ -5,6 +5,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "peerq/http.hpp"
@@ -41,9 +42,15 @@ class Listeners {
 #endif
 };
 
-/// Throws the `Failure` that a restart with `wanted` would get from its listeners. It binds each address for
-/// a moment, and serves nobody there. `own` are the addresses that a restart would free.
-void check_listeners(const Node& node, const Serve& wanted, const Common& common,
-                     const std::vector<std::string>& own);
+/// The failures that a start with `wanted` would get from its listeners, each with its option. It binds each
+/// address for a moment, and serves nobody there. `own` are the addresses that a restart would free.
+std::vector<Failure> listener_failures(const Serve& wanted, const Common& common,
+                                       const std::vector<std::string>& own);
+
+/// Splits ADDRESS=LOCAL, or throws a `Failure`.
+std::pair<std::string, std::string> split_local_option(const std::string& text);
+
+/// The address of --local at which this peer listens too, or an empty string.
+std::string own_local_address(const Serve& wanted);
 
 }  // namespace peerq::tool

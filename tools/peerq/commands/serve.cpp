@@ -32,6 +32,7 @@
 #include "tools/peerq/cli/command_line.hpp"
 #include "tools/peerq/commands/declared_queues.hpp"
 #include "tools/peerq/commands/listeners.hpp"
+#include "tools/peerq/input/values.hpp"
 
 namespace peerq::tool {
 
@@ -143,7 +144,7 @@ std::optional<ClusterOptions> cluster_of(const Serve& wanted, const Common& comm
   const std::string& listen = wanted.addresses.front();
   std::map<std::string, std::string> local_addresses;
   for (const std::string& text : wanted.local_addresses) {
-    const auto [first, is_new] = local_addresses.insert(pair_of(text, "--local must be ADDRESS=LOCAL"));
+    const auto [first, is_new] = local_addresses.insert(split_local_option(text));
     if (!is_new) warning(fmt::format("--local {} is given twice; the first value is used", first->first));
   }
   return ClusterOptions{.address = wanted.address.empty() ? listen : wanted.address,
@@ -172,25 +173,46 @@ NodeOptions node_options_of(const Serve& wanted, const Common& common, const War
           .compact_files = !wanted.no_compact};
 }
 
-/// Throws what `Node::open` would say about the options, and opens nothing.
-void check_could_open(const NodeOptions& options) {
+void check_writable_directory(const std::string& directory) {
   namespace fs = std::filesystem;
   std::error_code error;
-  fs::path nearest = fs::absolute(options.data_dir, error);
+  fs::path nearest = fs::absolute(directory, error);
   while (nearest.has_relative_path() && !fs::exists(nearest, error)) nearest = nearest.parent_path();
   if (!fs::is_directory(nearest, error) || ::access(nearest.c_str(), W_OK) != 0)
-    refuse_usage(fmt::format("--dir {}: {} is not a writable directory", options.data_dir, nearest.string()),
+    refuse_usage(fmt::format("--dir {}: {} is not a writable directory", directory, nearest.string()),
                  {"--dir"});
-  need(detail::check_node_options(options));
+}
+
+/// Throws what `Node::open` would say about the options, with the flag of the wrong one. It opens nothing.
+void check_could_open(const NodeOptions& options, const Serve& wanted) {
+  const detail::OptionError found = detail::check_node_options(options);
+  if (found.error == errc::ok) return;
+  NamedOption option{serve_flag_of(found.field), found.value};
+  if (option.flag == "--address" && wanted.address.empty()) option = {"--listen"};
+  // The library reports an address in its standard form.
+  for (const std::string& peer : wanted.peers) {
+    const bool is_same = standard_address(peer, !wanted.tls.certificate_file.empty()) == found.value;
+    if (is_same && option.flag == "--peer") option.value = peer;
+  }
+  throw Failure{.error = found.error, .option = option};
+}
+
+/// The options have been checked, so a single server can fail only over its directory.
+Node need_open(Result<Node> opened, const NodeOptions& options) {
+  if (opened) return std::move(*opened);
+  const Error& error = opened.error();
+  if (!options.cluster || error == errc::data_dir_unsupported)
+    throw Failure{.error = error, .option = {"--dir"}};
+  throw Failure{.error = error, .option = leading_server_option(error).value_or(NamedOption())};
 }
 
 /// Lets `peerq --dir` and other processes use the directory, unless its file system cannot hold a socket.
 Node open_and_share(NodeOptions options) {
   options.shared = true;
   auto shared = Node::open(options);
-  if (shared.error() != errc::not_supported) return need(std::move(shared));
+  if (shared.error() != errc::not_supported) return need_open(std::move(shared), options);
   options.shared = false;
-  Node alone = need(Node::open(options));
+  Node alone = need_open(Node::open(options), options);
   options.observer->log(LogLevel::warning, shared.error().detail);
   return alone;
 }
@@ -255,7 +277,9 @@ void report_ready(const std::vector<std::string>& bound, const Serve& wanted, co
 void check_http_options(const ServeHttp& http) {
 #ifdef PEERQ_WITHOUT_HTTP
   if (!http.addresses.empty())
-    throw Failure{{errc::not_supported, "this peerq has no --http; build it with -DPEERQ_WITH_HTTP=ON"}};
+    throw Failure{
+        .error = {errc::not_supported, "this peerq has no --http; build it with -DPEERQ_WITH_HTTP=ON"},
+        .option = {"--http"}};
 #endif
   if (http.addresses.empty() && (http.plain_http || !http.public_url.empty()))
     refuse_usage("--plain-http and --http-public-url apply only to an HTTP listener; add --http",
@@ -265,21 +289,36 @@ void check_http_options(const ServeHttp& http) {
                  {"--sqs-accept-unenforced"});
 }
 
-/// Begins an error about a value of the configuration file with its line.
+bool is_about_setting(const Error& error) {
+  return error == errc::invalid_argument || error == errc::invalid_name || error == errc::config_insecure ||
+         error == errc::not_supported || error == errc::in_use || error == errc::data_dir_unsupported;
+}
+
+/// Begins an error with the line of its option, if the configuration file sets that.
 Failure with_config_line(const Failure& failure, const StartConfig& config, const CLI::App& command) {
   const Error& error = failure.error;
-  const bool is_usage = error == errc::invalid_argument || error == errc::invalid_name;
-  const bool is_about_value = is_usage || error == errc::config_insecure || error == errc::not_supported ||
-                              error == errc::in_use || error == errc::data_dir_unsupported;
-  if (!is_about_value || error.detail.starts_with(config.file.path + ":")) return failure;
   ConfigSection in_effect = config.file.server;
   std::erase_if(in_effect.settings,
                 [&](const ConfigSetting& one) { return config.overridden.contains(one.key); });
+  const auto line = line_of(failure.option, in_effect);
+  if (!line || !is_about_setting(error)) return failure;
+  const bool is_usage = error == errc::invalid_argument || error == errc::invalid_name;
   std::string text = failure.detail_only ? error.detail : with_flag_names(error.text(), command);
   if (is_usage && !failure.detail_only) text.erase(0, text.find(": ") + 2);
-  const auto line =
-      failure.option.flag.empty() ? line_quoted_by(text, in_effect) : line_of(failure.option, in_effect);
-  return line ? config_failure(config.file.path, *line, text, error.code) : failure;
+  return config_failure(config.file.path, *line, text, error.code);
+}
+
+/// The library binds several addresses in one call, and a peer binds its own while it opens. After a failed
+/// start, this tries them one by one, and names the option that gives the same error, if any does.
+Failure with_listener_option(Failure failure, const Serve& wanted, const Common& common) {
+  if (!failure.option.flag.empty()) return failure;
+  if (wanted.config_file.empty() || failure.detail_only || !is_about_setting(failure.error)) return failure;
+  for (const Failure& of_listener : listener_failures(wanted, common, {})) {
+    if (!failure.error.detail.ends_with(of_listener.error.detail)) continue;
+    failure.option = of_listener.option;
+    break;
+  }
+  return failure;
 }
 
 /// Checks what neither the command line nor the configuration file can require alone.
@@ -325,7 +364,6 @@ std::vector<std::string> keys_needing_restart(const StartConfig& start, const Co
 
 /// A running server, as a reload needs it.
 struct Running {
-  const Node& node;
   /// Where it listens, as configured and as bound.
   std::vector<std::string> addresses;
   ServerLog& log;
@@ -349,8 +387,10 @@ Serve reread_config(StartConfig& config, const CLI::App& command, const Running&
   const Warn warning = [&server](std::string_view text) { server.log.log(LogLevel::warning, text); };
   try {
     check_serve_options(wanted, config, options, warning);
-    check_could_open(node_options_of(wanted, common, warning));
-    check_listeners(server.node, wanted, common, server.addresses);
+    check_writable_directory(wanted.directory);
+    check_could_open(node_options_of(wanted, common, warning), wanted);
+    const std::vector<Failure> failures = listener_failures(wanted, common, server.addresses);
+    if (!failures.empty()) throw Failure(failures.front());
   } catch (const Failure& failure) {
     throw with_config_line(failure, config, command);
   }
@@ -404,12 +444,13 @@ void serve(const Serve& wanted, const StartConfig& config, const Common& common,
   for (const std::string& file : {wanted.tls.key_file, wanted.cluster_key_file, wanted.second_key_file}) {
     if (const std::string text = secret_file_warning(file); !text.empty()) log->log(LogLevel::warning, text);
   }
+  NodeOptions options = node_options_of(wanted, common, [&](std::string_view text) { warn(common, text); });
+  check_could_open(options, wanted);
   std::optional<Node> node;
   std::optional<Listeners> listeners(std::in_place, wanted, common);
   // A peer may wait for long, and must answer health probes meanwhile. A single server must know that its
   // addresses work before it changes a queue.
   if (config.is_peer || !config.queues.queues.empty()) listeners->bind_http();
-  NodeOptions options = node_options_of(wanted, common, [&](std::string_view text) { warn(common, text); });
   options.observer = log;
   if (options.cluster) {
     // While a peer waits for its cluster, this tells supervisors whether to start the next instance.
@@ -423,9 +464,11 @@ void serve(const Serve& wanted, const StartConfig& config, const Common& common,
   // A single server has its queues before its first client. A peer may have to wait for a quorum.
   QueueDeclarer declarer(*node, *log, command);
   if (!config.is_peer) declarer.apply_now(config.queues);
-  Running server{*node, listeners->serve(*node), *log};
+  Running server{listeners->serve(*node), *log};
   report_ready(server.addresses, wanted, common, *log);
   server.addresses.insert(server.addresses.end(), wanted.http.addresses.begin(), wanted.http.addresses.end());
+  if (const std::string local = own_local_address(wanted); !local.empty())
+    server.addresses.push_back(standard_address(local, !wanted.tls.certificate_file.empty()));
   if (config.is_peer) declarer.apply_later(config.queues);
   int signal = 0;
   while (sigwait(&all_signals, &signal) == 0 && signal == SIGHUP) reload(config, command, server, declarer);
@@ -580,7 +623,7 @@ void add_serve(CLI::App& app, const Common& common) {
       check_serve_options(*wanted, config, *command, [&](std::string_view text) { warn(common, text); });
       serve(*wanted, config, common, *command);
     } catch (const Failure& failure) {
-      throw with_config_line(failure, config, *command);
+      throw with_config_line(with_listener_option(failure, *wanted, common), config, *command);
     }
   });
 }
