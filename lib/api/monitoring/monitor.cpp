@@ -119,21 +119,19 @@ Result<Metrics> NodeMonitor::collect(const MetricsOptions& options, SteadyTime d
   for (const ShardId shard : {catalog_shard, data_shard}) {
     if (auto added = add_shard_metrics({root, shard, deadline}, out); !added) return added.error();
   }
-  std::vector<ShardProbe> queue_shards;
-  for (const ShardId shard : {data_shard, interval_shard, memory_shard})
-    queue_shards.push_back({root, shard, deadline});
+  std::vector<ShardId> queue_shards{data_shard, interval_shard, memory_shard};
   for (const node::RunningReplica& replica : parts_.node->replicas()) {
-    const ShardProbe probe{replica.runner, data_shard, deadline};
-    const auto added = add_shard_metrics(probe, out);
+    const auto added = add_shard_metrics({replica.runner, data_shard, deadline}, out);
     if (added.error() == errc::closed) continue;  // it has moved to another peer
     if (!added) return added.error();
-    queue_shards.push_back(probe);
+    queue_shards.push_back(replica.name.shard);
   }
   const auto catalog = parts_.node->catalog();
   {
     const std::lock_guard lock(mutex_);
-    const auto surveyed =
-        survey_.run(queue_shards, *catalog, root->environment().clock->steady(), options.max_queues, out);
+    QueueReader reader(*parts_.node, [deadline] { return deadline; });
+    const auto surveyed = survey_.run(reader, queue_shards, *catalog, root->environment().clock->steady(),
+                                      options.max_queues, out);
     if (!surveyed) return surveyed.error();
   }
   out.spread_shards = catalog->shards->shards.size();

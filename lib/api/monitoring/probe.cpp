@@ -125,19 +125,6 @@ Result<std::vector<std::optional<QueueReading>>> read_in_one_step(const ShardPro
 
 Result<ShardReading> ShardProbe::read_shard() const { return read_on_strand(*this, &reading_of); }
 
-Result<void> ShardProbe::read_queues(
-    std::span<const QueueId> ids,
-    UniqueFunction<void(std::size_t position, std::optional<QueueReading>&)> visit) const {
-  for (std::size_t first = 0; first < ids.size(); first += queues_read_per_step) {
-    const auto some = ids.subspan(first, std::min(queues_read_per_step, ids.size() - first));
-    auto readings = read_in_one_step(*this, std::vector(some.begin(), some.end()));
-    if (readings.error() == errc::closed) break;
-    if (!readings) return std::move(readings).error();
-    for (std::size_t i = 0; i < some.size(); ++i) visit(first + i, (*readings)[i]);
-  }
-  return {};
-}
-
 Result<std::vector<engine::QueueConfig>> ShardProbe::list_queues(std::string after, std::size_t max) const {
   using Listed = std::pair<Error, std::vector<engine::QueueConfig>>;
   auto listed = read_on_strand(*this, [after = std::move(after), max](node::ShardRunner& catalog) -> Listed {
@@ -148,6 +135,33 @@ Result<std::vector<engine::QueueConfig>> ShardProbe::list_queues(std::string aft
   if (!listed) return std::move(listed).error();
   if (listed->first != errc::ok) return std::move(listed->first);
   return std::move(listed->second);
+}
+
+ShardProbe QueueReader::probe_of(ShardId shard) {
+  if (engine::is_spread(shard)) return {node_.find(shard).runner, data_shard, deadline_()};
+  return {node_.root(), shard, deadline_()};
+}
+
+Result<void> QueueReader::read() {
+  while (!pending_.empty()) {
+    auto [shard, reads] = std::move(*pending_.begin());
+    pending_.erase(shard);
+    const ShardProbe probe = probe_of(shard);
+    if (probe.runner == nullptr) continue;
+    for (std::size_t first = 0; first < reads.size(); first += queues_read_per_step) {
+      const std::size_t end = std::min(first + queues_read_per_step, reads.size());
+      std::vector<QueueId> ids;
+      for (std::size_t i = first; i < end; ++i) ids.push_back(reads[i].id);
+      auto readings = read_in_one_step(probe, std::move(ids));
+      if (readings.error() == errc::closed) break;
+      if (!readings) {
+        timed_out_.insert(shard);
+        return std::move(readings).error();
+      }
+      for (std::size_t i = first; i < end; ++i) reads[i].on_reading((*readings)[i - first]);
+    }
+  }
+  return {};
 }
 
 }  // namespace peerq::detail

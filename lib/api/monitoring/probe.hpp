@@ -1,11 +1,14 @@
 #pragma once
-// Reads the figures of one local shard on its strand. It needs neither a leader nor a log entry.
+// Reads the figures of local shards and their queues on their strands. It needs neither a leader nor a log
+// entry.
 
+#include <map>
 #include <memory>
 #include <optional>
-#include <span>
+#include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "loop/local_node.hpp"
@@ -37,12 +40,6 @@ struct QueueReading {
 /// **Errors** of each method: closed; timeout. **Thread** any; the methods block.
 struct ShardProbe {
   Result<ShardReading> read_shard() const;
-  /// Reads a few queues in each step of the shard, so that requests are served in between. Calls `visit` on
-  /// this thread for each position in `ids`; the reading is empty if the queue cannot be read. If the replica
-  /// closes, as when it moves to another peer, the rest is skipped without an error.
-  Result<void> read_queues(
-      std::span<const QueueId> ids,
-      UniqueFunction<void(std::size_t position, std::optional<QueueReading>&)> visit) const;
   /// For the catalog: returns up to `max` queues whose names follow `after`. **Errors** also the reason why
   /// the catalog has stopped.
   Result<std::vector<engine::QueueConfig>> list_queues(std::string after, std::size_t max) const;
@@ -50,6 +47,40 @@ struct ShardProbe {
   std::shared_ptr<node::StoreRunner> runner;
   ShardId shard;
   SteadyTime deadline;
+};
+
+/// Reads queues, or parts of spread queues, from this peer's shards. It reads only a few in each step of a
+/// shard, so that requests are served in between. **Thread** one at a time.
+class QueueReader {
+ public:
+  /// The reading is empty if the shard cannot read the queue.
+  using OnReading = UniqueFunction<void(std::optional<QueueReading>&)>;
+
+  /// `deadline` is called each time that the reader turns to a shard.
+  QueueReader(const node::LocalNode& node, UniqueFunction<SteadyTime()> deadline) noexcept
+      : node_(node), deadline_(std::move(deadline)) {}
+
+  /// The runner is null if this peer has no replica of the shard.
+  ShardProbe probe_of(ShardId shard);
+  void add(ShardId shard, QueueId id, OnReading on_reading) {
+    if (!has_timed_out(shard)) pending_[shard].push_back({id, std::move(on_reading)});
+  }
+  /// Reads the added queues, and calls their functions on this thread. It skips a replica that is absent or
+  /// closes, as when it moves to another peer.
+  /// **Errors** timeout. That shard is skipped from then on, and another call continues with the next one.
+  Result<void> read();
+  bool has_timed_out(ShardId shard) const { return timed_out_.contains(shard); }
+
+ private:
+  struct PendingRead {
+    QueueId id;
+    OnReading on_reading;
+  };
+
+  const node::LocalNode& node_;
+  UniqueFunction<SteadyTime()> deadline_;
+  std::map<ShardId, std::vector<PendingRead>> pending_;
+  std::set<ShardId> timed_out_;
 };
 
 }  // namespace peerq::detail

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <chrono>
 #include <future>
-#include <map>
 #include <set>
 #include <utility>
 
@@ -46,15 +45,18 @@ void add_counts(QueueFigures& sum, const QueueStatistics& part) {
   sum.at_rate_limit = sum.at_rate_limit || part.at_rate_limit;
 }
 
-class FiguresReader {
+/// Sums up the parts of each queue, and asks other peers for those that this one lacks.
+class FiguresCollector {
  public:
-  explicit FiguresReader(std::shared_ptr<NodeState> state)
-      : state_(std::move(state)), node_(state_->monitor()->local_node()) {}
+  explicit FiguresCollector(std::shared_ptr<NodeState> state)
+      : state_(std::move(state)),
+        node_(state_->monitor()->local_node()),
+        reader_(node_, [this] { return state_->core().clock().steady() + local_figures_timeout; }) {}
 
-  Result<std::vector<QueueFigures>> read_all(const std::stop_token& stop) {
+  Result<std::vector<QueueFigures>> collect(const std::stop_token& stop) {
     std::vector<QueueFigures> out;
     for (std::string after; !stop.stop_requested();) {
-      auto listed = probe_of(catalog_shard).list_queues(after, figures_per_page);
+      auto listed = reader_.probe_of(catalog_shard).list_queues(after, figures_per_page);
       if (!listed) return std::move(listed).error();
       if (listed->empty()) return out;
       after = listed->back().name;
@@ -77,11 +79,6 @@ class FiguresReader {
     std::vector<ShardId> missing = {};
   };
   using Page = std::vector<Entry>;
-  /// The parts of a page that one shard has, and the entry of each.
-  struct Batch {
-    std::vector<QueueId> parts;
-    std::vector<Entry*> entries;
-  };
   /// A shard, and the home peer of its queue or 0.
   using Place = std::pair<ShardId, std::uint64_t>;
 
@@ -89,38 +86,25 @@ class FiguresReader {
     return queue.options.durability == Durability::sync ? 0 : queue.options.home;
   }
 
-  /// The runner is null if this peer has no replica of the shard.
-  ShardProbe probe_of(ShardId shard) const {
-    const SteadyTime deadline = state_->core().clock().steady() + local_figures_timeout;
-    if (engine::is_spread(shard)) return {node_.find(shard).runner, data_shard, deadline};
-    return {node_.root(), shard, deadline};
+  bool is_home_elsewhere(const engine::QueueConfig& queue) const {
+    return node_.is_clustered() && home_of(queue) != 0 && home_of(queue) != node_.self().value;
   }
 
   void read_local_parts(Page& page) {
-    std::map<ShardId, Batch> batches;
     for (Entry& entry : page) {
       const engine::QueueConfig& queue = *entry.config;
       entry.missing = queue.shards;
       if (queue.shards.empty()) entry.missing = {engine::shard_of(queue.options.durability)};
-      if (node_.is_clustered() && home_of(queue) != 0 && home_of(queue) != node_.self().value) continue;
+      if (is_home_elsewhere(queue)) continue;
       for (std::size_t part = 0; part < entry.missing.size(); ++part) {
-        Batch& batch = batches[entry.missing[part]];
-        batch.parts.push_back(queue.shards.empty() ? queue.id : engine::part_id(queue, part));
-        batch.entries.push_back(&entry);
+        const ShardId shard = entry.missing[part];
+        const QueueId id = queue.shards.empty() ? queue.id : engine::part_id(queue, part);
+        reader_.add(shard, id, [&entry, shard](const std::optional<QueueReading>& reading) {
+          if (reading) add_reading(entry, shard, *reading);
+        });
       }
     }
-    for (const auto& [shard, batch] : batches) read_batch(shard, batch);
-  }
-
-  void read_batch(ShardId shard, const Batch& batch) {
-    const ShardProbe probe = probe_of(shard);
-    if (probe.runner == nullptr) return;
-    const auto note_reading = [&](std::size_t position, const std::optional<QueueReading>& reading) {
-      if (reading) add_reading(*batch.entries[position], shard, *reading);
-    };
-    if (!slow_.contains(shard) && probe.read_queues(batch.parts, note_reading)) return;
-    slow_.insert(shard);
-    for (const Entry* entry : batch.entries) silent_.insert({shard, home_of(*entry->config)});
+    while (!reader_.read()) continue;  // a timeout leaves only the queues of that shard incomplete
   }
 
   static void add_reading(Entry& entry, ShardId shard, const QueueReading& reading) {
@@ -136,6 +120,7 @@ class FiguresReader {
     for (Entry& entry : page) {
       entry.figures.is_incomplete = !entry.missing.empty();
       const auto may_answer = [&](ShardId shard) {
+        if (reader_.has_timed_out(shard) && !is_home_elsewhere(*entry.config)) return false;
         return !silent_.contains({shard, home_of(*entry.config)});
       };
       if (std::ranges::any_of(entry.missing, may_answer)) pending.emplace_back(&entry, ask(*entry.config));
@@ -180,9 +165,8 @@ class FiguresReader {
 
   const std::shared_ptr<NodeState> state_;
   const node::LocalNode& node_;
+  QueueReader reader_;
   std::set<Place> silent_;
-  /// The local shards that have not answered in time. Their queues are incomplete.
-  std::set<ShardId> slow_;
 };
 
 }  // namespace
@@ -194,7 +178,7 @@ Result<std::vector<QueueFigures>> read_queue_figures(const NodeAccess& node, con
   const auto& state = detail::Access::state(owner);
   if (state->forked()) return errc::forked;
   if (state->ended()) return errc::closed;
-  auto figures = detail::FiguresReader(state).read_all(stop);
+  auto figures = detail::FiguresCollector(state).collect(stop);
   if (state->has_failed()) return state->failure();
   return figures;
 }

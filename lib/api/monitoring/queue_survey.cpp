@@ -28,10 +28,11 @@ void keep_lowest(std::vector<Item>& items, std::size_t count, Projection key) {
 
 }  // namespace
 
-Result<void> QueueSurvey::run(std::span<const ShardProbe> shards, const node::CatalogView& catalog,
-                              SteadyTime now, std::size_t max_queues, Metrics& out) {
+Result<void> QueueSurvey::run(QueueReader& reader, std::span<const ShardId> shards,
+                              const node::CatalogView& catalog, SteadyTime now, std::size_t max_queues,
+                              Metrics& out) {
   ++run_;
-  list_queues(shards, catalog);
+  list_queues(reader, shards, catalog);
   if (reported_.size() > remembered_reports_max) reported_.clear();
   std::vector<QueueId>& reported = reported_[max_queues];
   Records due = longest_unread();
@@ -40,9 +41,9 @@ Result<void> QueueSurvey::run(std::span<const ShardProbe> shards, const node::Ca
     if (found != records_.end() && found->id == id) due.push_back(&*found);
   }
   Readings readings;
-  if (auto done = read(std::move(due), shards, now, readings); !done) return done;
+  if (auto done = refresh(std::move(due), reader, now, readings); !done) return done;
   const Records chosen = highest_ranked(reported, now, max_queues);
-  if (auto done = read(chosen, shards, now, readings); !done) return done;
+  if (auto done = refresh(chosen, reader, now, readings); !done) return done;
 
   reported.clear();
   for (const Record* record : chosen) {
@@ -61,12 +62,15 @@ Result<void> QueueSurvey::run(std::span<const ShardProbe> shards, const node::Ca
 }
 
 /// Adds the records of new queues, and drops those of queues that are gone.
-void QueueSurvey::list_queues(std::span<const ShardProbe> shards, const node::CatalogView& catalog) {
-  std::vector<std::pair<QueueId, std::size_t>> stored;
-  for (std::size_t i = 0; i < shards.size(); ++i) {
-    shards[i].runner->board()->get(shards[i].shard)->queues.visit_keys([&](QueueId id) {
+void QueueSurvey::list_queues(QueueReader& reader, std::span<const ShardId> shards,
+                              const node::CatalogView& catalog) {
+  std::vector<std::pair<QueueId, ShardId>> stored;
+  for (const ShardId shard : shards) {
+    const ShardProbe probe = reader.probe_of(shard);
+    if (probe.runner == nullptr) continue;
+    probe.runner->board()->get(probe.shard)->queues.visit_keys([&](QueueId id) {
       const node::QueuePlace* const place = catalog.find_part(id);
-      if (place != nullptr && is_monitored(place->name)) stored.emplace_back(id, i);
+      if (place != nullptr && is_monitored(place->name)) stored.emplace_back(id, shard);
     });
   }
   std::ranges::sort(stored);
@@ -106,16 +110,11 @@ QueueSurvey::Records QueueSurvey::highest_ranked(const std::vector<QueueId>& rep
 }
 
 /// Skips those that this run has read already.
-Result<void> QueueSurvey::read(Records records, std::span<const ShardProbe> shards, SteadyTime now,
-                               Readings& readings) {
-  std::erase_if(records, [this](Record* record) { return std::exchange(record->read_in, run_) == run_; });
-  std::ranges::sort(records, {}, [](const Record* record) { return std::pair(record->shard, record->id); });
-  for (std::size_t first = 0, end = 0; first < records.size(); first = end) {
-    const std::size_t shard = records[first]->shard;
-    std::vector<QueueId> ids;
-    while (end < records.size() && records[end]->shard == shard) ids.push_back(records[end++]->id);
-    const auto note_reading = [&](std::size_t position, std::optional<QueueReading>& reading) {
-      Record& record = *records[first + position];
+Result<void> QueueSurvey::refresh(Records records, QueueReader& reader, SteadyTime now, Readings& readings) {
+  std::ranges::sort(records, {}, &Record::id);
+  for (Record* const due : records) {
+    if (std::exchange(due->read_in, run_) == run_) continue;
+    reader.add(due->shard, due->id, [&record = *due, &readings, now](std::optional<QueueReading>& reading) {
       const QueueStatistics seen = reading ? reading->metrics.statistics : QueueStatistics();
       record.figures = {.ready = seen.ready,
                         .delayed = seen.delayed,
@@ -127,10 +126,9 @@ Result<void> QueueSurvey::read(Records records, std::span<const ShardProbe> shar
       record.peak = std::max(depth, decayed_peak(record.peak, now - record.read_at));
       record.read_at = now;
       if (reading) readings.emplace(record.id, std::move(reading->metrics));
-    };
-    if (auto done = shards[shard].read_queues(ids, note_reading); !done) return done;
+    });
   }
-  return {};
+  return reader.read();
 }
 
 QueueTotals QueueSurvey::totals() const {

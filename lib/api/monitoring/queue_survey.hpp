@@ -19,15 +19,14 @@ class QueueSurvey {
  public:
   /// Sets `queues`, `queues_omitted` and `totals`. `shards` are this peer's shards of queues.
   /// **Errors** timeout.
-  Result<void> run(std::span<const ShardProbe> shards, const node::CatalogView& catalog, SteadyTime now,
-                   std::size_t max_queues, Metrics& out);
+  Result<void> run(QueueReader& reader, std::span<const ShardId> shards, const node::CatalogView& catalog,
+                   SteadyTime now, std::size_t max_queues, Metrics& out);
 
  private:
   /// A queue as it was last read.
   struct Record {
     QueueId id;
-    /// Its position in the `shards` of the current run.
-    std::size_t shard = 0;
+    ShardId shard = {};
     /// The run that last read it; 0 = none.
     std::uint64_t read_in = 0;
     /// The highest number of messages, as decayed until `read_at`.
@@ -38,10 +37,10 @@ class QueueSurvey {
   using Records = std::vector<Record*>;
   using Readings = std::map<QueueId, QueueMetrics>;
 
-  void list_queues(std::span<const ShardProbe> shards, const node::CatalogView& catalog);
+  void list_queues(QueueReader& reader, std::span<const ShardId> shards, const node::CatalogView& catalog);
   Records longest_unread();
   Records highest_ranked(const std::vector<QueueId>& reported, SteadyTime now, std::size_t count);
-  Result<void> read(Records records, std::span<const ShardProbe> shards, SteadyTime now, Readings& readings);
+  Result<void> refresh(Records records, QueueReader& reader, SteadyTime now, Readings& readings);
   QueueTotals totals() const;
 
   /// Sorted by id.
