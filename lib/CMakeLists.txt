@@ -60,7 +60,7 @@ peerq_take_sources(cold node
   "node/loop/(disk/(backup_source|table_collector)|health|recovery|shutdown)"
   "node/remote/client/(connector|server_search)"
   "node/remote/peer/(bootstrap|known_peers|peer_authenticator|peer_certificate)"
-  "node/remote/server/(certificate_watch|peer_admission|refusal_log)"
+  "node/remote/server/(certificate_watch|peer_admission)"
   "node/routing/(node_queries|parts/(queries|redrive))"
   "adapters/storage/(bootstrap_id|clock_file|closed_store|data_directory|directory_|machines/catalog_)"
   "adapters/storage/(backup|inspect|salvage|shards|shrink|snapshot)/"

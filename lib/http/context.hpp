@@ -34,7 +34,7 @@ struct Context {
   Workers& response_workers;
   /// The refusals of the web server, of `/metrics` and of the dashboard.
   std::shared_ptr<RefusalLog> refusals = std::make_shared<RefusalLog>();
-  std::shared_ptr<RefusalLog> sqs_refusals = std::make_shared<RefusalLog>("SQS");
+  std::shared_ptr<RefusalLog> sqs_refusals = std::make_shared<RefusalLog>();
   std::shared_ptr<LoginLimits> logins = std::make_shared<LoginLimits>();
 };
 

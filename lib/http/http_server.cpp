@@ -94,10 +94,11 @@ class StartupHandler final : public Handler {
     Response response = startup_response(request, readiness_);
     lock.unlock();
     if (!is_health_probe(request))
-      refusals_.record(log_, {.code = "starting",
-                              .address = request.client_address,
-                              .cause = response.body,
-                              .level = LogLevel::info});
+      log_refusal(refusals_, log_,
+                  {.code = "starting",
+                   .address = request.client_address,
+                   .cause = response.body,
+                   .level = LogLevel::info});
     return response;
   }
 

@@ -179,13 +179,13 @@ class DashboardHandler final : public Handler {
             answer = std::move(respond)](Response response) mutable {
       if (const std::string_view code = refusal_code_of(response.status, !user.empty()); !code.empty()) {
         const std::string cause = Json::parse(response.body).value("message", "");
-        context_.refusals->record(context_.node,
-                                  {.code = code,
-                                   .what = "a dashboard request",
-                                   .user = user,
-                                   .address = address,
-                                   .cause = cause,
-                                   .level = code == "login_required" ? LogLevel::info : LogLevel::warning});
+        log_refusal(*context_.refusals, context_.node,
+                    {.code = code,
+                     .what = "a dashboard request",
+                     .user = user,
+                     .address = address,
+                     .cause = cause,
+                     .level = code == "login_required" ? LogLevel::info : LogLevel::warning});
       }
       answer(std::move(response));
     };

@@ -74,7 +74,7 @@ class MonitoringHandler final : public Handler {
     } else if (error == errc::limit_exceeded) {
       report.code = "login_limit";
     }
-    context_.refusals->record(context_.node, report);
+    log_refusal(*context_.refusals, context_.node, report);
     return response;
   }
 

@@ -268,8 +268,8 @@ void Connection::refuse(std::string_view code, Response response) {
 
 void Connection::record_refusal(std::string_view code, std::string_view cause, std::string_view what) const {
   const SharedState& shared = loop_->shared();
-  shared.refusals->record(*shared.log,
-                          {.code = code, .what = what, .address = admission_.client_address, .cause = cause});
+  log_refusal(*shared.refusals, *shared.log,
+              {.code = code, .what = what, .address = admission_.client_address, .cause = cause});
 }
 
 void Connection::respond_early(Response response) {

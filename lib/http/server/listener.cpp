@@ -87,9 +87,8 @@ void Listener::admit(os::ListeningSocket::Accepted accepted) {
   const bool is_surplus = !cause.empty();
   log_.accepted();
   if (is_surplus) {
-    shared_.refusals->record(
-        *shared_.log,
-        {.code = "connection_limit", .what = "a connection", .address = address, .cause = cause});
+    log_refusal(*shared_.refusals, *shared_.log,
+                {.code = "connection_limit", .what = "a connection", .address = address, .cause = cause});
     // Pausing instead of closing it would keep other addresses from the reserved connections.
     if (shared_.surplus_connections >= max_surplus_connections) return;
   }

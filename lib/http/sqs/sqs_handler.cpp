@@ -13,12 +13,14 @@ void record_sqs_refusal(const Context& context, const sqs::protocol::RefusedRequ
   what += request.action.empty() ? "a request" : request.action;
   if (!request.queue.empty()) what.append(" on queue \"").append(request.queue).append("\"");
   const bool is_serious = refused.status >= 500 || refused.status == 403;
-  context.sqs_refusals->record(context.node, {.code = refused.code,
-                                              .what = what,
-                                              .user = request.user,
-                                              .address = request.address,
-                                              .cause = refused.message,
-                                              .level = is_serious ? LogLevel::warning : LogLevel::info});
+  log_refusal(*context.sqs_refusals, context.node,
+              {.protocol = "SQS",
+               .code = refused.code,
+               .what = what,
+               .user = request.user,
+               .address = request.address,
+               .cause = refused.message,
+               .level = is_serious ? LogLevel::warning : LogLevel::info});
 }
 
 }  // namespace

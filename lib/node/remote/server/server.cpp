@@ -1,5 +1,7 @@
 #include "remote/server/server.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <chrono>
 
@@ -91,7 +93,9 @@ void Server::poll() {
       std::min<std::chrono::nanoseconds>(login_time + (pending - 1) * login_time_per_pending, login_time_max);
   const SteadyTime now = service().clock().steady();
   for (const auto& one : all) one->poll(now, login_max);
-  context_.refusals.poll();
+  if (const std::uint64_t suppressed = context_.refusals.poll(now - SteadyTime()); suppressed != 0)
+    service().observer().log(LogLevel::warning,
+                             fmt::format("{} more clients were rejected or disconnected", suppressed));
   // A peer outside its cluster cannot forward calls, so its clients would only time out.
   const bool is_outsider = service().is_outsider();
   if (!context_.is_outsider.exchange(is_outsider) && is_outsider) {

@@ -1,5 +1,10 @@
 #include "remote/server/server_channel.hpp"
 
+#include <fmt/format.h>
+
+#include "call/meters.hpp"
+#include "os/escapes.hpp"
+
 namespace peerq::remote {
 
 void ServerChannel::set_user(const std::string& user) {
@@ -28,12 +33,25 @@ void ServerChannel::on_end(const Error& why) {
   if (before != Stage::ended && !is_usual) log(before, why);
 }
 
-/// The remote address is known only once the connection is open. Before that, the error names it.
+/// A client that has not logged in is told only an error code, so the host needs the reason in its log.
 void ServerChannel::log(Stage stage, const Error& why, RefusalKind kind) {
+  std::optional<LogLevel> level = LogLevel::warning;
+  if (kind == RefusalKind::transient) level = context_->transient_refusals.note(why.detail, now());
+  const auto& meters = service().environment().meters;
+  if (level == LogLevel::warning && meters != nullptr) ++meters->refused_connections;
+  if (!level || !context_->refusals.record("connection", now() - SteadyTime()).has_value()) return;
+
+  constexpr std::size_t excerpt_bytes = 200;
+  std::string line = "a client";
+  // The remote address is known only once the connection is open. Before that, the error names it.
+  if (stage != Stage::connecting && !connection_->peer().address.empty())
+    line = "client " + os::escape_excerpt(connection_->peer().address, excerpt_bytes);
   std::unique_lock lock(user_mutex_);
-  const std::string user = user_;
+  if (!user_.empty()) line += fmt::format(", user \"{}\"", os::escape_excerpt(user_, excerpt_bytes));
   lock.unlock();
-  context_->refusals.record(stage == Stage::connecting ? "" : connection_->peer().address, user, why, kind);
+  line += fmt::format(": {}", name_of(why.code));
+  if (!why.detail.empty()) line += ": " + os::escape_excerpt(why.detail, excerpt_bytes);
+  service().observer().log(*level, line);
 }
 
 }  // namespace peerq::remote

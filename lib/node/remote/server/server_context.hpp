@@ -2,15 +2,19 @@
 // The configuration of a server, and the state that its connections share.
 
 #include <atomic>
+#include <chrono>
 #include <cstdint>
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
 #include "call/send_pool.hpp"
 #include "call/service.hpp"
+#include "os/refusal_log.hpp"
 #include "peerq/port/entropy.hpp"
 #include "peerq/port/peer_network.hpp"
 #include "peerq/port/protocol.hpp"
@@ -19,7 +23,6 @@
 #include "remote/peer/bootstrap.hpp"
 #include "remote/peer/joining.hpp"
 #include "remote/peer/peer_authenticator.hpp"
-#include "remote/server/refusal_log.hpp"
 
 namespace peerq::remote {
 
@@ -65,6 +68,40 @@ class PeerInbox {
   std::map<PeerId, Sender> senders_;
 };
 
+/// A `transient` refusal is a normal part of bootstrap, a join or a removal.
+enum class RefusalKind : std::uint8_t { fault, transient };
+
+/// A transient refusal is logged once as information, and as a warning only if it persists. **Thread** any.
+class TransientRefusals {
+ public:
+  /// Returns the level at which to log the refusal, or nothing for an early repeat.
+  std::optional<LogLevel> note(const std::string& detail, SteadyTime now) {
+    const std::lock_guard lock(mutex_);
+    std::erase_if(streaks_, [now](const auto& one) { return one.second.last + gap_max < now; });
+    if (streaks_.size() == streaks_max && !streaks_.contains(detail)) return LogLevel::warning;
+    const auto [streak, is_new] = streaks_.try_emplace(detail, Streak{now, now});
+    if (is_new) return LogLevel::info;
+    streak->second.last = now;
+    if (now < streak->second.first + warning_after) return std::nullopt;
+    return LogLevel::warning;
+  }
+
+ private:
+  static constexpr auto warning_after = std::chrono::seconds(60);
+  /// Longer than any pause between the dials of a rejected peer.
+  static constexpr auto gap_max = std::chrono::seconds(30);
+  static constexpr std::size_t streaks_max = 64;
+
+  struct Streak {
+    SteadyTime first;
+    SteadyTime last;
+  };
+
+  std::mutex mutex_;
+  /// By the detail of the error.
+  std::map<std::string, Streak> streaks_;
+};
+
 /// Decides which user a client is. **Thread** any.
 class ClientAuthenticator {
  public:
@@ -98,15 +135,17 @@ struct ServerConfig {
 
 /// **Thread** any.
 struct ServerContext {
-  explicit ServerContext(ServerConfig own)
-      : config(std::move(own)), refusals(config.service), inbox(config.peer_listener) {}
+  explicit ServerContext(ServerConfig own) : config(std::move(own)), inbox(config.peer_listener) {}
 
   bool accepts_clients() const noexcept { return !is_retired && !is_outsider; }
   /// Whether this peer was a member and has been removed. Clients are told so.
   bool was_removed() const { return is_outsider && config.service->was_member(); }
 
   const ServerConfig config;
-  RefusalLog refusals;
+  /// All refusals share one code, and so one limit.
+  os::RefusalLog refusals{
+      os::RefusalLimit{.lines_max = 20, .interval = std::chrono::seconds(10), .is_polled = true}};
+  TransientRefusals transient_refusals;
   PeerInbox inbox;
   /// One pool serves all connections, so its memory does not grow with their number.
   const std::unique_ptr<node::SendPool> send_pool = std::make_unique<node::SendPool>();
