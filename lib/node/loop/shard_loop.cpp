@@ -26,6 +26,7 @@ void add_store_hooks(ShardHooks& hooks) {
   hooks.deadlines.push_back([](const ShardComponents& parts) {
     return std::min(parts.shrinker->next_deadline(), parts.backups->next_deadline());
   });
+  hooks.release_store.push_back([](ShardComponents& parts) { parts.backups->reset(); });
 }
 
 void add_cluster_manager_hooks(ShardHooks& hooks) {
@@ -89,12 +90,15 @@ void add_spread_hooks(ShardHooks& hooks) {
 }
 
 void add_raft_hooks(ShardHooks& hooks, bool is_catalog) {
+  hooks.open.push_back([](ShardComponents& parts) { parts.runner.replica.start_group(); });
   if (is_catalog) {
+    hooks.open.push_back(publish_freshness);
     hooks.after_entries.push_back(publish_freshness);
   } else {
     hooks.after_entries.push_back([](ShardComponents& parts) { parts.raft->health.poll(); });
   }
   hooks.deadlines.push_back([](const ShardComponents& parts) { return parts.raft->next_deadline(); });
+  hooks.release_store.push_back([](ShardComponents& parts) { parts.raft->shut_down(); });
 }
 
 }  // namespace
@@ -143,10 +147,7 @@ ShardComponents::ShardComponents(ShardId id, ShardParts&& parts, SharedParts& sh
 
 void ShardLoop::open() {
   load_state(context_.is_clustered() ? port::Freshness::unknown : port::Freshness::current);
-  if (parts.raft != nullptr) {
-    replica_.start_group();
-    if (parts.catalog != nullptr) publish_freshness(parts);
-  }
+  run_hooks(hooks_.open);
   runner_.stop_if_damaged();
   runner_.view.publish();
 }
@@ -332,11 +333,13 @@ void ShardLoop::entry_applied(port::EntryType type) {
   parts.sequencer.note_progress();
   if (replica_.serves) parts.mover.note(effects.moving);
   for (const SessionId session : effects.sessions) {
-    if (parts.copier != nullptr) parts.copier->note_ended(session);
-    if (parts.copier != nullptr || replica_.id != data_shard) continue;
-    if (context_.is_clustered()) runner_.sessions.erase(session);
-    if (replica_.serves)
-      runner_.tell(catalog_shard, [session](ShardRunner& shard) { delete_reply_queue(shard, session); });
+    if (parts.copier != nullptr) {
+      parts.copier->note_ended(session);
+    } else if (replica_.id == data_shard) {
+      if (context_.is_clustered()) runner_.sessions.erase(session);
+      if (replica_.serves)
+        runner_.tell(catalog_shard, [session](ShardRunner& shard) { delete_reply_queue(shard, session); });
+    }
   }
 }
 
@@ -410,9 +413,8 @@ void ShardLoop::discard() {
 void ShardLoop::release_store() {
   // These can own parts of the store. A grant keeps a read snapshot of the tables.
   replica_.effects.clear();
-  if (parts.raft != nullptr) parts.raft->shut_down();
+  run_hooks(hooks_.release_store);
   parts.mover.reset();
-  if (parts.backups != nullptr) parts.backups->reset();
   parts.strand.drop_unsent();
   context_.store.reset();
 }

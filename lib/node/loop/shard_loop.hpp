@@ -56,6 +56,8 @@ struct ShardHooks {
 
   explicit ShardHooks(const ShardComponents& parts);
 
+  /// After recovery, once the state is loaded.
+  Calls open;
   /// At the start, and when this peer becomes the active leader.
   Calls resume;
   /// In each step, before and after entries are proposed and applied.
@@ -65,6 +67,8 @@ struct ShardHooks {
   std::vector<SteadyTime (*)(const ShardComponents&)> deadlines;
   /// While the node closes: ends or hands back the requests that wait.
   Calls end_waiting;
+  /// Drops everything that refers to the store.
+  Calls release_store;
 };
 
 /// **Thread** the shard's strand.
