@@ -1,14 +1,20 @@
 // HttpServer: joins the web server, the handlers and their worker threads, and closes them in order.
 
 #include <atomic>
+#include <memory>
 #include <mutex>
 #include <optional>
+#include <string>
 #include <utility>
 
+#include "http/context.hpp"
+#include "http/dashboard/dashboard_handler.hpp"
+#include "http/handler.hpp"
 #include "http/monitoring/monitoring_handler.hpp"
-#include "http/router.hpp"
+#include "http/public_path.hpp"
 #include "http/server/https_certificate.hpp"
 #include "http/server/web_server.hpp"
+#include "http/sqs/sqs_handler.hpp"
 #include "http/worker_pool.hpp"
 #include "os/cancellation.hpp"
 #include "os/process_id.hpp"
@@ -20,6 +26,52 @@ namespace peerq {
 namespace http {
 
 namespace {
+
+/// Anyone may call the routes other than SQS, and none of them needs a large body.
+constexpr std::size_t open_route_body_bytes_max = std::size_t{16} << 10;
+
+/// Someone has opened the server's address in a browser.
+bool asks_for_home_page(const Request& request, std::string_view path) {
+  if (request.method != "GET" && request.method != "HEAD") return false;
+  return path == "/ui" || (path == "/" && request.query.empty() && request.header("authorization").empty());
+}
+
+/// Chooses the handler for a request by its path.
+class Router final : public Handler {
+ public:
+  explicit Router(const Context& context)
+      : public_path_(public_path_of(context.options.public_url)),
+        sqs_(make_sqs_handler(context)),
+        monitoring_(make_monitoring_handler(context)),
+        dashboard_(make_dashboard_handler(context)) {}
+
+  Screening screen(const Request& head) override {
+    if (&handler_for(without_prefix(head.path, public_path_)) == sqs_.get()) return sqs_->screen(head);
+    return {.body_bytes_max = open_route_body_bytes_max};
+  }
+
+  void handle(Request request, Respond respond) override {
+    const std::string_view path = without_prefix(request.path, public_path_);
+    if (asks_for_home_page(request, path))
+      return respond({.status = 302, .headers = {{"Location", public_path_ + "/ui/"}}});
+    Handler& handler = handler_for(path);
+    // A signature covers the path as it was sent.
+    if (&handler != sqs_.get()) request.path = std::string(path);
+    handler.handle(std::move(request), std::move(respond));
+  }
+
+ private:
+  Handler& handler_for(std::string_view path) const {
+    if (path == "/metrics" || path == "/healthz" || path == "/readyz") return *monitoring_;
+    if (path == "/ui" || path.starts_with("/ui/")) return *dashboard_;
+    return *sqs_;
+  }
+
+  const std::string public_path_;
+  const std::unique_ptr<Handler> sqs_;
+  const std::unique_ptr<Handler> monitoring_;
+  const std::unique_ptr<Handler> dashboard_;
+};
 
 /// These threads mostly wait for the disk or for other peers.
 constexpr std::size_t max_call_threads = 64;
@@ -140,7 +192,7 @@ class Module {
     log_->attach(node);
     context_.emplace(
         Context{NodeAccess(node), options_, workers_, password_workers_, response_workers_, refusals_});
-    router_ = make_router(*context_);
+    router_ = std::make_unique<Router>(*context_);
     front_.pass_to(*router_);
     watch_certificate();
     return {};

@@ -1,5 +1,6 @@
 #include "resolver.hpp"
 
+#include <dlfcn.h>
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -9,7 +10,6 @@
 
 #include "address.hpp"
 #include "os/descriptors.hpp"
-#include "os/keep_loaded.hpp"
 #include "os/net/sockets.hpp"
 #include "os/threads.hpp"
 #include "peerq/base/assert.hpp"
@@ -17,6 +17,16 @@
 namespace peerq::tcp {
 
 namespace {
+
+/// From now on, `dlclose` does not unload the shared object that contains this code.
+/// For a thread that has to be left running, although the application may unload peerq next.
+void keep_library_loaded() noexcept {
+  static const char inside = 0;
+  Dl_info object{};
+  if (::dladdr(&inside, &object) == 0) return;
+  // The handle is never closed. This fails for the main program, which is never unloaded.
+  if (::dlopen(object.dli_fname, RTLD_LAZY | RTLD_NOLOAD) == nullptr) ::dlerror();
+}
 
 Result<std::vector<std::string>> system_look_up(const std::string& name) {
   // This name always means loopback (RFC 6761, 6.3), but /etc/hosts often lists only one of the addresses.
@@ -88,7 +98,7 @@ void Resolver::stop() {
   worker_finished_.wait_for(lock, stop_wait_max, [&] { return std::ranges::none_of(workers_, is_awaited); });
   for (Worker& worker : workers_) {
     if (worker.is_finished || !worker.thread.joinable()) continue;
-    os::keep_library_loaded();
+    keep_library_loaded();
     worker.thread.detach();
   }
   lock.unlock();

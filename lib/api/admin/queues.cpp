@@ -1,11 +1,9 @@
 // QueueService: creating, opening, changing and deleting queues; node statistics; closing.
 
-#include "peerq/node.hpp"
-
 #include <fmt/format.h>
+
 #include <algorithm>
 
-#include "api/admin/declaration.hpp"
 #include "api/arguments.hpp"
 #include "api/calls.hpp"
 #include "api/deadline.hpp"
@@ -13,13 +11,22 @@
 #include "calendar/system_calendar.hpp"
 #include "call/reply_queues.hpp"
 #include "os/cancellation.hpp"
+#include "peerq/base/queue_option_table.hpp"
 #include "peerq/engine/commands/validate.hpp"
 #include "peerq/engine/wording.hpp"
+#include "peerq/node.hpp"
+#include "peerq/queue_declaration.hpp"
 #include "peerq/tool_support.hpp"
 
 namespace peerq {
 
 namespace {
+
+/// Returns `options` with the values that `named` gives.
+QueueOptions with_declared(QueueOptions options, const QueueDeclaration& named) {
+  for (const QueueOption& option : queue_option_table()) option.field.apply(named, options);
+  return options;
+}
 
 using detail::NodeState;
 using port::Question;
@@ -91,7 +98,7 @@ Result<void> update_if_unchanged(NodeState& state, const engine::QueueConfig& ch
 /// The options that the queue has after the declaration.
 Result<QueueOptions> declared_options(const NodeState& state, const engine::QueueConfig& queue,
                                       const QueueDeclaration& declaration) {
-  QueueOptions wanted = engine::at_home(queue.options, detail::with_declared(queue.options, declaration));
+  QueueOptions wanted = engine::at_home(queue.options, with_declared(queue.options, declaration));
   if (!wanted.unknown_options.empty() && wanted == queue.options) return wanted;
   Error error = prepare_options(state.core().calendar(), queue.name, wanted);
   // A missing zone does not block a declaration that keeps the queue's windows.
@@ -127,7 +134,7 @@ Result<engine::QueueConfig> try_declare(NodeState& state, std::string_view name,
   if (config.error() == errc::no_quorum)
     return declare_without_quorum(state, name, declaration, config.error());
   if (config.error() == errc::queue_not_found) {
-    engine::CreateQueue create{name, detail::with_declared({}, declaration)};
+    engine::CreateQueue create{name, with_declared({}, declaration)};
     if (Error error = prepare_options(state, name, create.options); error.code != errc::ok) return error;
     auto created = naming_queue(name, detail::execute(state, std::move(create)));
     if (!created) return std::move(created).error();
@@ -188,6 +195,34 @@ Result<NodeStatistics> node_statistics_of(const Result<port::Answer>& answer) {
 }
 
 }  // namespace
+
+std::string options_warning(std::string_view queue, const QueueOptions& options) {
+  std::string text;
+  const auto note = [&](bool applies, std::string_view problem) {
+    if (applies) text.append(text.empty() ? fmt::format("queue {}: ", queue) : "; ").append(problem);
+  };
+  const auto lacks_rate = [](const RateLimit& limit) {
+    return limit.burst != 0 && limit.per_second_thousandths == 0;
+  };
+  const bool is_weighted = options.priority_mode == PriorityMode::weighted;
+  note(!options.dead_letter_queue.empty() && options.max_receives == 0,
+       "dead_letter_queue is set without max_receives, so a failing message is retried for ever and moves "
+       "there only if it is rejected or expires");
+  note(options.poison == Poison::park_group && (options.max_receives == 0 || options.type != QueueType::fifo),
+       "the poison policy has no effect except in a FIFO queue with max_receives");
+  note(options.overflow != Overflow::reject && !options.max_messages && !options.max_bytes,
+       "the overflow policy has no effect without max_messages or max_bytes");
+  note(!is_weighted && options.weights != limits::weights_default,
+       "the weights have no effect unless priority_mode is weighted");
+  note(is_weighted && options.priority_aging != Milliseconds(0),
+       "priority_aging has no effect unless priority_mode is strict");
+  note(lacks_rate(options.rate) || lacks_rate(options.group_rate), "a burst has no effect without its rate");
+  note(options.content_based_deduplication && options.deduplication_window == Milliseconds(0),
+       "content_based_deduplication finds no duplicates while deduplication_window is 0");
+  note(options.durability != Durability::interval && options.sync_interval != limits::sync_interval_default,
+       "sync_interval has no effect unless the durability is interval");
+  return text;
+}
 
 Result<void> detail::check_queue_options(std::string_view name, QueueOptions& options) {
   if (Error error = prepare_options(*calendar::make_calendar(), name, options); error.code != errc::ok)

@@ -2,22 +2,45 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <linux/futex.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
+#include <cstddef>
+#include <cstdint>
 #include <cstring>
+#include <ctime>
 
 #include "os/descriptors.hpp"
-#include "os/readable_memory.hpp"
 #include "storage/disk/files.hpp"
 #include "storage/lmdb/page_view.hpp"
 
 namespace peerq::storage {
 
 namespace {
+
+/// Brings the range into memory, and returns false if a part of it cannot be read. The answer holds until the
+/// system evicts the pages. Touching a page that the disk fails to deliver would raise SIGBUS, and a library
+/// must not install a handler for that.
+///
+/// A futex wait makes the kernel read one word and report a fault as EFAULT. It returns at once, because the
+/// word differs or the timeout is zero. Unlike MADV_POPULATE_READ, this works before Linux 5.14.
+bool is_memory_readable(const void* start, std::size_t size) noexcept {
+  constexpr std::uintptr_t page_size_min = 4096;
+  constexpr std::uint32_t unlikely_word = 0x9e3779b9;
+  const timespec no_wait{};
+  const auto begin = reinterpret_cast<std::uintptr_t>(start);
+  for (std::uintptr_t at = begin; at < begin + size; at += page_size_min - at % page_size_min) {
+    const std::uintptr_t word = at - at % sizeof(unlikely_word);
+    if (::syscall(SYS_futex, word, FUTEX_WAIT_PRIVATE, unlikely_word, &no_wait) != 0 && errno == EFAULT)
+      return false;
+  }
+  return true;
+}
 
 constexpr std::size_t map_step = std::size_t{1} << 20;
 /// How long a page is assumed to stay in memory after it was loaded.
@@ -92,7 +115,7 @@ Result<void> PageGuard::map_file() {
 /// The pages must lie in the file.
 Result<void> PageGuard::load_pages(std::uint64_t first, std::uint64_t count) const {
   for (std::uint64_t number = first; number < first + count; ++number) {
-    if (!os::is_readable(base_ + number * page_size_, page_size_)) return damaged(number, page_io_fault);
+    if (!is_memory_readable(base_ + number * page_size_, page_size_)) return damaged(number, page_io_fault);
   }
   return {};
 }
@@ -100,15 +123,15 @@ Result<void> PageGuard::load_pages(std::uint64_t first, std::uint64_t count) con
 Result<void> PageGuard::check_value(Bytes value) const {
   // A small value lies on its leaf. The smallest page that LMDB creates holds this much with any key.
   constexpr std::size_t inline_size = 1024;
-  if (value.size() <= inline_size || os::is_readable(value.data(), value.size())) return {};
+  if (value.size() <= inline_size || is_memory_readable(value.data(), value.size())) return {};
   return Error(errc::corrupt, fmt::format("{}: a page {}", path_, page_io_fault));
 }
 
 Result<PageMeta> PageGuard::newest_meta() {
   const Bytes file(base_, file_size_);
-  if (!os::is_readable(base_, 1)) return damaged(0, page_io_fault);
+  if (!is_memory_readable(base_, 1)) return damaged(0, page_io_fault);
   const Bytes start = file.first(std::min(file.size(), size_of_meta_pages(file)));
-  if (!os::is_readable(start.data(), start.size())) return damaged(1, page_io_fault);
+  if (!is_memory_readable(start.data(), start.size())) return damaged(1, page_io_fault);
   auto meta = read_newest_meta(path_, start);
   if (!meta) return meta;
   page_size_ = meta->page_size;

@@ -16,7 +16,7 @@
 // pages adds up and no page is used twice. The test "random LMDB workloads" runs every check after every
 // commit.
 //
-// A page that the disk cannot deliver would raise SIGBUS, so it is loaded with `os::is_readable` first and
+// A page that the disk cannot deliver would raise SIGBUS, so it is loaded with `is_memory_readable` first and
 // counts as corrupt if that fails. The system may evict a page, so this test is repeated.
 
 #include <chrono>

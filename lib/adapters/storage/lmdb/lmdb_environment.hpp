@@ -4,8 +4,10 @@
 // end a write transaction on the same thread.
 
 #include <lmdb.h>
+#include <sys/types.h>
 
 #include <atomic>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -17,10 +19,74 @@
 #include "peerq/base/bytes.hpp"
 #include "peerq/base/result.hpp"
 #include "storage/integrity/page_guard.hpp"
-#include "storage/lmdb/commit_counter.hpp"
-#include "storage/lmdb/reader_table.hpp"
+#include "storage/lmdb/lock_file_layout.hpp"
 
 namespace peerq::storage {
+
+class LockableFile;
+
+/// Registers readers in the lock file of an LMDB environment that another process has open.
+///
+/// LMDB identifies a reader by its process id, and refuses a second process with the same id. In containers
+/// both the node and a backup are often process 1, so these readers use a number that no process can have.
+/// **Thread** any.
+class ReaderTable {
+ public:
+  struct ReleaseSlot {
+    void operator()(LmdbReaderSlot* slot) const noexcept { slot->owner = 0; }
+  };
+  /// It must not outlive the table.
+  using Slot = std::unique_ptr<LmdbReaderSlot, ReleaseSlot>;
+
+  /// Null if no other process uses the folder's lock file, or if it cannot be used in this way. The caller
+  /// then leaves the file to LMDB, which initializes it or reports the cause.
+  static std::unique_ptr<ReaderTable> join(const std::string& folder);
+
+  ReaderTable(const ReaderTable&) = delete;
+  ReaderTable& operator=(const ReaderTable&) = delete;
+  ~ReaderTable();
+
+  /// Takes a slot for the last commit; null if none is free. The slot protects that commit only if
+  /// `last_commit` still returns it afterwards.
+  Slot take_slot() noexcept;
+  std::uint64_t last_commit() const noexcept { return header_->last_commit; }
+
+ private:
+  explicit ReaderTable(const std::string& path);
+
+  bool map() noexcept;
+  bool choose_owner() noexcept;
+
+  const std::unique_ptr<LockableFile> file_;
+  LmdbLockHeader* header_ = nullptr;
+  std::size_t size_ = 0;
+  pid_t owner_ = 0;
+};
+
+/// The id of the last commit in LMDB's lock file. Transactions of all processes choose their meta page by it,
+/// so raising it is the step that makes a commit visible. LMDB has no call for that.
+/// **Thread** the holder of the environment's write transaction.
+class CommitCounter {
+ public:
+  /// Maps the start of the folder's lock file. Call it before LMDB opens the environment, because closing a
+  /// descriptor releases the process's locks on the file. **Errors** those of `read_error`.
+  static Result<std::unique_ptr<CommitCounter>> map(const std::string& folder);
+
+  CommitCounter(const CommitCounter&) = delete;
+  CommitCounter& operator=(const CommitCounter&) = delete;
+  ~CommitCounter();
+
+  /// Whether the counter has this value. It does not if LMDB was built with another layout of the file.
+  bool is_at(std::uint64_t commit) const noexcept;
+  void set(std::uint64_t commit) noexcept;
+
+ private:
+  using Header = LmdbLockHeader;
+
+  explicit CommitCounter(Header* header) noexcept : header_(header) {}
+
+  Header* header_;
+};
 
 inline MDB_val lmdb_value(Bytes bytes) noexcept {
   return {bytes.size(), const_cast<std::byte*>(bytes.data())};  // LMDB does not modify its input
