@@ -316,6 +316,13 @@ Result<void> DirectoryStore::find_identity(const port::StoreOptions& options, st
 }
 
 Result<void> DirectoryStore::create(const port::StoreOptions& options, port::Entropy& entropy) {
+  // Another program may have filled the disk since it was inspected. A replica without its reserve could not
+  // write its log, so its calls would time out instead of being refused.
+  if (options.has_only_data && !space_->complete_reserve()) {
+    if (!directory_.holds_data()) (void)directory_.remove_partial_files();
+    return Error(errc::storage_full,
+                 directory_.path() + ": there is no room for the reserve of a new shard; free disk space");
+  }
   DirectoryIdentity made;
   made.identity = options.identity ? *options.identity : port::new_identity(entropy);
   std::vector<port::LogWrite> writes;

@@ -87,6 +87,14 @@ void DiskSpace::allocate_reserve(Options options, const std::string& reserve_pat
   update_claim();
 }
 
+bool DiskSpace::complete_reserve() {
+  const std::lock_guard lock(mutex_);
+  for (File& file : files_) {
+    if (file.in_place && !allocate(file, file.live + file.reserve)) return false;
+  }
+  return true;
+}
+
 void DiskSpace::set_share(std::unique_ptr<DiskShare::Member> member) {
   const std::lock_guard lock(mutex_);
   share_ = std::move(member);

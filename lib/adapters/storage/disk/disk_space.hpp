@@ -80,6 +80,9 @@ class DiskSpace {
   /// Replaces the options and allocates the reserve. Call it once both files are attached and before several
   /// threads use them. `reserve_path` names the ReserveFile, which exists only if it is needed.
   void allocate_reserve(Options options, const std::string& reserve_path);
+  /// Allocates what `allocate_reserve` has left out, whatever `max_bytes` says, and returns whether the disk
+  /// has it. It concerns only files that are written in place.
+  bool complete_reserve();
 
   /// From now on `max_bytes` is shared with the other members; null ends that. Call it while no other thread
   /// calls `claim_sends`.
