@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 #include <string_view>
+#include <variant>
 
 #include "peerq/engine/catalog/layout_changes.hpp"
 #include "peerq/engine/catalog/shard_changes.hpp"
@@ -21,6 +22,18 @@ bool changes_own_password(const Request& request, const port::Permissions& users
     return false;
   const auto user = users.find(request.origin.principal);
   return user != nullptr && user->name() == put->name && !user->info().row.password.empty();
+}
+
+/// For a `CreateQueue` or a `SpreadQueue`: whether it can put new parts on spread shards.
+bool may_add_parts(const Request& request, port::CatalogMachine& catalog) {
+  if (const auto* spread = command_if<engine::SpreadQueue>(request)) {
+    const auto queue = catalog.find(spread->name);
+    return queue && queue->spreading.progress.stage == SpreadStage::complete;
+  }
+  const auto& create = std::get<engine::CreateQueue>(request.get<CommandRequest>().body);
+  if (create.options.beside.empty()) return !create.holders.empty() && !catalog.find(create.name);
+  const auto other = catalog.find(create.options.beside);
+  return other && !other->shards.empty() && !catalog.find(create.name);
 }
 
 }  // namespace
@@ -56,15 +69,18 @@ void CatalogRequests::admit_queues(const RequestPointer& request) {
 Error CatalogRequests::reserve_room(const RequestPointer& request,
                                     std::span<const engine::ShardHolder> holders, std::size_t parts) {
   if (Error error = catalog_.replica.check_room(0); error != errc::ok) return error;
-  if (holders.empty() || context_.is_clustered()) return {};
-  const auto* create = command_if<engine::CreateQueue>(*request);
-  if (create != nullptr && context_.catalog().find(create->name)) return {};
+  if (context_.is_clustered() || !may_add_parts(*request, context_.catalog())) return {};
+  // The parts could be placed on that shard, or its store could take their reservation.
+  if (configurator_.awaits_room())
+    return {errc::storage_full, "there is no room for the shards of an earlier spread queue yet"};
+  if (holders.empty()) return {};
   engine::ShardMap map = *catalog_.view.catalog().shards;
   const std::size_t before = map.shards.size();
   (void)engine::choose_shards(map, holders, parts);
   const std::size_t after = map.shards.size();
   if (after == before) return {};
-  // Callers that create the same queue at once share one reservation.
+  // Concurrent callers share one reservation, because they usually create the same queue. If that is too
+  // little, the configurator withdraws the queue that does not fit.
   if (const std::size_t covered = std::max(before, reserved_shards_); after > covered) {
     if (!context_.store->reserve_replicas(static_cast<std::uint32_t>(after - covered))) {
       return {errc::storage_full,

@@ -109,6 +109,10 @@ bool PartConfigurator::has_down_shard(QueueId queue) const {
   return found != jobs_.end() && found->second.is_shard_down;
 }
 
+bool PartConfigurator::awaits_room() const {
+  return std::ranges::any_of(jobs_, [](const auto& one) { return one.second.lacks_room; });
+}
+
 void PartConfigurator::await_creation(QueueId queue, OnConfigured done) {
   PEERQ_ASSERT(is_being_created(queue));
   jobs_.at(queue).lookups.push_back(std::move(done));
@@ -162,14 +166,17 @@ void PartConfigurator::attempt(Job& job) {
 
 void PartConfigurator::attempt_ended(QueueId queue, std::uint64_t version) {
   Job& job = jobs_.at(queue);
+  // Only a part whose shard has no space for its store yet reports storage_full.
+  job.lacks_room = job.error == errc::storage_full;
   if (job.error != errc::ok) {
-    // Only a part whose shard has no space for its store yet reports storage_full. It has nothing to delete.
-    const bool is_deleted = job.command.removed && job.error == errc::storage_full;
-    if (is_unanswered(job.error)) {
-      job.is_creation = false;  // the other parts must not wait for a silent one
+    // Such a part has nothing to delete, and no call is routed to it while it is being added.
+    const bool is_adding_parts = job.command.config.spreading.progress.stage == SpreadStage::creating;
+    const bool is_in_effect = job.lacks_room && (job.command.removed || is_adding_parts);
+    if (is_unanswered(job.error) || is_in_effect) {
+      job.is_creation = false;  // the other parts must not wait for this one
       for (const OnConfigured& done : std::exchange(job.lookups, {})) done({});
     }
-    if (!is_unanswered(job.error) || job.is_shard_down) answer(job, is_deleted ? Error() : job.error);
+    if (!is_unanswered(job.error) || job.is_shard_down) answer(job, is_in_effect ? Error() : job.error);
     job.pause = std::clamp(job.waiting.empty() ? 2 * job.pause : Milliseconds(0), part_retry_pause_min,
                            part_retry_pause_max);
     retry_at_ = std::min(retry_at_, context_.now + job.pause);

@@ -34,6 +34,8 @@ class PartConfigurator {
   bool is_being_created(QueueId queue) const;
   /// Whether the last attempt has failed because a shard of the queue is down.
   bool has_down_shard(QueueId queue) const;
+  /// Whether any queue, even a deleted one, waits for a shard that has no space for its store.
+  bool awaits_room() const;
   /// The shards that have yet to confirm the queue's configuration, as the detail of an error.
   std::string describe_pending(QueueId queue) const;
   /// Calls `done` when `is_being_created`, which must hold, ends or a part refuses the queue.
@@ -54,6 +56,8 @@ class PartConfigurator {
     std::size_t open_calls = 0;
     Error error = {};
     bool is_shard_down = false;
+    /// The last attempt that has ended failed only because shards have no space for their stores.
+    bool lacks_room = false;
     /// The version that each part has confirmed since `configure`. A retry costs those parts no log entry.
     std::map<std::size_t, std::uint64_t> confirmed = {};
     /// The pause before the last retry.

@@ -40,25 +40,66 @@ void QueueConfigurator::changed(const RequestPointer& request) {
     targets.push_back({queue, false});  // an equal change may still be at this point
   }
   if (targets.empty()) return context_.results.finish(request);
-  changes_[++last_change_] = {request, targets.size()};
+  const QueueId opens = holds<engine::CreateQueue>(*request) ? queue.id : QueueId();
+  changes_[++last_change_] = {request, targets.size(), opens};
   for (const auto& target : targets) configure(target, last_change_);
 }
 
 void QueueConfigurator::finish_when_usable(const RequestPointer& lookup, const engine::QueueConfig& queue) {
-  changes_[++last_change_] = {lookup, 1};
+  changes_[++last_change_] = {lookup, 1, queue.id};
   if (parts_.is_being_created(queue.id))
     return parts_.await_creation(queue.id, callback_for(last_change_, queue.id));
   configure({queue, false}, last_change_);
 }
 
 OnConfigured QueueConfigurator::callback_for(std::uint64_t change, QueueId queue) {
-  return [this, change, queue](const Error& error) {
-    if (error == errc::ok) {
-      confirm(change);
-    } else {
-      fail(change, error, parts_.has_down_shard(queue));
+  return [this, change, queue](const Error& error) { configured(change, queue, error); };
+}
+
+void QueueConfigurator::configured(std::uint64_t change, QueueId queue, const Error& error) {
+  const auto found = changes_.find(change);
+  if (found == changes_.end()) return;
+  const bool needs_handle = found->second.opens == queue;
+  if (needs_handle && withdrawing_.contains(queue)) return;  // `withdraw` ends it
+  if (error == errc::ok) return confirm(change);
+  if (error == errc::storage_full && parts_.is_being_created(queue)) {
+    // The queue cannot be opened until all parts have its newest configuration.
+    if (!needs_handle) return confirm(change);
+    if (found->second.request->kind == Kind::command) return refuse_creation(change, queue, error);
+  }
+  fail(change, error, parts_.has_down_shard(queue));
+}
+
+/// A store that has opened on a single node stays open. So a queue that is unchanged since this node created
+/// it, and lacks a store, has never had all its parts, and nobody has a handle.
+void QueueConfigurator::refuse_creation(std::uint64_t change, QueueId queue, const Error& no_room) {
+  if (context_.is_clustered() || !first_new_queue_) return fail(change, no_room);
+  // The queue existed before, so this call has changed nothing.
+  if (engine::is_assigned(queue, *first_new_queue_))
+    return context_.results.finish(changes_.extract(change).mapped().request, no_room);
+  const auto config = context_.catalog().find(queue);
+  if (!config || config->version != 1 || catalog_.replica.is_stopped()) return fail(change, no_room);
+  withdraw(*config, no_room);
+}
+
+/// A dead-letter queue that was created with the queue stays, because it may be in use already.
+void QueueConfigurator::withdraw(const engine::QueueConfig& queue, const Error& no_room) {
+  withdrawing_.insert(queue.id);
+  const auto request = make_command(engine::DeleteQueue{queue.name, queue.id, false});
+  request->on_outcome = [this, id = queue.id, no_room](const CommandRequest& ended) {
+    withdrawing_.erase(id);
+    const bool is_gone = ended.error == errc::ok || ended.error == errc::queue_deleted;
+    for (auto next = changes_.begin(); next != changes_.end();) {
+      const auto change = next++;
+      if (change->second.opens != id) continue;
+      if (is_gone) {
+        context_.results.finish(changes_.extract(change).mapped().request, no_room);
+      } else {
+        fail(change->first, no_room);
+      }
     }
   };
+  catalog_.intake.push(request, 1024);
 }
 
 /// A remote home learns of the change from its own catalog, even if it is down now.
@@ -126,6 +167,7 @@ void QueueConfigurator::configure_local(const engine::Effects& effects) {
 }
 
 void QueueConfigurator::resume() {
+  first_new_queue_ = context_.catalog().next_queue();
   std::map<QueueId, engine::Configure> targets;
   for (auto& target : context_.catalog().unconfirmed()) targets.emplace(target.config.id, std::move(target));
   for (std::string after;;) {

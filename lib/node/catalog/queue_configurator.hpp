@@ -3,9 +3,14 @@
 //
 // Creating, updating or deleting a queue takes the catalog's entry, then `Configure` in the queue's shard,
 // then the answer, and last `Configured` in the catalog. After a crash at any point, `resume` continues.
+//
+// If a shard of a new spread queue finds no space for its store, the queue is *withdrawn*: it is deleted
+// before anybody gets a handle, so that its creation can end with storage_full.
 
 #include <cstdint>
 #include <map>
+#include <optional>
+#include <set>
 #include <vector>
 
 #include "catalog/part_configurator.hpp"
@@ -26,8 +31,11 @@ class QueueConfigurator {
   /// Whether a handle of the queue can be used, at least for some parts. For a spread queue only the leader
   /// can tell.
   bool is_usable(const engine::QueueConfig& queue) const {
-    return placement_.is_configured(queue) && !parts_.is_being_created(queue.id);
+    return placement_.is_configured(queue) && !parts_.is_being_created(queue.id) &&
+           !withdrawing_.contains(queue.id);
   }
+  /// Whether a shard has no space for its store.
+  bool awaits_room() const { return parts_.awaits_room(); }
 
   /// The catalog has applied this change of a queue. It is finished once the shards have it too.
   void changed(const RequestPointer& request);
@@ -60,11 +68,16 @@ class QueueConfigurator {
   struct Change {
     RequestPointer request;
     std::size_t unconfirmed = 0;
+    /// For a creation or a lookup: the queue whose handle it returns. Otherwise 0.
+    QueueId opens = {};
   };
 
   /// `change` is a key of `changes_`, or 0 if nobody waits.
   void configure(const engine::Configure& command, std::uint64_t change);
   OnConfigured callback_for(std::uint64_t change, QueueId queue);
+  void configured(std::uint64_t change, QueueId queue, const Error& error);
+  void refuse_creation(std::uint64_t change, QueueId queue, const Error& no_room);
+  void withdraw(const engine::QueueConfig& queue, const Error& no_room);
   void confirm(std::uint64_t change);
   void fail(std::uint64_t change, const Error& error, bool is_shard_down = false);
 
@@ -74,6 +87,9 @@ class QueueConfigurator {
   PartConfigurator parts_;
   std::map<std::uint64_t, Change> changes_;
   std::uint64_t last_change_ = 0;
+  /// The catalog's `next_queue` at `resume`. Older queues may have been used, and are never withdrawn.
+  std::optional<QueueId> first_new_queue_;
+  std::set<QueueId> withdrawing_;
 };
 
 /// Proposes to delete the reply queue of a session that has ended, if it has one (S77).

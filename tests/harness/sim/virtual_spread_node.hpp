@@ -1,6 +1,7 @@
 #pragma once
 // A single node with spread shards on real directories, which runs in virtual time.
 
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
@@ -36,6 +37,20 @@ struct ListedStores final : port::ReplicaStores {
   std::function<void()> after_listing;
 };
 
+/// The real file system, which lets a test act before blocks are allocated.
+struct InterceptedFileSystem final : port::FileSystem {
+  Result<port::FileSystemInfo> facts(const std::string& path) override { return inner.facts(path); }
+  Result<std::uint64_t> free_bytes(int descriptor) override { return inner.free_bytes(descriptor); }
+  Result<std::uint64_t> allocated_bytes(int descriptor) override { return inner.allocated_bytes(descriptor); }
+  Result<void> preallocate(int descriptor, std::uint64_t size) override {
+    if (before_allocation) before_allocation();
+    return inner.preallocate(descriptor, size);
+  }
+
+  storage::SystemFileSystem inner;
+  std::function<void()> before_allocation;
+};
+
 class VirtualSpreadNode {
  public:
   explicit VirtualSpreadNode(std::uint64_t max_waiting_bytes = limits::max_waiting_bytes_default)
@@ -64,7 +79,7 @@ class VirtualSpreadNode {
   const std::shared_ptr<storage::DiskShare> share;
   /// Valid while `node` is open.
   port::Store* root = nullptr;
-  storage::SystemFileSystem files;
+  InterceptedFileSystem files;
   testkit::Simulation simulation;
   const std::shared_ptr<ListedStores> stores = std::make_shared<ListedStores>();
   /// The executor of the keeper and the balancer, then those of the replicas in start order.
