@@ -55,8 +55,9 @@ TEST_CASE("each peer leads a share of the shards, and any peer serves them throu
   sender.check(cluster.node(0).open_queue("jobs").value());
 }
 
-TEST_CASE("replicas move to a new peer and off a removed one while messages are sent (S84)", "[heavy]") {
+TEST_CASE("replicas move to a new peer and off a removed one while messages are sent (S84)") {
   Clustered cluster(4, 3, "tcp");
+  cluster.set_election_timeout(1s);  // a removal is refused if another voter was silent for three of them
   cluster.open();
   REQUIRE(cluster.node(0).configure_shards({.replicas_per_peer = 4}));
   const Queue queue = cluster.node(0).create_queue("jobs", spread_fifo(8)).value();

@@ -52,6 +52,7 @@ NodeOptions Clustered::options(std::size_t peer) const {
   cluster.address = addresses_[peer];
   cluster.peers.assign(addresses_.begin(), addresses_.begin() + static_cast<std::ptrdiff_t>(founders_));
   cluster.transports = inside_;
+  cluster.election_timeout = election_timeout_;
   if (way_ == "tcp") cluster.key_file = key_file_;
   if (way_ == "tls") {
     const CertificateFiles files = certificate_of(peer);

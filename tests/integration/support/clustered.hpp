@@ -26,6 +26,8 @@ class Clustered {
   /// `way`: for a test of one way alone.
   explicit Clustered(std::size_t peers = 3, std::size_t founders = 0, std::string_view way = {});
 
+  /// For the peers that are opened from now on.
+  void set_election_timeout(std::chrono::milliseconds timeout) noexcept { election_timeout_ = timeout; }
   /// Of a peer; may be changed before it is opened.
   NodeOptions options(std::size_t peer) const;
   /// A client may do everything from now on, at each peer that runs.
@@ -67,6 +69,7 @@ class Clustered {
   std::vector<std::shared_ptr<port::Transport>> inside_;
   std::vector<std::string> addresses_;
   std::size_t founders_;
+  std::chrono::milliseconds election_timeout_ = ClusterOptions().election_timeout;
   mutable std::mutex mutex_;
   mutable std::map<std::uint64_t, CertificateFiles> certificates_;
   std::string key_file_;

@@ -224,5 +224,34 @@ TEST_CASE("a forwarded membership change that is retried at a new leader does no
   for (const PeerStatus& peer : status.peers) CHECK_FALSE(peer.drained);
 }
 
+TEST_CASE("the removal of the leader succeeds although the change of leader overtakes its answer") {
+  testkit::SimCluster cluster({.full_stack = true});
+  for (std::size_t i = 0; i < cluster.size(); ++i) REQUIRE(cluster.start(i));
+  cluster.scheduler().run_for(2s);
+  const std::size_t leader = cluster.leader().value();
+  const std::size_t caller = (leader + 1) % cluster.size();
+  Node& node = cluster.node(caller);
+  REQUIRE(node.create_queue("jobs"));  // opens the connection for forwarding
+  cluster.cut(leader, caller);
+  const auto removed = node.remove_peer(leader + 1);
+  INFO(removed.error().text());
+  CHECK(removed);
+  cluster.heal();
+  cluster.scheduler().run_for(5s);
+  CHECK(node.cluster_status().value().peers.size() == 2);
+  CHECK(node.remove_peer(leader + 1).error() == errc::invalid_argument);
+}
+
+TEST_CASE("a repeated removal of the last voter does not succeed") {
+  testkit::SimCluster cluster({.peers = 1});
+  REQUIRE(cluster.start(0));
+  REQUIRE(cluster.leader().has_value());
+  const auto request =
+      node::make_command(engine::ChangeMembers{.verb = engine::MemberVerb::remove, .peer = PeerId(1)});
+  request->may_have_happened = true;
+  detail::Access::state(cluster.node(0))->service()->call(request);
+  CHECK(request->error.code == errc::outcome_unknown);
+}
+
 }  // namespace
 }  // namespace peerq::test
