@@ -8,6 +8,7 @@ import re
 import select
 import socket
 import ssl
+import sys
 import time
 import urllib.parse
 
@@ -21,7 +22,33 @@ def basic(name, password):
     return {"Authorization": "Basic " + base64.b64encode(f"{name}:{password}".encode()).decode()}
 
 
+def kernel_name(address):
+    host, port = address
+    return f"{int.from_bytes(socket.inet_aton(host), sys.byteorder):08X}:{port:04X}"
+
+
+def wait_until_empty(sockets):
+    """Waits until the kernel holds no data for these sockets, which are pairs of local and remote address."""
+    pending = {(kernel_name(local), kernel_name(remote)) for local, remote in sockets}
+
+    def all_were_seen_empty():
+        # The table can skip rows while other sockets close, so a missing row proves nothing.
+        table = pathlib.Path("/proc/net/tcp").read_text()
+        pending.difference_update(re.findall(r": (\S+) (\S+) \S\S 0+:0+ ", table))
+        return not pending
+
+    harness.wait_until(all_were_seen_empty, "the server to read the uploads")
+
+
+def wait_until_read(clients):
+    """Waits until the server has read all that these clients have sent."""
+    wait_until_empty((client.getsockname(), client.getpeername()) for client in clients)
+    wait_until_empty((client.getpeername(), client.getsockname()) for client in clients)
+
+
 class RefusalTest(ActionTest):
+    """A server logs each code at most once a second, so tests of the same code need separate classes."""
+
     def connect(self, source="127.0.0.1"):
         client = self.enterContext(socket.socket())
         client.settimeout(harness.PATIENCE)
@@ -41,15 +68,6 @@ class RefusalTest(ActionTest):
         response = self.enterContext(http.client.HTTPResponse(client))
         response.begin()
         return response
-
-    def wait_until_all_is_read(self):
-        """Waits until the kernel holds no data of an established connection to the server."""
-        port = urllib.parse.urlsplit(self.server.endpoint).port
-        busy = re.compile(rf":{port:04X} (\S+ )?01 (?!0+:0+ )")
-        deadline = time.monotonic() + harness.PATIENCE
-        while busy.search(pathlib.Path("/proc/net/tcp").read_text()):
-            self.assertLess(time.monotonic(), deadline)
-            time.sleep(0.01)
 
     def log(self):
         return self.server.peers[0].process.output()
@@ -87,30 +105,6 @@ class Secure(RefusalTest):
         self.assertEqual(self.refusals("too_large"), 2)
         self.assertIn("HTTP: refused a request from 127.0.0.1: too_large: status 413", self.log())
 
-    def test_unfinished_uploads_of_one_address_leave_memory_for_the_others(self):
-        url = self.queue()
-        headers = self.server.sign("POST", "/", key=self.server.key._replace(secret="wrong"))
-        uploads = [self.begin("/", 8 * MIB, headers, "127.0.0.2") for _ in range(36)]
-        for upload in uploads:
-            upload.sendall(bytes(8 * MIB - 1))
-        answered, _, _ = select.select(uploads, [], [], harness.PATIENCE)
-        self.assertIn(b"unfinished requests from this address", self.response_of(answered[-1]).read())
-        self.send(url, "x" * MIB)
-        self.assertIn("from 127.0.0.2: memory_limit: status 503", self.log())
-
-    def test_unfinished_uploads_of_many_addresses_are_evicted_for_a_signed_send(self):
-        url = self.queue()
-        headers = self.server.sign("POST", "/", key=self.server.key._replace(secret="wrong"))
-        uploads = [self.begin("/", 8 * MIB, headers, f"127.0.0.{2 + i % 4}") for i in range(32)]
-        for _ in range(8):
-            for upload in uploads:
-                upload.sendall(bytes(MIB - 1))
-        self.wait_until_all_is_read()
-        self.send(url, "x" * MIB)
-        answered, _, _ = select.select(uploads, [], [], harness.PATIENCE)
-        self.assertIn(b"this address has the most", self.response_of(answered[0]).read())
-        self.assertEqual(len(answered), 1)
-
     def test_metrics_and_the_dashboard_share_the_limit_on_wrong_passwords(self):
         def scrape():
             return self.server.request("GET", "/metrics", headers=basic("ann", "a guess")).status
@@ -140,7 +134,36 @@ class Secure(RefusalTest):
         self.assertNotIn(f'update queue "{name_of(url)}"', self.log())
         self.assertIn(f'refused SetQueueAttributes on queue "{name_of(url)}" by user "admin"', self.log())
         self.set(url, DelaySeconds=900)
-        self.assertIn(f'update queue "{name_of(url)}"', self.log())
+        self.server.peers[0].process.wait_for_output(f'update queue "{name_of(url)}"')
+
+
+class OneAddress(RefusalTest):
+    def test_unfinished_uploads_of_one_address_leave_memory_for_the_others(self):
+        url = self.queue()
+        headers = self.server.sign("POST", "/", key=self.server.key._replace(secret="wrong"))
+        uploads = []
+        for _ in range(36):
+            uploads.append(self.begin("/", 8 * MIB, headers, "127.0.0.2"))
+            uploads[-1].sendall(bytes(8 * MIB - 1))
+        answered, _, _ = select.select(uploads, [], [], harness.PATIENCE)
+        self.assertIn(b"unfinished requests from this address", self.response_of(answered[-1]).read())
+        self.send(url, "x" * MIB)
+        self.assertIn("from 127.0.0.2: memory_limit: status 503", self.log())
+
+
+class ManyAddresses(RefusalTest):
+    def test_unfinished_uploads_of_many_addresses_are_evicted_for_a_signed_send(self):
+        url = self.queue()
+        headers = self.server.sign("POST", "/", key=self.server.key._replace(secret="wrong"))
+        uploads = [self.begin("/", 8 * MIB, headers, f"127.0.0.{2 + i % 4}") for i in range(32)]
+        for _ in range(8):
+            for upload in uploads:
+                upload.sendall(bytes(MIB - 1))
+        wait_until_read(uploads)
+        self.send(url, "x" * MIB)
+        answered, _, _ = select.select(uploads, [], [], harness.PATIENCE)
+        self.assertIn(b"this address has the most", self.response_of(answered[0]).read())
+        self.assertEqual(len(answered), 1)
 
 
 class Tls(RefusalTest):
