@@ -21,8 +21,9 @@ class TlsSubject final : public testkit::TransportSubject {
  private:
   std::shared_ptr<port::Transport> make() const {
     const auto files = authority_.issue("both");
-    return make_tcp_transport(
-        {.tls = {files.certificate, files.key, authority_.file()}, .first_byte_time = {}});
+    return make_tcp_transport({.tls = {files.certificate, files.key, authority_.file()},
+                               .first_byte_time = {},
+                               .handshake_time = {}});
   }
 
   test::TemporaryDirectory directory_;

@@ -246,11 +246,11 @@ class Turns(Case, unittest.IsolatedAsyncioTestCase):
         self.assertEqual(jobs.statistics().deleted, 25)
 
     @mock.patch("peerq._turns.RUNNING_MAX", 1)
-    @mock.patch("peerq._turns.DEFAULT_TIMEOUT_SECONDS", 1)
+    @mock.patch("peerq._turns.DEFAULT_TIMEOUT_SECONDS", 2)
     async def test_waiting_sends_learn_that_the_queue_is_full(self) -> None:
         jobs = self.open().queue("jobs", max_messages=1, overflow="block")
         jobs.send("job")
-        sends = [jobs.send_async("job", timeout=1), jobs.send_async("job"), jobs.send_async("job")]
+        sends = [jobs.send_async("job", timeout=2), jobs.send_async("job"), jobs.send_async("job")]
         errors = await asyncio.gather(*sends, return_exceptions=True)
         self.assertEqual(list(map(type, errors)), [peerq.QueueFull] * 3)
 

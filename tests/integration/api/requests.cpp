@@ -90,7 +90,8 @@ TEST_CASE("a request that repeats one whose outcome is gone is unknown, not undo
 TEST_CASE("a request without an answer ends at its timeout, and its message with it (S77)", "[ways]") {
   Opened opened;
   const Queue work = opened.node.create_queue("work").value();
-  const auto outcome = work.request("question", {.timeout = 50ms});
+  // The timeout also limits the send, which must succeed.
+  const auto outcome = work.request("question", {.timeout = 1'500ms});
   // The waiter's timeout races with the message's own deadline.
   CHECK((outcome ? outcome->kind == OutcomeKind::expired : outcome.error() == errc::outcome_unknown));
   REQUIRE(eventually([&] { return work.statistics().value().expired == 1; }));

@@ -8,6 +8,10 @@
 
 namespace peerq::test {
 
+/// A lease that a consumer keeps although the machine stalls for a second. It is extended after half of its
+/// length and counts as lost after nine tenths. Test anything more exact in virtual time.
+inline constexpr std::chrono::milliseconds stall_proof_lease{3'000};
+
 /// Whether `condition` comes true; the limit of 10 s is for a test that fails.
 template <class Condition>
 bool eventually(Condition condition) {

@@ -63,35 +63,18 @@ TEST_CASE("outcomes and exceptions of a handler settle the message", "[api][cons
 
 TEST_CASE("a consumer extends the lease of a handler that takes long (S35)", "[api][consumer][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("orders", {.visibility_timeout = 1s}).value();
+  auto queue = opened.node.create_queue("orders", {.visibility_timeout = stall_proof_lease}).value();
   std::atomic<int> calls = 0;
   std::atomic<bool> lost = false;
   Consumer consumer(queue, [&](const Delivery&, const std::stop_token& lease_lost) {
     ++calls;
-    std::this_thread::sleep_for(2'200ms);
+    std::this_thread::sleep_for(stall_proof_lease + 500ms);
     lost = lease_lost.stop_requested();
   });
   REQUIRE(queue.send("slow"));
   REQUIRE(eventually([&] { return queue.statistics().value().deleted == 1; }));
   CHECK(calls == 1);
   CHECK_FALSE(lost);
-}
-
-TEST_CASE("the token tells that a lease cannot be extended any more (S35, S65)", "[api][consumer][ways]") {
-  Opened opened;
-  auto queue =
-      opened.node.create_queue("orders", {.visibility_timeout = 400ms, .max_lease_time = 400ms}).value();
-  std::atomic<bool> told = false;
-  Consumer consumer(queue, [&](const Delivery& delivery, const std::stop_token& lease_lost) {
-    if (delivery.attempt() > 1) return done;
-    for (int i = 0; i < 400 && !lease_lost.stop_requested(); ++i) std::this_thread::sleep_for(5ms);
-    told = lease_lost.stop_requested();
-    return release;
-  });
-  REQUIRE(queue.send("slow"));
-  REQUIRE(eventually([&] { return queue.statistics().value().deleted == 1; }));
-  CHECK(told);
-  CHECK(consumer.statistics().leases_lost == 1);
 }
 
 TEST_CASE("stopping a consumer releases what was not begun, uncounted", "[api][consumer][ways]") {

@@ -168,7 +168,7 @@ TEST_CASE("api consumer: a message that is rejected leaves the later ones leased
 
 TEST_CASE("api consumer: those behind a message whose lease is lost are not handled before it (S44, S65)",
           "[api][consumer][ways]") {
-  const Line line({.visibility_timeout = 1s, .max_lease_time = 1s});
+  const Line line({.visibility_timeout = stall_proof_lease, .max_lease_time = stall_proof_lease});
   line.send(1, 4);
   Seen seen;
   std::atomic<bool> told = false;
@@ -177,10 +177,9 @@ TEST_CASE("api consumer: those behind a message whose lease is lost are not hand
                     [&](const Delivery& delivery, const std::stop_token& lease_lost) {
                       const Seen::Handling handling(seen, delivery);
                       if (delivery.body() == "2" && delivery.attempt() == 1) {
-                        for (int i = 0; i < 2'000 && delivery.lease_left() > 0ms; ++i)
-                          std::this_thread::sleep_for(1ms);
-                        told = lease_lost.stop_requested();
-                        std::this_thread::sleep_for(100ms);
+                        told = eventually([&] { return lease_lost.stop_requested(); });
+                        // The server's lease ends later, by as long as the receive took to reach it.
+                        std::this_thread::sleep_for(delivery.lease_left() + 1s);
                       }
                       if (delivery.body() > "2")
                         counted = std::max<std::uint32_t>(counted, delivery.receive_count());
@@ -196,7 +195,7 @@ TEST_CASE("api consumer: those behind a message whose lease is lost are not hand
 
 TEST_CASE("api consumer: while one of a group is handled the leases of all behind it are extended (S35, S44)",
           "[api][consumer][ways]") {
-  const Line line({.visibility_timeout = 1500ms});
+  const Line line({.visibility_timeout = stall_proof_lease});
   line.send(1, 4);
   Seen seen;
   std::atomic<std::uint32_t> attempts = 0;
@@ -230,7 +229,7 @@ TEST_CASE("api consumer: a long group leaves handlers to the others", "[api][con
 
 TEST_CASE("api consumer: a delete that fails leaves those behind it for later (S44)",
           "[api][consumer][ways]") {
-  const Line line({.visibility_timeout = 1s});
+  const Line line({.visibility_timeout = stall_proof_lease});
   line.send(1, 3);
   Seen seen;
   std::atomic<int> errors = 0;

@@ -89,7 +89,7 @@ TEST_CASE("a last attempt waits in the queue for running handlers", "[api][consu
 TEST_CASE("a last attempt does not wait for a hung handler that has lost its lease", "[api][consumer]") {
   Opened opened;
   const Queue queue =
-      opened.node.declare_queue("jobs", {.visibility_timeout = 500ms, .max_receives = 2}).value();
+      opened.node.declare_queue("jobs", {.visibility_timeout = 1'500ms, .max_receives = 2}).value();
   REQUIRE(queue.send("hangs once"));
   std::latch may_finish(1);
   const Consumer consumer(queue, {.concurrency = 2, .extend = false}, [&](const Delivery& delivery) {

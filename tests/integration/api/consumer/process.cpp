@@ -99,7 +99,7 @@ TEST_CASE("a message that crashes the process does not take prefetched ones with
   {
     auto node = Node::open({.data_dir = data}).value();
     const QueueOptions options{
-        .visibility_timeout = 1s, .max_receives = max_receives, .dead_letter_queue = "dead"};
+        .visibility_timeout = 2s, .max_receives = max_receives, .dead_letter_queue = "dead"};
     auto queue = node.create_queue("jobs", options).value();
     REQUIRE(queue.send("poison"));
     for (int i = 0; i < 8; ++i) REQUIRE(queue.send("good"));
@@ -118,7 +118,7 @@ TEST_CASE("a message that crashes the process does not take concurrent ones with
   const std::string data = directory.inside("data");
   {
     auto node = Node::open({.data_dir = data}).value();
-    const QueueOptions options{.visibility_timeout = 1s, .max_receives = 3, .dead_letter_queue = "dead"};
+    const QueueOptions options{.visibility_timeout = 2s, .max_receives = 3, .dead_letter_queue = "dead"};
     auto queue = node.create_queue("jobs", options).value();
     REQUIRE(queue.send_all(std::vector<Message>{{"good"}, {"poison"}, {"good"}, {"good"}}));
     REQUIRE(node.close());

@@ -53,17 +53,21 @@ struct UntilStopped {
 
 TEST_CASE("leases are extended and tokens stopped while a callback blocks (S65)", "[api][consumer][ways]") {
   Opened opened;
-  auto queue =
-      opened.node.create_queue("jobs", {.visibility_timeout = 1'500ms, .max_lease_time = 2'200ms}).value();
+  const QueueOptions options{.visibility_timeout = stall_proof_lease,
+                             .max_lease_time = stall_proof_lease + 1s};
+  auto queue = opened.node.create_queue("jobs", options).value();
   std::atomic<bool> begun = false;
   std::atomic<bool> extended = false;
   std::atomic<bool> told = false;
   Consumer consumer(queue, [&](const Delivery& delivery, const std::stop_token& stop) {
     if (begun.exchange(true)) return done;
     const auto first_end = std::chrono::steady_clock::now() + delivery.lease_left();
-    while (!stop.stop_requested()) std::this_thread::sleep_for(1ms);
-    extended = std::chrono::steady_clock::now() + delivery.lease_left() > first_end + 100ms &&
-               delivery.lease_left() > 0ms;
+    while (!stop.stop_requested()) {
+      const auto now = std::chrono::steady_clock::now();
+      const auto left = delivery.lease_left();
+      if (left > 0ms && now + left > first_end + 100ms) extended = true;
+      std::this_thread::sleep_for(1ms);
+    }
     told = true;
     return done;
   });

@@ -1,0 +1,121 @@
+// When a consumer extends its leases, and when it tells a handler that a lease is lost, in virtual time.
+
+#include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
+#include <chrono>
+#include <optional>
+#include <stop_token>
+#include <string_view>
+
+#include "peerq/consumer.hpp"
+#include "peerq/testkit/cluster.hpp"
+
+namespace peerq::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+/// A test that constructs it runs three times: on a node, with a spread queue, and through a client.
+class LeaseScene {
+ public:
+  LeaseScene() {
+    way_ = GENERATE("node", "spread", "client");
+    REQUIRE(cluster_.start(0));
+    REQUIRE(cluster_.leader().has_value());
+    REQUIRE(node().add_user("admin", {.administrator = true}));
+    if (way_ == "client") client_.emplace(cluster_.connect("admin", {0}).value());
+  }
+
+  Queue create_queue(QueueOptions options) {
+    if (way_ == "spread") options.placement = QueuePlacement::spread;
+    if (client_) return client_->create_queue("orders", options).value();
+    return node().create_queue("orders", options).value();
+  }
+  std::string_view way() const { return way_; }
+  Node& node() { return cluster_.node(0); }
+  void run_for(Milliseconds time) { cluster_.scheduler().run_for(time); }
+
+ private:
+  std::string_view way_;
+  testkit::SimCluster cluster_{{.peers = 1, .full_stack = true, .spread = true}};
+  std::optional<Client> client_;
+};
+
+/// The handler of the first delivery works until its token is stopped.
+void check_token_stops_in_time(const QueueOptions& options, const ConsumerOptions& consuming) {
+  LeaseScene scene;
+  INFO(scene.way());
+  const Queue queue = scene.create_queue(options);
+  bool is_stopped = false;
+  Milliseconds left{0};
+  const Consumer consumer(queue, consuming, [&](const Delivery& delivery, const std::stop_token& lease_lost) {
+    if (delivery.attempt() > 1) return done;
+    for (int i = 0; i < 2'000 && !lease_lost.stop_requested(); ++i) scene.run_for(2ms);
+    left = delivery.lease_left();
+    is_stopped = lease_lost.stop_requested();
+    return release;
+  });
+  REQUIRE(queue.send("slow", {.group_id = options.type == QueueType::fifo ? "group" : ""}));
+  scene.run_for(5s);
+  CHECK(queue.statistics().value().deleted == 1);
+  CHECK(is_stopped);
+  CHECK(left > 0ms);
+  CHECK(consumer.statistics().leases_lost == 1);
+}
+
+TEST_CASE("without extension the token is stopped before the lease ends (S65)") {
+  check_token_stops_in_time({.visibility_timeout = 1s}, {.extend = false});
+}
+
+TEST_CASE("the token is stopped before a lease reaches max_lease_time (S35, S65)") {
+  QueueOptions options{.visibility_timeout = 2s};
+  options.max_lease_time = GENERATE(2'000ms, 2'225ms);
+  options.type = GENERATE(QueueType::standard, QueueType::fifo);
+  if (options.type == QueueType::fifo) options.deduplication_scope = DeduplicationScope::group;
+  check_token_stops_in_time(options, {});
+}
+
+TEST_CASE("leases are extended by their own length after the queue's was lowered (S35)") {
+  LeaseScene scene;
+  INFO(scene.way());
+  const Queue queue = scene.create_queue({.visibility_timeout = 30s});
+  bool is_lost = false;
+  int calls = 0;
+  const auto handler = [&](const Delivery& delivery, const std::stop_token& lease_lost) {
+    if (delivery.body() == "quick") return;
+    ++calls;
+    scene.run_for(2s);
+    is_lost = lease_lost.stop_requested();
+  };
+  const Consumer consumer(queue, {.concurrency = 2}, handler);
+  REQUIRE(queue.send("quick"));
+  scene.run_for(1s);
+  REQUIRE(queue.statistics().value().deleted == 1);
+  QueueOptions lowered = queue.options().value();
+  lowered.visibility_timeout = 800ms;
+  REQUIRE(scene.node().update_queue("orders", lowered));
+  REQUIRE(queue.send("slow"));
+  scene.run_for(4s);
+  CHECK(queue.statistics().value().deleted == 2);
+  CHECK(calls == 1);
+  CHECK_FALSE(is_lost);
+}
+
+TEST_CASE("a longer lease that a handler asked for is not cut short (S35)") {
+  LeaseScene scene;
+  INFO(scene.way());
+  const Queue queue = scene.create_queue({.visibility_timeout = 400ms});
+  Milliseconds left{0};
+  const Consumer consumer(queue, [&](const Delivery& delivery) {
+    CHECK(delivery.extend(60s));
+    scene.run_for(600ms);
+    left = delivery.lease_left();
+  });
+  REQUIRE(queue.send("slow"));
+  scene.run_for(2s);
+  CHECK(queue.statistics().value().deleted == 1);
+  CHECK(left > 59s);
+}
+
+}  // namespace
+}  // namespace peerq::test
