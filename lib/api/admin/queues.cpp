@@ -24,7 +24,7 @@ namespace {
 
 /// Returns `options` with the values that `named` gives.
 QueueOptions with_declared(QueueOptions options, const QueueDeclaration& named) {
-  for (const QueueOption& option : queue_option_table()) option.field.apply(named, options);
+  for (const auto& option : detail::queue_option_table()) option.field.apply(named, options);
   return options;
 }
 
