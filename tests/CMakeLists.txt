@@ -24,7 +24,7 @@ peerq_test_suite(unit RECURSE THREADS "adapters/calendar/times|node/remote/|adap
 peerq_test_suite(conformance RECURSE COMPUTES release THREADS "transport_")
 if(NOT PEERQ_SANITIZE MATCHES "thread") # these have one thread
   peerq_test_suite(sim RECURSE PROGRAM peerq_sim_tests)
-  peerq_test_suite(model RECURSE COMPUTES always)
+  peerq_test_suite(model RECURSE COMPUTES always TIMEOUT 300)
 endif()
 peerq_test_suite(integration RECURSE TIMEOUT 300 WAYS ${ways} USUAL_WAYS ${usual_ways})
 if(NOT PEERQ_SANITIZE MATCHES "thread") # it replaces operator new

@@ -16,14 +16,18 @@ function(peerq_compatibility_test name)
 endfunction()
 
 set(program $<TARGET_FILE:compatibility>)
+set(compiler "${CMAKE_CXX_COMPILER}"
+  "-I$<JOIN:$<REMOVE_DUPLICATES:$<TARGET_PROPERTY:compatibility,INCLUDE_DIRECTORIES>>,$<SEMICOLON>-I>")
 foreach(release first second third)
   peerq_compatibility_test("a node's directory of the ${release} release opens whole"
     ${release} node ${program})
   peerq_compatibility_test("a cluster's directories of the ${release} release open whole"
     ${release} cluster ${program})
   peerq_compatibility_test("the examples of the ${release} release compile unchanged"
-    ${release} examples "${CMAKE_CXX_COMPILER}"
-    "-I$<JOIN:$<REMOVE_DUPLICATES:$<TARGET_PROPERTY:compatibility,INCLUDE_DIRECTORIES>>,$<SEMICOLON>-I>")
+    ${release} joined ${compiler})
+  set(name "each example of the ${release} release compiles alone")
+  peerq_compatibility_test("${name}" ${release} examples ${compiler})
+  set_tests_properties("compatibility: ${name}" PROPERTIES LABELS matrix)
 endforeach()
 foreach(release second third)
   peerq_compatibility_test("a backup of the ${release} release is restored whole"

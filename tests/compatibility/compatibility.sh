@@ -3,10 +3,11 @@
 # Usage: compatibility.sh RELEASE node|cluster PROGRAM
 #        compatibility.sh RELEASE backup PROGRAM
 #        compatibility.sh RELEASE export PROGRAM TOOL CLOCK_PRELOAD
-#        compatibility.sh RELEASE examples COMPILER FLAGS...
+#        compatibility.sh RELEASE examples|joined COMPILER FLAGS...
 #        compatibility.sh RELEASE c COMPILER LIBRARY
 #        compatibility.sh RELEASE python LIBRARY
-# RELEASE is first, second or third.
+# RELEASE is first, second or third. `joined` compiles most examples as one unit, which is much quicker, but
+# lets one example use the headers of another.
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
 case $1 in
@@ -20,23 +21,34 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 cd "$work"
 case $name in
-  c | python) archive=examples ;;
+  c | python | joined) archive=examples ;;
   *) archive=$name ;;
 esac
 tar -xzf "$golden/$archive.tar.gz" --no-same-owner
-[ "$archive" = "$name" ] || git apply "$golden/corrections.patch"
+case $name in c | python) git apply "$golden/corrections.patch" ;; esac
 
 # The build compiles the current examples, so those that have not changed since the release are skipped.
 is_current() { diff -rq "$1" "$here/../../$1" >/dev/null 2>&1; }
 
-if [ "$name" = examples ]; then
+fits_in_namespace() { ! grep -qE '^(#include "|template <>|namespace peerq)' "$1"; }
+
+if [ "$name" = examples ] || [ "$name" = joined ]; then
+  compile() { "$@" -std=c++20 -fsyntax-only -DEMAIL_SERVER='"server.py"'; }
+  : >headers.hpp
+  echo '#include "headers.hpp"' >joined.cpp
   # The demo has many small sources; as one unit it takes a tenth of the time.
   is_current $demo || printf '#include "%s"\n' $demo/*.cpp >demo.cpp
   for source in examples/*.cpp examples/email/*.cpp examples/standalone/*.cpp demo.cpp; do
     if [ ! -e "$source" ] || is_current "$source"; then continue; fi
     echo "$source"
-    "$@" -std=c++20 -fsyntax-only -DEMAIL_SERVER='"server.py"' "$source"
+    if [ "$name" = joined ] && fits_in_namespace "$source"; then
+      grep '^#include <' "$source" >>headers.hpp
+      printf 'namespace example_%s {\n#include "%s"\n}\n' "$(wc -l <joined.cpp)" "$source" >>joined.cpp
+    else
+      compile "$@" "$source"
+    fi
   done
+  compile "$@" -Wno-return-type joined.cpp # in a namespace, `main` is an ordinary function
 elif [ "$name" = c ]; then
   # With the release's header, it is the binary that a user has. With the current one, it is a rebuild.
   "$1" -std=c99 -D_GNU_SOURCE -I"$here/../../include" -Werror -fsyntax-only tests/c/*.c

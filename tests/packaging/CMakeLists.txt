@@ -21,8 +21,13 @@ function(peerq_packaging_test name step)
   endif()
   add_test(NAME "packaging: ${name}"
     COMMAND "${script}" "${PROJECT_SOURCE_DIR}" "${PROJECT_BINARY_DIR}" ${step})
+  # The shared library needs another build of all sources, so it is left to ./run soak --only matrix.
+  set(label packaging)
+  if("installed_shared" IN_LIST ARGN)
+    set(label matrix)
+  endif()
   set_tests_properties("packaging: ${name}" PROPERTIES
-    LABELS packaging TIMEOUT 1200 PROCESSORS ${thirds}
+    LABELS ${label} TIMEOUT 1200 PROCESSORS ${thirds}
     ENVIRONMENT "CXX=${CMAKE_CXX_COMPILER};CCACHE_NOHASHDIR=1" ${ARGN})
 endfunction()
 
@@ -49,9 +54,9 @@ peerq_packaging_test("the Debian packages have the library's files and dependenc
   FIXTURES_REQUIRED installed_shared)
 # Other combinations of the same steps are left to ./run soak --only matrix.
 peerq_packaging_test("FetchContent builds a minimal peerq, which refuses what was left out" minimal_shared
-  LABELS matrix FIXTURES_REQUIRED installed_shared)
+  FIXTURES_REQUIRED installed_shared)
 peerq_packaging_test("pkg-config gives a program the shared library" pkg_config_shared
-  LABELS matrix FIXTURES_REQUIRED installed_shared)
+  FIXTURES_REQUIRED installed_shared)
 peerq_packaging_test("add_subdirectory gives the same targets" add_subdirectory LABELS matrix)
 peerq_packaging_test("FetchContent builds the static library and the README's first program" fetch_static
   LABELS matrix FIXTURES_SETUP fetched_static)

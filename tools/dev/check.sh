@@ -36,7 +36,12 @@ xargs "$python" tools/dev/check_steps.py <"$work/sources" >>"$findings" ||
 
 # The lint tree gives clang-tidy its translation units and the generated headers.
 progress headers
-if (build lint peerq_wire_generated peerq_headers_public); then
+headers=peerq_headers_public
+if [ -n "$since" ] && git -c safe.directory="$root" diff --quiet "$since" -- include 2>/dev/null &&
+  [ -z "$(git -c safe.directory="$root" ls-files -o --exclude-standard include)" ]; then
+  headers=
+fi
+if (build lint peerq_wire_generated $headers); then
   progress lint
   # Beside the compiler's cache: for all trees and clones, too.
   tidy_cache=${XDG_CACHE_HOME:-${HOME:-$builds}/.cache}/peerq/tidy

@@ -140,6 +140,8 @@ soak_quick() {
     printf 'add_test("soak %s" "%s" "%s" %s %s)\n' \
       "$name" "$root/tools/dev/soak_one.sh" "$(bin_dir release)" "$name" "$(soak_amount "$name" 3)"
     echo "set_tests_properties(\"soak $name\" PROPERTIES LABELS soak TIMEOUT 900 PROCESSORS 2)"
+    # The longest one starts first.
+    [ "$name" != sim ] || echo 'set_tests_properties("soak sim" PROPERTIES COST 100)'
     # It checks limits on real time.
     [ "$name" != partition ] || echo 'set_tests_properties("soak partition" PROPERTIES RUN_SERIAL TRUE)'
   done >"$directory/CTestTestfile.cmake"

@@ -54,11 +54,14 @@ filter_expression() {
   fi
 }
 
-# test_directory DIRECTORY ARGUMENTS...: runs ctest, and adds the result to $status, $steps and $summaries.
+# test_directory DIRECTORY ARGUMENTS...: runs ctest, and adds the result to $status, $steps, $failures and
+# $summaries.
 test_directory() {
   run_ctest "$@" --output-log "$1/report" || status=1
   steps=$((steps + $(random_steps "$1/Testing/Temporary/LastTest.log")))
-  [ ! -f "$1/report" ] || summaries=$(echo "$summaries" && summary "$1/report")
+  [ -f "$1/report" ] || return 0
+  failures=$(echo "$failures" && failed_output "$1/report")
+  summaries=$(echo "$summaries" && summary "$1/report")
 }
 
 # A filter also reaches the tests that a plain run leaves out.
@@ -72,19 +75,30 @@ test_filtered() {
   test_directory "$builds/test" "$@"
 }
 
-# Many tests mostly wait, so the sanitized trees are built while the release tree is tested.
+# While compilers write to a disk, one sync can take longer than a test's lease. The tests' files then go to
+# memory, unless it is small or cannot hold programs, as in most containers.
+keep_test_files_in_memory() {
+  [ -z "${TMPDIR:-}" ] && [ -w /dev/shm ] || return 0
+  ! grep -q ' /dev/shm .*noexec' /proc/mounts || return 0
+  free_gib=$(df -Pk /dev/shm | awk 'NR == 2 { print int($4 / 1048576) }')
+  [ "$free_gib" -lt 4 ] || export TMPDIR=/dev/shm
+}
+
+# Many tests mostly wait, so the sanitized trees and the soak programs are built beside them.
 test_everything() {
-  (
-    niceness=15
-    for sanitizer in $sanitizers; do build "$sanitizer"; done
-  ) >/dev/null 2>&1 &
-  building=$!
+  keep_test_files_in_memory
+  for sanitizer in $sanitizers; do
+    (niceness=15 && build "$sanitizer") >/dev/null 2>&1 &
+  done
   join_trees "$builds/test" release
   test_directory "$builds/test" -LE '^matrix$'
-  wait "$building" || true # the next line reports a failure
+  wait # the next line reports a failure
   for sanitizer in $sanitizers; do build "$sanitizer"; done
+  (niceness=15 && build release peerq_soak) >/dev/null 2>&1 &
   join_trees "$builds/test_sanitized" $sanitizers
   test_directory "$builds/test_sanitized" -LE '^matrix$'
+  wait
+  build release peerq_soak
 }
 
 run_test() {
@@ -102,7 +116,7 @@ run_test() {
   [ -z "$all" ] || [ -z "$plant" ] || wrong_usage "test: --all takes no planted bug"
   need build test examples ${all:+clang file_systems package clients}
   [ -z "$all" ] || unpack_prometheus
-  status=0 && steps=0 && summaries=
+  status=0 && steps=0 && failures= && summaries=
   build "$(preset_for release)"
   if [ -n "$filter" ]; then
     test_filtered
@@ -117,7 +131,7 @@ run_test() {
     echo "run: a run of all tests has at least $steps_min random command steps" >&2
     status=1
   fi
-  [ "$steps" -eq 0 ] || echo "$summaries"
+  [ "$steps" -eq 0 ] || echo "$failures$summaries"
   return $status
 }
 
@@ -125,6 +139,18 @@ run_test() {
 random_steps() {
   cat "$1" 2>/dev/null | awk '/^model .*: steps [0-9]+ /{ sub(/.*: steps /, ""); sum += $1 }
     END { print sum + 0 }'
+}
+
+# The last lines of each failed test, once more: a CI service may keep only the end of the output.
+failed_output() {
+  awk '/^ *Start +[0-9]+: |^ *[0-9]+\/[0-9]+ Test +#|^[0-9]+% tests passed/ {
+      for (line = count > 20 ? count - 20 : 0; line < count; ++line) print lines[line]
+      count = 0
+      failed = /Test +#.*\*\*\*/
+      if (failed) print
+      next
+    }
+    failed && NF > 0 && !/^\[[A-Z_]+\]$/ { lines[count++] = $0 }' "$1"
 }
 
 # ctest's closing lines, once more: they end the report.
