@@ -177,7 +177,8 @@ TEST_CASE("api consumer: those behind a message whose lease is lost are not hand
                     [&](const Delivery& delivery, const std::stop_token& lease_lost) {
                       const Seen::Handling handling(seen, delivery);
                       if (delivery.body() == "2" && delivery.attempt() == 1) {
-                        told = eventually([&] { return lease_lost.stop_requested(); });
+                        told = eventually([&] { return lease_lost.stop_requested(); }) &&
+                               delivery.lease_left() > 0ms;
                         // The server's lease ends later, by as long as the receive took to reach it.
                         std::this_thread::sleep_for(delivery.lease_left() + 1s);
                       }

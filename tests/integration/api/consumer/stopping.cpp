@@ -62,12 +62,9 @@ TEST_CASE("leases are extended and tokens stopped while a callback blocks (S65)"
   Consumer consumer(queue, [&](const Delivery& delivery, const std::stop_token& stop) {
     if (begun.exchange(true)) return done;
     const auto first_end = std::chrono::steady_clock::now() + delivery.lease_left();
-    while (!stop.stop_requested()) {
-      const auto now = std::chrono::steady_clock::now();
-      const auto left = delivery.lease_left();
-      if (left > 0ms && now + left > first_end + 100ms) extended = true;
-      std::this_thread::sleep_for(1ms);
-    }
+    while (!stop.stop_requested()) std::this_thread::sleep_for(1ms);
+    extended = std::chrono::steady_clock::now() + delivery.lease_left() > first_end + 100ms &&
+               delivery.lease_left() > 0ms;
     told = true;
     return done;
   });
