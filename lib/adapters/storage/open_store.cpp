@@ -317,7 +317,7 @@ Result<void> DirectoryStore::find_identity(const port::StoreOptions& options, st
 
 Result<void> DirectoryStore::create(const port::StoreOptions& options, port::Entropy& entropy) {
   // Another program may have filled the disk since it was inspected. A replica without its reserve could not
-  // write its log, so its calls would time out instead of being refused.
+  // be sure to write its log or its checkpoints.
   if (options.has_only_data && !space_->complete_reserve()) {
     if (!directory_.holds_data()) (void)directory_.remove_partial_files();
     return Error(errc::storage_full,

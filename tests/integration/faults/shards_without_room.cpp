@@ -23,10 +23,15 @@ using namespace std::chrono_literals;
 struct CrowdedDisk {
   CrowdedDisk() { node.create_queue("orders").value().send("kept").value(); }
 
-  /// A hook by which another program fills the disk at its `count`th call.
+  /// A hook by which another program fills the disk at its `count`th call. What it leaves is enough for the
+  /// empty files of a store, but not for their reserves.
   std::function<void()> fill_at(int count) const {
     return [this, count]() mutable {
-      if (--count == 0) disk.fill();
+      if (--count != 0) return;
+      const std::string spare = scratch / "disk/spare";
+      std::ofstream(spare) << std::string(128 << 10, 's');
+      disk.fill();
+      std::filesystem::remove(spare);
     };
   }
   void restart() {
