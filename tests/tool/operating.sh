@@ -4,7 +4,7 @@
 # steps: declared bad_declarations declared_in_cluster reloading paths bad_values audit cluster_audit
 # steps: monitor_right own_password password_files mounted_secrets root traps
 # steps: refused_at_start refused_at_reload early_clients source_chains declared_placement declared_warnings
-# steps: invisible_characters piped_passwords singular
+# steps: invisible_characters piped_passwords singular reloaded_local_address
 . "$(dirname "$0")/common.sh"
 
 PEERQ_SERVER=shm://$work/socket
@@ -252,6 +252,15 @@ refused_at_start() {
     "$tool" --dir data export | diff before - || fail "the queues were changed with $*"
   }
   for_bad_settings refused
+}
+
+# A peer holds its own local address, which a restart would free.
+reloaded_local_address() {
+  configure "peer = $PEERQ_SERVER" "local = $PEERQ_SERVER=shm://$work/near"
+  start
+  reload 'info  *reloaded conf'
+  configure "peer = $PEERQ_SERVER" "local = $PEERQ_SERVER=shm://$work/missing/near"
+  reload 'conf:4: .*; the file was not reloaded'
 }
 
 refused_at_reload() {
