@@ -17,6 +17,9 @@ function(peerq_lower_optimization variable option)
 endfunction()
 
 peerq_lower_optimization(PEERQ_COLD_OPTIONS -Og)
+if(PEERQ_TEST_SAMPLE) # for the other code, -O0 would add more time to the tests than it saves in the build
+  set(PEERQ_COLD_OPTIONS -O0)
+endif()
 # With -O3, the adapters take a third longer to compile and save at most 2 % of a message's instructions.
 peerq_lower_optimization(PEERQ_ADAPTER_OPTIONS -O2)
 

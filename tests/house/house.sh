@@ -374,6 +374,12 @@ test_tests() {
   expect 1 '^status 0$' status_of ${test% --all} --fast
   expect 1 '^status 0$' status_of $test model
 
+  program ctest 'echo "model naive: steps 5 entries 1" >"$2/Testing/Temporary/LastTest.log"
+    printf "%s\\n" "1/2 Test #1: a ...***Failed" "why it failed" "2/2 Test #2: b ... Passed" "why it passed" \
+      >"$2/report"'
+  expect 1 '^why it failed$' ${test% --all}
+  expect 0 'why it passed' ${test% --all}
+
   # Only --all, or a filter that selects them, runs the tests with outside clients and needs their packages.
   echo 'need() { echo "needs $*"; }' >>tools/dev/packages.sh
   program ctest 'case "$*" in

@@ -98,8 +98,8 @@ soak_planted() {
   exec "$root/tools/dev/planted.sh" "$root" "$(bin_dir plants)" $(plants_of_this_version)
 }
 
-# What CI leaves out: every API and cluster test on every transport, more ways to build inside another
-# project, other platforms, and all tests with the thread sanitizer and with all checks of the others.
+# What CI leaves out: every API and cluster test on every transport, the shared library, more ways to build
+# inside another project, other platforms, and all tests with each sanitizer and all its checks.
 soak_matrix() {
   began=$(date +%s)
   need examples clang package file_systems gcc11 arm64 image image_test network

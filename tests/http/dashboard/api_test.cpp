@@ -130,7 +130,7 @@ TEST_CASE("dashboard: the throttle counts the failures of each address in a wind
   CHECK(throttle.admit("a", start + LoginThrottle::window));
 }
 
-TEST_CASE("dashboard: sessions expire and are bounded") {
+TEST_CASE("dashboard: sessions expire and are bounded", "[heavy]") {
   Sessions sessions;
   const http::dashboard::Instant start;
   const std::string other = sessions.open(2, start).value();

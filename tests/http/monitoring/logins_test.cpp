@@ -126,7 +126,7 @@ TEST_CASE("http logins: wrong passwords of one user do not lock out another at t
   CHECK(scrape_as(served, "bob:secret").status == 200);
 }
 
-TEST_CASE("http logins: an address that keeps changing the user name is throttled") {
+TEST_CASE("http logins: an address that keeps changing the user name is throttled", "[heavy]") {
   ServedNode served;
   served.node.add_user("bob", {.password = "secret"}).value();
   REQUIRE(scrape_as(served, "bob:secret").status == 200);
@@ -142,7 +142,7 @@ TEST_CASE("http logins: an address that keeps changing the user name is throttle
   CHECK(scrape_as(served, "bob:secret").status == 200);  // it is remembered
 }
 
-TEST_CASE("http logins: a device cookie lets only its user past a throttled address") {
+TEST_CASE("http logins: a device cookie lets only its user past a throttled address", "[heavy]") {
   ServedNode served;
   for (const char* name : {"ann", "bob"}) served.node.add_user(name, {.password = "secret"}).value();
   std::string cookie = device_cookie_of(dashboard_login(served, "ann", "secret"));
@@ -181,7 +181,7 @@ TEST_CASE("http logins: a device cookie lets only its user past a throttled addr
   }
 }
 
-TEST_CASE("http logins: a scraper passes a throttled address for as long as it keeps scraping") {
+TEST_CASE("http logins: a scraper passes a throttled address for as long as it keeps scraping", "[heavy]") {
   using http::monitoring::BasicLogin;
   ServedNode served;
   served.node.add_user("eye", {.password = "secret"}).value();

@@ -40,7 +40,7 @@ TEST_CASE("a schedule sends again and again, also after a restart (S79)", "[ways
   CHECK(again.schedules().value().empty());
 }
 
-TEST_CASE("schedules are listed without what they send, however large that is (S79)", "[ways]") {
+TEST_CASE("schedules are listed without what they send, however large that is (S79)", "[ways][heavy]") {
   Opened opened;
   const std::size_t size = 12 * 1024 * 1024;
   const Queue work = opened.node.create_queue("work", {.max_message_size = size}).value();
@@ -52,7 +52,7 @@ TEST_CASE("schedules are listed without what they send, however large that is (S
   CHECK(schedules->size() == count);
 }
 
-TEST_CASE("the limit of schedules is one for queues of every durability (S79)") {
+TEST_CASE("the limit of schedules is one for queues of every durability (S79)", "[heavy]") {
   Opened opened;
   const Queue memory = opened.node.create_queue("memory", {.durability = Durability::memory}).value();
   const Queue work = opened.node.create_queue("work").value();

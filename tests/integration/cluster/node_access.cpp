@@ -68,7 +68,7 @@ void await_steady_routes(Clustered& cluster, const UserIdentity& user) {
   }
 }
 
-TEST_CASE("cluster user handle: rights hold and receipts work at every peer", "[cluster]") {
+TEST_CASE("cluster user handle: rights hold and receipts work at every peer", "[cluster][heavy]") {
   Clustered cluster;
   open_with_slow_elections(cluster);
   Node& leader = cluster.node(cluster.leader());

@@ -134,7 +134,7 @@ class Greedy {
 
 }  // namespace
 
-TEST_CASE("faults: a client that never reads", "[faults]") {
+TEST_CASE("faults: a client that never reads", "[faults][heavy]") {
   SECTION("and asks for more than is kept for it is dropped") {
     Besieged besieged(12, large_body);
     const PeakMemory memory;
@@ -160,7 +160,7 @@ TEST_CASE("faults: a client that never reads", "[faults]") {
   }
 }
 
-TEST_CASE("faults: a client that reads is shown more than one answer may hold", "[faults]") {
+TEST_CASE("faults: a client that reads is shown more than one answer may hold", "[faults][heavy]") {
   Besieged besieged(6, large_body);
   const auto page = besieged.client.open_queue("hoard").value().list();
   REQUIRE(page);

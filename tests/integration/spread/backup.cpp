@@ -79,7 +79,7 @@ TEST_CASE("a backup has all spread queues, and its restore makes their receipts 
   CHECK(inspect(directory.inside("restored"), {.check = true}).value().damage_count == 0);
 }
 
-TEST_CASE("a backup has each message once while messages move between shards (S41, S84)", "[backup]") {
+TEST_CASE("a backup has each message once while messages move between shards (S41, S84)", "[backup][heavy]") {
   const QueuePlacement placement = GENERATE(QueuePlacement::shared, QueuePlacement::spread);
   OpenedNode opened;
   const Queue dead = opened.node.create_queue("dead", {.placement = placement}).value();

@@ -116,8 +116,8 @@ class Blunt {
 
 }  // namespace
 
-TEST_CASE(
-    "server: nine thousand receives that wait do not keep their client's other calls from being heard") {
+TEST_CASE("server: nine thousand receives that wait do not keep their client's other calls from being heard",
+          "[heavy]") {
   std::atomic<int> served{0};
   const BoundedServer at;
   Client client = Client::connect(at.server.addresses()).value();
@@ -184,7 +184,8 @@ TEST_CASE("server: a client that sends faster than the node writes is made to wa
   CHECK(queue.statistics().value().ready == 2 + said);
 }
 
-TEST_CASE("server: receives that bring more than a connection holds are answered one after the other") {
+TEST_CASE("server: receives that bring more than a connection holds are answered one after the other",
+          "[heavy]") {
   std::atomic<int> received{0};
   const BoundedServer at;
   Client client = Client::connect(at.server.addresses()).value();
