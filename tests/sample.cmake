@@ -9,7 +9,7 @@ set(peerq_sample_paths
   "integration/(api|cluster|process|support|transport)/"
   "integration/faults/(failover|network|slow_reader)"
   "integration/spread/(backup|cluster|consumer|rights|spreading)"
-  "integration/storage/(backup\\.|journal_at_close|shrinking)"
+  "integration/storage/(backup\\.|journal_at_close)"
   "http/")
 if(PEERQ_SANITIZE MATCHES "address") # the decoders read what other processes wrote
   list(APPEND peerq_sample_paths "unit/adapters/wire/")

@@ -87,9 +87,10 @@ keep_test_files_in_memory() {
 # Many tests mostly wait, so the sanitized trees and the soak programs are built beside them.
 test_everything() {
   keep_test_files_in_memory
-  for sanitizer in $sanitizers; do
-    (niceness=15 && build "$sanitizer") >/dev/null 2>&1 &
-  done
+  (
+    niceness=15
+    for sanitizer in $sanitizers; do build "$sanitizer"; done
+  ) >/dev/null 2>&1 &
   join_trees "$builds/test" release
   test_directory "$builds/test" -LE '^matrix$'
   wait # the next line reports a failure
@@ -131,7 +132,7 @@ run_test() {
     echo "run: a run of all tests has at least $steps_min random command steps" >&2
     status=1
   fi
-  [ "$steps" -eq 0 ] || echo "$failures$summaries"
+  [ "$steps" -eq 0 ] && [ -z "$failures" ] || echo "$failures$summaries"
   return $status
 }
 

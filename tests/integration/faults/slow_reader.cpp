@@ -160,7 +160,7 @@ TEST_CASE("faults: a client that never reads", "[faults][heavy]") {
   }
 }
 
-TEST_CASE("faults: a client that reads is shown more than one answer may hold", "[faults][heavy]") {
+TEST_CASE("faults: a client that reads is shown more than one answer may hold", "[faults]") {
   Besieged besieged(6, large_body);
   const auto page = besieged.client.open_queue("hoard").value().list();
   REQUIRE(page);
