@@ -20,6 +20,18 @@ namespace peerq::test {
 
 using namespace std::chrono_literals;
 
+namespace {
+
+/// Ends both learners, and waits until the first peer would recover shard 4.
+void lose_both_learners(Clustered& cluster) {
+  for (const std::size_t peer : {1U, 2U}) cluster.abandon(peer);
+  REQUIRE(in_the_end([&] { return cluster.node(0).recover_shard(4, {.dry_run = true}).has_value(); }));
+  // The status shows a broken connection at once, but a change counts on that peer for this long.
+  std::this_thread::sleep_for(3 * ClusterOptions().election_timeout);
+}
+
+}  // namespace
+
 TEST_CASE("peers of a dead shard are replaced at their addresses, and it is recovered and backed up (S84)",
           "[heavy]") {
   const bool gives_up = GENERATE(false, true);
@@ -43,18 +55,17 @@ TEST_CASE("peers of a dead shard are replaced at their addresses, and it is reco
     return std::ranges::count(replicas, std::optional<std::uint64_t>(0), &ReplicaSummary::lag_bytes) == 3;
   }));
 
-  for (const std::size_t peer : {1U, 2U}) cluster.abandon(peer);
-  REQUIRE(in_the_end([&] { return node.recover_shard(4, {.dry_run = true}).has_value(); }));
+  lose_both_learners(cluster);
   for (const std::size_t peer : {1U, 2U}) {
     std::filesystem::remove_all(cluster.directory_of(peer));
-    REQUIRE(node.replace_peer(cluster.id_at(0, peer), cluster.address(peer)));
+    REQUIRE_NOTHROW(node.replace_peer(cluster.id_at(0, peer), cluster.address(peer)).value());
     REQUIRE(cluster.open(peer));
   }
   const std::string backup = cluster.directory().inside("backup");
   if (!gives_up)
     CHECK_THAT(node.backup(backup).error().detail, Catch::Matchers::ContainsSubstring("recover-shard 4"));
 
-  REQUIRE(node.recover_shard(4, {.give_up = gives_up}));
+  REQUIRE_NOTHROW(node.recover_shard(4, {.give_up = gives_up}).value());
   REQUIRE(in_the_end([&] { return status().is_settled() && queue.statistics().has_value(); }));
   CHECK(std::ranges::count(ids, queue.send("afterwards").value().id) == 0);
   REQUIRE(in_the_end([&] { return status().is_settled() && status().shards.at(0).replicas.size() == 3; }));
@@ -105,9 +116,8 @@ TEST_CASE("a recovery from a damaged survivor keeps the replicas, and advises a 
   }));
   std::this_thread::sleep_for(1s);  // the catalog's reports are separate, and the status does not show them
 
-  for (const std::size_t peer : {1U, 2U}) cluster.abandon(peer);
+  lose_both_learners(cluster);
   const auto dry_run = [&cluster] { return cluster.node(0).recover_shard(4, {.dry_run = true}); };
-  REQUIRE(in_the_end([&] { return dry_run().has_value(); }));
   const auto recovered = cluster.node(0).recover_shard(4);
   INFO(recovered.error().text());
   REQUIRE(recovered);
