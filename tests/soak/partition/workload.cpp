@@ -142,6 +142,22 @@ class Sender {
     finish(begun, queue_.send(history::make_body(tag), {.group_id = stream_.group}));
   }
 
+  /// A client's first send to a shard needs the root (S85). After this, sends without keys can go to any part
+  /// even while the client is cut off from the root.
+  void open_sessions() {
+    if (!stream_.group.empty()) return;
+    constexpr std::uint64_t unused_numbers = 1'000'000'000;
+    const std::size_t parts = stream_.queue->partitions;
+    Stream keyed = stream_;
+    for (std::size_t part = 0; part < parts; ++part) {
+      for (int suffix = 0; keyed.group.empty() || keyed.part_among(parts) != part; ++suffix)
+        keyed.group = fmt::format("opening-{}", suffix);
+      const history::BodyTag tag{stream_.producer, unused_numbers + part};
+      const Operation begun = begin_send(recorder_, queue_, tag);
+      end_send(recorder_, begun, queue_.send(history::make_body(tag), {.group_id = keyed.group}));
+    }
+  }
+
   void send_async(std::uint64_t number, bool is_impatient) {
     SendOptions options{.group_id = stream_.group};
     if (is_impatient) options.timeout = number % 5 == 0 ? 250ms : 2000ms;
@@ -170,6 +186,7 @@ class Sender {
 
 /// Until a signal.
 void send_pipelined(const ClientPlan& plan, std::deque<Sender>& senders) {
+  for (Sender& sender : senders) sender.open_sessions();
   for (std::uint64_t number = 1; !was_signalled(); ++number) {
     for (std::size_t index = 0; index < senders.size(); ++index) {
       if (!senders[index].is_spread() || (number + index) % intervals_per_spread_send == 0)
