@@ -17,10 +17,10 @@ function(peerq_lower_optimization variable option)
 endfunction()
 
 peerq_lower_optimization(PEERQ_COLD_OPTIONS -Og)
-if(PEERQ_TEST_SAMPLE) # for the other code, -O0 would add more time to the tests than it saves in the build
+if(PEERQ_TEST_SAMPLE) # the other code stays optimized, because the tests spend their time in it
   set(PEERQ_COLD_OPTIONS -O0)
 endif()
-# With -O3, the adapters take a third longer to compile and save at most 2 % of a message's instructions.
+# In the storage and the codecs, -O3 saves only about 2 % of a message's instructions, or less.
 peerq_lower_optimization(PEERQ_ADAPTER_OPTIONS -O2)
 
 # peerq_take_sources(<variable> <list> <regular expression>...): moves the sources whose paths begin with one

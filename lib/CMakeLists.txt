@@ -56,7 +56,7 @@ peerq_take_sources(storage node "adapters/storage/")
 
 # The linker keeps the first copy of an inline function that it meets, so the optimized units come first.
 # api/open/node.cpp is not cold for the same reason: it makes the linker load the storage's unit next.
-# Compilers also start in this order, and the small units at the end keep all of them busy.
+# Compilers also start in this order, so the small units come last.
 peerq_add_units(peerq_core node)
 # With the engine in this unit, g++'s usual inlining budget ends before it reaches even the key comparisons.
 peerq_add_units(peerq_core storage ${PEERQ_ADAPTER_OPTIONS}
