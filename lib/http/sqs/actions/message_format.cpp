@@ -6,12 +6,13 @@
 
 #include "http/encoding.hpp"
 #include "http/sqs/actions/parameters.hpp"
+#include "peerq/message_display.hpp"
 
 namespace peerq::http::sqs {
 
 namespace {
 
-constexpr std::string_view metadata_key = "peerq.sqs";
+constexpr std::string_view metadata_key = peerq::detail::sqs_metadata_attribute;
 /// The body that stands for an empty one.
 constexpr std::string_view empty_body = "(empty)";
 

@@ -8,6 +8,8 @@
 //   names             by attribute key, each name that the node does not allow as a key
 //   deduplication_id  the id that the sender gave
 //   trace_header      the AWSTraceHeader
+//
+// `detail::split_attributes` reads it too, and relies on compact JSON with sorted keys.
 
 #include <cstdint>
 #include <map>
