@@ -8,6 +8,7 @@
 #include <map>
 #include <vector>
 
+#include "http/dashboard/cluster_view.hpp"
 #include "http/dashboard/health.hpp"
 #include "http/dashboard/overview.hpp"
 #include "http/encoding.hpp"
@@ -275,12 +276,7 @@ class ApiCall {
     return Json::object();
   }
 
-  Json cluster() {
-    Json reply = view_of(service_.cluster_status().value());
-    if (const auto disk = service_.statistics())
-      reply["disk_bytes"] = std::to_string(disk->log_bytes + disk->state_bytes);
-    return reply;
-  }
+  Json cluster() { return cluster_view(service_); }
 
  private:
   [[noreturn]] static void refuse(std::string why) {

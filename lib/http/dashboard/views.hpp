@@ -12,6 +12,17 @@ namespace peerq::http::dashboard {
 
 using Json = nlohmann::json;
 
+inline Json scalar(bool flag) { return flag; }
+inline Json scalar(std::uint64_t number) { return std::to_string(number); }
+inline Json scalar(Milliseconds duration) { return duration.count(); }
+inline Json scalar(std::chrono::system_clock::time_point time) {
+  return scalar(std::chrono::duration_cast<Milliseconds>(time.time_since_epoch()));
+}
+template <class T>
+Json scalar(const std::optional<T>& value) {
+  return value ? scalar(*value) : Json();
+}
+
 Json view_of(const Error& error);
 Json view_of(const QueueOptions& options);
 Json view_of(const QueueStatistics& statistics);
@@ -19,7 +30,6 @@ Json view_of(const TopicDescription& topic);
 Json view_of(const TopicStatistics& statistics);
 Json view_of(const RedriveStatus& status);
 Json view_of(const Explanation& explanation);
-Json view_of(const ClusterStatus& status);
 Json view_of(const ScheduleSummary& schedule);
 Json view_of(const BridgeStatus& bridge);
 /// `key` is the group's id in hex, by which calls name it.
