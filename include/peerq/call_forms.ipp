@@ -1,9 +1,8 @@
 #pragma once
-// The constraints of the overloads that take bytes as a body, or that omit the options. Not part of the API.
+// The parameter of the overloads that take bytes as a body. Not part of the API.
 //
-// If the call has a batch form, such an overload deduces its completion handler too, and constrains the body
-// first. Otherwise a generic lambda would be instantiated with the result of another overload, which is a
-// hard error.
+// A derived class may have such overloads of its own, or ones that omit the options, and those must stay the
+// best match. So peerq's deduce nothing, and are declared `template <class = void>`, which loses a tie.
 #include "peerq/base/header_begin.ipp"
 
 #include <array>
@@ -14,8 +13,6 @@
 #include <utility>
 
 #include "peerq/base/bytes.hpp"
-#include "peerq/base/result.hpp"
-#include "peerq/base/unique_function.hpp"
 
 namespace peerq::detail {
 
@@ -34,20 +31,19 @@ template <class Body>
 concept ByteBody = !TextBody<Body> && !CharArray<std::remove_cvref_t<Body>> &&
                    (SpanOf<Body, std::byte> || SpanOf<Body, unsigned char> || SpanOf<Body, char>);
 
-template <class Body>
-concept TextOrByteBody = TextBody<Body> || ByteBody<Body>;
+/// Views a range of bytes as a string, without copying.
+struct BodyBytes {
+  template <ByteBody Body>
+  // NOLINTNEXTLINE(google-explicit-constructor, bugprone-forwarding-reference-overload)
+  BodyBytes(Body&& body) {
+    using Character = std::conditional_t<SpanOf<Body, char>, char, unsigned char>;
+    using Element = std::conditional_t<SpanOf<Body, std::byte>, std::byte, Character>;
+    const std::span<const Element> elements = std::forward<Body>(body);
+    text = as_text(std::as_bytes(elements));
+  }
 
-template <class Answer, class Value>
-concept TakesResultOf = std::is_convertible_v<Answer, UniqueFunction<void(Result<Value>)>>;
-
-/// Views the bytes as a string, without copying.
-template <ByteBody Body>
-std::string_view view_of_bytes(Body&& body) {
-  using Character = std::conditional_t<SpanOf<Body, char>, char, unsigned char>;
-  using Element = std::conditional_t<SpanOf<Body, std::byte>, std::byte, Character>;
-  const std::span<const Element> elements = std::forward<Body>(body);
-  return as_text(std::as_bytes(elements));
-}
+  std::string_view text;
+};
 
 }  // namespace peerq::detail
 

@@ -198,9 +198,9 @@ class PEERQ_API Delivery {
   /// **Errors** as `Queue::send`; invalid_argument: the message has no `reply_to`; queue_not_found.
   Result<Replied> reply(std::string_view body, const SendOptions& options = {}) const;
   /// The same, with bytes as the body.
-  template <detail::ByteBody Body>
-  Result<Replied> reply(Body&& body, const SendOptions& options = {}) const {
-    return reply(detail::view_of_bytes(std::forward<Body>(body)), options);
+  template <class = void>
+  Result<Replied> reply(detail::BodyBytes body, const SendOptions& options = {}) const {
+    return reply(body.text, options);
   }
   /// Returns the message to the queue and counts the attempt (S36). **Errors** stale_receipt,
   /// message_not_found, storage_full (only with a reason), and those of every `Queue` call.

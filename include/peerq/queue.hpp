@@ -60,9 +60,9 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
   /// The same, with bytes as the body: a span, vector or array of `std::byte`, `unsigned char` or `char`.
   /// A built-in array of `char` is text, and ends at its first NUL. For a `std::array` of `char`, pass a
   /// span.
-  template <detail::ByteBody Body>
-  Result<Sent> send(Body&& body, const SendOptions& options = {}) const {
-    return send(detail::view_of_bytes(std::forward<Body>(body)), options);
+  template <class = void>
+  Result<Sent> send(detail::BodyBytes body, const SendOptions& options = {}) const {
+    return send(body.text, options);
   }
   /// Stores all the messages, or fails and stores none. **Errors** as for an `atomic` batch.
   Result<std::vector<Sent>> send_all(std::span<const Message> messages) const;
@@ -77,17 +77,17 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
   /// timeout, a stop or the node's closing came before the outcome; ask again with `outcome`.
   Result<RequestOutcome> request(std::string_view body, const RequestOptions& options = {}) const;
   /// The same, with bytes as the body.
-  template <detail::ByteBody Body>
-  Result<RequestOutcome> request(Body&& body, const RequestOptions& options = {}) const {
-    return request(detail::view_of_bytes(std::forward<Body>(body)), options);
+  template <class = void>
+  Result<RequestOutcome> request(detail::BodyBytes body, const RequestOptions& options = {}) const {
+    return request(body.text, options);
   }
   /// Sends a request without waiting for its outcome. The outcome is kept for `options.timeout`, and
   /// `outcome` can read it any number of times, even after a restart. **Errors** as `send`; cancelled.
   Result<Sent> send_request(std::string_view body, const RequestOptions& options = {}) const;
   /// The same, with bytes as the body.
-  template <detail::ByteBody Body>
-  Result<Sent> send_request(Body&& body, const RequestOptions& options = {}) const {
-    return send_request(detail::view_of_bytes(std::forward<Body>(body)), options);
+  template <class = void>
+  Result<Sent> send_request(detail::BodyBytes body, const RequestOptions& options = {}) const {
+    return send_request(body.text, options);
   }
   /// Waits for the outcome of an earlier request, even one from before a restart. **Errors** timeout: no
   /// outcome yet; cancelled; message_not_found: it was not a request, or its outcome is no longer kept.
@@ -204,40 +204,49 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
                   UniqueFunction<void(Result<std::vector<Result<Sent>>>)> answer,
                   RunOn where = RunOn::callback_lane) const;
   /// With bytes as the body.
-  template <detail::ByteBody Body, detail::TakesResultOf<Sent> Answer = UniqueFunction<void(Result<Sent>)>>
-  void send_async(Body&& body, const SendOptions& options, Answer&& answer,
-                  RunOn where = RunOn::callback_lane) const {
-    send_async(detail::view_of_bytes(std::forward<Body>(body)), options, std::forward<Answer>(answer), where);
+  template <class = void>
+  void send_async(detail::BodyBytes body, const SendOptions& options,
+                  UniqueFunction<void(Result<Sent>)> answer, RunOn where = RunOn::callback_lane) const {
+    send_async(body.text, options, std::move(answer), where);
   }
   /// Sends one message with the default options.
-  template <detail::TextOrByteBody Body = std::string_view, detail::TakesResultOf<Sent> Answer>
-  void send_async(Body&& body, Answer&& answer, RunOn where = RunOn::callback_lane) const {
-    send_async(std::forward<Body>(body), SendOptions(), std::forward<Answer>(answer), where);
+  template <class = void>
+  void send_async(std::string_view body, UniqueFunction<void(Result<Sent>)> answer,
+                  RunOn where = RunOn::callback_lane) const {
+    send_async(body, SendOptions(), std::move(answer), where);
+  }
+  /// The same, with bytes as the body.
+  template <class = void>
+  void send_async(detail::BodyBytes body, UniqueFunction<void(Result<Sent>)> answer,
+                  RunOn where = RunOn::callback_lane) const {
+    send_async(body.text, SendOptions(), std::move(answer), where);
   }
   /// Sends a batch with the default options.
-  template <detail::SpanOf<Message> Messages, detail::TakesResultOf<std::vector<Result<Sent>>> Answer>
-  void send_async(Messages&& messages, Answer&& answer, RunOn where = RunOn::callback_lane) const {
-    send_async(std::forward<Messages>(messages), BatchOptions(), std::forward<Answer>(answer), where);
+  template <class = void>
+  void send_async(std::span<const Message> messages,
+                  UniqueFunction<void(Result<std::vector<Result<Sent>>>)> answer,
+                  RunOn where = RunOn::callback_lane) const {
+    send_async(messages, BatchOptions(), std::move(answer), where);
   }
   void request_async(std::string_view body, const RequestOptions& options,
                      UniqueFunction<void(Result<RequestOutcome>)> answer,
                      RunOn where = RunOn::callback_lane) const;
   /// With bytes as the body.
-  template <detail::ByteBody Body>
-  void request_async(Body&& body, const RequestOptions& options,
+  template <class = void>
+  void request_async(detail::BodyBytes body, const RequestOptions& options,
                      UniqueFunction<void(Result<RequestOutcome>)> answer,
                      RunOn where = RunOn::callback_lane) const {
-    request_async(detail::view_of_bytes(std::forward<Body>(body)), options, std::move(answer), where);
+    request_async(body.text, options, std::move(answer), where);
   }
   void send_request_async(std::string_view body, const RequestOptions& options,
                           UniqueFunction<void(Result<Sent>)> answer,
                           RunOn where = RunOn::callback_lane) const;
   /// With bytes as the body.
-  template <detail::ByteBody Body>
-  void send_request_async(Body&& body, const RequestOptions& options,
+  template <class = void>
+  void send_request_async(detail::BodyBytes body, const RequestOptions& options,
                           UniqueFunction<void(Result<Sent>)> answer,
                           RunOn where = RunOn::callback_lane) const {
-    send_request_async(detail::view_of_bytes(std::forward<Body>(body)), options, std::move(answer), where);
+    send_request_async(body.text, options, std::move(answer), where);
   }
   void outcome_async(const MessageId& id, const OutcomeOptions& options,
                      UniqueFunction<void(Result<RequestOutcome>)> answer,

@@ -137,9 +137,9 @@ class PEERQ_API Topic {
   /// return.
   Result<Published> publish(std::string_view body, const SendOptions& options = {}) const;
   /// The same, with bytes as the body.
-  template <detail::ByteBody Body>
-  Result<Published> publish(Body&& body, const SendOptions& options = {}) const {
-    return publish(detail::view_of_bytes(std::forward<Body>(body)), options);
+  template <class = void>
+  Result<Published> publish(detail::BodyBytes body, const SendOptions& options = {}) const {
+    return publish(body.text, options);
   }
   /// Publishes a batch and returns a result per message, in order; check each, or use `all_succeeded`. Each
   /// message reaches all its subscribers or none; with `atomic`, the whole batch does.
@@ -155,25 +155,34 @@ class PEERQ_API Topic {
                      UniqueFunction<void(Result<Published>)> answer,
                      RunOn where = RunOn::callback_lane) const;
   /// With bytes as the body.
-  template <detail::ByteBody Body>
-  void publish_async(Body&& body, const SendOptions& options, UniqueFunction<void(Result<Published>)> answer,
+  template <class = void>
+  void publish_async(detail::BodyBytes body, const SendOptions& options,
+                     UniqueFunction<void(Result<Published>)> answer,
                      RunOn where = RunOn::callback_lane) const {
-    publish_async(detail::view_of_bytes(std::forward<Body>(body)), options, std::move(answer), where);
+    publish_async(body.text, options, std::move(answer), where);
   }
   /// With the default options.
-  template <detail::TextOrByteBody Body = std::string_view, detail::TakesResultOf<Published> Answer>
-  void publish_async(Body&& body, Answer&& answer, RunOn where = RunOn::callback_lane) const {
-    publish_async(std::forward<Body>(body), SendOptions(), std::forward<Answer>(answer), where);
+  template <class = void>
+  void publish_async(std::string_view body, UniqueFunction<void(Result<Published>)> answer,
+                     RunOn where = RunOn::callback_lane) const {
+    publish_async(body, SendOptions(), std::move(answer), where);
+  }
+  /// The same, with bytes as the body.
+  template <class = void>
+  void publish_async(detail::BodyBytes body, UniqueFunction<void(Result<Published>)> answer,
+                     RunOn where = RunOn::callback_lane) const {
+    publish_async(body.text, SendOptions(), std::move(answer), where);
   }
   /// Non-blocking `publish_batch`.
   void publish_batch_async(std::span<const Message> messages, const BatchOptions& options,
                            UniqueFunction<void(Result<std::vector<Result<Published>>>)> answer,
                            RunOn where = RunOn::callback_lane) const;
   /// With the default options.
-  template <detail::TakesResultOf<std::vector<Result<Published>>> Answer>
-  void publish_batch_async(std::span<const Message> messages, Answer&& answer,
+  template <class = void>
+  void publish_batch_async(std::span<const Message> messages,
+                           UniqueFunction<void(Result<std::vector<Result<Published>>>)> answer,
                            RunOn where = RunOn::callback_lane) const {
-    publish_batch_async(messages, BatchOptions(), std::forward<Answer>(answer), where);
+    publish_batch_async(messages, BatchOptions(), std::move(answer), where);
   }
 
   void subscribe(detail::PointerPair, const SubscribeOptions& = {}) const = delete;

@@ -36,10 +36,9 @@ class Transaction {
     return *this;
   }
   /// The same, with bytes as the body.
-  template <detail::ByteBody Body>
-    requires(!std::is_convertible_v<Body, std::string>)
-  Transaction& send(Queue queue, Body&& body, SendOptions options = {}) {
-    std::string copy(detail::view_of_bytes(std::forward<Body>(body)));
+  template <class = void>
+  Transaction& send(Queue queue, detail::BodyBytes body, SendOptions options = {}) {
+    std::string copy(body.text);
     return send(std::move(queue), std::move(copy), std::move(options));
   }
   /// Adds a publish, which counts as one send. Its `Sent` has the id of the first copy, or `MessageId{}` if
@@ -48,10 +47,9 @@ class Transaction {
     return send(std::move(topic.target_), std::move(body), std::move(options));
   }
   /// The same, with bytes as the body.
-  template <detail::ByteBody Body>
-    requires(!std::is_convertible_v<Body, std::string>)
-  Transaction& publish(Topic topic, Body&& body, SendOptions options = {}) {
-    return send(std::move(topic.target_), std::forward<Body>(body), std::move(options));
+  template <class = void>
+  Transaction& publish(Topic topic, detail::BodyBytes body, SendOptions options = {}) {
+    return send(std::move(topic.target_), body, std::move(options));
   }
   std::size_t size() const noexcept { return erases_.size() + sends_.size(); }
 

@@ -143,8 +143,9 @@ class TypedQueue : private detail::refused::TypedQueueCalls<T> {
     using Runner = detail::Runner<detail::TypedForm<T, Codec, F>, F>;
     return Consumer(std::make_unique<Runner>(std::move(handler)), queue_, std::move(options));
   }
-  /// The same, with the default options.
-  template <detail::TakesValueAndOptionalDeliveryAndStopToken<T> F>
+  /// The same, with the default options. Because of its first template parameter, `&TypedQueue::consume<F>`
+  /// names only the overload above.
+  template <int = 0, detail::TakesValueAndOptionalDeliveryAndStopToken<T> F>
     requires detail::ReturnsNoUnstartedWork<F, detail::TypedForm<T, Codec, F>>
   [[nodiscard]] Consumer consume(F handler) const {
     return consume(ConsumerOptions(), std::move(handler));

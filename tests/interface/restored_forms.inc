@@ -1,4 +1,5 @@
-// Forms that compiled with c47ddd2 and not with a7d0634, so that the generated pins lack them.
+// Released forms that the generated pins lack: those of templates, of overloads in derived classes, and those
+// that compiled with c47ddd2 and not with a7d0634.
 
 namespace restored {
 
@@ -15,5 +16,38 @@ using Numbers = peerq::TypedQueue<int, IntCodec>;
 ADDRESS(Numbers::send)
 static_assert(std::is_same_v<decltype(&Numbers::send),
                              peerq::Result<peerq::Sent> (Numbers::*)(const int&, const peerq::SendOptions&) const>);
+ADDRESS(Numbers::consume<void (*)(const int&)>)
+COMPILES(auto address = &Numbers::consume<void (*)(const int&)>)
+
+// A derived class's own overload is chosen, although peerq has since got a similar one.
+struct Own {};
+#define IS_OWN(...) static_assert(std::is_same_v<decltype(__VA_ARGS__), Own>);
+using Buffer = std::vector<std::byte>;
+using Answer = std::function<void(peerq::Result<peerq::Sent>)>;
+using Function = void (*)(peerq::Result<peerq::Sent>);
+
+struct ByteQueue : peerq::Queue {
+  using Queue::send, Queue::request, Queue::send_async;
+  Own send(std::span<const std::byte> body) const;
+  Own request(const Buffer& body) const;
+  Own send_async(std::span<const std::byte> body, const peerq::SendOptions& options, Answer answer) const;
+  Own send_async(std::string_view body, Answer answer) const;
+};
+IS_OWN(some<ByteQueue>().send(some<Buffer&>()))
+IS_OWN(some<ByteQueue>().request(some<Buffer&>()))
+IS_OWN(some<ByteQueue>().send_async(some<Buffer&>(), {}, some<Function>()))
+IS_OWN(some<ByteQueue>().send_async("text", some<Function>()))
+
+struct ByteDelivery : peerq::Delivery {
+  using Delivery::reply;
+  Own reply(std::span<const std::byte> body) const;
+};
+IS_OWN(some<ByteDelivery>().reply(some<Buffer&>()))
+
+struct ByteTransaction : peerq::Transaction {
+  using Transaction::send;
+  Own send(peerq::Queue queue, std::span<const std::byte> body);
+};
+IS_OWN(some<ByteTransaction&>().send(some<peerq::Queue>(), some<Buffer&>()))
 
 }  // namespace restored
