@@ -1,6 +1,7 @@
 #!/bin/sh
 # Tests topics in the tool. Usage: topics.sh PEERQ STEP
 # steps: commands publishing refusals configuration bad_configuration copies recovery bad_exports
+# steps: declared_subscriber
 . "$(dirname "$0")/common.sh"
 
 peerq() { "$tool" "$@"; }
@@ -100,6 +101,18 @@ END
   stop TERM
   serve "shm://$work/socket"
   expect 0 '0 created, 0 updated$' cat log
+}
+
+# A subscriber gets the same defaults from a file as from the command.
+declared_subscriber() {
+  printf '%s\n' '[queue declared]' '[topic orders]' 'placement = spread' 'partitions = 2' \
+    'subscribe = declared' >conf
+  options='--config conf'
+  serve "shm://$work/socket"
+  expect 0 '' peerq topic subscribe orders typed
+  for queue in declared typed; do
+    expect 0 '"partitions":2,.*"deduplication_scope":"group"' peerq --json queue show $queue
+  done
 }
 
 bad_configuration() {

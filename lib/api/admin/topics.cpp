@@ -99,10 +99,8 @@ Error append_topics(const port::Answer& answer, std::vector<TopicDescription>& t
 
 Result<QueueOptions> new_subscriber_options(const QueueHandle& topic, std::string_view name,
                                             const QueueDeclaration& declaration) {
-  QueueOptions options;
-  options.partitions = topic.partitions;
-  if (topic.fifo) options.type = QueueType::fifo;
-  if (topic.divides_limits) options.deduplication_scope = DeduplicationScope::group;
+  const QueueType type = topic.fifo ? QueueType::fifo : QueueType::standard;
+  QueueOptions options = engine::options_of_subscriber(type, topic.partitions, topic.divides_limits);
   options = detail::with_declared(std::move(options), declaration);
   if (!options.beside.empty() && options.beside != topic.name)
     return Error(errc::invalid_argument,

@@ -102,8 +102,9 @@ void QueuePlan::add_topic(const std::string& name, const QueueOptions& given) {
 QueueOptions QueuePlan::subscriber_defaults(const std::string& topic) {
   const QueueOptions* const found = find_topic(topic);
   if (found == nullptr) return {};  // the topic is created later, beside this queue
-  QueueOptions options{.type = found->type, .partitions = found->partitions, .beside = topic};
-  if (is_on_several_shards(*found)) options.deduplication_scope = DeduplicationScope::group;
+  QueueOptions options =
+      engine::options_of_subscriber(found->type, found->partitions, is_on_several_shards(*found));
+  options.beside = topic;
   return options;
 }
 

@@ -25,6 +25,16 @@ inline QueueOptions options_of_topic(QueueType type, std::uint32_t partitions) {
   return options;
 }
 
+/// The defaults of a new subscriber of a topic with these properties.
+inline QueueOptions options_of_subscriber(QueueType type, std::uint32_t partitions,
+                                          bool is_on_several_shards) {
+  QueueOptions options;
+  options.type = type;
+  options.partitions = partitions;
+  if (is_on_several_shards) options.deduplication_scope = DeduplicationScope::group;
+  return options;
+}
+
 inline Error no_such_topic(std::string_view name) {
   return {errc::queue_not_found, "topic " + in_quotes(name) + " does not exist"};
 }
