@@ -13,38 +13,12 @@ namespace {
 
 constexpr const char* bridge_target_group = "Target";
 
-/// `with_flag_names` would name the options for the source, or those of the server.
-std::string with_target_flags(std::string text) {
-  const bool is_tls = text.find("certificate") != std::string::npos || text.find("TLS") != std::string::npos;
-  const std::pair<std::string_view, std::string_view> flags[] = {
-      {"authority_file", "--to-ca-file"},
-      {"certificate_file", "--to-client-cert-file"},
-      {"key_file", is_tls ? "--to-client-cert-key-file" : "--to-key-file"},
-      {"allowed_uids", "--to-server-uid"},
-      {"set insecure", "set --to-insecure"}};
-  for (const auto& [field, flag] : flags) {
-    // A quoted name or a path may contain the same word.
-    const std::size_t at = (" " + text).find(fmt::format(" {}", field));
-    if (at != std::string::npos) text.replace(at, field.size(), flag);
-  }
-  constexpr std::pair<std::string_view, std::string_view> leading_flags[] = {
-      {"batch_size", "--batch-size"},
-      {"batches_in_flight", "--batches-in-flight"},
-      {"timeout ", "--batch-timeout "},
-      {"max_backoff", "--max-backoff"},
-      {"queue:", "--to-queue:"}};
-  for (const auto& [field, flag] : leading_flags) {
-    if (text.starts_with(field)) text.replace(0, field.size(), flag);
-  }
-  return text;
-}
-
 class BridgeObserver final : public Observer {
  public:
   explicit BridgeObserver(std::function<void(LogLevel, std::string_view)> write) : write_(std::move(write)) {}
 
   void log(LogLevel level, std::string_view line) noexcept override {
-    if (level != LogLevel::debug) write_(level, with_target_flags(std::string(line)));
+    if (level != LogLevel::debug) write_(level, with_target_flags(line));
   }
 
  private:

@@ -53,6 +53,8 @@ std::string serve_flag_of(std::string_view field);
 std::string with_flag_names(std::string_view message, const CLI::App& command);
 /// The same for the detail of an error, which may begin with the name of its option.
 std::string detail_with_flag_names(const Error& error, const CLI::App& command);
+/// As `with_flag_names`, for a bridge. Its messages name the options for its target (`--to-ca-file`).
+std::string with_target_flags(std::string_view message);
 /// Writes the failure to standard error, as text or JSON, and returns the exit status.
 Exit report_failure(const Common& common, const CLI::App& command, const Failure& failure);
 /// Writes a line of the server's log to standard error, with time and level. Thread-safe.

@@ -171,6 +171,47 @@ class FlagNames {
   std::multimap<std::string, std::string> typed_;
 };
 
+/// The flags of a bridge. Those for its target are a client's, after "--to".
+struct TargetFlagNames {
+  /// As in `FlagNames`.
+  std::string replacement(std::size_t at, const std::string& word) const {
+    if (at == 0) {
+      if (word == "batch_size" || word == "batches_in_flight" || word == "max_backoff")
+        return dashed_flag(word);
+      if (text.starts_with("timeout ")) return "--batch-timeout";
+      if (text.starts_with("queue:")) return "--to-queue";
+    } else if (text[at - 1] != ' ' || is_in_given_name(text, at)) {
+      return word;
+    }
+    if (word == "insecure" && text.substr(0, at).ends_with("set ")) return "--to-insecure";
+    const bool is_tls = text.find("certificate") != text.npos || text.find("TLS") != text.npos;
+    if (word == "key_file" && !is_tls) return "--to-key-file";
+    for (const RenamedField& renamed : renamed_fields) {
+      if (renamed.field == word && renamed.of_client != renamed.of_server)
+        return fmt::format("--to{}", renamed.of_client.substr(1));
+    }
+    return word;
+  }
+
+  std::string_view text;
+};
+
+template <class Names>
+std::string with_words_replaced(std::string_view text, const Names& names) {
+  std::string out;
+  for (std::size_t at = 0; at < text.size();) {
+    std::size_t end = at;
+    while (end < text.size() && is_field_character(text[end])) ++end;
+    if (end == at) {
+      out += text[at++];
+      continue;
+    }
+    out += names.replacement(at, std::string(text.substr(at, end - at)));
+    at = end;
+  }
+  return out;
+}
+
 }  // namespace
 
 std::string serve_flag_of(std::string_view field) {
@@ -187,19 +228,11 @@ std::string with_flag_names(std::string_view message, const CLI::App& command) {
       text.replace(at, library.size(), flags);
   }
   rename_nested_field(text);
-  const FlagNames names(command, text);
-  std::string out;
-  for (std::size_t at = 0; at < text.size();) {
-    std::size_t end = at;
-    while (end < text.size() && is_field_character(text[end])) ++end;
-    if (end == at) {
-      out += text[at++];
-      continue;
-    }
-    out += names.replacement(at, text.substr(at, end - at));
-    at = end;
-  }
-  return out;
+  return with_words_replaced(text, FlagNames(command, text));
+}
+
+std::string with_target_flags(std::string_view message) {
+  return with_words_replaced(message, TargetFlagNames{message});
 }
 
 std::string detail_with_flag_names(const Error& error, const CLI::App& command) {
