@@ -148,6 +148,8 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
   Result<void> pause() const;
   Result<void> resume() const;
   /// Makes parked messages ready with receive count 0 (S67) and returns their number. Other ids are skipped.
+  /// Each batch of 1,000 ids is one change, with its own timeout. **Errors** outcome_unknown also if a batch
+  /// fails after others have kicked messages; batch_too_large: more than 1,000 ids in a session request.
   Result<std::uint64_t> kick(std::span<const MessageId> ids) const;
   /// Kicks up to `max_messages` (1 to 1,000) parked messages and returns their number.
   Result<std::uint64_t> kick_all(std::uint32_t max_messages = 1'000) const;

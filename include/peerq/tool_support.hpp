@@ -48,6 +48,11 @@ PEERQ_API Result<Returned> return_failed_job(const Queue& queue, std::string_vie
 /// `Queue::cancel_running` does (S98). Such a job has not failed, and needs no settlement. **Thread** any.
 PEERQ_API bool was_cancelled(const Delivery& delivery);
 
+/// As `Queue::kick`, but it accepts an empty list and returns the error of a failed batch unchanged.
+/// It adds the messages of each successful batch to `kicked`.
+PEERQ_API Result<void> kick_in_batches(const Queue& queue, std::span<const MessageId> ids,
+                                       std::uint64_t& kicked);
+
 /// As `Queue::list`. `held_ids` gets an element for each message of the page: the deduplication id that it
 /// holds (S96), or an empty string.
 PEERQ_API Result<ListPage> list_with_held_ids(const Queue& queue, const ListOptions& options,

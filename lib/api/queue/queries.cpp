@@ -228,9 +228,30 @@ Result<std::uint64_t> Queue::purge() const {
 Result<void> Queue::pause() const { return set_paused(*handle_, true); }
 Result<void> Queue::resume() const { return set_paused(*handle_, false); }
 
+Result<void> detail::kick_in_batches(const Queue& queue, std::span<const MessageId> ids,
+                                     std::uint64_t& kicked) {
+  while (!ids.empty()) {
+    const auto batch = ids.first(std::min<std::size_t>(ids.size(), limits::batch_max));
+    const Result<std::uint64_t> count = queue.kick(batch);
+    if (!count) return count.error();
+    kicked += *count;
+    ids = ids.subspan(batch.size());
+  }
+  return {};
+}
+
 Result<std::uint64_t> Queue::kick(std::span<const MessageId> ids) const {
-  if (Error error = detail::check_batch(ids.size(), "message ids"); error.code != errc::ok) return error;
-  return counted(detail::execute(*handle_, engine::Kick{handle_->id, ids}));
+  // In a session request, a second batch would count as a repetition of the first.
+  if (ids.size() <= limits::batch_max || handle_->origin.session != SessionId()) {
+    if (Error error = detail::check_batch(ids.size(), "message ids"); error.code != errc::ok) return error;
+    return counted(detail::execute(*handle_, engine::Kick{handle_->id, ids}));
+  }
+  std::uint64_t kicked = 0;
+  const Result<void> result = detail::kick_in_batches(*this, ids, kicked);
+  if (result) return kicked;
+  if (kicked == 0) return result.error();
+  return Error(errc::outcome_unknown,
+               "kicked " + std::to_string(kicked) + " before a batch failed with " + result.error().text());
 }
 
 Result<std::uint64_t> Queue::kick_all(std::uint32_t max_messages) const {

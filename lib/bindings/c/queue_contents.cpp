@@ -12,6 +12,7 @@
 #include "peerq/base/input.hpp"
 #include "peerq/dead_letter.hpp"
 #include "peerq/enum_words.hpp"
+#include "peerq/tool_support.hpp"
 
 namespace peerq::c {
 
@@ -135,14 +136,10 @@ int peerq_queue_kick(peerq_queue* queue, const char* const* ids, size_t count, c
     const Queue of = queue_for("kick", queue, options);
     const std::vector<MessageId> parked = read_message_ids(ids, count);
     std::uint64_t total = 0;
-    for (std::span<const MessageId> rest = parked; !rest.empty();) {
-      const auto batch = rest.first(std::min<std::size_t>(rest.size(), limits::batch_max));
-      const Result<std::uint64_t> result = of.kick(batch);
-      if (!result && total > 0) throw PartialFailure(result.error());
-      total += result.value();
-      store_optional(kicked, total);
-      rest = rest.subspan(batch.size());
-    }
+    const Result<void> result = peerq::detail::kick_in_batches(of, parked, total);
+    store_optional(kicked, total);
+    if (!result && total > 0) throw PartialFailure(result.error());
+    result.value();
   });
 }
 

@@ -187,6 +187,20 @@ TEST_CASE("api sessions: settling, cancel, kick, purge and words on groups are m
   CHECK(opened.queue.list_groups().value().groups.empty());
 }
 
+TEST_CASE("api sessions: only outside a session request may a kick have over 1,000 ids (S67)", "[api]") {
+  InSession opened;
+  REQUIRE(opened.node.update_queue("q", {.max_receives = 1}));
+  const std::array parked{opened.queue.send("a").value().id, opened.queue.send("b").value().id};
+  const auto deliveries = opened.queue.receive({.max_messages = 2}).value();
+  for (const Delivery& delivery : deliveries) REQUIRE(delivery.nack());
+  std::vector<MessageId> ids(1'001, opened.queue.send("ready").value().id);
+  ids.front() = parked[0];
+  ids.back() = parked[1];
+  CHECK(opened.in(1).kick(ids).error() == errc::batch_too_large);
+  CHECK(opened.queue.kick(ids).value() == 2);
+  CHECK(opened.queue.statistics().value().parked == 0);
+}
+
 TEST_CASE("api sessions: a kick of parked messages by their ids is made once (S67)", "[api][ways]") {
   InSession opened;
   REQUIRE(opened.node.update_queue("q", {.max_receives = 1}));
