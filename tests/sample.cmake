@@ -1,16 +1,34 @@
-# The sources that the presets asan and tsan compile (PEERQ_TEST_SAMPLE): the tests of code with threads, and
-# the helpers that they need. Each entry is a regular expression for the beginning of a path in tests/. A unit
-# test that starts threads of its own is always part of the sample.
+# The sources that the presets asan and tsan compile (PEERQ_TEST_SAMPLE). Each entry is a regular expression
+# for the beginning of a path in tests/. A unit test that starts threads of its own is always in the sample.
+
+# Both sanitizers: the helpers, and the code that passes objects between threads or ends threads.
 set(peerq_sample_paths
   "support/(certificates|net/|paths|raw_socket|sandbox|test_peer)"
   "harness/(crash/process|fuzz/|history/body|shm/|storage/)"
-  "unit/(adapters/calendar/times|adapters/runtime/|node/remote/|transports/)"
+  "(http|integration)/support/"
+  "unit/(adapters/calendar/times|adapters/runtime/|transports/)"
   "conformance/transport_"
-  "integration/(api|bridge|cluster|process|support|transport)/"
-  "integration/faults/(failover|network|slow_reader)"
-  "integration/spread/(backup|cluster|consumer|rights|spreading)"
-  "integration/storage/(backup\\.|journal_at_close)"
-  "http/")
-if(PEERQ_SANITIZE MATCHES "address") # the decoders read what other processes wrote
-  list(APPEND peerq_sample_paths "unit/adapters/wire/")
+  "integration/api/(all_shards|asio|async|blocked|closing|dead_letter|ending|requests|stopped_sends)"
+  "integration/api/consumer/(basics|coroutines|groups|stop)"
+  "integration/(bridge/lifetime|cluster/basics|faults/(failover|network)|spread/(consumer|spreading))"
+  "integration/process/(exceptions|own_host|thread_cancellation)"
+  "integration/transport/(busy_tls_server|hanging_names|server_|shm_|tcp_threads)"
+  "http/(dashboard/|server/(lifetime|tls)|sqs_actions/)")
+
+if(PEERQ_SANITIZE MATCHES "thread") # the other code with threads
+  list(APPEND peerq_sample_paths
+    "integration/api/(consumer/|edit_queue|node_access|receive_from|sessions|unique)"
+    "integration/(bridge/outages|cluster/(home|local|members|node_access|snapshots))"
+    "integration/process/(client_monitoring|shared_directory|yielding_host)"
+    "integration/spread/(backup|cluster|rights)"
+    "integration/storage/(backup\\.|journal_at_close)"
+    "integration/transport/(logins|password_admission)"
+    "http/monitoring/")
+else() # the code that reads the input of users and other processes, and connections that break
+  list(APPEND peerq_sample_paths
+    "unit/adapters/wire/"
+    "unit/node/remote/(client|failover|peer_links|server)_test"
+    "integration/api/(bad_input|call_forms|moved_from|node\\.|redrive|topics|transact)"
+    "integration/(cluster/damage|faults/slow_reader|transport/(protocol_versions|tcp|tls\\.))"
+    "http/(server|sqs_protocol)/")
 endif()
