@@ -62,7 +62,7 @@ endfunction()
 # as they are.
 function(peerq_link_libraries_first target)
   set(libraries)
-  foreach(library ${ARGN} peerq_testkit ${PEERQ_TRANSPORTS} peerq_core peerq_test_support)
+  foreach(library peerq_testkit ${PEERQ_TRANSPORTS} peerq_core ${ARGN} peerq_test_support)
     list(APPEND libraries "$<TARGET_FILE:${library}>")
   endforeach()
   target_link_options(${target} PRIVATE LINKER:--whole-archive ${libraries} LINKER:--no-whole-archive)

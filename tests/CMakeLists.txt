@@ -19,6 +19,13 @@ elseif(PEERQ_SANITIZE MATCHES "thread")
   set(usual_ways node cluster:inproc)
 endif()
 
+# The sample spends little time in these libraries.
+foreach(library peerq_http peerq_c)
+  if(PEERQ_TEST_SAMPLE AND TARGET ${library})
+    target_compile_options(${library} PRIVATE -O0)
+  endif()
+endforeach()
+
 peerq_test_support()
 peerq_test_suite(unit RECURSE THREADS "adapters/calendar/times|node/remote/|adapters/runtime/|transports/")
 peerq_test_suite(conformance RECURSE COMPUTES release TIMEOUT 300 THREADS "transport_")
