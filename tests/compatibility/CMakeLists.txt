@@ -23,8 +23,11 @@ foreach(release first second third)
     ${release} node ${program})
   peerq_compatibility_test("a cluster's directories of the ${release} release open whole"
     ${release} cluster ${program})
-  peerq_compatibility_test("the examples of the ${release} release compile unchanged"
-    ${release} joined ${compiler})
+  set(name "the examples of the ${release} release compile unchanged")
+  peerq_compatibility_test("${name}" ${release} joined ${compiler})
+  if(NOT release STREQUAL "third")
+    set_tests_properties("compatibility: ${name}" PROPERTIES LABELS matrix)
+  endif()
   set(name "each example of the ${release} release compiles alone")
   peerq_compatibility_test("${name}" ${release} examples ${compiler})
   set_tests_properties("compatibility: ${name}" PROPERTIES LABELS matrix)

@@ -46,8 +46,6 @@ foreach(kind static shared)
       FIXTURES_REQUIRED installed_${kind})
   endif()
 endforeach()
-peerq_packaging_test("pkg-config gives a program the static library" pkg_config_static
-  FIXTURES_REQUIRED installed_static)
 peerq_packaging_test("the shared library shows only names of peerq" exported_names
   FIXTURES_REQUIRED installed_shared)
 peerq_packaging_test("the Debian packages have the library's files and dependencies" debian
@@ -55,6 +53,8 @@ peerq_packaging_test("the Debian packages have the library's files and dependenc
 # Other combinations of the same steps are left to ./run soak --only matrix.
 peerq_packaging_test("FetchContent builds a minimal peerq, which refuses what was left out" minimal_shared
   FIXTURES_REQUIRED installed_shared)
+peerq_packaging_test("pkg-config gives a program the static library" pkg_config_static
+  LABELS matrix FIXTURES_REQUIRED installed_static)
 peerq_packaging_test("pkg-config gives a program the shared library" pkg_config_shared
   FIXTURES_REQUIRED installed_shared)
 peerq_packaging_test("add_subdirectory gives the same targets" add_subdirectory LABELS matrix)
@@ -79,8 +79,10 @@ function(peerq_dependencies_test name step)
     LABELS packaging TIMEOUT 300 PROCESSORS 2 ENVIRONMENT "CXX=${CMAKE_CXX_COMPILER}" ${ARGN})
 endfunction()
 
-peerq_dependencies_test("LMDB and libraft are bundled if the system's do not fit, or on request" choice)
-peerq_dependencies_test("each failure to get the bundled sources names the option that avoids it" sources)
+peerq_dependencies_test("LMDB and libraft are bundled if the system's do not fit, or on request" choice
+  LABELS matrix)
+peerq_dependencies_test("each failure to get the bundled sources names the option that avoids it" sources
+  LABELS matrix)
 peerq_dependencies_test("each missing dependency names the option that avoids it" missing)
 peerq_dependencies_test("package files that refuse an earlier major version are accepted" major_versions)
 peerq_dependencies_test("the installed package names the option for a missing dependency" installed
