@@ -76,6 +76,15 @@ struct PeerProgress {
   friend bool operator==(const PeerProgress&, const PeerProgress&) = default;
 };
 
+/// The space on a peer's disk, as reported by that peer. The fields are those of `DiskMetrics`.
+struct DiskUsage {
+  std::uint64_t used_bytes = 0;
+  std::uint64_t free_bytes = 0;
+  std::uint64_t limit_bytes = 0;
+
+  friend bool operator==(const DiskUsage&, const DiskUsage&) = default;
+};
+
 /// What one peer knows about another, or about itself. A follower gets most of this from the leader.
 struct PeerView {
   Server server;
@@ -102,6 +111,8 @@ struct PeerView {
   std::vector<PeerId> cut_off_from = {};
   /// As the catalog records it; empty if there is none.
   std::string zone = {};
+  /// Unset without a recent report. Older versions neither send it nor pass it on.
+  std::optional<DiskUsage> disk = {};
 
   friend bool operator==(const PeerView&, const PeerView&) = default;
 };

@@ -476,6 +476,14 @@ struct Cluster {
     # If no peer of the list needs the pointers from here on, they are left out.
     cutOffFrom @18 :List(UInt64);
     zone @19 :Text;
+    disk @20 :Disk;
+  }
+
+  # Of DiskUsage in port/membership.hpp.
+  struct Disk {
+    usedBytes @0 :UInt64;
+    freeBytes @1 :UInt64;
+    limitBytes @2 :UInt64;
   }
 }
 

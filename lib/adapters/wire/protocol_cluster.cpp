@@ -24,20 +24,25 @@ port::PeerProgress read_progress(auto from) {
   return {Term(from.getTerm()), LogIndex(from.getApplied()), {from.getDigestHigh(), from.getDigestLow()}};
 }
 
-bool needs_long_row(const port::PeerView& peer) { return !peer.cut_off_from.empty() || !peer.zone.empty(); }
+constexpr std::uint16_t peer_row_pointers = 4;
+
+std::uint16_t pointers_needed(const port::PeerView& peer) {
+  if (peer.disk) return peer_row_pointers;
+  return peer.cut_off_from.empty() && peer.zone.empty() ? 1 : 3;
+}
 
 /// The rows have only the pointer of their address unless one needs more, so their bytes stay what they were.
 capnp::List<capnp::AnyStruct>::Builder init_peers(schema::Cluster::Builder cluster,
                                                   const std::vector<port::PeerView>& peers) {
   constexpr std::uint16_t data_words = 9;
-  constexpr std::uint16_t all_pointers = 3;
-  static_assert(schema_words<schema::Cluster::Peer> == data_words + all_pointers);
-  const std::uint16_t pointers = std::ranges::any_of(peers, needs_long_row) ? all_pointers : 1;
+  static_assert(schema_words<schema::Cluster::Peer> == data_words + peer_row_pointers);
+  std::uint16_t pointers = 1;
+  for (const port::PeerView& peer : peers) pointers = std::max(pointers, pointers_needed(peer));
   return capnp::toAny(cluster).getPointerSection()[0].initAsListOfAnyStruct(data_words, pointers,
                                                                             list_size(peers));
 }
 
-/// Touches the later pointers only if `needs_long_row`.
+/// Touches no more pointers than `pointers_needed`.
 void write_peer(schema::Cluster::Peer::Builder to, const port::PeerView& peer) {
   to.setId(peer.server.id.value);
   to.setRole(static_cast<std::uint8_t>(peer.server.role));
@@ -55,6 +60,12 @@ void write_peer(schema::Cluster::Peer::Builder to, const port::PeerView& peer) {
   if (peer.progress) write_progress(to, *peer.progress);
   if (!peer.server.address.empty()) to.setAddress(to_text(peer.server.address));
   if (!peer.zone.empty()) to.setZone(to_text(peer.zone));
+  if (peer.disk) {
+    auto disk = to.initDisk();
+    disk.setUsedBytes(peer.disk->used_bytes);
+    disk.setFreeBytes(peer.disk->free_bytes);
+    disk.setLimitBytes(peer.disk->limit_bytes);
+  }
   if (peer.cut_off_from.empty()) return;
   auto others = to.initCutOffFrom(list_size(peer.cut_off_from));
   for (unsigned i = 0; i < others.size(); ++i) others.set(i, peer.cut_off_from[i].value);
@@ -70,7 +81,7 @@ std::size_t guess_words(const port::ClusterView& cluster) noexcept {
   std::size_t words = schema_words<schema::Cluster> + 1;
   for (const port::PeerView& peer : cluster.peers)
     words += schema_words<schema::Cluster::Peer> + words_of(peer.server.address.size() + 1) +
-             peer.cut_off_from.size() + words_of(peer.zone.size() + 1);
+             peer.cut_off_from.size() + words_of(peer.zone.size() + 1) + schema_words<schema::Cluster::Disk>;
   return words;
 }
 
@@ -106,6 +117,10 @@ void read_cluster(schema::Cluster::Reader from, std::size_t words, port::Cluster
     for (const std::uint64_t other : peer.getCutOffFrom()) out.cut_off_from.emplace_back(other);
     out.drained = peer.getDrained();
     out.zone = from_text(peer.getZone());
+    if (peer.hasDisk()) {
+      const auto disk = peer.getDisk();
+      out.disk = port::DiskUsage{disk.getUsedBytes(), disk.getFreeBytes(), disk.getLimitBytes()};
+    }
     if (peer.getIsKnown()) out.has = LogIndex(peer.getHas());
     out.lacks_bytes = peer.getLacksBytes();
     if (peer.getHasProgress()) out.progress = read_progress(peer);

@@ -124,6 +124,12 @@ void measure_host(const port::StoreOptions& options, HostEnvironment& environmen
   out.memory.unsaved_bytes = environment.memory->bytes.load();
 }
 
+std::optional<port::DiskUsage> measure_disk(const port::StoreOptions& options) {
+  const auto facts = storage::SystemFileSystem().facts(options.directory);
+  if (!facts) return std::nullopt;
+  return port::DiskUsage{.free_bytes = facts->free_bytes, .limit_bytes = options.max_disk_bytes};
+}
+
 Result<void> open_directory(const port::StoreOptions& options, detail::NodeDependencies& parts,
                             const std::shared_ptr<HostEnvironment>& environment) {
   auto store = storage::open_store(options, environment->file_system, *parts.entropy, *parts.observer,
@@ -134,6 +140,7 @@ Result<void> open_directory(const port::StoreOptions& options, detail::NodeDepen
   parts.keep_alive = environment;
   parts.clock_records = storage::open_clock_file(options.directory, storage::read_boot());
   parts.measure_host = [options, environment](Metrics& out) { measure_host(options, *environment, out); };
+  parts.measure_disk = [options] { return measure_disk(options); };
   parts.spread = spread_dependencies(options, parts, environment);
   return {};
 }
@@ -240,6 +247,7 @@ Result<Node> assemble(NodeDependencies parts) {
   resources.has_replica_stores = parts.spread.has_value();
   resources.budgets = parts.budgets;
   resources.clock_records = std::move(parts.clock_records);
+  resources.measure_disk = std::move(parts.measure_disk);
   auto made = make_node_service(std::move(resources), parts);
   if (!made) return std::move(made).error();
   const std::shared_ptr<node::LocalNode> local(*made, &(*made)->local_node());

@@ -62,6 +62,7 @@ struct NodeDependencies {
   std::function<void(Metrics&)> measure_host = nullptr;
   /// See `node::NodeResources`.
   std::shared_ptr<port::ClockRecords> clock_records = nullptr;
+  std::function<std::optional<port::DiskUsage>()> measure_disk = nullptr;
 
   // Only for a member of a cluster.
 

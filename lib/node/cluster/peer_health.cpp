@@ -37,12 +37,18 @@ void merge_leaders_row(const port::PeerView& told, const port::ClusterView& lead
   if (peer.server.id == self) return;
   peer.is_disk_slow = told.is_disk_slow;
   peer.is_disk_low = told.is_disk_low;
+  peer.disk = told.disk;
   peer.progress = told.progress;
   if (peer.stage == port::PeerStage::member && told.stage == port::PeerStage::damaged)
     peer.stage = told.stage;
   if (peer.server.id == leaders.self) return;
   peer.silent_for = told.silent_for;
   peer.reachability = told.reachability;
+}
+
+std::optional<port::DiskUsage> disk_usage_in(const port::StatusReport& report, PeerId sender) {
+  const port::PeerView* const row = report.view ? row_of(*report.view, sender) : nullptr;
+  return row != nullptr ? row->disk : std::nullopt;
 }
 
 }  // namespace
@@ -75,6 +81,14 @@ void PeerHealth::poll() {
   if (context.is_spread()) return;
   log_disk(context.self, disk.is_slow, disk.is_low);
   log_leader();
+  measure_own_disk();
+}
+
+void PeerHealth::measure_own_disk() {
+  const Context& context = services_.context;
+  if (!context.measure_disk) return;
+  own_disk_ = context.measure_disk();
+  if (own_disk_) own_disk_->used_bytes = context.disk_health->used_bytes();
 }
 
 PeerProblem PeerHealth::own_problem() const {
@@ -158,6 +172,13 @@ void PeerHealth::view_for_followers(port::ClusterView& view) {
   for (port::PeerView& peer : view.peers) peer.cut_off_from = links.cut_off_from(peer.server.id);
   leaders_view_ = view;
   leaders_view_at_ = services_.context.now;
+}
+
+void PeerHealth::view_for_leader(port::ClusterView& view) const {
+  links.report(view);
+  if (!own_disk_) return;
+  if (view.peers.empty()) view.peers.emplace_back().server.id = services_.context.self;
+  view.peers.front().disk = own_disk_;
 }
 
 void PeerHealth::track_progress(const port::PeerView& peer) {
@@ -266,6 +287,7 @@ port::PeerView PeerHealth::describe(const port::Server& server) const {
   std::optional<port::DiskReport> disk;
   if (server.id == services_.context.self) {
     disk = services_.storage.report(services_.context.now);
+    peer.disk = own_disk_;
     peer.progress = data_.progress();
     if (data_.group->leading()) peer.has = data_.group->last();
   } else if (data_.group->leading()) {
@@ -276,7 +298,10 @@ port::PeerView PeerHealth::describe(const port::Server& server) const {
       peer.lacks_bytes += found->second;
     const PeerReport* const report = peers.report_of(server.id);
     if (report != nullptr && report->status.view) peer.progress = report->status.view->progress;
-    if (report != nullptr && services_.context.is_recent(report->at)) disk = report->status.disk;
+    if (report != nullptr && services_.context.is_recent(report->at)) {
+      disk = report->status.disk;
+      peer.disk = disk_usage_in(report->status, server.id);
+    }
   }
   peer.is_disk_slow = disk && disk->is_slow;
   peer.is_disk_low = disk && disk->is_low;

@@ -1,12 +1,13 @@
 #pragma once
 // Finds out which peers are reachable and why one does not keep up, for the log and the cluster status.
 //
-// The leader's view travels with its heartbeats, so any peer answers at once. That costs about 80 bytes and
+// The leader's view travels with its heartbeats, so any peer answers at once. That costs about 130 bytes and
 // an address per pair of peers. The tool could not dial every peer instead: a local owner has no login
 // elsewhere, and a dead peer would make it wait.
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string_view>
 
 #include "cluster/cluster_members.hpp"
@@ -31,6 +32,8 @@ class PeerHealth {
 
   /// On the leader: fills in the view for its followers if one is due, and logs changes of their problems.
   void view_for_followers(port::ClusterView& view);
+  /// On a follower: adds its own row, with its disk and its missing connections, if it has either.
+  void view_for_leader(port::ClusterView& view) const;
   /// On a follower: keeps the view that the leader's report may carry.
   void take_view(const port::StatusReport& report);
   /// What this peer knows of the cluster, including what the leader has reported.
@@ -52,6 +55,7 @@ class PeerHealth {
     SteadyTime at;
   };
 
+  void measure_own_disk();
   void list_members(port::ClusterView& view) const;
   port::PeerView describe(const port::Server& server) const;
   void complete_without_leader(port::ClusterView& view) const;
@@ -74,6 +78,8 @@ class PeerHealth {
   Term term_;
   SteadyTime measure_disk_at_;
   SteadyTime check_at_;
+  /// As of the last check. Only the root's data shard has it.
+  std::optional<port::DiskUsage> own_disk_;
   /// Since when the root has had no leader, and whether that has been logged.
   SteadyTime leaderless_since_ = SteadyTime::never();
   bool is_leaderless_logged_ = false;

@@ -161,7 +161,7 @@ void StatusExchange::on_report(PeerId from, const port::StatusReport& report) {
   if (report.disk && report.disk->is_low && context_.life.is_running() && !storage.is_retrying())
     storage.refresh();
   port::StatusReport own = own_report();
-  if (own.view) health_.links.report(*own.view);
+  if (own.view) health_.view_for_leader(*own.view);
   context_.send(from, {replica_.id, std::move(own)});
 }
 

@@ -3,6 +3,7 @@
 // (docs/internals/replication.md, degraded disks).
 
 #include <array>
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <mutex>
@@ -39,6 +40,13 @@ class DiskHealth {
 
   DiskCondition condition(SteadyTime now) const;
 
+  /// The size of one store's files has changed. It is 0 before the store opens and after it closes.
+  void note_size(std::uint64_t before, std::uint64_t now) noexcept {
+    if (now != before) used_bytes_.fetch_add(now - before, std::memory_order_relaxed);
+  }
+  /// The size of the files of all stores.
+  std::uint64_t used_bytes() const noexcept { return used_bytes_.load(std::memory_order_relaxed); }
+
  private:
   struct Speed {
     /// The commits of the current period.
@@ -51,6 +59,8 @@ class DiskHealth {
     unsigned slow_periods = 0;
   };
 
+  std::atomic<std::uint64_t> used_bytes_{0};
+  /// Guards the rest.
   mutable std::mutex mutex_;
   Speed speed_;
   std::uint64_t refusals_ = 0;

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "call/node_budgets.hpp"
@@ -48,6 +49,8 @@ struct NodeResources : Environment {
   /// Runs the store's steps, commits and reads, so that stores work in parallel. Null for the root, which
   /// uses `executor`. Requests are always completed on that one.
   std::shared_ptr<port::Executor> own_lanes = nullptr;
+  /// Returns the free space and the limit, or nothing if the file system does not tell. Null in a simulation.
+  std::function<std::optional<port::DiskUsage>()> measure_disk = nullptr;
 
   port::Executor& lanes() const noexcept { return own_lanes != nullptr ? *own_lanes : *executor; }
 };

@@ -22,6 +22,9 @@ constexpr std::uint64_t notes_kept = 8 << 10;
 void StorageMonitor::refresh() {
   const std::lock_guard lock(measuring_);
   const auto usage = resources_.store->usage();
+  const std::uint64_t file_bytes = usage.log_bytes + usage.state_bytes;
+  resources_.disk_health->note_size(file_bytes_, file_bytes);
+  file_bytes_ = file_bytes;
   state_bytes_.store(usage.state_bytes, std::memory_order_relaxed);
   send_room_.store(usage.send_room, std::memory_order_relaxed);
   const std::uint64_t note_room = note_room_.load(std::memory_order_relaxed);

@@ -33,6 +33,7 @@ class StorageMonitor {
         life_(life),
         writer_(writer),
         tables_(tables) {}
+  ~StorageMonitor() { resources_.disk_health->note_size(file_bytes_, 0); }
 
   /// Asks the store how much space is left.
   void refresh();
@@ -108,6 +109,8 @@ class StorageMonitor {
   const TableLock& tables_;
   /// Keeps an older measurement from replacing a newer one.
   std::mutex measuring_;
+  /// This store's part of `DiskHealth::used_bytes`. Guarded by `measuring_`.
+  std::uint64_t file_bytes_ = 0;
   std::atomic<bool> accepts_sends_{true};
   /// The figures of `port::StoreUsage`, as of the last `refresh`.
   std::atomic<std::uint64_t> state_bytes_{0};

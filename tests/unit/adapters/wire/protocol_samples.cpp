@@ -63,7 +63,8 @@ PEERQ_FIELDS(StateDigest, a, b)
 PEERQ_FIELDS(port::StatusReport, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p)
 PEERQ_FIELDS(port::DiskReport, a, b, c, d)
 PEERQ_FIELDS(port::PeerProgress, a, b, c)
-PEERQ_FIELDS(port::PeerView, a, b, c, d, e, f, g, h, i, j, k, l, m)
+PEERQ_FIELDS(port::DiskUsage, a, b, c)
+PEERQ_FIELDS(port::PeerView, a, b, c, d, e, f, g, h, i, j, k, l, m, n)
 PEERQ_FIELDS(port::ClusterView, a, b, c, d, e)
 #undef PEERQ_FIELDS
 
@@ -193,7 +194,8 @@ class Filler {
     const auto fill_all = [&](auto&... field) { (fill(field), ...); };
     fill_all(peer.server, peer.stage, peer.drained, peer.has, peer.lacks_bytes, peer.silent_for,
              peer.progress, peer.reachability, peer.problem);
-    if (!full_ && has()) fill_all(peer.is_disk_slow, peer.is_disk_low, peer.cut_off_from, peer.zone);
+    if (!full_ && has())
+      fill_all(peer.is_disk_slow, peer.is_disk_low, peer.cut_off_from, peer.zone, peer.disk);
   }
   /// The golden frames have no access keys.
   void fill(engine::UserSummary& user) {
