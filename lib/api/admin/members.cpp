@@ -12,6 +12,7 @@
 #include "api/calls.hpp"
 #include "cluster/peer_problems.hpp"
 #include "peerq/base/input.hpp"
+#include "peerq/cluster_details.hpp"
 #include "peerq/engine/catalog/members.hpp"
 #include "peerq/engine/catalog/shard_changes.hpp"
 #include "peerq/queue_service.hpp"
@@ -153,30 +154,35 @@ ShardSummary summary_of(const port::ShardView& shard) {
 
 std::string_view explanation_of(PeerProblem problem) noexcept { return node::explain(problem); }
 
-std::vector<std::string> warnings_of(const PeerStatus& peer) {
-  std::vector<std::string> warnings;
-  if (peer.is_disk_low) warnings.emplace_back(node::low_disk_text);
-  if (peer.is_disk_slow) warnings.emplace_back(node::slow_disk_text);
-  for (const std::uint64_t other : peer.cut_off_from) {
-    warnings.push_back(fmt::format(
-        "has no connection with peer {}, although both run; check the network between them", other));
-  }
-  return warnings;
-}
+std::vector<std::string> warnings_of(const PeerStatus& peer) { return detail::labeled_warnings({}, peer); }
 
-Result<ClusterStatus> QueueService::cluster_status() {
-  auto answer = detail::query(*state_, {.question = port::Question::cluster}, state_->call_timeout());
+Result<detail::ClusterDetails> detail::cluster_details(QueueService& service) {
+  NodeState& node = *Access::state(service);
+  auto answer = query(node, {.question = port::Question::cluster}, node.call_timeout());
   if (!answer) return std::move(answer).error();
   port::ClusterView& cluster = *answer->cluster;
   const auto& [term, applied, digest] = cluster.progress;
-  ClusterStatus out{.term = term.value, .applied = applied.value, .digest = hex_of(digest)};
-  for (auto& peer : cluster.peers) out.peers.push_back(shown(std::move(peer), cluster));
-  if (!out.peers.empty()) judge_quorum(out);
+  ClusterDetails out{
+      .status = {.term = term.value, .applied = applied.value, .digest = peerq::hex_of(digest)}};
+  ClusterStatus& status = out.status;
+  for (auto& peer : cluster.peers) {
+    const bool is_current = peer.server.id == cluster.self || peerq::is_reachable(peer, cluster) == true;
+    if (peer.disk && is_current) out.disks.emplace(peer.server.id.value, *peer.disk);
+    status.peers.push_back(peerq::shown(std::move(peer), cluster));
+  }
+  if (!status.peers.empty()) judge_quorum(status);
   if (!answer->shards) return out;
-  out.shard_options = answer->shards->options;
-  out.spreading = std::move(answer->spreading);
-  for (const port::ShardView& shard : answer->shards->shards) out.shards.push_back(summary_of(shard));
+  status.shard_options = answer->shards->options;
+  status.spreading = std::move(answer->spreading);
+  for (const port::ShardView& shard : answer->shards->shards)
+    status.shards.push_back(peerq::summary_of(shard));
   return out;
+}
+
+Result<ClusterStatus> QueueService::cluster_status() {
+  auto details = detail::cluster_details(*this);
+  if (!details) return std::move(details).error();
+  return std::move(details->status);
 }
 
 Result<void> QueueService::configure_shards(const ShardOptions& options) {
