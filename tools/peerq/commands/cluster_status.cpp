@@ -107,7 +107,8 @@ bool digests_agree(const ClusterStatus& status) {
   return true;
 }
 
-void print_peers(const Common& common, const ClusterStatus& status) {
+void print_peers(const Common& common, const detail::ClusterDetails& cluster) {
+  const ClusterStatus& status = cluster.status;
   if (status.peers.empty()) {
     Json alone{{"peers", 0}};
     alone.update(shards_json(status));
@@ -118,6 +119,7 @@ void print_peers(const Common& common, const ClusterStatus& status) {
   for (const PeerStatus& peer : status.peers) {
     rows.push_back(common.json ? json_row_of(peer, status) : text_row_of(peer, status));
     add_zone(rows.back(), peer, status, common.json);
+    if (common.json) rows.back().update(storage_json(cluster, peer));
     if (const std::string trouble = trouble_of(peer); !trouble.empty()) notes += "\n" + printable(trouble);
     for (const std::string& warning : warning_notes(peer)) notes += "\n" + printable(warning);
   }
@@ -184,11 +186,12 @@ std::string why_no_quorum(const ClusterStatus& status) {
   return "no quorum: this peer knows no leader" + unreachable;
 }
 
-Result<ClusterStatus> settled_status(QueueService& service) {
+Result<detail::ClusterDetails> settled_status(QueueService& service) {
   const auto until = std::chrono::steady_clock::now() + std::chrono::seconds(1);
   for (;;) {
-    auto status = service.cluster_status();
-    if (!status || is_available(*status) || std::chrono::steady_clock::now() >= until) return status;
+    auto cluster = detail::cluster_details(service);
+    if (!cluster || is_available(cluster->status) || std::chrono::steady_clock::now() >= until)
+      return cluster;
     std::this_thread::sleep_for(std::chrono::milliseconds(100));
   }
 }
@@ -207,9 +210,11 @@ std::string stage_text(const PeerStatus& peer) {
 
 void show_cluster_status(const Common& common) {
   Reached service = reach(common);
-  const ClusterStatus status = need(settled_status(service));
-  print_peers(common, status);
+  const detail::ClusterDetails cluster = need(settled_status(service));
+  const ClusterStatus& status = cluster.status;
+  print_peers(common, cluster);
   print_shards(common, status);
+  print_storage(common, cluster);
   if (!is_available(status))
     throw Failure{.error = {errc::no_quorum, why_no_quorum(status)}, .detail_only = true};
 }

@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 
+#include "peerq/cluster_details.hpp"
 #include "tools/peerq/tool.hpp"
 
 namespace peerq::tool {
@@ -24,7 +25,7 @@ bool is_available(const ClusterStatus& status);
 std::string why_no_quorum(const ClusterStatus& status);
 
 /// Waits up to a second until `is_available`, so that an election or a restart raises no alarm.
-Result<ClusterStatus> settled_status(QueueService& service);
+Result<detail::ClusterDetails> settled_status(QueueService& service);
 
 /// Prints the status, then fails with `no_quorum` unless it `is_available`.
 void show_cluster_status(const Common& common);

@@ -26,8 +26,8 @@ std::optional<T> if_permitted(Result<T> result) {
 
 void probe_server(QueueService& service, ServerHealth& health) {
   if (const auto cluster = if_permitted(settled_status(service))) {
-    if (!is_available(*cluster)) throw Failure{{errc::no_quorum, why_no_quorum(*cluster)}};
-    for (const PeerStatus& peer : cluster->peers) {
+    if (!is_available(cluster->status)) throw Failure{{errc::no_quorum, why_no_quorum(cluster->status)}};
+    for (const PeerStatus& peer : cluster->status.peers) {
       if (!peer.is_this || trouble_of(peer).empty()) continue;
       const bool is_full = peer.problem == PeerProblem::disk_full;
       health.problem = {is_full ? errc::storage_full : errc::unreachable, trouble_of(peer)};

@@ -30,14 +30,7 @@ std::string replica_health(const ReplicaSummary& replica) {
   return replica.is_lost ? "lost" : health_text(replica.reachable, replica.problem);
 }
 
-/// The peer's address, or its id if that does not identify it: on a single node, after its removal, or while
-/// it is being replaced at the same address.
-std::string peer_label(const ClusterStatus& status, std::uint64_t id) {
-  const auto peer = std::ranges::find(status.peers, id, &PeerStatus::id);
-  const bool is_unique = peer != status.peers.end() &&
-                         std::ranges::count(status.peers, peer->address, &PeerStatus::address) == 1;
-  return is_unique ? peer->address : std::to_string(id);
-}
+using detail::peer_label;
 
 /// The replica's peer, and in parentheses whatever is unusual.
 std::string replica_text(const ClusterStatus& status, const ReplicaSummary& replica) {
@@ -106,6 +99,30 @@ Json shard_json(const ShardSummary& shard) {
           {"replicas", replicas}};
 }
 
+/// The main store comes first. Each has the name by which it is printed.
+std::vector<std::pair<std::string, detail::CountedShard>> counted_shards(const ClusterStatus& status) {
+  std::vector<std::pair<std::string, detail::CountedShard>> shards;
+  shards.emplace_back("main", detail::count_main_store(status));
+  for (const ShardSummary& shard : status.shards)
+    shards.emplace_back(std::to_string(shard.id), detail::count_spread_shard(status, shard));
+  return shards;
+}
+
+Json storage_text_row(const detail::ClusterDetails& cluster, const PeerStatus& peer) {
+  const detail::PeerShare share = detail::share_of_peer(cluster.status, peer.id);
+  Json row{{"address", peer.address},        {"stored_replicas", share.replicas},
+           {"led_shards", share.led_shards}, {"disk_used", "unknown"},
+           {"disk_free", "unknown"},         {"disk_limit", "unknown"}};
+  const auto found = cluster.disks.find(peer.id);
+  if (found == cluster.disks.end()) return row;
+  const detail::DiskUsage& disk = found->second;
+  row["disk_used"] =
+      rounded_size(disk.used_bytes) + (peer.problem == PeerProblem::disk_full ? " (full)" : "");
+  row["disk_free"] = rounded_size(disk.free_bytes);
+  row["disk_limit"] = disk.limit_bytes != 0 ? rounded_size(disk.limit_bytes) : "none";
+  return row;
+}
+
 }  // namespace
 
 std::vector<std::uint32_t> leaderless_shards(const ClusterStatus& status) {
@@ -168,6 +185,39 @@ void print_shards(const Common& common, const ClusterStatus& status) {
   for (const SpreadStatus& queue : status.spreading) moves.push_back(spreading_text(queue));
   if (!moves.empty()) say(common, fmt::format("{}\n", fmt::join(moves, "\n")));
   print(common, settings_of(status.shard_options));
+}
+
+Json storage_json(const detail::ClusterDetails& cluster, const PeerStatus& peer) {
+  const detail::PeerShare share = detail::share_of_peer(cluster.status, peer.id);
+  Json out{{"stored_replicas", share.replicas}, {"led_shards", share.led_shards}, {"disk", nullptr}};
+  if (const auto found = cluster.disks.find(peer.id); found != cluster.disks.end()) {
+    const detail::DiskUsage& disk = found->second;
+    out["disk"] = {{"used_bytes", disk.used_bytes},
+                   {"free_bytes", disk.free_bytes},
+                   {"limit_bytes", disk.limit_bytes != 0 ? Json(disk.limit_bytes) : Json()}};
+  }
+  for (const auto& [name, shard] : counted_shards(cluster.status))
+    out["replica_counts"][name] = {
+        {"working", shard.working}, {"unknown", shard.unknown}, {"wanted", shard.wanted}};
+  return out;
+}
+
+void print_storage(const Common& common, const detail::ClusterDetails& cluster) {
+  const std::vector<PeerStatus>& peers = cluster.status.peers;
+  if (common.json || peers.empty()) return;
+  std::vector<Json> rows(peers.size());
+  std::ranges::transform(peers, rows.begin(),
+                         [&cluster](const PeerStatus& peer) { return storage_text_row(cluster, peer); });
+  say(common, "");
+  print(common, rows);
+  std::string notes;
+  for (const auto& [name, shard] : counted_shards(cluster.status)) {
+    if (!shard.is_short()) continue;
+    const std::string subject = name == "main" ? "the main store" : "shard " + name;
+    notes += fmt::format("\n{} has {} of {} replicas working", subject, shard.working, shard.wanted);
+    if (shard.unknown != 0) notes += fmt::format(", and {} unknown", shard.unknown);
+  }
+  if (!notes.empty()) say(common, notes);
 }
 
 }  // namespace peerq::tool
