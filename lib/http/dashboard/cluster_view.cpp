@@ -1,5 +1,7 @@
 #include "http/dashboard/cluster_view.hpp"
 
+#include "peerq/cluster_details.hpp"
+
 namespace peerq::http::dashboard {
 namespace {
 
@@ -10,7 +12,19 @@ Json label(Enum value, std::initializer_list<const char*> names) {
   return index < names.size() ? names.begin()[index] : "unknown";
 }
 
-Json view_of_peer(const PeerStatus& peer) {
+/// Null if it is unknown.
+Json view_of_disk(const peerq::detail::ClusterDetails& cluster, const PeerStatus& peer) {
+  const auto found = cluster.disks.find(peer.id);
+  Json view;
+  if (found == cluster.disks.end()) return view;
+  const peerq::detail::DiskUsage& disk = found->second;
+  view["used"] = scalar(disk.used_bytes);
+  view["free"] = scalar(disk.free_bytes);
+  view["limit"] = disk.limit_bytes != 0 ? scalar(disk.limit_bytes) : Json();
+  return view;
+}
+
+Json view_of_peer(const peerq::detail::ClusterDetails& cluster, const PeerStatus& peer) {
   Json view;
   view["id"] = scalar(peer.id);
   view["address"] = peer.address;
@@ -22,20 +36,26 @@ Json view_of_peer(const PeerStatus& peer) {
   view["lag"] = scalar(peer.lag);
   view["silent_for"] = scalar(peer.silent_for);
   view["reachable"] = scalar(peer.reachable);
-  const auto warnings = warnings_of(peer);
+  const auto warnings = peerq::detail::labeled_warnings(cluster.status, peer);
   const bool only_warns = peer.problem == PeerProblem::none && !warnings.empty();
   view["problem"] = only_warns ? std::string_view(warnings.front()) : explanation_of(peer.problem);
+  view["label"] = peerq::detail::peer_label(cluster.status, peer.id);
+  const auto share = peerq::detail::share_of_peer(cluster.status, peer.id);
+  view["replicas"] = share.replicas;
+  view["led_shards"] = share.led_shards;
+  view["disk"] = view_of_disk(cluster, peer);
+  view["disk_full"] = peer.problem == PeerProblem::disk_full;
   return view;
 }
 
-Json view_of_shard(const ShardSummary& shard) {
+Json view_of_replicas(const peerq::detail::CountedShard& counted) {
+  const ShardSummary& shard = counted.shard;
   Json view;
-  view["id"] = shard.id;
   view["leader"] = scalar(shard.leader);
-  view["queues"] = scalar(shard.queues);
-  view["bytes"] = scalar(shard.bytes);
-  view["operations_per_second"] = scalar(shard.operations_per_second);
-  view["idle"] = shard.is_idle;
+  view["working"] = counted.working;
+  view["unknown"] = counted.unknown;
+  view["wanted"] = counted.wanted;
+  view["is_short"] = counted.is_short();
   view["replicas"] = Json::array();
   for (const ReplicaSummary& replica : shard.replicas) {
     Json& item = view["replicas"].emplace_back();
@@ -49,23 +69,35 @@ Json view_of_shard(const ShardSummary& shard) {
   return view;
 }
 
-Json view_of_cluster(const ClusterStatus& status) {
+Json view_of_shard(const ClusterStatus& status, const ShardSummary& shard) {
+  Json view = view_of_replicas(peerq::detail::count_spread_shard(status, shard));
+  view["id"] = shard.id;
+  view["queues"] = scalar(shard.queues);
+  view["bytes"] = scalar(shard.bytes);
+  view["operations_per_second"] = scalar(shard.operations_per_second);
+  view["idle"] = shard.is_idle;
+  view["lacks_replicas"] = status.lacks_replicas(shard);
+  return view;
+}
+
+Json view_of_cluster(const peerq::detail::ClusterDetails& cluster) {
+  const ClusterStatus& status = cluster.status;
   Json view;
   view["term"] = scalar(status.term);
   view["has_leader"] = status.has_leader;
   view["has_quorum"] = status.has_quorum;
   view["peers"] = Json::array();
-  for (const PeerStatus& peer : status.peers) view["peers"].push_back(view_of_peer(peer));
+  for (const PeerStatus& peer : status.peers) view["peers"].push_back(view_of_peer(cluster, peer));
   view["shards"] = Json::array();
-  for (const ShardSummary& shard : status.shards)
-    view["shards"].emplace_back(view_of_shard(shard))["lacks_replicas"] = status.lacks_replicas(shard);
+  for (const ShardSummary& shard : status.shards) view["shards"].push_back(view_of_shard(status, shard));
+  if (!status.peers.empty()) view["main_store"] = view_of_replicas(peerq::detail::count_main_store(status));
   return view;
 }
 
 }  // namespace
 
-Json cluster_view(const QueueService& service) {
-  Json reply = view_of_cluster(service.cluster_status().value());
+Json cluster_view(QueueService& service) {
+  Json reply = view_of_cluster(peerq::detail::cluster_details(service).value());
   if (const auto disk = service.statistics())
     reply["disk_bytes"] = std::to_string(disk->log_bytes + disk->state_bytes);
   return reply;

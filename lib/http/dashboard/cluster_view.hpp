@@ -6,6 +6,6 @@
 namespace peerq::http::dashboard {
 
 /// Answers the call `cluster`. Throws `BadResult`.
-Json cluster_view(const QueueService& service);
+Json cluster_view(QueueService& service);
 
 }  // namespace peerq::http::dashboard

@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "peerq/cluster_details.hpp"
+
 namespace peerq::http::dashboard {
 namespace {
 
@@ -32,14 +34,10 @@ void add_shard_problems(HealthProblems& out, const ClusterStatus& cluster) {
     out.push_back({is_severe, fmt::format("{} of {} shards {} {}", count, cluster.shards.size(),
                                           count == 1 ? "has" : "have", what)});
   };
-  const auto is_impaired = [](const ReplicaSummary& replica) {
-    return replica.is_lost || replica.reachable == false || replica.problem != PeerProblem::none;
-  };
   add(true, "no leader, so the queues stored there are unavailable",
       [](const ShardSummary& shard) { return shard.leader == 0; });
   add(false, "too few working replicas", [&](const ShardSummary& shard) {
-    return shard.leader != 0 &&
-           (cluster.lacks_replicas(shard) || std::ranges::any_of(shard.replicas, is_impaired));
+    return shard.leader != 0 && peerq::detail::count_spread_shard(cluster, shard).is_short();
   });
 }
 

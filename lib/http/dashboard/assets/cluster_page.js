@@ -16,55 +16,102 @@ function role(peer, cluster) {
   return peer.votes ? "Follower" : "Learner";
 }
 
-function peerTable(cluster) {
-  const shardsWhere = (test) => count(cluster.shards.filter(test).length);
-  return table([
-    ["Peer", (peer) => [peer.id === "0" ? NONE : peer.id, peer.is_this && badge("this server")], "name"],
-    ["Role", (peer) => [
-      role(peer, cluster),
-      peer.stage !== "member" && badge(peer.stage.replace("_", " "),
-        peer.stage === "damaged" ? "bad" : "warn"),
-      peer.drained && badge("drained", "warn"),
-    ]],
-    ["Health", health, "wrap"],
-    ["Address", (peer) => h("code", {}, visible(peer.address))],
-    ["Entries behind", (peer) => count(peer.lag), "number"],
-    ["Replicas", (peer) => shardsWhere((shard) => shard.replicas.some((one) => one.peer === peer.id)),
-      "number"],
-    ["Shards led", (peer) => shardsWhere((shard) => shard.leader === peer.id), "number"],
-  ], cluster.peers, (peer) => `${peer.id} ${peer.address}`);
+const address = (text) => h("code", {}, visible(text));
+
+function peerName(cluster, id) {
+  if (cluster.peers.length === 0) return "this server";
+  return address(cluster.peers.find((peer) => peer.id === id)?.label ?? id);
 }
+
+const note = (...content) => h("div", { class: "muted" }, content);
+
+/** On a narrow screen each row becomes a block, in which every cell shows the title of its column. */
+const labeledTable = (columns, rows, keyOf) => h("div", { class: "labeled", "data-key": "table" }, table(
+  columns.map(([title, content, kind]) =>
+    [title, (row) => h("div", { "data-label": title }, h("div", {}, content(row))), kind]),
+  rows, keyOf));
+
+function diskOf({ disk, disk_full }) {
+  const full = disk_full && badge("full", "bad");
+  if (!disk) return full || note("unknown");
+  return [
+    `${size(disk.used)}${disk.limit ? ` of ${size(disk.limit)}` : ""} used `, full,
+    note(`${size(disk.free)} free${disk.limit ? " on the disk" : ""}`),
+  ];
+}
+
+const peerTable = (cluster) => labeledTable([
+  ["Peer", (peer) => [
+    h("b", {}, address(peer.address)),
+    note(peer.id !== "0" && `id ${peer.id} `, peer.is_this && badge("this server")),
+  ], "wrap"],
+  ["Role", (peer) => [
+    role(peer, cluster), " ",
+    peer.stage !== "member" && badge(peer.stage.replace("_", " "), peer.stage === "damaged" ? "bad" : "warn"),
+    peer.drained && badge("drained", "warn"),
+  ]],
+  ["Health", health, "wrap"],
+  ["Disk", diskOf],
+  ["Entries behind", (peer) => count(peer.lag), "number"],
+  ["Replicas", (peer) => count(peer.replicas), "number"],
+  ["Shards led", (peer) => count(peer.led_shards), "number"],
+], cluster.peers, (peer) => `${peer.id} ${peer.address}`);
 
 function replicaBadge(replica) {
   const fault = (replica.lost && "lost") || (replica.reachable === false && "unreachable") ||
     (replica.problem && "problem");
-  if (fault) return badge(`${replica.peer} ${fault}`, "bad", replica.problem);
-  return replica.stage === "member" ? badge(replica.peer) : badge(`${replica.peer} ${replica.stage}`, "warn");
+  if (fault) return badge(fault, "bad", replica.problem);
+  if (replica.stage !== "member") return badge(replica.stage, "warn");
+  return replica.reachable === null && badge("unknown");
 }
 
 function shardState(shard) {
   if (shard.leader === "0") return badge("no leader", "bad");
-  if (shard.lacks_replicas) return badge("too few replicas", "warn");
+  if (shard.is_short) return badge("too few replicas", "warn");
   return shard.idle ? badge("idle") : badge("active", "good");
 }
 
-const shardTable = (shards) => table([
-  ["Shard", (shard) => count(shard.id)],
+/** Only a shard's leader knows these figures. */
+const ifLed = (content) => (shard) => (shard.leader === "0" ? NONE : content(shard));
+
+const shardTable = (cluster, shards) => labeledTable([
+  ["Shard", (shard) => h("b", {}, String(shard.id))],
   ["State", shardState],
-  ["Leader", (shard) => (shard.leader === "0" ? NONE : shard.leader)],
-  ["Replicas on peers", (shard) => shard.replicas.map(replicaBadge)],
-  ["Queues", (shard) => count(shard.queues), "number"],
-  ["Size", (shard) => size(shard.bytes), "number"],
-  ["Operations/s", (shard) => count(shard.operations_per_second), "number"],
+  ["Leader", ifLed((shard) => peerName(cluster, shard.leader)), "wrap"],
+  ["Replicas", (shard) => [
+    `${shard.working} of ${shard.wanted} working${shard.unknown > 0 ? `, ${shard.unknown} unknown` : ""}`,
+    shard.replicas.map((replica) => note(peerName(cluster, replica.peer), " ", replicaBadge(replica))),
+  ], "wrap"],
+  ...(cluster.shards.length === 0 ? [] : [
+    ["Queues", (shard) => count(shard.queues), "number"],
+    ["Size", ifLed((shard) => size(shard.bytes)), "number"],
+    ["Operations/s", ifLed((shard) => count(shard.operations_per_second)), "number"],
+  ]),
 ], shards, (shard) => shard.id);
 
-function moveTable(shards) {
+function shardList(cluster) {
+  const { main_store, shards } = cluster;
+  if (main_store) {
+    return [
+      h("p", { class: "muted hint" },
+        "Every peer has a replica of the main store, with the durable queues that are not spread."),
+      shardTable(cluster, [{ ...main_store, id: "main" }, ...shards]),
+    ];
+  }
+  if (shards.length > 0) return shardTable(cluster, shards);
+  return empty("No shards", "Shards appear when a spread queue is created.");
+}
+
+function moveTable(cluster, shards) {
   const inStage = (shard, stage) => shard.replicas.filter((replica) => replica.stage === stage);
-  const peers = (shard, stage) => inStage(shard, stage).map((replica) => replica.peer).join(", ") || NONE;
-  return table([
-    ["Shard", (shard) => count(shard.id)],
-    ["From peer", (shard) => peers(shard, "leaving")],
-    ["To peer", (shard) => peers(shard, "joining")],
+  const peers = (stage) => (shard) => {
+    const names = inStage(shard, stage).map((replica) => h("div", {}, peerName(cluster, replica.peer)));
+    return names.length > 0 ? names : NONE;
+  };
+  return labeledTable([
+    ["Shard", (shard) => String(shard.id)],
+    ["From peer", peers("leaving"), "wrap"],
+    ["To peer", peers("joining"), "wrap"],
     ["Left to copy", (shard) => size(inStage(shard, "joining")[0]?.lag_bytes), "number"],
   ], shards, (shard) => shard.id);
 }
@@ -82,16 +129,14 @@ function clusterView(cluster) {
       ["Status", peers.length === 0 ? "Single node" : cluster.has_quorum ? "Has quorum" : "No quorum"],
       ["Reachable peers", peers.length > 0 && `${reachable} of ${peers.length}`],
       ["Term", peers.length > 0 && count(cluster.term)],
-      ["Shards", count(shards.length)],
-      ["Data on this server", size(cluster.disk_bytes)],
+      ["Spread shards", count(shards.length)],
+      ["Data on this server", peers.length === 0 && size(cluster.disk_bytes)],
     ], "tiles"),
     section("Peers", peers.length > 0 ? peerTable(cluster)
                                       : empty("No peers", "This node is not part of a cluster.")),
-    section("Shards", shards.length > 0 ? shardTable(shards)
-                                        : empty("No shards",
-                                          "Shards appear when a spread queue is created.")),
+    section("Shards", shardList(cluster)),
     peers.length > 0 && shards.length > 0 &&
-      section("Moves", moving.length > 0 ? moveTable(moving) : empty("No shard is moving")),
+      section("Moves", moving.length > 0 ? moveTable(cluster, moving) : empty("No shard is moving")),
   ];
 }
 
