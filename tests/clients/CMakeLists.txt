@@ -9,7 +9,7 @@ foreach(script IN LISTS scripts)
     ENVIRONMENT "PEERQ_TEST_BUILD_DIR=${CMAKE_CURRENT_BINARY_DIR}")
 endforeach()
 
-# Tests with conda-forge's newest clients. They need micromamba, so only ./run soak --only matrix runs them.
+# Tests with conda-forge's newest clients. They need micromamba, so they have the label matrix.
 function(peerq_conda_environment name)
   add_test(NAME "conda-forge: install ${name}" COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/conda_forge.sh"
     "${CMAKE_CURRENT_BINARY_DIR}/conda/${name}" ${ARGN})
@@ -23,7 +23,8 @@ function(peerq_conda_test name environment script)
   add_test(NAME "conda-forge: ${name}" COMMAND "${prefix}/bin/python" -B -E -s
     "${CMAKE_CURRENT_SOURCE_DIR}/${script}" $<TARGET_FILE:peerq_peerq> ${ARGN})
   set_tests_properties("conda-forge: ${name}" PROPERTIES LABELS matrix TIMEOUT 1800 PROCESSORS 2
-    FIXTURES_REQUIRED conda_${environment} ENVIRONMENT "PEERQ_TEST_BUILD_DIR=${CMAKE_CURRENT_BINARY_DIR}")
+    FIXTURES_REQUIRED conda_${environment} ENVIRONMENT "PEERQ_TEST_BUILD_DIR=${CMAKE_CURRENT_BINARY_DIR}"
+    ENVIRONMENT_MODIFICATION "PATH=path_list_prepend:${prefix}/bin")
 endfunction()
 
 peerq_conda_environment(celery celery kombu boto3 pycurl gevent)
@@ -45,6 +46,14 @@ if(TARGET peerq_c)
       FIXTURES_REQUIRED conda_celery ENVIRONMENT "${environment}")
   endforeach()
 endif()
+
+# The newest packages of npm need a newer Node.js than Debian's.
+peerq_conda_environment(javascript nodejs boto3)
+peerq_conda_test(javascript javascript test_javascript.py)
+set_property(TEST "conda-forge: javascript" APPEND PROPERTY ENVIRONMENT PEERQ_TEST_NEWEST=1)
+
+peerq_conda_environment(aws_cli awscli boto3)
+peerq_conda_test(aws_cli aws_cli test_aws_cli.py)
 
 # The provider mostly waits, so each class is a test of its own and they run together.
 peerq_conda_environment(opentofu opentofu terraform-provider-aws boto3)

@@ -1,12 +1,15 @@
 """Debian's AWS CLI, over https with a private certificate authority."""
 
 import json
+import os
 import shutil
+import sys
 
 import harness
 
 SERVICE_ERROR = 254
-AWS = shutil.which("/usr/bin/aws") or "aws"  # Debian's, or Ubuntu's snap
+# The one beside this interpreter, from Debian or conda-forge, or else Ubuntu's snap.
+AWS = shutil.which("aws", path=os.path.dirname(sys.executable)) or "aws"
 
 
 class AwsCli(harness.ServerTest):

@@ -1,5 +1,6 @@
 """The AWS SDK for JavaScript (JSON protocol) and sqs-consumer; see javascript/sqs.test.js."""
 
+import json
 import os
 import pathlib
 import shutil
@@ -9,6 +10,7 @@ import harness
 PROJECT = pathlib.Path(__file__).resolve().parent / "javascript"
 # npm needs the user's registry and proxy settings, which harness.main() removes.
 NPM_ENVIRONMENT = dict(os.environ)
+NPM_OPTIONS = ["--ignore-scripts", "--no-audit", "--no-fund", "--no-update-notifier"]
 
 
 def install():
@@ -17,9 +19,19 @@ def install():
     shutil.copytree(PROJECT, copy, dirs_exist_ok=True)
     lock, installed = (PROJECT / "package-lock.json").read_bytes(), copy / "node_modules/.installed-lock"
     if not installed.exists() or installed.read_bytes() != lock:
-        harness.run(["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--no-update-notifier"],
-                    cwd=copy, env=NPM_ENVIRONMENT, timeout=300)
+        harness.run(["npm", "ci", *NPM_OPTIONS], cwd=copy, env=NPM_ENVIRONMENT, timeout=300)
         installed.write_bytes(lock)
+    return copy
+
+
+def install_newest():
+    """Does the same with the newest version of each package, and prints the versions."""
+    copy = pathlib.Path(os.environ["PEERQ_TEST_BUILD_DIR"]) / "javascript_newest"
+    shutil.rmtree(copy, ignore_errors=True)
+    shutil.copytree(PROJECT, copy, ignore=shutil.ignore_patterns("package-lock.json"))
+    packages = [f"{name}@latest" for name in json.loads((copy / "package.json").read_text())["dependencies"]]
+    harness.run(["npm", "install", *NPM_OPTIONS, *packages], cwd=copy, env=NPM_ENVIRONMENT, timeout=300)
+    print(json.loads((copy / "package.json").read_text())["dependencies"])
     return copy
 
 
@@ -28,7 +40,8 @@ class JavaScript(harness.ServerTest):
 
     def test_sdk_and_consumer(self):
         environment = self.server.environment() | {"NODE_EXTRA_CA_CERTS": str(self.server.ca_file)}
-        done = harness.run(["node", "sqs.test.js"], cwd=install(), env=environment, timeout=280)
+        project = install_newest() if "PEERQ_TEST_NEWEST" in os.environ else install()
+        done = harness.run(["node", "sqs.test.js"], cwd=project, env=environment, timeout=280)
         print(done.stdout)
         self.assertRegex(done.stdout, r"\bpass [1-9]")
 
