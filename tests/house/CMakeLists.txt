@@ -18,3 +18,10 @@ set_tests_properties("${name}" PROPERTIES LABELS house TIMEOUT 60)
 set(name "${PEERQ_TEST_PREFIX}house: ./run installs or lists what other systems lack")
 add_test(NAME "${name}" COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/systems.sh" "${PROJECT_SOURCE_DIR}")
 set_tests_properties("${name}" PROPERTIES LABELS house TIMEOUT 300)
+
+foreach(part Driver Steps)
+  string(TOLOWER "${PEERQ_TEST_PREFIX}house: the ${part} of release-check" name)
+  add_test(NAME "${name}" COMMAND python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/test_release_check.py" ${part})
+  set_tests_properties("${name}" PROPERTIES LABELS house TIMEOUT 300
+    ENVIRONMENT "PEERQ_TEST_BUILD_DIR=${PROJECT_BINARY_DIR}")
+endforeach()

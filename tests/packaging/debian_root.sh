@@ -1,7 +1,7 @@
 #!/bin/sh
 # Installs the Debian packages into a minimal root with apt, and uses them as a new user would.
 # Usage, as root: debian_root.sh ROOT PACKAGES
-#   ROOT       a fresh `debootstrap --variant=minbase` of the release that built the packages; it is changed
+#   ROOT       a fresh root (../platforms/bare_root.sh) of the release that built the packages; it is changed
 #   PACKAGES   the directory that `./run package` filled
 set -eu
 
@@ -78,7 +78,5 @@ mkdir -p "$root/check/program" "$root/check/c"
 cp "$0" "$2"/*.deb "$root/check"
 awk -v "directory=$root/check/program" -f "$here/readme/extract.awk" "$here/../../README.md"
 awk -v "directory=$root/check/c" -f "$here/readme/extract.awk" "$here/../../docs/c.md"
-# The mounts end with the namespace.
-unshare --mount sh -ec 'mount --bind "$0" "$0"; mount -t proc proc "$0/proc"; exec chroot "$0" "$@"' "$root" \
-  env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin DEBIAN_FRONTEND=noninteractive \
-  ${http_proxy:+"http_proxy=$http_proxy"} sh /check/debian_root.sh --inside
+"$here/../platforms/bare_root.sh" run "$root" env DEBIAN_FRONTEND=noninteractive \
+  sh /check/debian_root.sh --inside

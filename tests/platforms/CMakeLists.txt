@@ -1,5 +1,5 @@
-# Builds for other toolchains and systems. Each compiles the library again, so only ./run soak --only matrix
-# runs them. Their trees stay in platforms/ of this one, and a second run is incremental.
+# Builds for other toolchains and systems. Each compiles the library again, so they have the label matrix.
+# Their trees stay in platforms/ of this one, and a second run is incremental.
 
 function(peerq_platform_test script name)
   add_test(NAME "platforms: ${name}" COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/${script}.sh"

@@ -52,7 +52,7 @@ configure() {
   done
   [ -z "$wanted" ] && [ -f "$tree/build.ninja" ] && return 0
   case $1 in
-    clang | asan | asan_full | tsan | tsan_full | fuzz | lint)
+    clang | asan | asan_full | tsan | tsan_full | fuzz | lint | separate)
       command -v clang++-16 >/dev/null ||
         wanted="$wanted -DCMAKE_C_COMPILER=clang -DCMAKE_CXX_COMPILER=clang++"
       ;;
@@ -73,7 +73,7 @@ part_is_needed() {
     *-separate) return 0 ;;
     ALL_EXAMPLES-example-*) [ "$(groups_of_example "$name")" = examples ] ;;
     MQTT_EXAMPLE-example-*) [ "$name" = mqtt ] ;;
-    MQTT_EXAMPLE-soak-release) [ "$only" = matrix ] ;;
+    MQTT_EXAMPLE-soak-release) [ -n "${builds_mqtt:-}" ] ;;
     MQTT_EXAMPLE-check-lint) return 0 ;;
     BENCHMARKS-check-lint | BENCHMARKS-bench-release) return 0 ;;
     *) return 1 ;;

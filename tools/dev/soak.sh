@@ -1,13 +1,15 @@
 # ./run soak; sourced by run. Programs and how much of each is done: tests/soak/programs.txt.
 
 soak_table=$root/tests/soak/programs.txt
+released_commits="fba3c0e c47ddd2 a7d0634"
+separate_targets="all peerq_soak peerq_headers peerq_other_sources"
 
 soak_names() { sed -n 's/^\([a-z]*\) *|.*/\1/p' "$soak_table"; }
 
 # The tree that a program is built in.
 soak_preset() { if [ "$1" = fuzz ]; then echo fuzz; else preset_for release; fi; }
 
-# soak_amount NAME COLUMN: the options of the long (2) or the short (3) programme.
+# soak_amount NAME COLUMN: the options for the long soak (2), the release check (3) or the quick soak (4).
 soak_amount() { awk -F'|' -v name="$1" -v column="$2" '$1 ~ "^" name " *$" { print $column }' "$soak_table"; }
 
 # The given options, and those of the programme that are not among them.
@@ -27,7 +29,7 @@ build_all_versions() {
   build release peerq_peerq compatibility
   export PEERQ_RELEASED="$builds/released"
   mkdir -p "$PEERQ_RELEASED"
-  for commit in fba3c0e c47ddd2 a7d0634; do
+  for commit in $released_commits; do
     echo "run: building the released commit $commit" >&2
     logged "$PEERQ_RELEASED/$commit.log" flock "$PEERQ_RELEASED/$commit.lock" \
       "$root/tests/compatibility/build_release.sh" $commit "$PEERQ_RELEASED/$commit"
@@ -85,7 +87,7 @@ run_soak() {
 soak_only() {
   preset=$(soak_preset "$only")
   column=2
-  [ -z "$quick" ] || column=3
+  [ -z "$quick" ] || column=4
   [ "$only" != fuzz ] || need clang
   case $only in partition | bridge) need network ;; esac
   build "$preset" "soak_$only" peerq_preloads
@@ -99,23 +101,37 @@ soak_planted() {
   exec "$root/tools/dev/planted.sh" "$root" "$(bin_dir plants)" $(plants_of_this_version)
 }
 
-# What CI leaves out: every API and cluster test on every transport, the shared library, more ways to build
-# inside another project, other platforms, and all tests with each sanitizer and all its checks.
+# Adds the example mqtt to the release tree, and its broker to the path.
+with_mqtt() {
+  need mqtt
+  unpack_mosquitto
+  builds_mqtt=1
+}
+
+# count_tests PRESET CTEST_ARGUMENTS...: runs these tests, and adds to $tests and $failed.
+count_tests() {
+  tree=$(tree_of "$1")
+  shift
+  failures=$tree/Testing/Temporary/LastTestsFailed.log
+  rm -f "$failures"
+  tests=$((tests + $(ctest --test-dir "$tree" -N "$@" | sed -n 's/^Total Tests: //p')))
+  # ctest also fails if it finds no test, and then writes no list.
+  run_ctest "$tree" "$@" || failed=$((failed + $(grep -sc '' "$failures" || echo 1)))
+}
+
+# Every API and cluster test on every transport, the shared library, more ways to build inside another
+# project, other platforms, and all tests with each sanitizer and all its checks.
 soak_matrix() {
   began=$(date +%s)
-  need examples clang package file_systems gcc11 arm64 image image_test network mqtt
-  unpack_mosquitto
+  need examples clang clients package file_systems gcc11 arm64 image image_test network
+  with_mqtt
   command -v micromamba >/dev/null || { echo "run: the matrix needs micromamba on the path" >&2; exit 1; }
   tests=0 && failed=0
-  for matrix_preset in release tsan_full asan_full; do
-    build $matrix_preset
-    label=.
-    [ $matrix_preset != release ] || label=matrix
-    tree=$(tree_of $matrix_preset)
-    failures=$tree/Testing/Temporary/LastTestsFailed.log
-    rm -f "$failures"
-    tests=$((tests + $(ctest --test-dir "$tree" -N -L $label | sed -n 's/^Total Tests: //p')))
-    run_ctest "$tree" -L $label || failed=$((failed + $(wc -l <"$failures")))
+  build release
+  count_tests release -L matrix
+  for sanitizer in tsan_full asan_full; do
+    build $sanitizer
+    count_tests $sanitizer
   done
   echo "matrix: tests $tests violations $failed seed 0 seconds $(($(date +%s) - began))"
   [ "$failed" -eq 0 ]
@@ -124,8 +140,8 @@ soak_matrix() {
 # Compiles every source and every header by itself: a unity group can hide a missing include.
 soak_separate() {
   began=$(date +%s)
-  need bench examples mqtt
-  build separate all peerq_soak peerq_headers peerq_other_sources
+  need bench examples mqtt clang
+  build separate $separate_targets
   units=$(grep -c '"file":' "$(tree_of separate)/compile_commands.json")
   echo "separate: units $units violations 0 seed 0 seconds $(($(date +%s) - began))"
 }
@@ -138,9 +154,9 @@ soak_quick() {
   directory=$builds/soak_quick
   mkdir -p "$directory"
   for name in $(soak_names); do
-    case $(soak_amount "$name" 3) in *--*) ;; *) continue ;; esac
+    case $(soak_amount "$name" 4) in *--*) ;; *) continue ;; esac
     printf 'add_test("soak %s" "%s" "%s" %s %s)\n' \
-      "$name" "$root/tools/dev/soak_one.sh" "$(bin_dir release)" "$name" "$(soak_amount "$name" 3)"
+      "$name" "$root/tools/dev/soak_one.sh" "$(bin_dir release)" "$name" "$(soak_amount "$name" 4)"
     echo "set_tests_properties(\"soak $name\" PROPERTIES LABELS soak TIMEOUT 900 PROCESSORS 2)"
     # The longest one starts first.
     [ "$name" != sim ] || echo 'set_tests_properties("soak sim" PROPERTIES COST 100)'

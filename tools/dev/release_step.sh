@@ -1,0 +1,190 @@
+#!/bin/sh
+# Runs one command of release_steps.txt for release_check.py, which sets PEERQ_BUILD_DIR.
+# Usage: release_step.sh COMMAND [SEED]
+set -eu
+root=$(cd "$(dirname "$0")/../.." && pwd)
+builds=$PEERQ_BUILD_DIR
+seed=${2:-}
+plant=
+command=soak # the trees are configured as for ./run soak
+for file in packages build tests soak; do . "$root/tools/dev/$file.sh"; done
+bare_root=$builds/bare_root
+tests=0 && failed=0
+
+codename() { sed -n 's/^VERSION_CODENAME=//p' "$etc/os-release"; }
+debian_archive() { apt_sources_with "$(codename)" | head -n 1 | cut -d '|' -f 1; }
+in_git() { git -c safe.directory="$root" "$@"; }
+
+# check_space DIRECTORY GIB
+check_space() {
+  free_gib=$(df -Pk "$1" | awk 'NR == 2 { print int($4 / 1048576) }')
+  [ "$free_gib" -ge "$2" ] || echo "$2 GiB of free space in $1, which has $free_gib"
+}
+
+# check_need WORD: prints what is missing, if apt cannot provide it.
+check_need() {
+  case $1 in
+    micromamba) is_present micromamba || echo "micromamba on the path" ;;
+    large_tmp) check_space "${TMPDIR:-/tmp}" 16 ;;
+    loop_devices) [ -w /dev/loop-control ] || echo "the right to use loop devices" ;;
+    bare_root)
+      [ "$(id -u)" -eq 0 ] || echo "root, for debootstrap"
+      [ -n "$(debian_archive)" ] || echo "a Debian archive among apt's sources"
+      ;;
+    history)
+      for commit in $released_commits; do
+        in_git cat-file -e "$commit" 2>/dev/null || echo "the released commit $commit; use a full clone"
+      done
+      ;;
+  esac
+}
+
+# prepare GIB NEED...: names all that the user must provide, or else installs the missing packages.
+prepare() {
+  gib=$1
+  shift
+  lacking=$(
+    unshare --pid --fork --mount-proc true 2>/dev/null || echo "root, to give each step a PID namespace"
+    check_space "$builds" "$gib"
+    for word in "$@"; do check_need "$word"; done
+    survey "$(distribution)" "$@" | sed -n 's/^absent //p'
+  )
+  if [ -n "$lacking" ]; then
+    echo "release-check: these are missing:" >&2
+    echo "$lacking" | sed 's/^/  /' >&2
+    exit 1
+  fi
+  need build test "$@"
+}
+
+# soak NAME OPTIONS...
+soak() {
+  name=$1
+  shift
+  ./run soak --only "$name" $(soak_options "$*" "$(soak_amount "$name" 3)")
+}
+
+report_tests() {
+  echo "step: tests $tests failed $failed${seed:+ seed $seed}"
+  [ "$failed" -eq 0 ]
+}
+
+# matrix EXPRESSION [TARGET...]: the tests with the label matrix whose names match.
+matrix() {
+  expression=$1
+  shift
+  keep_test_files_in_memory
+  build release "${@:-build.ninja}"
+  # With the output of the tests that pass, the log shows the clients' versions and any skipped case.
+  count_tests release -L matrix -R "$expression" --verbose
+  report_tests
+}
+
+# sanitized PRESET PART/PARTS SEED: an equal part of all the tests.
+sanitized() {
+  export PEERQ_SEED="$3"
+  keep_test_files_in_memory
+  build "$1"
+  count_tests "$1" -I "${2%/*},,${2#*/}"
+  report_tests
+}
+
+# sanitized_soak NAME OPTIONS...
+sanitized_soak() {
+  build asan_full "soak_$1" peerq_preloads
+  tools/dev/soak_one.sh "$(bin_dir asan_full)" "$@"
+}
+
+# run_cases PRESET PROGRAM TEST_SPEC [OPTIONS...]: runs Catch2's cases without the settings that ctest gives
+# them, each in its own process, and adds to $tests and $failed.
+run_cases() {
+  build "$1" "$2" peerq_preloads
+  program=$(bin_dir "$1")/$2
+  cases=$("$program" --list-tests --verbosity quiet "$3" | sed 's/[][,\"*~]/\\&/g' | grep .)
+  cd "$(tree_of "$1")"
+  shift 3
+  while IFS= read -r title; do
+    tests=$((tests + 1))
+    "$program" "$title" "$@" </dev/null || failed=$((failed + 1))
+  done <<TEXT
+$cases
+TEXT
+}
+
+# sanitized_way WAY
+sanitized_way() {
+  export PEERQ_TEST_WAY="$1"
+  keep_test_files_in_memory
+  run_cases asan_full peerq_integration "[ways]~[not_$1]~[heavy]"
+  report_tests
+}
+
+# sweeps SEED: the tests that have a fixed seed, or try only a sample, under ctest.
+sweeps() {
+  export RC_PARAMS="seed=$1" PEERQ_SWEEP_STRIDE=1 PEERQ_TEST_ORDERS=100
+  keep_test_files_in_memory
+  run_cases release peerq_model '~[.]' --rng-seed "$1"
+  run_cases release peerq_allocations '~[.]'
+  run_cases release peerq_sim_tests 'auto join:*'
+  report_tests
+}
+
+# The two halves of ./run soak --only separate. The second one only compiles, so it needs no library.
+separate_product() {
+  compile_separately -v '^tests/'
+  build separate lib/all tools/all examples/all benchmarks/all
+  echo "separate: units $units"
+}
+
+separate_tests() {
+  compile_separately '^tests/'
+  echo "separate: units $units"
+}
+
+# compile_separately GREP_ARGUMENTS...: compiles the objects whose paths these select, and sets $units.
+compile_separately() {
+  build separate peerq_wire_generated
+  objects=$(ninja -C "$tree" -t inputs $separate_targets | grep '\.o$' | grep "$@")
+  units=$(echo "$objects" | wc -l)
+  $with_huge_pages ninja -C "$tree" -j "$jobs" -k 0 $objects
+}
+
+remove_bare_root() { rm -rf --one-file-system "$bare_root"; }
+
+# make_bare_root SUITE [PACKAGE]: a failed step leaves the root for inspection, until the next is made.
+make_bare_root() {
+  remove_bare_root
+  tests/platforms/bare_root.sh make "$bare_root" "$1" "$(debian_archive)" ${2:-}
+}
+
+# Takes the packages that tests/platforms/image.sh has made.
+install_packages_in_bare_root() {
+  made=$(tree_of release)/platforms/image/packages
+  make_bare_root "$(codename)"
+  tests/packaging/debian_root.sh "$bare_root" "$made"
+  remove_bare_root
+  echo "packages: images $tests debian_packages $(ls "$made"/*.deb | wc -l)"
+}
+
+# run_in_bare_root COMMAND: ./run COMMAND in the root's clone. Its output is also in $bare_root/COMMAND.log.
+run_in_bare_root() {
+  PEERQ_ROOT_CCACHE=$(ccache --get-config cache_dir) tests/platforms/bare_root.sh run "$bare_root" \
+    bash -o pipefail -c "cd /peerq && ./run $1 2>&1 | tee /$1.log"
+}
+
+# readme_in_bare_root SUITE: the README's two commands, in a clone of the commit, on a system with only git.
+readme_in_bare_root() {
+  make_bare_root "$1" git
+  in_git bundle create --quiet "$bare_root/peerq.bundle" HEAD
+  tests/platforms/bare_root.sh run "$bare_root" git -c advice.detachedHead=false clone -q /peerq.bundle /peerq
+  run_in_bare_root demo
+  tail -n 1 "$bare_root/demo.log" | grep -x 'lost 0'
+  run_in_bare_root test
+  demo=$(grep -E '^(records|lost) ' "$bare_root/demo.log" | xargs)
+  tests=$(sed -n 's/^100% tests passed.* out of //p' "$bare_root/test.log" | tail -n 1)
+  remove_bare_root
+  echo "readme: $demo tests $tests"
+}
+
+cd "$root"
+eval "$1"
