@@ -8,14 +8,13 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <atomic>
 #include <cerrno>
-#include <csignal>
 #include <cstring>
 
 #include "peerq/tool_support.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 #include "tools/peerq/export/import_loader.hpp"
+#include "tools/peerq/input/interrupts.hpp"
 #include "tools/peerq/input/options.hpp"
 
 namespace peerq::tool {
@@ -29,16 +28,6 @@ struct ImportCommand {
   bool names_target = false;
   ImportOptions options;
 };
-
-std::atomic<bool> import_interrupted = false;
-
-/// The first signal stops the import with a report. A second one ends the process.
-void catch_import_interrupts() {
-  struct sigaction action {};
-  action.sa_handler = [](int) { import_interrupted = true; };
-  action.sa_flags = SA_RESETHAND | SA_RESTART;
-  for (const int signal : {SIGINT, SIGTERM}) ::sigaction(signal, &action, nullptr);
-}
 
 class ImportInput {
  public:
@@ -64,7 +53,7 @@ class ImportInput {
  private:
   void wait_for_input() const {
     pollfd input{.fd = file_, .events = POLLIN, .revents = 0};
-    while (!import_interrupted) {
+    while (!was_interrupted()) {
       const int ready = ::poll(&input, 1, 100);
       if (ready > 0 || (ready < 0 && errno != EINTR)) return;
     }
@@ -183,7 +172,7 @@ void load_export(const Common& common, const ImportCommand& wanted, const Import
   ImportLoader loader(service, options);
   if (whole) loader.check_first(*whole);
   whole.reset();
-  catch_import_interrupts();
+  catch_interrupts();
   try {
     while (auto record = reader.next()) {
       loader.add(reader.line(), std::move(*record));
