@@ -1,11 +1,14 @@
 // peerq peek, list and get: they show messages without receiving them.
 
+#include "tools/peerq/commands/messages.hpp"
+
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <iostream>
 
 #include "peerq/enum_words.hpp"
+#include "peerq/message_display.hpp"
 #include "peerq/sqs_rules.hpp"
 #include "peerq/tool_support.hpp"
 #include "tools/peerq/commands/missing_shards.hpp"
@@ -40,22 +43,12 @@ std::string subject_of(const MessageSummary& message) {
   return subject != message.attributes.end() ? subject->second : std::string();
 }
 
-Json summary_as_json(const MessageSummary& message, bool stale) {
-  Json out{{"id", to_string(message.id)}, {"state", detail::enum_word(message.status)}};
-  put_time_point(out, "sent_at", message.sent_at);
-  if (message.due_at) put_time_point(out, "due_at", *message.due_at);
-  if (message.expires_at) put_time_point(out, "expires_at", *message.expires_at);
-  if (message.status == MessageStatus::in_flight) out["lease_left_ms"] = message.lease_left.count();
-  out["priority"] = message.priority;
-  if (!message.group_id.empty()) put_bytes(out, "group_id", message.group_id);
-  put_attributes(out, message.attributes);
-  if (!message.failure.last_error.empty()) out["last_error"] = message.failure.last_error;
-  out["receives"] = message.receive_count;
-  out["bytes"] = message.size;
-  put_failures(out, message.failure);
-  if (stale) out["applied"] = message.applied;
-  put_bytes(out, "body", message.body);
-  return out;
+void put_split_attributes(Json& to, const detail::SplitAttributes& split) {
+  if (!split.subject.empty()) put_bytes(to, "subject", split.subject);
+  if (split.first_sent_at) put_time_point(to, "first_sent_at", *split.first_sent_at);
+  if (!split.sqs_deduplication_id.empty()) put_bytes(to, "sqs_deduplication_id", split.sqs_deduplication_id);
+  if (!split.sqs_trace_header.empty()) put_bytes(to, "sqs_trace_header", split.sqs_trace_header);
+  put_attributes(to, split.user);
 }
 
 /// Reads up to `count` messages in pages. Returns the log entry as of which the last page was read.
@@ -81,10 +74,10 @@ void peek_messages(const Common& common, const Queue& queue, const BrowseArgumen
   MissingShards missing;
   const auto applied = read_message_pages(wanted.peek_count, missing, read, [&](const auto& messages) {
     for (const MessageSummary& message : messages) {
-      rows.push_back(common.json ? summary_as_json(message, wanted.stale)
+      rows.push_back(common.json ? summary_as_json(message, {.stale = wanted.stale})
                                  : Json{{"id", to_string(message.id)},
                                         {"sent_at", text_of(message.sent_at)},
-                                        {"receives", message.receive_count},
+                                        {"receives", receives_to_show(message)},
                                         {"bytes", message.size},
                                         {"failed", failure_in_brief(message.failure)},
                                         {"subject", subject_of(message)},
@@ -99,15 +92,6 @@ void peek_messages(const Common& common, const Queue& queue, const BrowseArgumen
   if (rows.empty())
     hint_on_terminal(common, "No message is ready. `peerq list` shows those in other states.");
   if (wanted.stale) say(common, fmt::format("as of entry {}", applied));
-}
-
-/// Printable text of about `size` bytes at most, cut between characters.
-std::string table_excerpt(std::string_view text, std::size_t size) {
-  if (text.empty()) return "-";
-  if (text.size() <= size) return printable(text);
-  std::size_t end = size - 3;
-  while (end + 6 > size && (static_cast<unsigned char>(text[end]) & 0xc0U) == 0x80U) --end;
-  return printable(text.substr(0, end)) + "...";
 }
 
 /// What an operator wants to know about a message in its state.
@@ -131,7 +115,7 @@ class MessageTable {
       if (!std::exchange(has_header_, true))
         print_row("id", "state", "sent_at", "receives", "bytes", "group", "detail", "body");
       print_row(to_string(message.id), detail::enum_word(message.status), text_of(message.sent_at),
-                std::to_string(message.receive_count), std::to_string(message.size), group_cell(message),
+                std::to_string(receives_to_show(message)), std::to_string(message.size), group_cell(message),
                 detail_cell(message), message.body.empty() ? "" : table_excerpt(message.body, 60));
     }
   }
@@ -166,7 +150,8 @@ void list_messages(const Common& common, const Queue& queue, const BrowseArgumen
       read_message_pages(wanted.list_count.value_or(UINT64_MAX), missing, read, [&](const auto& messages) {
         listed += messages.size();
         if (!common.json) return table.print_page(messages);
-        for (const MessageSummary& message : messages) print(common, summary_as_json(message, wanted.stale));
+        for (const MessageSummary& message : messages)
+          print(common, summary_as_json(message, {.stale = wanted.stale}));
       });
   missing.check();
   if (listed == 0) hint_on_terminal(common, status ? "No message is in this state." : "The queue is empty.");
@@ -210,10 +195,13 @@ void get_message(const Common& common, const Queue& queue, const BrowseArguments
   // Reading the queue's retention needs a quorum.
   if (message.is_dead_letter && !wanted.stale)
     message.expires_at = need(detail::dead_letter_expiry(queue, message.id));
-  Json fields = summary_as_json(message, wanted.stale);
+  Json fields = summary_as_json(message, {.stale = wanted.stale, .split_attributes = !common.json});
   fields["sqs_message_id"] = to_uuid(message.id);
   if (!common.json) {
-    for (const char* key : {"sent_at_ms", "due_at_ms", "expires_at_ms"}) fields.erase(key);
+    for (const char* key : {"sent_at_ms", "due_at_ms", "expires_at_ms", "first_sent_at_ms"})
+      fields.erase(key);
+    // Beside the receives in its source queue, a 0 for the dead-letter queue would only mislead.
+    if (message.is_dead_letter && message.receive_count == 0) fields.erase("receives");
     if (fields.contains("failures")) fields["failures"] = failure_in_brief(message.failure);
   }
   if (!wanted.pretty || !fields.contains("body")) return print(common, fields);
@@ -225,6 +213,40 @@ void get_message(const Common& common, const Queue& queue, const BrowseArguments
 }
 
 }  // namespace
+
+Json summary_as_json(const MessageSummary& message, SummaryFormat format) {
+  Json out{{"id", to_string(message.id)}, {"state", detail::enum_word(message.status)}};
+  put_time_point(out, "sent_at", message.sent_at);
+  if (message.due_at) put_time_point(out, "due_at", *message.due_at);
+  if (message.expires_at) put_time_point(out, "expires_at", *message.expires_at);
+  if (message.status == MessageStatus::in_flight) out["lease_left_ms"] = message.lease_left.count();
+  out["priority"] = message.priority;
+  if (!message.group_id.empty()) put_bytes(out, "group_id", message.group_id);
+  if (format.split_attributes)
+    put_split_attributes(out, detail::split_attributes(message.attributes));
+  else
+    put_attributes(out, message.attributes);
+  if (!message.failure.last_error.empty()) out["last_error"] = message.failure.last_error;
+  out["receives"] = message.receive_count;
+  out["bytes"] = message.size;
+  if (const auto receives = detail::receives_before_death(message)) out["receives_before_death"] = *receives;
+  put_failures(out, message.failure);
+  if (format.stale) out["applied"] = message.applied;
+  put_bytes(out, "body", message.body);
+  return out;
+}
+
+std::uint32_t receives_to_show(const MessageSummary& message) {
+  return detail::receives_before_death(message).value_or(message.receive_count);
+}
+
+std::string table_excerpt(std::string_view text, std::size_t size) {
+  if (text.empty()) return "-";
+  if (text.size() <= size) return printable(text);
+  std::size_t end = size - 3;
+  while (end + 6 > size && (static_cast<unsigned char>(text[end]) & 0xc0U) == 0x80U) --end;
+  return printable(text.substr(0, end)) + "...";
+}
 
 void add_message_commands(CLI::App& app, const Common& common) {
   const auto wanted = std::make_shared<BrowseArguments>();
