@@ -81,6 +81,7 @@ void add_commands(CLI::App& app, const Common& common) {
   add_message_commands(app, common);
   add_explain(app, common);
   add_redrive(app, common);
+  add_dead_letter_commands(app, common);
   add_bridge(app, common);
   add_group_commands(app, common);
   add_schedule_commands(app, common);

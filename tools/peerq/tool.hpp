@@ -155,6 +155,7 @@ void add_settle_commands(CLI::App& app, const Common& common);
 void add_message_commands(CLI::App& app, const Common& common);
 void add_bridge(CLI::App& app, const Common& common);
 void add_redrive(CLI::App& app, const Common& common);
+void add_dead_letter_commands(CLI::App& app, const Common& common);
 void add_group_commands(CLI::App& app, const Common& common);
 void add_schedule_commands(CLI::App& app, const Common& common);
 void add_explain(CLI::App& app, const Common& common);

@@ -110,7 +110,9 @@ void add_connection_options(CLI::App& app, Common& common) {
 
 void add_global_options(CLI::App& app, Common& common) {
   app.add_flag("--json", common.json, "Print results and errors as JSON, one object per line");
-  app.add_flag("-y,--yes", common.yes, "Do not ask for confirmation. Only a terminal is asked");
+  app.add_flag("-y,--yes", common.yes,
+               "Do not ask for confirmation. Only a terminal is asked; without one, "
+               "dead-letter retry and dead-letter delete need this option");
   app.option_defaults()->group(connection_group);
   add_connection_options(app, common);
   app.option_defaults()->group("Options");

@@ -94,6 +94,13 @@ CLI::Option* take_word(CLI::Option* option, const std::vector<std::string>& word
   return take_with(option, fmt::format("{}", fmt::join(words, "|")), read);
 }
 
+CLI::Option* take_nonempty(CLI::Option* option) {
+  return take_with(option, "TEXT", [](const std::string& text) -> Result<std::string> {
+    if (text.empty()) return Error(errc::invalid_argument, "the value must not be empty");
+    return text;
+  });
+}
+
 void take_all_numbers(CLI::App& app) {
   for (CLI::Option* option : options_of(app)) {
     if (option->get_expected_max() == 0) continue;

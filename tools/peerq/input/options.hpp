@@ -27,6 +27,8 @@ CLI::Option* take_number(CLI::Option* option, std::uint64_t min, std::uint64_t m
 CLI::Option* take_rate(CLI::Option* option);
 /// One of `words`, into a string that is spelled as in `words`.
 CLI::Option* take_word(CLI::Option* option, const std::vector<std::string>& words);
+/// Any text but an empty one, which an unset shell variable gives, and which would look like no option.
+CLI::Option* take_nonempty(CLI::Option* option);
 
 /// Gives a reader to every numeric option of `app` and its subcommands that has none. Left to itself, CLI11
 /// reads 010 as 8, -1 as 2^64-1 and an empty text as 0. Call it after all options are added.

@@ -1,0 +1,195 @@
+#include "tools/peerq/commands/dead_letter_scan.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <iostream>
+#include <set>
+#include <sstream>
+
+#include "peerq/engine/commands/partition.hpp"
+#include "peerq/enum_words.hpp"
+#include "tools/peerq/commands/queue_command.hpp"
+#include "tools/peerq/input/interrupts.hpp"
+
+namespace peerq::tool {
+
+namespace {
+
+constexpr std::size_t reason_id_digits = 10;
+
+/// Each value can have several ids, separated by commas or white space.
+std::vector<MessageId> distinct_message_ids(const std::vector<std::string>& values) {
+  std::set<MessageId> ids;
+  for (std::string value : values) {
+    std::ranges::replace(value, ',', ' ');
+    std::istringstream words(value);
+    for (std::string word; words >> word;) ids.insert(need(parse_message_id(word)));
+  }
+  if (ids.empty()) refuse_usage("--id needs at least one message id");
+  return {ids.begin(), ids.end()};
+}
+
+template <class T>
+T need_scan_step(Result<T> step) {
+  if (!step) throw Failure{with_dead_letter_advice(step.error())};
+  return std::move(*step);
+}
+
+}  // namespace
+
+void DeadLetterFlags::add_to(CLI::App& command) {
+  const auto add = [&](const char* name, auto& value, const char* description) {
+    CLI::Option* option = take_nonempty(command.add_option(name, value, description));
+    option->group("Filters (a message must match all that are given)");
+    options_.push_back(option);
+    return option;
+  };
+  add("--reason-id", reason_id_, "It is in this row of `peerq dead-letter reasons`")->type_name("ID");
+  add("--reason", reason_, "This is its whole reason, apart from numbers, ids and mail addresses");
+  take_word(add("--cause", cause_, "It failed for this cause"), detail::enum_words(FailureCause::attempts));
+  add("--from", source_, "This queue dead-lettered it")->type_name("QUEUE");
+  add("--text", text_,
+      "This occurs in its body, reason, group, correlation id or an attribute's value, or is its id; "
+      "the case of ASCII letters is ignored");
+  add("-a,--attribute", attribute_, "It has this attribute")->type_name("KEY[=VALUE]");
+  id_option_ =
+      add("--id", ids_, "It has one of these ids or SQS MessageIds")->type_name("ID")->default_str("");
+}
+
+bool DeadLetterFlags::any_given() const {
+  return std::ranges::any_of(options_, [](const CLI::Option* option) { return option->count() != 0; });
+}
+
+DeadLetterFilter DeadLetterFlags::filter() const {
+  DeadLetterFilter filter;
+  filter.cause = detail::enum_of_word<FailureCause>(cause_);
+  if (!reason_.empty()) filter.reason = reason_;
+  filter.source = source_;
+  filter.text = text_;
+  const std::size_t equals = attribute_.find('=');
+  if (equals == 0) refuse_usage("--attribute must be KEY or KEY=VALUE, not " + attribute_);
+  filter.attribute = attribute_.substr(0, equals);
+  if (equals != std::string::npos) filter.attribute_value = attribute_.substr(equals + 1);
+  if (id_option_->count() != 0) filter.ids = distinct_message_ids(ids_);
+  return filter;
+}
+
+std::string DeadLetterFlags::reason_id() const {
+  if (reason_id_.empty()) return {};
+  std::string id = folded(reason_id_);
+  if (id.size() != reason_id_digits || id.find_first_not_of("0123456789abcdef") != std::string::npos) {
+    refuse_usage(fmt::format(
+        "--reason-id must be {} hexadecimal digits, as `peerq dead-letter reasons` prints them, not {}",
+        reason_id_digits, reason_id_));
+  }
+  return id;
+}
+
+std::string reason_id_of(const DeadLetterGroup& group) {
+  // Scripts store these ids, so this needs a hash that is the same in every version and on every platform.
+  const std::string key = fmt::format("{}:{}", name_of(group.cause), group.reason);
+  return fmt::format("{:016x}", engine::partition_hash(peerq::as_bytes(key))).substr(0, reason_id_digits);
+}
+
+Error with_dead_letter_advice(Error error) {
+  if (error == errc::not_supported) {
+    error.detail = cause_of_error(error) +
+                   "; `peerq list`, `peerq redrive` and `peerq cancel` also work with older versions";
+  }
+  return error;
+}
+
+DeadLetterScan::DeadLetterScan(const Common& common, const Queue& queue, const DeadLetterFlags& flags)
+    : common_(common), queue_(queue), start_{.filter = flags.filter()} {
+  catch_interrupts();
+  if (const std::string id = flags.reason_id(); !id.empty()) select_group(id);
+}
+
+DeadLetterCounts DeadLetterScan::count() {
+  DeadLetterOptions options = start_;
+  DeadLetterCounts counts;
+  do {
+    counts = need_scan_step(count_dead_letters(queue_, options, counts));
+    options.cursor = counts.progress.next;
+  } while (finish_step(counts.progress, counts.matched));
+  end_progress();
+  return counts;
+}
+
+bool DeadLetterScan::search(std::uint64_t limit,
+                            const std::function<void(const std::vector<MessageSummary>&)>& visit) {
+  DeadLetterOptions options = start_;
+  for (std::uint64_t found = 0; found < limit && std::cout;) {
+    options.max_messages = std::min<std::uint64_t>(limit - found, limits::page_default);
+    const DeadLetterPage page = need_scan_step(search_dead_letters(queue_, options));
+    options.cursor = page.progress.next;
+    found += page.messages.size();
+    if (!page.messages.empty()) {
+      end_progress();
+      visit(page.messages);
+      std::cout.flush();
+    }
+    if (!finish_step(page.progress, found)) break;
+  }
+  end_progress();
+  return progress_.next.empty();
+}
+
+void DeadLetterScan::check_interrupt() const {
+  if (!was_interrupted()) return;
+  const std::string text = fmt::format("interrupted after examining {} of about {}; nothing was changed",
+                                       progress_.examined, count_with_noun(progress_.total, "message"));
+  throw Failure{.error = {errc::cancelled, text}, .detail_only = true};
+}
+
+/// An id cannot be turned back into its reason, so this counts until the group appears.
+void DeadLetterScan::select_group(const std::string& reason_id) {
+  DeadLetterOptions options = start_;
+  DeadLetterCounts counts;
+  for (bool has_more = true; has_more;) {
+    counts = need_scan_step(count_dead_letters(queue_, options, counts));
+    options.cursor = counts.progress.next;
+    has_more = finish_step(counts.progress, counts.matched);
+    check_interrupt();
+    for (const DeadLetterGroup& group : counts.groups) {
+      if (reason_id_of(group) != reason_id) continue;
+      start_.filter.cause = group.cause;
+      start_.filter.reason = group.reason;
+      return;
+    }
+  }
+  std::string text =
+      fmt::format("no dead letter in queue {} matches with reason id {}", queue_.name(), reason_id);
+  if (counts.other != 0) {
+    text =
+        fmt::format("reason id {} is not among the most frequent in queue {}; narrow the search with --text",
+                    reason_id, queue_.name());
+  }
+  throw Failure{{errc::message_not_found, text}};
+}
+
+bool DeadLetterScan::finish_step(const DeadLetterProgress& progress, std::uint64_t matched) {
+  // This does not wait for the end, because the scan of a source queue with a backlog would take long.
+  const bool is_first_step = start_.cursor.empty();
+  if (is_first_step && matched == 0) warn_of_failures_elsewhere();
+  start_.cursor = progress.snapshot;
+  progress_ = progress;
+  if (progress.next.empty() || was_interrupted()) return false;
+  show_progress(
+      fmt::format("examined {} of about {} messages (Ctrl-C cancels)", progress.examined, progress.total));
+  return true;
+}
+
+void DeadLetterScan::warn_of_failures_elsewhere() const {
+  if (const auto options = queue_.options(); options && !options->dead_letter_queue.empty()) {
+    warn(common_, fmt::format("the dead letters of {0} are in queue {1}: "
+                              "see `peerq dead-letter reasons {1} --from {0}`",
+                              queue_.name(), options->dead_letter_queue));
+  } else if (const auto counters = queue_.statistics(); counters && counters->parked != 0) {
+    warn(common_, fmt::format("queue {0} has {1}: see `peerq list {0} --state parked`", queue_.name(),
+                              count_with_noun(counters->parked, "parked message")));
+  }
+}
+
+}  // namespace peerq::tool
