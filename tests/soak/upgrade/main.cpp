@@ -1,6 +1,6 @@
 // Each release together with this version: the client of one against the server of the other, rolling
 // upgrades of a cluster under load, and the growth of a single node into a cluster with a spread queue.
-// A bridge to the third release always runs, so --cycles 0 --runs 0 tests only that.
+// The trials of the bridge and the dead-letter commands always run, so --cycles 0 --runs 0 tests only those.
 
 #include <fmt/format.h>
 
@@ -51,15 +51,48 @@ void run_tours(const std::string& directory, const Version& released, const Vers
   }
 }
 
-/// Throws unless `tool --dir` is refused with data_dir_locked.
-void expect_locked(const Stage& stage, const Version& version) {
-  Child command(stage.directory(), "locked_" + version.name,
-                {version.tool, "--dir", "data", "queue", "list"});
+/// Runs a command of the tool, which must exit with 1 and report this error.
+void expect_refusal(const Stage& stage, const std::string& name, std::vector<std::string> words, errc error) {
+  Child command(stage.directory(), name, std::move(words));
   wait_until("the command ends", [&] { return command.ended().has_value(); });
   std::string output;
   std::getline(std::ifstream(command.log()), output, '\0');
-  if (command.ended()->status != 1 || output.find("data_dir_locked") == std::string::npos)
-    throw std::runtime_error(version.name + " was not locked out: " + output);
+  if (command.ended()->status != 1 || output.find(name_of(error)) == std::string::npos)
+    throw std::runtime_error(fmt::format("{} did not fail with {}: {}", name, name_of(error), output));
+}
+
+/// A released server cannot apply a filter. It must not act without it, and a redrive must still work.
+void run_dead_letter_trial(const std::string& directory, const Version& released, const Version& current) {
+  const Stage stage(fmt::format("{}/dead_{}", directory, released.name));
+  Child serving(stage.directory(), "server",
+                stage.serve_command(released, "data", "tcp://127.0.0.1:" + test::free_port()));
+  stage.add_admin("data");
+  const std::string address = stage.local_address("data");
+  Client client = Client::connect({address}).value();
+  const Queue orders = client.create_queue("orders", {.dead_letter_queue = "failed"}).value();
+  for (const char* reason : {"declined", "unknown"}) {
+    orders.send("order").value();
+    orders.receive().value().at(0).reject(reason).value();
+  }
+  const Queue failed = client.open_queue("failed").value();
+  wait_until("both are dead letters", [&] { return failed.statistics().value().ready == 2; });
+  for (const char* verb : {"reasons", "list", "retry", "delete"}) {
+    expect_refusal(stage, verb,
+                   {current.tool, "-s", address, "--yes", "dead-letter", verb, "failed", "--reason=declined"},
+                   errc::not_supported);
+  }
+  if (failed.statistics().value().ready != 2)
+    throw std::runtime_error("a refused command removed a dead letter");
+  Child(stage.directory(), "redrive", {current.tool, "-s", address, "redrive", "failed"}).finish();
+  wait_until("both are redriven", [&] { return orders.statistics().value().ready == 2; });
+  client.close().value();
+  serving.stop();
+}
+
+/// Throws unless `tool --dir` is refused with data_dir_locked.
+void expect_locked(const Stage& stage, const Version& version) {
+  expect_refusal(stage, "locked_" + version.name, {version.tool, "--dir", "data", "queue", "list"},
+                 errc::data_dir_locked);
 }
 
 /// The first two releases do not share a directory. Each version must keep the other out, and a client of the
@@ -91,6 +124,12 @@ void run_sharing_trial(const std::string& directory, const Version& host, const 
       Child(stage.directory(), "receive", {guest.tool, "--dir", "data", "receive", "jobs"}).finish();
   if (received.find("from the guest") == std::string::npos)
     throw std::runtime_error(host.name + " did not store the message of " + guest.name);
+}
+
+void run_directory_trials(const std::string& directory, const Version& released, const Version& current) {
+  if (released.name != "a7d0634") return run_lock_trial(directory, released, current);
+  run_sharing_trial(directory, released, current);
+  run_sharing_trial(directory, current, released);
 }
 
 /// The programs that tests/compatibility/build_release.sh has built in `directory`/`commit`.
@@ -143,14 +182,10 @@ int run(int count, char** arguments) {
   try {
     run_bridge_trial(Stage(scratch.path() + "/bridge"), releases.at(2), current);
     for (const Version& released : releases) {
-      if (cycles == 0) break;
+      run_dead_letter_trial(scratch.path(), released, current);
+      if (cycles == 0) continue;
       run_tours(scratch.path(), released, current, tours);
-      if (released.name == "a7d0634") {
-        run_sharing_trial(scratch.path(), released, current);
-        run_sharing_trial(scratch.path(), current, released);
-      } else {
-        run_lock_trial(scratch.path(), released, current);
-      }
+      run_directory_trials(scratch.path(), released, current);
     }
     for (; done < cycles && violations == 0; ++done) {
       for (const Version& released : releases) {
