@@ -1,4 +1,4 @@
-"""Debian's AWS CLI, over https with a private certificate authority."""
+"""The AWS CLI, over https with a private certificate authority."""
 
 import json
 import os

@@ -11,6 +11,7 @@
 #include <atomic>
 #include <chrono>
 #include <filesystem>
+#include <fstream>
 #include <new>
 #include <string>
 #include <thread>
@@ -20,7 +21,10 @@
 #include "harness/crash/soak_program.hpp"
 #include "harness/fuzz/fuzz.hpp"
 #include "http/sqs_protocol/fuzz_targets.hpp"
+#include "support/joined.hpp"
 #include "support/paths.hpp"
+#include "unit/adapters/wire/command_variants.hpp"
+#include "unit/adapters/wire/protocol_samples.hpp"
 
 // libFuzzer's own interface (compiler-rt/lib/fuzzer/FuzzerInterface.h); the name is its.
 // NOLINTNEXTLINE(readability-identifier-naming)
@@ -58,6 +62,24 @@ struct Plan {
   std::string directory;
 };
 
+/// Writes a frame for each kind of message and each field of a command, so that the fuzzer also starts from
+/// those that are newer than the corpus.
+void write_sample_frames(const std::string& directory) {
+  std::size_t count = 0;
+  const auto write = [&](const port::ProtocolMessage& message) {
+    const SharedBytes frame = test::joined(test::protocol_codec().encode(message));
+    std::ofstream file(fmt::format("{}/sample_{}", directory, ++count), std::ios::binary);
+    file << as_text(frame.bytes());
+  };
+  const test::ProtocolSamples samples;
+  for (const auto& sample : samples.all()) write(sample.message);
+  for (const auto& variant : test::command_variants()) {
+    port::Call call;
+    call.body = engine::Command{{}, variant.body};
+    write(call);
+  }
+}
+
 /// Does not come back: libFuzzer ends the process.
 int fuzz(const test::FuzzTarget& target, std::atomic<std::uint64_t>& count_of_inputs, const Plan& plan) {
   fuzzed = &target;
@@ -65,6 +87,7 @@ int fuzz(const test::FuzzTarget& target, std::atomic<std::uint64_t>& count_of_in
   const std::string name(target.name);
   const std::string found = plan.directory + "/" + name;
   std::filesystem::create_directories(found);
+  if (name == "protocol" || name == "peers") write_sample_frames(found);
   std::vector<std::string> words = {"soak_fuzz",
                                     fmt::format("-runs={}", plan.runs),
                                     fmt::format("-seed={}", plan.seed % 0xffff'ffff + 1),

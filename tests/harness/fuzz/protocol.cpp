@@ -2,9 +2,11 @@
 #include "api/monitoring/reports.hpp"
 #include "harness/fuzz/fuzz.hpp"
 #include "peerq/base/assert.hpp"
+#include "peerq/bridge_status.hpp"
 #include "support/joined.hpp"
 
 #include <string>
+#include <vector>
 
 namespace peerq::test {
 
@@ -44,6 +46,8 @@ void fuzz_protocol(Bytes input) {
   check_report<Metrics>(input);
   check_report<MetricsOptions>(input);
   check_report<Readiness>(input);
+  check_report<BridgeStatus>(input);
+  check_report<std::vector<BridgeStatus>>(input);
 }
 
 void fuzz_peers(Bytes input) {
