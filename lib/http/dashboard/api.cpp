@@ -2,19 +2,18 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <chrono>
 #include <future>
 #include <map>
 #include <vector>
 
+#include "http/dashboard/call_arguments.hpp"
 #include "http/dashboard/cluster_view.hpp"
+#include "http/dashboard/dead_letter_calls.hpp"
 #include "http/dashboard/health.hpp"
 #include "http/dashboard/overview.hpp"
 #include "http/encoding.hpp"
-#include "os/escapes.hpp"
 #include "peerq/dead_letter.hpp"
-#include "peerq/enum_words.hpp"
 #include "peerq/sqs_rules.hpp"
 #include "peerq/tool_support.hpp"
 
@@ -25,7 +24,6 @@ constexpr std::size_t messages_per_page = 25;
 constexpr std::size_t topics_per_page = 25;
 constexpr std::size_t groups_per_page = 10;
 constexpr std::size_t schedules_shown_max = 100;
-constexpr std::size_t preview_size = 160;
 /// A page of messages that is larger than this is listed without previews.
 constexpr std::uint64_t previewed_bytes_max = 8 * 1'024 * 1'024;
 /// One search for dead-letter queues reads this many pages of the catalog.
@@ -36,8 +34,14 @@ constexpr Milliseconds topic_timeout = std::chrono::seconds(3);
 /// One call. Its methods use `Result::value`, and `call_api` turns the exception back into an error.
 class ApiCall {
  public:
-  ApiCall(const NodeAccess& node, Sampler& sampler, const UserIdentity& user, const Json& arguments)
-      : node_(node), sampler_(sampler), user_(user), arguments_(arguments), service_(node.as(user)) {}
+  ApiCall(const NodeAccess& node, Sampler& sampler, const UserIdentity& user, const Json& arguments,
+          const std::stop_token& stop)
+      : node_(node),
+        sampler_(sampler),
+        user_(user),
+        arguments_(arguments),
+        stop_(stop),
+        service_(node.as(user)) {}
 
   /// The first page: totals, history, and one page of the queues.
   Json overview() {
@@ -45,7 +49,7 @@ class ApiCall {
                               .sort = text("sort"),
                               .is_reversed = text("reversed") == "true",
                               .only_dead_letters = text("dead_letters") == "true",
-                              .offset = number<std::size_t>("offset")};
+                              .offset = arguments_.number<std::size_t>("offset")};
     const auto sample = sampler_.latest().value();
     if (sample == nullptr) return {{"pending", true}};
     const QueueRights rights(node_, user_);
@@ -90,7 +94,7 @@ class ApiCall {
     std::vector<std::string> names;
     for (std::size_t at = 0; at < joined.size(); at += names.back().size() + 1)
       names.push_back(joined.substr(at, joined.find(',', at) - at));
-    if (names.size() > queues_per_page) refuse("names lists more queues than one page has");
+    if (names.size() > queues_per_page) CallArguments::refuse("names lists more queues than one page has");
     Json reply;
     reply["queues"] = rows_of(names);
     return reply;
@@ -155,8 +159,8 @@ class ApiCall {
 
   Json messages() {
     const Queue opened = open().allow_partial();
-    ListOptions options{.status = state(),
-                        .after = number<std::uint64_t>("after"),
+    ListOptions options{.status = arguments_.enumerator("state", MessageStatus::ready),
+                        .after = arguments_.number<std::uint64_t>("after"),
                         .max_messages = messages_per_page,
                         .with_body = false};
     ListPage page = opened.list(options).value();
@@ -189,10 +193,8 @@ class ApiCall {
   }
 
   Json groups() {
-    ListGroupsOptions options{.after = bytes_in_hex("after"), .max_groups = groups_per_page};
-    if (const std::string wanted = text("state"); !wanted.empty()) {
-      options.state = enumerator_of("state", wanted, GroupState::parked);
-    }
+    ListGroupsOptions options{.after = arguments_.bytes_in_hex("after"), .max_groups = groups_per_page};
+    if (const auto state = arguments_.enumerator("state", GroupState::parked)) options.state = *state;
     const GroupPage page = open().allow_partial().list_groups(options).value();
     Json reply;
     reply["next"] = page.next ? Json(to_hex(*page.next)) : Json();
@@ -220,6 +222,11 @@ class ApiCall {
     return reply;
   }
 
+  Json search_dead_letters() { return search_step(open(), arguments_, stop_); }
+  Json count_dead_letters() { return count_step(open(), arguments_, stop_); }
+  Json retry_dead_letters() { return retry_step(open(), arguments_); }
+  Json delete_dead_letters() { return delete_step(open(), arguments_); }
+
   Json kick() {
     const MessageId id = parse_message_id(text("id")).value();
     if (open().kick(std::span(&id, 1)).value() == 0)
@@ -237,12 +244,12 @@ class ApiCall {
   }
 
   Json resume_group() {
-    open().resume_group(bytes_in_hex("group")).value();
+    open().resume_group(arguments_.bytes_in_hex("group")).value();
     return Json::object();
   }
 
   Json unpark_group() {
-    open().resume_parked_group(bytes_in_hex("group")).value();
+    open().resume_parked_group(arguments_.bytes_in_hex("group")).value();
     return Json::object();
   }
 
@@ -257,7 +264,8 @@ class ApiCall {
   }
 
   Json purge() {
-    if (text("confirm") != text("queue")) refuse("to confirm the purge, type the name of the queue");
+    if (text("confirm") != text("queue"))
+      CallArguments::refuse("to confirm the purge, type the name of the queue");
     const std::uint64_t purged = open().purge().value();
     Json reply;
     reply["purged"] = std::to_string(purged);
@@ -265,9 +273,10 @@ class ApiCall {
   }
 
   Json redrive() {
-    open()
-        .redrive({.target = text("target"), .causes = causes(), .rate = number<std::uint32_t>("rate")})
-        .value();
+    RedriveOptions options{.target = text("target"), .rate = arguments_.number<std::uint32_t>("rate")};
+    if (const auto cause = arguments_.enumerator("cause", FailureCause::attempts))
+      options.causes.push_back(*cause);
+    open().redrive(options).value();
     return Json::object();
   }
 
@@ -279,56 +288,7 @@ class ApiCall {
   Json cluster() { return cluster_view(service_); }
 
  private:
-  [[noreturn]] static void refuse(std::string why) {
-    throw BadResult({errc::invalid_argument, std::move(why)});
-  }
-
-  std::string text(const char* name) const { return text_argument(arguments_, name).value(); }
-
-  std::string bytes_in_hex(const char* name) const {
-    const std::string digits = text(name);
-    std::string bytes;
-    for (std::size_t at = 0; at < digits.size(); at += 2) {
-      const int high = os::hex_digit_value(digits[at]);
-      const int low = at + 1 < digits.size() ? os::hex_digit_value(digits[at + 1]) : -1;
-      if (high < 0 || low < 0) refuse(std::string(name) + " must consist of pairs of hexadecimal digits");
-      bytes.push_back(static_cast<char>(16 * high + low));
-    }
-    return bytes;
-  }
-
-  /// A missing number is 0.
-  template <class Number>
-  Number number(const char* name) const {
-    const std::string digits = text(name);
-    const char* const end = digits.data() + digits.size();
-    Number value = 0;
-    const auto parsed = std::from_chars(digits.data(), end, value);
-    if (!digits.empty() && (parsed.ec != std::errc() || parsed.ptr != end))
-      refuse(std::string(name) + " is not a whole number in the allowed range");
-    return value;
-  }
-
-  std::optional<MessageStatus> state() const {
-    const std::string name = text("state");
-    if (name.empty()) return std::nullopt;
-    return enumerator_of("state", name, MessageStatus::ready);
-  }
-
-  std::vector<FailureCause> causes() const {
-    const std::string name = text("cause");
-    if (name.empty()) return {};
-    return {enumerator_of("cause", name, FailureCause::attempts)};
-  }
-
-  /// Refuses a word that is not one of the enumerators from `first` on.
-  template <class Enum>
-  Enum enumerator_of(const std::string& parameter, std::string_view word, Enum first) const {
-    const auto value = peerq::detail::enum_of_word<Enum>(word);
-    if (value && *value >= first) return *value;
-    refuse(parameter + " must be " + peerq::detail::one_of_words(peerq::detail::enum_words(first)));
-  }
-
+  std::string text(const char* name) const { return arguments_.text(name); }
   Queue open() { return service_.open_queue(text("queue")).value().within(queue_timeout); }
   bool may(Right right, std::string_view name) const { return node_.rights(user_, name).has(right); }
 
@@ -366,7 +326,8 @@ class ApiCall {
   const NodeAccess& node_;
   Sampler& sampler_;
   const UserIdentity& user_;
-  const Json& arguments_;
+  const CallArguments arguments_;
+  const std::stop_token& stop_;
   UserHandle service_;
 };
 
@@ -390,6 +351,10 @@ constexpr std::array api_routes{ApiRoute{"overview", &ApiCall::overview, false},
                                 ApiRoute{"groups", &ApiCall::groups},
                                 ApiRoute{"schedules", &ApiCall::schedules},
                                 ApiRoute{"retry", &ApiCall::retry},
+                                ApiRoute{"search_dead_letters", &ApiCall::search_dead_letters},
+                                ApiRoute{"count_dead_letters", &ApiCall::count_dead_letters},
+                                ApiRoute{"retry_dead_letters", &ApiCall::retry_dead_letters},
+                                ApiRoute{"delete_dead_letters", &ApiCall::delete_dead_letters},
                                 ApiRoute{"kick", &ApiCall::kick},
                                 ApiRoute{"cancel", &ApiCall::cancel},
                                 ApiRoute{"resume_group", &ApiCall::resume_group},
@@ -408,22 +373,15 @@ bool lacks_leader(const NodeAccess& node) {
 
 }  // namespace
 
-Result<std::string> text_argument(const Json& arguments, const char* name) {
-  const auto found = arguments.find(name);
-  if (found == arguments.end()) return std::string();
-  if (!found->is_string()) return Error(errc::invalid_argument, std::string(name) + " must be a string");
-  return found->get<std::string>();
-}
-
 Result<Json> call_api(const NodeAccess& node, Sampler& sampler, const UserIdentity& user,
-                      std::string_view name, const Json& arguments) {
+                      std::string_view name, const Json& arguments, const std::stop_token& stop) {
   const auto route = std::ranges::find(api_routes, name, &ApiRoute::name);
   if (route == api_routes.end()) return Error(errc::not_supported, "the dashboard has no such call");
   const Readiness readiness = node.readiness();
   // Without a leader, each poll would occupy a worker until its timeout.
   if (!readiness.ready && route->needs_leader && lacks_leader(node)) return Error(errc::no_quorum);
   try {
-    ApiCall call(node, sampler, user, arguments);
+    ApiCall call(node, sampler, user, arguments, stop);
     Json reply = (call.*route->method)();
     if (!readiness.ready) reply["warning"] = readiness.reason;
     return reply;

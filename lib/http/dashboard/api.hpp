@@ -2,7 +2,7 @@
 // The calls that a logged-in user makes. Each is `POST /ui/api/NAME` with a JSON object of strings, and
 // returns a JSON object. Only the dashboard uses them, so they may change in any version.
 
-#include <string>
+#include <stop_token>
 #include <string_view>
 
 #include "http/dashboard/sampler.hpp"
@@ -11,12 +11,9 @@
 
 namespace peerq::http::dashboard {
 
-/// Returns a string of the object, or an empty one if it is missing. **Errors** invalid_argument.
-Result<std::string> text_argument(const Json& arguments, const char* name);
-
-/// Makes the call with the user's rights. Blocks. **Errors** not_supported: there is no such call; the
-/// node's.
+/// Makes the call with the user's rights. Blocks; `stop` ends a scan early. **Errors** not_supported: there
+/// is no such call; the node's.
 Result<Json> call_api(const NodeAccess& node, Sampler& sampler, const UserIdentity& user,
-                      std::string_view name, const Json& arguments);
+                      std::string_view name, const Json& arguments, const std::stop_token& stop);
 
 }  // namespace peerq::http::dashboard

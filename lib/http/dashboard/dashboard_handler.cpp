@@ -10,6 +10,7 @@
 
 #include "http/dashboard/api.hpp"
 #include "http/dashboard/assets.hpp"
+#include "http/dashboard/call_arguments.hpp"
 #include "http/dashboard/sampler.hpp"
 #include "http/dashboard/sessions.hpp"
 #include "http/encoding.hpp"
@@ -146,7 +147,9 @@ void add_security_headers(Response& response) {
 
 constexpr std::string_view root_path = "/ui/";
 constexpr std::string_view api_path = "/ui/api/";
-constexpr std::size_t arguments_size_max = 8 * 1'024;
+constexpr std::size_t arguments_kib_max = 8;
+/// The calls for many dead letters take up to 1,000 ids, and a cursor that grows with the queue's parts.
+constexpr std::size_t dead_letter_arguments_kib_max = 128;
 /// Limits on the requests that are running or waiting for a worker.
 constexpr std::size_t pending_logins_max = 32;
 constexpr std::size_t pending_calls_max = 64;
@@ -212,9 +215,12 @@ Response asset_response(const Request& request) {
   return {.status = 404, .content_type = "text/plain", .body = "The dashboard has no such file.\n"};
 }
 
-Result<Json> parse_arguments(const std::string& body) {
-  if (body.size() > arguments_size_max)
-    return Error(errc::invalid_argument, "the request is larger than 8 KiB");
+Result<Json> parse_arguments(const Request& request) {
+  const std::string& body = request.body;
+  const std::size_t kib_max =
+      request.path.ends_with("_dead_letters") ? dead_letter_arguments_kib_max : arguments_kib_max;
+  if (body.size() > kib_max * 1'024)
+    return Error(errc::invalid_argument, "the request is larger than " + std::to_string(kib_max) + " KiB");
   Json arguments = Json::parse(body, nullptr, false);
   // The parser takes a NUL for the end of its input.
   if (body.find('\0') != std::string::npos || !arguments.is_object() ||
@@ -281,7 +287,7 @@ class DashboardHandler final : public Handler {
       respond = recording_refusal(request, {}, std::move(respond));
       return respond(error_response(checked.error()));
     }
-    auto arguments = parse_arguments(request.body);
+    auto arguments = parse_arguments(request);
     if (!arguments) return respond(error_response(arguments.error()));
 
     std::string name = request.path.substr(api_path.size());
@@ -296,7 +302,7 @@ class DashboardHandler final : public Handler {
         [this, caller = std::move(*user), call = std::move(name), given = std::move(*arguments),
          stop = request.stop] {
           if (stop.stop_requested()) return error_response(errc::cancelled);
-          const auto reply = call_api(context_.node, sampler_, caller, call, given);
+          const auto reply = call_api(context_.node, sampler_, caller, call, given, stop);
           return reply ? json_response(*reply) : error_response(reply.error());
         },
         std::move(respond));
@@ -304,9 +310,12 @@ class DashboardHandler final : public Handler {
 
   /// Returns a function that also counts and logs the response if it is a refusal.
   Respond recording_refusal(const Request& request, std::string user, Respond respond) const {
-    return [this, user = std::move(user), address = request.client_address,
+    return [this, user = std::move(user), address = request.client_address, stop = request.stop,
             answer = std::move(respond)](Response response) mutable {
-      if (const std::string_view code = refusal_code_of(response.status, !user.empty()); !code.empty()) {
+      const std::string_view code = refusal_code_of(response.status, !user.empty());
+      // A browser cancels a scan by disconnecting, which is not a refusal.
+      const bool is_cancelled = response.status == status_for(errc::cancelled) && stop.stop_requested();
+      if (!code.empty() && !is_cancelled) {
         const std::string cause = Json::parse(response.body).value("message", "");
         log_refusal(*context_.refusals, context_.node,
                     {.code = code,

@@ -4,6 +4,7 @@
 
 #include "http/encoding.hpp"
 #include "peerq/enum_words.hpp"
+#include "peerq/message_display.hpp"
 
 namespace peerq::http::dashboard {
 namespace {
@@ -182,19 +183,25 @@ Json view_of(const MessageSummary& message) {
   view["cause"] = name_of(message.failure.cause);
   view["reason"] = view_of_bytes(message.failure.last_error);
   view["source"] = message.failure.source;
+  if (const auto receives = peerq::detail::receives_before_death(message))
+    view["receives_before_death"] = *receives;
+  if (!message.failure.history.empty()) view["failed_at"] = scalar(message.failure.history.back().at);
   return view;
 }
 
 Json detailed_view_of(const MessageSummary& message) {
   Json view = view_of(message);
   view["body"] = view_of_bytes(message.body, body_shown_max);
-  if (const auto subject = message.attributes.find(subject_attribute); subject != message.attributes.end())
-    view["subject"] = view_of_bytes(subject->second);
+  const auto attributes = peerq::detail::split_attributes(message.attributes);
+  if (!attributes.subject.empty()) view["subject"] = view_of_bytes(attributes.subject);
+  view["first_sent_at"] = scalar(attributes.first_sent_at);
+  view["sqs_deduplication_id"] = view_of_bytes(attributes.sqs_deduplication_id);
+  view["sqs_trace_header"] = view_of_bytes(attributes.sqs_trace_header);
   view["reply_to"] = view_of_bytes(message.reply_to);
   view["correlation_id"] = view_of_bytes(message.correlation_id);
   view["attempts"] = message.failure.attempts;
   view["attributes"] = Json::array();
-  for (const auto& [name, value] : message.attributes) {
+  for (const auto& [name, value] : attributes.user) {
     Json& item = view["attributes"].emplace_back();
     item["name"] = name;
     item["value"] = view_of_bytes(value);

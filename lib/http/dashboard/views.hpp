@@ -12,6 +12,9 @@ namespace peerq::http::dashboard {
 
 using Json = nlohmann::json;
 
+/// How many bytes of each body a list of messages shows.
+inline constexpr std::size_t preview_size = 160;
+
 inline Json scalar(bool flag) { return flag; }
 inline Json scalar(std::uint64_t number) { return std::to_string(number); }
 inline Json scalar(Milliseconds duration) { return duration.count(); }
@@ -37,7 +40,8 @@ Json view_of(const GroupSummary& group);
 
 /// The message without its body and attributes.
 Json view_of(const MessageSummary& message);
-/// Adds the body, the attributes and the history of failures.
+/// Adds the body, the sender's attributes, what peerq stores in attributes of its own, and the history of
+/// failures.
 Json detailed_view_of(const MessageSummary& message);
 
 /// Returns `size`, `truncated`, and at most `limit` bytes as `text`, or as `hex` if they are binary.

@@ -384,6 +384,97 @@ TEST_CASE("dashboard: the monitor right shows figures, but no messages") {
     CHECK(browser.post(name, letter).status == 403);
 }
 
+/// Repeats a call with each `next` cursor, and returns the last reply with the `messages` of all.
+Json all_steps(const Browser& browser, const std::string& name, Arguments arguments) {
+  arguments["queue"] = "failed";
+  Json messages = Json::array();
+  for (;;) {
+    Json reply = browser.call(name, arguments);
+    for (const Json& message : reply["messages"]) messages.push_back(message);
+    reply["messages"] = messages;
+    if (reply["next"].is_null()) return reply;
+    arguments["cursor"] = reply["next"].get<std::string>();
+  }
+}
+
+TEST_CASE("dashboard: a search of dead letters applies each filter, and refuses a bad one") {
+  ServedNode served({.insecure = true});
+  const std::string id = make_dead_letter(served.node);
+  const Queue orders = served.node.open_queue("orders").value();
+  orders.send("two", {.attributes = {{"tenant", "acme"}}}).value();
+  orders.reject(orders.receive().value()).value();
+  const Browser browser{served};
+  const auto found = [&](const Arguments& filter) {
+    Json reply = all_steps(browser, "search_dead_letters", filter);
+    std::string bodies;
+    for (Json& message : reply["messages"]) bodies += message["body"]["text"].get<std::string>() + ";";
+    return bodies;
+  };
+  CHECK(found({{"limit", "1"}}) == "two;one;");
+  CHECK(found({{"cause", "rejected"}, {"reason", "no stock"}}) == "one;");
+  CHECK(found({{"reason", ""}}) == "two;");
+  CHECK(found({{"cause", "attempts"}}).empty());
+  CHECK(found({{"source", "other"}}).empty());
+  CHECK(found({{"text", "STOCK"}}) == "one;");
+  CHECK(found({{"attribute", "tenant"}}) == "two;");
+  CHECK(found({{"attribute", "tenant"}, {"attribute_value", ""}}).empty());
+  std::string most_ids;
+  for (int i = 0; i < 1'000; ++i) most_ids += id + ", ";
+  CHECK(found({{"ids", most_ids}}) == "one;");
+
+  const std::vector<std::pair<std::string, std::string>> mistakes{{"ids", ""},
+                                                                  {"ids", "7"},
+                                                                  {"ids", most_ids + id},
+                                                                  {"cause", "luck"},
+                                                                  {"cursor", "x"},
+                                                                  {"limit", "1001"},
+                                                                  {"attribute_value", "acme"},
+                                                                  {"padding", std::string(131'072, 'a')}};
+  for (const auto& mistake : mistakes) {
+    INFO(mistake.first);
+    CHECK(browser.post("search_dead_letters", {{"queue", "failed"}, mistake}).status == 400);
+  }
+}
+
+TEST_CASE("dashboard: changing many dead letters needs the rights and a snapshot") {
+  ServedNode served;
+  make_dead_letter(served.node);
+  served.node.add_user("ann", {.password = "secret"}).value();
+  served.node.grant("ann", "failed", Right::monitor).value();
+  Browser browser{served};
+  browser.log_in();
+  const Arguments failed{{"queue", "failed"}};
+  for (const char* scan : {"search_dead_letters", "count_dead_letters"})
+    CHECK(browser.post(scan, failed).status == 403);
+
+  served.node.grant("ann", "failed", Right::look).value();
+  Json counts = browser.call("count_dead_letters", failed);
+  CHECK(counts["groups"][0]["reason"] == "no stock");
+  const Arguments confirmed{{"queue", "failed"}, {"cursor", counts["snapshot"].get<std::string>()}};
+  for (const char* change : {"retry_dead_letters", "delete_dead_letters"})
+    CHECK(browser.post(change, confirmed).status == 403);
+
+  served.node.grant("ann", "failed", Right::manage).value();
+  CHECK(browser.post("delete_dead_letters", failed).status == 400);
+  CHECK(all_steps(browser, "retry_dead_letters", confirmed)["done"] == "1");
+  CHECK(served.node.open_queue("orders").value().statistics().value().ready == 1);
+}
+
+TEST_CASE("dashboard: a dead letter shows its earlier receives, and only the sender's attributes") {
+  ServedNode served({.insecure = true});
+  const Queue orders = served.node.create_queue("orders", {.dead_letter_queue = "failed"}).value();
+  const Attributes attributes{{std::string(subject_attribute), "paid"}, {"tenant", "acme"}};
+  const std::string id = to_string(orders.send("one", {.attributes = attributes}).value().id);
+  orders.reject(orders.receive().value()).value();
+  const Browser browser{served};
+  Json letter = browser.call("message", {{"queue", "failed"}, {"id", id}});
+  CHECK(letter["receives_before_death"] == 1);
+  CHECK(letter["receive_count"] == 0);
+  CHECK(letter["subject"]["text"] == "paid");
+  REQUIRE(letter["attributes"].size() == 1);
+  CHECK(letter["attributes"][0]["name"] == "tenant");
+}
+
 TEST_CASE("dashboard: topics are listed by the user's rights, and not as queues") {
   ServedNode served;
   for (const char* name : {"counted", "hidden", "named"})

@@ -11,13 +11,14 @@ export class ApiError extends Error {
 }
 
 /** Makes one call. If the session has ended, the window also gets the event `loggedout`. */
-export async function call(name, parameters = {}) {
+export async function call(name, parameters = {}, signal = null) {
   let response;
   try {
     response = await fetch(`api/${name}`, {
       method: "POST",
       headers: { "Content-Type": "application/json", "X-Peerq-Dashboard": "1" },
       body: JSON.stringify(parameters),
+      signal,
     });
   } catch {
     throw new ApiError("unreachable", "the server cannot be reached");

@@ -2,17 +2,22 @@
 
 import { call, poll } from "./api.js";
 import { clusterPage } from "./cluster_page.js";
+import { deadLetterSearchPage } from "./dead_letter_search_page.js";
 import { deadLettersPage } from "./dead_letters_page.js";
 import { h, patch } from "./dom.js";
+import { currentLocation, leaveMessage } from "./location.js";
+import { openMessage } from "./message_dialog.js";
 import { queuePage } from "./queue_page.js";
 import { queuesPage } from "./queues_page.js";
 import { topicsPage } from "./topics_page.js";
 import { badge, button, card, field, form, status, toast } from "./widgets.js";
 
+// `showQueue` shows the page of one queue. It returns `refresh`, which is called after a message was changed,
+// and optionally `navigate`, which gets the parameters of the URL whenever they change.
 const SECTIONS = [
-  { path: "queues", title: "Queues", show: queuesPage },
+  { path: "queues", title: "Queues", show: queuesPage, showQueue: queuePage },
   { path: "topics", title: "Topics", show: topicsPage },
-  { path: "dead-letters", title: "Dead letters", show: deadLettersPage },
+  { path: "dead-letters", title: "Dead letters", show: deadLettersPage, showQueue: deadLetterSearchPage },
   { path: "cluster", title: "Cluster", show: clusterPage, needsAdministrator: true },
 ];
 
@@ -21,6 +26,8 @@ const main = document.getElementById("main");
 let session = null;
 // Aborted when the page is left, which ends its polling.
 let page = new AbortController();
+// The `path` and `queue` of the page, and what its `showQueue` returned. Null for other pages.
+let queueView = null;
 
 function setSession(value) {
   session = value;
@@ -61,10 +68,27 @@ function showLogin() {
   main.querySelector("input").focus();
 }
 
+function closeDialogs() {
+  for (const dialog of document.querySelectorAll("dialog")) dialog.close("navigated");
+}
+
+/** Shows the search and the message that the URL names, without loading the page again. */
+function applyParameters() {
+  const { message, ...parameters } = currentLocation().parameters;
+  closeDialogs();
+  queueView.navigate?.(parameters);
+  if (!message) return;
+  const dialog = openMessage(queueView.queue, message, queueView.refresh);
+  dialog.addEventListener("close", () => {
+    if (dialog.returnValue !== "navigated") leaveMessage();
+  });
+}
+
 function route() {
   page.abort();
   page = new AbortController();
-  for (const dialog of document.querySelectorAll("dialog")) dialog.close();
+  queueView = null;
+  closeDialogs();
   main.replaceChildren();
   document.title = "peerq";
   if (!session) {
@@ -75,19 +99,23 @@ function route() {
     showHeader();
     showLogin();
   } else {
-    // A valid queue name needs no decoding.
-    const [, path, name] = location.hash.split("/");
+    const { path, name } = currentLocation();
     const section = SECTIONS.find((candidate) => candidate.path === path) ?? SECTIONS[0];
-    const queue = path === "queues" && name;
+    const queue = section.path === path && section.showQueue && name;
     document.title = `${queue || section.title} · peerq`;
     showHeader(section);
-    if (queue) queuePage(main, page.signal, queue);
+    if (queue) queueView = { path, queue, ...section.showQueue(main, page.signal, queue) };
     else section.show(main, page.signal, session);
     main.focus({ preventScroll: true });
+    if (queue) applyParameters();
   }
 }
 
-addEventListener("hashchange", route);
+addEventListener("hashchange", () => {
+  const { path, name } = currentLocation();
+  if (queueView && queueView.path === path && queueView.queue === name) applyParameters();
+  else route();
+});
 addEventListener("loggedout", () => {
   if (session?.user === null) return;
   toast("Your session has ended.");

@@ -6,7 +6,7 @@ import { h, patch } from "./dom.js";
 import { count, depthOf, duration } from "./format.js";
 import { loadOverview, queueBadges } from "./queues_page.js";
 import {
-  Pager, button, card, empty, heading, queueLink, queueUrl, sourceLinks, status, table,
+  Pager, button, card, empty, heading, queueLink, queueUrl, searchLink, sourceLinks, status, table,
 } from "./widgets.js";
 
 const COLUMNS = [
@@ -15,8 +15,11 @@ const COLUMNS = [
   ["Receives from", (queue) => sourceLinks(queue.sources), "wrap optional"],
   ["Messages", (queue) => count(queue.statistics && depthOf(queue.statistics)), "number"],
   ["Oldest", (queue) => duration(queue.statistics?.oldest_age), "number optional"],
-  ["Action", (queue) => queue.may_manage && queue.statistics?.ready !== "0" &&
-    button("Redrive", () => redrive(queue.name, () => (location.hash = queueUrl(queue.name)))), "number"],
+  ["Actions", (queue) => h("div", { class: "actions" },
+    queue.may_look && searchLink(queue.name, "primary"),
+    queue.may_manage && queue.statistics?.ready !== "0" &&
+      button("Redrive", () => redrive(queue.name, () => (location.hash = queueUrl(queue.name))))),
+   "number line"],
 ];
 
 export function deadLettersPage(root, signal) {
@@ -28,7 +31,7 @@ export function deadLettersPage(root, signal) {
     status(data, error),
     data && card("queues",
       data.queues.length > 0
-        ? table(COLUMNS, data.queues, (queue) => queue.name)
+        ? h("div", { class: "rows" }, table(COLUMNS, data.queues, (queue) => queue.name))
         : empty("No dead-letter queues", "None of the queues that you can see is one."),
       pager.view(data.next, refresh))));
 }

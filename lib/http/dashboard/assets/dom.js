@@ -59,6 +59,8 @@ function update(node, fresh) {
   for (const { name, value } of fresh.attributes) {
     if (node.getAttribute(name) !== value) node.setAttribute(name, value);
   }
+  // After a click, a checkbox no longer follows its attribute.
+  if (node.type === "checkbox") node.checked = fresh.checked;
   for (const name of EVENTS) node[name] = fresh[name];
   patch(node, ...fresh.childNodes);
 }

@@ -4,7 +4,8 @@ import { call, poll } from "./api.js";
 import { cancelJob, deleteMessage, retryElsewhere } from "./changes.js";
 import { h, patch } from "./dom.js";
 import { CAUSES, STATES, bytes, count, indentedJson, plural, size, time, visible } from "./format.js";
-import { button, facts, field, form, notice, openDialog, status, table, toast } from "./widgets.js";
+import { goToMessage } from "./location.js";
+import { button, facts, field, form, notice, openDialog, queueUrl, status, table, toast } from "./widgets.js";
 
 const HOLDS = {
   queue_paused: "The queue is paused",
@@ -24,7 +25,9 @@ const HOLDS = {
   group_order: "Earlier messages of its group come first",
 };
 
-function explanation({ holds, dead_letter, cause, source, attempts, reason, expires_at }) {
+function explanation(message) {
+  const { holds, dead_letter, cause, source, reason, expires_at } = message;
+  const attempts = message.receives_before_death ?? message.attempts;
   const reasons =
     holds.map(({ kind, until }) => `${HOLDS[kind] ?? kind}${until ? ` until ${time(until)}` : ""}.`);
   const section = (tone, title) => h("section", { class: `notice ${tone}`, "data-key": "why" },
@@ -63,18 +66,23 @@ const details = (message) => [
     ["State", !(message.dead_letter && message.state === "ready") && STATES[message.state]],
     ["SQS MessageId", message.sqs_message_id],
     ["Sent", time(message.sent_at)],
+    ["First sent", message.first_sent_at && time(message.first_sent_at)],
     ["Expires", message.expires_at && time(message.expires_at)],
     ["Size", size(message.size)],
-    ["Receives", count(message.receive_count)],
+    ["Receives", count(message.receives_before_death ?? message.receive_count)],
+    ["Receives in this queue",
+     "receives_before_death" in message && message.receive_count > 0 && count(message.receive_count)],
     ["Priority", count(message.priority)],
     ["Subject", message.subject && bytes(message.subject)],
     ["Group", ifAny(message.group)],
     ["Reply to", ifAny(message.reply_to)],
     ["Correlation id", ifAny(message.correlation_id)],
+    ["SQS deduplication id", ifAny(message.sqs_deduplication_id)],
+    ["AWS trace header", ifAny(message.sqs_trace_header)],
     ["Last error", !message.dead_letter && ifAny(message.reason)],
   ]),
   message.attributes.length > 0 && part("Attributes", table([
-    ["Name", (attribute) => visible(attribute.name)],
+    ["Name", (attribute) => visible(attribute.name), "wrap"],
     ["Value", (attribute) => bytes(attribute.value), "wrap"],
   ], message.attributes, (attribute) => attribute.name)),
   message.history.length > 0 && part("Failures", table([
@@ -85,18 +93,25 @@ const details = (message) => [
   ], message.history, (failure) => failure.at)),
 ];
 
-/** `changed` is called after the message was retried or deleted. */
+/** The URL of the message, without the search through which it was found. */
+function linkTo(queue, id) {
+  const url = new URL(`${queueUrl(queue)}?message=${id}`, location.href);
+  return field("Link to this message",
+    h("input", { name: "link", readonly: true, value: url.href, onclick: (event) => event.target.select() }));
+}
+
+/** Returns the dialog. `changed` gets the id after the message was retried or deleted. */
 export function openMessage(queue, id, changed) {
   const content = h("div", { class: "stack" });
   const closed = new AbortController();
-  const dialog = openDialog(["Message ", h("code", {}, id)], "wide",
+  const dialog = openDialog(["Message ", h("code", {}, visible(id))], "wide",
     button("Close", () => dialog.close(), "corner"), content);
   dialog.addEventListener("close", () => closed.abort());
   const shown = {};
 
   function finish() {
     dialog.close();
-    changed();
+    changed(id);
   }
 
   async function retry(route) {
@@ -131,14 +146,16 @@ export function openMessage(queue, id, changed) {
         !isGone && [explanation(message), actions(message)],
         bodyOf(message, isRaw, () => show({ isRaw: !isRaw })),
         details(message),
+        linkTo(queue, message.id),
       ]);
   }
 
   poll(closed.signal, () => call("message", { queue, id }), (message, error) => show({ message, error }));
+  return dialog;
 }
 
 /** Asks for an id, and opens that message in the queue or else in its dead-letter queue. */
-export function findMessage({ name, options }, changed) {
+export function findMessage({ name, options }) {
   async function queueOf(id) {
     const queues = [name, options.dead_letter_queue].filter(Boolean);
     for (const queue of queues) {
@@ -161,6 +178,7 @@ export function findMessage({ name, options }, changed) {
     const id = message.trim();
     const queue = await queueOf(id);
     dialog.close();
-    openMessage(queue, id, changed);
+    if (queue === name) goToMessage(id);
+    else location.hash = `${queueUrl(queue)}?${new URLSearchParams({ message: id })}`;
   }));
 }

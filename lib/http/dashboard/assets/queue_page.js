@@ -4,12 +4,14 @@ import { call, poll } from "./api.js";
 import * as changes from "./changes.js";
 import { charts } from "./charts.js";
 import { h, patch } from "./dom.js";
-import { CAUSES, NONE, STATES, bytes, count, depthOf, duration, parkedOf, size, time } from "./format.js";
-import { findMessage, openMessage } from "./message_dialog.js";
+import { STATES, bytes, count, depthOf, duration, parkedOf, size, time } from "./format.js";
+import { goToMessage } from "./location.js";
+import { findMessage } from "./message_dialog.js";
+import { COLUMN, hasFailed, messageRows, shortId } from "./message_rows.js";
 import { consumerWarning, consumersCard, limitsCard, schedulesCard, settingsCard } from "./queue_cards.js";
 import { queueBadges } from "./queues_page.js";
 import {
-  Pager, badge, button, card, empty, facts, heading, notice, queueLink, sourceLinks, status, table, tabs,
+  Pager, badge, button, card, empty, facts, heading, notice, searchLink, sourceLinks, status, table, tabs,
   tiles,
 } from "./widgets.js";
 
@@ -54,29 +56,23 @@ function redriveCard({ name, redrive, may_manage }, refresh) {
     last_error && notice("warn", `some messages stayed here: ${REDRIVE_ERRORS[last_error] ?? last_error}`));
 }
 
-const failureOf = (message) => message.cause in CAUSES && [
-  CAUSES[message.cause], message.source && [" in ", queueLink(message.source)],
-  message.reason.size > 0 && h("div", { class: "muted clip" }, bytes(message.reason)),
-];
-
 /** A message that a redrive has moved keeps its failure, but is no longer a dead letter. */
 const stateBadge = (queue, { state, source }) =>
   (state === "ready" && queue.activity.holds_dead_letters && source && source !== queue.name
     ? badge("Dead letter", "bad") : badge(STATES[state], state));
 
-const messageTable = (queue, messages, refresh) => table([
+const messageTable = (queue, messages) => messageRows([
   ["Message", (message) => h("button", {
     type: "button", class: "link", title: `Show message ${message.id} and why it is waiting`,
-    onclick: () => openMessage(queue.name, message.id, refresh),
-  }, `…${message.id.slice(-8)}`)],
-  ["State", (message) => stateBadge(queue, message), "optional"],
-  ["Body", (message) => h("code", { class: "clip" }, message.body ? bytes(message.body) : NONE),
-   messages.some(failureOf) && "optional"],
-  messages.some(failureOf) && ["Failure", failureOf, "wrap"],
-  ["Receives", (message) => count(message.receive_count), "number optional"],
-  ["Size", (message) => size(message.size), "number optional"],
-  ["Sent", (message) => time(message.sent_at), "number optional"],
-].filter(Boolean), messages, (message) => message.id);
+    onclick: () => goToMessage(message.id),
+  }, shortId(message)), "id"],
+  ["State", (message) => stateBadge(queue, message)],
+  messages.some(hasFailed) && COLUMN.failure,
+  COLUMN.body,
+  COLUMN.receives,
+  ["Size", (message) => size(message.size), "number detail"],
+  ["Sent", (message) => time(message.sent_at), "number detail"],
+], messages);
 
 const groupState = (group) => [
   group.parked && badge("parked", "bad"),
@@ -141,10 +137,14 @@ export function queuePage(root, signal, name) {
   function messagesCard(queue) {
     const { statistics, messagePage: { messages: listed, next, state } } = queue;
     const choices = Object.entries(STATES).map(([value, title]) => [value, title, statistics[value]]);
+    const hasDeadLetters =
+      queue.holds_dead_letters || listed.some((message) => "receives_before_death" in message);
     return card("messages",
-      heading(h("h2", {}, "Messages"), button("Find by id", () => findMessage(queue, refresh), "plain"),
+      heading(h("h2", {}, "Messages"),
+        h("div", { class: "tools" }, button("Find by id", () => findMessage(queue), "plain"),
+          hasDeadLetters && searchLink(name, "primary")),
         messages.tabs([["", "All", depthOf(statistics)], ...choices], state, refresh)),
-      listed.length > 0 ? messageTable(queue, listed, refresh)
+      listed.length > 0 ? messageTable(queue, listed)
         : empty(messages.pager.cursor || next ? "No messages on this page"
                                               : `No messages${state && " in this state"}`),
       messages.pager.view(next, refresh));
@@ -180,4 +180,5 @@ export function queuePage(root, signal, name) {
       queue?.schedules && schedulesCard(queue.schedules),
       queue?.messagePage && !messagesComeFirst && messagesCard(queue));
   });
+  return { refresh };
 }

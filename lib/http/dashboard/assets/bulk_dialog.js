@@ -1,0 +1,197 @@
+// Retrying or deleting many dead letters: the count, the confirmation, the progress and the outcome.
+
+import { call } from "./api.js";
+import { h, patch } from "./dom.js";
+import { CAUSES, count, plural, visible } from "./format.js";
+import { CountScan } from "./scans.js";
+import { button, facts, field, notice, openDialog, toast } from "./widgets.js";
+
+export const RETRY = {
+  route: "retry_dead_letters", verb: "Retry", past: "Retried", tone: "primary",
+  effect: "Each goes back to the queue where it failed, oldest first.",
+};
+export const DELETE = {
+  route: "delete_dead_letters", verb: "Delete", past: "Deleted", tone: "danger",
+  effect: "Deleting cannot be undone.",
+};
+
+// A step that fails with one of these has changed nothing. After any other error, that is unknown.
+const REFUSALS = ["invalid_argument", "invalid_name", "not_supported", "permission_denied", "auth_required",
+                  "queue_not_found", "queue_full", "storage_full", "limit_exceeded"];
+
+export const reasonOf = ({ reason }) => (reason ? visible(reason) : "No reason given");
+
+const scopeOf = (query) => facts([
+  ["Queue", query.queue],
+  ["Reason", query.cause && [reasonOf(query), h("span", { class: "muted" }, ` · ${CAUSES[query.cause]}`)]],
+  ["Containing", query.text && visible(query.text)],
+  ["Attribute", query.attribute &&
+    [visible(query.attribute), "attribute_value" in query && [" = ", visible(query.attribute_value)]]],
+  ["Messages", query.ids && "Only those that you selected"],
+], "scope");
+
+const statusLine = (...text) => h("p", { role: "status", "data-key": "status" }, text);
+const buttonRow = (...buttons) => h("div", { class: "actions", "data-key": "actions" }, buttons);
+
+/** The first button cancels, stops or closes. It stays the same element, and so keeps the focus. */
+const exitButton = (text, onclick) => h("button", { type: "button", "data-key": "exit", onclick }, text);
+
+class BulkDialog {
+  /** "confirming", "running", "stopping" or "ended". */
+  #phase = "confirming";
+  /** The reply to the last step, whose figures cover all steps. */
+  #reply = null;
+  #error = null;
+  /** A step may have changed messages that `#reply` does not count. */
+  #isUncertain = false;
+  #target = "";
+  #form = h("form", { onsubmit: (event) => this.#submit(event) });
+  #action;
+  #query;
+  #finished;
+  #count;
+  #dialog;
+
+  constructor(action, query, finished) {
+    this.#action = action;
+    this.#query = query;
+    this.#finished = finished;
+    // The page's counts may be old or partial. The action covers the snapshot of this count.
+    this.#count = new CountScan(query, () => this.#show());
+  }
+
+  open() {
+    this.#dialog = openDialog(`${this.#action.verb} dead letters`, "", this.#form);
+    this.#dialog.addEventListener("close", () => this.#closed());
+    this.#count.start();
+    this.#show();
+    this.#focusExit();
+  }
+
+  get #mayConfirm() {
+    return this.#phase === "confirming" && this.#count.state === "done" && this.#count.matched > 0;
+  }
+
+  /** Null after the last step. */
+  get #cursor() {
+    return this.#reply ? this.#reply.next : this.#count.progress.snapshot;
+  }
+
+  #focusExit() {
+    this.#form.querySelector("[data-key=exit]").focus();
+  }
+
+  #submit(event) {
+    event.preventDefault();
+    if (!this.#mayConfirm) return;
+    this.#target = new FormData(this.#form).get("target")?.trim() ?? "";
+    this.#run();
+  }
+
+  async #run() {
+    this.#phase = "running";
+    this.#error = null;
+    this.#focusExit();
+    try {
+      // A step is never aborted, because only its reply tells what it has changed.
+      while (this.#phase === "running" && this.#cursor) {
+        this.#show();
+        const step = { ...this.#query, target: this.#target, cursor: this.#cursor };
+        this.#reply = await call(this.#action.route, step);
+      }
+    } catch (error) {
+      this.#error = error;
+      this.#isUncertain ||= !REFUSALS.includes(error.code);
+    }
+    // If the first step was refused, the user can correct the target.
+    this.#phase = this.#reply || this.#isUncertain ? "ended" : "confirming";
+    this.#show();
+    if (this.#dialog.open) return;
+    toast(this.#summary());
+    this.#finished(true);
+  }
+
+  #stop() {
+    this.#phase = "stopping";
+    this.#show();
+  }
+
+  #closed() {
+    this.#count.stop();
+    if (["running", "stopping"].includes(this.#phase)) this.#stop();
+    else this.#finished(this.#phase === "ended");
+  }
+
+  #summary() {
+    const prefix = this.#phase === "ended" && this.#cursor ? "Stopped. " : "";
+    const done = `${this.#isUncertain ? "at least " : ""}${count(this.#reply?.done ?? 0)}`;
+    return `${prefix}${this.#action.past} ${done} of ${plural(this.#count.matched, "message")}.`;
+  }
+
+  #countStatus() {
+    const { state, matched, progress, error } = this.#count;
+    if (error) return notice("bad", `the messages could not be counted: ${error.message}`);
+    if (state !== "done") {
+      return [statusLine(`Counting… ${count(matched)} so far`),
+        h("progress", { value: progress?.examined, max: progress?.total, "aria-label": "Messages counted" })];
+    }
+    if (matched === 0) return statusLine("No such dead letters are left in the queue.");
+    return statusLine(h("b", {}, `This covers ${plural(matched, "message")}. `), this.#action.effect,
+      " Messages that fail from now on are not included.");
+  }
+
+  #confirmation() {
+    const { verb, tone } = this.#action;
+    return [
+      this.#countStatus(),
+      this.#action === RETRY && field("Move them to another queue instead (optional)", h("input", {
+        name: "target", value: this.#target, autocomplete: "off", autocapitalize: "none", spellcheck: "false",
+      })),
+      this.#error && notice("bad", this.#error.message),
+      buttonRow(exitButton("Cancel", () => this.#dialog.close()),
+        h("button", { type: "submit", class: tone, "aria-disabled": String(!this.#mayConfirm) },
+          verb, this.#mayConfirm && ` ${plural(this.#count.matched, "message")}`)),
+    ];
+  }
+
+  #progress() {
+    return [
+      statusLine(h("b", {}, this.#summary())),
+      h("progress", { value: this.#reply?.examined, max: this.#reply?.total, "aria-label": "Progress" }),
+      h("p", { class: "muted" }, "Keep this page open. If you leave, the remaining messages stay here."),
+      buttonRow(exitButton(this.#phase === "stopping" ? "Stopping…" : "Stop", (event) => {
+        // The second half of a double click on the confirmation can land here.
+        if (event.detail < 2) this.#stop();
+      })),
+    ];
+  }
+
+  #outcome() {
+    const { done = 0, failed = 0, last_error } = this.#reply ?? {};
+    const rest = this.#count.matched - Number(done) - Number(failed);
+    return [
+      statusLine(h("b", {}, this.#summary()),
+        rest > 0 && !this.#cursor && ` ${plural(rest, "message")} had already left the queue.`),
+      failed > 0 && notice("warn", `${plural(failed, "message")} stayed here: ${last_error?.message}`),
+      this.#error && notice("bad", this.#error.message),
+      buttonRow(exitButton("Close", () => this.#dialog.close()),
+        this.#cursor && button("Continue", () => this.#run(), this.#action.tone)),
+    ];
+  }
+
+  #content() {
+    if (this.#phase === "confirming") return this.#confirmation();
+    return this.#phase === "ended" ? this.#outcome() : this.#progress();
+  }
+
+  #show() {
+    patch(this.#form, scopeOf(this.#query), this.#content());
+  }
+}
+
+/**
+ * Asks whether to apply `RETRY` or `DELETE` to the dead letters that match `query`. Resolves once the dialog
+ * has closed and its last step has ended, to whether messages may have changed.
+ */
+export const changeMany = (action, query) =>
+  new Promise((resolve) => new BulkDialog(action, query, resolve).open());

@@ -1,0 +1,32 @@
+// What the lists of messages share.
+
+import { h } from "./dom.js";
+import { CAUSES, NONE, bytes, count } from "./format.js";
+import { queueLink, table } from "./widgets.js";
+
+export const shortId = (message) => `…${message.id.slice(-8)}`;
+
+export const hasFailed = (message) => message.cause in CAUSES;
+
+/** Stands in for the title of a column on a narrow screen, where rows have no columns. */
+export const narrowLabel = (text) => h("span", { class: "narrow-only" }, text);
+
+const failureOf = (message) => hasFailed(message) && [
+  CAUSES[message.cause], message.source && [" in ", queueLink(message.source)],
+  message.reason.size > 0 && h("div", { class: "muted clip" }, bytes(message.reason)),
+];
+
+function receivesOf(message) {
+  const receives = message.receives_before_death ?? message.receive_count;
+  return [count(receives), narrowLabel(receives === 1 ? " receive" : " receives")];
+}
+
+export const COLUMN = {
+  failure: ["Failure", failureOf, "wrap text line"],
+  body: ["Body", ({ body }) => h("code", { class: "clip" }, body ? bytes(body) : NONE), "wrap text line"],
+  receives: ["Receives", receivesOf, "number detail"],
+};
+
+/** Columns that are false are left out. */
+export const messageRows = (columns, messages) => h("div", { class: "rows", "data-key": "rows" },
+  table(columns.filter(Boolean), messages, (message) => message.id));
