@@ -18,20 +18,11 @@ using namespace std::chrono_literals;
 /// The pause between two refreshes of an open page.
 constexpr auto page_refresh_interval = 2s;
 
-/// Asks for the first page's data as its script does. The reply is valid until the connection's next call.
-std::string_view call_overview(HttpConnection& connection, std::string_view arguments) {
-  connection.write(
-      fmt::format("POST /ui/api/overview HTTP/1.1\r\nHost: 127.0.0.1\r\nX-Peerq-Dashboard: 1\r\n"
-                  "Content-Length: {}\r\n\r\n{}",
-                  arguments.size(), arguments));
-  return connection.read();
-}
-
 /// The server answers from a sample, which may be older than the queues or their messages.
 void wait_for_totals(HttpConnection& connection, std::size_t ready) {
   const std::string total = fmt::format(R"("ready":"{}")", ready);
   const auto deadline = Clock::now() + 2min;
-  while (call_overview(connection, "{}").find(total) == std::string_view::npos) {
+  while (connection.call_dashboard("overview", "{}").find(total) == std::string_view::npos) {
     require(Clock::now() < deadline, "the dashboard does not count all messages");
     std::this_thread::sleep_for(page_refresh_interval);
   }
@@ -55,7 +46,7 @@ void run_dashboard_case(Session& session) {
 
   const auto milliseconds_for = [&](std::string_view arguments, std::size_t matching) {
     const auto begin = Clock::now();
-    const std::string_view reply = call_overview(connection, arguments);
+    const std::string_view reply = connection.call_dashboard("overview", arguments);
     const double milliseconds = seconds_since(begin) * 1'000;
     require(reply.find(fmt::format(R"("matching":{},)", matching)) != std::string_view::npos,
             "the dashboard lists another number of queues");

@@ -90,6 +90,14 @@ void HttpConnection::read_more() {
   filled_ += count;
 }
 
+std::string_view HttpConnection::call_dashboard(std::string_view name, std::string_view arguments) {
+  write(
+      fmt::format("POST /ui/api/{} HTTP/1.1\r\nHost: 127.0.0.1\r\nX-Peerq-Dashboard: 1\r\n"
+                  "Content-Length: {}\r\n\r\n{}",
+                  name, arguments.size(), arguments));
+  return read();
+}
+
 bool HttpConnection::is_readable() const {
   pollfd watched{.fd = socket_.handle(), .events = POLLIN, .revents = 0};
   return ::poll(&watched, 1, 0) > 0;

@@ -21,6 +21,8 @@ class HttpConnection {
   void write(std::string_view request);
   /// Waits for a response, which must have status 200. Its body is valid until the next call.
   std::string_view read();
+  /// Makes a call as the dashboard's script does, and returns the result of `read`.
+  std::string_view call_dashboard(std::string_view name, std::string_view arguments);
   /// Whether the server has sent anything, or has closed the connection.
   bool is_readable() const;
 

@@ -1,5 +1,5 @@
 // The http suite: the SQS API against the native client, the memory of long polls, the cost of metrics, and
-// the dashboard's response time.
+// the dashboard with many queues or dead letters.
 
 #include <fmt/format.h>
 
@@ -9,6 +9,7 @@
 #include <set>
 
 #include "benchmarks/http/dashboard_case.hpp"
+#include "benchmarks/http/dead_letter_cases.hpp"
 #include "benchmarks/http/measure.hpp"
 #include "benchmarks/http/metrics_cases.hpp"
 #include "benchmarks/http/served_queue.hpp"
@@ -199,6 +200,7 @@ void run_http_suite(Session& session) {
   run_long_polls(session);
   run_metrics_cases(session);
   run_dashboard_case(session);
+  run_dead_letter_cases(session);
   session.finish_suite();
 }
 
