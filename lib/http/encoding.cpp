@@ -12,6 +12,8 @@
 #include <random>
 #include <stdexcept>
 
+#include "os/utf8.hpp"
+
 namespace peerq::http {
 namespace {
 
@@ -66,24 +68,6 @@ MacContext make_hmac_sha256_context() {
   const bool ready = context != nullptr && EVP_MAC_CTX_set_params(context.get(), parameters.data()) == 1;
   require_of_openssl(ready, "HMAC-SHA256");
   return context;
-}
-
-/// Returns the length of the well-formed UTF-8 sequence at the start of `text`, or 0 if there is none.
-inline std::size_t utf8_sequence_length(std::string_view text) noexcept {
-  if (text.empty()) return 0;
-  const unsigned lead = byte_of(text[0]);
-  if (lead < 0x80) return 1;
-  if (lead < 0xc2 || lead > 0xf4) return 0;
-  const std::size_t length = lead < 0xe0 ? 2 : lead < 0xf0 ? 3 : 4;
-  if (text.size() < length) return 0;
-  // The range of the second byte excludes overlong forms, surrogates and values above U+10FFFF.
-  const unsigned lowest = lead == 0xe0 ? 0xa0 : lead == 0xf0 ? 0x90 : 0x80;
-  const unsigned highest = lead == 0xed ? 0x9f : lead == 0xf4 ? 0x8f : 0xbf;
-  if (byte_of(text[1]) < lowest || byte_of(text[1]) > highest) return 0;
-  for (std::size_t i = 2; i < length; ++i) {
-    if ((byte_of(text[i]) & 0xc0) != 0x80) return 0;
-  }
-  return length;
 }
 
 /// Returns the length of a prefix that has only bytes from 0x20 to 0x7f. It is a multiple of 8.
@@ -162,13 +146,13 @@ std::size_t xml_character_length(std::string_view text) noexcept {
   const char c = text[0];
   if (byte_of(c) < 0x80) return byte_of(c) >= 0x20 || c == '\t' || c == '\n' || c == '\r' ? 1 : 0;
   if (text.starts_with("\xef\xbf\xbe") || text.starts_with("\xef\xbf\xbf")) return 0;
-  return utf8_sequence_length(text);
+  return os::utf8_sequence_length(text);
 }
 
 std::size_t utf8_prefix_length(std::string_view text) noexcept {
   const std::size_t size = text.size();
   for (;;) {
-    const std::size_t length = utf8_sequence_length(text);
+    const std::size_t length = os::utf8_sequence_length(text);
     if (length == 0) return size - text.size();
     text.remove_prefix(length);
     if (length == 1) text.remove_prefix(plain_words_length(text));
