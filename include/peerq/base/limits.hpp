@@ -131,6 +131,17 @@ inline constexpr std::size_t page_max = 1'000;
 /// A page with bodies ends with the message that brings it to this size, because a reply to a client is one
 /// frame and is held in memory.
 inline constexpr std::size_t page_bytes_max = 4 * 1024 * 1024;
+/// What a search of dead letters reads in one turn of a shard, and what a bulk action changes in one entry.
+/// They are small because the shard's other queues wait meanwhile (S107, S108).
+inline constexpr std::size_t scan_rows = 32;
+inline constexpr std::size_t scan_bytes = 256 * 1024;
+/// One step of such a search or action ends after about this many messages, or this time.
+inline constexpr std::size_t scan_step_rows = 10'000;
+inline constexpr std::chrono::milliseconds scan_step_time = 200ms;
+inline constexpr std::size_t filter_text_size_max = 1'024;
+inline constexpr std::size_t filter_description_size_max = 2'048;
+inline constexpr std::size_t reason_pattern_size_max = 200;
+inline constexpr std::size_t reason_groups_max = 100;
 inline constexpr std::size_t reason_size_max = 1'024;
 /// How many dead-letterings or parkings a message remembers, and how many bytes of each reason. Only the last
 /// reason is kept in full.

@@ -17,6 +17,7 @@
 #   8        `row`, with row kinds 1 (`SetClockLag`) and 2 (`CancelRunning`); `replanSchedule`;
 #            `putUniqueSchedule`; numbered queue options. Topics: `createTopic`, `configureTopic`,
 #            `subscribe`, row kind 3 (`Unsubscribe`), and `subjects` and `contentIds` of a send.
+#            Row kind 4 (`ResolveDeadLetters`).
 @0x85d25a62806e87d8;
 
 using Cxx = import "/capnp/c++.capnp";

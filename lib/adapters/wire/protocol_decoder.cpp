@@ -112,6 +112,8 @@ void read_request(schema::PageRequest::Reader from, engine::PageRequest& page) {
   page.max_messages = from.getMaxMessages();
   page.deliverable_only = from.getDeliverableOnly();
   page.with_payload = !from.getWithoutPayload();
+  page.scan = enumerator(from.getScan(), engine::LaneScan::backward, "an unknown scan");
+  page.part = from.getPart();
   if (from.getHasState()) page.state = message_state(from.getState());
 }
 

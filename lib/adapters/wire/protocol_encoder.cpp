@@ -114,6 +114,8 @@ void write_request(schema::PageRequest::Builder to, const engine::PageRequest& p
   to.setMaxMessages(page.max_messages);
   to.setDeliverableOnly(page.deliverable_only);
   to.setWithoutPayload(!page.with_payload);
+  to.setScan(static_cast<std::uint8_t>(page.scan));
+  to.setPart(page.part);
   to.setHasState(page.state.has_value());
   to.setState(static_cast<std::uint8_t>(page.state.value_or(engine::MessageState::fresh)));
 }

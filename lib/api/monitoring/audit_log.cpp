@@ -4,6 +4,9 @@
 #include <fmt/ranges.h>
 
 #include <array>
+#include <chrono>
+#include <deque>
+#include <mutex>
 #include <new>
 #include <string>
 #include <type_traits>
@@ -103,6 +106,12 @@ class ChangeWording {
     return "redrive " + queue(command.queue) +
            (command.target == QueueId() ? "" : " to " + queue(command.target));
   }
+  std::string custom(const engine::ResolveDeadLetters& command) const {
+    return fmt::format("{} dead letters of {}{}, selecting \"{}\"", command.deletes ? "delete" : "retry",
+                       queue(command.queue),
+                       command.target == QueueId() ? "" : " in " + queue(command.target),
+                       os::escape_excerpt(command.description, limits::filter_description_size_max));
+  }
 
   std::string custom(const engine::PutUser& command) const {
     std::vector<std::string> parts;
@@ -168,21 +177,60 @@ class ChangeWording {
   const node::CatalogView& catalog_;
 };
 
+/// Lets the batches of a bulk action share one line. The server decides this, so no caller can avoid the
+/// line.
+/// **Thread** any.
+class RecentActions {
+ public:
+  /// Whether no batch of the last minute had this action and this line.
+  bool is_new(std::uint64_t action, const std::string& line, SteadyTime now) {
+    constexpr std::size_t remembered_max = 64;
+    const std::lock_guard lock(mutex_);
+    const auto repeats = std::erase_if(batches_, [&](const Batch& batch) {
+      return batch.action == action && batch.line == line && now < batch.at + std::chrono::minutes(1);
+    });
+    if (batches_.size() == remembered_max) batches_.pop_front();
+    batches_.push_back({action, line, now});
+    return repeats == 0;
+  }
+
+ private:
+  struct Batch {
+    std::uint64_t action = 0;
+    std::string line;
+    SteadyTime at;
+  };
+
+  std::mutex mutex_;
+  std::deque<Batch> batches_;
+};
+
 /// The state from before a command, which may remove its own user or queue.
 class AuditRecord {
  public:
-  explicit AuditRecord(const std::shared_ptr<node::LocalNode>& local)
-      : node_(local), observer_(local->environment().observer), before_(local->catalog()) {}
+  AuditRecord(const std::shared_ptr<node::LocalNode>& local, std::shared_ptr<RecentActions> actions)
+      : node_(local),
+        observer_(local->environment().observer),
+        before_(local->catalog()),
+        actions_(std::move(actions)) {}
 
   void operator()(const node::CommandRequest& request) const noexcept {
     try {
-      if (const std::string text = line(request); !text.empty()) observer_->log(LogLevel::info, text);
+      const std::string text = line(request);
+      if (!text.empty() && needs_line(request, text)) observer_->log(LogLevel::info, text);
     } catch (const std::bad_alloc&) {
       observer_->log(LogLevel::info, "audit: a command has ended, but there is no memory to describe it");
     }
   }
 
  private:
+  /// A bulk action is logged with its first batch that changes something.
+  bool needs_line(const node::CommandRequest& request, const std::string& text) const {
+    const auto* const batch = std::get_if<engine::ResolveDeadLetters>(&request.body);
+    if (batch == nullptr || request.error != errc::ok) return true;
+    return request.reply.count != 0 && actions_->is_new(batch->action, text, request.arrived_at);
+  }
+
   std::string line(const node::CommandRequest& request) const {
     const Error& error = request.error;
     if (error != errc::ok && error != errc::permission_denied && error.happened() == Happened::no) return {};
@@ -216,6 +264,7 @@ class AuditRecord {
   std::weak_ptr<node::LocalNode> node_;
   std::shared_ptr<Observer> observer_;
   std::shared_ptr<const node::CatalogView> before_;
+  std::shared_ptr<RecentActions> actions_;
 };
 
 }  // namespace
@@ -233,11 +282,13 @@ void audit_clock_confirmation(const node::LocalNode& local, PrincipalId principa
 void enable_audit_log(const std::shared_ptr<node::LocalNode>& local) {
   const node::Environment& environment = local->environment();
   if (environment.meters == nullptr) return;
-  environment.meters->on_command = [weak = std::weak_ptr(local)](node::CommandRequest& request) noexcept {
+  const auto actions = std::make_shared<RecentActions>();
+  environment.meters->on_command = [weak = std::weak_ptr(local),
+                                    actions](node::CommandRequest& request) noexcept {
     const auto alive = weak.lock();
     if (alive == nullptr) return;
     try {
-      request.audit = AuditRecord(alive);
+      request.audit = AuditRecord(alive, actions);
     } catch (const std::bad_alloc&) {
       alive->environment().observer->log(LogLevel::info,
                                          "audit: a command has begun, but there is no memory to describe it");

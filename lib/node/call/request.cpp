@@ -141,8 +141,7 @@ bool involves_spread(const Request& request) {
     return std::ranges::any_of(receive->several, names_spread);
   if (const auto* transact = request.as<TransactRequest>())
     return std::ranges::any_of(transact->parts, names_spread);
-  const auto* redrive = command_if<engine::StartRedrive>(request);
-  return redrive != nullptr && engine::is_spread(redrive->target);
+  return engine::is_spread(redrive_target(request));
 }
 
 bool is_repeatable(const Request& request) {

@@ -381,6 +381,17 @@ inline bool is_for_monitor(const Request& request) noexcept {
   return asks(request, port::Question::readiness) || asks(request, port::Question::metrics) ||
          asks(request, port::Question::confirm_clock) || asks(request, port::Question::bridges);
 }
+inline bool scans_lanes(const Request& request) noexcept {
+  return asks(request, port::Question::page) &&
+         request.get<QueryRequest>().ask.page.scan != engine::LaneScan::none;
+}
+/// The target that a redrive or a bulk action names; otherwise 0.
+inline QueueId redrive_target(const Request& request) noexcept {
+  if (request.kind != Kind::command) return {};
+  if (const auto* redrive = command_if<engine::StartRedrive>(request)) return redrive->target;
+  const auto* bulk = command_if<engine::ResolveDeadLetters>(request);
+  return bulk != nullptr ? bulk->target : QueueId();
+}
 /// The shard that a caller would name for the request's queue.
 inline ShardId shard_for_caller(const Request& request) noexcept {
   const ShardId shard = request.shard;

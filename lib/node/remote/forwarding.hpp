@@ -27,7 +27,8 @@ static_assert((feature_rival_login & port::features_supported) == 0);
 
 /// Feature bit: the server reads the list of numbered queue options, and refuses those that it does not know.
 /// An update from a client without this bit leaves those options as they are.
-/// Such a server also knows topics, `engine::CancelRunning`, and the deduplication ids of schedules.
+/// Such a server also knows topics, `engine::CancelRunning`, the deduplication ids of schedules,
+/// `engine::LaneScan` and `engine::ResolveDeadLetters`.
 inline constexpr std::uint64_t feature_numbered_options = 256;
 static_assert((feature_numbered_options & port::features_supported) == 0);
 

@@ -34,17 +34,17 @@ std::optional<QueueId> find_named(const node::Request& request, Matches matches)
   if (const auto* transact = request.as<node::TransactRequest>()) {
     for (const auto& part : transact->parts) visit(part.queue);
   }
-  if (const auto* redrive = node::command_if<engine::StartRedrive>(request)) visit(redrive->target);
+  visit(node::redrive_target(request));
   return found;
 }
 
 /// Each part moves its messages to one part, and a group must stay in the part that its id selects.
 Error check_redrive(const node::Request& request, const node::CatalogView& catalog) {
-  const auto* redrive = node::command_if<engine::StartRedrive>(request);
-  if (redrive == nullptr) return {};
-  if (engine::part_of(redrive->target) != 0) return errc::queue_not_found;
-  const SpreadQueue target = find_spread(catalog, redrive->target);
-  const SpreadQueue source = find_spread(catalog, redrive->queue);
+  const QueueId named = node::redrive_target(request);
+  if (named == QueueId()) return {};
+  if (engine::part_of(named) != 0) return errc::queue_not_found;
+  const SpreadQueue target = find_spread(catalog, named);
+  const SpreadQueue source = find_spread(catalog, request.queue);
   // A part that was the only one passes the messages on to its successors.
   if (target == nullptr || active_parts(*target, 0) == engine::part_bit(0) ||
       (source != nullptr && engine::is_beside(*source, *target)))

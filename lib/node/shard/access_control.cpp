@@ -68,9 +68,9 @@ Error AccessControl::check_user(port::QueueMachine& shard, const Request& reques
     if (config == nullptr || !current().allowed(principal, Right::monitor, config->name))
       need(right_for(request), request.queue);
   }
-  const auto* redrive = command_if<engine::StartRedrive>(request);
-  if (redrive == nullptr || error != errc::ok) return error;
-  const QueuePlace* const target = view_.catalog().find_part(redrive->target);
+  const QueueId named = redrive_target(request);
+  if (named == QueueId() || error != errc::ok) return error;
+  const QueuePlace* const target = view_.catalog().find_part(named);
   return target != nullptr ? check_right(principal, Right::send, target->name) : Error();
 }
 

@@ -69,6 +69,7 @@ std::vector<FetchedMessage> fetched_messages(Request& request, const CorruptPayl
 bool may_remove_parked(const engine::Command& command) {
   return std::holds_alternative<engine::Cancel>(command.body) ||
          std::holds_alternative<engine::CancelRunning>(command.body) ||
+         std::holds_alternative<engine::ResolveDeadLetters>(command.body) ||
          std::holds_alternative<engine::Purge>(command.body) ||
          std::holds_alternative<engine::Configure>(command.body);
 }

@@ -170,6 +170,12 @@ struct ShowCommand {
                        show(start.target), start.causes, start.source, start.rate, start.max_messages);
   }
   std::string operator()(const engine::StopRedrive& stop) const { return "stop redrive " + show(stop.queue); }
+  std::string operator()(const engine::ResolveDeadLetters& batch) const {
+    std::string out = fmt::format("{} letters of {} to {}", batch.deletes ? "delete" : "retry",
+                                  show(batch.queue), show(batch.target));
+    for (const Sequence sequence : batch.sequences) out += " " + show(sequence);
+    return out;
+  }
   std::string operator()(const engine::Arrive& a) const {
     return fmt::format(
         "arrive {} id {} from {} transfer {} after {} bytes {} priority {} ttl {}{} group '{}'",

@@ -467,7 +467,23 @@ void LogMaker::add_redrive(Dice& dice) {
   }
   if (dice.chance(40)) start.rate = dice.pick<std::uint32_t>({1, 5, 30, 1000});
   if (dice.chance(25)) start.max_messages = 1 + dice.below(3);
+  if (dice.chance(25)) return add_bulk_action(dice, start.queue, start.target);
   push(dice, start);
+}
+
+void LogMaker::add_bulk_action(Dice& dice, QueueId queue, QueueId target) {
+  auto& ids = ids_.emplace_back();
+  auto& positions = positions_.emplace_back();
+  if (const auto known = model_.queues.find(queue); known != model_.queues.end()) {
+    for (const auto& [position, message] : known->second.messages) {
+      if (dice.chance(30)) continue;
+      ids.push_back(message.id);
+      positions.push_back(dice.chance(10) ? some_position(dice) : message.sequence);
+    }
+  }
+  const bool deletes = dice.chance(30);
+  push(dice, engine::ResolveDeadLetters{
+                 .queue = queue, .deletes = deletes, .target = target, .ids = ids, .sequences = positions});
 }
 
 /// From one of two queues of another shard: mostly the next of its chain.

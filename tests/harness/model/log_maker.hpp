@@ -60,6 +60,7 @@ class LogMaker {
   engine::LeaseRef some_lease(Dice& dice, QueueId queue);
   void add_kick(Dice& dice);
   void add_redrive(Dice& dice);
+  void add_bulk_action(Dice& dice, QueueId queue, QueueId target);
   void add_arrive(Dice& dice);
   void add_moved(Dice& dice);
   void add_schedule(Dice& dice);
@@ -85,6 +86,7 @@ class LogMaker {
   std::deque<std::vector<engine::SendItem>> sends_;
   std::deque<std::vector<engine::SettleItem>> settles_;
   std::deque<std::vector<MessageId>> ids_;
+  std::deque<std::vector<Sequence>> positions_;
   std::deque<std::vector<std::int64_t>> turns_;
   std::deque<std::vector<engine::WeightedQueue>> queues_;
   std::deque<std::vector<engine::Transact::Part>> parts_;

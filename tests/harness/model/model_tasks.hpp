@@ -9,6 +9,9 @@ namespace peerq::model {
 struct ModelTasks : ModelCommands {
   using ModelCommands::run;
 
+  /// In place of the id of a redrive.
+  static constexpr std::uint64_t by_bulk_action = ~std::uint64_t{0};
+
   // Between shards (S41), and back (S39, S72-S74).
 
   void run(const Moved& moved) {
@@ -24,7 +27,7 @@ struct ModelTasks : ModelCommands {
     }
     reset_attempts(m, redrive > 0);
     if (redrive == 0) m.state = MessageState::parked;
-    if (redrive > 0 && queue.redrive->id == redrive) {
+    if (redrive > 0 && redrive != by_bulk_action && queue.redrive->id == redrive) {
       --queue.redrive->moved;
       ++queue.redrive->failed;
       queue.redrive->last_error = moved.refused;
@@ -71,6 +74,30 @@ struct ModelTasks : ModelCommands {
 
   void run(const StopRedrive& stop) {
     if (auto& redrive = need(stop.queue).redrive) redrive->finished = true;
+  }
+
+  void run(const ResolveDeadLetters& batch) {  // S108
+    require(batch.ids.size() == batch.sequences.size());
+    auto& queue = need_batch(batch.queue, batch.ids.size(), limits::batch_max);
+    require(batch.target != batch.queue);
+    each(batch.sequences, [&](Sequence sequence) {
+      require(reply.items.empty() || reply.items.back().code != errc::queue_full, errc::queue_full);
+      auto* m = judge(find(queue.id, sequence));
+      require(m != nullptr && m->id == batch.ids[reply.items.size()], errc::message_not_found);
+      require(m->dead_lettered && m->note.source.value != 0, errc::message_not_found);
+      require(m->state != MessageState::in_flight, errc::lease_held);
+      const QueueId to = batch.target.value != 0 ? batch.target : m->note.source;
+      if (batch.deletes) {
+        cancel_one(queue, m->id, false);
+      } else {
+        require(!queues.contains(to) || !queues.at(to).fifo() || !m->group_id.empty(), errc::not_supported);
+        require(!queues.contains(to) || fits(queues.at(to), {1, m->counted_bytes}), errc::queue_full);
+        move(*m, to, by_bulk_action);
+      }
+      ++reply.count;
+      return ItemReply{};
+    });
+    for (std::size_t i = 0; i < batch.ids.size(); ++i) reply.items[i].id = batch.ids[i];
   }
 
   /// Advances the redrive as far as its rate and its target's depth allow.

@@ -50,6 +50,35 @@ TEST_CASE("S39 a redriven message keeps its id and attempts, and its receive cou
   CHECK(shard.erase(work, again.lease).code == errc::ok);
 }
 
+TEST_CASE("S108 a batch that is applied again leaves a message that has failed again") {
+  Redriven shard;
+  const MessageId id = shard.reject_one("a");
+  const Sequence seen = shard.engine().get(failed, id, {}).value().sequence;
+  const ResolveDeadLetters batch{.queue = failed, .ids = {&id, 1}, .sequences = {&seen, 1}};
+  CHECK(shard.apply(batch).count == 1);
+  shard.reject(work, shard.receive_one(work).lease, "again");
+  CHECK(shard.apply(batch).items.at(0).code == errc::message_not_found);
+  CHECK(shard.counters(failed).ready == 1);
+  CHECK(shard.apply(ResolveDeadLetters{.queue = failed}).code == errc::invalid_argument);
+  CHECK(shard.apply(ResolveDeadLetters{.queue = failed, .ids = {&id, 1}}).code == errc::invalid_argument);
+}
+
+TEST_CASE("S107 a backward scan crosses the gap of a new epoch in one page") {
+  Redriven shard;
+  const MessageId older = shard.reject_one("a");
+  REQUIRE(shard.apply(NewEpoch{std::uint64_t{1} << 40}).code == errc::ok);
+  const MessageId newer = shard.reject_one("b");
+  PageRequest request;
+  request.queue = failed;
+  request.scan = LaneScan::ends;
+  request.after = shard.engine().page(request, {}).value().messages.at(0).sequence.next();
+  request.scan = LaneScan::backward;
+  const MessagePage page = shard.engine().page(request, {}).value();
+  REQUIRE(page.messages.size() == 2);
+  CHECK(page.messages[0].id == newer);
+  CHECK(page.messages[1].id == older);
+}
+
 TEST_CASE("S39 S54 a redrive waits while the disk is full") {
   Redriven shard;
   shard.reject_one("a");

@@ -376,6 +376,34 @@ struct StopRedrive {
   static void fields(auto& self, auto visit) { visit(self.queue); }
 };
 
+/// One batch of a bulk action: redrives or deletes the listed dead letters, in order (S108).
+struct ResolveDeadLetters {
+  QueueId queue = {};
+  /// The part of a spread queue that has the messages.
+  std::uint8_t part = 0;
+  bool deletes = false;
+  /// As in `StartRedrive`.
+  QueueId target = {};
+  std::span<const MessageId> ids = {};
+  /// Where the caller saw each of `ids`. A message that has left and come back has another sequence.
+  std::span<const Sequence> sequences = {};
+  /// Only for the audit log: a number that all batches of an action share, and the caller's filter in words.
+  std::uint64_t action = 0;
+  std::string_view description = {};
+
+  static constexpr CommandTraits traits{.scope = Scope::queue,
+                                        .callers = Callers::clients,
+                                        .right = Right::manage,
+                                        .feature = features::bulk_actions,
+                                        .fanout = Fanout::custom,
+                                        .audit = custom_audit,
+                                        .row_kind = 4};
+  static void fields(auto& self, auto visit) {
+    visit(self.queue, self.part, self.deletes, self.target, self.ids, self.sequences, self.action,
+          self.description);
+  }
+};
+
 /// A message that another shard dead-letters or redrives (S41). It arrives once, however often the command is
 /// repeated.
 struct Arrive {
@@ -571,7 +599,7 @@ using CommandBody =
                  StartRedrive, StopRedrive, Arrive, Moved, OpenSession, CloseSession, PutSchedule,
                  ExtendSchedule, RemoveSchedule, SetWindow, PutUser, RemoveUser, GrantRights, RevokeRights,
                  ChangeMembers, ChangeShards, AddAccessKey, RemoveAccessKey, SpreadQueue, AdvanceSpreading,
-                 AwaitGroups, SetClockLag, CancelRunning, Subscribe, Unsubscribe>;
+                 AwaitGroups, SetClockLag, CancelRunning, Subscribe, Unsubscribe, ResolveDeadLetters>;
 
 struct Command {
   Origin origin;

@@ -199,6 +199,14 @@ struct UserSummary {
   std::vector<std::string> access_keys = {};
 };
 
+/// Reads the lanes of one part separately, for a caller that merges them (S107).
+enum class LaneScan : std::uint8_t {
+  none,
+  ends,      ///< The last message of each lane. The page has a `next` if the queue has a further part.
+  forward,   ///< The lane of `after`, beginning with that sequence itself.
+  backward,  ///< The lane of `after`, downwards from the sequence before it.
+};
+
 /// Selects a page of messages. `peek` shows ready messages (S28), and `list` shows every state.
 struct PageRequest {
   QueueId queue;
@@ -209,6 +217,9 @@ struct PageRequest {
   Sequence after;
   std::size_t max_messages = limits::page_default;
   bool with_payload = true;
+  LaneScan scan = LaneScan::none;
+  /// With `scan`: the part of a spread queue.
+  std::uint8_t part = 0;
 };
 
 struct MessagePage {

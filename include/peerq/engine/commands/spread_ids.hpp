@@ -19,6 +19,8 @@ inline namespace v1 {
 inline constexpr std::uint64_t spread_bit = std::uint64_t{1} << 31;
 /// A spread queue takes this many ids. Its own is the first, which is also that of part 0.
 inline constexpr std::uint64_t ids_per_spread_queue = limits::partitions_max;
+/// No catalog assigns this id, so as the source of a dead letter it counts as that of a deleted queue.
+inline constexpr QueueId missing_source{spread_bit};
 
 constexpr bool is_spread(QueueId id) noexcept { return (id.value & spread_bit) != 0; }
 constexpr bool is_spread(ShardId shard) noexcept { return shard.value >= shard_count; }

@@ -48,6 +48,8 @@ inline constexpr std::uint16_t entry_version_unique_jobs = 8;
 inline constexpr std::uint16_t entry_version_numbered_options = 8;
 /// From this version on, the catalog has topics.
 inline constexpr std::uint16_t entry_version_topics = 8;
+/// From this version on, chosen dead letters can be retried or deleted (S108).
+inline constexpr std::uint16_t entry_version_bulk_actions = 8;
 
 /// Something that commands could not always do.
 struct Feature {
@@ -77,6 +79,7 @@ inline constexpr Feature sqs_rules{"the rules of SQS", entry_version_base, entry
 inline constexpr Feature topics{"topics", entry_version_topics};
 inline constexpr Feature running_cancels{"cancellations of running jobs", entry_version_unique_jobs};
 inline constexpr Feature schedule_ids{"deduplication ids of schedules", entry_version_unique_jobs};
+inline constexpr Feature bulk_actions{"bulk actions on dead letters", entry_version_bulk_actions};
 inline constexpr Feature clock_steps{"steps of the clock", entry_version_clock_steps};
 
 }  // namespace features

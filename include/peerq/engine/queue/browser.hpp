@@ -60,7 +60,11 @@ class Browser {
     }
     PageScan scan{&request, now};
     scan.page.applied = applied;
-    if (request.deliverable_only) {
+    if (request.scan == LaneScan::ends) {
+      read_lane_ends(*queue, scan);
+    } else if (request.scan != LaneScan::none) {
+      scan_lane(*queue, scan);
+    } else if (request.deliverable_only) {
       read_deliverable(*queue, scan);
     } else {
       read_all(*queue, scan);
@@ -217,6 +221,59 @@ class Browser {
         if (!visit(queue, found->key, require_message(tables_, found->key), scan)) return;
       }
     }
+  }
+
+  void read_lane_ends(const QueueContext& queue, PageScan& scan) const {
+    for (std::uint8_t lane = 0; lane < limits::lane_count; ++lane) {
+      const auto first = queue.has_lane(lane) ? first_message(queue, lane) : std::nullopt;
+      if (!first) continue;
+      const Sequence end = Sequence::make(lane, queue.lanes[lane].row.next);
+      const auto last = last_between(queue.id, first->key.sequence, end).value_or(*first);
+      scan.page.messages.push_back(describe(queue, last.key, last.row, scan.now, false));
+    }
+  }
+
+  void scan_lane(const QueueContext& queue, PageScan& scan) const {
+    const Sequence start = scan.request->after;
+    const std::uint8_t lane = start.lane();
+    if (lane >= limits::lane_count || !queue.has_lane(lane)) return;
+    const auto first = first_message(queue, lane);
+    if (!first) return;
+    scan.reads_left = scan.request->max_messages;
+    scan.bytes_left = limits::scan_bytes;
+    Sequence from = first->key.sequence;
+    Sequence end = Sequence::make(lane, queue.lanes[lane].row.next);
+    if (scan.request->scan == LaneScan::forward) {
+      from = std::max(from, start);
+      while (const auto found = first_between<MessageRow>(tables_, {queue.id, from}, {queue.id, end})) {
+        if (!visit(queue, found->key, found->row, scan)) return;
+        from = found->key.sequence.next();
+      }
+      return;
+    }
+    end = std::min(end, start);
+    while (const auto found = last_between(queue.id, from, end)) {
+      if (!visit(queue, found->key, found->row, scan)) return;
+      end = found->key.sequence;
+    }
+  }
+
+  /// The last message in [from, end). Tables search only upwards, so this doubles a window at the end until
+  /// it holds a message, and then bisects. A gap costs a logarithmic number of searches.
+  std::optional<Found<MessageRow>> last_between(QueueId queue, Sequence from, Sequence end) const {
+    std::optional<Found<MessageRow>> last;
+    std::uint64_t width = 1;
+    while (from < end) {
+      const Sequence middle{end.value - std::min(width, end.value - from.value)};
+      if (const auto found = tables_.template first<MessageRow>({queue, middle}, {queue, end})) {
+        from = found->key.sequence.next();
+        last = found;
+      } else {
+        end = middle;
+      }
+      width = last ? (end.value - from.value + 1) / 2 : 2 * width;
+    }
+    return last;
   }
 
   MessageInfo describe(const QueueContext& queue, const MessageKey& key, const MessageRow& row, Stamps now,

@@ -189,6 +189,7 @@ struct QueueEngine<T>::Dispatch {
   void operator()(const RemoveSchedule& body) const { self.schedules_.remove(body, reply); }
   void operator()(const StartRedrive& body) const { self.redrives_.start(body, reply); }
   void operator()(const StopRedrive& body) const { self.redrives_.stop(body, reply); }
+  void operator()(const ResolveDeadLetters& body) const { self.redrives_.resolve(body, reply); }
   void operator()(const Arrive& body) const { self.transfers_.accept(body, reply); }
   void operator()(const Moved& body) const { self.transfers_.complete(body); }
   void operator()(const Configure& body) const { self.queue_admin_.configure(body, reply); }

@@ -1,5 +1,6 @@
 #pragma once
 // Redrive: moves the ready messages of a dead-letter queue back, a slice per entry (S39, S72-S74).
+// A bulk action moves or deletes those that its caller has chosen (S108).
 #include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
@@ -29,6 +30,7 @@ class Redrives {
         entry_(state.entry),
         queues_(state.queues),
         timers_(state.timers),
+        deduplication_(state.deduplication),
         messages_(state.messages),
         mover_(state.mover),
         lifecycle_(state.lifecycle) {}
@@ -69,6 +71,28 @@ class Redrives {
     if (!row || row->finished) return;
     finish(*queue, *row);
     tables_.template update<RedriveRow>(QueueKey{queue->id}, *row);
+  }
+
+  /// The messages after one that finds its target full get `queue_full` too, so that none overtakes it
+  /// (S108).
+  [[gnu::noinline]] void resolve(const ResolveDeadLetters& command, Reply& reply) {
+    if (command.ids.empty() || command.ids.size() != command.sequences.size())
+      return fail(reply, errc::invalid_argument, "a bulk action needs messages, and the sequence of each");
+    if (command.ids.size() > limits::batch_max)
+      return fail_batch_too_large(reply, limits::batch_max, "messages in a bulk action");
+    QueueContext* queue = queues_.use(command.queue, reply);
+    if (queue == nullptr) return;
+    if (command.target == command.queue)
+      return fail(reply, errc::invalid_argument, "a queue is not redriven to itself");
+    if (!command.deletes && entry_.header.storage_full)
+      return fail(reply, errc::storage_full,
+                  "the disk is too full to move messages; they can still be deleted");
+    errc code = errc::ok;
+    for (std::size_t i = 0; i < command.ids.size(); ++i) {
+      if (code != errc::queue_full) code = resolve_one(*queue, command, i);
+      if (code == errc::ok) ++reply.count;
+      reply.items.push_back({.code = code, .id = command.ids[i]});
+    }
   }
 
   /// Erases the redrive of a deleted queue.
@@ -192,25 +216,49 @@ class Redrives {
                         (redrive.source.empty() || redrive.source == note.source_name) &&
                         (redrive.causes == 0 || (redrive.causes >> static_cast<unsigned>(note.cause) & 1U));
     if (!wanted) return advance(redrive, found->key, &redrive.skipped);
-    const QueueId to = redrive.target.value != 0 ? redrive.target : note.source;
-    QueueContext* target = queues_.find_other(to);
-    if (target == nullptr || target->removed) {
-      if (queue.row.moving >= limits::moving_max) return Step::wait;
-      messages_.take_out(queue, found->key, row);
-      mover_.start_transfer(queue, found->key, row, to, std::move(note), redrive.id);
-    } else {
-      if (target->is_fifo() && row.group == 0) {
-        redrive.last_error = errc::not_supported;
-        return advance(redrive, found->key, &redrive.failed);
-      }
-      if (check_depth(*target, {.count = 1, .bytes = row.counted_bytes}).code != errc::ok) return Step::wait;
-      queues_.touch(*target);
-      messages_.take_out(queue, found->key, row);
-      move_locally(queue, found->key, row, *target, std::move(note));
+    const errc refused = move_back(queue, found->key, row, std::move(note), redrive.target, redrive.id);
+    if (refused == errc::queue_full) return Step::wait;
+    if (refused != errc::ok) {
+      redrive.last_error = refused;
+      return advance(redrive, found->key, &redrive.failed);
     }
     advance(redrive, found->key, &redrive.moved);
     --redrive.left;
     return Step::moved;
+  }
+
+  /// Moves a dead letter to `named_target`, or if that is 0, to its source.
+  /// **Errors** queue_full, also if too many messages are in transfer; not_supported: it needs a group.
+  errc move_back(QueueContext& queue, const MessageKey& key, MessageRow& row, NoteRow note,
+                 QueueId named_target, std::uint64_t redrive) {
+    const QueueId to = named_target.value != 0 ? named_target : note.source;
+    QueueContext* target = queues_.find_other(to);
+    if (target == nullptr || target->removed) {
+      if (queue.row.moving >= limits::moving_max) return errc::queue_full;
+      messages_.take_out(queue, key, row);
+      mover_.start_transfer(queue, key, row, to, std::move(note), redrive);
+      return errc::ok;
+    }
+    if (target->is_fifo() && row.group == 0) return errc::not_supported;
+    if (check_depth(*target, {.count = 1, .bytes = row.counted_bytes}).code != errc::ok)
+      return errc::queue_full;
+    queues_.touch(*target);
+    messages_.take_out(queue, key, row);
+    move_locally(queue, key, row, *target, std::move(note));
+    return errc::ok;
+  }
+
+  errc resolve_one(QueueContext& queue, const ResolveDeadLetters& command, std::size_t index) {
+    const MessageKey key{queue.id, command.sequences[index]};
+    auto row = lifecycle_.current(queue, key);
+    if (!row || row->id(key) != command.ids[index] || !row->dead_lettered) return errc::message_not_found;
+    NoteRow note = read_note(tables_, key, *row);
+    if (note.source.value == 0) return errc::message_not_found;
+    if (row->state == MessageState::in_flight) return errc::lease_held;
+    if (!command.deletes) return move_back(queue, key, *row, std::move(note), command.target, 0);
+    if (row->has_deduplication) deduplication_.forget_id_of(queue, key);
+    messages_.cancel(queue, key, *row);
+    return errc::ok;
   }
 
   /// Advances the redrive past `key`, and increments `counter` unless it is null.
@@ -253,6 +301,7 @@ class Redrives {
   EntryContext& entry_;
   QueueCache<T>& queues_;
   Timers<T>& timers_;
+  Deduplication<T>& deduplication_;
   Messages<T>& messages_;
   Mover<T>& mover_;
   Lifecycle<T>& lifecycle_;

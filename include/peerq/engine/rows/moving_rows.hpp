@@ -50,7 +50,7 @@ struct MovingRow {
   std::int64_t time_to_live_ms = 0;
   /// True for a redriven message, false for a dead letter.
   bool redriven = false;
-  /// The id of that redrive.
+  /// The id of that redrive; 0 if no `RedriveRow` counts the message.
   std::uint64_t redrive = 0;
   std::string group;
   /// Must stay the last field, because a note's optional fields extend to the end of the row.

@@ -24,9 +24,6 @@ namespace {
 
 // The checks of a send whose messages have a past (`send_with_pasts`).
 
-/// No catalog assigns this id, so it counts as that of a deleted queue.
-constexpr QueueId missing_source{engine::spread_bit};
-
 bool is_within_limits(const engine::MessagePast& past) {
   const auto is_valid = [](const engine::PastFailure& failure) {
     return failure.cause <= engine::Cause::overflow && failure.queue.size() <= limits::queue_name_size_max &&
@@ -72,12 +69,12 @@ Error admit_pasts(ShardRunner& shard, SendRequest& send) {
       note.source = {};
     } else if (source == nullptr || source->is_topic || source->name != note.source_name ||
                source->name == name || !users.allowed(user, Right::send, source->name)) {
-      note.source = missing_source;
+      note.source = engine::missing_source;
     } else {
       note.source = source->spread != nullptr ? part_for_return(*source->spread, item.group_id, i)
                                               : catalog.queue_of(note.source);
     }
-    note.origin = note.origin_name.empty() ? QueueId() : missing_source;
+    note.origin = note.origin_name.empty() ? QueueId() : engine::missing_source;
     std::string& bytes = send.names.emplace_back();
     engine::encode_row(past, bytes);
     item.past = as_bytes(bytes);
@@ -208,8 +205,7 @@ Error check_peers_read(ShardRunner& shard, const CommandRequest& command) {
 
 /// The API gives out no `Queue` for a topic, but a call could name its id (S102).
 Error check_names_no_topic(const CatalogView& catalog, const CommandRequest& command) {
-  const auto* redrive = std::get_if<engine::StartRedrive>(&command.body);
-  for (const QueueId id : {command.queue, redrive != nullptr ? redrive->target : QueueId()}) {
+  for (const QueueId id : {command.queue, redrive_target(command)}) {
     const QueuePlace* const place = catalog.find_part(id);
     if (place != nullptr && place->is_topic)
       return engine::wrong_kind(errc::invalid_argument, place->name, true);
@@ -303,9 +299,13 @@ void name_redrive_target(const CatalogView& catalog, port::Answer& answer) {
 }
 
 /// A client cannot tell from the id of a part which queue it belongs to, if that queue was created shared.
-void show_source_queues(const CatalogView& catalog, engine::MessagePage& page) {
-  for (engine::MessageInfo& message : page.messages)
-    message.note.source = catalog.queue_of(message.note.source);
+/// A scan also shows which sources were deleted, because its user may have no right to look them up.
+void show_source_queues(const CatalogView& catalog, QueryRequest& query) {
+  for (engine::MessageInfo& message : query.answer.page->messages) {
+    QueueId& source = message.note.source;
+    const bool is_missing = scans_lanes(query) && source != QueueId() && catalog.find_part(source) == nullptr;
+    source = is_missing ? engine::missing_source : catalog.queue_of(source);
+  }
 }
 
 }  // namespace
@@ -525,7 +525,7 @@ std::optional<Error> Admission::admit_query(const RequestPointer& request) {
   if (shard_.replica.serves) show_by_clock(query.answer, shard_.replica.stamper->offset().lasting());
   // The engine counts only entries of commands, and only those since it was opened.
   if (query.answer.page) query.answer.page->applied = shard_.replica.machine->applied();
-  if (query.answer.page) show_source_queues(shard_.view.catalog(), *query.answer.page);
+  if (query.answer.page) show_source_queues(shard_.view.catalog(), query);
   shard_.finish_with_payloads(request);
   return std::nullopt;
 }

@@ -285,6 +285,13 @@ class RequestMaker {
     return accept(command);
   }
 
+  RequestPointer of(engine::ResolveDeadLetters command) {
+    require(check_count(command.ids.size(), "message ids"));
+    require(check_count(command.sequences.size(), "sequences"));
+    command.description = command.description.substr(0, limits::filter_description_size_max);
+    return accept(command);
+  }
+
   RequestPointer of(engine::PutSchedule command) {
     node::Outgoing message;
     take(std::span(&command.item, 1), message);

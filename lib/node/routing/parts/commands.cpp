@@ -121,6 +121,13 @@ class CommandRouter {
 
   void route(const engine::StartRedrive&) const { route_redrive(router_, whole_, queue_); }
 
+  void route(engine::ResolveDeadLetters command) const {
+    if (command.part >= queue_->shards.size())
+      return router_.end(whole_, {errc::invalid_argument, "the queue has no such part"});
+    command.target = target_for_part(*router_.catalog(), command.target, *queue_, command.part);
+    run_commands(router_, whole_, {command_for_part(whole_, *queue_, command.part, command)});
+  }
+
   template <class Command>
   void to_all(const Command& command) const {
     Requests parts;

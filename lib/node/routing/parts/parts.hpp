@@ -71,6 +71,10 @@ inline void drop_result(node::Request& part) noexcept {
 /// The result of a call that needs all its parts. If only some failed, it is never "did not happen".
 Error joint_result(const Requests& parts);
 
+/// Where a part of `queue` moves its dead letters if the caller names `target`.
+QueueId target_for_part(const node::CatalogView& catalog, QueueId target, const engine::QueueConfig& queue,
+                        std::size_t part);
+
 // For queues with several parts.
 
 void route_send(Router& router, RequestPointer request, const SpreadQueue& queue, Caller caller);

@@ -228,10 +228,28 @@ void route_page(Router& router, const RequestPointer& whole, const engine::Queue
                  });
 }
 
+void route_scan(Router& router, const RequestPointer& whole, const engine::QueueConfig& queue) {
+  const port::Ask& ask = whole->get<QueryRequest>().ask;
+  const std::size_t part = ask.page.part;
+  if (part >= queue.shards.size())
+    return router.end(whole, {errc::invalid_argument, "the queue has no such part"});
+  const bool has_more_ends = ask.page.scan == engine::LaneScan::ends && part + 1 < queue.shards.size();
+  router.fan_out(whole, {request_for_part<QueryRequest>(whole, queue, part, ask)},
+                 [&router, whole, has_more_ends](const Requests& ended) {
+                   if (Error error = joint_result(ended); error != errc::ok)
+                     return router.end(whole, std::move(error));
+                   auto& page = whole->get<QueryRequest>().answer.page;
+                   page = std::move(ended.front()->get<QueryRequest>().answer.page);
+                   if (has_more_ends) page->next = Sequence{1};
+                   router.end(whole);
+                 });
+}
+
 }  // namespace
 
 void route_query(Router& router, const RequestPointer& request, const SpreadQueue& queue) {
   const port::Ask& ask = request->get<QueryRequest>().ask;
+  if (node::scans_lanes(*request)) return route_scan(router, request, *queue);
   if (ask.question == Question::page) return route_page(router, request, *queue);
   if (ask.question == Question::outcome) {  // it stays with the part that the request was sent to
     const std::size_t part = engine::part_of(ask.id.incarnation);

@@ -71,9 +71,7 @@ class RedriveStarter : public std::enable_shared_from_this<RedriveStarter> {
 
   RequestPointer start_request(std::size_t part, engine::StartRedrive own) const {
     own.queue = engine::part_id(*queue_, part);
-    const SpreadQueue target = find_spread(*router_.catalog(), own.target);
-    if (target != nullptr && engine::is_beside(*target, *queue_))
-      own.target = engine::part_id(own.target, part);
+    own.target = target_for_part(*router_.catalog(), own.target, *queue_, part);
     return request_for_part<node::CommandRequest>(whole_, *queue_, part, engine::CommandBody(own));
   }
 
@@ -204,6 +202,12 @@ Error check_may_redrive(const node::Request& request, const engine::QueueConfig&
 }
 
 }  // namespace
+
+QueueId target_for_part(const node::CatalogView& catalog, QueueId target, const engine::QueueConfig& queue,
+                        std::size_t part) {
+  const SpreadQueue spread = find_spread(catalog, target);
+  return spread != nullptr && engine::is_beside(*spread, queue) ? engine::part_id(target, part) : target;
+}
 
 void route_redrive(Router& router, const RequestPointer& request, const SpreadQueue& queue) {
   if (Error error = check_may_redrive(*request, *queue, *router.catalog()); error != errc::ok)

@@ -63,7 +63,7 @@ class DeadLetters {
     outcomes_.record(key, row, Fate::failed, cause, note.last_error);
     queue.count(EventKind::dead_lettered);
     if (target == nullptr) {
-      mover_.start_transfer(queue, key, row, id, std::move(note), 0);
+      mover_.start_transfer(queue, key, row, id, std::move(note), std::nullopt);
     } else {
       move_locally(queue, key, row, std::move(note), queues_.touch(*target));
     }

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -104,12 +105,13 @@ class Mover {
   }
 
   /// Turns a message that was taken out into a `MovingRow`, which waits until another shard accepts it. The
-  /// payload stays here. `redrive` is the id of the redrive that moves it, or 0 for a dead letter.
+  /// payload stays here. `redrive` is the id of the redrive that moves it, 0 for a bulk action, or none for a
+  /// dead letter.
   void start_transfer(QueueContext& queue, const MessageKey& key, MessageRow& row, QueueId target,
-                      NoteRow note, std::uint64_t redrive) {
+                      NoteRow note, std::optional<std::uint64_t> redrive) {
     MovingRow moving = take_moving(queue, key, row, std::move(note));
-    moving.redriven = redrive != 0;
-    moving.redrive = redrive;
+    moving.redriven = redrive.has_value();
+    moving.redrive = redrive.value_or(0);
     append_to_chain(queue, target, std::move(moving));
   }
 
