@@ -38,7 +38,7 @@ file(GLOB_RECURSE node CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}"
   api/*.cpp node/*.cpp adapters/calendar/*.cpp adapters/runtime/*.cpp adapters/storage/*.cpp)
 # The adapters come last, so that the macros of their libraries do not reach the other sources.
 peerq_take_sources(cold node
-  "api/(admin|monitoring|parameters)/"
+  "api/(admin|dead_letters|monitoring|parameters)/"
   "api/open/(authenticator|bootstrap|client|directory_|discovery|host_|identification|moved_from)"
   "api/open/(peer|server|shards)"
   "api/queue/(dead_letter|explain|groups|queries|redrive|schedules)"

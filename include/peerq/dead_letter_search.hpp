@@ -33,8 +33,8 @@ struct DeadLetterFilter {
   std::optional<std::string> reason = {};
   /// The name of the queue that dead-lettered the message.
   std::string source = {};
-  /// Occurs in the body, reason, group id, correlation id or the value of a user's attribute, ignoring the
-  /// case of ASCII letters; or is the id of the message.
+  /// Occurs in the body, reason, subject, group id, correlation id or the value of a user's attribute,
+  /// ignoring the case of ASCII letters; or is the id of the message.
   std::string text = {};
   /// The exact name of a user's attribute that the message has.
   std::string attribute = {};

@@ -33,6 +33,8 @@ Result<port::Answer> take_answer(node::Request& finished);
 
 Result<engine::QueueConfig> find_queue(NodeState& state, std::string_view name, Milliseconds timeout,
                                        bool stale_ok = false);
+/// Checks that the queue's dead letters can move to the queue of this name. Returns 0 if it is empty.
+Result<QueueId> find_redrive_target(const QueueHandle& queue, const std::string& name);
 
 inline Result<void> without_reply(Result<engine::Reply> reply) {
   if (!reply) return std::move(reply).error();

@@ -425,6 +425,8 @@ struct Access {
 Queue handle_of(const std::shared_ptr<NodeState>& state, const engine::QueueConfig& config);
 Attributes attributes_of(const port::MessageView& message);
 Failure failure_of(const engine::NoteRow& note);
+Result<MessageSummary> summary_of(const port::Codec& codec, const engine::MessageInfo& info, LogIndex applied,
+                                  bool with_body);
 /// Fills in only the counters.
 QueueStatistics statistics_of(const engine::QueueRow& row);
 QueueStatistics statistics_of(const engine::QueueStats& facts, WallTime now);

@@ -30,36 +30,6 @@ std::optional<engine::MessageState> state_of(std::optional<MessageStatus> status
   return std::nullopt;
 }
 
-Result<MessageSummary> summary_of(const port::Codec& codec, const engine::MessageInfo& info, LogIndex applied,
-                                  bool with_body) {
-  MessageSummary out{.id = info.id,
-                     .status = detail::status_of(info.state),
-                     .body = {},
-                     .attributes = {},
-                     .size = info.counted_bytes,
-                     .attempt = info.attempt,
-                     .receive_count = info.receive_count,
-                     .priority = info.priority,
-                     .group_id = info.group_id,
-                     .sent_at = detail::to_time_point(info.first_sent),
-                     .due_at = {},
-                     .expires_at = {},
-                     .lease_left = Milliseconds(info.lease_left_ms),
-                     .failure = detail::failure_of(info.note),
-                     .applied = applied.value,
-                     .is_dead_letter = info.dead_lettered && info.note.source.value != 0};
-  if (info.state == engine::MessageState::delayed) out.due_at = detail::to_time_point(info.due);
-  if (info.expires.ms != 0) out.expires_at = detail::to_time_point(info.expires);
-  if (!with_body) return out;
-  auto view = codec.read_message(info.payload.bytes);
-  if (!view) return Error(errc::corrupt, "message " + to_string(info.id) + " cannot be decoded");
-  out.body = as_text(view->body);
-  out.reply_to = view->reply_to;
-  out.correlation_id = as_text(view->correlation_id);
-  out.attributes = detail::attributes_of(*view);
-  return out;
-}
-
 /// The engine scans a bounded number of rows, so its page may be short. Reads further pages until the
 /// caller's is filled or the call's timeout has passed. `wanted` selects the messages; `options` are those of
 /// a peek or a list.
@@ -85,7 +55,7 @@ Result<ListPage> read_pages(const QueueHandle& queue, engine::PageRequest wanted
     // A client may have switched peers meanwhile. The page of a missing part reflects no entry.
     if (out.missing_shards.size() == missing) out.applied = std::min(out.applied, applied.value);
     for (const auto& info : page.messages) {
-      auto summary = summary_of(core.codec(), info, applied, wanted.with_payload);
+      auto summary = detail::summary_of(core.codec(), info, applied, wanted.with_payload);
       if (!summary) return std::move(summary).error();
       out.messages.push_back(std::move(*summary));
       if (held_ids != nullptr) held_ids->push_back(info.held_id);
@@ -127,6 +97,36 @@ Result<QueueStatistics> statistics_of(const QueueHandle& queue, node::QueryReque
 }
 
 }  // namespace
+
+Result<MessageSummary> detail::summary_of(const port::Codec& codec, const engine::MessageInfo& info,
+                                          LogIndex applied, bool with_body) {
+  MessageSummary out{.id = info.id,
+                     .status = status_of(info.state),
+                     .body = {},
+                     .attributes = {},
+                     .size = info.counted_bytes,
+                     .attempt = info.attempt,
+                     .receive_count = info.receive_count,
+                     .priority = info.priority,
+                     .group_id = info.group_id,
+                     .sent_at = to_time_point(info.first_sent),
+                     .due_at = {},
+                     .expires_at = {},
+                     .lease_left = Milliseconds(info.lease_left_ms),
+                     .failure = failure_of(info.note),
+                     .applied = applied.value,
+                     .is_dead_letter = info.dead_lettered && info.note.source.value != 0};
+  if (info.state == engine::MessageState::delayed) out.due_at = to_time_point(info.due);
+  if (info.expires.ms != 0) out.expires_at = to_time_point(info.expires);
+  if (!with_body) return out;
+  auto view = codec.read_message(info.payload.bytes);
+  if (!view) return Error(errc::corrupt, "message " + to_string(info.id) + " cannot be decoded");
+  out.body = as_text(view->body);
+  out.reply_to = view->reply_to;
+  out.correlation_id = as_text(view->correlation_id);
+  out.attributes = attributes_of(*view);
+  return out;
+}
 
 QueueStatistics detail::statistics_of(const engine::QueueStats& facts, WallTime now) {
   QueueStatistics out = statistics_of(facts.counters);
@@ -218,7 +218,7 @@ Result<MessageSummary> Queue::get(const MessageId& id, const GetOptions& options
   if (!answer && answer.error() == errc::message_not_found) return detail::no_such_message(name(), id);
   if (!answer) return std::move(answer).error();
   const engine::MessagePage& page = *answer->page;
-  return summary_of(handle_->node->core().codec(), page.messages.front(), page.applied, true);
+  return detail::summary_of(handle_->node->core().codec(), page.messages.front(), page.applied, true);
 }
 
 Result<std::uint64_t> Queue::purge() const {

@@ -18,26 +18,9 @@ Error in_field(const char* field, const Error& error) {
   return {error.code, std::string(field) + " " + error.detail};
 }
 
-/// Returns 0 if no target is named.
-Result<QueueId> target_of(const QueueHandle& queue, const std::string& name) {
-  if (name.empty()) return QueueId(0);
-  if (Error error = engine::validate_name(name); error.code != errc::ok) return in_field("target", error);
-  const auto found = detail::find_queue(*queue.node, name, queue.timeout);
-  if (!found) {
-    const bool missing = found.error() == errc::queue_not_found;
-    return missing ? in_field("target", engine::with_queue_name(name, found.error())) : found.error();
-  }
-  if ((found->options.type == QueueType::fifo) != queue.fifo) {
-    return Error(errc::invalid_argument, "target queue \"" + name + "\" must be a " +
-                                             (queue.fifo ? "FIFO" : "standard") +
-                                             " queue like the one that is redriven");
-  }
-  return found->id;
-}
-
 Result<engine::StartRedrive> command_of(const QueueHandle& queue, const RedriveOptions& options) {
   engine::StartRedrive command{.queue = queue.id};
-  auto target = target_of(queue, options.target);
+  auto target = detail::find_redrive_target(queue, options.target);
   if (!target) return std::move(target).error();
   command.target = *target;
   command.source = options.source;
@@ -87,6 +70,22 @@ Result<std::uint64_t> left_to_redrive(const Queue& queue, const engine::RedriveR
 }
 
 }  // namespace
+
+Result<QueueId> detail::find_redrive_target(const QueueHandle& queue, const std::string& name) {
+  if (name.empty()) return QueueId(0);
+  if (Error error = engine::validate_name(name); error.code != errc::ok) return in_field("target", error);
+  const auto found = find_queue(*queue.node, name, queue.timeout);
+  if (!found) {
+    const bool missing = found.error() == errc::queue_not_found;
+    return missing ? in_field("target", engine::with_queue_name(name, found.error())) : found.error();
+  }
+  if ((found->options.type == QueueType::fifo) != queue.fifo) {
+    return Error(errc::invalid_argument, "target queue \"" + name + "\" must be a " +
+                                             (queue.fifo ? "FIFO" : "standard") +
+                                             " queue like the one that is redriven");
+  }
+  return found->id;
+}
 
 Result<void> Queue::redrive(const RedriveOptions& options) const {
   auto command = command_of(*handle_, options);

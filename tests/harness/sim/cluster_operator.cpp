@@ -8,6 +8,8 @@
 #include <string>
 #include <vector>
 
+#include "peerq/dead_letter_search.hpp"
+
 namespace peerq::test {
 
 using namespace std::chrono_literals;
@@ -156,6 +158,12 @@ bool ClusterOperator::reject(Node& node) {
 bool ClusterOperator::redrive(Node& node) {
   const Queue gutter = node.open_queue("gutter").value();
   if (gutter.redrive_dry_run().value() == 0) return false;
+  if (world_.scheduler().seed() % 4 == 3) {
+    const auto retried =
+        retry_dead_letters(gutter, {.cursor = count_dead_letters(gutter).value().progress.snapshot});
+    // A new leader may not know the versions of all peers yet.
+    if (retried.error() != errc::not_supported) return retried.value().done != 0;
+  }
   gutter.redrive().value();
   return true;
 }

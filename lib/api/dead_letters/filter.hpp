@@ -1,0 +1,34 @@
+#pragma once
+// What a `DeadLetterFilter` selects (S107).
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "peerq/dead_letter_search.hpp"
+
+namespace peerq::detail {
+
+Error check_filter(const DeadLetterFilter& filter);
+/// For the audit log, which escapes it.
+std::string describe_filter(const DeadLetterFilter& filter);
+
+/// Applies a filter, which must outlive it.
+class LetterMatcher {
+ public:
+  explicit LetterMatcher(const DeadLetterFilter& filter);
+
+  bool needs_body() const noexcept { return !filter_.text.empty() || !filter_.attribute.empty(); }
+  bool matches(const MessageSummary& message) const;
+
+ private:
+  bool matches_content(const MessageSummary& message) const;
+  bool has_text(std::string_view field) const;
+
+  const DeadLetterFilter& filter_;
+  std::string pattern_;
+  std::string lowercase_text_;
+  std::optional<MessageId> text_as_id_;
+};
+
+}  // namespace peerq::detail

@@ -1,0 +1,228 @@
+#include "api/dead_letters/scan.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "api/calls.hpp"
+#include "peerq/engine/commands/spread_ids.hpp"
+
+namespace peerq::detail {
+namespace {
+
+std::uint64_t final_scan_position(const ScanCursor& cursor, const ScanCursor::Lane& lane) {
+  return cursor.is_oldest_first() ? lane.end.number() : 0;
+}
+
+std::uint64_t scan_position_after(const ScanCursor& cursor, Sequence sequence) {
+  return sequence.number() + (cursor.is_oldest_first() ? 1 : 0);
+}
+
+/// Asks for one message.
+engine::PageRequest lane_request(engine::LaneScan scan, std::uint8_t part, Sequence start) {
+  engine::PageRequest request;
+  request.scan = scan;
+  request.part = part;
+  request.after = start;
+  request.max_messages = 1;
+  return request;
+}
+
+}  // namespace
+
+// The calls of a step cannot share the number of one session request.
+LetterScan::LetterScan(const Queue& queue, const DeadLetterOptions& options)
+    : queue_(plain(Access::handle(queue))), options_(options), matcher_(options.filter) {}
+
+Error LetterScan::start(ScanCursor::Use use) {
+  if (Error error = check_filter(options_.filter); error != errc::ok) return error;
+  if (options_.stop.stop_requested()) return errc::cancelled;
+  if (options_.cursor.empty()) {
+    if (Error error = take_snapshot(); error != errc::ok) return error;
+  } else if (auto parsed = ScanCursor::parse(options_.cursor)) {
+    cursor_ = std::move(*parsed);
+  } else {
+    return {errc::invalid_argument, "the cursor is not one that a search has returned; search again"};
+  }
+  if (cursor_.queue != queue_->id) {
+    return {
+        errc::invalid_argument,
+        fmt::format("the cursor belongs to another queue, or to an earlier one named \"{}\"; search again",
+                    queue_->name)};
+  }
+  if (cursor_.use == ScanCursor::Use::snapshot) cursor_ = cursor_.restarted(use);
+  if (cursor_.use != use)
+    return {errc::invalid_argument, "the cursor continues another operation; start from its snapshot"};
+  windows_.resize(cursor_.lanes.size());
+  if (Error error = locate_ids(); error != errc::ok) return error;
+  until_ = queue_->node->core().clock().steady() + limits::scan_step_time;
+  return {};
+}
+
+Error LetterScan::take_snapshot() {
+  cursor_.queue = queue_->id;
+  for (std::uint8_t part = 0; part < std::uint8_t{limits::partitions_max}; ++part) {
+    engine::PageRequest request = lane_request(engine::LaneScan::ends, part, {});
+    request.with_payload = false;
+    const auto page = read(request);
+    if (!page) return page.error();
+    for (const engine::MessageInfo& last : page->messages)
+      cursor_.lanes.push_back({.part = part, .end = last.sequence.next()});
+    if (!page->next) break;
+  }
+  const auto counters = Access::queue(queue_).statistics();
+  if (!counters) return counters.error();
+  cursor_.total = counters->ready + counters->delayed + counters->in_flight + counters->parked;
+  return {};
+}
+
+Error LetterScan::locate_ids() {
+  if (!options_.filter.ids) return {};
+  std::set<Sequence> found;
+  for (const MessageId& id : *options_.filter.ids) {
+    if (options_.stop.stop_requested()) return errc::cancelled;
+    const auto answer = query(*queue_, {.question = port::Question::get, .id = id});
+    if (answer.error() == errc::message_not_found) continue;
+    if (answer.error() == errc::corrupt) return {};  // a scan finds the message without reading its body
+    if (!answer) return answer.error();
+    found.insert(answer->page->messages.front().sequence);
+  }
+  candidates_ = std::move(found);
+  return {};
+}
+
+bool LetterScan::is_step_over() const {
+  if (options_.stop.stop_requested()) return true;
+  return passed_ >= limits::scan_step_rows ||
+         (passed_ != 0 && queue_->node->core().clock().steady() >= until_);
+}
+
+Result<std::optional<ScannedLetter>> LetterScan::next() {
+  for (;;) {
+    for (std::size_t i = 0; i < windows_.size(); ++i) {
+      const ScanCursor::Lane& lane = cursor_.lanes[i];
+      while (windows_[i].letters.empty() && lane.position != final_scan_position(cursor_, lane)) {
+        if (is_step_over()) return std::optional<ScannedLetter>();
+        if (Error error = fill(i); error != errc::ok) return error;
+      }
+    }
+    const auto index = next_window();
+    if (!index) return std::optional<ScannedLetter>();
+    ScannedLetter letter = pass(*index);
+    if (letter.matches) return std::optional(std::move(letter));
+  }
+}
+
+std::optional<std::size_t> LetterScan::next_window() const {
+  std::optional<std::size_t> best;
+  WallTime best_time;
+  for (std::size_t i = 0; i < windows_.size(); ++i) {
+    if (windows_[i].letters.empty()) continue;
+    const WallTime died = windows_[i].letters.front().died;
+    const bool is_older = died < best_time;
+    if (best && is_older != cursor_.is_oldest_first()) continue;
+    best = i;
+    best_time = died;
+  }
+  return best;
+}
+
+ScannedLetter LetterScan::pass(std::size_t index) {
+  Window& window = windows_[index];
+  ScannedLetter letter = std::move(window.letters.front());
+  window.letters.pop_front();
+  cursor_.lanes[index].position =
+      window.letters.empty() ? window.end : scan_position_after(cursor_, letter.sequence);
+  ++cursor_.examined;
+  ++passed_;
+  return letter;
+}
+
+/// Reads the next window of a lane. If that is empty, it advances the lane instead.
+Error LetterScan::fill(std::size_t index) {
+  ScanCursor::Lane& lane = cursor_.lanes[index];
+  Window& window = windows_[index];
+  window.end = final_scan_position(cursor_, lane);
+  if (auto request = request_for(lane)) {
+    const auto page = read(*request);
+    if (!page) return page.error();
+    if (page->next && *page->next < lane.end) window.end = scan_position_after(cursor_, *page->next);
+    for (const engine::MessageInfo& info : page->messages) {
+      if (info.sequence >= lane.end) break;
+      auto message = summary_of(queue_->node->core().codec(), info, page->applied, request->with_payload);
+      if (!message) return message.error();
+      const WallTime died = info.note.dead_lettered_at;
+      const bool matches = matcher_.matches(*message);
+      window.letters.push_back({.part = lane.part,
+                                .sequence = info.sequence,
+                                .id = info.id,
+                                .died = message->is_dead_letter && died.ms != 0 ? died : info.arrived,
+                                .cause = message->failure.cause,
+                                .reason = std::move(message->failure.last_error),
+                                .matches = matches,
+                                .is_source_deleted = info.note.source == engine::missing_source});
+    }
+  }
+  if (window.letters.empty()) {
+    lane.position = window.end;
+    ++passed_;
+  }
+  return {};
+}
+
+/// Returns none if the rest of the lane has no candidate.
+std::optional<engine::PageRequest> LetterScan::request_for(const ScanCursor::Lane& lane) const {
+  const bool is_forward = cursor_.is_oldest_first();
+  engine::PageRequest request =
+      lane_request(is_forward ? engine::LaneScan::forward : engine::LaneScan::backward, lane.part,
+                   Sequence::make(lane.end.lane(), lane.position));
+  request.with_payload = matcher_.needs_body();
+  if (!candidates_) {
+    request.max_messages = window_rows_;
+    return request;
+  }
+  const auto above = candidates_->lower_bound(request.after);
+  if (above == (is_forward ? candidates_->end() : candidates_->begin())) return std::nullopt;
+  request.after = is_forward ? *above : std::prev(above)->next();
+  if (request.after.lane() != lane.end.lane()) return std::nullopt;
+  return request;
+}
+
+/// A message can be a dead letter because its body is corrupt, and must not hide the others. The rest of the
+/// step then reads single messages, and `request` is changed to read the corrupt one without its body.
+Result<engine::MessagePage> LetterScan::read(engine::PageRequest& request) {
+  for (;;) {
+    auto answer = query(*queue_, {.question = port::Question::page, .page = request});
+    if (answer) return std::move(*answer->page);
+    if (answer.error() != errc::corrupt || !request.with_payload) return std::move(answer).error();
+    request.with_payload = request.max_messages > 1;
+    request.max_messages = 1;
+    window_rows_ = 1;
+  }
+}
+
+Result<std::optional<MessageSummary>> LetterScan::with_body(const ScannedLetter& letter) {
+  engine::PageRequest request = lane_request(engine::LaneScan::forward, letter.part, letter.sequence);
+  const auto page = read(request);
+  if (!page) return page.error();
+  if (page->messages.empty() || page->messages.front().sequence != letter.sequence)
+    return std::optional<MessageSummary>();
+  auto message =
+      summary_of(queue_->node->core().codec(), page->messages.front(), page->applied, request.with_payload);
+  if (!message) return std::move(message).error();
+  return std::optional(std::move(*message));
+}
+
+DeadLetterProgress progress_at(const ScanCursor& cursor) {
+  const bool is_finished = std::ranges::all_of(cursor.lanes, [&cursor](const ScanCursor::Lane& lane) {
+    return lane.position == final_scan_position(cursor, lane);
+  });
+  return {.snapshot = cursor.restarted(ScanCursor::Use::snapshot).text(),
+          .next = is_finished ? std::string() : cursor.text(),
+          .examined = cursor.examined,
+          .total = is_finished ? cursor.examined : std::max(cursor.total, cursor.examined)};
+}
+
+}  // namespace peerq::detail

@@ -1,0 +1,66 @@
+// Searching dead letters, and counting them by reason (S107).
+
+#include <algorithm>
+#include <functional>
+#include <map>
+#include <utility>
+
+#include "api/arguments.hpp"
+#include "api/dead_letters/scan.hpp"
+#include "peerq/dead_letter_search.hpp"
+
+namespace peerq {
+
+Result<DeadLetterPage> search_dead_letters(const Queue& queue, const DeadLetterOptions& options) {
+  if (Error error = detail::check_page("max_messages", options.max_messages); error != errc::ok) return error;
+  detail::LetterScan scan(queue, options);
+  if (Error error = scan.start(detail::ScanCursor::Use::search); error != errc::ok) return error;
+  DeadLetterPage page;
+  std::uint64_t bytes = 0;
+  while (page.messages.size() < options.max_messages && bytes < limits::page_bytes_max) {
+    const auto letter = scan.next();
+    if (!letter) return letter.error();
+    if (!*letter) break;
+    auto message = scan.with_body(**letter);
+    if (!message) return std::move(message).error();
+    if (!*message) continue;
+    bytes += (*message)->size;
+    page.messages.push_back(std::move(**message));
+  }
+  page.progress = detail::progress_at(scan.cursor());
+  return page;
+}
+
+Result<DeadLetterCounts> count_dead_letters(const Queue& queue, const DeadLetterOptions& options,
+                                            DeadLetterCounts so_far) {
+  detail::LetterScan scan(queue, options);
+  if (Error error = scan.start(detail::ScanCursor::Use::count); error != errc::ok) return error;
+  std::vector<DeadLetterGroup>& groups = so_far.groups;
+  std::map<std::pair<FailureCause, std::string>, std::size_t> indexes;
+  for (std::size_t i = 0; i < groups.size(); ++i) indexes[{groups[i].cause, groups[i].reason}] = i;
+  for (;;) {
+    const auto next = scan.next();
+    if (!next) return next.error();
+    if (!*next) break;
+    const detail::ScannedLetter& letter = **next;
+    const auto [found, is_new] =
+        indexes.try_emplace({letter.cause, reason_pattern(letter.reason)}, groups.size());
+    if (is_new) {
+      groups.push_back({.cause = letter.cause,
+                        .reason = found->first.second,
+                        .example = letter.reason,
+                        .newest = detail::to_time_point(letter.died)});
+    }
+    ++groups[found->second].count;
+    ++so_far.matched;
+  }
+  std::ranges::stable_sort(groups, std::greater<>(), &DeadLetterGroup::count);
+  while (groups.size() > limits::reason_groups_max) {
+    so_far.other += groups.back().count;
+    groups.pop_back();
+  }
+  so_far.progress = detail::progress_at(scan.cursor());
+  return so_far;
+}
+
+}  // namespace peerq

@@ -1,0 +1,336 @@
+// Searching, counting, retrying and deleting many dead letters.
+#include "peerq/dead_letter_search.hpp"
+
+#include <algorithm>
+#include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
+#include <chrono>
+#include <string>
+#include <vector>
+
+#include "peerq/testkit/cluster.hpp"
+#include "peerq/testkit/node.hpp"
+#include "remote/forwarding.hpp"
+#include "support/net/simulated_server.hpp"
+
+namespace peerq::test::letters {
+namespace {
+
+using namespace std::chrono_literals;
+using Texts = std::vector<std::string>;
+
+struct Queues {
+  explicit Queues(QueueService& service, QueueOptions options = {})
+      : jobs(create(service, options)), failed(service.open_queue("failed").value()) {}
+
+  static Queue create(QueueService& service, QueueOptions& options) {
+    options.dead_letter_queue = "failed";
+    return service.create_queue("jobs", options).value();
+  }
+
+  MessageId fail(const std::string& body, const std::string& reason = "bad",
+                 const SendOptions& options = {}) const {
+    const MessageId id = jobs.send(body, options).value().id;
+    jobs.receive({.wait = 5s}).value().at(0).reject(reason).value();
+    return id;
+  }
+  /// Returns the bodies, oldest first.
+  Texts fail_many(int count, const SendOptions& options = {}) const {
+    Texts bodies;
+    for (int i = 0; i < count; ++i) fail(bodies.emplace_back(std::to_string(i)), "bad", options);
+    return bodies;
+  }
+  std::string snapshot() const { return count_dead_letters(failed).value().progress.snapshot; }
+
+  Texts find(const DeadLetterFilter& filter = {}) const {
+    DeadLetterOptions options{.filter = filter, .max_messages = 7};
+    Texts bodies;
+    do {
+      const DeadLetterPage page = search_dead_letters(failed, options).value();
+      for (const MessageSummary& message : page.messages) bodies.push_back(message.body);
+      options.cursor = page.progress.next;
+    } while (!options.cursor.empty());
+    return bodies;
+  }
+  DeadLetterChanges finish(decltype(retry_dead_letters)* step, DeadLetterOptions options) const {
+    if (options.cursor.empty()) options.cursor = snapshot();
+    for (;;) {
+      DeadLetterChanges changes = step(failed, options).value();
+      options.cursor = changes.progress.next;
+      if (options.cursor.empty()) return changes;
+    }
+  }
+  void drain_into(Texts& bodies) const {
+    for (;;) {
+      const auto received = jobs.receive({.max_messages = 100, .wait = 2s}).value();
+      if (received.empty()) return;
+      for (const Delivery& one : received) {
+        bodies.emplace_back(one.body());
+        one.done().value();
+      }
+    }
+  }
+
+  Queue jobs;
+  Queue failed;
+};
+
+void start_peers(testkit::SimCluster& cluster) {
+  for (std::size_t i = 0; i < cluster.size(); ++i) REQUIRE(cluster.start(i));
+  cluster.scheduler().run_for(3s);
+}
+
+TEST_CASE("S107 a reason's pattern hides what varies, and is its own pattern") {
+  const std::vector<std::pair<std::string, std::string>> cases{
+      {"", ""},
+      {"order 4711: HTTP 503", "order #: HTTP 503"},
+      {"order 503 took 1.5s.", "order # took #."},
+      {"no user ann.lee@example.org (123e4567-e89b-12d3-a456-abcdefabcdef)", "no user # (#)"},
+      {" a\r\n\tb\xff \xc3\xa9 deadbeef\n", "a b? \xc3\xa9 #"},
+      {std::string(200, '!'), std::string(200, '!')},
+      {std::string(199, '!') + "\xc3\xa9", std::string(199, '!')}};
+  for (const auto& [reason, pattern] : cases) {
+    CHECK(reason_pattern(reason) == pattern);
+    CHECK(reason_pattern(pattern) == pattern);
+  }
+}
+
+TEST_CASE("S107 a dead letter matches if it meets every condition of the filter") {
+  SimulatedServer served;
+  const Queues queues(served.client);
+  const MessageId apple = queues.fail("Apple", "order 1 is late", {.attributes = {{"shop", "North"}}});
+  queues.fail("pear", "order 22 is late", {.attributes = {{"shop", ""}}, .subject = "fruit"});
+  const MessageId plum = queues.fail("plum", "");
+  const MessageId direct = queues.failed.send("apple, but no dead letter").value().id;
+  CHECK(queues.find() == Texts{"plum", "pear", "Apple"});
+  CHECK(queues.find({.cause = FailureCause::rejected, .reason = "order # is late"}) ==
+        Texts{"pear", "Apple"});
+  CHECK(queues.find({.cause = FailureCause::attempts}).empty());
+  CHECK(queues.find({.reason = ""}) == Texts{"plum"});
+  CHECK(queues.find({.source = "other"}).empty());
+  for (const std::string& text : Texts{"aPP", "north", "order 1", to_string(apple)})
+    CHECK(queues.find({.source = "jobs", .text = text}) == Texts{"Apple"});
+  CHECK(queues.find({.text = "fruit"}) == Texts{"pear"});
+  CHECK(queues.find({.attribute = "shop"}) == Texts{"pear", "Apple"});
+  CHECK(queues.find({.attribute = "shop", .attribute_value = ""}) == Texts{"pear"});
+  CHECK(queues.find({.attribute = "peerq.subject"}).empty());
+  CHECK(queues.find({.ids = std::vector{apple, plum, direct, apple}}) == Texts{"plum", "Apple"});
+  CHECK(queues.finish(delete_dead_letters, {.filter = {.ids = std::vector{MessageId()}}}).done == 0);
+  CHECK(queues.finish(delete_dead_letters, {}).done == 3);
+  CHECK(queues.failed.get(direct));
+}
+
+TEST_CASE("S107 S108 a bad filter or cursor is refused, and deletes nothing") {
+  SimulatedServer served;
+  const Queues queues(served.node);
+  queues.fail_many(2);
+  const DeadLetterProgress seen = search_dead_letters(queues.failed, {.max_messages = 1}).value().progress;
+  CHECK((seen.examined == 1 && seen.total == 2));
+  const std::string& cursor = seen.snapshot;
+  const std::string longest(limits::filter_text_size_max, 'x');
+  std::vector<DeadLetterOptions> bad{{.cursor = seen.next},
+                                     {.cursor = cursor, .target = "jobs"},
+                                     {.filter = {.ids = std::vector<MessageId>()}, .cursor = cursor},
+                                     {.filter = {.attribute_value = "a"}, .cursor = cursor},
+                                     {.filter = {.text = longest + "x"}, .cursor = cursor}};
+  for (std::size_t size = 0; size < cursor.size(); ++size) bad.push_back({.cursor = cursor.substr(0, size)});
+  for (const DeadLetterOptions& options : bad)
+    CHECK(delete_dead_letters(queues.failed, options).error() == errc::invalid_argument);
+  CHECK(queues.find({.text = longest}).empty());
+  std::stop_source stop;
+  stop.request_stop();
+  CHECK(delete_dead_letters(queues.failed, {.cursor = cursor, .stop = stop.get_token()}).error() ==
+        errc::cancelled);
+  CHECK(queues.find().size() == 2);
+
+  REQUIRE(served.node.delete_queue("jobs"));
+  REQUIRE(served.node.delete_queue("failed"));
+  const Queues again(served.node);
+  again.fail("new");
+  CHECK(delete_dead_letters(again.failed, {.cursor = cursor}).error() == errc::invalid_argument);
+}
+
+TEST_CASE("S107 counts keep the largest groups, however many reasons came first") {
+  SimulatedServer served;
+  const Queues queues(served.node);
+  for (int i = 0; i < 3; ++i) queues.fail("a", "order " + std::to_string(i));
+  for (std::size_t i = 0; i < limits::reason_groups_max; ++i) queues.fail("b", std::string(i, 'x'));
+  const DeadLetterCounts counts = count_dead_letters(queues.failed).value();
+  REQUIRE(counts.groups.size() == limits::reason_groups_max);
+  CHECK((counts.matched == 103 && counts.other == 1));
+  CHECK(counts.groups[0].reason == "order #");
+  CHECK(counts.groups[0].example == "order 2");
+  CHECK(counts.groups[0].count == 3);
+  CHECK(count_dead_letters(queues.failed, {}, counts).value().groups[0].count == 6);
+}
+
+TEST_CASE("S107 S108 the order and the filter hold across priorities, parts and gaps") {
+  testkit::SimCluster cluster({.full_stack = true, .spread = true});
+  start_peers(cluster);
+  Node& follower = cluster.node((cluster.leader().value() + 1) % 3);
+  QueueOptions spread;
+  spread.partitions = 3;
+  spread.placement = Placement::spread;
+  const Queues queues(follower, spread);
+  Texts all;
+  Texts kept;
+  std::vector<MessageId> kept_ids;
+  for (int i = 0; i < 60; ++i) {
+    const std::string body = std::to_string(i);
+    const bool is_kept = i % 7 == 0;
+    const MessageId id =
+        queues.fail(body, (is_kept ? "invalid " : "late ") + body,
+                    {.priority = static_cast<std::uint8_t>(i % 2), .group_id = i % 3 == 0 ? body : ""});
+    cluster.scheduler().run_for(5ms);
+    all.insert(all.begin(), body);
+    if (!is_kept) continue;
+    kept.insert(kept.begin(), body);
+    kept_ids.push_back(id);
+  }
+  REQUIRE(kept_ids.size() == 9);
+  REQUIRE(std::ranges::count(kept_ids, kept_ids[0].incarnation, &MessageId::incarnation) < 9);
+  CHECK(queues.find() == all);
+  CHECK(queues.find({.ids = kept_ids}) == kept);
+  CHECK(queues.finish(retry_dead_letters, {.filter = {.reason = "late #"}}).done == 51);
+  CHECK(queues.find() == kept);
+  CHECK(queues.finish(retry_dead_letters, {.filter = {.ids = kept_ids}, .target = "jobs"}).done == 9);
+  Texts retried;
+  queues.drain_into(retried);
+  CHECK(std::ranges::is_permutation(retried, all));
+}
+
+TEST_CASE("S108 a bulk action leaves what arrived after its snapshot, even for the second time") {
+  SimulatedServer served;
+  const Queues queues(served.client);
+  const MessageId twice = queues.fail("twice");
+  queues.fail("once");
+  const std::string cursor = queues.snapshot();
+  const DeadLetterOptions selection{.filter = {.ids = std::vector{twice}}, .cursor = cursor};
+  CHECK(queues.finish(retry_dead_letters, selection).done == 1);
+  REQUIRE(queues.jobs.receive().value().at(0).reject("bad"));
+  queues.fail("later", "bad", {.priority = 9});
+  CHECK(queues.finish(retry_dead_letters, selection).done == 0);
+  CHECK(queues.finish(delete_dead_letters, {.cursor = cursor}).done == 1);
+  CHECK(queues.find() == Texts{"later", "twice"});
+}
+
+TEST_CASE("S108 a retry keeps the order of a group although its destination fills up") {
+  const Durability durability = GENERATE(Durability::sync, Durability::memory);
+  SimulatedServer served;
+  REQUIRE(served.node.create_queue("failed", {.type = QueueType::fifo}));
+  QueueOptions small{.type = QueueType::fifo};
+  small.durability = durability;
+  small.max_messages = 40;
+  const Queues queues(served.client, small);
+  const Texts bodies = queues.fail_many(70, {.group_id = "g"});
+  served.run_for(1s);
+  DeadLetterOptions options{.cursor = queues.snapshot()};
+  Texts retried;
+  if (durability == Durability::sync) {
+    const DeadLetterChanges first = retry_dead_letters(queues.failed, options).value();
+    CHECK(first.done == 40);
+    options.cursor = first.progress.next;
+    CHECK(retry_dead_letters(queues.failed, options).error() == errc::queue_full);
+    queues.drain_into(retried);
+  }
+  const DeadLetterChanges last = queues.finish(retry_dead_letters, options);
+  CHECK((last.done == 70 && last.progress.examined == 70));
+  queues.drain_into(retried);
+  CHECK(retried == bodies);
+}
+
+TEST_CASE("S108 a message that is in flight or has lost its source stays, and counts as failed") {
+  SimulatedServer served;
+  const Queues queues(served.client);
+  queues.fail_many(3);
+  REQUIRE(served.node.delete_queue("jobs"));
+  const DeadLetterChanges orphans = queues.finish(retry_dead_letters, {});
+  CHECK((orphans.done == 0 && orphans.failed == 3 && orphans.last_error == errc::queue_deleted));
+  const Queue other = served.node.create_queue("other").value();
+  const auto held = queues.failed.receive().value();
+  const DeadLetterChanges moved = queues.finish(retry_dead_letters, {.target = "other"});
+  CHECK((moved.done == 2 && moved.failed == 1 && moved.last_error == errc::lease_held));
+  CHECK(other.statistics().value().ready == 2);
+}
+
+TEST_CASE("S108 S54 on a full disk dead letters can be deleted, but not retried") {
+  SimulatedServer served;
+  const Queues queues(served.node);
+  queues.fail_many(2);
+  served.simulation.disk().set_room(0);
+  served.run_for(5s);
+  REQUIRE(queues.jobs.send("more").error() == errc::storage_full);
+  CHECK(retry_dead_letters(queues.failed, {.cursor = queues.snapshot()}).error() == errc::storage_full);
+  CHECK(queues.finish(delete_dead_letters, {}).done == 2);
+}
+
+TEST_CASE("S108 a retry continues from its cursor after the leader has lost power") {
+  testkit::SimCluster cluster({.full_stack = true});
+  start_peers(cluster);
+  const std::size_t leader = cluster.leader().value();
+  const Queues queues(cluster.node((leader + 1) % 3), {.max_messages = 30});
+  const Texts bodies = queues.fail_many(50);
+  const DeadLetterChanges first = retry_dead_letters(queues.failed, {.cursor = queues.snapshot()}).value();
+  REQUIRE(first.done == 30);
+  cluster.cut_power(leader);
+  cluster.scheduler().run_for(5s);
+  Texts retried;
+  queues.drain_into(retried);
+  CHECK(queues.finish(retry_dead_letters, {.cursor = first.progress.next}).done == 50);
+  queues.drain_into(retried);
+  CHECK(retried == bodies);
+}
+
+TEST_CASE("S107 S108 a bulk action needs its rights, and writes one audit line") {
+  testkit::SimCluster cluster({.full_stack = true});
+  start_peers(cluster);
+  const std::size_t leader = cluster.leader().value();
+  Node& owner = cluster.node(leader);
+  Queues queues(owner);
+  for (int i = 0; i < 70; ++i) queues.fail("a\"\n");
+  const DeadLetterOptions options{.filter = {.reason = "bad", .text = "\"\n"}, .cursor = queues.snapshot()};
+  REQUIRE(owner.add_user("ann"));
+  REQUIRE(owner.grant("ann", "*", Right::manage));
+  Client ann = cluster.connect("ann", {leader}).value();
+  queues.failed = ann.open_queue("failed").value();
+  CHECK(count_dead_letters(queues.failed).error() == errc::permission_denied);
+  CHECK(retry_dead_letters(queues.failed, options).error() == errc::permission_denied);
+  REQUIRE(owner.grant("ann", "*", Right::look));
+  CHECK(retry_dead_letters(queues.failed, {.cursor = options.cursor, .target = "jobs"}).error() ==
+        errc::permission_denied);
+  CHECK(queues.finish(retry_dead_letters, options).done == 70);
+  REQUIRE(owner.revoke("ann", "*", Right::manage));
+  queues.fail("b");
+  CHECK(delete_dead_letters(queues.failed, {.cursor = queues.snapshot()}).error() == errc::permission_denied);
+
+  Texts lines = cluster.observer(leader).lines(LogLevel::info);
+  std::erase_if(lines, [](const std::string& line) { return !line.starts_with("audit: user"); });
+  const std::string by_ann = R"(audit: user "ann": )";
+  const Texts expected{
+      by_ann + R"(retry dead letters of queue "failed" in queue "jobs", selecting "all": denied)",
+      by_ann + R"(retry dead letters of queue "failed", selecting "reason 'bad', text '\x22\x0a'": ok)",
+      by_ann + R"(delete dead letters of queue "failed", selecting "all": denied)"};
+  CHECK(lines == expected);
+}
+
+TEST_CASE("S107 S108 an older server or peer gives not_supported") {
+  SimulatedServer served;
+  const Queues queues(served.node);
+  queues.fail("a");
+  served.wire->hidden_features = remote::feature_numbered_options;
+  Client client = connect_client(served.simulation, served.wire, served.addresses);
+  const Queue old = client.open_queue("failed").value();
+  CHECK(search_dead_letters(old).error() == errc::not_supported);
+  CHECK(delete_dead_letters(old, {.cursor = queues.snapshot()}).error() == errc::not_supported);
+
+  testkit::SimCluster cluster;
+  cluster.set_versions(2, {.common = 3, .newest = 7});
+  start_peers(cluster);
+  const Queues mixed(cluster.node(cluster.leader().value()));
+  mixed.fail("a");
+  CHECK(delete_dead_letters(mixed.failed, {.cursor = mixed.snapshot()}).error() == errc::not_supported);
+  CHECK(mixed.find() == Texts{"a"});
+}
+
+}  // namespace
+}  // namespace peerq::test::letters
