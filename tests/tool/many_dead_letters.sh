@@ -225,7 +225,7 @@ interrupting() {
   peerq queue update orders --max-messages 200 >/dev/null
   "$tool" dead-letter retry failed --all --yes >report 2>&1 &
   other=$!
-  soon 0 'waiting for its consumers' cat report
+  soon 0 'waiting for room' cat report
   bodies '1 2 3' receive orders --count 3
   soon 0 '"ready":97,' peerq --json stats failed
   kill -INT $other

@@ -162,7 +162,7 @@ class BulkChange {
       } else if (step.error() != errc::queue_full) {
         return step.error();
       } else if (!std::exchange(has_waited, true)) {
-        warn(common_, "the destination is full; waiting for its consumers to make room (Ctrl-C stops)");
+        warn(common_, "the destination is full or unavailable; waiting for room (Ctrl-C stops)");
       }
     }
     return {};
