@@ -60,6 +60,9 @@ struct Response {
 /// Sends the response. It is called exactly once, on any thread, and never blocks.
 using Respond = UniqueFunction<void(Response)>;
 
+/// The limit for the routes that anyone may call, none of which needs a large body.
+inline constexpr std::size_t open_route_body_bytes_max = std::size_t{16} << 10;
+
 /// What a handler decides from a request's headers alone.
 struct Screening {
   /// If set, the server sends it, discards the body and closes the connection.

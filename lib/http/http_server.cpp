@@ -27,9 +27,6 @@ namespace http {
 
 namespace {
 
-/// Anyone may call the routes other than SQS, and none of them needs a large body.
-constexpr std::size_t open_route_body_bytes_max = std::size_t{16} << 10;
-
 /// Someone has opened the server's address in a browser.
 bool asks_for_home_page(const Request& request, std::string_view path) {
   if (request.method != "GET" && request.method != "HEAD") return false;
@@ -46,7 +43,8 @@ class Router final : public Handler {
         dashboard_(make_dashboard_handler(context)) {}
 
   Screening screen(const Request& head) override {
-    if (&handler_for(without_prefix(head.path, public_path_)) == sqs_.get()) return sqs_->screen(head);
+    Handler& handler = handler_for(without_prefix(head.path, public_path_));
+    if (&handler != monitoring_.get()) return handler.screen(head);
     return {.body_bytes_max = open_route_body_bytes_max};
   }
 

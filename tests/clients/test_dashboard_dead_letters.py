@@ -183,6 +183,18 @@ class DeadLetters(BrowserTest):
         self.find("dialog button", "Close").click()
         self.expect("td code", ["later", "leased"])
 
+    def test_a_retry_waits_for_room(self):
+        self.expected_refusal = 503
+        self.make("small", "broken", "failed")
+        self.server.tool("queue", "update", "small", "--max-messages", "1")
+        self.server.tool("send", "small", "in the way")
+        self.open("dead-letters/small-failed")
+        self.find("button", "Retry all").click()
+        self.find("dialog button", "Retry 1 message").click()
+        self.find("dialog [role=alert]", "destination is full")
+        self.server.tool("receive", "small")
+        self.find("dialog", "Retried 1 of 1 message.")
+
     def test_rows_fit_a_phone_and_text_stays_text(self):
         markup = "<img src=x onerror=alert()>\u202e" + "w" * 100
         self.make("wide", markup, markup)

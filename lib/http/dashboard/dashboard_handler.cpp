@@ -215,10 +215,12 @@ Response asset_response(const Request& request) {
   return {.status = 404, .content_type = "text/plain", .body = "The dashboard has no such file.\n"};
 }
 
+bool takes_long_arguments(const Request& request) { return request.path.ends_with("_dead_letters"); }
+
 Result<Json> parse_arguments(const Request& request) {
   const std::string& body = request.body;
   const std::size_t kib_max =
-      request.path.ends_with("_dead_letters") ? dead_letter_arguments_kib_max : arguments_kib_max;
+      takes_long_arguments(request) ? dead_letter_arguments_kib_max : arguments_kib_max;
   if (body.size() > kib_max * 1'024)
     return Error(errc::invalid_argument, "the request is larger than " + std::to_string(kib_max) + " KiB");
   Json arguments = Json::parse(body, nullptr, false);
@@ -271,6 +273,12 @@ class DashboardHandler final : public Handler {
         sampler_(context.node),
         calls_(context.workers, pending_calls_max),
         logins_(context.password_workers, pending_logins_max) {}
+
+  Screening screen(const Request& head) override {
+    if (takes_long_arguments(head) && authenticate(head).has_value())
+      return {.body_bytes_max = dead_letter_arguments_kib_max * 1'024};
+    return {.body_bytes_max = open_route_body_bytes_max};
+  }
 
   void handle(Request request, Respond respond) override {
     route(std::move(request), [answer = std::move(respond)](Response response) mutable {

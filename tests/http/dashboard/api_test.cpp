@@ -422,18 +422,30 @@ TEST_CASE("dashboard: a search of dead letters applies each filter, and refuses 
   for (int i = 0; i < 1'000; ++i) most_ids += id + ", ";
   CHECK(found({{"ids", most_ids}}) == "one;");
 
-  const std::vector<std::pair<std::string, std::string>> mistakes{{"ids", ""},
-                                                                  {"ids", "7"},
-                                                                  {"ids", most_ids + id},
-                                                                  {"cause", "luck"},
-                                                                  {"cursor", "x"},
-                                                                  {"limit", "1001"},
-                                                                  {"attribute_value", "acme"},
-                                                                  {"padding", std::string(131'072, 'a')}};
+  const std::vector<std::pair<std::string, std::string>> mistakes{
+      {"ids", ""},     {"ids", "7"},      {"ids", most_ids + id},     {"cause", "luck"},
+      {"cursor", "x"}, {"limit", "1001"}, {"attribute_value", "acme"}};
   for (const auto& mistake : mistakes) {
     INFO(mistake.first);
     CHECK(browser.post("search_dead_letters", {{"queue", "failed"}, mistake}).status == 400);
   }
+}
+
+TEST_CASE("dashboard: only a user who is logged in may upload a long selection") {
+  ServedNode served;
+  served.node.add_user("ann", {.password = "secret"}).value();
+  Browser browser{served};
+  const auto status_for_size = [&](std::size_t size) {
+    HttpClient client = served.connect();
+    client.send_bytes("POST /ui/api/count_dead_letters HTTP/1.1\r\nHost: " + served.host() +
+                      "\r\nCookie: " + browser.cookie +
+                      "\r\nExpect: 100-continue\r\nContent-Length: " + std::to_string(size) + "\r\n\r\n");
+    return client.receive(false).status;
+  };
+  CHECK(status_for_size(16'385) == 413);
+  browser.log_in();
+  CHECK(status_for_size(131'072) == 100);
+  CHECK(status_for_size(131'073) == 413);
 }
 
 TEST_CASE("dashboard: changing many dead letters needs the rights and a snapshot") {

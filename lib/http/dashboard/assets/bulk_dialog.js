@@ -17,7 +17,7 @@ export const DELETE = {
 
 // A step that fails with one of these has changed nothing. After any other error, that is unknown.
 const REFUSALS = ["invalid_argument", "invalid_name", "not_supported", "permission_denied", "auth_required",
-                  "queue_not_found", "queue_full", "storage_full", "limit_exceeded"];
+                  "queue_not_found", "storage_full", "limit_exceeded"];
 
 export const reasonOf = ({ reason }) => (reason ? visible(reason) : "No reason given");
 
@@ -27,7 +27,8 @@ const scopeOf = (query) => facts([
   ["Containing", query.text && visible(query.text)],
   ["Attribute", query.attribute &&
     [visible(query.attribute), "attribute_value" in query && [" = ", visible(query.attribute_value)]]],
-  ["Messages", query.ids && "Only those that you selected"],
+  ["Messages", query.ids ? "Only the selected ids"
+                         : !query.cause && !query.text && !query.attribute && "All dead letters"],
 ], "scope");
 
 const statusLine = (...text) => h("p", { role: "status", "data-key": "status" }, text);
@@ -44,6 +45,7 @@ class BulkDialog {
   #error = null;
   /** A step may have changed messages that `#reply` does not count. */
   #isUncertain = false;
+  #waitsForRoom = false;
   #target = "";
   #form = h("form", { onsubmit: (event) => this.#submit(event) });
   #action;
@@ -88,6 +90,18 @@ class BulkDialog {
     this.#run();
   }
 
+  /** The server waits for a while before it reports a full destination, so the next step needs no pause. */
+  async #step() {
+    const step = { ...this.#query, target: this.#target, cursor: this.#cursor };
+    try {
+      this.#reply = await call(this.#action.route, step);
+      this.#waitsForRoom = false;
+    } catch (error) {
+      if (error.code !== "queue_full") throw error;
+      this.#waitsForRoom = true;
+    }
+  }
+
   async #run() {
     this.#phase = "running";
     this.#error = null;
@@ -96,15 +110,14 @@ class BulkDialog {
       // A step is never aborted, because only its reply tells what it has changed.
       while (this.#phase === "running" && this.#cursor) {
         this.#show();
-        const step = { ...this.#query, target: this.#target, cursor: this.#cursor };
-        this.#reply = await call(this.#action.route, step);
+        await this.#step();
       }
     } catch (error) {
       this.#error = error;
       this.#isUncertain ||= !REFUSALS.includes(error.code);
     }
     // If the first step was refused, the user can correct the target.
-    this.#phase = this.#reply || this.#isUncertain ? "ended" : "confirming";
+    this.#phase = this.#error && !this.#reply && !this.#isUncertain ? "confirming" : "ended";
     this.#show();
     if (this.#dialog.open) return;
     toast(this.#summary());
@@ -158,6 +171,7 @@ class BulkDialog {
     return [
       statusLine(h("b", {}, this.#summary())),
       h("progress", { value: this.#reply?.examined, max: this.#reply?.total, "aria-label": "Progress" }),
+      this.#waitsForRoom && notice("warn", "waiting, because the destination is full or unavailable"),
       h("p", { class: "muted" }, "Keep this page open. If you leave, the remaining messages stay here."),
       buttonRow(exitButton(this.#phase === "stopping" ? "Stopping…" : "Stop", (event) => {
         // The second half of a double click on the confirmation can land here.
@@ -171,7 +185,8 @@ class BulkDialog {
     const rest = this.#count.matched - Number(done) - Number(failed);
     return [
       statusLine(h("b", {}, this.#summary()),
-        rest > 0 && !this.#cursor && ` ${plural(rest, "message")} had already left the queue.`),
+        rest > 0 && !this.#cursor && !this.#isUncertain &&
+          ` ${plural(rest, "message")} had already left the queue.`),
       failed > 0 && notice("warn", `${plural(failed, "message")} stayed here: ${last_error?.message}`),
       this.#error && notice("bad", this.#error.message),
       buttonRow(exitButton("Close", () => this.#dialog.close()),

@@ -8,7 +8,9 @@ import { CAUSES, NONE, STATES, count, plural, time } from "./format.js";
 import { goToMessage, urlWith } from "./location.js";
 import { COLUMN, messageRows, narrowLabel, shortId } from "./message_rows.js";
 import { CountScan, PageScan, groupKey } from "./scans.js";
-import { Pager, badge, button, card, empty, heading, notice, queueUrl, status, table } from "./widgets.js";
+import {
+  Pager, badge, button, card, empty, heading, notice, queueLink, queueUrl, status, table,
+} from "./widgets.js";
 
 const REASONS_SHOWN = 5;
 const REASONS_SHOWN_MAX = 100;
@@ -235,7 +237,12 @@ class Results {
     const { size } = this.#selected;
     const scope = size > 0 ? `${count(size)} selected` : "all";
     const filter = size > 0 ? { ids: [...this.#selected].join() } : this.#group;
+    const clear = () => {
+      this.#selected.clear();
+      this.#show();
+    };
     return h("div", { class: "actions" },
+      size > 0 && button("Clear", clear, "plain"),
       button(`Retry ${scope}`, () => this.#change(RETRY, filter), "primary"),
       button(`Delete ${scope}`, () => this.#change(DELETE, filter), "risky"));
   }
@@ -258,7 +265,10 @@ class Results {
     if (this.#page.state === "running") return empty("Searching…");
     if (this.#page.state === "stopped") return empty("Nothing found so far");
     if (this.#pager.cursor) return empty("No more dead letters");
-    if (!this.#search && !this.#group) return empty("No dead letters");
+    if (!this.#search && !this.#group) {
+      const other = this.#queue.options.dead_letter_queue;
+      return empty("No dead letters", other && ["Messages that fail here go to ", queueLink(other), "."]);
+    }
     return empty("No dead letter matches",
       h("a", { href: urlWith({ ...NO_GROUP, by: null, search: null, message: null }) }, "Show all"));
   }

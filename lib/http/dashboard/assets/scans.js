@@ -3,6 +3,7 @@
 import { call } from "./api.js";
 
 const MESSAGES_PER_PAGE = 25;
+const GROUPS_KEPT = 1000;
 
 // The scans of a tab take turns, so that two of them load the server no more than one does.
 let lastStep = Promise.resolve();
@@ -87,7 +88,7 @@ export const groupKey = ({ cause, reason }) => `${cause} ${reason}`;
 export class CountScan extends Scan {
   matched = 0;
   groups = [];
-  /** There were more reasons than one step can report, so the count of a group is a lower bound. */
+  /** There were too many reasons to count them all, so the count of a group is a lower bound. */
   hasOthers = false;
   #byKey = new Map();
 
@@ -106,6 +107,10 @@ export class CountScan extends Scan {
     // Sorting after every step would make groups of a similar size swap places under the pointer.
     if (!reply.next || this.groups.length < this.#byKey.size) {
       this.groups = [...this.#byKey.values()].sort((first, second) => second.count - first.count);
+      for (const rare of this.groups.splice(GROUPS_KEPT)) {
+        this.#byKey.delete(groupKey(rare));
+        this.hasOthers = true;
+      }
     }
   }
 
