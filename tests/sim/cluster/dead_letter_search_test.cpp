@@ -66,7 +66,7 @@ struct Queues {
       if (received.empty()) return;
       for (const Delivery& one : received) {
         bodies.emplace_back(one.body());
-        one.done().value();
+        one.erase().value();
       }
     }
   }
@@ -170,7 +170,7 @@ TEST_CASE("S107 S108 the order and the filter hold across priorities, parts and 
   Node& follower = cluster.node((cluster.leader().value() + 1) % 3);
   QueueOptions spread;
   spread.partitions = 3;
-  spread.placement = Placement::spread;
+  spread.placement = QueuePlacement::spread;
   const Queues queues(follower, spread);
   Texts all;
   Texts kept;
