@@ -40,8 +40,8 @@ struct DeadLetterFilter {
   std::string attribute = {};
   /// The exact value of `attribute`.
   std::optional<std::string> attribute_value = {};
-  /// 1 to 1,000 ids, which are found without a scan. A dead letter keeps the id that it had in its source
-  /// queue. An empty list is an error.
+  /// 1 to 1,000 ids, of which up to 100 are found without a scan. A dead letter keeps the id that it had in
+  /// its source queue. An empty list is an error.
   std::optional<std::vector<MessageId>> ids = {};
 };
 
@@ -104,7 +104,7 @@ struct DeadLetterCounts {
 
 /// What all steps of a retry or delete have done so far.
 struct DeadLetterChanges {
-  /// The messages that were retried or deleted.
+  /// The messages that were retried or deleted. It is too low if an answer was lost, as in a failover.
   std::uint64_t done = 0;
   /// The messages that match, but stay in the queue.
   std::uint64_t failed = 0;

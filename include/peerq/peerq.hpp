@@ -6,6 +6,7 @@
 #include "peerq/bridge.hpp"
 #include "peerq/client.hpp"
 #include "peerq/consumer.hpp"
+#include "peerq/dead_letter_search.hpp"
 #include "peerq/node.hpp"
 #include "peerq/queue.hpp"
 #include "peerq/salvage.hpp"

@@ -108,8 +108,9 @@ class BulkStep {
       } else if (now() < give_up) {
         pause_for(limits::redrive_pause);
       } else {
+        const std::string& name = target_ == QueueId() ? letters.front().source : options_.target;
         return {errc::queue_full,
-                "the destination of the next dead letter is full or unavailable; try again when it has room"};
+                "queue \"" + name + "\" is full or unavailable; try again when it has room"};
       }
     }
     return {};

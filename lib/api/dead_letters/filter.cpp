@@ -41,22 +41,35 @@ std::string_view first_reason_word(std::string_view text) {
       break;
     }
   }
-  return text.substr(0, length);
+  const std::string_view word = text.substr(0, length);
+  if (word.find('@') != std::string_view::npos) return word;
+  // A name such as "urllib3.ReadTimeout" is two words.
+  for (std::size_t i = 1; i + 1 < length; ++i) {
+    if (word[i] == '.' && is_reason_alphanumeric(word[i - 1]) && !is_reason_digit(word[i + 1]))
+      return word.substr(0, i);
+  }
+  return word;
 }
 
 /// A status code tells causes apart, as in "HTTP 503" or "exit status 2".
 bool is_reason_status(std::string_view word, std::string_view previous) {
-  constexpr std::array<std::string_view, 9> introductions{"answered", "code",   "errno", "exit",  "http",
-                                                          "returned", "signal", "smtp",  "status"};
+  constexpr std::array<std::string_view, 11> introductions{"answered", "code",   "errno",      "error",
+                                                           "exit",     "http",   "returned",   "signal",
+                                                           "smtp",     "status", "status_code"};
   if (word.size() > 3 || !std::ranges::all_of(word, is_reason_digit)) return false;
   const std::string folded = folded_for_search(previous);
   return std::ranges::find(introductions, std::string_view(folded)) != introductions.end();
 }
 
 bool varies_between_reasons(std::string_view word) {
+  constexpr std::array<std::string_view, 8> names{"base64", "ec2",   "oauth2", "s3",
+                                                  "sha256", "utf-8", "utf8",   "x509"};
   const auto is_digit_or_at = [](char c) { return is_reason_digit(c) || c == '@'; };
   const auto is_hex = [](char c) { return os::hex_digit_value(c) >= 0; };
-  return std::ranges::any_of(word, is_digit_or_at) || (word.size() >= 8 && std::ranges::all_of(word, is_hex));
+  if (std::ranges::none_of(word, is_digit_or_at))
+    return word.size() >= 8 && std::ranges::all_of(word, is_hex);
+  const std::string folded = folded_for_search(word);
+  return std::ranges::find(names, std::string_view(folded)) == names.end();
 }
 
 /// The texts that are set, with the names of their fields.
@@ -84,7 +97,7 @@ std::string reason_pattern(std::string_view reason) {
     if (!word.empty()) {
       const bool is_variable = varies_between_reasons(word) && !is_reason_status(word, previous_word);
       if (is_variable || word.size() > limits::reason_pattern_size_max) piece = "#";
-      previous_word = word;
+      if (word != "1.1") previous_word = word;  // "HTTP/1.1 503"
     } else if (static_cast<unsigned char>(piece[0]) <= ' ' || piece[0] == '\x7f') {
       piece = pattern.empty() || pattern.back() == ' ' ? "" : " ";
     }
@@ -131,6 +144,7 @@ LetterMatcher::LetterMatcher(const DeadLetterFilter& filter)
       pattern_(reason_pattern(filter.reason.value_or(""))),
       lowercase_text_(folded_for_search(filter.text)) {
   if (const auto id = parse_message_id(filter.text)) text_as_id_ = *id;
+  if (filter.ids) ids_.insert(filter.ids->begin(), filter.ids->end());
 }
 
 bool LetterMatcher::matches(const MessageSummary& message) const {
@@ -139,7 +153,7 @@ bool LetterMatcher::matches(const MessageSummary& message) const {
   if (filter_.cause && *filter_.cause != failure.cause) return false;
   if (!filter_.source.empty() && filter_.source != failure.source) return false;
   if (filter_.reason && pattern_ != reason_pattern(failure.last_error)) return false;
-  if (filter_.ids && std::ranges::find(*filter_.ids, message.id) == filter_.ids->end()) return false;
+  if (filter_.ids && !ids_.contains(message.id)) return false;
   return !needs_body() || matches_content(message);
 }
 

@@ -2,6 +2,7 @@
 // What a `DeadLetterFilter` selects (S107).
 
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -29,6 +30,7 @@ class LetterMatcher {
   std::string pattern_;
   std::string lowercase_text_;
   std::optional<MessageId> text_as_id_;
+  std::set<MessageId> ids_;
 };
 
 }  // namespace peerq::detail

@@ -78,8 +78,9 @@ Error LetterScan::take_snapshot() {
   return {};
 }
 
+/// Each id costs a call in every step, so a long list is left to a scan.
 Error LetterScan::locate_ids() {
-  if (!options_.filter.ids) return {};
+  if (!options_.filter.ids || options_.filter.ids->size() > limits::page_default) return {};
   std::set<Sequence> found;
   for (const MessageId& id : *options_.filter.ids) {
     if (options_.stop.stop_requested()) return errc::cancelled;
@@ -95,6 +96,7 @@ Error LetterScan::locate_ids() {
 
 bool LetterScan::is_step_over() const {
   if (options_.stop.stop_requested()) return true;
+  if (candidates_) return false;  // they are few, and the next step would have to locate them again
   return passed_ >= limits::scan_step_rows ||
          (passed_ != 0 && queue_->node->core().clock().steady() >= until_);
 }
@@ -161,6 +163,7 @@ Error LetterScan::fill(std::size_t index) {
                                 .died = message->is_dead_letter && died.ms != 0 ? died : info.arrived,
                                 .cause = message->failure.cause,
                                 .reason = std::move(message->failure.last_error),
+                                .source = std::move(message->failure.source),
                                 .matches = matches,
                                 .is_source_deleted = info.note.source == engine::missing_source});
     }

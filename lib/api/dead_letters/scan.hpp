@@ -20,6 +20,7 @@ struct ScannedLetter {
   WallTime died = {};
   FailureCause cause = FailureCause::none;
   std::string reason = {};
+  std::string source = {};
   bool matches = false;
   bool is_source_deleted = false;
 };
@@ -36,6 +37,7 @@ class LetterScan {
   /// Reads the whole message. Returns none if it has left meanwhile.
   Result<std::optional<MessageSummary>> with_body(const ScannedLetter& letter);
 
+  bool is_step_over() const;
   const QueueHandle& queue() const noexcept { return *queue_; }
   /// It has passed exactly the messages that `next` has returned or skipped.
   const ScanCursor& cursor() const noexcept { return cursor_; }
@@ -49,7 +51,6 @@ class LetterScan {
 
   Error take_snapshot();
   Error locate_ids();
-  bool is_step_over() const;
   Error fill(std::size_t index);
   std::optional<engine::PageRequest> request_for(const ScanCursor::Lane& lane) const;
   Result<engine::MessagePage> read(engine::PageRequest& request);

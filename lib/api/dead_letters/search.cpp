@@ -26,6 +26,7 @@ Result<DeadLetterPage> search_dead_letters(const Queue& queue, const DeadLetterO
     if (!*message) continue;
     bytes += (*message)->size;
     page.messages.push_back(std::move(**message));
+    if (scan.is_step_over()) break;
   }
   page.progress = detail::progress_at(scan.cursor());
   return page;

@@ -85,6 +85,7 @@ TEST_CASE("S107 a reason's pattern hides what varies, and is its own pattern") {
       {"", ""},
       {"order 4711: HTTP 503", "order #: HTTP 503"},
       {"order 503 took 1.5s.", "order # took #."},
+      {"urllib3.ReadTimeout: S3 said HTTP/1.1 503", "#.ReadTimeout: S3 said HTTP/# 503"},
       {"no user ann.lee@example.org (123e4567-e89b-12d3-a456-abcdefabcdef)", "no user # (#)"},
       {" a\r\n\tb\xff \xc3\xa9 deadbeef\n", "a b? \xc3\xa9 #"},
       {std::string(200, '!'), std::string(200, '!')},
