@@ -8,9 +8,10 @@ set(peerq_sample_paths
   "(http|integration)/support/"
   "unit/(adapters/calendar/times|adapters/runtime/|transports/)"
   "conformance/transport_"
-  "integration/api/(all_shards|asio|async|blocked|closing|dead_letter|ending|requests|stopped_sends)"
+  "integration/api/(all_shards|asio|async|blocked|closing|ending|requests|stopped_sends)"
   "integration/api/consumer/(basics|coroutines|groups|stop)"
-  "integration/(bridge/lifetime|cluster/basics|faults/(failover|network)|spread/(consumer|spreading))"
+  "integration/(bridge/(lifetime|outages)|cluster/basics|faults/(failover|network))"
+  "integration/spread/(consumer|spreading)"
   "integration/process/(exceptions|own_host|thread_cancellation)"
   "integration/transport/(busy_tls_server|hanging_names|server_|shm_|tcp_threads)"
   "http/(dashboard/|server/(lifetime|tls)|sqs_actions/)")
@@ -18,7 +19,7 @@ set(peerq_sample_paths
 if(PEERQ_SANITIZE MATCHES "thread") # the other code with threads
   list(APPEND peerq_sample_paths
     "integration/api/(consumer/|edit_queue|node_access|receive_from|sessions|unique)"
-    "integration/(bridge/outages|cluster/(home|local|members|node_access|snapshots))"
+    "integration/cluster/(home|local|members|node_access|snapshots)"
     "integration/process/(client_monitoring|shared_directory|yielding_host)"
     "integration/spread/(backup|cluster|rights)"
     "integration/storage/(backup\\.|journal_at_close)"
