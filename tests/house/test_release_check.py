@@ -148,7 +148,7 @@ class Driver(unittest.TestCase):
     def test_it_names_all_that_is_missing_before_any_step(self):
         self.steps("2 | 999999999 | history", a=PASSES)
         self.check(1)
-        self.assertRegex(self.errors, "999999999 GiB of free space.*\n.*use a full clone")
+        self.assertRegex(self.errors, "1000000000 GiB of free space.*\n.*use a full clone")
         self.assertFalse((self.root / "build/runs").exists())
 
     def test_usage(self):

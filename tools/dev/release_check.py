@@ -196,10 +196,12 @@ def run_steps(steps: list[Step], results: Results, logs: Path, options: argparse
         one.stop("interrupted")
 
 
-def prepare(steps: list[Step]) -> None:
+def prepare(steps: list[Step], logs: Path) -> None:
     """Names or installs all that these steps lack."""
     needs = " ".join(sorted({need for step in steps for need in step.needs}))
-    if subprocess.call([STEP_SCRIPT, f"prepare {sum(step.gib for step in steps)} {needs}"]) != 0:
+    # A step with a log has run here before, so its builds already take their space.
+    gib = 1 + sum(step.gib for step in steps if not (logs / f"{step.name}.log").exists())
+    if subprocess.call([STEP_SCRIPT, f"prepare {gib} {needs}"]) != 0:
         raise Refusal("no step was started")
 
 
@@ -218,9 +220,9 @@ def run_pending(steps: list[Step], results: Results, logs: Path, options: argpar
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
             raise Refusal(f"another release check is using {logs.parent}") from None
-        prepare(steps)
+        prepare(steps, logs)
         if current_commit().endswith(DIRTY):
-            say("the checkout has uncommitted changes, so these results will not count")
+            say("the checkout has uncommitted changes, so these results count only if you --keep them")
         say(estimate(steps))
         run_steps(steps, results, logs, options)
 
@@ -317,7 +319,7 @@ def main() -> int:
     logs.mkdir(parents=True, exist_ok=True)
     results = Results(options.results or logs)
     if options.prepare:
-        prepare(pending(chosen, results, options))
+        prepare(pending(chosen, results, options), logs)
         say("nothing is missing")
         return 0
     if options.keep:

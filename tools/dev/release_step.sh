@@ -181,7 +181,7 @@ readme_in_bare_root() {
   tail -n 1 "$bare_root/demo.log" | grep -x 'lost 0'
   run_in_bare_root test
   demo=$(grep -E '^(records|lost) ' "$bare_root/demo.log" | xargs)
-  tests=$(sed -n 's/^100% tests passed.* out of //p' "$bare_root/test.log" | tail -n 1)
+  tests=$(sed -n 's/^100% tests passed.* out of //p' "$bare_root/test.log" | tail -n 1 | grep .)
   remove_bare_root
   echo "readme: $demo tests $tests"
 }
