@@ -151,7 +151,7 @@ leftovers() {
   peerq queue delete orders >/dev/null
   peerq queue create other >/dev/null
   expect 1 'keeps 4 dead letters: .*--to' peerq dead-letter retry failed --all --yes
-  expect 6 queue_not_found peerq dead-letter retry failed --all --to absent --yes
+  expect 6 queue_not_found peerq dead-letter retry failed --all --to absent --dry-run
   bodies a1 receive failed --keep --visibility-timeout 1h
   expect 1 '"matched":4,"retried":3,"failed":1,' peerq --json dead-letter retry failed --all --to other --yes
   grep -q lease_held errors || fail "$(cat errors)"
@@ -225,7 +225,7 @@ interrupting() {
   peerq queue update orders --max-messages 200 >/dev/null
   "$tool" dead-letter retry failed --all --yes >report 2>&1 &
   other=$!
-  soon 0 'waiting for room' cat report
+  soon 0 'queue "orders" is full.*; waiting for room' cat report
   bodies '1 2 3' receive orders --count 3
   soon 0 '"ready":97,' peerq --json stats failed
   kill -INT $other

@@ -162,7 +162,9 @@ class BulkChange {
       } else if (step.error() != errc::queue_full) {
         return step.error();
       } else if (!std::exchange(has_waited, true)) {
-        warn(common_, "the destination is full or unavailable; waiting for room (Ctrl-C stops)");
+        // The advice after the semicolon is to try again, which this loop does.
+        const std::string cause = cause_of_error(step.error());
+        warn(common_, cause.substr(0, cause.find(';')) + "; waiting for room (Ctrl-C stops)");
       }
     }
     return {};
@@ -217,6 +219,9 @@ void change_dead_letters(const Common& common, const Queue& queue, const DeadLet
                     "or --dry-run to count them",
                     action.verb));
   }
+  // A redrive has the same rules for its target, so this reports a wrong one before the scan and the
+  // question.
+  if (!wanted.target.empty()) need(queue.redrive_dry_run({.target = wanted.target, .max_messages = 1}));
   DeadLetterScan scan(common, queue, wanted.flags);
   const DeadLetterCounts counts = scan.count();
   scan.check_interrupt();
