@@ -8,7 +8,6 @@
 #include "benchmarks/everyday/cases.hpp"
 #include "benchmarks/everyday/loads.hpp"
 #include "benchmarks/support/varied.hpp"
-#include "peerq/dead_letter_search.hpp"
 
 namespace peerq::bench::everyday {
 
@@ -289,65 +288,6 @@ void run_served_deep_queue(Session& session) {
                       [&] { return nack_round(deep, neighbour); });
 }
 
-/// Returns a dead-letter queue with `count` messages, of which one in four has timed out.
-Queue fill_dead_letters(Node& node, std::uint64_t count) {
-  constexpr std::uint32_t batch = 1'000;
-  const Queue jobs = node.create_queue("jobs", {.dead_letter_queue = "failed"}).value();
-  const std::vector<Message> messages(batch, {.body = peers::random_body(probe_bytes)});
-  for (std::uint64_t i = 0; i < count / batch; ++i) {
-    jobs.send(messages).value();
-    const auto deliveries = jobs.receive({.max_messages = batch}).value();
-    jobs.reject(deliveries, "order " + std::to_string(i) + (i % 4 == 0 ? " timed out" : " is invalid"))
-        .value();
-  }
-  return node.open_queue("failed").value();
-}
-
-/// Compares the neighbour's p99 during `activity` with twice its p99 just before.
-void report_doubling(Session& session, const char* name, const Queue& neighbour, double first_page_ms,
-                     const std::function<void()>& activity) {
-  peers::await_idle_machine();
-  Latencies alone = sends_during(neighbour, [] { sleep_seconds(2); });
-  const auto begin = Clock::now();
-  Latencies beside = sends_during(neighbour, activity);
-  Samples samples(Kind::latency);
-  samples.add({beside.percentile_us(99) / 1e3,
-               {{"duration_ms", 1e3 * seconds_since(begin)}, {"first_page_ms", first_page_ms}}},
-              2 * alone.percentile_us(99) / 1e3);
-  samples.report(session, {suite_name, name, "ms (p99)", "twice its p99 alone", 1});
-}
-
-/// Searches the bodies of 200,000 dead letters three times, and retries a quarter of them.
-void run_dead_letter_cases(Session& session) {
-  constexpr const char* search = "neighbour/dead-search";
-  constexpr const char* retry = "neighbour/dead-retry";
-  constexpr std::uint64_t letters = 200'000;
-  const bool wants_search = session.begins(search);
-  const bool wants_retry = session.begins(retry);
-  if (!wants_search && !wants_retry) return;
-  CountedNode host(session.settings());
-  const Queue neighbour = host.node.create_queue("neighbour").value();
-  const Queue failed = fill_dead_letters(host.node, letters);
-  const auto begin = Clock::now();
-  const std::string snapshot = search_dead_letters(failed).value().progress.snapshot;
-  const double first_page_ms = 1e3 * seconds_since(begin);
-  const auto run_steps = [&](auto step, const DeadLetterFilter& filter) {
-    DeadLetterOptions options{.filter = filter, .cursor = snapshot};
-    while (!options.cursor.empty()) options.cursor = step(failed, options).value().progress.next;
-  };
-  if (wants_search) {
-    report_doubling(session, search, neighbour, first_page_ms, [&] {
-      for (int i = 0; i < 3; ++i) run_steps(search_dead_letters, {.text = "in no message"});
-    });
-  }
-  if (!wants_retry) return;
-  report_doubling(session, retry, neighbour, first_page_ms, [&] {
-    run_steps(retry_dead_letters, {.reason = "order # timed out"});
-    if (failed.statistics().value().redriven != letters / 4)
-      throw CannotMeasure("a retry has missed messages");
-  });
-}
-
 }  // namespace
 
 void run_flood_cases(Session& session) {
@@ -358,7 +298,6 @@ void run_flood_cases(Session& session) {
 void run_deep_queue_cases(Session& session) {
   run_embedded_deep_queue(session);
   run_served_deep_queue(session);
-  run_dead_letter_cases(session);
 }
 
 }  // namespace peerq::bench::everyday
