@@ -28,6 +28,7 @@ if(PEERQ_SANITIZE MATCHES "thread") # the other code with threads
 else() # the code that reads the input of users and other processes, and connections that break
   list(APPEND peerq_sample_paths
     "unit/adapters/wire/"
+    "sim/cluster/dead_letter_search"
     "unit/node/remote/(client|failover|peer_links|server)_test"
     "integration/api/(bad_input|call_forms|moved_from|node\\.|redrive|topics|transact)"
     "integration/(cluster/damage|faults/slow_reader|transport/(protocol_versions|tcp|tls\\.))"
