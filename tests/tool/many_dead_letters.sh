@@ -83,7 +83,7 @@ many_reasons() {
   sed '/REASON/,$d' exported | cat - messages >all
   sed '1,/REASON/d; s/"messages":1/"messages":110/' exported >>all
   peerq queue purge failed >/dev/null
-  peerq import all >/dev/null
+  peerq import --append all >/dev/null
   expect 0 'too many reasons.* of 110 dead letters' peerq dead-letter reasons failed
   last=$(tail -n 1 output | cut -d' ' -f1)
   expect 0 '^deleted 1 of 1 ' peerq dead-letter delete failed --reason-id "$last" --yes

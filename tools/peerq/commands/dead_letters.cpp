@@ -151,7 +151,7 @@ class BulkChange {
  private:
   Result<void> run_steps(DeadLetterOptions options) {
     bool has_waited = false;
-    while (matched_ != 0 && !options.cursor.empty()) {
+    while (changes_.done + changes_.failed < matched_ && !options.cursor.empty()) {
       if (was_interrupted())
         return Error(errc::cancelled, "interrupted; the others stay in queue " + queue_.name());
       show_progress(fmt::format("{} {} of {} (Ctrl-C stops)", action_.participle, changes_.done, matched_));
