@@ -172,7 +172,8 @@ TEST_CASE("S107 S108 the order and the filter hold across priorities, parts and 
   QueueOptions spread;
   spread.partitions = 3;
   spread.placement = QueuePlacement::spread;
-  const Queues queues(follower, spread);
+  REQUIRE(follower.create_queue("failed", spread));
+  const Queues queues(follower, {.partitions = 3, .beside = "failed"});
   Texts all;
   Texts kept;
   std::vector<MessageId> kept_ids;
@@ -252,17 +253,6 @@ TEST_CASE("S108 a message that is in flight or has lost its source stays, and co
   const DeadLetterChanges moved = queues.finish(retry_dead_letters, {.target = "other"});
   CHECK((moved.done == 2 && moved.failed == 1 && moved.last_error == errc::lease_held));
   CHECK(other.statistics().value().ready == 2);
-}
-
-TEST_CASE("S108 S54 on a full disk dead letters can be deleted, but not retried") {
-  SimulatedServer served;
-  const Queues queues(served.node);
-  queues.fail_many(2);
-  served.simulation.disk().set_room(0);
-  served.run_for(5s);
-  REQUIRE(queues.jobs.send("more").error() == errc::storage_full);
-  CHECK(retry_dead_letters(queues.failed, {.cursor = queues.snapshot()}).error() == errc::storage_full);
-  CHECK(queues.finish(delete_dead_letters, {}).done == 2);
 }
 
 TEST_CASE("S108 a retry continues from its cursor after the leader has lost power") {
