@@ -144,7 +144,7 @@ separate_tests() {
 # compile_separately GREP_ARGUMENTS...: compiles the objects whose paths these select, and sets $units.
 compile_separately() {
   build separate peerq_wire_generated
-  objects=$(ninja -C "$tree" -t inputs $separate_targets | grep '\.o$' | grep "$@")
+  objects=$(ninja -C "$tree" -t targets all | sed -n 's/\.o: .*/.o/p' | grep "$@")
   units=$(echo "$objects" | wc -l)
   $with_huge_pages ninja -C "$tree" -j "$jobs" -k 0 $objects
 }

@@ -2,7 +2,6 @@
 
 soak_table=$root/tests/soak/programs.txt
 released_commits="fba3c0e c47ddd2 a7d0634"
-separate_targets="all peerq_soak peerq_headers peerq_other_sources"
 
 soak_names() { sed -n 's/^\([a-z]*\) *|.*/\1/p' "$soak_table"; }
 
@@ -141,7 +140,7 @@ soak_matrix() {
 soak_separate() {
   began=$(date +%s)
   need bench examples mqtt clang
-  build separate $separate_targets
+  build separate all peerq_soak peerq_headers peerq_other_sources
   units=$(grep -c '"file":' "$(tree_of separate)/compile_commands.json")
   echo "separate: units $units violations 0 seed 0 seconds $(($(date +%s) - began))"
 }
