@@ -464,6 +464,7 @@ full_peer() {
     cat /dev/zero >c.disk/filler 2>/dev/null || true
     for _ in $(seq "$1"); do expect 0 'sent 1' at a send orders --file body; done
     soon 0 '/c has a full disk; free space' at b cluster status
+    soon 0 '/c  *1  *[01]  *[0-9]* [KM]iB (full) ' at b cluster status
   }
   fill 20
   soon 0 'this peer has a full disk; free space' cat c.log
