@@ -184,7 +184,7 @@ struct PageRequest {
   withoutPayload @4 :Bool;
   hasState @5 :Bool;
   state @6 :UInt8;  # As in MessageInfo.
-  scan @7 :UInt8;  # engine::LaneScan. Only with feature bit 8.
+  scan @7 :UInt8;  # engine::LaneScan. Only with feature bit 10.
   part @8 :UInt8;
 }
 

@@ -27,8 +27,7 @@ static_assert((feature_rival_login & port::features_supported) == 0);
 
 /// Feature bit: the server reads the list of numbered queue options, and refuses those that it does not know.
 /// An update from a client without this bit leaves those options as they are.
-/// Such a server also knows topics, `engine::CancelRunning`, the deduplication ids of schedules,
-/// `engine::LaneScan` and `engine::ResolveDeadLetters`.
+/// Such a server also knows topics, `engine::CancelRunning`, and the deduplication ids of schedules.
 inline constexpr std::uint64_t feature_numbered_options = 256;
 static_assert((feature_numbered_options & port::features_supported) == 0);
 
@@ -36,6 +35,11 @@ static_assert((feature_numbered_options & port::features_supported) == 0);
 /// would drop the connection.
 inline constexpr std::uint64_t feature_monitoring = 512;
 static_assert((feature_monitoring & port::features_supported) == 0);
+
+/// Feature bit: the server knows `engine::LaneScan`, which others would ignore, and
+/// `engine::ResolveDeadLetters`.
+inline constexpr std::uint64_t feature_dead_letter_search = 1024;
+static_assert((feature_dead_letter_search & port::features_supported) == 0);
 
 /// The number in a `CancelCall` with which a peer starts over on a connection whose calls are all answered.
 /// The server then treats the next calls as those of a new connection. No forwarded call has this number.

@@ -308,7 +308,7 @@ TEST_CASE("S107 S108 an older server or peer gives not_supported") {
   SimulatedServer served;
   const Queues queues(served.node);
   queues.fail("a");
-  served.wire->hidden_features = remote::feature_numbered_options;
+  served.wire->hidden_features = remote::feature_dead_letter_search;
   Client client = connect_client(served.simulation, served.wire, served.addresses);
   const Queue old = client.open_queue("failed").value();
   CHECK(search_dead_letters(old).error() == errc::not_supported);

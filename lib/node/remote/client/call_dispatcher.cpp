@@ -250,7 +250,8 @@ Error CallDispatcher::check_features(const PendingCall& call, const ClientLink& 
   const Request& request = *call.request;
   if ((link.features & feature_numbered_options) == 0 && asks_about_topics(request))
     return {errc::not_supported, "topics need an upgrade of the server and of every peer"};
-  if ((link.features & feature_numbered_options) == 0 && node::scans_lanes(request))
+  if ((link.features & feature_dead_letter_search) == 0 &&
+      (node::scans_lanes(request) || node::holds<engine::ResolveDeadLetters>(request)))
     return {errc::not_supported, "searching dead letters needs an upgrade of the server and of every peer"};
   if ((link.features & port::feature_shards) == 0 && needs_shards(request)) return lacks_shards(request);
   if ((link.features & port::feature_shard_recovery) == 0 && request.kind == node::Kind::command &&
