@@ -135,6 +135,7 @@ changing() {
   set -- $ids
   expect 0 '^deleted 2 of 2 dead letters$' peerq dead-letter delete failed --id "$1,$3" "$1" --yes
   bodies 'b1 c2' list failed
+  expect 6 'for 2 of 3 ids' peerq dead-letter list failed --id $ids
   expect 6 'for 2 of 3 ids' peerq dead-letter delete failed --id "$ids" --yes
   peerq send failed direct >/dev/null
   expect 0 '^deleted 1 of 1 ' peerq dead-letter delete failed --all --yes

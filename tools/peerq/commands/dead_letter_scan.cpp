@@ -160,7 +160,7 @@ void DeadLetterScan::select_group(const std::string& reason_id) {
     }
   }
   std::string text =
-      fmt::format("no dead letter in queue {} matches with reason id {}", queue_.name(), reason_id);
+      fmt::format("queue {} has no matching dead letter with reason id {}", queue_.name(), reason_id);
   if (counts.other != 0) {
     text =
         fmt::format("reason id {} is not among the most frequent in queue {}; narrow the search with --text",

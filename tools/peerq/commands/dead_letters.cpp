@@ -27,6 +27,14 @@ std::string no_dead_letters_text(const Queue& queue, const DeadLetterArguments& 
                      wanted.flags.any_given() ? " that match" : "");
 }
 
+void check_ids_were_found(const Queue& queue, const DeadLetterFilter& filter, std::uint64_t found) {
+  if (!filter.ids || found >= filter.ids->size()) return;
+  const std::size_t given = filter.ids->size();
+  const std::string text = fmt::format("queue {} has no matching dead letter for {} of {}", queue.name(),
+                                       given - found, count_with_noun(given, "id"));
+  throw Failure{{errc::message_not_found, text}};
+}
+
 /// Such as "rejected: card declined".
 std::string cause_with_reason(FailureCause cause, const std::string& reason) {
   return fmt::format("{}{}{}", name_of(cause), reason.empty() ? "" : ": ", reason);
@@ -102,16 +110,17 @@ void list_dead_letters(const Common& common, const Queue& queue, const DeadLette
   if (wanted.count == 0) refuse_usage("--count must be at least 1");
   DeadLetterScan scan(common, queue, wanted.flags);
   DeadLetterTable table;
-  bool found_any = false;
+  std::uint64_t found = 0;
   const auto print_page = [&](const std::vector<MessageSummary>& messages) {
-    found_any = true;
+    found += messages.size();
     if (!common.json) return table.print_page(messages);
     for (const MessageSummary& message : messages)
       print(common, summary_as_json(message, {.split_attributes = true}));
   };
   const bool is_complete = scan.search(wanted.all ? UINT64_MAX : wanted.count, print_page);
   scan.check_interrupt();
-  if (!found_any) hint_on_terminal(common, no_dead_letters_text(queue, wanted));
+  if (is_complete) check_ids_were_found(queue, scan.filter(), found);
+  if (found == 0) hint_on_terminal(common, no_dead_letters_text(queue, wanted));
   if (!is_complete) hint_on_terminal(common, "These are the newest. Use --count or --all to look for more.");
 }
 
@@ -212,7 +221,7 @@ void confirm_bulk_action(const Common& common, const Queue& queue, const BulkAct
 void change_dead_letters(const Common& common, const Queue& queue, const DeadLetterArguments& wanted,
                          const BulkAction& action) {
   if (wanted.all == wanted.flags.any_given())
-    refuse_usage("give either a filter, such as --reason-id, --text or --id, or --all");
+    refuse_usage("give either a filter, such as --reason-id, --text or --id, or --all, but not both");
   if (!wanted.dry_run && !common.yes && !asks_for_confirmation(common)) {
     refuse_usage(
         fmt::format("there is no terminal to confirm on; add --yes to {} the dead letters, "
@@ -233,11 +242,7 @@ void change_dead_letters(const Common& common, const Queue& queue, const DeadLet
     BulkChange change(common, queue, action, counts.matched);
     change.run({.filter = scan.filter(), .cursor = counts.progress.snapshot, .target = wanted.target});
   }
-  if (const auto& ids = scan.filter().ids; ids && counts.matched < ids->size()) {
-    throw Failure{{errc::message_not_found,
-                   fmt::format("queue {} has no matching dead letter for {} of {}", queue.name(),
-                               ids->size() - counts.matched, count_with_noun(ids->size(), "id"))}};
-  }
+  check_ids_were_found(queue, scan.filter(), counts.matched);
 }
 
 struct DeadLetterCommand {
