@@ -162,7 +162,7 @@ class DeadLetters(BrowserTest):
         self.make("jobs", "broken", "leased", "gone", "retried", "deleted")
         self.open("dead-letters/jobs-failed")
         self.find("td [type=checkbox]").send_keys(Keys.SPACE)
-        self.find("button", "Delete 1 selected").send_keys(Keys.ENTER)
+        self.find("button", "Delete selected").send_keys(Keys.ENTER)
         self.find("dialog button", "Delete 1 message").send_keys(Keys.ENTER)
         self.find("dialog button", "Close").send_keys(Keys.ENTER)
         self.expect("td code", ["retried", "gone", "leased"])

@@ -158,6 +158,7 @@ unsigned status_for(errc code) {
   switch (code) {
     case errc::invalid_argument:
     case errc::invalid_name:
+    case errc::batch_too_large:
     case errc::not_supported: return 400;
     case errc::auth_required:
     case errc::auth_failed: return 401;

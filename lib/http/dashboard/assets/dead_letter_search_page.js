@@ -22,9 +22,9 @@ function attributeFilter(search) {
 }
 
 const SEARCHES = [
-  { by: "text", title: "Text", hint: "Body, reason or attribute value", filter: (text) => ({ text }) },
-  { by: "attribute", title: "Attribute", hint: "name=value, or a name", filter: attributeFilter },
-  { by: "id", title: "Id", hint: "Message id or SQS MessageId", filter: (ids) => ({ ids }) },
+  { by: "text", title: "Text", hint: "Body or reason", filter: (text) => ({ text }) },
+  { by: "attribute", title: "Attribute", hint: "name=value", filter: attributeFilter },
+  { by: "id", title: "Id", hint: "peerq or SQS id", filter: (ids) => ({ ids }) },
 ];
 
 const searchBy = (by) => SEARCHES.find((candidate) => candidate.by === by) ?? SEARCHES[0];
@@ -233,16 +233,24 @@ class Results {
         this.#reasonsShown < REASONS_SHOWN_MAX && button("Show more", showMore)));
   }
 
-  #messageActions() {
+  #messagesTitle() {
     const { size } = this.#selected;
-    const scope = size > 0 ? `${count(size)} selected` : "all";
-    const filter = size > 0 ? { ids: [...this.#selected].join() } : this.#group;
     const clear = () => {
       this.#selected.clear();
       this.#show();
     };
+    if (size > 0) return h("h2", {}, `${count(size)} selected`, button("Clear", clear, "plain"));
+    const total = this.#countOf(this.#group);
+    const title = total === "0+" ? "Messages" : `${total} ${total === "1" ? "message" : "messages"}`;
+    return h("h2", {}, title,
+      this.#page.messages.length > 1 && h("small", { class: "muted" }, " newest first"));
+  }
+
+  #messageActions() {
+    const { size } = this.#selected;
+    const scope = size > 0 ? "selected" : "all";
+    const filter = size > 0 ? { ids: [...this.#selected].join() } : this.#group;
     return h("div", { class: "actions" },
-      size > 0 && button("Clear", clear, "plain"),
       button(`Retry ${scope}`, () => this.#change(RETRY, filter), "primary"),
       button(`Delete ${scope}`, () => this.#change(DELETE, filter), "risky"));
   }
@@ -275,11 +283,8 @@ class Results {
 
   #messagesCard() {
     const { messages, state, progress } = this.#page;
-    const total = this.#countOf(this.#group);
-    const title = total === "0+" ? "Messages" : `${total} ${total === "1" ? "message" : "messages"}`;
     return card("messages",
-      heading(h("h2", {}, title, messages.length > 1 && h("small", { class: "muted" }, " newest first")),
-        this.#queue.may_manage && messages.length > 0 && this.#messageActions()),
+      heading(this.#messagesTitle(), this.#queue.may_manage && messages.length > 0 && this.#messageActions()),
       this.#group && h("p", { class: "chosen" }, "Only ", h("b", {}, reasonOf(this.#group)), " · ",
         h("a", { href: urlWith({ ...NO_GROUP, message: null }) }, "Show all reasons")),
       messages.length > 0 ? this.#messageTable(messages) : this.#nothingListed(),
