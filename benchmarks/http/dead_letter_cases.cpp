@@ -29,9 +29,11 @@ class DeadLetterNode {
       : open_({.parent = settings.data, .name = "dead-letters"}),
         source_(open_.node().create_queue("payments", {.dead_letter_queue = "failed"}).value()),
         server_(HttpServer::start(open_.node(), {"http://127.0.0.1:0"}, {.insecure = true}).value()) {
-    std::vector<Message> messages(dead_letter_count);
-    for (std::size_t i = 0; i < messages.size(); ++i) messages[i].body = fmt::format("order {:<94}", i);
-    source_.send_all(messages).value();
+    std::vector<Message> batch(limits::batch_max);
+    for (std::size_t sent = 0; sent < dead_letter_count; sent += batch.size()) {
+      for (std::size_t i = 0; i < batch.size(); ++i) batch[i].body = fmt::format("order {:<94}", sent + i);
+      source_.send_all(batch).value();
+    }
     reject_all();
   }
 
