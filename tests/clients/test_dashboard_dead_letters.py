@@ -10,7 +10,10 @@ REASONS = ("order {}: card declined", "order {}: HTTP 503 from the gateway", "un
 
 def fail_for_three_reasons(server, queue, count):
     """Makes dead letters in runs of 1,000, whose reasons take turns."""
-    server.tool("queue", "create", queue, "--dead-letter-queue", f"{queue}-failed")
+    # The tool rejects one message at a time, which must not wait for the disk.
+    server.tool("queue", "create", f"{queue}-failed", "--durability", "interval")
+    server.tool("queue", "create", queue, "--durability", "interval",
+                "--dead-letter-queue", f"{queue}-failed")
     server.tool("send", queue, input="".join(f'{{"order":{number}}}\n' for number in range(count)))
     for run in range(count // 1000):
         reject(server, queue, REASONS[run % 3].format(4000 + run))
