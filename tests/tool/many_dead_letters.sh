@@ -248,7 +248,7 @@ rights() {
   expect 4 manage as_ann delete failed --all --yes
   peerq user grant ann failed manage >/dev/null
   expect 0 '^retried 3 of 3 ' as_ann retry failed --text 503 --yes
-  expect 0 '^1$' grep -c 'audit: user "ann": retry .*queue "failed".*: ok' log
+  expect 0 '^1$' grep -c 'audit: user "ann": retry .*queue "failed".*: started' log
 }
 
 "$step"

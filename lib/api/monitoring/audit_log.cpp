@@ -252,6 +252,8 @@ class AuditRecord {
   static std::string result_of(const node::CommandRequest& request) {
     if (request.error == errc::permission_denied) return "denied";
     if (request.error != errc::ok) return fmt::format("may have happened ({})", name_of(request.error.code));
+    // Only the caller knows how many batches will follow.
+    if (node::holds<engine::ResolveDeadLetters>(request)) return "started";
     std::uint64_t count = request.reply.count;
     if (node::holds<engine::Cancel, engine::CancelRunning>(request)) {
       for (const engine::ItemReply& item : request.reply.items)

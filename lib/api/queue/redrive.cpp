@@ -82,7 +82,7 @@ Result<QueueId> detail::find_redrive_target(const QueueHandle& queue, const std:
   if ((found->options.type == QueueType::fifo) != queue.fifo) {
     return Error(errc::invalid_argument, "target queue \"" + name + "\" must be a " +
                                              (queue.fifo ? "FIFO" : "standard") +
-                                             " queue like the one that is redriven");
+                                             " queue like the dead-letter queue");
   }
   return found->id;
 }

@@ -299,7 +299,7 @@ TEST_CASE("S107 S108 a bulk action needs its rights, and writes one audit line")
   const std::string by_ann = R"(audit: user "ann": )";
   const Texts expected{
       by_ann + R"(retry dead letters of queue "failed" in queue "jobs", selecting "all": denied)",
-      by_ann + R"(retry dead letters of queue "failed", selecting "reason 'bad', text '\x22\x0a'": ok)",
+      by_ann + R"(retry dead letters of queue "failed", selecting "reason 'bad', text '\x22\x0a'": started)",
       by_ann + R"(delete dead letters of queue "failed", selecting "all": denied)"};
   CHECK(lines == expected);
 }
