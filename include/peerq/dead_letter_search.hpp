@@ -96,8 +96,8 @@ struct DeadLetterCounts {
   std::vector<DeadLetterGroup> groups = {};
   /// The dead letters that match the filter.
   std::uint64_t matched = 0;
-  /// Those of them that `groups` does not count, because there are too many reasons. Rare reasons give way to
-  /// frequent ones, so unless this is 0, the count of a group is a lower bound.
+  /// Those of them that `groups` does not count, because there are too many reasons. Frequent reasons replace
+  /// rare ones, so unless this is 0, the count of a group is a lower bound.
   std::uint64_t other = 0;
   DeadLetterProgress progress = {};
 };

@@ -50,8 +50,8 @@ void DeadLetterFlags::add_to(CLI::App& command) {
   take_word(add("--cause", cause_, "It failed for this cause"), detail::enum_words(FailureCause::attempts));
   add("--from", source_, "This queue dead-lettered it")->type_name("QUEUE");
   add("--text", text_,
-      "This occurs in its body, reason, subject, group, correlation id or an attribute's value, or is its id; "
-      "the case of ASCII letters is ignored");
+      "This occurs in its body, reason, subject, group, correlation id or an attribute's value, or is its "
+      "id; the case of ASCII letters is ignored");
   add("-a,--attribute", attribute_, "It has this attribute")->type_name("KEY[=VALUE]");
   id_option_ =
       add("--id", ids_, "It has one of these ids or SQS MessageIds")->type_name("ID")->default_str("");
