@@ -83,7 +83,8 @@ class BulkStep {
           letters.push_back(std::move(**letter));
         }
       }
-      // The order between parts matters only if they all move their messages to one target.
+      // Without a target, each part has its own destinations, so larger batches are worth more than the order
+      // between the parts.
       if (target_ == QueueId()) std::ranges::stable_sort(letters, {}, &detail::ScannedLetter::part);
       if (Error error = resolve(letters); error != errc::ok) return error;
       cursor_.lanes = scan_.cursor().lanes;
@@ -109,8 +110,9 @@ class BulkStep {
         pause_for(limits::redrive_pause);
       } else {
         const std::string& name = target_ == QueueId() ? letters.front().source : options_.target;
-        return {errc::queue_full,
-                "queue \"" + name + "\" is full or unavailable; try again when it has room"};
+        return {errc::queue_full, "queue \"" + name +
+                                      "\" is full or unavailable, or earlier retries still wait for another "
+                                      "queue; try again when there is room"};
       }
     }
     return {};

@@ -4,6 +4,7 @@
 #include <array>
 #include <charconv>
 #include <type_traits>
+#include <utility>
 
 #include "peerq/base/limits.hpp"
 #include "peerq/engine/commands/partition.hpp"
@@ -62,6 +63,11 @@ std::optional<ScanCursor> ScanCursor::parse(std::string_view text) {
   if (cursor.text() != text) return std::nullopt;
   const auto is_valid = [](const Lane& lane) { return lane.position <= lane.end.number(); };
   if (!std::ranges::all_of(cursor.lanes, is_valid)) return std::nullopt;
+  // A repeated lane would multiply the work of a step.
+  const auto is_out_of_order = [](const Lane& first, const Lane& second) {
+    return std::pair(first.part, first.end.lane()) >= std::pair(second.part, second.end.lane());
+  };
+  if (std::ranges::adjacent_find(cursor.lanes, is_out_of_order) != cursor.lanes.end()) return std::nullopt;
   return cursor;
 }
 

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "api/dead_letters/cursor.hpp"
 #include "peerq/testkit/cluster.hpp"
 #include "peerq/testkit/node.hpp"
 #include "remote/forwarding.hpp"
@@ -135,6 +136,9 @@ TEST_CASE("S107 S108 a bad filter or cursor is refused, and deletes nothing") {
                                      {.filter = {.attribute_value = "a"}, .cursor = cursor},
                                      {.filter = {.text = longest + "x"}, .cursor = cursor}};
   for (std::size_t size = 0; size < cursor.size(); ++size) bad.push_back({.cursor = cursor.substr(0, size)});
+  auto repeated = peerq::detail::ScanCursor::parse(cursor).value();
+  repeated.lanes.push_back(repeated.lanes.front());
+  bad.push_back({.cursor = repeated.text()});
   for (const DeadLetterOptions& options : bad)
     CHECK(delete_dead_letters(queues.failed, options).error() == errc::invalid_argument);
   CHECK(queues.find({.text = longest}).empty());
@@ -253,6 +257,18 @@ TEST_CASE("S108 a message that is in flight or has lost its source stays, and co
   const DeadLetterChanges moved = queues.finish(retry_dead_letters, {.target = "other"});
   CHECK((moved.done == 2 && moved.failed == 1 && moved.last_error == errc::lease_held));
   CHECK(other.statistics().value().ready == 2);
+}
+
+TEST_CASE("S82 S108 a retry is refused if its messages cannot reach the target") {
+  testkit::SimCluster cluster({.full_stack = true});
+  start_peers(cluster);
+  const Queues queues(cluster.node(0));
+  REQUIRE(cluster.node(0).create_queue("local", {.durability = Durability::memory}));
+  queues.fail_many(2);
+  const std::string cursor = queues.snapshot();
+  CHECK(retry_dead_letters(queues.failed, {.cursor = cursor, .target = "local"}).error() ==
+        errc::invalid_argument);
+  CHECK(queues.finish(retry_dead_letters, {.cursor = cursor, .target = "jobs"}).done == 2);
 }
 
 TEST_CASE("S108 a retry continues from its cursor after the leader has lost power") {

@@ -15,6 +15,7 @@
 #include "peerq/engine/commands/topic_rules.hpp"
 #include "peerq/engine/rows/message_past.hpp"
 #include "peerq/engine/wording.hpp"
+#include "shard/placement.hpp"
 #include "shard/publishes.hpp"
 #include "shard/shard_runner.hpp"
 #include "shard/time/schedule_resolver.hpp"
@@ -213,6 +214,16 @@ Error check_names_no_topic(const CatalogView& catalog, const CommandRequest& com
   return {};
 }
 
+/// A bulk retry counts a message when its transfer starts, so it would not learn of a later refusal (S108).
+Error check_reaches_target(const Context& context, const ShardRunner& shard, const CommandRequest& command) {
+  const QueuePlace* const target = shard.view.catalog().find_part(redrive_target(command));
+  if (target == nullptr || Placement(context, shard.view).reaches(shard.replica, *target)) return {};
+  return {errc::invalid_argument,
+          fmt::format("dead letters cannot move to queue \"{}\"; in a cluster, both queues must be "
+                      "replicated, or have the same home",
+                      target->name)};
+}
+
 /// The leases are counted only while the budget limits them.
 Error check_leases(ShardRunner& shard, const ReceiveRequest& receive) {
   if (receive.erase || !shard.services.storage.limits_leases()) return {};
@@ -303,8 +314,9 @@ void name_redrive_target(const CatalogView& catalog, port::Answer& answer) {
 void show_source_queues(const CatalogView& catalog, QueryRequest& query) {
   for (engine::MessageInfo& message : query.answer.page->messages) {
     QueueId& source = message.note.source;
-    const bool is_missing = scans_lanes(query) && source != QueueId() && catalog.find_part(source) == nullptr;
-    source = is_missing ? engine::missing_source : catalog.queue_of(source);
+    const bool is_deleted =
+        source == engine::missing_source || (source != QueueId() && catalog.has_deleted(source));
+    source = is_deleted && scans_lanes(query) ? engine::missing_source : catalog.queue_of(source);
   }
 }
 
@@ -483,6 +495,8 @@ std::optional<Error> Admission::admit_command(const RequestPointer& request) {
     bytes = schedule->item.payload.size() + 1024;
   } else if (holds<engine::Arrive>(command)) {
     if (Error error = shard_.replica.check_room(bytes); error != errc::ok) return error;
+  } else if (holds<engine::ResolveDeadLetters>(command)) {
+    if (Error error = check_reaches_target(context_, shard_, command); error != errc::ok) return error;
   } else if (adds_note(command)) {
     bytes += note_bytes;
     if (Error error = shard_.replica.check_budget(Growth::notes, bytes); error != errc::ok) return error;
