@@ -180,7 +180,7 @@ class DeadLetters(BrowserTest):
         self.find("dialog [role=alert]", "nowhere")
         self.find("[name=target]").clear()
         self.find("dialog button", "Retry 3 messages").click()
-        self.find("dialog", "Retried 1 of 3 messages. 1 message had already left the queue.")
+        self.find("dialog", "Retried 1 of 3 messages. 1 other message could no longer be found.")
         self.find("dialog [role=alert]", "1 message stayed here")
         self.screenshot("outcome")
         self.find("dialog button", "Close").click()

@@ -120,6 +120,7 @@ showing() {
   expect 0 'Z  orders  2  *rejected: declined  hat$' peerq dead-letter list failed
   for command in list peek; do expect 0 'Z  2  ' peerq $command failed; done
   expect 0 '^receives_before_death  *2$' peerq get failed "$id"
+  expect 0 '^receives  *0$' peerq get failed "$id"
   expect 0 '^attributes  *{"color":"red"}$' peerq get failed "$id"
   expect 0 '"peerq.subject":"paid"}.*"receives":0,.*"receives_before_death":2,' peerq --json get failed "$id"
 }
@@ -207,7 +208,7 @@ confirming() {
   dead 'order 4713: HTTP 503' later
   echo y >&3
   ends_with 0
-  expect 0 'retried 2 of 3 dead letters, 1 already gone' cat report
+  expect 0 'retried 2 of 3 dead letters, 1 no longer found' cat report
   bodies 'b1 later' list failed
 }
 

@@ -183,7 +183,7 @@ class BulkChange {
     std::string text = fmt::format("{} {} of {}", action_.participle, changes_.done,
                                    count_with_noun(matched_, "dead letter"));
     const std::uint64_t seen = changes_.done + changes_.failed;
-    if (finished && seen < matched_) text += fmt::format(", {} already gone", matched_ - seen);
+    if (finished && seen < matched_) text += fmt::format(", {} no longer found", matched_ - seen);
     say(common_, text,
         {{"queue", queue_.name()},
          {"matched", matched_},

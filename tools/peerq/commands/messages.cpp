@@ -200,8 +200,6 @@ void get_message(const Common& common, const Queue& queue, const BrowseArguments
   if (!common.json) {
     for (const char* key : {"sent_at_ms", "due_at_ms", "expires_at_ms", "first_sent_at_ms"})
       fields.erase(key);
-    // Beside the receives in its source queue, a 0 for the dead-letter queue would only mislead.
-    if (message.is_dead_letter && message.receive_count == 0) fields.erase("receives");
     if (fields.contains("failures")) fields["failures"] = failure_in_brief(message.failure);
   }
   if (!wanted.pretty || !fields.contains("body")) return print(common, fields);

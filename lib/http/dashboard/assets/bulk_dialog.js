@@ -17,7 +17,7 @@ export const DELETE = {
 
 // A step that fails with one of these has changed nothing. After any other error, that is unknown.
 const REFUSALS = ["invalid_argument", "invalid_name", "not_supported", "permission_denied", "auth_required",
-                  "queue_not_found", "storage_full", "limit_exceeded"];
+                  "queue_not_found", "storage_full", "limit_exceeded", "cross_shard"];
 
 export const reasonOf = ({ reason }) => (reason ? visible(reason) : "No reason given");
 
@@ -186,7 +186,7 @@ class BulkDialog {
     return [
       statusLine(h("b", {}, this.#summary()),
         rest > 0 && !this.#cursor && !this.#isUncertain &&
-          ` ${plural(rest, "message")} had already left the queue.`),
+          ` ${plural(rest, "other message")} could no longer be found.`),
       failed > 0 && notice("warn", `${plural(failed, "message")} stayed here: ${last_error?.message}`),
       this.#error && notice("bad", this.#error.message),
       buttonRow(exitButton("Close", () => this.#dialog.close()),
