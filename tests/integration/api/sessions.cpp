@@ -84,7 +84,7 @@ TEST_CASE("api sessions: a killed sender resumes its session without duplicates 
     const auto session = node.open_session().value();
     const SessionId id = session.id();
     bool told = ::write(pipe[1], &id, sizeof id) == sizeof id;
-    for (std::uint64_t number = 1; told; ++number) {
+    for (std::uint64_t number = 1; told && number <= 900; ++number) {
       if (!queue.in(session.request(number)).send(std::to_string(number))) break;
       told = ::write(pipe[1], &number, sizeof number) == sizeof number;
     }
@@ -99,11 +99,13 @@ TEST_CASE("api sessions: a killed sender resumes its session without duplicates 
   ::kill(child, SIGKILL);
   int status = 0;
   REQUIRE(::waitpid(child, &status, 0) == child);
+  // The sender may have run far ahead of this process.
+  for (std::uint64_t later = 0; ::read(pipe[0], &later, sizeof later) == sizeof later;) acknowledged = later;
   ::close(pipe[0]);
   auto node = Node::open(options).value();
   auto queue = node.open_queue("q").value();
   const auto session = node.open_session(id).value();
-  // What is not known is made again, far beyond what was acknowledged.
+  // Repeat the last sends, and continue past the one whose outcome is unknown.
   for (std::uint64_t number = acknowledged - 20; number <= acknowledged + 100; ++number) {
     REQUIRE(queue.in(session.request(number)).send(std::to_string(number)));
   }
