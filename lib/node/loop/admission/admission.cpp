@@ -314,8 +314,7 @@ void name_redrive_target(const CatalogView& catalog, port::Answer& answer) {
 void show_source_queues(const CatalogView& catalog, QueryRequest& query) {
   for (engine::MessageInfo& message : query.answer.page->messages) {
     QueueId& source = message.note.source;
-    const bool is_deleted =
-        source == engine::missing_source || (source != QueueId() && catalog.has_deleted(source));
+    const bool is_deleted = source != QueueId() && catalog.has_deleted(source);
     source = is_deleted && scans_lanes(query) ? engine::missing_source : catalog.queue_of(source);
   }
 }
