@@ -23,6 +23,8 @@ namespace peerq::storage {
 
 namespace {
 
+constexpr std::uintptr_t memory_page_min = 4096;
+
 /// Brings the range into memory, and returns false if a part of it cannot be read. The answer holds until the
 /// system evicts the pages. Touching a page that the disk fails to deliver would raise SIGBUS, and a library
 /// must not install a handler for that.
@@ -30,11 +32,10 @@ namespace {
 /// A futex wait makes the kernel read one word and report a fault as EFAULT. It returns at once, because the
 /// word differs or the timeout is zero. Unlike MADV_POPULATE_READ, this works before Linux 5.14.
 bool is_memory_readable(const void* start, std::size_t size) noexcept {
-  constexpr std::uintptr_t page_size_min = 4096;
   constexpr std::uint32_t unlikely_word = 0x9e3779b9;
   const timespec no_wait{};
   const auto begin = reinterpret_cast<std::uintptr_t>(start);
-  for (std::uintptr_t at = begin; at < begin + size; at += page_size_min - at % page_size_min) {
+  for (std::uintptr_t at = begin; at < begin + size; at += memory_page_min - at % memory_page_min) {
     const std::uintptr_t word = at - at % sizeof(unlikely_word);
     if (::syscall(SYS_futex, word, FUTEX_WAIT_PRIVATE, unlikely_word, &no_wait) != 0 && errno == EFAULT)
       return false;
@@ -121,9 +122,10 @@ Result<void> PageGuard::load_pages(std::uint64_t first, std::uint64_t count) con
 }
 
 Result<void> PageGuard::check_value(Bytes value) const {
-  // A small value lies on its leaf. The smallest page that LMDB creates holds this much with any key.
-  constexpr std::size_t inline_size = 1024;
-  if (value.size() <= inline_size || is_memory_readable(value.data(), value.size())) return {};
+  // A value on overflow pages begins right after a page's header. Any other lies on its leaf, which LMDB has
+  // just read, and needs no system call.
+  const auto offset = reinterpret_cast<std::uintptr_t>(value.data()) % memory_page_min;
+  if (offset != page_header_size || is_memory_readable(value.data(), value.size())) return {};
   return Error(errc::corrupt, fmt::format("{}: a page {}", path_, page_io_fault));
 }
 
