@@ -25,7 +25,7 @@ class UniqueFunction<R(Arguments...)> {
     requires(!std::is_same_v<std::decay_t<F>, UniqueFunction> && std::is_invocable_r_v<R, F&, Arguments...>)
   // Implicit, as in std::function. The constraint keeps it from hiding the move constructor.
   // NOLINTNEXTLINE(google-explicit-constructor, bugprone-forwarding-reference-overload)
-  UniqueFunction(F&& f) : callable_(std::make_unique<Holder<std::decay_t<F>>>(std::forward<F>(f))) {}
+  UniqueFunction(F&& f) : callable_(new Holder<std::decay_t<F>>(std::forward<F>(f))) {}
 
   explicit operator bool() const noexcept { return callable_ != nullptr; }
 
@@ -47,6 +47,7 @@ class UniqueFunction<R(Arguments...)> {
     F function;
   };
 
+  // Not made by make_unique, which would compile another unique_ptr for every type of callable.
   std::unique_ptr<Base> callable_;
 };
 
