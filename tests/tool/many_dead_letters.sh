@@ -233,6 +233,8 @@ interrupting() {
   kill -INT $other
   ends_with 1
   expect 0 '^retried 203 of 300 dead letters$' cat report
+  expect 1 'queue "orders" is full' timeout 20 "$tool" --timeout 2s dead-letter retry failed --all --yes
+  grep -qx 'retried 0 of 97 dead letters' output || fail "the retry reported $(cat output)"
   peerq queue update orders --max-messages none >/dev/null
   expect 0 '^retried 97 of 97 ' peerq dead-letter retry failed --all --yes
   bodies "$(seq -s' ' 4 300)" list orders

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <chrono>
 #include <iostream>
 
 #include "tools/peerq/commands/dead_letter_scan.hpp"
@@ -159,7 +160,9 @@ class BulkChange {
 
  private:
   Result<void> run_steps(DeadLetterOptions options) {
+    using Clock = std::chrono::steady_clock;
     bool has_waited = false;
+    Clock::time_point last_progress = Clock::now();
     while (changes_.done + changes_.failed < matched_ && !options.cursor.empty()) {
       if (was_interrupted())
         return Error(errc::cancelled, "interrupted; the others stay in queue " + queue_.name());
@@ -168,7 +171,8 @@ class BulkChange {
       if (step) {
         changes_ = std::move(*step);
         options.cursor = changes_.progress.next;
-      } else if (step.error() != errc::queue_full) {
+        last_progress = Clock::now();
+      } else if (step.error() != errc::queue_full || exceeds_timeout(Clock::now() - last_progress)) {
         return step.error();
       } else if (!std::exchange(has_waited, true)) {
         // The advice after the semicolon is to try again, which this loop does.
@@ -177,6 +181,10 @@ class BulkChange {
       }
     }
     return {};
+  }
+
+  bool exceeds_timeout(std::chrono::nanoseconds waited) const {
+    return common_.timeout && std::chrono::floor<std::chrono::milliseconds>(waited) >= *common_.timeout;
   }
 
   void print_counts(bool finished) const {
