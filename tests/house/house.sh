@@ -339,7 +339,7 @@ ten finds\nraft_half detect\nraft_half finds\nraft_whole finds\nraft_whole finds
 copy_run() {
   cp "$source_dir/run" .
   copy_tools
-  echo 'need() { :; }' >>tools/dev/packages.sh
+  echo 'need() { :; }; unpack_prometheus() { :; }' >>tools/dev/packages.sh
 }
 
 # The count of random steps comes before ctest's summary, and a run of all tests needs a million of them.
