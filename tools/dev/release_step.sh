@@ -157,9 +157,12 @@ make_bare_root() {
   tests/platforms/bare_root.sh make "$bare_root" "$1" "$(debian_archive)" ${2:-}
 }
 
-# Takes the packages that tests/platforms/image.sh has made.
-install_packages_in_bare_root() {
+# Takes the packages that tests/platforms/image.sh has made. The wheel goes into a virtual environment, and
+# the Debian packages into a bare root.
+try_packages() {
   made=$(tree_of release)/platforms/image/packages
+  wheel=$(ls "$made"/*.whl)
+  PEERQ_TEST_WHEEL=$wheel /usr/bin/python3 -B tests/python/test_install.py Wheel
   make_bare_root "$(codename)"
   tests/packaging/debian_root.sh "$bare_root" "$made"
   remove_bare_root
