@@ -5,6 +5,7 @@
 
 #include "os/checksum/checksum.hpp"
 #include "peerq/base/plant.hpp"
+#include "peerq/engine/rows/tables.hpp"
 #include "storage/integrity/row_checksum.hpp"
 #include "storage/lmdb/page_meta.hpp"
 
