@@ -36,7 +36,8 @@ cmake -G Ninja -S "$source_dir" -B peerq $unoptimized -DCMAKE_INSTALL_LIBDIR=lib
   "-DPEERQ_RAFT_SOURCE=$work/sources/raft"
 cmake --build peerq
 cmake --install peerq --prefix "$work/prefix" >/dev/null
-"$source_dir/tests/house/symbols.sh" prefix/lib/libpeerq*.a
+# libpeerq_shm is empty, because that transport is part of the core.
+"$source_dir/tests/house/symbols.sh" $(find prefix/lib -name 'libpeerq*.a' ! -name libpeerq_shm.a)
 if nm -u prefix/lib/libpeerq.a | grep ' mdb_'; then fail "peerq would call the application's LMDB"; fi
 
 cmake -G Ninja -S "$here/other_boost" -B host $unoptimized "-DCMAKE_PREFIX_PATH=$work/prefix" \
