@@ -488,7 +488,8 @@ struct ModelCommands : ModelShard {
 
   /// min(cap, base*factor^(count-1))*(1-jitter*h) (S36); jitter and rounding are left open.
   void retry(const RetryPolicy& policy, ModelMessage& m) {
-    const double growth = std::pow(policy.factor_thousandths / 1000.0, m.receive_count - 1.0);
+    const double count = std::max<double>(m.receive_count, 1);
+    const double growth = std::pow(policy.factor_thousandths / 1000.0, count - 1);
     const double most = std::min<double>(policy.cap.count(), policy.base.count() * growth);
     const double least = most * (1000 - policy.jitter_thousandths) / 1000;
     if (least != std::floor(most))
