@@ -63,8 +63,8 @@ peerq_add_units(peerq_core node)
 peerq_add_units(peerq_core storage ${PEERQ_ADAPTER_OPTIONS}
   $<$<CXX_COMPILER_ID:GNU>:--param=inline-unit-growth=80>)
 add_subdirectory(adapters/wire)
-peerq_add_units(peerq_core cold ${PEERQ_COLD_OPTIONS})
 peerq_add_units(peerq_core bridge ${PEERQ_ADAPTER_OPTIONS}) # a program without a bridge does not link it
+peerq_add_units(peerq_core cold ${PEERQ_COLD_OPTIONS})
 peerq_use_library(peerq_core LMDB)
 target_link_libraries(peerq_core PRIVATE date::date-tz)
 
