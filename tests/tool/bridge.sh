@@ -68,6 +68,8 @@ mistakes() {
   expect 2 '--to-key-file needs --to-user' device bridge outbox --to "$hub" --to-key-file ann.key
   expect 2 'user ann needs --to-password-file' device bridge outbox --to "$hub" --to-user ann
   expect 2 'ann.key' device bridge outbox --to "$hub" --to-user ann --to-key-file ann.key
+  expect 2 '--to-ca-file hub.crt: No such file' \
+    timeout 20 "$tool" --dir device bridge outbox --to tls://127.0.0.1:1 --to-ca-file hub.crt
   expect 6 'outbx' device bridge outbx --to "$hub"
   expect 6 'no bridge' device bridge --status
   expect 0 '"receive_count":1,' device --json receive outbox

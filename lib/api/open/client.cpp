@@ -139,8 +139,11 @@ Error detail::check_client_options(const std::vector<std::string>& addresses, co
   const auto standard = prepare_addresses(addresses, options);
   if (!standard) return standard.error();
   for (const std::string& address : *standard) {
-    if (remote::transport_for(options.transports, address) == nullptr)
-      return {errc::invalid_argument, remote::no_transport_text(address)};
+    const auto transport = remote::transport_for(options.transports, address);
+    if (transport == nullptr) return {errc::invalid_argument, remote::no_transport_text(address)};
+    // This loads the TLS files. Other errors, such as a shortage of descriptors, may be temporary.
+    Error error = transport->own_identity(address).error();
+    if (error == errc::invalid_argument || error == errc::config_insecure) return error;
   }
   return {};
 }
