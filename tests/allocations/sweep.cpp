@@ -7,6 +7,8 @@
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
+#include <filesystem>
+#include <fstream>
 #include <set>
 
 #include "integration/support/child_process.hpp"
@@ -153,6 +155,8 @@ void AllocationTrial::close(QueueService& service) {
 }
 
 void AllocationTrial::check_directory() {
+  if (const std::string files = files_in_use(directory_); !files.empty())
+    violate(("files are still in use:\n" + files).c_str());
   auto node = Node::open({.data_dir = directory_});
   if (!node) violate("the directory does not open", node.error());
   std::set<const std::atomic<Fate>*> missing;
@@ -172,6 +176,22 @@ void AllocationTrial::check_directory() {
     }
     has_more = !received.empty();
   }
+}
+
+std::string files_in_use(const std::string& directory) {
+  const std::string prefix = std::filesystem::weakly_canonical(directory).string() + "/";
+  std::string files;
+  for (const auto& descriptor : std::filesystem::directory_iterator("/proc/self/fd")) {
+    std::error_code closed;
+    const std::string path = std::filesystem::read_symlink(descriptor, closed).string();
+    if (path.starts_with(prefix)) files += fmt::format("descriptor of {}\n", path);
+  }
+  std::ifstream maps("/proc/self/maps");
+  for (std::string line; std::getline(maps, line);) {
+    if (const std::size_t at = line.find(prefix); at != std::string::npos)
+      files += fmt::format("map of {}\n", line.substr(at));
+  }
+  return files;
 }
 
 std::string sweep_allocations(AllocationScenario scenario, std::int64_t failures, std::int64_t runs) {

@@ -95,7 +95,8 @@ class AllocationTrial {
   void check_readiness(const Node& node, const Queue& queue);
   void close(QueueService& service);
 
-  /// After the scenario: the directory opens, and has every message that was acknowledged and not deleted.
+  /// After the scenario: no file is still open. The directory opens, and has every message that was
+  /// acknowledged and not deleted.
   void check_directory();
 
  private:
@@ -117,6 +118,9 @@ class AllocationTrial {
   std::atomic<int> sent_{0};
   std::array<std::atomic<Fate>, messages_max> fates_{};
 };
+
+/// A line for each descriptor and each memory map that this process has of a file below the directory.
+std::string files_in_use(const std::string& directory);
 
 using AllocationScenario = void (*)(AllocationTrial&);
 

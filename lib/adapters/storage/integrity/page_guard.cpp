@@ -81,10 +81,10 @@ Error PageGuard::damaged(std::uint64_t number, const char* what) const {
 }
 
 Result<std::unique_ptr<PageGuard>> PageGuard::open(const std::string& path, std::size_t map_size) {
-  const int descriptor = os::open_file(path, O_RDONLY);
-  if (descriptor < 0 && errno == ENOENT) return std::unique_ptr<PageGuard>();
-  if (descriptor < 0) return read_error(errno, path);
-  std::unique_ptr<PageGuard> guard(new PageGuard(path, descriptor));
+  Descriptor file(os::open_file(path, O_RDONLY));
+  if (!file && errno == ENOENT) return std::unique_ptr<PageGuard>();
+  if (!file) return read_error(errno, path);
+  std::unique_ptr<PageGuard> guard(new PageGuard(path, std::move(file)));
   guard->planned_map_ = map_size;
   if (auto mapped = guard->map_file(); !mapped) return std::move(mapped).error();
   if (guard->file_size_ == 0) return std::unique_ptr<PageGuard>();
@@ -93,20 +93,19 @@ Result<std::unique_ptr<PageGuard>> PageGuard::open(const std::string& path, std:
 
 PageGuard::~PageGuard() {
   if (base_ != nullptr) munmap(const_cast<std::byte*>(base_), mapped_);
-  close(descriptor_);
 }
 
 /// Maps the file at its current size. The map may be longer, but must not be touched beyond the file's end.
 Result<void> PageGuard::map_file() {
   struct stat facts {};
-  if (fstat(descriptor_, &facts) != 0) return read_error(errno, path_);
+  if (fstat(descriptor_.number(), &facts) != 0) return read_error(errno, path_);
   file_size_ = static_cast<std::uint64_t>(facts.st_size);
   if (file_size_ <= mapped_) return {};
   const std::size_t size = file_size_ <= planned_map_
                                ? planned_map_
                                : (file_size_ + file_size_ / 2 + map_step) / map_step * map_step;
   if (base_ != nullptr) munmap(const_cast<std::byte*>(base_), mapped_);
-  void* base = mmap(nullptr, size, PROT_READ, MAP_SHARED | MAP_NORESERVE, descriptor_, 0);
+  void* base = mmap(nullptr, size, PROT_READ, MAP_SHARED | MAP_NORESERVE, descriptor_.number(), 0);
   base_ = base == MAP_FAILED ? nullptr : static_cast<const std::byte*>(base);
   mapped_ = base_ == nullptr ? 0 : size;
   if (base_ == nullptr) return read_error(errno, path_);

@@ -28,6 +28,7 @@
 #include <string>
 #include <vector>
 
+#include "os/descriptor.hpp"
 #include "peerq/base/bytes.hpp"
 #include "peerq/base/result.hpp"
 #include "storage/lmdb/page_meta.hpp"
@@ -98,7 +99,7 @@ class PageGuard {
   enum class Side : std::uint8_t { at, before };
   class Walk;
 
-  PageGuard(std::string path, int descriptor) : path_(std::move(path)), descriptor_(descriptor) {}
+  PageGuard(std::string path, os::Descriptor file) : path_(std::move(path)), descriptor_(std::move(file)) {}
 
   Result<void> map_file();
   Result<void> load_pages(std::uint64_t first, std::uint64_t count) const;
@@ -113,7 +114,7 @@ class PageGuard {
   Error damaged(std::uint64_t number, const char* what) const;
 
   std::string path_;
-  int descriptor_;
+  os::Descriptor descriptor_;
   /// Guards the members below.
   std::mutex mutex_;
   /// The current map and its size.

@@ -141,12 +141,16 @@ Result<std::unique_ptr<CommitCounter>> CommitCounter::map(const std::string& fol
   const std::string path = folder + "/lock.mdb";
   const Descriptor file(os::open_file(path, O_RDWR | O_CREAT));
   if (file.number() < 0) return read_error(errno, path);
+  std::unique_ptr<CommitCounter> counter(new CommitCounter);
   void* const start = mmap(nullptr, sizeof(Header), PROT_READ | PROT_WRITE, MAP_SHARED, file.number(), 0);
   if (start == MAP_FAILED) return read_error(errno, path);
-  return std::unique_ptr<CommitCounter>(new CommitCounter(static_cast<Header*>(start)));
+  counter->header_ = static_cast<Header*>(start);
+  return counter;
 }
 
-CommitCounter::~CommitCounter() { munmap(header_, sizeof(Header)); }
+CommitCounter::~CommitCounter() {
+  if (header_ != nullptr) munmap(header_, sizeof(Header));
+}
 
 bool CommitCounter::is_at(std::uint64_t commit) const noexcept {
   return header_->magic == Header::lmdb_magic && header_->last_commit.load() == commit;
@@ -162,16 +166,15 @@ Error lmdb_error(int code, std::string_view what) {
   return {code_of(code), fmt::format("{}: {}", what, code > 0 ? os::error_text(code) : mdb_strerror(code))};
 }
 
-LmdbEnvironment::LmdbEnvironment(MDB_env* environment, const Options& options)
+LmdbEnvironment::LmdbEnvironment(const Options& options)
     : keep_alive_(options.keep_alive),
-      environment_(environment),
       folder_(options.folder),
       process_(getpid()),
       names_(options.tables_max + main_table + 1) {}
 
 LmdbEnvironment::~LmdbEnvironment() {
   // In a fork the parent owns it: LMDB's lock file must not be touched from here.
-  if (process_ == getpid()) mdb_env_close(environment_);
+  if (environment_ != nullptr && process_ == getpid()) mdb_env_close(environment_);
 }
 
 Result<std::shared_ptr<LmdbEnvironment>> LmdbEnvironment::open(const Options& options) {
@@ -210,19 +213,18 @@ Result<std::shared_ptr<LmdbEnvironment>> LmdbEnvironment::join(const Options& op
 
 Result<std::shared_ptr<LmdbEnvironment>> LmdbEnvironment::open_with(const Options& options, unsigned flags) {
   if (auto supported = check_lmdb_version(); !supported) return std::move(supported).error();
-  MDB_env* environment = nullptr;
-  int code = mdb_env_create(&environment);
+  // The owner comes first. If a failed allocation leaked the environment, the directory would stay locked.
+  std::shared_ptr<LmdbEnvironment> opened(new LmdbEnvironment(options));
+  int code = mdb_env_create(&opened->environment_);
   if (code != 0) return lmdb_error(code, options.folder);
+  MDB_env* const environment = opened->environment_;
   mdb_env_set_maxdbs(environment, options.tables_max);
   mdb_env_set_maxreaders(environment, lmdb_readers_max);
   mdb_env_set_mapsize(environment, options.map_size);
   os::reserve_standard_descriptors();
   code = mdb_env_open(environment, options.folder.c_str(), MDB_NOTLS | flags, 0600);
-  if (code != 0) {
-    mdb_env_close(environment);
+  if (code != 0)
     return os::is_resource_error(code) ? read_error(code, options.folder) : lmdb_error(code, options.folder);
-  }
-  std::shared_ptr<LmdbEnvironment> opened(new LmdbEnvironment(environment, options));
   mdb_env_get_fd(environment, &opened->descriptor_);
   fcntl(opened->descriptor_, F_SETFD, FD_CLOEXEC);  // LMDB sets it on all its descriptors but this one
   opened->counts_links_ = !is_unlinked(opened->descriptor_);

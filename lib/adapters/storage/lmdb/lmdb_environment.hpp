@@ -83,9 +83,9 @@ class CommitCounter {
  private:
   using Header = LmdbLockHeader;
 
-  explicit CommitCounter(Header* header) noexcept : header_(header) {}
+  CommitCounter() = default;
 
-  Header* header_;
+  Header* header_ = nullptr;
 };
 
 inline MDB_val lmdb_value(Bytes bytes) noexcept {
@@ -253,13 +253,13 @@ class LmdbEnvironment {
 
  private:
   static Result<std::shared_ptr<LmdbEnvironment>> open_with(const Options& options, unsigned flags);
-  LmdbEnvironment(MDB_env* environment, const Options& options);
+  explicit LmdbEnvironment(const Options& options);
   Result<void> made_by_this_process() const;
   Result<LmdbTransaction> begin_joined_read() const;
   std::string commit_record(const LmdbTransaction& transaction, std::uint64_t contents) const;
 
   std::shared_ptr<void> keep_alive_;
-  MDB_env* environment_;
+  MDB_env* environment_ = nullptr;
   std::string folder_;
   int descriptor_ = -1;
   /// False on a file system that reports 0 links for every file, as a FUSE driver may.
