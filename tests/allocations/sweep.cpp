@@ -11,7 +11,9 @@
 #include <fstream>
 #include <set>
 
+#include "api/ending_nodes.hpp"
 #include "integration/support/child_process.hpp"
+#include "integration/support/eventually.hpp"
 #include "integration/support/temporary_directory.hpp"
 #include "support/failing_allocations.ipp"
 #include "support/sanitized.hpp"
@@ -155,6 +157,8 @@ void AllocationTrial::close(QueueService& service) {
 }
 
 void AllocationTrial::check_directory() {
+  // On a busy machine, a destroyed node releases its files in the background.
+  if (!eventually([] { return !peerq::detail::EndingNodes::any(); })) violate("a node does not end");
   if (const std::string files = files_in_use(directory_); !files.empty())
     violate(("files are still in use:\n" + files).c_str());
   auto node = Node::open({.data_dir = directory_});
