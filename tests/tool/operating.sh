@@ -330,7 +330,9 @@ early_clients() {
   "$tool" serve --config conf >served 2>log &
   server=$!
   expect 3 '' "$tool" queue list
-  soon 0 'nowhere, which does not exist' cat log
+  if wait "$server"; then fail 'the server did not refuse its configuration'; fi
+  server=
+  expect 0 'nowhere, which does not exist' cat log
 }
 
 # The queues that lead to a queue count towards the limit of its chain.
