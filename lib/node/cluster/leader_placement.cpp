@@ -5,30 +5,18 @@
 #include <tuple>
 #include <utility>
 
+#include "cluster/disk_room.hpp"
 #include "cluster/link_monitor.hpp"
 
 namespace peerq::node {
 namespace {
 
 constexpr auto transfer_pause = std::chrono::seconds(1);
-/// A leader leaves for a disk that is this many times as fast, or has this many times the room. Disks that
-/// are alike never differ so much for long.
-constexpr int disk_advantage_min = 4;
-/// With this much room, a disk takes a message of any size.
-constexpr int ample_room_mib = 16;
-/// Followers measure their room when a heartbeat tells them that the leader's disk is low.
+/// Followers measure their room after each write, and when a heartbeat tells them that the leader's disk is
+/// low. Their reports take this long to arrive.
 constexpr auto room_report_wait = std::chrono::milliseconds(200);
 /// Peers learn within about a second of each other that a member has died or started.
 constexpr auto cut_link_patience = std::chrono::seconds(2);
-
-bool has_much_more_room(const port::DiskReport& one, const port::DiskReport& other) {
-  return one.room_mib >= disk_advantage_min * std::max<int>(other.room_mib, 1);
-}
-
-/// A follower refuses nothing, so only its room tells that it would as a leader.
-bool is_short_of_room(const port::DiskReport& disk, const port::DiskReport& leaders) {
-  return disk.is_low || (disk.room_mib < ample_room_mib && has_much_more_room(leaders, disk));
-}
 
 }  // namespace
 
@@ -54,6 +42,8 @@ bool LeaderPlacement::is_better_off(PeerId peer, const port::StatusReport& other
   // An older version would give a spread shard back at once.
   if (!other.disk || is_short_of_room(*other.disk, own)) return false;
   if (own.is_low && has_much_more_room(*other.disk, own)) return true;
+  if (is_running_out_of_room(own, *other.disk) && !other.disk->is_slow && !has_fewer_links(peer, other))
+    return true;
   const Milliseconds best_write = context_.disk_health->condition(context_.now).best_write;
   return best_write >= slow_write_min && is_faster(peer, other, best_write);
 }
@@ -164,6 +154,14 @@ void LeaderPlacement::align() {
   transfer_to(target);
 }
 
+/// After another program has filled the disk, the preallocated space can last for a long time. A leader that
+/// stayed until it was full would refuse sends at any later moment, although the other peers have room.
+bool LeaderPlacement::should_leave_before_full() const {
+  const StorageMonitor& storage = catalog_.services.storage;
+  return storage.accepts_sends() && (storage.send_room() >> 20) < scarce_room_mib &&
+         find_target(Candidates::better_off) != PeerId();
+}
+
 /// The leader's disk limits the whole shard. It chooses only a peer that is better off, or two with the same
 /// trouble would alternate.
 void LeaderPlacement::leave_if_unfit() {
@@ -171,13 +169,19 @@ void LeaderPlacement::leave_if_unfit() {
   if (context_.now < leave_at_) return;
   const bool is_drained = members_.is_drained(context_.self);
   const DiskCondition disk = context_.disk_health->condition(context_.now);
-  if (std::exchange(was_low_, disk.is_low) != disk.is_low && disk.is_low) {
+  const bool is_nearly_full = should_leave_before_full();
+  const bool lacks_room = disk.is_low || is_nearly_full;
+  if (std::exchange(lacked_room_, lacks_room) != lacks_room && lacks_room) {
     leave_at_ = context_.now + room_report_wait;
     return;
   }
-  if (!is_drained && !disk.is_slow && !disk.is_low &&
+  if (!is_drained && !disk.is_slow && !lacks_room &&
       !catalog_.services.storage.is_full_or_stalled(context_.now))
     return;
+  // The status shows the other reasons.
+  if (is_nearly_full && !context_.is_spread())
+    context_.observer->log(LogLevel::warning,
+                           "this peer gives up leadership because its disk is nearly full");
   leave_at_ = context_.now + transfer_pause;
   transfer_to(find_target(is_drained ? Candidates::desired : Candidates::better_off));
 }

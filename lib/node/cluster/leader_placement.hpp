@@ -40,7 +40,7 @@ class LeaderPlacement {
   void leave_if_stopped();
   /// Brings the shards together if two peers lead them.
   void align();
-  /// A leader that is drained steps down, and so does one whose disk is full, stalled, low or slow.
+  /// A leader that is drained steps down, and so does one whose disk is full or nearly so, stalled or slow.
   /// The leader of a root also does if its link to a running member is cut.
   void leave_if_unfit();
   /// Whether the disk of the report's sender is so much worse than this peer's that it should not take over.
@@ -68,6 +68,7 @@ class LeaderPlacement {
   bool has_fewer_links(PeerId peer, const port::StatusReport& other) const;
   bool is_connected(PeerId member) const;
   bool misses(PeerId member) const;
+  bool should_leave_before_full() const;
   void leave_if_cut_off();
   Error check_target(PeerId target) const;
 
@@ -79,8 +80,8 @@ class LeaderPlacement {
   /// The earliest times of the next attempts of `align` and `leave_if_unfit`.
   SteadyTime align_at_;
   SteadyTime leave_at_;
-  /// This peer's disk was low at the last attempt of `leave_if_unfit`.
-  bool was_low_ = false;
+  /// This peer's disk was low or nearly full at the last attempt of `leave_if_unfit`.
+  bool lacked_room_ = false;
   /// Since when another peer has been better connected.
   SteadyTime cut_off_since_ = SteadyTime::never();
 };

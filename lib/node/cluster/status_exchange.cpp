@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "cluster/disk_room.hpp"
 #include "cluster/peer_problems.hpp"
 #include "peerq/port/replica_stores.hpp"
 
@@ -158,8 +159,9 @@ void StatusExchange::on_report(PeerId from, const port::StatusReport& report) {
     return shard_.stop(state_differs(check));
   // The leader is about to compare the room, which an idle store has not measured for long.
   StorageMonitor& storage = shard_.services.storage;
-  if (report.disk && report.disk->is_low && context_.life.is_running() && !storage.is_retrying())
-    storage.refresh();
+  const bool is_room_compared =
+      report.disk && (report.disk->is_low || is_short_of_room(storage.report(context_.now), *report.disk));
+  if (is_room_compared && context_.life.is_running() && !storage.is_retrying()) storage.refresh();
   port::StatusReport own = own_report();
   if (own.view) health_.view_for_leader(*own.view);
   context_.send(from, {replica_.id, std::move(own)});

@@ -99,6 +99,9 @@ struct DegradedCluster {
   }
 
   ClusterStatus status(std::size_t asked = healthy) { return cluster.node(asked).cluster_status().value(); }
+  bool leads_spread_queue(std::size_t peer) {
+    return status().shards.at(static_cast<std::size_t>(spread_queue.at(0) - 'a')).leader == peer + 1;
+  }
   PeerStatus row(std::size_t peer, std::size_t asked = healthy) { return status(asked).peers.at(peer); }
   std::ptrdiff_t logged(std::size_t peer, std::string_view text, LogLevel level = LogLevel::warning) const {
     return std::ranges::count_if(cluster.observer(peer).lines(level),
@@ -163,9 +166,63 @@ TEST_CASE("a peer with a slow disk leads no shard until the disk has recovered",
   CHECK(test.logged(test.sick, "this peer no longer has a slow disk", LogLevel::info) == 1);
 }
 
+TEST_CASE("a leader whose room runs out leaves before it refuses a send", "[heavy]") {
+  DegradedCluster test;
+  const bool is_spread = GENERATE(false, true);
+  const std::string queue = is_spread ? test.spread_queue : "shared";
+  test.set_room(test.sick, 4 << 20);
+  CHECK(total(test.load(queue, 3s), &DegradedCluster::Second::leader_changes) == 0);
+
+  // Another program has filled the disk, and the peer uses up the space that it has preallocated.
+  test.set_room(test.sick, (4 << 20) - 1);
+  test.cluster.scheduler().after(3s, [&test] { test.set_room(test.sick, 0); });
+  const auto seconds = test.load(queue, 8s);
+  CHECK(total(seconds, &DegradedCluster::Second::failed) == 0);
+  CHECK(seconds.back().sent == 10);
+  CHECK(test.cluster.node(test.sick).metrics().value().disk.refusals == 0);
+  if (is_spread) {
+    CHECK_FALSE(test.leads_spread_queue(test.sick));
+  } else {
+    CHECK_FALSE(test.cluster.serves(test.sick));
+    CHECK(test.logged(test.sick, "this peer gives up leadership because its disk is nearly full") == 1);
+  }
+}
+
+TEST_CASE("an idle shard returns to a nearly full peer once that has ample room", "[heavy]") {
+  DegradedCluster test;
+  for (std::size_t peer = 0; peer < 3; ++peer) test.set_room(peer, 64 << 20);
+  test.set_room(test.sick, 3 << 20);
+  test.load(test.spread_queue, 3s);
+  CHECK_FALSE(test.leads_spread_queue(test.sick));
+
+  test.set_room(test.sick, (16 << 20) - 1);
+  CHECK(total(test.load(test.spread_queue, 8s), &DegradedCluster::Second::leader_changes) == 0);
+  test.cluster.scheduler().run_for(15s);
+  CHECK_FALSE(test.leads_spread_queue(test.sick));
+
+  test.set_room(test.sick, 16 << 20);
+  test.cluster.scheduler().run_for(15s);
+  CHECK(test.leads_spread_queue(test.sick));
+}
+
+TEST_CASE("a nearly full leader that still accepts sends stays if the others would be worse", "[heavy]") {
+  DegradedCluster test;
+  SECTION("their link is cut") { test.cut_link(test.healthy, 2); }
+  SECTION("their disks are slow") {
+    for (const std::size_t peer : {1, 2}) test.set_sync(peer, 200ms);
+  }
+  test.load("shared", 8s);
+  test.set_room(test.sick, 3 << 20);
+  CHECK(total(test.load("shared", 5s), &DegradedCluster::Second::failed) == 0);
+  CHECK(test.cluster.serves(test.sick));
+  CHECK(test.logged(test.sick, "this peer gives up leadership") == 0);
+}
+
 TEST_CASE("a peer that refuses large messages leads no shard until it has space", "[heavy]") {
   DegradedCluster test;
   const std::string queue = GENERATE(false, true) ? test.spread_queue : "shared";
+  // The others have too little room for the leader to leave before it has refused anything.
+  for (std::size_t peer = 0; peer < 3; ++peer) test.set_room(peer, (64 << 20) - 1);
   test.set_room(test.sick, 100'000);
   const auto small = test.load(queue, 2s);
   CHECK(total(small, &DegradedCluster::Second::sent) == 20);
@@ -214,6 +271,12 @@ TEST_CASE("no leader changes when all disks are alike, or for one long commit", 
     CHECK(changes(1s, 10) == 0);
     CHECK(changes(1s, 200'000) == 0);
     CHECK(test.row(test.sick).is_disk_low);
+  }
+  SECTION("all become nearly full under load") {
+    test.cluster.scheduler().after(GENERATE(1'000ms, 1'030ms, 1'060ms, 1'090ms), [&test] {
+      for (std::size_t peer = 0; peer < 3; ++peer) test.set_room(peer, 1 << 20);
+    });
+    CHECK(changes(100ms, 10) == 0);
   }
   SECTION("all stall at once") {
     for (std::size_t peer = 0; peer < 3; ++peer) test.set_sync(peer, 1'600ms);
