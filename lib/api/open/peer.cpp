@@ -352,12 +352,14 @@ routing::Forwarding PeerOpening::forwarding(const NodeDependencies& parts) const
       .forwards = true,
       .transports = setup_.transports,
       .addresses = {},
-      .max_waiting_bytes = parts.max_waiting_bytes};
+      .max_waiting_bytes = parts.max_waiting_bytes,
+      .known_peers = joined_->known};
   auto make_client = [common, waiting = parts.budgets.waiting_bytes](const node::Environment& environment,
                                                                      ShardId shard, PeerId home) {
     remote::ClientConfig config = common;
     if (home != PeerId()) {
       config.uses_session = false;
+      config.known_peers = nullptr;  // A new connection would leave the outcome of its changes unknown.
       config.no_quorum_detail =
           fmt::format("the queue is stored only on peer {}, which does not answer", home.value);
     } else if (engine::is_spread(shard)) {

@@ -14,6 +14,7 @@
 namespace peerq::remote {
 
 class DirectRoute;
+class KnownPeers;
 
 /// A data directory whose server runs in whichever of its clients' processes holds the lock.
 /// **Thread** any. No method blocks for longer than it takes to read a file.
@@ -58,6 +59,8 @@ struct ClientConfig {
   /// If set, the only address is this directory's socket. The kernel reports the end of its server, so the
   /// client never gives up a silent one, does not ping while idle, and redials quickly.
   std::shared_ptr<SharedDirectory> directory = nullptr;
+  /// With `forwards`: if set, a stalled connection is replaced once this peer has reached its server anew.
+  std::shared_ptr<const KnownPeers> known_peers = nullptr;
 };
 
 }  // namespace peerq::remote

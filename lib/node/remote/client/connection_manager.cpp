@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "remote/forwarding.hpp"
+#include "remote/peer/known_peers.hpp"
 
 namespace peerq::remote {
 
@@ -35,8 +36,10 @@ bool needs_leader(const PendingCall& call) {
 }
 
 /// The number of a ping is the time at which it was sent.
+SteadyTime ping_time(const port::Pong& pong) { return {static_cast<std::int64_t>(pong.number)}; }
+
 void add_time_sample(ClientLink& link, const port::Pong& pong, SteadyTime now) {
-  link.server_time.add_sample({static_cast<std::int64_t>(pong.number)}, now, pong.now);
+  link.server_time.add_sample(ping_time(pong), now, pong.now);
 }
 
 }  // namespace
@@ -47,6 +50,7 @@ ConnectionManager::ConnectionManager(const ClientConfig& config, const port::Clo
     : forwards_(config.forwards),
       dials_on_demand_(config.spread_shard != ShardId()),
       is_local_(config.directory != nullptr),
+      known_peers_(config.known_peers),
       clock_(clock),
       timer_(timer),
       random_(random),
@@ -81,7 +85,7 @@ std::shared_ptr<port::Connection> ConnectionManager::redirect(std::vector<std::s
   // elected again. Starting over would repeat its calls.
   const ClientLink& link = connector_.link();
   const bool stays = link.id != 0 && std::ranges::count(addresses, link.address) != 0 &&
-                     health_.stalls_at(false) > clock_.steady();
+                     health_.works_both_ways(clock_.steady());
   if (!stays) {
     // A partition may just have ended, and a new dial is then faster than the next retry of an old one.
     connector_.spares().abandon_unfinished(clock_.steady());
@@ -97,7 +101,7 @@ std::shared_ptr<port::Connection> ConnectionManager::start_over(std::vector<std:
                                                                 node::Done& done) {
   const SteadyTime now = clock_.steady();
   // Only the end of a connection makes its server cancel the calls that are in flight.
-  const bool keeps_link = is_link_reusable() && !has_calls_in_flight() && health_.stalls_at(false) > now;
+  const bool keeps_link = is_link_reusable() && !has_calls_in_flight() && health_.works_both_ways(now);
   ClientLink link = connector_.link();
   auto previous = connector_.reset(std::move(addresses));
   if (keeps_link) {
@@ -249,7 +253,7 @@ void ConnectionManager::on_pong(std::uint64_t id, const port::Pong& pong, Client
   if (ClientLink* const probe = search_.find(id)) return on_probe_pong(*probe, pong, now, effects);
   ClientLink& link = connector_.link();
   if (id != link.id) return;
-  health_.received(now, true);
+  health_.ping_answered(ping_time(pong), now);
   health_.reported(!pong.has_no_leader, now);
   add_time_sample(link, pong, now);
   if (connector_.is_ready()) {
@@ -336,12 +340,12 @@ ConnectionManager::Actions ConnectionManager::poll(SteadyTime now) {
                    connector_.is_ready());
   Actions actions = poll_search(now);
   connector_.spares().expire(now, actions.cancel);
-  if (silent_at() <= now) actions.silent_link = link.id;
   if (ping_at() <= now) {
     health_.pinged(now);
     has_called_since_ping_ = false;
     actions.ping.push_back(link.id);
   }
+  if (silent_at() <= now || has_outlived_partition()) actions.silent_link = link.id;
   return actions;
 }
 
@@ -398,6 +402,14 @@ SteadyTime ConnectionManager::silent_at() const {
     return is_local_ ? SteadyTime::never() : health_.received_at() + server_silence_max;
   return health_.received_at() +
          (connector_.link().is_logged_in ? spare_silence_max : login_silence_max * connector_.patience());
+}
+
+/// Whether the current link has not recovered from a stall, although the peer's `PeerLink` to the same server
+/// has reconnected since. The link is then waiting for a retransmission, and a new one is faster.
+bool ConnectionManager::has_outlived_partition() const {
+  const SteadyTime since = health_.suspect_since();
+  if (known_peers_ == nullptr || !connector_.is_ready() || since == SteadyTime::never()) return false;
+  return known_peers_->has_connected_after(connector_.link().address, since);
 }
 
 }  // namespace peerq::remote

@@ -83,8 +83,8 @@ class ConnectionManager {
   /// For a client that dials on demand: dials once, unless it has a link, has no address, or is pausing.
   void connect_if_idle();
   /// Leaves the current server, and connects to the first of `addresses` if there is one. Returns a
-  /// connection for the caller to cancel, or null. A server that is among them and is not stalled stays the
-  /// current one.
+  /// connection for the caller to cancel, or null. A server that is among them stays the current one if its
+  /// link works in both directions.
   std::shared_ptr<port::Connection> redirect(std::vector<std::string> addresses, node::Done& done);
   /// Gives up moving to the leader, for good. Returns the connection to it, or null.
   std::shared_ptr<port::Connection> stop_following_leader() noexcept;
@@ -127,12 +127,14 @@ class ConnectionManager {
   SteadyTime search_at() const;
   SteadyTime ping_at() const;
   SteadyTime silent_at() const;
+  bool has_outlived_partition() const;
 
   const bool forwards_;
   /// A peer has a client for each spread shard. Most are idle, and must cost nothing when leaders change.
   const bool dials_on_demand_;
   /// See `ClientConfig::directory`.
   const bool is_local_;
+  const std::shared_ptr<const KnownPeers> known_peers_;
   const port::Clock& clock_;
   ClientTimer& timer_;
   std::minstd_rand& random_;

@@ -14,21 +14,31 @@ namespace peerq::remote {
 /// **Thread** one at a time.
 class ServerHealth {
  public:
-  /// The client has dialled or pinged, and expects a reaction.
+  /// The client has dialled, and expects a reaction.
   void dialled(SteadyTime now) noexcept {
     received_at_ = now;
     received_bytes_ = 0;
     silent_since_ = std::min(silent_since_, now);
+    suspect_since_ = SteadyTime::never();
   }
+  /// The client has pinged. Call `sample` first, or a slow transfer counts as a stall.
   void pinged(SteadyTime now) noexcept {
     pinged_at_ = now;
     silent_since_ = std::min(silent_since_, now);
+    if (now < stalls_at(false)) return;
+    suspect_since_ = std::min(suspect_since_, stalls_at(false));
+    awaited_ping_ = now;
+  }
+  /// The answer to the ping of `sent_at` has arrived.
+  void ping_answered(SteadyTime sent_at, SteadyTime now) noexcept {
+    received(now, true);
+    if (sent_at >= awaited_ping_) suspect_since_ = SteadyTime::never();
   }
   /// The client has logged in on a new connection.
   void connected(SteadyTime now) noexcept {
     received_at_ = pinged_at_ = now;
     received_bytes_ = 0;
-    silent_since_ = leaderless_since_ = SteadyTime::never();
+    silent_since_ = leaderless_since_ = suspect_since_ = SteadyTime::never();
   }
   /// Something has arrived. It counts as a reaction only after the login.
   void received(SteadyTime now, bool is_logged_in) noexcept {
@@ -61,6 +71,13 @@ class ServerHealth {
     const SteadyTime since = needs_leader ? std::min(silent_since_, leaderless_since_) : silent_since_;
     return since + patience * (1 << moves_);
   }
+  /// The start of a stall whose pings are not all answered yet; never if there is none. Other input proves
+  /// nothing: after a partition, old answers may arrive seconds before TCP retransmits in the other
+  /// direction.
+  SteadyTime suspect_since() const noexcept { return suspect_since_; }
+  bool works_both_ways(SteadyTime now) const noexcept {
+    return now < std::min(stalls_at(false), suspect_since_);
+  }
 
  private:
   static constexpr Milliseconds patience{750};
@@ -74,6 +91,9 @@ class ServerHealth {
   /// The oldest dial or ping without a reaction; never if there is none.
   SteadyTime silent_since_ = SteadyTime::never();
   SteadyTime leaderless_since_ = SteadyTime::never();
+  SteadyTime suspect_since_ = SteadyTime::never();
+  /// When the latest ping during a stall was sent.
+  SteadyTime awaited_ping_;
   int moves_ = 0;
 };
 

@@ -66,26 +66,35 @@ bool KnownPeers::was_removed(PeerId peer) const {
   return removed_.contains(peer);
 }
 
-void KnownPeers::set_login_result(PeerId peer, LoginResult result) {
+void KnownPeers::set_login_result(PeerId peer, LoginResult result, SteadyTime at) {
   const std::lock_guard lock(mutex_);
   if (result == LoginResult::none) {
     login_results_.erase(peer);
   } else {
-    login_results_[peer] = result;
+    login_results_[peer] = {result, at};
   }
 }
 
 bool KnownPeers::is_connected(PeerId peer) const {
   const std::lock_guard lock(mutex_);
   const auto found = login_results_.find(peer);
-  return found != login_results_.end() && found->second == LoginResult::accepted;
+  return found != login_results_.end() && found->second.result == LoginResult::accepted;
+}
+
+bool KnownPeers::has_connected_after(std::string_view address, SteadyTime time) const {
+  const std::lock_guard lock(mutex_);
+  return std::ranges::any_of(login_results_, [&](const auto& login) {
+    if (login.second.result != LoginResult::accepted || login.second.at <= time) return false;
+    const port::Server* const server = look_up(login.first);
+    return server != nullptr && server->address == address;
+  });
 }
 
 bool KnownPeers::is_outsider() const {
   // Reports count too: after a restart, the log does not yet know that its last change is committed.
   const auto peers = all();
   const std::lock_guard lock(mutex_);
-  const auto rejected = [](const auto& result) { return result.second == LoginResult::rejected; };
+  const auto rejected = [](const auto& login) { return login.second.result == LoginResult::rejected; };
   if (std::all_of(login_results_.begin(), login_results_.end(), rejected)) return !login_results_.empty();
   std::size_t voters = 0;
   std::size_t rejecting = 0;

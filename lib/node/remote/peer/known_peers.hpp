@@ -7,6 +7,7 @@
 #include <mutex>
 #include <optional>
 #include <set>
+#include <string_view>
 #include <vector>
 
 #include "peerq/base/ids.hpp"
@@ -38,9 +39,12 @@ class KnownPeers {
 
   /// The result of this peer's login at another one; none while there is no connection.
   enum class LoginResult : std::uint8_t { none, accepted, rejected };
-  void set_login_result(PeerId peer, LoginResult result);
+  /// `at` matters only for an accepted login.
+  void set_login_result(PeerId peer, LoginResult result, SteadyTime at = {});
   /// Whether `peer` has accepted a login on a connection that is still open.
   bool is_connected(PeerId peer) const;
+  /// Whether the peer at `address` is connected, and accepted that login after `time`.
+  bool has_connected_after(std::string_view address, SteadyTime time) const;
   /// Whether this peer is outside the cluster, whatever its own log says; the log may never learn of the
   /// removal. That is so if some peer rejects it and none accepts it. It is also so if half of the voters
   /// reject it, because other removed peers would still accept it.
@@ -58,6 +62,11 @@ class KnownPeers {
   void notify_login(PeerId peer) const;
 
  private:
+  struct LastLogin {
+    LoginResult result = LoginResult::none;
+    SteadyTime at;
+  };
+
   bool is_outdated(const port::Membership& report) const noexcept;
   const port::Server* look_up(PeerId peer) const;
 
@@ -68,7 +77,7 @@ class KnownPeers {
   std::map<PeerId, port::Membership> reported_;
   /// Ids are never reused (S51).
   std::set<PeerId> removed_;
-  std::map<PeerId, LoginResult> login_results_;
+  std::map<PeerId, LastLogin> login_results_;
   std::function<void(PeerId)> login_callback_;
 };
 

@@ -228,7 +228,7 @@ void PeerLink::on_welcome(std::uint64_t id, port::Welcome& welcome, SteadyTime) 
     welcomed_at_ = pinged_at_ = config_.clock->steady();
     was_down = std::exchange(logged_error_, errc::ok) != errc::ok;
     KnownPeers& known = config_.authenticator->known();
-    known.set_login_result(to_.id, KnownPeers::LoginResult::accepted);
+    known.set_login_result(to_.id, KnownPeers::LoginResult::accepted, welcomed_at_);
     // The list may contain peers that this one does not know yet. But a peer that has just joined has none,
     // or one from before its time, which must not replace what it reported when it admitted this one.
     if (std::ranges::count(welcome.peers, to_.id, &port::Server::id) != 0)

@@ -17,6 +17,7 @@
 #include "remote/client/connection_manager.hpp"
 #include "remote/forwarding.hpp"
 #include "remote/peer/bootstrap.hpp"
+#include "remote/peer/known_peers.hpp"
 #include "support/net/wire.hpp"
 #include "wire/protocol.hpp"
 
@@ -58,6 +59,11 @@ struct ShardClientScene {
     dispatcher.resume_deferred(clock.steady());
     return connections.poll(clock.steady());
   }
+  /// Lets the time of one ping pass, and returns the server's answer without delivering it.
+  port::Pong await_ping() {
+    REQUIRE(advance(1s).ping == std::vector{link().id});
+    return {.number = static_cast<std::uint64_t>(clock.steady().ns), .now = {}};
+  }
   void refuse_all_for(Milliseconds time) {
     for (const SteadyTime end = clock.steady() + time; clock.steady() < end; advance(1ms)) {
       accept();
@@ -66,13 +72,15 @@ struct ShardClientScene {
   }
 
   std::uint64_t features;
+  std::shared_ptr<KnownPeers> known = std::make_shared<KnownPeers>();
   ClientConfig config{.protocol = nullptr,
                       .entropy = std::make_shared<testkit::SeededEntropy>(1),
                       .identification = nullptr,
                       .forwards = true,
                       .transports = {},
                       .addresses = {},
-                      .spread_shard = ShardId(4)};
+                      .spread_shard = ShardId(4),
+                      .known_peers = known};
   testkit::SimClock clock;
   ClientTimer timer{[](SteadyTime) {}};
   std::minstd_rand random;
@@ -157,6 +165,80 @@ TEST_CASE("redial: changes of leader reuse a connection, unless it is silent or 
     CHECK(scene.advance(30s).cancel.size() == 1);
     scene.connections.redirect({"b"}, scene.effects.done);
     CHECK(scene.dials == std::vector<std::string>{"a", "b", "b"});
+  }
+}
+
+TEST_CASE("redial: a connection that has stalled is kept only once its pings are answered") {
+  ShardClientScene scene;
+  scene.connections.redirect({"a"}, scene.effects.done);
+  scene.add_call();
+  scene.accept();
+  const bool is_in_flight = GENERATE(true, false);
+  if (is_in_flight) REQUIRE(scene.send().calls.size() == 1);
+  const port::Pong first = scene.await_ping();
+  port::Pong last;
+  for (int ping = 0; ping < 4; ++ping) last = scene.await_ping();
+  REQUIRE(scene.connections.is_stalled());
+
+  // The partition ends, and what the server had sent before it arrives.
+  scene.connections.on_answer();
+  scene.connections.on_pong(scene.link().id, first, scene.effects);
+
+  SECTION("nothing reaches the server yet") {
+    scene.connections.redirect({"a"}, scene.effects.done);
+    REQUIRE(scene.dials == std::vector<std::string>{"a", "a"});
+    scene.connections.redirect({"a"}, scene.effects.done);
+    scene.accept();
+    scene.connections.redirect({"a"}, scene.effects.done);
+    CHECK(scene.dials.size() == 2);
+    CHECK(scene.send().calls.size() == 1);
+  }
+  SECTION("both directions have recovered") {
+    scene.await_ping();
+    scene.connections.on_pong(scene.link().id, last, scene.effects);
+    scene.connections.redirect({"a"}, scene.effects.done);
+    CHECK(scene.dials.size() == 1);
+    CHECK(scene.connections.connector().is_ready());
+  }
+}
+
+TEST_CASE("redial: a connection is kept while its pings wait behind a large frame that moves") {
+  const bool is_upload = GENERATE(true, false);
+  ServerHealth health;
+  SteadyTime now;
+  health.connected(now);
+  for (std::size_t moved = 1; moved < 10; ++moved) {
+    now = now + 1s;
+    health.sample(is_upload ? 0 : moved, is_upload ? 10 - moved : 0, now, true);
+    health.pinged(now);
+    CHECK(health.works_both_ways(now));
+  }
+}
+
+TEST_CASE("redial: a stalled connection is given up once the peer has reached its server anew") {
+  using LoginResult = KnownPeers::LoginResult;
+  ShardClientScene scene;
+  scene.known->set_committed({{PeerId(1), "a"}, {PeerId(2), "b"}});
+  scene.known->set_login_result(PeerId(1), LoginResult::accepted, scene.clock.steady());
+  scene.connections.redirect({"a"}, scene.effects.done);
+  scene.add_call();
+  scene.accept();
+  port::Pong last;
+  for (int ping = 0; ping < 4; ++ping) last = scene.await_ping();
+
+  SECTION("old answers do not save it") {
+    scene.connections.on_answer();
+    scene.known->set_login_result(PeerId(1), LoginResult::accepted, scene.clock.steady());
+    CHECK(scene.advance(1s).silent_link == scene.link().id);
+  }
+  SECTION("it stays if it has recovered too") {
+    scene.connections.on_pong(scene.link().id, last, scene.effects);
+    scene.known->set_login_result(PeerId(1), LoginResult::accepted, scene.clock.steady());
+    CHECK(scene.advance(1s).silent_link == 0);
+  }
+  SECTION("it stays if the server is merely busy, whatever happens to other peers") {
+    scene.known->set_login_result(PeerId(2), LoginResult::accepted, scene.clock.steady());
+    CHECK(scene.advance(1s).silent_link == 0);
   }
 }
 
