@@ -129,24 +129,31 @@ sweeps() {
   report_tests
 }
 
-# The two halves of ./run soak --only separate. The second one only compiles, so it needs no library.
+# The next two functions divide ./run soak --only separate into steps.
 separate_product() {
-  compile_separately -v '^tests/'
+  select_objects -v '^tests/'
+  $with_huge_pages ninja -C "$tree" -j "$jobs" -k 0 $objects
   build separate lib/all tools/all examples/all benchmarks/all
   echo "separate: units $units"
 }
 
-separate_tests() {
-  compile_separately '^tests/'
+# separate_syntax EXPRESSION: finding a missing include needs no object file. The commands run without ninja,
+# which would first build the programs that some tests start.
+separate_syntax() {
+  select_objects -P "$1"
+  cd "$tree"
+  ninja -t commands -s $objects | sed 's/$/ -fsyntax-only/' >syntax_commands
+  [ "$(wc -l <syntax_commands)" -eq "$units" ]
+  dirname $objects | xargs mkdir -p # for the dependency files
+  $with_huge_pages xargs -a syntax_commands -d '\n' -n 1 -P "$jobs" sh -c
   echo "separate: units $units"
 }
 
-# compile_separately GREP_ARGUMENTS...: compiles the objects whose paths these select, and sets $units.
-compile_separately() {
+# select_objects GREP_ARGUMENTS...: sets $objects to the paths that these select, and $units to their number.
+select_objects() {
   build separate peerq_wire_generated
   objects=$(ninja -C "$tree" -t targets all | sed -n 's/\.o: .*/.o/p' | grep "$@")
   units=$(echo "$objects" | wc -l)
-  $with_huge_pages ninja -C "$tree" -j "$jobs" -k 0 $objects
 }
 
 remove_bare_root() { rm -rf --one-file-system "$bare_root"; }
