@@ -189,7 +189,7 @@ TEST_CASE("a slow look-up holds up nobody, not even the end of the transport") {
   answer->set_value();
 }
 
-TEST_CASE("accepting pauses while descriptors are used up") {
+TEST_CASE("accepting pauses while descriptors are used up", "[no_descriptors]") {
   const auto listening = make_tcp_transport({.first_byte_time = {}});
   RecordingHost host(*listening, "tcp://127.0.0.1:0");
   const auto first = dial(*listening, host.address());
