@@ -59,7 +59,7 @@ struct ClientConfig {
   /// If set, the only address is this directory's socket. The kernel reports the end of its server, so the
   /// client never gives up a silent one, does not ping while idle, and redials quickly.
   std::shared_ptr<SharedDirectory> directory = nullptr;
-  /// With `forwards`: if set, a stalled connection is replaced once this peer has reached its server anew.
+  /// With `forwards`: if set, a stalled connection is replaced once this peer has reconnected to its server.
   std::shared_ptr<const KnownPeers> known_peers = nullptr;
 };
 

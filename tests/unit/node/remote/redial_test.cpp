@@ -215,7 +215,7 @@ TEST_CASE("redial: a connection is kept while its pings wait behind a large fram
   }
 }
 
-TEST_CASE("redial: a stalled connection is given up once the peer has reached its server anew") {
+TEST_CASE("redial: a stalled connection is given up once the peer has reconnected to its server") {
   using LoginResult = KnownPeers::LoginResult;
   ShardClientScene scene;
   scene.known->set_committed({{PeerId(1), "a"}, {PeerId(2), "b"}});
