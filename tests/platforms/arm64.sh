@@ -1,8 +1,9 @@
 #!/bin/sh
 # Cross-builds peerq for arm64, runs the unit and storage tests under qemu-user, and opens directories that
 # were written on the other architecture.
-# Usage: arm64.sh SOURCE_DIR WORK_DIR [STEP...]; the steps are: sysroot build tests directories
-# Needs Debian on x86-64, with g++-aarch64-linux-gnu and qemu-user.
+# Usage: arm64.sh SOURCE_DIR WORK_DIR [STEP...]; the steps are: sysroot build directories tests
+# Needs Debian on x86-64, with g++-aarch64-linux-gnu and qemu-user. For `directories`, PEERQ_NATIVE_PROGRAM is
+# the absolute path of the program `compatibility` in a build for this machine.
 set -eu
 source_dir=$(cd "$1" && pwd)
 mkdir -p "$2"
@@ -10,11 +11,7 @@ work=$(cd "$2" && pwd)
 shift 2
 sysroot=$work/sysroot
 jobs=${CMAKE_BUILD_PARALLEL_LEVEL:-$(nproc)}
-export CCACHE_NOHASHDIR=1 CCACHE_BASEDIR="$source_dir"
-
-# qemu keeps a record of every page that was ever mapped, so LMDB's large maps would exhaust the memory. With
-# -R, the program has a small address space, whose pages are used again.
-qemu() { qemu-aarch64 -R 16G -L "$sysroot" "$@"; }
+export CCACHE_NOHASHDIR=1 CCACHE_BASEDIR="$source_dir" QEMU_LD_PREFIX="$sysroot"
 
 libraries() {
   echo libc6-dev liblmdb-dev libcapnp-dev libfmt-dev libxxhash-dev libsodium-dev libssl-dev libcli11-dev \
@@ -52,9 +49,18 @@ step_build() {
     "-DCMAKE_PROJECT_peerq_INCLUDE=$source_dir/tests/platforms/arm64_storage.cmake"
   cmake --build "$work/arm64" -j "$jobs" -t peerq_unit peerq_conformance peerq_storage_tests tools/all \
     compatibility
-  qemu "$work/arm64/bin/peerq" --version
+  qemu-aarch64 "$work/arm64/bin/peerq" --version
   # Where binfmt_misc knows qemu, a build that ran the tool would not have failed.
   test ! -e "$work/arm64/tools/pages/peerq.1"
+}
+
+# run_tests PROGRAM [TEST_SPEC...]: runs the tests in shards, on all cores.
+# qemu keeps a record of every page that was ever mapped, so LMDB's large maps would exhaust the memory. With
+# -R, the program has a small address space, whose pages are used again.
+run_tests() {
+  shards=16
+  seq 0 $((shards - 1)) |
+    xargs -n 1 -P "$jobs" qemu-aarch64 -R 16G "$@" '~[heavy]' --order decl --shard-count $shards --shard-index
 }
 
 step_tests() {
@@ -64,18 +70,22 @@ step_tests() {
     '~a child has its own process id*'
   # These need more address space than qemu is given.
   set -- "$@" '~the maps of 64 replicas fit*' '~a spread replica returns its disk space*'
-  qemu bin/peerq_unit '~[heavy]' "$@"
-  qemu bin/peerq_conformance '~[heavy]'
-  qemu bin/peerq_storage_tests '~[heavy]'
+  run_tests bin/peerq_unit "$@"
+  run_tests bin/peerq_conformance
+  run_tests bin/peerq_storage_tests
 }
 
 # run_on ARCHITECTURE DIRECTORY ARGUMENTS...: the program of tests/compatibility.
+# Here a resource limit keeps the maps small. With -R, qemu searches page by page for room for each map, which
+# holds up the other threads for seconds, and the cluster loses its leader.
 run_on() (
-  program=$work/$1/bin/compatibility
-  [ "$1" = x86_64 ] || emulator=qemu
+  architecture=$1
   cd "$2"
   shift 2
-  ${emulator:-} "$program" "$@"
+  case $architecture in
+    x86_64) "$PEERQ_NATIVE_PROGRAM" "$@" ;;
+    arm64) prlimit --as=$((16 << 30)) qemu-aarch64 "$work/arm64/bin/compatibility" "$@" ;;
+  esac
 )
 
 # cross_read WRITER READER NAME: both architectures read a copy of what one wrote, and print the same.
@@ -92,10 +102,6 @@ cross_read() {
 
 # The directories hold every kind of state, half of it in a checkpoint and half only in the journal.
 step_directories() {
-  # With the settings of `./run test`, whose objects the compiler cache has.
-  (cd "$source_dir" && cmake --preset release -B "$work/x86_64" -DPEERQ_DOWNLOAD=OFF \
-    -DPEERQ_BUILD_EXAMPLES=OFF -DPEERQ_BUILD_BENCHMARKS=OFF -DPEERQ_BUILD_TOOLS=OFF)
-  cmake --build "$work/x86_64" -j "$jobs" -t compatibility
   data=$(mktemp -d) # the path of a socket must be short
   trap 'rm -rf "$data"' EXIT
   for direction in "x86_64 arm64" "arm64 x86_64"; do
@@ -109,5 +115,5 @@ step_directories() {
   done
 }
 
-[ $# -gt 0 ] || set -- sysroot build tests directories
+[ $# -gt 0 ] || set -- sysroot build directories tests
 for step in "$@"; do "step_$step"; done
