@@ -15,6 +15,7 @@
 #include "integration/support/child_process.hpp"
 #include "integration/support/eventually.hpp"
 #include "integration/support/temporary_directory.hpp"
+#include "support/environment.hpp"
 #include "support/failing_allocations.ipp"
 #include "support/sanitized.hpp"
 
@@ -202,11 +203,11 @@ std::string sweep_allocations(AllocationScenario scenario, std::int64_t failures
   const std::string undisturbed = run_trial(scenario, FailingAllocations::all, 1);
   if (!is_count(undisturbed)) return "without a failure: " + undisturbed;
   const std::int64_t count = std::stoll(undisturbed);
-  const char* const chosen = std::getenv("PEERQ_SWEEP_STRIDE");  // NOLINT(concurrency-mt-unsafe)
-  const std::int64_t stride =
-      chosen != nullptr ? std::stoll(chosen) : 1 + count / (is_sanitized ? runs / 4 : runs);
+  const auto stride = static_cast<std::int64_t>(
+      number_from_environment("PEERQ_SWEEP_STRIDE", 1 + count / (is_sanitized ? runs / 4 : runs)));
+  const auto first = static_cast<std::int64_t>(number_from_environment("PEERQ_SEED", stride / 2) % stride);
   std::string problems;
-  for (std::int64_t successes = stride / 2; successes < count; successes += stride) {
+  for (std::int64_t successes = first; successes < count; successes += stride) {
     const std::string result = run_trial(scenario, successes, failures);
     if (!is_count(result)) problems += fmt::format("allocation {} of {}: {}\n", successes, count, result);
     if (static_cast<std::size_t>(std::ranges::count(problems, '\n')) == problems_max) break;

@@ -126,7 +126,7 @@ using AllocationScenario = void (*)(AllocationTrial&);
 
 /// Runs `scenario` with `failures` allocations in a row failing, for about `runs` evenly spaced positions.
 /// The environment variable PEERQ_SWEEP_STRIDE sets their distance instead; 1 tries every allocation.
-/// Returns a line for each run that went wrong.
+/// PEERQ_SEED chooses the first position. Returns a line for each run that went wrong.
 std::string sweep_allocations(AllocationScenario scenario, std::int64_t failures, std::int64_t runs);
 
 }  // namespace peerq::test

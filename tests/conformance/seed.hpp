@@ -5,16 +5,13 @@
 #include <catch2/catch_get_random_seed.hpp>
 #include <cstddef>
 #include <cstdint>
-#include <cstdlib>
 
+#include "support/environment.hpp"
 #include "support/sanitized.hpp"
 
 namespace peerq::conformance {
 
-inline std::uint64_t seed() {
-  const char* chosen = std::getenv("PEERQ_SEED");  // NOLINT(concurrency-mt-unsafe)
-  return chosen != nullptr ? std::strtoull(chosen, nullptr, 0) : Catch::getSeed();
-}
+inline std::uint64_t seed() { return test::number_from_environment("PEERQ_SEED", Catch::getSeed()); }
 
 /// With a sanitizer a quarter: it needs each kind of step, the release tree finds the rare orders.
 constexpr std::size_t steps(std::size_t all) noexcept { return test::is_sanitized ? all / 4 : all; }

@@ -3,19 +3,16 @@
 
 #include <catch2/catch_get_random_seed.hpp>
 #include <cstdint>
-#include <cstdlib>
 #include <iostream>
 #include <string_view>
 
 #include "harness/model/log_run.hpp"
 #include "os/checksum/checksum.hpp"
+#include "support/environment.hpp"
 
 namespace peerq::model {
 
-inline std::uint64_t test_seed() {
-  const char* chosen = std::getenv("PEERQ_SEED");  // NOLINT(concurrency-mt-unsafe)
-  return chosen != nullptr ? std::strtoull(chosen, nullptr, 0) : Catch::getSeed();
-}
+inline std::uint64_t test_seed() { return test::number_from_environment("PEERQ_SEED", Catch::getSeed()); }
 
 /// Several runs out of one seed have logs of their own, the same each time.
 inline std::uint64_t seed_for(std::string_view run, std::uint64_t seed) {

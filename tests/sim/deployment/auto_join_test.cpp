@@ -5,11 +5,11 @@
 #include <catch2/generators/catch_generators.hpp>
 #include <catch2/matchers/catch_matchers_string.hpp>
 #include <chrono>
-#include <cstdlib>
 #include <set>
 #include <string>
 
 #include "harness/sim/deployment/instances.hpp"
+#include "support/environment.hpp"
 
 namespace peerq::test {
 namespace {
@@ -136,11 +136,9 @@ class SteadySender {
   bool is_stopped_ = false;
 };
 
-/// PEERQ_TEST_ORDERS sets another number.
-std::uint64_t order_count() {
-  const char* const chosen = std::getenv("PEERQ_TEST_ORDERS");  // NOLINT(concurrency-mt-unsafe)
-  return chosen == nullptr ? 8 : std::stoull(chosen);
-}
+std::uint64_t order_count() { return number_from_environment("PEERQ_TEST_ORDERS", 8); }
+
+std::uint64_t seed_of_order(std::uint64_t order) { return number_from_environment("PEERQ_SEED", 1) + order; }
 
 }  // namespace
 
@@ -332,8 +330,9 @@ TEST_CASE("auto join: initial members that have all lost their directories do no
 
 TEST_CASE("auto join: no order of starts, wipes and partitions forms a second cluster or removes a member") {
   std::uint64_t with_quorum = 0;
-  for (std::uint64_t seed = 1; seed <= order_count(); ++seed) {
-    SimInstances instances(seed, 5);
+  for (std::uint64_t order = 0; order < order_count(); ++order) {
+    INFO("seed " << seed_of_order(order));
+    SimInstances instances(seed_of_order(order), 5);
     // The one condition: while any directory has the cluster, a listed one does.
     const auto may_wipe = [&](std::size_t wiped) {
       bool is_known = false;
@@ -359,8 +358,9 @@ TEST_CASE("auto join: no order of starts, wipes and partitions forms a second cl
 }
 
 TEST_CASE("auto join: with one lost directory at a time, every order ends with all members and messages") {
-  for (std::uint64_t seed = 1; seed <= order_count() / 2; ++seed) {
-    SimInstances instances(seed, 5);
+  for (std::uint64_t order = 0; order < order_count() / 2; ++order) {
+    INFO("seed " << seed_of_order(order));
+    SimInstances instances(seed_of_order(order), 5);
     start_and_settle(instances, 3);
     store_spread_messages(instances);
     for (int round = 0; round < 2; ++round) {
@@ -370,7 +370,6 @@ TEST_CASE("auto join: with one lost directory at a time, every order ends with a
       instances.network().heal();
       start_and_settle(instances, 5);
     }
-    INFO("seed " << seed);
     check_spread_messages(instances);
   }
 }
