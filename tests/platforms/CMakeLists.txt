@@ -1,5 +1,5 @@
 # Builds for other toolchains and systems. Each compiles the library again, so they have the label matrix.
-# Their trees stay in platforms/ of this one, and a second run is incremental.
+# Their trees stay in platforms/ of this one.
 
 # Further arguments are environment variables, as NAME=VALUE.
 function(peerq_platform_test script name)

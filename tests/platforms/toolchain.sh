@@ -7,12 +7,12 @@ work=$(cd "$2" && pwd)
 export CMAKE_BUILD_PARALLEL_LEVEL="${CMAKE_BUILD_PARALLEL_LEVEL:-$(nproc)}"
 export CCACHE_NOHASHDIR=1 CCACHE_BASEDIR="$source_dir"
 
-# conda_environment ARGUMENTS...: makes $work/env, or installs what it lacks, and prints the versions.
+# conda_environment ARGUMENTS...: makes $work/env with the newest packages, and prints their versions.
+# An earlier environment would keep its versions, and an earlier build would not notice the new ones.
 conda_environment() {
   command -v micromamba >/dev/null || { echo "${0##*/}: needs micromamba on the path" >&2; exit 1; }
-  action=create
-  [ ! -d "$work/env/conda-meta" ] || action=install
-  micromamba $action --yes --quiet --prefix "$work/env" --override-channels --channel conda-forge "$@"
+  rm -rf "$work/env" "$work/build"
+  micromamba create --yes --quiet --prefix "$work/env" --override-channels --channel conda-forge "$@"
   micromamba list --prefix "$work/env" |
     awk '$1 ~ /^(gxx|clangxx|libcxx|cmake|libboost-headers|fmt|capnproto|lmdb)$/ { print $1, $2 }'
 }
