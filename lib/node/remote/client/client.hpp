@@ -40,7 +40,7 @@ class Client final : public node::Service,
   Result<void> connect(SteadyTime deadline);
   /// Switches to these addresses, and resends pending calls as after a disconnect. With an empty list, calls
   /// wait for the next redirect. Does nothing if only their order differs, and stays connected if the
-  /// current server is among them and is not stalled.
+  /// current server is among them and is neither stalled nor suspect.
   void redirect(std::vector<std::string> addresses);
   /// Redirects to an empty list, and returns the pending requests to be executed locally. They keep their
   /// sequence numbers, so that each is applied once.
