@@ -39,6 +39,10 @@ if(NOT PEERQ_SANITIZE MATCHES "thread") # it replaces operator new
 endif()
 if(PEERQ_WITH_HTTP)
   peerq_test_suite(http RECURSE TIMEOUT 300 PROGRAM peerq_http_tests LIBRARIES peerq_http)
+  if(TARGET peerq_allocations)
+    target_link_libraries(peerq_allocations PRIVATE peerq_http)
+    target_compile_definitions(peerq_allocations PRIVATE PEERQ_TEST_HTTP)
+  endif()
 endif()
 
 add_compile_options(${PEERQ_COLD_OPTIONS}) # the other programs spend their time in the libraries

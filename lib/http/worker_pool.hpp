@@ -20,7 +20,7 @@ class WorkerPool final : public Workers {
  public:
   /// If there has been a spare thread for `idle_time`, the idle threads end. One always remains.
   WorkerPool(const char* thread_name, std::size_t max_threads, std::shared_ptr<Observer> log,
-             std::chrono::milliseconds idle_time = std::chrono::seconds(10)) noexcept
+             std::chrono::milliseconds idle_time = std::chrono::seconds(10))
       : thread_name_(thread_name), max_threads_(max_threads), idle_time_(idle_time), log_(std::move(log)) {}
   ~WorkerPool() override { close(); }
 

@@ -1,6 +1,8 @@
 #include "api/consumer/callbacks.hpp"
 
 #include <algorithm>
+#include <array>
+#include <cstddef>
 #include <mutex>
 #include <new>
 #include <system_error>
@@ -33,9 +35,11 @@ struct WaitGraph {
   std::vector<Edge> edges;
 };
 
-/// Never destroyed, because static consumers use it while the process exits.
-WaitGraph& wait_graph() {
-  static auto* const graph = new WaitGraph;
+/// Never destroyed, because static consumers use it while the process exits. It is not on the heap, because
+/// a consumer's destructor may be the first to use it.
+WaitGraph& wait_graph() noexcept {
+  alignas(WaitGraph) static std::array<std::byte, sizeof(WaitGraph)> storage;
+  static auto* const graph = new (storage.data()) WaitGraph;
   return *graph;
 }
 

@@ -21,8 +21,7 @@ namespace peerq::detail {
 /// A fixed pool; a task wakes one thread. **Thread** any.
 class HandlerThreads : public std::enable_shared_from_this<HandlerThreads> {
  public:
-  explicit HandlerThreads(std::shared_ptr<ThreadRegistry> registry) noexcept
-      : registry_(std::move(registry)) {}
+  explicit HandlerThreads(std::shared_ptr<ThreadRegistry> registry) : registry_(std::move(registry)) {}
 
   /// Starts as many of `count` threads as the system allows. **Errors** limit_exceeded if that is fewer.
   Error start(std::size_t count);
