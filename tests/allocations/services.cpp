@@ -1,5 +1,5 @@
-// Whichever allocation fails while a service starts or is destroyed, the process goes on and nothing is left
-// running. The scenarios are short, so that every allocation can be tried.
+// Whichever allocation fails while a service starts or is destroyed, the process goes on, and no consumer or
+// bridge is left running. The scenarios are short, so that every allocation can be tried.
 
 #include <atomic>
 #include <catch2/catch_test_macros.hpp>
@@ -22,7 +22,7 @@ namespace {
 
 constexpr std::int64_t service_runs_max = 400;
 
-/// `use` starts and destroys a service. It gives the token to the code that the service would call.
+/// `use` starts and destroys a service. A callback that captures the token must be destroyed with it.
 template <class Use>
 void try_service(AllocationTrial& trial, Use use) {
   auto node = trial.open_undisturbed();
