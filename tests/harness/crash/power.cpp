@@ -308,13 +308,25 @@ class PowerRun {
     for (const Part& part : parts_) {
       if (part.workload % workers_ != worker || part.first + part.count <= done + 1) continue;
       const bool recorded = std::filesystem::exists(part.directory + "/" + recorded_journal);
-      if (!recorded)
-        record(part.directory, {.seed = options_->seed * 1'000 + part.workload, .calls = options_->calls});
+      if (!recorded && !try_record(part, state)) continue;
       const std::string images = fmt::format("{}/images-{}", scratch_.path(), worker);
       std::filesystem::create_directories(images);
       Campaign(*options_, part, state, images).run(done);
     }
     return 0;
+  }
+
+  /// The workload itself reopens its store, so it can meet a fault of recovery before any image does.
+  bool try_record(const Part& part, WorkerState& state) const {
+    try {
+      record(part.directory, {.seed = options_->seed * 1'000 + part.workload, .calls = options_->calls});
+      return true;
+    } catch (const CorruptWorkloadStore& error) {
+      options_->report(
+          fmt::format("power: seed {} workload {}: {}", options_->seed, part.workload, error.what()));
+      ++state.violations;
+      return false;
+    }
   }
 
   /// Returns false when the worker has finished.

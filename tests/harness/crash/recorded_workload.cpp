@@ -30,6 +30,8 @@ constexpr std::uint64_t recorded_backlog_max = 250;
 /// Most sessions have this limit. It keeps the write-ahead journal so small that it is recycled, and that
 /// records move to the LMDB log.
 constexpr std::uint64_t recorded_disk_bytes_max = std::uint64_t{3} << 20;
+/// The exit status by which the recorded process reports a `CorruptWorkloadStore`.
+constexpr int corrupt_store_status = 65;
 
 /// The state of one workload thread.
 class Worker {
@@ -312,6 +314,10 @@ int run_record_task(const Task& task) {
     auto node = open_unlocked({.data_dir = task.at("store"),
                                .max_disk_bytes = session % 3 == 1 ? 0 : recorded_disk_bytes_max,
                                .memory_budget = limits::memory_budget_min});
+    if (node.error() == errc::corrupt) {
+      fmt::print(stderr, "session {} cannot open the store: {}", session, node.error().text());
+      return corrupt_store_status;
+    }
     if (!node) throw std::runtime_error(node.error().text());
     opened.end = recorded_position();
     journal.add(opened);
@@ -343,6 +349,7 @@ void record(const std::string& directory, Task task) {
                 .output = directory + "/output"};
   const Ended ended = wait_for(start(task, launch));
   if (ended.clean()) return;
+  if (ended.status == corrupt_store_status) throw CorruptWorkloadStore(test::read_file(launch.output));
   throw std::runtime_error(
       fmt::format("the recorded workload ended with {}: {}", ended.text(), test::read_file(launch.output)));
 }

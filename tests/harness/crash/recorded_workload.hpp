@@ -3,6 +3,7 @@
 // sessions.
 
 #include <cstdint>
+#include <stdexcept>
 #include <string>
 
 #include "harness/crash/process.hpp"
@@ -22,8 +23,13 @@ inline constexpr const char* recorded_store = "disk/store";
 inline constexpr const char* recorded_trace = "trace";
 inline constexpr const char* recorded_journal = "journal";
 
+/// A session of the workload found the store corrupt, although nothing but peerq had written it.
+struct CorruptWorkloadStore : std::runtime_error {
+  using std::runtime_error::runtime_error;
+};
+
 /// Records a workload in a process of its own: `directory` gets trace, journal and the store itself. Throws
-/// std::runtime_error when it fails.
+/// `CorruptWorkloadStore`, or std::runtime_error for any other failure.
 void record(const std::string& directory, const WorkloadOptions& options);
 
 /// Runs a task whose disk writes are recorded. Its arguments `store` and `journal` are added. Throws as
