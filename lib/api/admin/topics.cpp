@@ -11,6 +11,7 @@
 #include "api/arguments.hpp"
 #include "api/calls.hpp"
 #include "api/deadline.hpp"
+#include "api/monitoring/monitor.hpp"
 #include "peerq/engine/commands/topic_rules.hpp"
 #include "peerq/engine/commands/validate.hpp"
 #include "peerq/tool_support.hpp"
@@ -109,7 +110,10 @@ Result<QueueOptions> new_subscriber_options(const QueueHandle& topic, std::strin
   return options;
 }
 
+/// An outdated catalog can show a subscription that has ended. So it is trusted only by a service that is
+/// starting, which would otherwise exit and take its vote away from the cluster (S100).
 bool is_subscribed_without_quorum(const QueueHandle& topic, const engine::Subscribe& command) {
+  if (!detail::is_starting_peer(*topic.node)) return false;
   const auto known = detail::find_without_quorum(*topic.node, topic.name, true);
   if (!known || known->id != topic.id) return false;
   const engine::Subscriber* const subscriber = known->topic.find(command.subscriber);

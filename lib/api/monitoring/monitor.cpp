@@ -113,6 +113,12 @@ Readiness readiness_of_node(const NodeState& state) {
   return {.alive = true, .ready = true};
 }
 
+bool is_starting_peer(const NodeState& state) {
+  if (state.monitor() == nullptr || state.forked() || state.ended()) return false;
+  const node::LocalNode& peer = state.monitor()->local_node();
+  return peer.is_clustered() && !peer.root()->board()->get(catalog_shard)->caught_up_at;
+}
+
 Result<Metrics> NodeMonitor::collect(const MetricsOptions& options, PrincipalId viewer, SteadyTime deadline) {
   const auto& root = parts_.node->root();
   Metrics out;

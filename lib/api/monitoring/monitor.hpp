@@ -47,4 +47,7 @@ class NodeMonitor {
 /// Never blocks. The reasons are shown without a login, so they name no paths or addresses.
 Readiness readiness_of_node(const NodeState& state);
 
+/// Whether this is an embedded peer whose catalog has not caught up with a leader since it was opened.
+bool is_starting_peer(const NodeState& state);
+
 }  // namespace peerq::detail

@@ -252,7 +252,7 @@ TEST_CASE("S100 a subscription holds from its return on, through any peer and af
   }
 }
 
-TEST_CASE("S100 a program without a quorum gets the topic and the subscription that it had", "[cluster]") {
+TEST_CASE("S100 a restarted peer without a quorum gets its topic and its subscription", "[cluster]") {
   Clustered cluster;
   cluster.open();
   const std::size_t last = cluster.leader();

@@ -44,6 +44,36 @@ TEST_CASE("the topics of a node that crashes agree with their model (S99-S101)")
   CHECK(result.interrupted > 0);
 }
 
+TEST_CASE("a subscription that only an outdated catalog has is refused without a quorum (S100)") {
+  const bool is_remote = GENERATE(false, true);
+  CAPTURE(is_remote);
+  testkit::SimCluster cluster({.full_stack = true});
+  for (std::size_t peer = 0; peer < cluster.size(); ++peer) REQUIRE(cluster.start(peer));
+  const std::size_t leader = cluster.leader().value();
+  const std::size_t isolated = (leader + 1) % cluster.size();
+  REQUIRE(cluster.node(leader).add_user("shop", {.administrator = true}));
+  const Topic current = cluster.node(leader).declare_topic("orders").value();
+  const Queue mail = current.subscribe("mail").value();
+  cluster.scheduler().run_for(5s);
+  Client client = cluster.connect("shop", {isolated}).value();
+  QueueService& service = is_remote ? static_cast<QueueService&>(client) : cluster.node(isolated);
+  const Topic outdated = service.open_topic("orders").value();
+
+  for (const std::size_t other : {leader, (leader + 2) % cluster.size()}) {
+    cluster.cut(isolated, other);
+    cluster.cut(other, isolated);
+  }
+  cluster.scheduler().run_for(5s);
+  REQUIRE(current.unsubscribe("mail").value());
+  CHECK(outdated.within(2s).subscribe("mail").error().code == errc::no_quorum);
+  CHECK(current.publish("missed").value().queues == 0);
+
+  cluster.heal();
+  REQUIRE(outdated.subscribe("mail"));
+  CHECK(current.publish("copied").value().queues == 1);
+  CHECK(mail.receive().value().at(0).body() == "copied");
+}
+
 TEST_CASE("topics and unique messages are refused until the last peer is upgraded (S103)") {
   const std::size_t asked = GENERATE(0U, 1U);  // the leader, or a follower
   constexpr std::size_t older = 2;

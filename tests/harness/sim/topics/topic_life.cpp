@@ -9,6 +9,7 @@
 #include <set>
 #include <utility>
 
+#include "api/monitoring/monitor.hpp"
 #include "harness/sim/spread/spread_life.hpp"
 #include "harness/sim/topics/topic_clients.hpp"
 
@@ -102,6 +103,16 @@ Queue TopicLife::any_handle(const std::string& name) {
   return world_.queue(cluster_.node(peer), name, timeout);
 }
 
+/// A starting peer answers from its own catalog if it finds no quorum (S100). The history could not tell that
+/// success from a completed change, so the remote client takes its place.
+Topic TopicLife::handle_for_subscribe(const std::string& topic) {
+  Queue target = any_handle(topic);
+  const detail::QueueHandle& handle = *detail::Access::handle(target);
+  if (remote_ && detail::is_starting_peer(*handle.node))
+    return detail::Access::topic(world_.queue(*remote_, topic, handle.timeout));
+  return detail::Access::topic(std::move(target));
+}
+
 void TopicLife::run(std::uint64_t steps) {
   testkit::SimScheduler& scheduler = cluster_.scheduler();
   const std::uint64_t pause_ms = 200 + scheduler.below(2'500);
@@ -130,7 +141,7 @@ void TopicLife::begin_change(const std::string& topic, const std::string& queue,
 Result<void> TopicLife::attempt_change(const std::string& topic, const std::string& queue,
                                        QueueDeclaration declaration) {
   SubscriptionChange& change = recorded_.subscriptions.at(topic).at(queue).back();
-  const Topic handle = detail::Access::topic(any_handle(topic));
+  const Topic handle = change.prefix ? handle_for_subscribe(topic) : detail::Access::topic(any_handle(topic));
   if (change.prefix) {
     declaration.visibility_timeout = cluster_lease;
     SubscribeOptions options{.queue = std::move(declaration)};

@@ -50,6 +50,7 @@ class TopicLife {
   void add_queue(const Queue& queue);
   /// Returns a handle to a queue or topic, through the remote client or a random peer.
   Queue any_handle(const std::string& name);
+  Topic handle_for_subscribe(const std::string& topic);
 
   void begin_change(const std::string& topic, const std::string& queue, std::optional<std::string> prefix);
   Result<void> attempt_change(const std::string& topic, const std::string& queue,
