@@ -121,7 +121,8 @@ sanitized_way() {
 
 # sweeps SEED: the tests that have a fixed seed, or try only a sample, under ctest.
 sweeps() {
-  export PEERQ_SEED="$1" RC_PARAMS="seed=$1" PEERQ_SWEEP_STRIDE=7 PEERQ_TEST_ORDERS=100
+  export PEERQ_SEED="$1" RC_PARAMS="seed=$1" PEERQ_SWEEP_STRIDE=7
+  export PEERQ_TEST_FIRST_ORDER="$1" PEERQ_TEST_ORDERS=100
   keep_test_files_in_memory
   run_cases release peerq_model '~[.]' --rng-seed "$1"
   run_cases release peerq_allocations '~[.]'
