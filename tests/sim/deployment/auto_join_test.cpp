@@ -334,7 +334,7 @@ TEST_CASE("auto join: initial members that have all lost their directories do no
 TEST_CASE("auto join: no order of starts, wipes and partitions forms a second cluster or removes a member") {
   std::uint64_t with_quorum = 0;
   for (std::uint64_t order = 0; order < order_count(); ++order) {
-    INFO("seed " << seed_of_order(order));
+    INFO("PEERQ_TEST_FIRST_ORDER=" << seed_of_order(order));
     SimInstances instances(seed_of_order(order), 5);
     // The one condition: while any directory has the cluster, a listed one does.
     const auto may_wipe = [&](std::size_t wiped) {
@@ -362,7 +362,7 @@ TEST_CASE("auto join: no order of starts, wipes and partitions forms a second cl
 
 TEST_CASE("auto join: with one lost directory at a time, every order ends with all members and messages") {
   for (std::uint64_t order = 0; order < order_count() / 2; ++order) {
-    INFO("seed " << seed_of_order(order));
+    INFO("PEERQ_TEST_FIRST_ORDER=" << seed_of_order(order));
     SimInstances instances(seed_of_order(order), 5);
     start_and_settle(instances, 3);
     store_spread_messages(instances);
