@@ -122,10 +122,10 @@ class PEERQ_API Topic {
 
   /// Declares the queue and subscribes it, in one step. If it is a subscriber already, its subjects are
   /// replaced. It gets every matching publish that starts after this call has returned (S100). A user needs
-  /// the rights `receive` on the topic and `manage` on the queue.
-  /// **Errors** as `QueueService::declare_queue`; invalid_argument and cross_shard, which say why this queue
-  /// cannot subscribe (S102); limit_exceeded (100 subscribers). A refused call changes nothing.
-  /// **Durable** on return.
+  /// the rights `receive` on the topic and `manage` on the queue. **Durable** on return.
+  /// **Errors** as `QueueService::declare_queue`; invalid_argument and cross_shard (S102); limit_exceeded
+  /// (100 subscribers); no_quorum, except that a starting peer may log a warning and answer from its own
+  /// catalog, which can be out of date (S100). A refused call changes nothing.
   Result<Queue> subscribe(std::string_view queue, const SubscribeOptions& options = {}) const;
   /// Ends a subscription, and returns whether there was one. The queue and its messages stay. A user needs
   /// the right `manage` on the queue or on the topic. **Durable** on return.

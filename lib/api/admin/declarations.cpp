@@ -79,6 +79,14 @@ void warn_about_missing_quorum(const NodeState& state, const engine::QueueConfig
                                 declared.topic.is_topic ? "topic" : "queue", declared.name));
 }
 
+void warn_about_unconfirmed_subscription(const NodeState& state, std::string_view topic,
+                                         std::string_view queue) {
+  log_queue_warning(state,
+                    fmt::format("topic {}: no leader has confirmed the subscription of {}; if it may have "
+                                "changed while this peer was down, subscribe again when the peer is ready",
+                                topic, queue));
+}
+
 Result<engine::QueueConfig> declare_without_quorum(NodeState& state, std::string_view name,
                                                    const QueueDeclaration& declaration,
                                                    const Error& no_quorum) {

@@ -126,8 +126,11 @@ Result<engine::QueueConfig> try_subscribe(const QueueHandle& topic, std::string_
   NodeState& state = *topic.node;
   engine::Subscribe command{topic.name, topic.id, name, {options.subjects}};
   const auto queue = detail::find_queue(state, name, topic.timeout);
-  if (queue.error() == errc::no_quorum && is_subscribed_without_quorum(topic, command))
-    return detail::declare_without_quorum(state, name, options.queue, queue.error());
+  if (queue.error() == errc::no_quorum && is_subscribed_without_quorum(topic, command)) {
+    auto known = detail::declare_without_quorum(state, name, options.queue, queue.error());
+    if (known) detail::warn_about_unconfirmed_subscription(state, topic.name, name);
+    return known;
+  }
   if (!queue && queue.error() != errc::queue_not_found) return queue.error();
   const auto wanted = queue ? detail::declared_options(state, *queue, options.queue)
                             : new_subscriber_options(topic, name, options.queue);

@@ -260,10 +260,13 @@ TEST_CASE("S100 a restarted peer without a quorum gets its topic and its subscri
   for (std::size_t i = 0; i < 3; ++i) cluster.close((last + i) % 3);
   NodeOptions options = cluster.options(last);
   options.call_timeout = 2s;
+  const auto log = std::make_shared<RecordedLog>();
+  options.observer = log;
   cluster.open(last, options).value();
   const Topic topic = cluster.node(last).declare_topic("orders").value();
   CHECK(topic.subscribe("mail").value().name() == "mail");
   CHECK(topic.subscribe("mail", {.subjects = {"other"}}).error() == errc::no_quorum);
+  CHECK(log->count(LogLevel::warning, "topic orders: no leader has confirmed the subscription of mail") == 1);
 }
 
 TEST_CASE("S101 a subscriber that refuses a message is named, and no queue gets a copy", "[api][ways]") {

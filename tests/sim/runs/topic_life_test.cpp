@@ -46,7 +46,8 @@ TEST_CASE("the topics of a node that crashes agree with their model (S99-S101)")
 
 TEST_CASE("a subscription that only an outdated catalog has is refused without a quorum (S100)") {
   const bool is_remote = GENERATE(false, true);
-  CAPTURE(is_remote);
+  const bool has_restarted = GENERATE(false, true);
+  CAPTURE(is_remote, has_restarted);
   testkit::SimCluster cluster({.full_stack = true});
   for (std::size_t peer = 0; peer < cluster.size(); ++peer) REQUIRE(cluster.start(peer));
   const std::size_t leader = cluster.leader().value();
@@ -54,6 +55,10 @@ TEST_CASE("a subscription that only an outdated catalog has is refused without a
   REQUIRE(cluster.node(leader).add_user("shop", {.administrator = true}));
   const Topic current = cluster.node(leader).declare_topic("orders").value();
   const Queue mail = current.subscribe("mail").value();
+  if (has_restarted) {
+    cluster.cut_power(isolated);
+    REQUIRE(cluster.start(isolated));
+  }
   cluster.scheduler().run_for(5s);
   Client client = cluster.connect("shop", {isolated}).value();
   QueueService& service = is_remote ? static_cast<QueueService&>(client) : cluster.node(isolated);

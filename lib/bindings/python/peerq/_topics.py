@@ -70,7 +70,8 @@ class Topic:
         """Declares the queue as `Service.queue` does, subscribes it, and returns it.
 
         It gets the later messages whose subject begins with one of `subjects`, or all if there are none.
-        Subscribing again replaces the subjects.
+        Subscribing again replaces the subjects. It needs a quorum, except that a starting peer may log a
+        warning and answer from its own catalog.
         """
         return self._service._queue(self._name_of(queue), library.peerq_topic_subscribe,
                                     make_options({"subjects": subjects, **options}), owner=self._handle)
