@@ -1,6 +1,7 @@
 #include "drain.hpp"
 
 #include <thread>
+#include <vector>
 
 #include "workload.hpp"
 
@@ -39,6 +40,17 @@ std::uint64_t drain(CheckedNode& node, const Queue& queue) {
                           queue.name(), left.ready, left.held, left.in_flight, left.delayed);
   }
   return left.ready + left.in_flight + left.delayed + left.parked + left.moving;
+}
+
+/// Returns the number of messages that are left in all queues.
+std::uint64_t kick_and_drain(CheckedNode& node, const std::vector<Queue>& queues) {
+  std::uint64_t left = 0;
+  for (const Queue& queue : queues) {
+    while (node.call("kick_all", Space::not_needed, [&] { return queue.kick_all(); }).value() != 0) {
+    }
+    left += drain(node, queue);
+  }
+  return left;
 }
 
 /// Undoes whatever holds messages back or adds new ones.
@@ -97,19 +109,16 @@ void check_recovery(CheckedNode& node) {
   if (!reaches(node, [&] { return node.node().readiness().ready; }))
     node.ledger().violate("the node does not become ready: {}", node.node().readiness().reason);
   for (const Queue& queue : queues) lift_holds(node, queue);
+  // The backlog takes many calls, each with its own deadline. The wait below is only for what then remains.
+  std::uint64_t left = kick_and_drain(node, queues);
   // Messages move between the queues, so all must be empty twice in a row.
   int empty_rounds = 0;
   const bool is_empty = reaches(node, [&] {
-    std::uint64_t left = 0;
-    for (const Queue& queue : queues) {
-      while (node.call("kick_all", Space::not_needed, [&] { return queue.kick_all(); }).value() != 0) {
-      }
-      left += drain(node, queue);
-    }
+    left = kick_and_drain(node, queues);
     empty_rounds = left == 0 ? empty_rounds + 1 : 0;
     return empty_rounds == 2;
   });
-  if (!is_empty) node.ledger().violate("some messages stay parked, held or moving");
+  if (!is_empty) node.ledger().violate("{} messages stay parked, held or moving", left);
   node.ledger().check_nothing_is_left();
   const SessionId session = node.ledger().session;
   if (session != SessionId{} &&
