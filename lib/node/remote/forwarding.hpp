@@ -41,6 +41,11 @@ static_assert((feature_monitoring & port::features_supported) == 0);
 inline constexpr std::uint64_t feature_dead_letter_search = 1024;
 static_assert((feature_dead_letter_search & port::features_supported) == 0);
 
+/// Feature bit: the server knows the commands of entry version 9, such as sends with a unique key, and the
+/// queries that belong to them.
+inline constexpr std::uint64_t feature_entry_version_9 = 2048;
+static_assert((feature_entry_version_9 & port::features_supported) == 0);
+
 /// The number in a `CancelCall` with which a peer starts over on a connection whose calls are all answered.
 /// The server then treats the next calls as those of a new connection. No forwarded call has this number.
 inline constexpr std::uint64_t restart_forwarding = 0;

@@ -13,7 +13,7 @@ inline namespace v1 {
 
 /// The newest version of the state machine's rules. A rule may change only under a new version, and an entry
 /// of a version above this one is refused (S53).
-inline constexpr std::uint16_t entry_version = 8;
+inline constexpr std::uint16_t entry_version = 9;
 /// The version of an entry that needs no newer rule (`version_needed`), so that older releases can read it.
 inline constexpr std::uint16_t entry_version_base = 3;
 /// From this version on, a redrive is refunded for a message that its target refuses.
@@ -50,6 +50,12 @@ inline constexpr std::uint16_t entry_version_numbered_options = 8;
 inline constexpr std::uint16_t entry_version_topics = 8;
 /// From this version on, chosen dead letters can be retried or deleted (S108).
 inline constexpr std::uint16_t entry_version_bulk_actions = 8;
+/// From this version on, a message can have a unique key (S109).
+inline constexpr std::uint16_t entry_version_unique_keys = 9;
+/// From this version on, a message that no user has seen can return as if it had not been leased (S110).
+inline constexpr std::uint16_t entry_version_unseen_returns = 9;
+/// From this version on, chosen parked messages can be retried or deleted (S108).
+inline constexpr std::uint16_t entry_version_parked_actions = 9;
 
 /// Something that commands could not always do.
 struct Feature {
@@ -81,6 +87,10 @@ inline constexpr Feature running_cancels{"cancellations of running jobs", entry_
 inline constexpr Feature schedule_ids{"deduplication ids of schedules", entry_version_unique_jobs};
 inline constexpr Feature bulk_actions{"bulk actions on dead letters", entry_version_bulk_actions};
 inline constexpr Feature clock_steps{"steps of the clock", entry_version_clock_steps};
+inline constexpr Feature unique_keys{"unique keys", entry_version_unique_keys};
+inline constexpr Feature unseen_returns{"returns of unseen messages", entry_version_base,
+                                        entry_version_unseen_returns};
+inline constexpr Feature parked_actions{"bulk actions on parked messages", entry_version_parked_actions};
 
 }  // namespace features
 

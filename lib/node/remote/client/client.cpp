@@ -463,7 +463,7 @@ std::shared_ptr<port::Connection> Client::dial(const ClientLink& link, Milliseco
       .link = link.id,
       .hello = {.features = port::features_supported | feature_restart_forwarding | feature_spreading |
                             feature_numbered_options | feature_monitoring | feature_dead_letter_search |
-                            (config_.forwards ? 0 : feature_avoided_parts),
+                            feature_entry_version_9 | (config_.forwards ? 0 : feature_avoided_parts),
                 .cluster = {}},
       .identification = config_.identification,
       .clock = environment().clock,

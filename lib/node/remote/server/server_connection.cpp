@@ -74,9 +74,10 @@ void ServerConnection::handle(const port::Hello& hello) {
   if (!peer_.on_hello(hello, greeting)) return;
   handshake_.hello = hello;
   greeting.version = std::min(hello.version_max, port::protocol_version_max);
-  greeting.features = hello.features & (port::features_supported | feature_restart_forwarding |
-                                        feature_avoided_parts | feature_spreading | feature_numbered_options |
-                                        feature_monitoring | feature_dead_letter_search);
+  greeting.features =
+      hello.features &
+      (port::features_supported | feature_restart_forwarding | feature_avoided_parts | feature_spreading |
+       feature_numbered_options | feature_monitoring | feature_dead_letter_search | feature_entry_version_9);
   calls_->set_features(greeting.features);
   channel_->config().entropy->fill(greeting.nonce);
   channel_->set_stage(Stage::login);
