@@ -43,6 +43,8 @@ struct DeadLetterFilter {
   /// 1 to 1,000 ids, of which up to 100 are found without a scan. A dead letter keeps the id that it had in
   /// its source queue. An empty list is an error.
   std::optional<std::vector<MessageId>> ids = {};
+  /// The whole reason, byte for byte. Unlike `reason`, it ignores no numbers or ids.
+  std::optional<std::string> exact_reason = {};
 };
 
 /// Options for one step.
@@ -115,8 +117,15 @@ struct DeadLetterChanges {
 };
 
 /// What the reasons of one group have in common: "order 4711: HTTP 503" becomes "order #: HTTP 503". Numbers,
-/// ids and mail addresses become `#`, except status codes. It is one line of valid UTF-8, of up to 200 bytes.
+/// ids and mail addresses become `#`, except what may be a status or error code. It covers the whole reason,
+/// and is one line of valid UTF-8 that is no longer than the reason.
 PEERQ_API std::string reason_pattern(std::string_view reason);
+
+namespace detail {
+/// The pattern of release 0.3.0, which has at most 200 bytes and keeps fewer codes. The tool needs it to
+/// recognize the reason ids that scripts have stored.
+PEERQ_API std::string coarse_reason_pattern(std::string_view reason);
+}  // namespace detail
 
 /// Returns the next dead letters that match, newest first.
 PEERQ_API Result<DeadLetterPage> search_dead_letters(const Queue& queue,

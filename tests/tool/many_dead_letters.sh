@@ -1,7 +1,7 @@
 #!/bin/sh
 # The dead-letter commands. Usage: many_dead_letters.sh PEERQ STEP
 # steps: reasons many_reasons searching showing changing leftovers mistakes confirming interrupting rights
-# steps: directory
+# steps: directory codes long_reasons
 . "$(dirname "$0")/common.sh"
 
 where= # --dir and its value, if no server runs
@@ -71,6 +71,33 @@ reasons() {
   expect 0 'deleted 1 of 1 dead letter' cat shown
   ! grep -aqF "$(printf '\033[2J')" shown || fail "a reason controls the terminal"
   expect 6 "reason id $odd" peerq dead-letter delete failed --reason-id "$odd" --yes
+}
+
+codes() {
+  start
+  dead 'HTTPError: 404' gone
+  dead 'HTTPError: 503' busy
+  expect 0 '^deleted 1 of 1 ' peerq dead-letter delete failed --reason 'HTTPError: 404' --yes
+  bodies busy list failed
+
+  coarse=afb6a6f7b0 # the id that release 0.3.0 printed for "HTTPError: #"
+  bodies busy dead-letter list failed --reason-id $coarse
+  dead 'HTTPError: 404' gone
+  expect 6 "several reasons.*$(reason_id --text gone)" \
+    peerq dead-letter delete failed --reason-id $coarse --yes
+  dead 'order 1 is late' first
+  dead 'order 2 is late' second
+  expect 0 '^deleted 1 of 1 ' peerq dead-letter delete failed --exact-reason 'order 1 is late' --yes
+  bodies 'busy gone second' list failed
+}
+
+long_reasons() {
+  start
+  trace=$(printf 'in handler %.0s' $(seq 90))
+  dead "$trace order 1 is invalid" hopeless
+  dead "$trace order 2 is late" late
+  expect 0 '^deleted 1 of 1 ' peerq dead-letter delete failed --reason "$trace order 3 is invalid" --yes
+  bodies late dead-letter list failed --reason-id "$(reason_id)"
 }
 
 many_reasons() {
@@ -162,7 +189,7 @@ leftovers() {
 
 mistakes() {
   incident
-  for option in --reason-id --reason --cause --from --text --attribute --id --to; do
+  for option in --reason-id --reason --exact-reason --cause --from --text --attribute --id --to; do
     expect 2 "$option" peerq dead-letter retry failed --yes $option ''
     expect 2 "$option" peerq dead-letter retry failed --yes $option=
   done

@@ -10,6 +10,9 @@
 
 namespace peerq::detail {
 
+/// The text with its ASCII letters in lower case.
+std::string folded_for_search(std::string_view text);
+
 Error check_filter(const DeadLetterFilter& filter);
 /// For the audit log, which escapes it.
 std::string describe_filter(const DeadLetterFilter& filter);

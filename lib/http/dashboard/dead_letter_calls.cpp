@@ -23,6 +23,7 @@ DeadLetterOptions step_options(const CallArguments& arguments, const std::stop_t
   DeadLetterOptions options;
   options.filter.cause = arguments.enumerator("cause", FailureCause::attempts);
   options.filter.reason = arguments.optional_text("reason");
+  options.filter.exact_reason = arguments.optional_text("exact_reason");
   options.filter.source = arguments.text("source");
   options.filter.text = arguments.text("text");
   options.filter.attribute = arguments.text("attribute");

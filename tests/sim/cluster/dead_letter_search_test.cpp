@@ -5,6 +5,7 @@
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 #include <chrono>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -90,10 +91,80 @@ TEST_CASE("S107 a reason's pattern hides what varies, and is its own pattern") {
       {"no user ann.lee@example.org (123e4567-e89b-12d3-a456-abcdefabcdef)", "no user # (#)"},
       {" a\r\n\tb\xff \xc3\xa9 deadbeef\n", "a b? \xc3\xa9 #"},
       {std::string(200, '!'), std::string(200, '!')},
-      {std::string(199, '!') + "\xc3\xa9", std::string(199, '!')}};
+      {std::string(199, '!') + "\xc3\xa9", std::string(199, '!') + "\xc3\xa9"}};
   for (const auto& [reason, pattern] : cases) {
     CHECK(reason_pattern(reason) == pattern);
     CHECK(reason_pattern(pattern) == pattern);
+  }
+}
+
+TEST_CASE("S107 a reason's pattern keeps status and error codes in any wording") {
+  for (const std::string reason : {"HTTPError: 404",
+                                   "404 Client Error: Not Found",
+                                   "upstream said 502",
+                                   "<Response [429]>",
+                                   "Fehler 503",
+                                   "cannot fetch the order: 404",
+                                   "rejected the order with 409",
+                                   "invalid 422",
+                                   "statusCode=404",
+                                   "HTTP/2 503",
+                                   "HTTP/1.0 503",
+                                   "Http404",
+                                   "404_NOT_FOUND",
+                                   "upstream-503",
+                                   "550 5.1.1 unknown",
+                                   "[WinError 10061]",
+                                   "SQLSTATE[42P01]",
+                                   "ORA-00942: no table",
+                                   "E11000 duplicate",
+                                   "(1062, 'Duplicate')",
+                                   "curl: (28) slow",
+                                   "connect() failed (111: refused)",
+                                   "error 0x80070005",
+                                   "error #1205",
+                                   "Error: P2002",
+                                   "ERR_42",
+                                   "rc=-9",
+                                   "exited with 3",
+                                   "failed with 1062",
+                                   "exit code 3221225477",
+                                   "the status was 7",
+                                   "S3Error",
+                                   "1213"})
+    CHECK(reason_pattern(reason) == reason);
+  CHECK(reason_pattern("GET /orders/404 -> 503 after 500 ms") == "GET /orders/# -> 503 after # ms");
+  CHECK(reason_pattern("HTTP/1.0 503") != reason_pattern("HTTP/1.1 503"));
+}
+
+TEST_CASE("S107 a reason's pattern ignores ids that resemble codes, and so keeps its reason id") {
+  for (const std::string reason :
+       {"order 404 is late", "order #404", "order no. 404", "ORD-404: declined", "user_id=503",
+        "parcelId: 503", "KeyError: 4711", "zip code 90210", "line 412", "took 503ms", "example.org:443",
+        "at 12:00:01,404", "Error: 1893456000", "ValueError: ORD-17 is late", "parcel 4711", "costs $500",
+        "failed with 17 errors", "<Job at 0x7f3a2c1b9d60>", "error: ann1@example.org"}) {
+    const std::string pattern = reason_pattern(reason);
+    CAPTURE(reason);
+    CHECK(pattern.find_first_of("0123456789") == std::string::npos);
+    CHECK(pattern == peerq::detail::coarse_reason_pattern(reason));
+  }
+}
+
+TEST_CASE("S107 a pattern selects its reasons, and joins none that release 0.3.0 kept apart") {
+  const Texts pieces{"HTTP/1.1 ", "HTTP/1.0 ", "error ", "IOError: ",   "code=",
+                     "order ",    "404 ",      "7 ",     "1893456000 ", "12345678-abcd-ef01-2345 ",
+                     "ms\n"};
+  Texts reasons{""};
+  for (std::size_t shorter = 0; reasons.size() < 16'000; ++shorter) {
+    for (const std::string& piece : pieces) reasons.push_back(reasons[shorter] + piece);
+  }
+  std::map<std::string, std::string> coarse_patterns;
+  for (const std::string& reason : reasons) {
+    CAPTURE(reason);
+    const std::string pattern = reason_pattern(reason);
+    const std::string coarse = peerq::detail::coarse_reason_pattern(reason);
+    REQUIRE(reason_pattern(pattern) == pattern);
+    REQUIRE(coarse_patterns.try_emplace(pattern, coarse).first->second == coarse);
   }
 }
 
@@ -109,6 +180,9 @@ TEST_CASE("S107 a dead letter matches if it meets every condition of the filter"
         Texts{"pear", "Apple"});
   CHECK(queues.find({.cause = FailureCause::attempts}).empty());
   CHECK(queues.find({.reason = ""}) == Texts{"plum"});
+  CHECK(queues.find({.exact_reason = "order 22 is late"}) == Texts{"pear"});
+  CHECK(queues.find({.exact_reason = "order 22"}).empty());
+  CHECK(queues.find({.exact_reason = ""}) == Texts{"plum"});
   CHECK(queues.find({.source = "other"}).empty());
   for (const std::string& text : Texts{"aPP", "north", "order 1", to_string(apple)})
     CHECK(queues.find({.source = "jobs", .text = text}) == Texts{"Apple"});

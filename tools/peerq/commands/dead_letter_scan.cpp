@@ -1,6 +1,7 @@
 #include "tools/peerq/commands/dead_letter_scan.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <iostream>
@@ -46,7 +47,9 @@ void DeadLetterFlags::add_to(CLI::App& command) {
     return option;
   };
   add("--reason-id", reason_id_, "It is in this row of `peerq dead-letter reasons`")->type_name("ID");
-  add("--reason", reason_, "This is its whole reason, apart from numbers, ids and mail addresses");
+  add("--reason", reason_,
+      "This is its whole reason, apart from ids, mail addresses and numbers that are not status or error codes");
+  add("--exact-reason", exact_reason_, "This is its whole reason, byte for byte");
   take_word(add("--cause", cause_, "It failed for this cause"), detail::enum_words(FailureCause::attempts));
   add("--from", source_, "This queue dead-lettered it")->type_name("QUEUE");
   add("--text", text_,
@@ -65,6 +68,7 @@ DeadLetterFilter DeadLetterFlags::filter() const {
   DeadLetterFilter filter;
   filter.cause = detail::enum_of_word<FailureCause>(cause_);
   if (!reason_.empty()) filter.reason = reason_;
+  if (!exact_reason_.empty()) filter.exact_reason = exact_reason_;
   filter.source = source_;
   filter.text = text_;
   const std::size_t equals = attribute_.find('=');
@@ -159,9 +163,33 @@ void DeadLetterScan::select_group(const std::string& reason_id) {
       return;
     }
   }
+  const DeadLetterGroup& group = group_with_coarse_id(counts, reason_id);
+  warn(common_, fmt::format("reason id {} also stands for reasons with other codes or endings; use {}",
+                            reason_id, reason_id_of(group)));
+  start_.filter.cause = group.cause;
+  start_.filter.reason = group.reason;
+}
+
+/// An id that release 0.3.0 printed stays valid unless its messages now form several groups.
+const DeadLetterGroup& DeadLetterScan::group_with_coarse_id(const DeadLetterCounts& counts,
+                                                            const std::string& reason_id) const {
+  const DeadLetterGroup* found = nullptr;
+  std::vector<std::string> ids;
+  for (const DeadLetterGroup& group : counts.groups) {
+    const DeadLetterGroup coarse{.cause = group.cause,
+                                 .reason = detail::coarse_reason_pattern(group.example)};
+    if (reason_id_of(coarse) != reason_id) continue;
+    found = &group;
+    ids.push_back(reason_id_of(group));
+  }
+  if (ids.size() == 1) return *found;
   std::string text =
       fmt::format("queue {} has no matching dead letter with reason id {}", queue_.name(), reason_id);
-  if (counts.other != 0) {
+  if (!ids.empty()) {
+    text = fmt::format(
+        "reason id {} stands for several reasons in queue {}; choose one of {}, which `peerq dead-letter reasons` shows",
+        reason_id, queue_.name(), fmt::join(ids, ", "));
+  } else if (counts.other != 0) {
     text =
         fmt::format("reason id {} is not among the most frequent in queue {}; narrow the search with --text",
                     reason_id, queue_.name());

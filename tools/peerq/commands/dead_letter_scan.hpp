@@ -23,6 +23,7 @@ class DeadLetterFlags {
   const CLI::Option* id_option_ = nullptr;
   std::string reason_id_;
   std::string reason_;
+  std::string exact_reason_;
   std::string cause_;
   std::string source_;
   std::string text_;
@@ -53,6 +54,8 @@ class DeadLetterScan {
 
  private:
   void select_group(const std::string& reason_id);
+  const DeadLetterGroup& group_with_coarse_id(const DeadLetterCounts& counts,
+                                              const std::string& reason_id) const;
   /// Returns whether to take another step.
   bool finish_step(const DeadLetterProgress& progress, std::uint64_t matched);
   void warn_of_failures_elsewhere() const;

@@ -24,11 +24,12 @@ export const reasonOf = ({ reason }) => (reason ? visible(reason) : "No reason g
 const scopeOf = (query) => facts([
   ["Queue", query.queue],
   ["Reason", query.cause && [reasonOf(query), h("span", { class: "muted" }, ` · ${CAUSES[query.cause]}`)]],
+  ["Exact reason", query.exact_reason && visible(query.exact_reason)],
   ["Containing", query.text && visible(query.text)],
   ["Attribute", query.attribute &&
     [visible(query.attribute), "attribute_value" in query && [" = ", visible(query.attribute_value)]]],
   ["Messages", query.ids ? "Only the selected ids"
-                         : !query.cause && !query.text && !query.attribute && "All dead letters"],
+    : !query.cause && !query.exact_reason && !query.text && !query.attribute && "All dead letters"],
 ], "scope");
 
 const statusLine = (...text) => h("p", { role: "status", "data-key": "status" }, text);

@@ -23,6 +23,7 @@ function attributeFilter(search) {
 
 const SEARCHES = [
   { by: "text", title: "Text", hint: "Body or reason", filter: (text) => ({ text }) },
+  { by: "reason", title: "Exact reason", hint: "Whole reason", filter: (exact_reason) => ({ exact_reason }) },
   { by: "attribute", title: "Attribute", hint: "name=value", filter: attributeFilter },
   { by: "id", title: "Id", hint: "peerq or SQS id", filter: (ids) => ({ ids }) },
 ];
