@@ -210,6 +210,39 @@ class DeadLetters(ActionTest):
         self.assertEqual(values["ApproximateReceiveCount"], "2")
         self.assertEqual(values["DeadLetterQueueSourceArn"], arn_of(source))
 
+    def send_back(self, dead, source):
+        """Moves one message as sqsmover does, but repeats the send."""
+        letter = self.take(dead)
+        ids = {name: letter["Attributes"][name] for name in ("MessageGroupId", "MessageDeduplicationId")}
+        for _ in range(2):
+            self.send(source, letter["Body"], **ids)
+        self.sqs.delete_message(QueueUrl=dead, ReceiptHandle=letter["ReceiptHandle"])
+        self.assertEqual(self.counts(source), (1, 0, 0))
+        self.assertEqual(ids["MessageDeduplicationId"], letter["MessageId"])
+
+    def test_a_fifo_dead_letter_can_be_sent_back_with_its_ids(self):
+        explicit = {"MessageDeduplicationId": "d"}
+        for ids, hashes in ((explicit, "false"), ({}, "true"), ({}, "false")):
+            with self.subTest(ids=ids, hashes=hashes):
+                dead = self.queue(FifoQueue="true", ContentBasedDeduplication=hashes)
+                source = self.queue(FifoQueue="true", ContentBasedDeduplication="true",
+                                    RedrivePolicy=redrive_policy(dead, 1))
+                self.send(source, MessageGroupId="g", **ids)
+                for _ in range(2):
+                    self.take(source, VisibilityTimeout=0)
+                    self.send_back(dead, source)
+
+    def test_a_fifo_dead_letter_can_be_sent_back_from_the_middle_of_a_chain(self):
+        last = self.queue(FifoQueue="true")
+        middle = self.queue(FifoQueue="true", RedrivePolicy=redrive_policy(last, 1))
+        source = self.queue(FifoQueue="true", RedrivePolicy=redrive_policy(middle, 1))
+        self.send(source, MessageGroupId="g", MessageDeduplicationId="d")
+        for queue in (source, middle):
+            self.take(queue, VisibilityTimeout=0)
+        harness.wait_until(lambda: self.counts(last)[0] == 1, "the dead letter")
+        self.call("StartMessageMoveTask", SourceArn=arn_of(last))
+        self.send_back(middle, source)
+
     def test_a_task_moves_messages_back_or_to_a_destination(self):
         for has_destination in (False, True):
             source, dead = self.dead_letters(3)

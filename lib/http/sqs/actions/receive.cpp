@@ -55,7 +55,12 @@ nlohmann::json system_attributes_of(const MessageCall& call, const Delivery& del
   offer("MessageGroupId", is_xml_text(group) ? std::string(group) : base64_encode(group));
   if (!call.queue->fifo) return out;
   offer("SequenceNumber", detail::sqs_sequence_number(delivery));
-  if (!message.deduplication_id.empty()) {
+  // The queue that the message was sent to still remembers the sender's id, and would drop a copy that a
+  // client sends back with it. A redrive along a chain of dead-letter queues may not have reached that queue
+  // yet.
+  if (is_dead_letter || (!past.origin.empty() && past.origin != call.queue_name)) {
+    offer("MessageDeduplicationId", to_uuid(delivery.id()));
+  } else if (!message.deduplication_id.empty()) {
     offer("MessageDeduplicationId", message.deduplication_id);
   } else if (call.queue->content_based_deduplication && is_wanted("MessageDeduplicationId")) {
     offer("MessageDeduplicationId", sha256_hex(message.body));
