@@ -2,7 +2,8 @@
 // Many dead letters: counting them by reason, searching them, and retrying or deleting them (S107, S108).
 //
 // Each function does one short *step*, and returns a cursor for the next. The server keeps nothing between
-// steps, so the caller cancels by not continuing. Messages that are not dead letters never match.
+// steps, so the caller cancels by not continuing. Only dead letters match, or with
+// `DeadLetterFilter::parked`, only parked messages.
 // **Thread** any. **Errors** of all: permission_denied: the user lacks `look`; invalid_argument: a bad
 // filter, or a cursor of another queue or function; not_supported: a server or peer is too old; cancelled;
 // queue_deleted, timeout, no_quorum.
@@ -45,6 +46,9 @@ struct DeadLetterFilter {
   std::optional<std::vector<MessageId>> ids = {};
   /// The whole reason, byte for byte. Unlike `reason`, it ignores no numbers or ids.
   std::optional<std::string> exact_reason = {};
+  /// Selects the queue's parked messages instead of its dead letters. Their `source` is the queue itself, and
+  /// their order is that of their arrival. A retry kicks them, and takes no `target`.
+  bool parked = false;
 };
 
 /// Options for one step.
@@ -65,7 +69,8 @@ struct DeadLetterOptions {
 /// How far the steps have come. Cursors are opaque, need no escaping in a URL, and do not expire.
 struct DeadLetterProgress {
   /// A cursor that stands for the messages that were in the queue at the first step. Any of the functions
-  /// can start from it, with any filter.
+  /// can start from it, with any filter that has the same `parked`. A retry or delete leaves the messages
+  /// that were parked later than those examined so far, so give it the snapshot of the last step.
   std::string snapshot = {};
   /// The cursor of the next step; empty after the last one.
   std::string next = {};
@@ -140,9 +145,11 @@ PEERQ_API Result<DeadLetterCounts> count_dead_letters(const Queue& queue,
 /// Moves the next dead letters that match as a redrive does, oldest first. Start with the snapshot of the
 /// count or search that the user has confirmed: a message that arrived later stays, even one that was retried
 /// and has failed again. After any error the step can be repeated, and no message is lost or duplicated.
-/// A user also needs `manage`, and `send` on a `target`. The audit log gets one line for all steps.
-/// **Errors** also queue_full: the destination has had no room for two seconds; storage_full;
-/// outcome_unknown; those of `Queue::redrive` for a `target`. **Durable** on return.
+/// The messages of a source that has no room wait, in their order, until the other sources are finished.
+/// A user also needs `manage`, and `send` on a `target`. The audit log gets one line for all steps, or for
+/// parked messages, one for each batch.
+/// **Errors** also queue_full: the remaining destinations, which it names, have had no room for two seconds;
+/// storage_full; outcome_unknown; those of `Queue::redrive` for a `target`. **Durable** on return.
 PEERQ_API Result<DeadLetterChanges> retry_dead_letters(const Queue& queue, const DeadLetterOptions& options);
 
 /// Like `retry_dead_letters`, but deletes the messages as `Queue::cancel` does. It works on a full disk.

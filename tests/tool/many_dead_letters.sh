@@ -1,7 +1,7 @@
 #!/bin/sh
 # The dead-letter commands. Usage: many_dead_letters.sh PEERQ STEP
 # steps: reasons many_reasons searching showing changing leftovers mistakes confirming interrupting rights
-# steps: directory codes long_reasons
+# steps: directory codes long_reasons parked full_source waiting_redrive
 . "$(dirname "$0")/common.sh"
 
 where= # --dir and its value, if no server runs
@@ -209,7 +209,7 @@ mistakes() {
   bodies waiting list orders
   peerq queue update orders --dead-letter-queue none >/dev/null
   reject_all declined
-  expect 0 '1 parked message: .*--state parked' peerq dead-letter reasons orders
+  expect 0 '1 parked message: add --parked' peerq dead-letter reasons orders
 }
 
 # Starts a retry on a terminal whose keyboard is descriptor 3, and waits for its question.
@@ -265,6 +265,53 @@ interrupting() {
   peerq queue update orders --max-messages none >/dev/null
   expect 0 '^retried 97 of 97 ' peerq dead-letter retry failed --all --yes
   bodies "$(seq -s' ' 4 300)" list orders
+}
+
+parked() {
+  start
+  peerq queue update orders --dead-letter-queue none >/dev/null
+  dead 'order 4711: HTTP 503' a1 a2
+  dead 'unknown product' b1
+  peerq send orders healthy >/dev/null
+  expect 0 '^deleted 0 of 0 dead letters' peerq dead-letter delete orders --all --yes
+  expect 0 '^c4998744fc  2 ' peerq dead-letter reasons orders --parked
+  expect 0 'Z  orders  1  *rejected: unknown product  b1$' peerq dead-letter list orders --parked --text B1
+  expect 2 'either a filter' peerq dead-letter delete orders --parked --yes
+  expect 2 'its own queue' peerq dead-letter retry orders --parked --all --to failed --yes
+  expect 0 '^retried 2 of 2 parked messages$' \
+    peerq dead-letter retry orders --parked --reason-id c4998744fc --yes
+  expect 0 '^deleted 1 of 1 parked message$' peerq dead-letter delete orders --parked --all --yes
+  bodies 'a1 a2 healthy' list orders
+}
+
+# The oldest dead letters are from a queue that has room for only one of them.
+two_sources() {
+  incident
+  peerq queue update orders --max-messages 1 >/dev/null
+  peerq queue create mails --dead-letter-queue failed >/dev/null
+  peerq send mails m1 >/dev/null
+  peerq reject mails "$(peerq --json receive mails --keep | field receipt)" >/dev/null
+}
+
+full_source() {
+  two_sources
+  "$tool" dead-letter retry failed --all --yes >report 2>&1 &
+  other=$!
+  soon 0 'queue "orders" is full.*; waiting for room' cat report
+  bodies m1 list mails
+  peerq queue update orders --max-messages none >/dev/null
+  ends_with 0
+  bodies 'a1 a2 b1 a3' list orders
+}
+
+waiting_redrive() {
+  two_sources
+  "$tool" redrive failed >report 2>&1 &
+  other=$!
+  soon 0 'the redrive is waiting.*dead-letter retry failed' cat report
+  expect 0 '^retried 1 of 1 ' peerq dead-letter retry failed --from mails --yes
+  peerq queue update orders --max-messages none >/dev/null
+  ends_with 0
 }
 
 rights() {

@@ -78,7 +78,8 @@ LetterMatcher::LetterMatcher(const DeadLetterFilter& filter)
 
 bool LetterMatcher::matches(const MessageSummary& message) const {
   const Failure& failure = message.failure;
-  if (!message.is_dead_letter) return false;
+  const bool is_candidate = filter_.parked ? message.status == MessageStatus::parked : message.is_dead_letter;
+  if (!is_candidate) return false;
   if (filter_.cause && *filter_.cause != failure.cause) return false;
   if (!filter_.source.empty() && filter_.source != failure.source) return false;
   if (filter_.exact_reason && *filter_.exact_reason != failure.last_error) return false;

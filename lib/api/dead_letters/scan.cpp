@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <atomic>
 #include <iterator>
 #include <utility>
 
@@ -11,10 +12,6 @@
 
 namespace peerq::detail {
 namespace {
-
-std::uint64_t final_scan_position(const ScanCursor& cursor, const ScanCursor::Lane& lane) {
-  return cursor.is_oldest_first() ? lane.end.number() : 0;
-}
 
 std::uint64_t scan_position_after(const ScanCursor& cursor, Sequence sequence) {
   return sequence.number() + (cursor.is_oldest_first() ? 1 : 0);
@@ -55,14 +52,37 @@ Error LetterScan::start(ScanCursor::Use use) {
   if (cursor_.use == ScanCursor::Use::snapshot) cursor_ = cursor_.restarted(use);
   if (cursor_.use != use)
     return {errc::invalid_argument, "the cursor continues another operation; start from its snapshot"};
-  windows_.resize(cursor_.lanes.size());
+  if (cursor_.is_parked != options_.filter.parked) {
+    return {errc::invalid_argument,
+            "dead letters and parked messages have separate snapshots; search again with this filter"};
+  }
   if (Error error = locate_ids(); error != errc::ok) return error;
-  until_ = queue_->node->core().clock().steady() + limits::scan_step_time;
+  seek(cursor_.positions(), cursor_.examined);
   return {};
+}
+
+void LetterScan::seek(const ScanCursor::Positions& positions, std::uint64_t examined) {
+  cursor_.set_positions(positions);
+  cursor_.examined = examined;
+  windows_.assign(positions.size(), Window());
+  passed_ = 0;
+  until_ = now() + limits::scan_step_time;
+}
+
+DeadLetterProgress LetterScan::finish() const {
+  // A message that is parked after this step must get a later time than `Lane::last_parked`.
+  if (cursor_.is_parked) pause_for(Milliseconds(1));
+  return progress_at(cursor_);
+}
+
+void LetterScan::pause_for(std::chrono::nanoseconds duration) const {
+  std::atomic<std::uint32_t> unchanged{0};
+  queue_->node->core().executor().wait(unchanged, 0, now() + duration);
 }
 
 Error LetterScan::take_snapshot() {
   cursor_.queue = queue_->id;
+  cursor_.is_parked = options_.filter.parked;
   for (std::uint8_t part = 0; part < std::uint8_t{limits::partitions_max}; ++part) {
     engine::PageRequest request = lane_request(engine::LaneScan::ends, part, {});
     request.with_payload = false;
@@ -74,7 +94,8 @@ Error LetterScan::take_snapshot() {
   }
   const auto counters = Access::queue(queue_).statistics();
   if (!counters) return counters.error();
-  cursor_.total = counters->ready + counters->delayed + counters->in_flight + counters->parked;
+  cursor_.total = counters->parked;
+  if (!cursor_.is_parked) cursor_.total += counters->ready + counters->delayed + counters->in_flight;
   return {};
 }
 
@@ -97,15 +118,14 @@ Error LetterScan::locate_ids() {
 bool LetterScan::is_step_over() const {
   if (options_.stop.stop_requested()) return true;
   if (candidates_) return false;  // they are few, and the next step would have to locate them again
-  return passed_ >= limits::scan_step_rows ||
-         (passed_ != 0 && queue_->node->core().clock().steady() >= until_);
+  return passed_ >= limits::scan_step_rows || (passed_ != 0 && now() >= until_);
 }
 
 Result<std::optional<ScannedLetter>> LetterScan::next() {
   for (;;) {
     for (std::size_t i = 0; i < windows_.size(); ++i) {
       const ScanCursor::Lane& lane = cursor_.lanes[i];
-      while (windows_[i].letters.empty() && lane.position != final_scan_position(cursor_, lane)) {
+      while (windows_[i].letters.empty() && lane.position != cursor_.final_position(lane)) {
         if (is_step_over()) return std::optional<ScannedLetter>();
         if (Error error = fill(i); error != errc::ok) return error;
       }
@@ -122,11 +142,11 @@ std::optional<std::size_t> LetterScan::next_window() const {
   WallTime best_time;
   for (std::size_t i = 0; i < windows_.size(); ++i) {
     if (windows_[i].letters.empty()) continue;
-    const WallTime died = windows_[i].letters.front().died;
-    const bool is_older = died < best_time;
+    const WallTime joined = windows_[i].letters.front().joined;
+    const bool is_older = joined < best_time;
     if (best && is_older != cursor_.is_oldest_first()) continue;
     best = i;
-    best_time = died;
+    best_time = joined;
   }
   return best;
 }
@@ -135,8 +155,17 @@ ScannedLetter LetterScan::pass(std::size_t index) {
   Window& window = windows_[index];
   ScannedLetter letter = std::move(window.letters.front());
   window.letters.pop_front();
-  cursor_.lanes[index].position =
-      window.letters.empty() ? window.end : scan_position_after(cursor_, letter.sequence);
+  ScanCursor::Lane& lane = cursor_.lanes[index];
+  if (cursor_.is_parked && letter.died > lane.last_parked) {
+    const bool is_bulk_action = cursor_.is_oldest_first();
+    if (is_bulk_action) {
+      letter.matches = false;
+    } else {
+      lane.last_parked = letter.died;
+    }
+  }
+  lane.position = window.letters.empty() ? window.end : scan_position_after(cursor_, letter.sequence);
+  letter.examined_before = cursor_.examined;
   ++cursor_.examined;
   ++passed_;
   return letter;
@@ -146,7 +175,7 @@ ScannedLetter LetterScan::pass(std::size_t index) {
 Error LetterScan::fill(std::size_t index) {
   ScanCursor::Lane& lane = cursor_.lanes[index];
   Window& window = windows_[index];
-  window.end = final_scan_position(cursor_, lane);
+  window.end = cursor_.final_position(lane);
   if (auto request = request_for(lane)) {
     const auto page = read(*request);
     if (!page) return page.error();
@@ -155,17 +184,7 @@ Error LetterScan::fill(std::size_t index) {
       if (info.sequence >= lane.end) break;
       auto message = summary_of(queue_->node->core().codec(), info, page->applied, request->with_payload);
       if (!message) return message.error();
-      const WallTime died = info.note.dead_lettered_at;
-      const bool matches = matcher_.matches(*message);
-      window.letters.push_back({.part = lane.part,
-                                .sequence = info.sequence,
-                                .id = info.id,
-                                .died = message->is_dead_letter && died.ms != 0 ? died : info.arrived,
-                                .cause = message->failure.cause,
-                                .reason = std::move(message->failure.last_error),
-                                .source = std::move(message->failure.source),
-                                .matches = matches,
-                                .is_source_deleted = info.note.source == engine::missing_source});
+      window.letters.push_back(letter_of(index, info, std::move(*message)));
     }
   }
   if (window.letters.empty()) {
@@ -175,6 +194,28 @@ Error LetterScan::fill(std::size_t index) {
   return {};
 }
 
+ScannedLetter LetterScan::letter_of(std::size_t index, const engine::MessageInfo& info,
+                                    MessageSummary message) const {
+  const engine::NoteRow& note = info.note;
+  const WallTime joined =
+      message.is_dead_letter && note.dead_lettered_at.ms != 0 ? note.dead_lettered_at : info.arrived;
+  // A parked message has failed in this queue, wherever it was dead-lettered before.
+  if (cursor_.is_parked) message.failure.source = queue_->name;
+  const bool matches = matcher_.matches(message);
+  return {.part = cursor_.lanes[index].part,
+          .lane = index,
+          .sequence = info.sequence,
+          .id = info.id,
+          .joined = joined,
+          .died = cursor_.is_parked && !note.history.empty() ? note.history.back().at : joined,
+          .cause = message.failure.cause,
+          .reason = std::move(message.failure.last_error),
+          .source = std::move(message.failure.source),
+          .source_id = engine::queue_of(note.source),
+          .matches = matches,
+          .is_source_deleted = !cursor_.is_parked && note.source == engine::missing_source};
+}
+
 /// Returns none if the rest of the lane has no candidate.
 std::optional<engine::PageRequest> LetterScan::request_for(const ScanCursor::Lane& lane) const {
   const bool is_forward = cursor_.is_oldest_first();
@@ -182,6 +223,7 @@ std::optional<engine::PageRequest> LetterScan::request_for(const ScanCursor::Lan
       lane_request(is_forward ? engine::LaneScan::forward : engine::LaneScan::backward, lane.part,
                    Sequence::make(lane.end.lane(), lane.position));
   request.with_payload = matcher_.needs_body();
+  if (cursor_.is_parked) request.state = engine::MessageState::parked;
   if (!candidates_) {
     request.max_messages = window_rows_;
     return request;
@@ -219,9 +261,7 @@ Result<std::optional<MessageSummary>> LetterScan::with_body(const ScannedLetter&
 }
 
 DeadLetterProgress progress_at(const ScanCursor& cursor) {
-  const bool is_finished = std::ranges::all_of(cursor.lanes, [&cursor](const ScanCursor::Lane& lane) {
-    return lane.position == final_scan_position(cursor, lane);
-  });
+  const bool is_finished = cursor.deferred.empty() && cursor.is_at_end(cursor.positions());
   return {.snapshot = cursor.restarted(ScanCursor::Use::snapshot).text(),
           .next = is_finished ? std::string() : cursor.text(),
           .examined = cursor.examined,

@@ -15,14 +15,22 @@ namespace peerq::detail {
 
 struct ScannedLetter {
   std::uint8_t part = 0;
+  /// The index of its lane in the cursor.
+  std::size_t lane = 0;
   Sequence sequence = {};
   MessageId id = {};
+  /// When it joined its lane, which decides the order.
+  WallTime joined = {};
+  /// When it was dead-lettered, or in a scan of parked messages, when it was parked.
   WallTime died = {};
   FailureCause cause = FailureCause::none;
   std::string reason = {};
   std::string source = {};
+  QueueId source_id = {};
   bool matches = false;
   bool is_source_deleted = false;
+  /// `ScanCursor::examined` before the scan passed it.
+  std::uint64_t examined_before = 0;
 };
 
 class LetterScan {
@@ -32,11 +40,18 @@ class LetterScan {
 
   /// Checks the options, and continues from their cursor or takes a snapshot. Call it first.
   Error start(ScanCursor::Use use);
+  /// Continues from these positions, with the budget of a new step.
+  void seek(const ScanCursor::Positions& positions, std::uint64_t examined);
   /// Returns the next dead letter that matches, or none at the end of the step.
   Result<std::optional<ScannedLetter>> next();
   /// Reads the whole message. Returns none if it has left meanwhile.
   Result<std::optional<MessageSummary>> with_body(const ScannedLetter& letter);
 
+  /// Ends the step of a search or count.
+  DeadLetterProgress finish() const;
+
+  SteadyTime now() const { return queue_->node->core().clock().steady(); }
+  void pause_for(std::chrono::nanoseconds duration) const;
   bool is_step_over() const;
   const QueueHandle& queue() const noexcept { return *queue_; }
   /// It has passed exactly the messages that `next` has returned or skipped.
@@ -52,6 +67,7 @@ class LetterScan {
   Error take_snapshot();
   Error locate_ids();
   Error fill(std::size_t index);
+  ScannedLetter letter_of(std::size_t index, const engine::MessageInfo& info, MessageSummary message) const;
   std::optional<engine::PageRequest> request_for(const ScanCursor::Lane& lane) const;
   Result<engine::MessagePage> read(engine::PageRequest& request);
   std::optional<std::size_t> next_window() const;

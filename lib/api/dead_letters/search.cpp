@@ -28,7 +28,7 @@ Result<DeadLetterPage> search_dead_letters(const Queue& queue, const DeadLetterO
     page.messages.push_back(std::move(**message));
     if (scan.is_step_over()) break;
   }
-  page.progress = detail::progress_at(scan.cursor());
+  page.progress = scan.finish();
   return page;
 }
 
@@ -46,13 +46,14 @@ Result<DeadLetterCounts> count_dead_letters(const Queue& queue, const DeadLetter
     const detail::ScannedLetter& letter = **next;
     const auto [found, is_new] =
         indexes.try_emplace({letter.cause, reason_pattern(letter.reason)}, groups.size());
-    if (is_new) {
-      groups.push_back({.cause = letter.cause,
-                        .reason = found->first.second,
-                        .example = letter.reason,
-                        .newest = detail::to_time_point(letter.died)});
+    if (is_new) groups.push_back({.cause = letter.cause, .reason = found->first.second});
+    DeadLetterGroup& group = groups[found->second];
+    // Parked messages are not in the order of their failures.
+    if (const auto died = detail::to_time_point(letter.died); is_new || died > group.newest) {
+      group.example = letter.reason;
+      group.newest = died;
     }
-    ++groups[found->second].count;
+    ++group.count;
     ++so_far.matched;
   }
   std::ranges::stable_sort(groups, std::greater<>(), &DeadLetterGroup::count);
@@ -60,7 +61,7 @@ Result<DeadLetterCounts> count_dead_letters(const Queue& queue, const DeadLetter
     so_far.other += groups.back().count;
     groups.pop_back();
   }
-  so_far.progress = detail::progress_at(scan.cursor());
+  so_far.progress = scan.finish();
   return so_far;
 }
 

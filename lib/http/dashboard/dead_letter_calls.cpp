@@ -29,6 +29,10 @@ DeadLetterOptions step_options(const CallArguments& arguments, const std::stop_t
   options.filter.attribute = arguments.text("attribute");
   options.filter.attribute_value = arguments.optional_text("attribute_value");
   if (const auto ids = arguments.optional_text("ids")) options.filter.ids = parse_id_list(*ids);
+  const std::string parked = arguments.text("parked");
+  if (!parked.empty() && parked != "true" && parked != "false")
+    CallArguments::refuse("parked must be true or false");
+  options.filter.parked = parked == "true";
   options.cursor = arguments.text("cursor");
   options.stop = stop;
   return options;

@@ -22,12 +22,14 @@ using namespace std::chrono_literals;
 using Texts = std::vector<std::string>;
 
 struct Queues {
-  explicit Queues(QueueService& service, QueueOptions options = {})
-      : jobs(create(service, options)), failed(service.open_queue("failed").value()) {}
+  explicit Queues(QueueService& service, QueueOptions options = {}, const std::string& name = "jobs")
+      : jobs(create(service, options, name)), failed(service.open_queue("failed").value()) {}
+  /// For a queue that parks its messages.
+  explicit Queues(const Queue& queue) : jobs(queue), failed(queue) {}
 
-  static Queue create(QueueService& service, QueueOptions& options) {
+  static Queue create(QueueService& service, QueueOptions& options, const std::string& name) {
     options.dead_letter_queue = "failed";
-    return service.create_queue("jobs", options).value();
+    return service.create_queue(name, options).value();
   }
 
   MessageId fail(const std::string& body, const std::string& reason = "bad",
@@ -60,6 +62,14 @@ struct Queues {
       DeadLetterChanges changes = step(failed, options).value();
       options.cursor = changes.progress.next;
       if (options.cursor.empty()) return changes;
+    }
+  }
+  /// Retries until it has to wait, and returns why.
+  Error retry_until_full(std::string& cursor) const {
+    for (;;) {
+      const auto step = retry_dead_letters(failed, {.cursor = cursor});
+      if (!step) return step.error();
+      cursor = step->progress.next;
     }
   }
   void drain_into(Texts& bodies) const {
@@ -317,6 +327,134 @@ TEST_CASE("S108 a retry keeps the order of a group although its destination fill
   CHECK((last.done == 70 && last.progress.examined == 70));
   queues.drain_into(retried);
   CHECK(retried == bodies);
+}
+
+TEST_CASE("S108 full sources keep their order, and hold up no other source") {
+  SimulatedServer served;
+  const Queues stuck(served.client, {.max_messages = 10}, "stuck");
+  const Queues slow(served.client, {.max_messages = 30}, "slow");
+  const Queues roomy(served.client, {}, "roomy");
+  const Queues gone(served.client, {}, "gone");
+  Texts bodies;
+  for (int i = 0; i < 40; ++i) {
+    bodies.push_back(std::to_string(i));
+    for (const Queues* source : {&stuck, &slow, &gone, &roomy})
+      source->fail(bodies.back(), "bad", {.priority = static_cast<std::uint8_t>(i < 20)});
+    served.run_for(1ms);
+  }
+  REQUIRE(served.node.delete_queue("gone"));
+  std::string cursor = stuck.snapshot();
+  CHECK(stuck.retry_until_full(cursor).detail.starts_with(R"(queues "slow", "stuck" are full)"));
+  CHECK(roomy.jobs.statistics().value().ready == 40);
+
+  Texts from_slow;
+  slow.drain_into(from_slow);
+  CHECK(stuck.retry_until_full(cursor).detail.starts_with(R"(queue "stuck" is full)"));
+  slow.drain_into(from_slow);
+  CHECK(from_slow == bodies);
+
+  for (std::size_t size = 0; size < cursor.size(); ++size)
+    CHECK_FALSE(peerq::detail::ScanCursor::parse(cursor.substr(0, size)));
+  Texts from_stuck;
+  for (int i = 0; i < 2; ++i) {
+    stuck.drain_into(from_stuck);
+    CHECK(stuck.retry_until_full(cursor) == errc::queue_full);
+  }
+  stuck.drain_into(from_stuck);
+  const DeadLetterChanges last = stuck.finish(retry_dead_letters, {.cursor = cursor});
+  CHECK((last.done == 120 && last.failed == 40 && last.progress.examined == 160));
+  stuck.drain_into(from_stuck);
+  CHECK(from_stuck == bodies);
+}
+
+TEST_CASE("S108 a retry passes 100 full sources, and waits at the next") {
+  const int count = GENERATE(100, 101);
+  SimulatedServer served;
+  std::vector<Queues> full;
+  full.reserve(static_cast<std::size_t>(count));
+  for (int i = 0; i < count; ++i)
+    full.emplace_back(served.node, QueueOptions{.max_messages = 1}, "full" + std::to_string(i)).fail_many(2);
+  const Queues roomy(served.node);
+  roomy.fail("last");
+  std::string cursor = roomy.snapshot();
+  CHECK(roomy.retry_until_full(cursor) == errc::queue_full);
+  CHECK(roomy.jobs.statistics().value().ready == (count == 100 ? 1 : 0));
+  for (const Queues& source : full) REQUIRE(source.jobs.purge());
+  roomy.finish(retry_dead_letters, {.cursor = cursor});
+  CHECK(roomy.find().empty());
+}
+
+TEST_CASE("S108 a full source on another shard holds up no other source there") {
+  SimulatedServer served;
+  REQUIRE(served.node.create_queue("failed"));
+  QueueOptions options{.durability = Durability::memory};
+  const Queues roomy(served.node, options, "roomy");
+  options.max_messages = 1;
+  const Queues stuck(served.node, options, "stuck");
+  stuck.fail_many(limits::moving_max + 2);
+  served.run_for(1s);
+  roomy.fail("last");
+  served.run_for(1s);
+  std::string cursor = stuck.snapshot();
+  CHECK(stuck.retry_until_full(cursor) == errc::queue_full);
+  CHECK(roomy.jobs.statistics().value().ready == 1);
+  CHECK(stuck.failed.statistics().value().moving == limits::moving_max);
+}
+
+TEST_CASE("S107 S108 parked messages are counted, searched, retried and deleted, but only on request") {
+  testkit::SimCluster cluster({.full_stack = true, .spread = true});
+  start_peers(cluster);
+  QueueOptions spread;
+  spread.partitions = 3;
+  spread.placement = QueuePlacement::spread;
+  Node& follower = cluster.node((cluster.leader().value() + 1) % 3);
+  const Queues queues(follower.create_queue("jobs", spread).value());
+  Texts expected = queues.fail_many(40);
+  const MessageId hopeless = queues.fail("hopeless", "HTTPError: 404");
+  for (int i = 0; i < 120; ++i) REQUIRE(queues.jobs.send(expected.emplace_back("healthy")));
+  CHECK(queues.find().empty());
+  CHECK(queues.finish(delete_dead_letters, {}).done == 0);
+
+  const DeadLetterFilter parked{.parked = true};
+  DeadLetterCounts counts;
+  do {
+    counts =
+        count_dead_letters(queues.jobs, {.filter = parked, .cursor = counts.progress.next}, counts).value();
+  } while (!counts.progress.next.empty());
+  CHECK((counts.matched == 41 && counts.groups.at(0).count == 40));
+  CHECK(queues.find({.source = "jobs", .text = "h", .parked = true}) == Texts{"hopeless"});
+  CHECK(queues.find({.ids = std::vector{hopeless}, .parked = true}) == Texts{"hopeless"});
+
+  const std::string& cursor = counts.progress.snapshot;
+  for (const DeadLetterOptions& bad :
+       std::vector<DeadLetterOptions>{{.cursor = cursor},
+                                      {.filter = parked, .cursor = queues.snapshot()},
+                                      {.filter = parked, .cursor = cursor, .target = "other"}})
+    CHECK(retry_dead_letters(queues.jobs, bad).error() == errc::invalid_argument);
+  CHECK(queues.finish(retry_dead_letters, {.filter = {.reason = "bad", .parked = true}, .cursor = cursor})
+            .done == 40);
+  CHECK(queues.finish(delete_dead_letters, {.filter = parked, .cursor = cursor}).done == 1);
+  Texts bodies;
+  queues.drain_into(bodies);
+  CHECK(std::ranges::is_permutation(bodies, expected));
+}
+
+TEST_CASE("S108 a bulk action leaves what was parked after the count, even for the second time") {
+  SimulatedServer served;
+  const Queues queues(served.client.create_queue("jobs").value());
+  const MessageId twice = queues.fail("twice");
+  queues.fail("once");
+  REQUIRE(queues.jobs.send("later"));
+  DeadLetterOptions options{.filter = {.parked = true}};
+  options.cursor = count_dead_letters(queues.jobs, options).value().progress.snapshot;
+  REQUIRE(queues.jobs.receive().value().at(0).reject("order 1"));
+  served.run_for(1ms);
+  REQUIRE(queues.jobs.kick(std::vector{twice}));
+  REQUIRE(queues.jobs.receive().value().at(0).reject("order 2"));
+  CHECK(queues.finish(delete_dead_letters, options).done == 1);
+  CHECK(queues.find(options.filter) == Texts{"later", "twice"});
+  CHECK(count_dead_letters(queues.jobs, {.filter = options.filter}).value().groups.at(0).example ==
+        "order 2");
 }
 
 TEST_CASE("S108 a message that is in flight or has lost its source stays, and counts as failed") {

@@ -46,12 +46,13 @@ void DeadLetterFlags::add_to(CLI::App& command) {
     options_.push_back(option);
     return option;
   };
+  command.add_flag("--parked", parked_, "Work on the queue's parked messages instead of its dead letters");
   add("--reason-id", reason_id_, "It is in this row of `peerq dead-letter reasons`")->type_name("ID");
   add("--reason", reason_,
-      "This is its whole reason, apart from ids, mail addresses and numbers that are not status or error codes");
+      "This is its whole reason, apart from ids, mail addresses and numbers other than error codes");
   add("--exact-reason", exact_reason_, "This is its whole reason, byte for byte");
   take_word(add("--cause", cause_, "It failed for this cause"), detail::enum_words(FailureCause::attempts));
-  add("--from", source_, "This queue dead-lettered it")->type_name("QUEUE");
+  add("--from", source_, "It failed in this queue")->type_name("QUEUE");
   add("--text", text_,
       "This occurs in its body, reason, subject, group, correlation id or an attribute's value, or is its "
       "id; the case of ASCII letters is ignored");
@@ -69,6 +70,7 @@ DeadLetterFilter DeadLetterFlags::filter() const {
   filter.cause = detail::enum_of_word<FailureCause>(cause_);
   if (!reason_.empty()) filter.reason = reason_;
   if (!exact_reason_.empty()) filter.exact_reason = exact_reason_;
+  filter.parked = parked_;
   filter.source = source_;
   filter.text = text_;
   const std::size_t equals = attribute_.find('=');
@@ -183,11 +185,12 @@ const DeadLetterGroup& DeadLetterScan::group_with_coarse_id(const DeadLetterCoun
     ids.push_back(reason_id_of(group));
   }
   if (ids.size() == 1) return *found;
-  std::string text =
-      fmt::format("queue {} has no matching dead letter with reason id {}", queue_.name(), reason_id);
+  std::string text = fmt::format("queue {} has no matching {} with reason id {}", queue_.name(),
+                                 selected_noun(filter()), reason_id);
   if (!ids.empty()) {
     text = fmt::format(
-        "reason id {} stands for several reasons in queue {}; choose one of {}, which `peerq dead-letter reasons` shows",
+        "reason id {} stands for several reasons in queue {}; choose one of {}, "
+        "which `peerq dead-letter reasons` shows",
         reason_id, queue_.name(), fmt::join(ids, ", "));
   } else if (counts.other != 0) {
     text =
@@ -210,12 +213,14 @@ bool DeadLetterScan::finish_step(const DeadLetterProgress& progress, std::uint64
 }
 
 void DeadLetterScan::warn_of_failures_elsewhere() const {
+  if (filter().parked) return;
   if (const auto options = queue_.options(); options && !options->dead_letter_queue.empty()) {
     warn(common_, fmt::format("the dead letters of {0} are in queue {1}: "
                               "see `peerq dead-letter reasons {1} --from {0}`",
                               queue_.name(), options->dead_letter_queue));
-  } else if (const auto counters = queue_.statistics(); counters && counters->parked != 0) {
-    warn(common_, fmt::format("queue {0} has {1}: see `peerq list {0} --state parked`", queue_.name(),
+  }
+  if (const auto counters = queue_.statistics(); counters && counters->parked != 0) {
+    warn(common_, fmt::format("queue {} has {}: add --parked to work on parked messages", queue_.name(),
                               count_with_noun(counters->parked, "parked message")));
   }
 }

@@ -12,6 +12,7 @@ class DeadLetterFlags {
   /// The object must stay in its place until the command has run.
   void add_to(CLI::App& command);
 
+  /// Whether a filter was given. `--parked` is none.
   bool any_given() const;
   /// All conditions except `reason_id`. Throws `Failure` for a malformed value.
   DeadLetterFilter filter() const;
@@ -21,6 +22,7 @@ class DeadLetterFlags {
  private:
   std::vector<const CLI::Option*> options_;
   const CLI::Option* id_option_ = nullptr;
+  bool parked_ = false;
   std::string reason_id_;
   std::string reason_;
   std::string exact_reason_;
@@ -30,6 +32,11 @@ class DeadLetterFlags {
   std::string attribute_;
   std::vector<std::string> ids_;
 };
+
+/// What the filter selects, in the singular.
+inline const char* selected_noun(const DeadLetterFilter& filter) {
+  return filter.parked ? "parked message" : "dead letter";
+}
 
 /// A name for the group that needs no quoting. It depends only on the cause and the reason.
 std::string reason_id_of(const DeadLetterGroup& group);

@@ -1,4 +1,4 @@
-// peerq dead-letter: counts, searches, retries and deletes many dead letters.
+// peerq dead-letter: counts, searches, retries and deletes many dead letters or parked messages.
 
 #include <fmt/format.h>
 
@@ -24,15 +24,15 @@ struct DeadLetterArguments {
 };
 
 std::string no_dead_letters_text(const Queue& queue, const DeadLetterArguments& wanted) {
-  return fmt::format("Queue {} has no dead letters{}.", queue.name(),
+  return fmt::format("Queue {} has no {}s{}.", queue.name(), selected_noun(wanted.flags.filter()),
                      wanted.flags.any_given() ? " that match" : "");
 }
 
 void check_ids_were_found(const Queue& queue, const DeadLetterFilter& filter, std::uint64_t found) {
   if (!filter.ids || found >= filter.ids->size()) return;
   const std::size_t given = filter.ids->size();
-  const std::string text = fmt::format("queue {} has no matching dead letter for {} of {}", queue.name(),
-                                       given - found, count_with_noun(given, "id"));
+  const std::string text = fmt::format("queue {} has no matching {} for {} of {}", queue.name(),
+                                       selected_noun(filter), given - found, count_with_noun(given, "id"));
   throw Failure{{errc::message_not_found, text}};
 }
 
@@ -64,35 +64,42 @@ void show_dead_letter_reasons(const Common& common, const Queue& queue, const De
   print(common, rows);
   scan.check_interrupt();
   if (counts.other != 0) {
-    warn(common, fmt::format("there are too many reasons, so the counts leave out {} of {} dead letters; "
+    warn(common, fmt::format("there are too many reasons, so the counts leave out {} of {} {}s; "
                              "narrow the search with a filter such as --text",
-                             counts.other, counts.matched));
+                             counts.other, counts.matched, selected_noun(scan.filter())));
   }
   if (rows.empty()) return hint_on_terminal(common, no_dead_letters_text(queue, wanted));
-  hint_on_terminal(common,
-                   fmt::format("To see the messages of a row: peerq dead-letter list {} --reason-id {}",
-                               queue.name(), reason_id_of(counts.groups.front())));
+  hint_on_terminal(
+      common,
+      fmt::format("To see the messages of a row: peerq dead-letter list {}{} --reason-id {}", queue.name(),
+                  scan.filter().parked ? " --parked" : "", reason_id_of(counts.groups.front())));
 }
 
 /// A table that is printed page by page, so that the first results appear while the scan continues.
 class DeadLetterTable {
  public:
+  /// `parked_in` is the name of the queue if the table shows parked messages, and otherwise empty.
+  explicit DeadLetterTable(std::string parked_in) : parked_in_(std::move(parked_in)) {}
+
   void print_page(const std::vector<MessageSummary>& messages) {
     for (const MessageSummary& message : messages) {
-      source_width_ = std::max(source_width_, message.failure.source.size());
+      source_width_ = std::max(source_width_, source_cell(message.failure).size());
       reason_width_ = std::max(reason_width_, reason_cell(message.failure).size());
     }
     if (!std::exchange(has_header_, true)) print_row("id", "failed_at", "from", "receives", "reason", "body");
     for (const MessageSummary& message : messages) {
       const peerq::Failure& failure = message.failure;
       const std::string failed_at = failure.history.empty() ? "-" : text_of(failure.history.back().at);
-      print_row(to_string(message.id), failed_at, printable(failure.source),
+      print_row(to_string(message.id), failed_at, source_cell(failure),
                 std::to_string(receives_to_show(message)), reason_cell(failure),
                 table_excerpt(message.body, 60));
     }
   }
 
  private:
+  std::string source_cell(const peerq::Failure& failure) const {
+    return parked_in_.empty() ? printable(failure.source) : parked_in_;
+  }
   static std::string reason_cell(const peerq::Failure& failure) {
     return table_excerpt(cause_with_reason(failure.cause, failure.last_error), 60);
   }
@@ -102,6 +109,7 @@ class DeadLetterTable {
                              receives, reason, reason_width_, body);
   }
 
+  std::string parked_in_;
   bool has_header_ = false;
   std::size_t source_width_ = std::string_view("from").size();
   std::size_t reason_width_ = std::string_view("reason").size();
@@ -110,7 +118,7 @@ class DeadLetterTable {
 void list_dead_letters(const Common& common, const Queue& queue, const DeadLetterArguments& wanted) {
   if (wanted.count == 0) refuse_usage("--count must be at least 1");
   DeadLetterScan scan(common, queue, wanted.flags);
-  DeadLetterTable table;
+  DeadLetterTable table(scan.filter().parked ? queue.name() : std::string());
   std::uint64_t found = 0;
   const auto print_page = [&](const std::vector<MessageSummary>& messages) {
     found += messages.size();
@@ -147,7 +155,8 @@ class BulkChange {
   void run(const DeadLetterOptions& options) {
     const Result<void> ended = run_steps(options);
     end_progress();
-    print_counts(ended.has_value());
+    const char* const noun = selected_noun(options.filter);
+    print_counts(noun, ended.has_value());
     if (!ended) throw Failure{explained(ended.error())};
     if (changes_.failed == 0) return;
     const errc code = changes_.last_error.code;
@@ -155,13 +164,13 @@ class BulkChange {
                                   ? "the source queue was deleted; name a target with --to"
                                   : cause_of_error(changes_.last_error);
     throw Failure{{code, fmt::format("queue {} keeps {}: {}", queue_.name(),
-                                     count_with_noun(changes_.failed, "dead letter"), cause)}};
+                                     count_with_noun(changes_.failed, noun), cause)}};
   }
 
  private:
   Result<void> run_steps(DeadLetterOptions options) {
     using Clock = std::chrono::steady_clock;
-    bool has_waited = false;
+    std::string reported_wait;
     Clock::time_point last_progress = Clock::now();
     while (changes_.done + changes_.failed < matched_ && !options.cursor.empty()) {
       if (was_interrupted())
@@ -174,7 +183,8 @@ class BulkChange {
         last_progress = Clock::now();
       } else if (step.error() != errc::queue_full || exceeds_timeout(Clock::now() - last_progress)) {
         return step.error();
-      } else if (!std::exchange(has_waited, true)) {
+      } else if (reported_wait != step.error().detail) {
+        reported_wait = step.error().detail;
         // The advice after the semicolon is to try again, which this loop does.
         const std::string cause = cause_of_error(step.error());
         warn(common_, cause.substr(0, cause.find(';')) + "; waiting for room (Ctrl-C stops)");
@@ -187,9 +197,9 @@ class BulkChange {
     return common_.timeout && std::chrono::floor<std::chrono::milliseconds>(waited) >= *common_.timeout;
   }
 
-  void print_counts(bool finished) const {
-    std::string text = fmt::format("{} {} of {}", action_.participle, changes_.done,
-                                   count_with_noun(matched_, "dead letter"));
+  void print_counts(const char* noun, bool finished) const {
+    std::string text =
+        fmt::format("{} {} of {}", action_.participle, changes_.done, count_with_noun(matched_, noun));
     const std::uint64_t seen = changes_.done + changes_.failed;
     if (finished && seen < matched_) text += fmt::format(", {} no longer found", matched_ - seen);
     say(common_, text,
@@ -214,15 +224,15 @@ class BulkChange {
 };
 
 void confirm_bulk_action(const Common& common, const Queue& queue, const BulkAction& action,
-                         const DeadLetterCounts& counts, const std::string& target) {
+                         const DeadLetterCounts& counts, const DeadLetterOptions& options) {
   if (counts.matched == 0 || !asks_for_confirmation(common)) return;
   std::string reasons = fmt::format("{}{} reasons", counts.other == 0 ? "" : "over ", counts.groups.size());
   if (counts.groups.size() == 1 && counts.other == 0)
     reasons = cause_with_reason(counts.groups.front().cause, counts.groups.front().reason);
   stop_catching_interrupts();
   confirm(common, fmt::format("{} {} of queue {} ({}){}?", action.prompt,
-                              count_with_noun(counts.matched, "dead letter"), queue.name(), reasons,
-                              target.empty() ? "" : " in queue " + target));
+                              count_with_noun(counts.matched, selected_noun(options.filter)), queue.name(),
+                              reasons, options.target.empty() ? "" : " in queue " + options.target));
   catch_interrupts();
 }
 
@@ -230,11 +240,14 @@ void change_dead_letters(const Common& common, const Queue& queue, const DeadLet
                          const BulkAction& action) {
   if (wanted.all == wanted.flags.any_given())
     refuse_usage("give either a filter, such as --reason-id, --text or --id, or --all, but not both");
+  const DeadLetterFilter filter = wanted.flags.filter();
+  if (filter.parked && !wanted.target.empty())
+    refuse_usage("--to cannot be combined with --parked: a parked message is retried in its own queue");
   if (!wanted.dry_run && !common.yes && !asks_for_confirmation(common)) {
     refuse_usage(
-        fmt::format("there is no terminal to confirm on; add --yes to {} the dead letters, "
+        fmt::format("there is no terminal to confirm on; add --yes to {} the {}s, "
                     "or --dry-run to count them",
-                    action.verb));
+                    action.verb, selected_noun(filter)));
   }
   // A redrive has the same rules for its target, so this reports a wrong one before the scan and the
   // question.
@@ -243,12 +256,15 @@ void change_dead_letters(const Common& common, const Queue& queue, const DeadLet
   const DeadLetterCounts counts = scan.count();
   scan.check_interrupt();
   if (wanted.dry_run) {
-    say(common, fmt::format("would {} {}", action.verb, count_with_noun(counts.matched, "dead letter")),
+    say(common,
+        fmt::format("would {} {}", action.verb, count_with_noun(counts.matched, selected_noun(filter))),
         {{"queue", queue.name()}, {"matched", counts.matched}});
   } else {
-    confirm_bulk_action(common, queue, action, counts, wanted.target);
+    const DeadLetterOptions options{
+        .filter = scan.filter(), .cursor = counts.progress.snapshot, .target = wanted.target};
+    confirm_bulk_action(common, queue, action, counts, options);
     BulkChange change(common, queue, action, counts.matched);
-    change.run({.filter = scan.filter(), .cursor = counts.progress.snapshot, .target = wanted.target});
+    change.run(options);
   }
   check_ids_were_found(queue, scan.filter(), counts.matched);
 }
@@ -265,7 +281,8 @@ DeadLetterCommand add_dead_letter_command(
   auto* command =
       add_queue_command(parent, name, description, common,
                         [&common, wanted, run](const Queue& queue) { run(common, queue, *wanted); });
-  command->get_option("queue")->description("Name of the dead-letter queue");
+  command->get_option("queue")->description(
+      "Name of the dead-letter queue, or with --parked, of the queue where the messages failed");
   wanted->flags.add_to(*command);
   return {command, *wanted};
 }
@@ -277,7 +294,7 @@ DeadLetterCommand add_bulk_command(CLI::App& parent, const BulkAction& action, c
   };
   const DeadLetterCommand command = add_dead_letter_command(parent, action.verb, description, common, run);
   command.app->add_flag("--all", command.wanted.all,
-                        "Select all dead letters of the queue, without a filter");
+                        "Select all dead letters or parked messages of the queue, without a filter");
   command.app->add_flag("--dry-run", command.wanted.dry_run, "Only count the selected messages");
   return command;
 }
@@ -287,8 +304,9 @@ DeadLetterCommand add_bulk_command(CLI::App& parent, const BulkAction& action, c
 void add_dead_letter_commands(CLI::App& app, const Common& common) {
   auto& parent = *app.add_subcommand("dead-letter", "Count, search, retry and delete many dead letters");
   parent.alias("dead-letters")->alias("dlq")->require_subcommand(1);
-  examples(parent, {"peerq dead-letter reasons failed", "peerq dead-letter list failed --text timeout",
-                    "peerq dead-letter retry failed --reason-id ID"});
+  examples(parent,
+           {"peerq dead-letter reasons failed", "peerq dead-letter list failed --text timeout",
+            "peerq dead-letter retry failed --reason-id ID", "peerq dead-letter reasons orders --parked"});
 
   const auto reasons =
       add_dead_letter_command(parent, "reasons", "Count dead letters by their reason, most frequent first",

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <chrono>
 #include <thread>
 
 #include "peerq/dead_letter.hpp"
@@ -75,6 +76,11 @@ void warn_if_source_queue(const Common& common, const Queue& queue) {
 }
 
 void await_redrive(const Common& common, const Queue& queue) {
+  constexpr std::chrono::milliseconds poll_interval{100};
+  // Even the lowest rate moves a message every second.
+  constexpr auto polls_until_warning = std::chrono::seconds(5) / poll_interval;
+  std::uint64_t passed_before = 0;
+  std::int64_t idle_polls = 0;
   for (;;) {
     const auto status = need(queue.redrive_status());
     if (!status || status->finished) {
@@ -83,9 +89,18 @@ void await_redrive(const Common& common, const Queue& queue) {
       if (counts.moved + counts.failed == 0) warn_if_source_queue(common, queue);
       return print(common, redrive_counts(counts));
     }
+    const std::uint64_t passed = status->moved + status->skipped + status->failed;
+    idle_polls = passed == passed_before ? idle_polls + 1 : 0;
+    passed_before = passed;
+    if (idle_polls == polls_until_warning) {
+      warn(common, fmt::format("the redrive is waiting, probably for a destination that is full or "
+                               "unavailable; `peerq dead-letter retry {}` can move the messages "
+                               "of other sources meanwhile",
+                               queue.name()));
+    }
     show_progress(fmt::format("moved {}, skipped {}, failed {} (continues after Ctrl-C; see --stop)",
                               status->moved, status->skipped, status->failed));
-    std::this_thread::sleep_for(std::chrono::milliseconds(100));
+    std::this_thread::sleep_for(poll_interval);
   }
 }
 

@@ -9,6 +9,7 @@ import { button, facts, field, notice, openDialog, toast } from "./widgets.js";
 export const RETRY = {
   route: "retry_dead_letters", verb: "Retry", past: "Retried", tone: "primary",
   effect: "Each goes back to the queue where it failed, oldest first.",
+  effectIfParked: "Each becomes ready in this queue, and gets all its attempts again.",
 };
 export const DELETE = {
   route: "delete_dead_letters", verb: "Delete", past: "Deleted", tone: "danger",
@@ -19,6 +20,7 @@ export const DELETE = {
 const REFUSALS = ["invalid_argument", "invalid_name", "not_supported", "permission_denied", "auth_required",
                   "queue_not_found", "storage_full", "limit_exceeded", "cross_shard"];
 
+export const nounOf = ({ parked }) => (parked ? "parked message" : "dead letter");
 export const reasonOf = ({ reason }) => (reason ? visible(reason) : "No reason given");
 
 const scopeOf = (query) => facts([
@@ -29,7 +31,7 @@ const scopeOf = (query) => facts([
   ["Attribute", query.attribute &&
     [visible(query.attribute), "attribute_value" in query && [" = ", visible(query.attribute_value)]]],
   ["Messages", query.ids ? "Only the selected ids"
-    : !query.cause && !query.exact_reason && !query.text && !query.attribute && "All dead letters"],
+    : !query.cause && !query.exact_reason && !query.text && !query.attribute && `All ${nounOf(query)}s`],
 ], "scope");
 
 const statusLine = (...text) => h("p", { role: "status", "data-key": "status" }, text);
@@ -46,7 +48,8 @@ class BulkDialog {
   #error = null;
   /** A step may have changed messages that `#reply` does not count. */
   #isUncertain = false;
-  #waitsForRoom = false;
+  /** While a retry waits for room, the text that names the queues. */
+  #waitsForRoom = null;
   #target = "";
   #form = h("form", { onsubmit: (event) => this.#submit(event) });
   #action;
@@ -64,7 +67,7 @@ class BulkDialog {
   }
 
   open() {
-    this.#dialog = openDialog(`${this.#action.verb} dead letters`, "", this.#form);
+    this.#dialog = openDialog(`${this.#action.verb} ${nounOf(this.#query)}s`, "", this.#form);
     this.#dialog.addEventListener("close", () => this.#closed());
     this.#count.start();
     this.#show();
@@ -96,10 +99,11 @@ class BulkDialog {
     const step = { ...this.#query, target: this.#target, cursor: this.#cursor };
     try {
       this.#reply = await call(this.#action.route, step);
-      this.#waitsForRoom = false;
+      this.#waitsForRoom = null;
     } catch (error) {
       if (error.code !== "queue_full") throw error;
-      this.#waitsForRoom = true;
+      // The advice after the semicolon is to try again, which the next step does.
+      this.#waitsForRoom = error.message.split(";")[0];
     }
   }
 
@@ -149,16 +153,18 @@ class BulkDialog {
       return [statusLine(`Counting… ${count(matched)} so far`),
         h("progress", { value: progress?.examined, max: progress?.total, "aria-label": "Messages counted" })];
     }
-    if (matched === 0) return statusLine("No such dead letters are left in the queue.");
-    return statusLine(h("b", {}, `This covers ${plural(matched, "message")}. `), this.#action.effect,
+    if (matched === 0) return statusLine(`No such ${nounOf(this.#query)}s are left in the queue.`);
+    const effect = (this.#query.parked && this.#action.effectIfParked) || this.#action.effect;
+    return statusLine(h("b", {}, `This covers ${plural(matched, "message")}. `), effect,
       " Messages that fail from now on are not included.");
   }
 
   #confirmation() {
     const { verb, tone } = this.#action;
+    const takesTarget = this.#action === RETRY && !this.#query.parked;
     return [
       this.#countStatus(),
-      this.#action === RETRY && field("Move them to another queue instead (optional)", h("input", {
+      takesTarget && field("Move them to another queue instead (optional)", h("input", {
         name: "target", value: this.#target, autocomplete: "off", autocapitalize: "none", spellcheck: "false",
       })),
       this.#error && notice("bad", this.#error.message),
@@ -171,8 +177,8 @@ class BulkDialog {
   #progress() {
     return [
       statusLine(h("b", {}, this.#summary())),
-      h("progress", { value: this.#reply?.examined, max: this.#reply?.total, "aria-label": "Progress" }),
-      this.#waitsForRoom && notice("warn", "waiting, because the destination is full or unavailable"),
+      h("progress", { value: this.#reply?.done, max: this.#count.matched, "aria-label": "Progress" }),
+      this.#waitsForRoom && notice("warn", `waiting, because ${this.#waitsForRoom}`),
       h("p", { class: "muted" }, "Keep this page open. If you leave, the remaining messages stay here."),
       buttonRow(exitButton(this.#phase === "stopping" ? "Stopping…" : "Stop", (event) => {
         // The second half of a double click on the confirmation can land here.

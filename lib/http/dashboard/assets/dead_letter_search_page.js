@@ -1,15 +1,16 @@
 // The dead letters of one queue: their reasons, a search, and the buttons that retry or delete many at once.
 // The URL holds the search (`by` and `search`) and the chosen group (`cause` and `reason`).
+// With `parked=true`, the page shows the parked messages instead.
 
 import { call, poll } from "./api.js";
-import { DELETE, RETRY, changeMany, reasonOf } from "./bulk_dialog.js";
+import { DELETE, RETRY, changeMany, nounOf, reasonOf } from "./bulk_dialog.js";
 import { h, patch } from "./dom.js";
 import { CAUSES, NONE, STATES, count, plural, time } from "./format.js";
 import { goToMessage, urlWith } from "./location.js";
 import { COLUMN, messageRows, narrowLabel, shortId } from "./message_rows.js";
 import { CountScan, PageScan, groupKey } from "./scans.js";
 import {
-  Pager, badge, button, card, empty, heading, notice, queueLink, queueUrl, status, table,
+  Pager, badge, button, card, empty, heading, notice, parkedSearchLink, queueLink, queueUrl, status, table,
 } from "./widgets.js";
 
 const REASONS_SHOWN = 5;
@@ -33,7 +34,7 @@ const searchBy = (by) => SEARCHES.find((candidate) => candidate.by === by) ?? SE
 /** Returns the form's `element`, and a function to `fill` it in. `repeat` runs an unchanged search. */
 function searchForm(repeat) {
   const input = h("input", {
-    type: "search", "aria-label": "Search the dead letters", spellcheck: "false", autocapitalize: "none",
+    type: "search", "aria-label": "Search the messages", spellcheck: "false", autocapitalize: "none",
   });
   const kind = h("select", { "aria-label": "Search by", oninput: () => fill(kind.value, input.value) },
     SEARCHES.map(({ by, title }) => h("option", { value: by }, title)));
@@ -86,6 +87,7 @@ class Results {
   /** The two parts of the filter, each null if it is not set. The count leaves the group out. */
   #search = null;
   #group = null;
+  #isParked = false;
   /** The scans; null unless the user may read the messages. */
   #page = null;
   #count = null;
@@ -106,11 +108,12 @@ class Results {
     this.#show();
   }
 
-  setFilter(search, group) {
-    const isNewSearch = !isSame(search, this.#search);
+  setFilter(search, group, isParked) {
+    const isNewSearch = !isSame(search, this.#search) || isParked !== this.#isParked;
     if (!isNewSearch && isSame(group, this.#group)) return;
     this.#search = search;
     this.#group = group;
+    this.#isParked = isParked;
     this.restart({ recount: isNewSearch });
   }
 
@@ -142,7 +145,7 @@ class Results {
   }
 
   #query(more) {
-    return { queue: this.#queue.name, ...this.#search, ...more };
+    return { queue: this.#queue.name, ...(this.#isParked && { parked: "true" }), ...this.#search, ...more };
   }
 
   get #scans() {
@@ -273,12 +276,13 @@ class Results {
   #nothingListed() {
     if (this.#page.state === "running") return empty("Searching…");
     if (this.#page.state === "stopped") return empty("Nothing found so far");
-    if (this.#pager.cursor) return empty("No more dead letters");
+    const noun = nounOf(this.#query());
+    if (this.#pager.cursor) return empty(`No more ${noun}s`);
     if (!this.#search && !this.#group) {
       const other = this.#queue.options.dead_letter_queue;
-      return empty("No dead letters", other && ["Messages that fail here go to ", queueLink(other), "."]);
+      return empty(`No ${noun}s`, other && ["Messages that fail here go to ", queueLink(other), "."]);
     }
-    return empty("No dead letter matches",
+    return empty(`No ${noun} matches`,
       h("a", { href: urlWith({ ...NO_GROUP, by: null, search: null, message: null }) }, "Show all"));
   }
 
@@ -292,6 +296,14 @@ class Results {
       this.#pager.view(state === "done" && progress.next, () => this.reload({ recount: false })));
   }
 
+  #parkedNote() {
+    const note = (...content) => h("p", { class: "muted", "data-key": "parked" }, content);
+    if (this.#isParked) return note("These messages are parked. No consumer gets them until you retry them.");
+    const { name, statistics } = this.#queue;
+    return statistics?.parked > 0 &&
+      note(`This queue has ${plural(statistics.parked, "parked message")}. `, parkedSearchLink(name));
+  }
+
   #content() {
     if (!this.#queue.may_look) {
       return card("refused", empty("You may not read these messages", "That needs the right “look”."));
@@ -299,7 +311,7 @@ class Results {
     const error = this.#page.error ?? this.#count.error;
     const problem = error && notice("bad", error.message);
     if (error?.code === "invalid_argument") return problem;
-    return [problem, this.#scanStatus(), this.#reasonsCard(), this.#messagesCard()];
+    return [problem, this.#parkedNote(), this.#scanStatus(), this.#reasonsCard(), this.#messagesCard()];
   }
 
   #show() {
@@ -323,9 +335,10 @@ export function deadLetterSearchPage(root, signal, name) {
     results.setQueue(queue);
   });
 
-  function navigate({ by, search = "", cause, reason = "" }) {
+  function navigate({ by, search = "", cause, reason = "", parked }) {
     form.fill(by, search);
-    results.setFilter(search ? searchBy(by).filter(search) : null, cause ? { cause, reason } : null);
+    results.setFilter(search ? searchBy(by).filter(search) : null, cause ? { cause, reason } : null,
+      parked === "true");
   }
 
   return { navigate, refresh: (id) => results.remove(id) };

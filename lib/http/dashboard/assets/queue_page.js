@@ -11,8 +11,8 @@ import { COLUMN, hasFailed, messageRows, shortId } from "./message_rows.js";
 import { consumerWarning, consumersCard, limitsCard, schedulesCard, settingsCard } from "./queue_cards.js";
 import { queueBadges } from "./queues_page.js";
 import {
-  Pager, badge, button, card, empty, facts, heading, notice, searchLink, sourceLinks, status, table, tabs,
-  tiles,
+  Pager, badge, button, card, empty, facts, heading, notice, parkedSearchLink, searchLink, sourceLinks,
+  status, table, tabs, tiles,
 } from "./widgets.js";
 
 const REDRIVE_ERRORS = {
@@ -142,6 +142,7 @@ export function queuePage(root, signal, name) {
     return card("messages",
       heading(h("h2", {}, "Messages"),
         h("div", { class: "tools" }, button("Find by id", () => findMessage(queue), "plain"),
+          statistics.parked > 0 && parkedSearchLink(name),
           hasDeadLetters && searchLink(name, "primary")),
         messages.tabs([["", "All", depthOf(statistics)], ...choices], state, refresh)),
       listed.length > 0 ? messageTable(queue, listed)

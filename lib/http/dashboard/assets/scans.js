@@ -101,6 +101,7 @@ export class CountScan extends Scan {
     this.hasOthers ||= reply.other !== "0";
     for (const group of reply.groups) {
       const known = this.#byKey.get(groupKey(group)) ?? { ...group, count: 0 };
+      if (Number(group.newest) > Number(known.newest)) known.newest = group.newest;
       known.count += Number(group.count);
       this.#byKey.set(groupKey(group), known);
     }

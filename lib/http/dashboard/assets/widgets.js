@@ -10,6 +10,9 @@ export const queueUrl = (name) => `#/queues/${encodeURIComponent(name)}`;
 export const queueLink = (name) => h("a", { href: queueUrl(name) }, name);
 export const searchLink = (name, tone = "") =>
   h("a", { class: `button ${tone}`, href: `#/dead-letters/${encodeURIComponent(name)}` }, "Group and search");
+export const parkedSearchLink = (name) =>
+  h("a", { class: "button", href: `#/dead-letters/${encodeURIComponent(name)}?parked=true` },
+    "Search parked messages");
 export const sourceLinks = (names) => [
   names.slice(0, SOURCES_SHOWN).map((name, index) => [index > 0 && ", ", queueLink(name)]),
   names.length > SOURCES_SHOWN && " and others",
