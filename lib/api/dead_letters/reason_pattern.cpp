@@ -37,7 +37,7 @@ constexpr std::string_view vendors = " aadsts ora pgrst pls sql tns ";
 constexpr std::string_view nouns =
     " account amount article attempt batch booking byte card cart char chunk column comment coupon customer"
     " device doc document entry event file image index inv invoice item job key length limit line member"
-    " message node object offset ord order page partition payment port position post postal product project"
+    " message node object offset ord order page partition payment port position postal product project"
     " promo record report request row sensor session shard shipment size sku subscription task tenant than"
     " thread ticket transaction user version worker zip ";
 constexpr std::string_view id_labels = " id ids keyerror pid pk uid userid uuid ";
@@ -115,12 +115,13 @@ struct ReasonLabel {
     return !is_reason_capital(word[capital - 1]) || !is_reason_capital(word.back());
   }
 
-  /// "order 404" names an order, but "cannot fetch the order: 404" does not.
+  /// "order 404" names an order, but "cannot fetch the order: 404" and "GET /order 404" do not.
   bool announces_id() const {
+    if (before.ends_with('/')) return false;
     if (is_in(reason_words::id_labels)) return true;
     if (reason_words::contain(" code ", word))
       return ReasonLabel(before).is_in(" coupon postal product promo zip ");
-    return is_in(reason_words::nouns) && gap.size() <= 2 &&
+    return reason_words::contain(reason_words::nouns, word) && gap.size() <= 2 &&
            gap.find_first_not_of(" =-_'\"") == std::string_view::npos;
   }
 
@@ -169,6 +170,10 @@ bool is_code_after(std::string_view pattern, std::string_view word) {
 
 /// Whether a word has a code inside, as "Http404", "ERR_42", "404_NOT_FOUND" and "ORA-00942" have.
 bool contains_error_code(std::string_view word) {
+  if (reason_words::contain(" 3xx 4xx 5xx ", word)) return true;
+  // Both codes of a mail server, as in "550-5.1.1".
+  if (word.size() > 5 && word[3] == '-' && word[5] == '.')
+    return is_protocol_status(word.substr(0, 3)) && looks_like_error_code(word.substr(4));
   constexpr std::string_view digits = "0123456789";
   const std::size_t begin = word.find_first_of(digits);
   if (begin == std::string_view::npos) return false;

@@ -141,6 +141,11 @@ TEST_CASE("S107 a reason's pattern keeps status and error codes in any wording")
                                    "exit code 3221225477",
                                    "the status was 7",
                                    "S3Error",
+                                   "POST 503",
+                                   "GET /api/order 404",
+                                   "fetchUser 404",
+                                   "550-5.1.1 unknown",
+                                   "upstream gave 5xx",
                                    "1213"})
     CHECK(reason_pattern(reason) == reason);
   CHECK(reason_pattern("GET /orders/404 -> 503 after 500 ms") == "GET /orders/# -> 503 after # ms");
@@ -391,8 +396,10 @@ TEST_CASE("S108 a full source on another shard holds up no other source there") 
   const Queues roomy(served.node, options, "roomy");
   options.max_messages = 1;
   const Queues stuck(served.node, options, "stuck");
-  stuck.fail_many(limits::moving_max + 2);
-  served.run_for(1s);
+  for (std::uint64_t i = 0; i < limits::moving_max + 2; ++i) {
+    stuck.fail("first");
+    while (stuck.jobs.statistics().value().moving != 0) served.run_for(1ms);
+  }
   roomy.fail("last");
   served.run_for(1s);
   std::string cursor = stuck.snapshot();
