@@ -54,8 +54,8 @@ inline constexpr std::uint16_t entry_version_bulk_actions = 8;
 inline constexpr std::uint16_t entry_version_unique_keys = 9;
 /// From this version on, a message that no user has seen can return as if it had not been leased (S110).
 inline constexpr std::uint16_t entry_version_unseen_returns = 9;
-/// From this version on, chosen parked messages can be retried or deleted (S108).
-inline constexpr std::uint16_t entry_version_parked_actions = 9;
+/// From this version on, a bulk retry limits its moving messages for each destination separately (S108).
+inline constexpr std::uint16_t entry_version_separate_retries = 9;
 
 /// Something that commands could not always do.
 struct Feature {
@@ -85,12 +85,12 @@ inline constexpr Feature sqs_rules{"the rules of SQS", entry_version_base, entry
 inline constexpr Feature topics{"topics", entry_version_topics};
 inline constexpr Feature running_cancels{"cancellations of running jobs", entry_version_unique_jobs};
 inline constexpr Feature schedule_ids{"deduplication ids of schedules", entry_version_unique_jobs};
-inline constexpr Feature bulk_actions{"bulk actions on dead letters", entry_version_bulk_actions};
+inline constexpr Feature bulk_actions{"bulk actions on dead letters", entry_version_bulk_actions,
+                                      entry_version_separate_retries};
 inline constexpr Feature clock_steps{"steps of the clock", entry_version_clock_steps};
 inline constexpr Feature unique_keys{"unique keys", entry_version_unique_keys};
 inline constexpr Feature unseen_returns{"returns of unseen messages", entry_version_base,
                                         entry_version_unseen_returns};
-inline constexpr Feature parked_actions{"bulk actions on parked messages", entry_version_parked_actions};
 
 }  // namespace features
 
