@@ -63,6 +63,24 @@ TEST_CASE("S108 a batch that is applied again leaves a message that has failed a
   CHECK(shard.apply(ResolveDeadLetters{.queue = failed, .ids = {&id, 1}}).code == errc::invalid_argument);
 }
 
+TEST_CASE("S53 S108 each destination has its own limit on moving messages from entry version 9 on") {
+  Redriven shard;
+  const auto retry_in = [&shard](QueueId target) {
+    const MessageId id = shard.reject_one("a");
+    const Sequence seen = shard.engine().get(failed, id, {}).value().sequence;
+    const ResolveDeadLetters batch{
+        .queue = failed, .target = target, .ids = {&id, 1}, .sequences = {&seen, 1}};
+    return shard.apply(batch).items.at(0).code;
+  };
+  const QueueId other{4};
+  REQUIRE(retry_in(other) == errc::ok);
+  for (std::uint64_t i = 0; i < limits::moving_max; ++i) REQUIRE(retry_in(elsewhere) == errc::ok);
+  CHECK(retry_in(elsewhere) == errc::queue_full);
+  CHECK(retry_in(other) == errc::ok);
+  shard.version = 8;
+  CHECK(retry_in(other) == errc::queue_full);
+}
+
 TEST_CASE("S107 a backward scan crosses the gap of a new epoch in one page") {
   Redriven shard;
   const MessageId older = shard.reject_one("a");

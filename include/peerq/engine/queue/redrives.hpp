@@ -234,7 +234,7 @@ class Redrives {
     const QueueId to = named_target.value != 0 ? named_target : note.source;
     QueueContext* target = queues_.find_other(to);
     if (target == nullptr || target->removed) {
-      if (queue.row.moving >= limits::moving_max) return errc::queue_full;
+      if (!may_start_transfer(queue, to, redrive)) return errc::queue_full;
       messages_.take_out(queue, key, row);
       mover_.start_transfer(queue, key, row, to, std::move(note), redrive);
       return errc::ok;
@@ -246,6 +246,19 @@ class Redrives {
     messages_.take_out(queue, key, row);
     move_locally(queue, key, row, *target, std::move(note));
     return errc::ok;
+  }
+
+  /// For a bulk action, whose `redrive` is 0, only the messages for the same destination count, so that a
+  /// full queue holds up no other.
+  bool may_start_transfer(const QueueContext& queue, QueueId to, std::uint64_t redrive) const {
+    if (queue.row.moving < limits::moving_max) return true;
+    if (redrive != 0 || entry_.header.version < entry_version_separate_retries) return false;
+    const auto oldest =
+        tables_.template first<MovingRow>({queue.id, to, 0}, {queue.id, to, ~std::uint64_t{0}});
+    if (!oldest) return true;
+    // Transfers are numbered consecutively. After the gap of a new epoch, the older ones must finish first.
+    const auto chain = tables_.template find<TransferRow>({queue.id, TransferRow::Way::out, to});
+    return chain && chain->last - oldest->key.transfer + 1 < limits::moving_max;
   }
 
   errc resolve_one(QueueContext& queue, const ResolveDeadLetters& command, std::size_t index) {
