@@ -100,8 +100,8 @@ ReceiveFrom prepare_receive_from(peerq_queue* const* queues, const std::uint32_t
 template <class Keeper>
 auto receive_completion_of(SharedCall call, Keeper keeper) {
   return [call = std::move(call), keeper = std::move(keeper)](Result<std::vector<Delivery>> received) {
-    // If the caller cancelled the call, it has ended already. Otherwise a close did.
-    if (received.error() == errc::cancelled) received = errc::closed;
+    // If the caller cancelled the call, it has ended already. So a stop comes from a close.
+    if (received.error() == errc::cancelled && call->stop_token().stop_requested()) received = errc::closed;
     call->complete([&] { return received_items(std::move(received), keeper); });
   };
 }

@@ -287,10 +287,12 @@ PEERQ_INLINE void ShardRunner::deliver_receive(const RequestPointer& request) {
     // The grants of a repeated receive belong to the first one.
     const bool is_shared = receive.answered || receive.keeps_leases;
     if (!grants.empty() && !receive.erase && !is_shared) receivers.give_back(receive);
+    if (!grants.empty() && is_shared) receivers.propose_copies(receive);
     return context_.results.finish(request, errc::cancelled);
   }
   if (!is_plain_success(receive) && context_.results.refuse(request, result_of_reply(receive))) return;
   if (grants.empty()) return receivers.found_nothing(pointer_as<ReceiveRequest>(request));
+  if (!receive.attempt_id.empty()) receivers.propose_copies(receive);
   show_by_clock(receive.reply.grants, replica.stamper->stamped_offset().lasting());
   receive.epoch = replica.queues->receipt_epoch(receive.queue);
   if (receive.several.empty()) {

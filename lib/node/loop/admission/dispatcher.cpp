@@ -219,7 +219,7 @@ void Dispatcher::cancel(Cancellation cancellation) {
       if (!cancellation.was_forwarded) context_.forwards.emplace_back(std::move(cancellation));
       return;
     case Stage::pending:
-    case Stage::waiting: return shard_.cancel(target);
+    case Stage::waiting: target->keeps_leases = cancellation.may_ask_again; return shard_.cancel(target);
     case Stage::held: return to_.sequencer.cancel(target);
     case Stage::relayed: return to_.handover.cancel(cancellation);
     case Stage::unopened: return to_.copier->cancel(target);

@@ -59,6 +59,21 @@ bool needs_attempt_id(const Request& request) {
   return receive.attempt_id.empty() && !is_never_resent && receive.several.empty();
 }
 
+/// Whether a call that the server has cancelled unasked lost its position to an earlier attempt of its own.
+/// A leader takes that for the repeat if one follower forwards both, and a leader before 0.4.0 always does.
+bool is_displaced_by_late_copy(const PendingCall& call, const CallTable& calls, std::string_view own_prefix) {
+  const auto* receive = call.request->as<node::ReceiveRequest>();
+  if (receive == nullptr || receive->attempt_id.empty()) return false;
+  if (receive->attempt_id.starts_with(own_prefix)) return true;
+  const bool is_of_remote_caller = receive->call_number != 0;  // Its own client decides.
+  const auto is_repeat = [&](const PendingCall& other) {
+    if (other.number <= call.number || other.is_abandoned) return false;
+    const auto* later = other.request->as<node::ReceiveRequest>();
+    return later != nullptr && later->queue == receive->queue && later->attempt_id == receive->attempt_id;
+  };
+  return call.sent_before && !is_of_remote_caller && !calls.any_of(is_repeat);
+}
+
 /// The outcome of a conditional change at a server that would ignore the condition.
 Error unguarded(bool was_sent_before) {
   if (!was_sent_before) return {errc::not_supported, "the server is too old for conditional changes"};
@@ -325,9 +340,14 @@ bool CallDispatcher::should_resend(PendingCall& call, port::Answer& answer) {
   Error& error = answer.error;
   if (error.code == errc::ok) return false;
   const bool is_cancelled = call.cancel_code != errc::ok;
-  if (call.is_recalled && !is_cancelled && error.code == errc::cancelled) {
-    call.is_recalled = call.sent = false;
-    return true;
+  if (!is_cancelled && error.code == errc::cancelled) {
+    const bool is_displaced = !call.is_recalled && is_displaced_by_late_copy(call, calls_, attempt_prefix_);
+    // Two clients that share an attempt id must not displace each other for ever.
+    if (is_displaced && !call.is_deleting_receive()) call.sent_before = false;
+    if (is_displaced || call.is_recalled) {
+      call.is_recalled = call.sent = false;
+      return true;
+    }
   }
   const bool is_final = is_leaders_verdict(*call.request, answer, clock_.steady());
   if (config_.forwards && !is_final) {

@@ -31,12 +31,17 @@ Available deliverable_in(const std::vector<engine::SendItem>& items, const engin
 
 std::uint64_t saturating_minus(std::uint64_t count, std::uint64_t by) { return count - std::min(count, by); }
 
+/// Whether both came from this process or over one connection, and therefore in the order of their calls.
+bool came_by_same_route(const Request& a, const Request& b) {
+  return (a.call_number == 0 && b.call_number == 0) || a.caller == b.caller;
+}
+
 }  // namespace
 
 std::optional<Error> ReceiveWaiters::admit(const RequestPointer& request) {
   const auto& receive = request->get<ReceiveRequest>();
   const bool is_single = receive.several.empty();
-  if (is_single && waiters_.waiting_as(receive.queue, receive.attempt_id) != nullptr) {
+  if (is_single && !waiters_.copies_of(receive).empty()) {
     wait(pointer_as<ReceiveRequest>(request));
     return std::nullopt;
   }
@@ -84,15 +89,19 @@ void ReceiveWaiters::propose(const RequestPointer& request) {
   intake_.push(request, command_bytes + 16 * request->get<ReceiveRequest>().several.size());
 }
 
-/// The number of waiters is limited (S83). A receive replaces a waiter with the same attempt id (S21).
+/// The number of waiters is limited (S83). A receive takes the position of its first copy (S21).
 void ReceiveWaiters::wait(const Receive& receive) {
   Results& results = context_.results;
   if (!replica_.serves) return results.hand_back(Results::Next::forward, receive);
   if (is_outdated(*replica_.queues, *receive)) return hand_back(receive);
   if (results.refuse(receive, access_.check(*replica_.queues, *receive))) return;  // revoked while proposed
-  if (ReceiveRequest* former = waiters_.waiting_as(receive->queue, receive->attempt_id)) {
-    receive->ticket = former->ticket;
-    cancel(*former);
+  for (const ReceiveRequest* copy : waiters_.copies_of(*receive)) {
+    if (receive->ticket == 0 || copy->ticket < receive->ticket) receive->ticket = copy->ticket;
+    if (came_by_same_route(*copy, *receive) || waiters_.count() >= limits::waiters_max) {
+      results.finish(waiters_.remove(*copy), errc::cancelled);
+    } else {
+      waiters_.move(*copy, 0);
+    }
   }
   if (receive->ticket == 0 && waiters_.count() >= limits::waiters_max)
     return results.finish(receive, engine::limit_reached(limits::waiters_max, "waiting receives"));
@@ -212,6 +221,10 @@ void ReceiveWaiters::release_promise(ReceiveRequest& receive) {
   if (!receive.several.empty() || (has_ended && leaves_some())) woken_.insert(queue);
 }
 
+void ReceiveWaiters::propose_copies(const ReceiveRequest& receive) {
+  for (const ReceiveRequest* copy : waiters_.copies_of(receive)) propose(waiters_.remove(*copy));
+}
+
 void ReceiveWaiters::found_nothing(const Receive& receive) {
   const bool may_have_more = receive->reply.skipped;
   if (may_have_more) receive->visit_queues([this](QueueId queue) { woken_.insert(queue); });
@@ -242,10 +255,17 @@ void ReceiveWaiters::give_back(const ReceiveRequest& receive) {
   });
 }
 
+/// The copies behind the receive arrived before it. If only its connection has ended, the first of them gets
+/// the position back. If its caller has given up, they end too, or they would lease messages for nobody.
 void ReceiveWaiters::cancel(const ReceiveRequest& receive) {
   const Receive waiter = waiters_.remove(receive);
   PEERQ_ASSERT(waiter != nullptr);
   context_.results.finish(waiter, errc::cancelled);
+  for (const ReceiveRequest* copy : waiters_.copies_of(*waiter)) {
+    if (copy->ticket < waiter->ticket) continue;
+    if (waiter->keeps_leases) return waiters_.move(*copy, waiter->ticket);
+    context_.results.finish(waiters_.remove(*copy), errc::cancelled);
+  }
 }
 
 void ReceiveWaiters::expire() {

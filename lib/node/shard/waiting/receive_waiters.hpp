@@ -4,6 +4,10 @@
 //
 // A waiting receive is piggybacked on the entry that brings its messages, so one commit covers both the send
 // and the delivery. It is either waiting or in exactly one unapplied entry.
+//
+// Receives with one attempt id are copies of one call (S21). If they come over different connections, the
+// last to arrive may be a late copy that nobody listens to any more. So all of them wait and get the same
+// messages.
 
 #include <memory>
 #include <optional>
@@ -48,6 +52,8 @@ class ReceiveWaiters {
   }
   /// The receive's entry was applied: releases what was reserved for it.
   void release_promise(ReceiveRequest& receive);
+  /// The receive has got messages. Proposes its waiting copies, which get the same ones.
+  void propose_copies(const ReceiveRequest& receive);
   /// The receive's entry was applied and granted nothing. It ends, is proposed again, or waits.
   void found_nothing(const Receive& receive);
   /// Releases the grants of a receive whose caller has gone, without counting an attempt (S23).

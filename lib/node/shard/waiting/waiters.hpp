@@ -5,9 +5,11 @@
 // (S27) is in the wait queue of each, with one ticket.
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
+#include <tuple>
 #include <unordered_map>
 #include <utility>
 #include <vector>
@@ -26,7 +28,8 @@ class Waiters {
     if (waiter->ticket == 0) waiter->ticket = ++last_ticket_;
     waiter->move_to(Stage::waiting);
     by_deadline_.emplace(std::pair(waiter->wait_until, waiter->ticket), waiter.get());
-    if (!waiter->attempt_id.empty()) by_attempt_[{waiter->queue, waiter->attempt_id}] = waiter.get();
+    if (!waiter->attempt_id.empty())
+      by_attempt_[{waiter->queue, waiter->attempt_id, waiter->ticket}] = waiter.get();
     waiter->visit_queues([&](QueueId queue) { queues_[queue].emplace(waiter->ticket, waiter); });
     ++count_;
   }
@@ -45,9 +48,17 @@ class Waiters {
     });
     if (out == nullptr) return nullptr;
     by_deadline_.erase(std::pair(out->wait_until, out->ticket));
-    if (!out->attempt_id.empty()) by_attempt_.erase({out->queue, out->attempt_id});
+    if (!out->attempt_id.empty()) by_attempt_.erase({out->queue, out->attempt_id, out->ticket});
     --count_;
     return out;
+  }
+
+  /// Moves a waiter to the free position `ticket`, or to the end if that is 0.
+  void move(const ReceiveRequest& waiter, std::uint64_t ticket) {
+    Waiter moved = remove(waiter);
+    PEERQ_ASSERT(moved != nullptr);
+    moved->ticket = ticket;
+    add(std::move(moved));
   }
 
   /// Removes one waiter whose wait is over; null if there is none.
@@ -60,11 +71,17 @@ class Waiters {
     return by_deadline_.empty() ? SteadyTime::never() : by_deadline_.begin()->first.first;
   }
 
-  /// The waiter with this attempt id, or null.
-  ReceiveRequest* waiting_as(QueueId queue, const std::string& attempt_id) const {
-    if (attempt_id.empty()) return nullptr;
-    const auto found = by_attempt_.find({queue, attempt_id});
-    return found == by_attempt_.end() ? nullptr : found->second;
+  /// The waiters that have the queue and the attempt id of `receive`, in the order of their positions.
+  std::vector<ReceiveRequest*> copies_of(const ReceiveRequest& receive) const {
+    std::vector<ReceiveRequest*> copies;
+    if (receive.attempt_id.empty() || by_attempt_.empty()) return copies;
+    const std::uint64_t no_ticket = 0;
+    auto next = by_attempt_.lower_bound(std::tie(receive.queue, receive.attempt_id, no_ticket));
+    for (; next != by_attempt_.end(); ++next) {
+      if (next->second->queue != receive.queue || next->second->attempt_id != receive.attempt_id) break;
+      copies.push_back(next->second);
+    }
+    return copies;
   }
 
   /// Removes all waiters of `queue`.
@@ -117,7 +134,8 @@ class Waiters {
 
   std::unordered_map<QueueId, std::map<std::uint64_t, Waiter>> queues_;
   std::map<std::pair<SteadyTime, std::uint64_t>, ReceiveRequest*> by_deadline_;
-  std::map<std::pair<QueueId, std::string>, ReceiveRequest*> by_attempt_;
+  /// By queue, attempt id and ticket.
+  std::map<std::tuple<QueueId, std::string, std::uint64_t>, ReceiveRequest*, std::less<>> by_attempt_;
   std::uint64_t last_ticket_ = 0;
   std::size_t count_ = 0;
 };
