@@ -252,6 +252,12 @@ void Client::on_answer(std::uint64_t link, port::Answer& answer, node::Done* bat
       lock.unlock();
       return on_end(link, answer.error);
     }
+    // A `Server` can outlive its node. As after a timeout, the next address gets the calls.
+    if (answer.error == errc::closed && !config_.forwards && connections_.connector().has_other_address() &&
+        !node::is_for_monitor(*call->request)) {
+      lock.unlock();
+      return on_end(link, {errc::timeout, "the server's node has closed"});
+    }
     if (call->is_abandoned) abandoned = call->request;
     const bool is_of_consumer = call->request->is_of_consumer;
     if (batch == nullptr && link == burst_link_) batch = &answered_;
