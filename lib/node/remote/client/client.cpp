@@ -11,6 +11,7 @@
 #include "call/completion.hpp"
 #include "call/guard/adapters.hpp"
 #include "peerq/base/assert.hpp"
+#include "peerq/port/signals.hpp"
 #include "remote/client/calls.hpp"
 #include "remote/forwarding.hpp"
 #include "remote/frame_limits.hpp"
@@ -144,8 +145,15 @@ void Client::add_session_calls(const ClientSession::Requests& requests) {
 
 void Client::call(const std::shared_ptr<Request>& request) {
   request->holds_caller = true;
-  submit(request);
-  if (config_.directory != nullptr) read_own_answer(*request);
+  if (config_.directory == nullptr) {
+    submit(request);
+  } else {
+    // This thread may hold the connection, for at most `own_read_time`. A signal handler that interrupted it
+    // would stall every other call, and a close by its `exit` would get no answer.
+    const port::SignalsBlocked blocked;
+    submit(request);
+    read_own_answer(*request);
+  }
   node::await_end(executor(), *request, [this] { abandon(); });
 }
 
