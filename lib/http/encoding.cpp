@@ -12,6 +12,7 @@
 #include <random>
 #include <stdexcept>
 
+#include "os/net/tls_exit.hpp"
 #include "os/utf8.hpp"
 
 namespace peerq::http {
@@ -32,11 +33,15 @@ void require_of_openssl(bool has_succeeded, const char* algorithm) {
                            ": it is out of memory, or its configuration does not provide that algorithm");
 }
 
+void require_not_exiting(const os::OpenSslUse& openssl) {
+  if (!openssl) throw std::runtime_error("OpenSSL has ended because the process is exiting");
+}
+
 /// Fetching an algorithm costs more than hashing a small message, so each thread keeps one of these.
 class Digest {
  public:
   // MD5 serves only as a checksum, so it must be available on a system in FIPS mode too.
-  explicit Digest(const char* name) : algorithm_(EVP_MD_fetch(nullptr, name, "-fips"), EVP_MD_free) {
+  explicit Digest(const char* name) : algorithm_(EVP_MD_fetch(nullptr, name, "-fips")) {
     require_of_openssl(algorithm_ != nullptr && context_ != nullptr, name);
   }
 
@@ -51,17 +56,17 @@ class Digest {
   }
 
  private:
-  std::unique_ptr<EVP_MD, void (*)(EVP_MD*)> algorithm_;
-  std::unique_ptr<EVP_MD_CTX, void (*)(EVP_MD_CTX*)> context_{EVP_MD_CTX_new(), EVP_MD_CTX_free};
+  std::unique_ptr<EVP_MD, os::OpenSslDeleter<EVP_MD_free>> algorithm_;
+  std::unique_ptr<EVP_MD_CTX, os::OpenSslDeleter<EVP_MD_CTX_free>> context_{EVP_MD_CTX_new()};
 };
 
-using MacContext = std::unique_ptr<EVP_MAC_CTX, void (*)(EVP_MAC_CTX*)>;
+using MacContext = std::unique_ptr<EVP_MAC_CTX, os::OpenSslDeleter<EVP_MAC_CTX_free>>;
 
 MacContext make_hmac_sha256_context() {
   const std::unique_ptr<EVP_MAC, void (*)(EVP_MAC*)> hmac(EVP_MAC_fetch(nullptr, "HMAC", nullptr),
                                                           EVP_MAC_free);
   require_of_openssl(hmac != nullptr, "HMAC-SHA256");
-  MacContext context(EVP_MAC_CTX_new(hmac.get()), EVP_MAC_CTX_free);
+  MacContext context(EVP_MAC_CTX_new(hmac.get()));
   std::string digest = "SHA256";
   const std::array parameters = {OSSL_PARAM_construct_utf8_string(OSSL_MAC_PARAM_DIGEST, digest.data(), 0),
                                  OSSL_PARAM_construct_end()};
@@ -116,16 +121,22 @@ std::string percent_encode(std::string_view bytes) {
 }
 
 std::string md5_hex(std::string_view bytes) {
+  const os::OpenSslUse openssl;
+  require_not_exiting(openssl);
   thread_local Digest digest("MD5");
   return digest.hex_of(bytes);
 }
 
 std::string sha256_hex(std::string_view bytes) {
+  const os::OpenSslUse openssl;
+  require_not_exiting(openssl);
   thread_local Digest digest("SHA256");
   return digest.hex_of(bytes);
 }
 
 std::string hmac_sha256(std::string_view key, std::string_view bytes) {
+  const os::OpenSslUse openssl;
+  require_not_exiting(openssl);
   thread_local const MacContext context = make_hmac_sha256_context();
   std::string mac(32, '\0');
   std::size_t size = 0;

@@ -62,7 +62,9 @@ function own_include(target, source_layer, target_layer) {
     finding("tools and examples use only what is public, not " target)
   if (FILENAME ~ /^lib\/http\// && target !~ /^(include\/|lib\/http\/|lib\/os\/(net\/)?[^\/]*$)/)
     finding("the HTTP module uses only what is public and lib/os, not " target)
-  if (target ~ /^lib\/os\/net\// && FILENAME !~ /^(lib\/os\/net|lib\/http\/server|transports\/tcp|tests)\//)
+  # The whole HTTP module calls OpenSSL, and must stop that at exit.
+  if (target ~ /^lib\/os\/net\// && !(target == "lib/os/net/tls_exit.hpp" && FILENAME ~ /^lib\/http\//) &&
+      FILENAME !~ /^(lib\/os\/net|lib\/http\/server|transports\/tcp|tests)\//)
     finding("only the TCP transport and the HTTP server may use " target)
   if (target_layer > source_layer)
     finding("layer " source_layer " includes " target " of layer " target_layer)

@@ -134,6 +134,8 @@ bool expect_host(SSL* ssl, const std::string& host) {
 }
 
 os::LoadedTls load_tls_context(const TlsOptions& options) {
+  const os::OpenSslUse openssl;
+  if (!openssl) return {.failure = {os::OpenSslUse::refusal()}};
   auto context = os::new_ssl_context(TLS_method(), TLS1_3_VERSION);
   if (!context) return {.failure = {Error(errc::limit_exceeded, "cannot set up TLS: " + last_tls_text())}};
   // A busy connection reads several records at once.
@@ -186,6 +188,8 @@ Result<void> Tls::check_for_listening() {
 Result<port::PeerIdentity> Tls::own_identity() {
   const auto context = this->context();
   if (!context) return context.error();
+  const os::OpenSslUse openssl;
+  if (!openssl) return os::OpenSslUse::refusal();
   return identity_of(SSL_CTX_get0_certificate(context->get()));
 }
 
@@ -203,6 +207,8 @@ std::optional<port::CertificateValidity> Tls::validity() {
 Result<std::unique_ptr<Stream>> Tls::accept(int socket) {
   const auto context = this->context();
   if (!context) return context.error();
+  const os::OpenSslUse openssl;
+  if (!openssl) return os::OpenSslUse::refusal();
   SslPointer ssl(SSL_new(context->get()));
   if (!ssl) return Error(errc::limit_exceeded, "cannot set up TLS: " + last_tls_text());
   SSL_set_accept_state(ssl.get());
@@ -216,6 +222,8 @@ Result<std::unique_ptr<Stream>> Tls::accept(int socket) {
 Result<std::unique_ptr<Stream>> Tls::connect(int socket, const std::string& host) {
   const auto context = this->context();
   if (!context) return context.error();
+  const os::OpenSslUse openssl;
+  if (!openssl) return os::OpenSslUse::refusal();
   SslPointer ssl(SSL_new(context->get()));
   if (!ssl || !expect_host(ssl.get(), host))
     return Error(errc::limit_exceeded, "cannot set up TLS: " + last_tls_text());

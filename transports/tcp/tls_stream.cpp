@@ -19,10 +19,6 @@ namespace peerq::tcp {
 
 namespace {
 
-struct FreeBioMethod {
-  void operator()(BIO_METHOD* method) const noexcept { BIO_meth_free(method); }
-};
-
 std::string string_of(const ASN1_STRING* value) {
   return {reinterpret_cast<const char*>(ASN1_STRING_get0_data(value)),
           static_cast<std::size_t>(ASN1_STRING_length(value))};
@@ -117,6 +113,8 @@ class TlsStream final : public Stream {
   IoResult handshake() override {
     const std::lock_guard lock(mutex_);
     if (is_stopped_) return IoResult::failure(errc::closed);
+    const os::OpenSslUse openssl;
+    if (!openssl) return IoResult::failure(errc::closed);
     ERR_clear_error();
     const int result = SSL_do_handshake(ssl_.get());
     if (!flush()) return {IoResult::State::wants_write};
@@ -130,6 +128,8 @@ class TlsStream final : public Stream {
 
   port::PeerIdentity identity() const override {
     const std::lock_guard lock(mutex_);
+    const os::OpenSslUse openssl;
+    if (!openssl) return {};
     // If there is a certificate, the handshake has verified it.
     port::PeerIdentity identity = identity_of(SSL_get0_peer_certificate(ssl_.get()));
     constexpr std::string_view label = "EXPORTER-peerq";
@@ -142,6 +142,8 @@ class TlsStream final : public Stream {
 
   IoResult read(std::span<std::byte> buffer) override {
     const std::lock_guard lock(mutex_);
+    const os::OpenSslUse openssl;
+    if (!openssl) return IoResult::failure(errc::closed);
     ERR_clear_error();
     std::size_t count = 0;
     const int result = SSL_read_ex(ssl_.get(), buffer.data(), buffer.size(), &count);
@@ -158,7 +160,8 @@ class TlsStream final : public Stream {
 
   bool has_buffered_input() const override {
     const std::lock_guard lock(mutex_);
-    return SSL_has_pending(ssl_.get()) == 1;
+    const os::OpenSslUse openssl;
+    return openssl && SSL_has_pending(ssl_.get()) == 1;
   }
 
   IoResult write(FrameQueue& queue) override {
@@ -172,6 +175,8 @@ class TlsStream final : public Stream {
         if (!flush()) return {IoResult::State::wants_write, released};
         if (send_error_ != 0) return IoResult::failure(socket_error(send_error_));
         if (queue.empty() || i == records_max) return {IoResult::State::done, released};
+        const os::OpenSslUse openssl;
+        if (!openssl) return IoResult::failure(errc::closed);
         count = encrypt(queue);
         if (count == 0) return IoResult::failure(tls_error(ssl_.get(), SSL_ERROR_SSL));
       }
@@ -181,6 +186,8 @@ class TlsStream final : public Stream {
 
   IoResult finish() override {
     const std::lock_guard lock(mutex_);
+    const os::OpenSslUse openssl;
+    if (!openssl) return IoResult::failure(errc::closed);
     if ((SSL_get_shutdown(ssl_.get()) & SSL_SENT_SHUTDOWN) == 0) SSL_shutdown(ssl_.get());
     if (!flush()) return {IoResult::State::wants_write};
     ::shutdown(socket_, SHUT_WR);
@@ -285,7 +292,7 @@ class TlsStream final : public Stream {
   /// Guards the fields below.
   mutable std::mutex mutex_;
   // Used by the BIO that `ssl_` owns, so destroyed after it.
-  std::unique_ptr<BIO_METHOD, FreeBioMethod> method_;
+  std::unique_ptr<BIO_METHOD, os::OpenSslDeleter<BIO_meth_free>> method_;
   SslPointer ssl_;
   /// Encrypted bytes that the socket has not accepted: at most one data record, and control messages.
   std::vector<std::byte> unsent_;

@@ -5,14 +5,12 @@
 
 #include <memory>
 
+#include "os/net/tls_exit.hpp"
 #include "stream.hpp"
 
 namespace peerq::tcp {
 
-struct FreeSsl {
-  void operator()(SSL* ssl) const noexcept { SSL_free(ssl); }
-};
-using SslPointer = std::unique_ptr<SSL, FreeSsl>;
+using SslPointer = std::unique_ptr<SSL, os::OpenSslDeleter<SSL_free>>;
 
 /// The role and the verification settings of `ssl` must be set. **Errors** throws std::bad_alloc.
 std::unique_ptr<Stream> make_tls_stream(int socket, SslPointer ssl);

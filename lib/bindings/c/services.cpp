@@ -19,7 +19,9 @@ namespace peerq::c {
 namespace {
 
 /// Closes the services that are still open when the process exits, so that `interval` queues are written and
-/// a connection's session ends at once. **Thread** any.
+/// a connection's session ends at once. Those with TLS have a list of their own, whose handler is registered
+/// after TLS has been set up, and so runs while it still works. **Thread** any.
+template <bool UsesTls>
 class ExitList {
  public:
   static void add(const SharedService& service) {
@@ -115,11 +117,16 @@ ClientOptions read_client_options(const peerq_options* given, const ServiceLog& 
 
 /// Not inlined: with the address sanitizer, clang 16 miscompiles the path of an exception in its caller.
 template <class Service>
-[[gnu::noinline]] peerq_service* service_handle(Result<Service> opened, std::unique_ptr<ServiceLog> log) {
+[[gnu::noinline]] peerq_service* service_handle(Result<Service> opened, std::unique_ptr<ServiceLog> log,
+                                                bool uses_tls = false) {
   auto handle = std::make_unique<ServiceHandle>();
   const auto service = std::make_shared<Service>(std::move(opened).value());
   handle->service = std::make_shared<OpenService>(service, std::move(log));
-  ExitList::add(handle->service);
+  if (uses_tls) {
+    ExitList<true>::add(handle->service);
+  } else {
+    ExitList<false>::add(handle->service);
+  }
   return hand_over(std::move(handle));
 }
 
@@ -266,7 +273,7 @@ int peerq_open_peer(const char* directory, const peerq_options* options, peerq_s
     in.flag("shared", node.shared);
     read_cluster_options(in, node.cluster.emplace());
     in.finish("a peer");
-    out = service_handle(Node::open(node), std::move(log));
+    out = service_handle(Node::open(node), std::move(log), !node.cluster->tls.certificate_file.empty());
   });
 }
 
@@ -278,7 +285,9 @@ int peerq_connect(const char* addresses, const peerq_options* options, peerq_ser
     append_list(text_argument(addresses, "addresses"), list);
     auto log = std::make_unique<ServiceLog>(options, addresses);
     const ClientOptions client = read_client_options(options, *log);
-    out = service_handle(Client::connect(list, client), std::move(log));
+    const bool uses_tls = std::string_view(addresses).find("tls://") != std::string_view::npos ||
+                          !client.tls.authority_file.empty() || !client.tls.certificate_file.empty();
+    out = service_handle(Client::connect(list, client), std::move(log), uses_tls);
   });
 }
 

@@ -6,12 +6,15 @@
 #include <array>
 
 #include "http/encoding.hpp"
+#include "os/net/tls_exit.hpp"
 
 namespace peerq::http::dashboard {
 
 Result<std::string> Sessions::open(std::uint64_t user, Instant now, std::uint64_t password_version) {
   std::array<char, 32> random{};
-  if (RAND_bytes(reinterpret_cast<unsigned char*>(random.data()), static_cast<int>(random.size())) != 1)
+  const os::OpenSslUse openssl;
+  if (!openssl ||
+      RAND_bytes(reinterpret_cast<unsigned char*>(random.data()), static_cast<int>(random.size())) != 1)
     return Error(errc::not_supported, "the system provides no random numbers for a session");
   std::string token = to_hex({random.data(), random.size()});
   const std::lock_guard lock(mutex_);

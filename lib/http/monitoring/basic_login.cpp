@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "http/encoding.hpp"
+#include "os/net/tls_exit.hpp"
 
 namespace peerq::http::monitoring {
 namespace {
@@ -39,7 +40,8 @@ bool is_same_secret(std::string_view a, std::string_view b) {
 }  // namespace
 
 BasicLogin::BasicLogin(const Context& context) : context_(context), key_(digest_bytes, '\0') {
-  if (RAND_bytes(unsigned_data(key_), static_cast<int>(key_.size())) != 1) key_.clear();
+  const os::OpenSslUse openssl;
+  if (!openssl || RAND_bytes(unsigned_data(key_), static_cast<int>(key_.size())) != 1) key_.clear();
 }
 
 void BasicLogin::check(const Request& request, Instant now, Answer answer) {
@@ -113,6 +115,8 @@ void BasicLogin::remember(const std::string& digest, const UserIdentity& user, I
 }
 
 std::string BasicLogin::digest_of(std::string_view credentials) const {
+  const os::OpenSslUse openssl;
+  if (!openssl) return {};
   std::string digest(digest_bytes, '\0');
   const bool is_made = !key_.empty() && HMAC(EVP_sha256(), key_.data(), static_cast<int>(key_.size()),
                                              unsigned_view(credentials), credentials.size(),

@@ -42,6 +42,8 @@ Transfer Stream::read(std::span<char> buffer) {
   }
   if (!session_)
     return socket_result(::recv(socket_, buffer.data(), buffer.size(), 0), Transfer::Status::wait_readable);
+  const os::OpenSslUse openssl;
+  if (!openssl) return {Transfer::Status::ended};
   std::size_t count = 0;
   ERR_clear_error();  // an error that a handler left on this thread would be taken for the session's
   const int result = SSL_read_ex(session_.get(), buffer.data(), buffer.size(), &count);
@@ -53,6 +55,8 @@ Transfer Stream::write(std::string_view bytes) {
   if (!session_)
     return socket_result(::send(socket_, bytes.data(), bytes.size(), MSG_NOSIGNAL),
                          Transfer::Status::wait_writable);
+  const os::OpenSslUse openssl;
+  if (!openssl) return {Transfer::Status::ended};
   std::size_t count = 0;
   ERR_clear_error();
   const int result = SSL_write_ex(session_.get(), bytes.data(), bytes.size(), &count);
@@ -61,8 +65,10 @@ Transfer Stream::write(std::string_view bytes) {
 
 void Stream::finish() {
   if (session_) {
-    SSL_shutdown(session_.get());  // responses have a length, so nothing depends on this alert arriving
-    ERR_clear_error();
+    if (const os::OpenSslUse openssl; openssl) {
+      SSL_shutdown(session_.get());  // responses have a length, so nothing depends on this alert arriving
+      ERR_clear_error();
+    }
     session_.reset();
   }
   ::shutdown(socket_, SHUT_WR);
@@ -70,8 +76,10 @@ void Stream::finish() {
 
 // `SSL_is_init_finished` would not do: it is false again after any fatal error.
 bool Stream::is_in_handshake() const noexcept {
+  if (session_ == nullptr) return false;
+  const os::OpenSslUse openssl;
   char first = 0;
-  return session_ != nullptr && SSL_get_peer_finished(session_.get(), &first, 1) == 0;
+  return openssl && SSL_get_peer_finished(session_.get(), &first, 1) == 0;
 }
 
 Transfer Stream::start_session() {
@@ -81,6 +89,8 @@ Transfer Stream::start_session() {
   if (peeked.status != Transfer::Status::done) return peeked;
   const std::shared_ptr<SSL_CTX> context = std::move(tls_);
   if (first != SSL3_RT_HANDSHAKE) return {Transfer::Status::not_tls};
+  const os::OpenSslUse openssl;
+  if (!openssl) return {Transfer::Status::ended};
   session_.reset(SSL_new(context.get()));
   if (!session_ || SSL_set_fd(session_.get(), socket_) != 1) {
     ERR_clear_error();

@@ -15,6 +15,7 @@
 #include "http/server/request_reader.hpp"
 #include "os/close_on_fork.hpp"
 #include "os/net/sockets.hpp"
+#include "os/net/tls_exit.hpp"
 
 namespace peerq::http::server {
 
@@ -55,7 +56,7 @@ class Stream {
   const int socket_;
   /// Set until the first byte has arrived.
   std::shared_ptr<SSL_CTX> tls_;
-  std::unique_ptr<SSL, void (*)(SSL*)> session_{nullptr, SSL_free};
+  std::unique_ptr<SSL, os::OpenSslDeleter<SSL_free>> session_;
 };
 
 /// What the listener has found out and decided about a connection.

@@ -63,6 +63,8 @@ os::LoadedTls load_https_context(const TlsOptions& options) {
     return {.failure = {Error(errc::invalid_argument,
                               "https:// needs a certificate; set certificate_file and key_file")}};
   os::reserve_standard_descriptors();
+  const os::OpenSslUse openssl;
+  if (!openssl) return {.failure = {os::OpenSslUse::refusal()}};
   auto context = os::new_ssl_context(TLS_server_method(), TLS1_2_VERSION);
   if (!context) return {.failure = {Error(errc::limit_exceeded, "OpenSSL cannot create a TLS context")}};
   SSL_CTX_set_cipher_list(context.get(), "ECDHE+AESGCM:ECDHE+CHACHA20");

@@ -13,6 +13,7 @@
 #include <string>
 #include <utility>
 
+#include "os/net/tls_exit.hpp"
 #include "peerq/base/input.hpp"
 #include "peerq/base/option_error.hpp"
 #include "peerq/base/result.hpp"
@@ -32,9 +33,10 @@ inline bool is_protected_key(const std::string& file, const struct stat& status)
 }
 
 /// Creates a context without resumption, renegotiation or compression. Returns null on failure.
+/// The caller holds an `OpenSslUse`.
 inline std::shared_ptr<SSL_CTX> new_ssl_context(const SSL_METHOD* method, int oldest_version) {
   ERR_clear_error();
-  std::shared_ptr<SSL_CTX> context(SSL_CTX_new(method), SSL_CTX_free);
+  std::shared_ptr<SSL_CTX> context(SSL_CTX_new(method), OpenSslDeleter<SSL_CTX_free>());
   if (!context) return nullptr;
   SSL_CTX_set_min_proto_version(context.get(), oldest_version);
   SSL_CTX_set_options(context.get(), SSL_OP_NO_TICKET | SSL_OP_NO_COMPRESSION | SSL_OP_NO_RENEGOTIATION);

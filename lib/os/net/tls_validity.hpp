@@ -9,6 +9,7 @@
 #include <memory>
 #include <optional>
 
+#include "os/net/tls_exit.hpp"
 #include "peerq/port/transport.hpp"
 
 namespace peerq::os {
@@ -21,6 +22,8 @@ inline WallTime wall_time_of_asn1(const ASN1_TIME* time) {
 
 /// Follows the chain as far as this side knows it, so an authority counts only if it has signed that chain.
 inline std::optional<port::CertificateValidity> shortest_validity(SSL_CTX* context) {
+  const OpenSslUse openssl;
+  if (!openssl) return std::nullopt;
   STACK_OF(X509)* intermediates = nullptr;
   SSL_CTX_get0_chain_certs(context, &intermediates);
   const std::unique_ptr<X509_STORE_CTX, void (*)(X509_STORE_CTX*)> search(X509_STORE_CTX_new(),
