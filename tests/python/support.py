@@ -70,6 +70,9 @@ class Process:
     def output(self):
         return self._log.read_text(errors="replace")
 
+    def is_running(self):
+        return self._process.poll() is None
+
     def tell(self, line):
         self._process.stdin.write(f"{line}\n".encode())
         self._process.stdin.flush()

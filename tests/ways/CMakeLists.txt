@@ -9,15 +9,26 @@ set_target_properties(peerq_ways_c PROPERTIES C_STANDARD 99 C_EXTENSIONS OFF)
 target_compile_options(peerq_ways_c PRIVATE -O0 -Wall -Wextra -Wpedantic -Wshadow)
 target_link_libraries(peerq_ways_c PRIVATE peerq::c)
 
+add_executable(peerq_ways_exit exit.cpp)
+peerq_target(peerq_ways_exit)
+target_link_libraries(peerq_ways_exit PRIVATE peerq::peerq OpenSSL::SSL)
+if(PEERQ_WITH_HTTP)
+  target_link_libraries(peerq_ways_exit PRIVATE peerq::http)
+  target_compile_definitions(peerq_ways_exit PRIVATE PEERQ_TEST_HTTP)
+endif()
+
 # peerq_ways_test(<name> <class of cases.py> <further properties>...)
 function(peerq_ways_test name class)
   add_test(NAME "ways: ${name}" COMMAND python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/cases.py" ${class})
   set(environment "PEERQ_LIBRARY=$<TARGET_FILE:peerq_c>" "PEERQ_TEST_TOOL=$<TARGET_FILE:peerq_peerq>"
-    "PEERQ_TEST_CPP_WORKER=$<TARGET_FILE:peerq_ways_cpp>" "PEERQ_TEST_C_WORKER=$<TARGET_FILE:peerq_ways_c>")
+    "PEERQ_TEST_CPP_WORKER=$<TARGET_FILE:peerq_ways_cpp>" "PEERQ_TEST_C_WORKER=$<TARGET_FILE:peerq_ways_c>"
+    "PEERQ_TEST_EXIT=$<TARGET_FILE:peerq_ways_exit>")
   set_tests_properties("ways: ${name}" PROPERTIES
     LABELS python TIMEOUT 600 ENVIRONMENT "${environment}" ${ARGN})
 endfunction()
 
 peerq_ways_test("failing and cancelled jobs, a full disk, stops, a deleted queue and topics"
   Busy PROCESSORS 2)
+peerq_ways_test("30 workers outlive a leader that is paused, cut off and killed (S22)" Failover PROCESSORS 3)
+peerq_ways_test("an exit without close" Exit PROCESSORS 2)
 peerq_ways_test("an idle minute" Idle COST 100) # It only sleeps, so it should start early.

@@ -1,13 +1,14 @@
 """One list of cases that runs through every way to use peerq. Each case runs for all ways at once.
 
 A way is a worker program and its role. Each worker is written as the manual advises for its language, and
-takes the arguments COMMAND ROLE TARGET MAX_DISK_BYTES. It opens the queue "jobs" and prints "ready".
+takes the arguments COMMAND ROLE TARGET MAX_DISK_BYTES. It opens the queue PEERQ_TEST_QUEUE, by default
+"jobs", and prints "ready".
 
 Roles:
   node     It opens the directory TARGET with Node::open.
   host     It is the first process that opens the directory.
   guest    Another process has opened the directory before it.
-  client   It connects to the server TARGET.
+  client   It connects to one of the servers TARGET, which are separated by commas.
 
 Commands:
   consume  Prints "job BODY" for each job, and any error. The job "bad" fails with the reason "broken".
@@ -19,6 +20,11 @@ Commands:
            body and subject, all with one deduplication id, and prints any error.
   idle     Sends the job "good", and then consumes.
   host     Only keeps the directory open for a guest. The C++ worker alone has this command.
+  follow   Prints "job BODY" for each job of `receive --follow`. The tool alone has this command.
+  repeat   Starts two receives with one attempt id, and prints the error of the first. Only in C.
+  signal   Sends a job, and after a line of input another, during which a signal handler exits. Only in C.
+  exit     Runs a peer at the address TARGET with the files "certificate" and "key", and exits without closing
+           it when its input ends. Only in C and Python; exit.cpp is the program for C++.
 """
 
 import contextlib
@@ -28,18 +34,22 @@ import os
 import re
 import resource
 import signal
+import socket
+import ssl
 import sys
 import tempfile
+import threading
 import time
 import unittest
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "python"))
 
-from support import PATIENCE, Process, wait_until  # noqa: E402
+from cluster import TOOL, Cluster  # noqa: E402
+from support import PATIENCE, Case, Process, free_addresses, wait_until  # noqa: E402
 
 import peerq  # noqa: E402
 
@@ -50,6 +60,8 @@ WAYS = [("C++", "node"), ("Queue.work", "client"),
         *itertools.product(["C++", "C", "Python", "tool"], ["host", "guest", "client"])]
 # A stop takes at most 3 s. This leaves room for a busy machine, and is below the timeouts of close and calls.
 STOP_SECONDS = 9
+# The tool opens the queue again for each job.
+DELETION_REPORT = re.compile("queue_?deleted|was deleted|queue_not_found", re.IGNORECASE)
 
 
 class Way(contextlib.ExitStack):
@@ -75,7 +87,7 @@ class Way(contextlib.ExitStack):
             self.server = self._run("host", *WORKERS["C++"], "host", "host", target, max_disk_bytes)
             self.server.wait_for("ready")
         if self._role == "client":
-            self.server = self._run("server", os.environ["PEERQ_TEST_TOOL"], "serve", "--dir", target,
+            self.server = self._run("server", TOOL, "serve", "--dir", target,
                                     "--listen", "tcp://127.0.0.1:0", "--insecure",
                                     "--max-disk", max_disk_bytes)
             address = re.compile(r"tcp://127\.0\.0\.1:[1-9]\d*")
@@ -112,6 +124,24 @@ def in_every_way(case: Callable[..., None]) -> Callable[..., None]:
                     running.result()
 
     return test
+
+
+@contextlib.contextmanager
+def repeating(step: Callable[[], None], pause: float) -> Iterator[None]:
+    """Repeats the step on another thread during the block."""
+    stop = threading.Event()
+
+    def repeat() -> None:
+        while not stop.wait(pause):
+            step()
+
+    with ThreadPoolExecutor(1) as pool:
+        running = pool.submit(repeat)
+        try:
+            yield
+        finally:
+            stop.set()
+        running.result()
 
 
 class Busy(unittest.TestCase):
@@ -193,9 +223,7 @@ class Busy(unittest.TestCase):
         jobs = service.open_queue("jobs")
         wait_until(lambda: jobs.statistics().deleted == 1, "the job")
         service.delete_queue("jobs")
-        # The tool opens the queue again for each job.
-        report = re.compile("queue_?deleted|was deleted|queue_not_found", re.IGNORECASE)
-        wait_until(lambda: report.search(worker.output()), "the report")
+        wait_until(lambda: DELETION_REPORT.search(worker.output()), "the report")
 
     @in_every_way
     def test_a_publish_follows_the_subjects_and_the_mode_of_each_subscriber(self, way: Way) -> None:
@@ -222,6 +250,213 @@ class Busy(unittest.TestCase):
         self.assertEqual((jobs.statistics().cancelled, way.contents()), (1, {"jobs": []}))
         self.assertEqual(worker.output().count("job endless"), 1)
         self.assertNotRegex(worker.output(), "failed|lost|not settled")
+
+    def test_a_receive_that_its_caller_repeats_is_cancelled_and_not_closed(self) -> None:
+        with Way("C", "host") as way:
+            way.prepare([])
+            self.assertIn("cancelled", way.start("repeat").finish(status=1))
+
+
+class Failover(Case):
+    """Each kind of worker has three idle processes with a queue each, and two busy ones that share one."""
+
+    KINDS = [*itertools.product(WORKERS, ["consume"]), ("tool", "follow")]
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.cluster = Cluster(self.directory)
+        self.addCleanup(self.cluster.close)
+        for peer in range(3):
+            self.cluster.start(peer)
+        leader = self.cluster.leader(asked=0)
+        self.service = self.cluster.enter_context(
+            peerq.connect(self.cluster.addresses, insecure=True, call_timeout=PATIENCE))
+        servers = ",".join(self.cluster.client_relays[(leader + step) % 3].address for step in range(3))
+        # These three are by the name of the queue.
+        self.workers: dict[str, list[Process]] = {}
+        self.queues: dict[str, peerq.Queue] = {}
+        self.sent: dict[str, set[str]] = {}
+        for (language, command), role in itertools.product(self.KINDS, ["idle1", "idle2", "idle3", "busy"]):
+            name = re.sub(r"\W", "_", f"{language}_{command}_{role}")
+            # What a late copy of a finished receive takes returns only after this timeout (S23).
+            self.queues[name] = self.service.queue(name, visibility_timeout="20s", max_receives=5,
+                                                   dead_letter_queue=f"{name}_failed")
+            self.sent[name] = set()
+            self.workers[name] = [self.cluster.run(*WORKERS[language], command, "client", servers, 0,
+                                                   env={**os.environ, "PEERQ_TEST_QUEUE": name})
+                                  for _ in range(2 if role == "busy" else 1)]
+            for worker in self.workers[name]:
+                worker.wait_for("ready")
+
+    def named(self, part: str) -> list[str]:
+        return [name for name in self.queues if part in name]
+
+    def send(self, role: str) -> None:
+        for name in self.named(role):
+            body = str(len(self.sent[name]))
+            self.queues[name].send(body)
+            self.sent[name].add(body)
+
+    def output(self, name: str) -> str:
+        """Returns what the workers of a queue have printed. They must all be running."""
+        for worker in self.workers[name]:
+            self.assertTrue(worker.is_running(), f"a worker of {name} has ended:\n{worker.output()}")
+        return "".join(worker.output() for worker in self.workers[name])
+
+    def await_jobs(self, role: str) -> None:
+        for name in self.named(role):
+            wait_until(lambda: self.sent[name] <= set(re.findall(r"job (\d+)", self.output(name))), name)
+
+    @contextlib.contextmanager
+    def failing_leader(self) -> Iterator[int]:
+        """Yields the leader, and afterwards checks that each idle worker still gets a job.
+
+        The leader does not learn that its clients have left, as when their last packets are lost. So once it
+        is back, it forwards their receives to the new leader, where the repeats are already waiting."""
+        leader = self.cluster.leader(asked=0)
+        relay = self.cluster.client_relays[leader]
+        for name in self.named("consume_busy"):
+            self.queues[name].send("bad")
+        time.sleep(0.5)  # The idle workers begin their next receive.
+        relay.passes_ends.clear()
+        yield leader
+        self.cluster.leader(asked=leader)
+        with peerq.connect(self.cluster.addresses[leader], insecure=True, call_timeout=PATIENCE) as returned:
+            returned.open_queue(self.named("idle")[0]).statistics()  # It is forwarded after the receives.
+        time.sleep(0.5)
+        relay.passes_ends.set()
+        self.send("idle")
+        self.await_jobs("idle")
+
+    def await_failover(self, leader: int) -> None:
+        relay = self.cluster.client_relays[leader]
+        callers = relay.callers.copy()
+        wait_until(lambda: self.cluster.leader(asked=(leader + 1) % 3) != leader, "another leader")
+        wait_until(lambda: not callers & relay.callers, "the workers to leave")
+        time.sleep(0.5)
+
+    def test_no_worker_ends_and_every_job_is_done(self) -> None:
+        self.send("idle")
+        self.await_jobs("idle")
+        with repeating(lambda: self.send("busy"), pause=0.1):
+            with self.failing_leader() as leader:
+                os.kill(self.cluster.peers[leader].pid, signal.SIGSTOP)
+                self.await_failover(leader)
+                os.kill(self.cluster.peers[leader].pid, signal.SIGCONT)
+            with self.failing_leader() as leader:
+                self.cluster.cut_off(leader)
+                self.await_failover(leader)
+                self.cluster.heal()
+            with self.failing_leader() as leader:
+                for name in self.named("consume_busy"):
+                    self.queues[name].send("endless")
+                self.cluster.peers[leader].kill()
+                self.await_failover(leader)
+                self.cluster.start(leader)
+        self.await_jobs("busy")
+
+        for name in self.named("consume_busy"):
+            failed = self.service.open_queue(f"{name}_failed")
+            wait_until(lambda: [job.text for job in failed.list()] == ["bad"] * 3, f"the bad jobs of {name}")
+            wait_until(lambda: self.queues[name].statistics().cancelled == 1, f"the endless job of {name}")
+        for name, jobs in self.queues.items():
+            wait_until(lambda: jobs.statistics().deleted == len(self.sent[name]), f"the deletes of {name}")
+            self.assertNotRegex(self.output(name), "(?i)closed" if "busy" in name else "(?i)closed|cancelled")
+
+        for name in self.named("idle1"):
+            self.service.delete_queue(name)
+            wait_until(lambda: DELETION_REPORT.search(self.workers[name][0].output()), f"a report of {name}")
+
+
+class Exit(Case):
+    def make_certificate(self) -> None:
+        peer = self.start(TOOL, "cluster", "id", "data").finish().strip()
+        self.start(*"openssl req -x509 -newkey ed25519 -nodes -subj /CN=peerq -keyout key -out certificate "
+                   f"-addext subjectAltName=IP:127.0.0.1,URI:urn:peerq:peer:{peer}".split()).finish()
+
+    def exit_during_handshakes(self, program: Process, addresses: list[str]) -> str:
+        context = ssl.create_default_context(cafile=self.directory / "certificate")
+        reached = set()
+
+        def connect(address: str) -> None:
+            with (contextlib.suppress(OSError),
+                  socket.create_connection(("127.0.0.1", int(address.rpartition(":")[2])), 5) as plain,
+                  context.wrap_socket(plain, server_hostname="127.0.0.1") as secure):
+                if address.startswith("https"):  # The answer to a send has a digest.
+                    secure.sendall(b"GET /?Action=SendMessage&QueueUrl=/000000000000/jobs&MessageBody=good "
+                                   b"HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n")
+                    if b" 200 " not in secure.recv(100):
+                        return
+                reached.add(address)
+
+        with contextlib.ExitStack() as clients:
+            for address in addresses * 2:
+                clients.enter_context(repeating(functools.partial(connect, address), pause=0.002))
+            wait_until(lambda: reached == set(addresses), "the first connections")
+            return program.finish(timeout=STOP_SECONDS)
+
+    def test_a_server_exits_cleanly_while_tls_connections_arrive(self) -> None:
+        self.make_certificate()
+        for place, first in itertools.product(["global", "local"], ["peerq", "application"]):
+            with self.subTest(place=place, first=first):
+                program = self.start(os.environ["PEERQ_TEST_EXIT"], place, first)
+                program.wait_for("ready")
+                output = self.exit_during_handshakes(program, re.findall(r"(?m)^\w+://.*", program.output()))
+                self.assertEqual("last send: ok" in output, (place, first) == ("global", "peerq"), output)
+
+    def test_a_peer_exits_cleanly_while_tls_connections_arrive(self) -> None:
+        self.make_certificate()
+        address = free_addresses(1)[0].replace("tcp", "tls")
+        for language in ["C", "Python"]:
+            with self.subTest(language):
+                worker = self.start(*WORKERS[language], "exit", "peer", address, "0")
+                worker.wait_for("ready")
+                self.exit_during_handshakes(worker, [address])
+
+    def test_a_tls_client_that_was_opened_second_completes_its_sends_at_exit(self) -> None:
+        self.make_certificate()
+        address = free_addresses(1)[0].replace("tcp", "tls")
+        server = self.start(TOOL, "serve", "served", "--listen", address, "--insecure",
+                            "--cert-file", "certificate", "--cert-key-file", "key")
+        server.wait_for("listening on tls")
+        client = self.python("""
+            import asyncio, ctypes, ssl, sys, peerq
+            ssl.create_default_context()
+            first = peerq.open("other")
+            jobs = peerq.connect(sys.argv[1], tls_authority="certificate").queue("jobs")
+
+            async def send_and_exit():
+                sending = asyncio.create_task(jobs.send_async("last"))
+                await asyncio.sleep(0)
+                print("exiting")
+                ctypes.CDLL(None).exit(0)
+
+            print("ready")
+            input()
+            asyncio.run(send_and_exit())
+            """, address)
+        client.wait_for("ready")
+        self.exit_while_paused(client, server, "exiting")
+        with peerq.open(self.directory / "served") as service:
+            self.assertEqual(service.open_queue("jobs").statistics().ready, 1)
+
+    def test_a_guest_exits_promptly_from_a_signal_handler_during_a_send(self) -> None:
+        with Way("C", "guest") as way:
+            way.prepare([])
+            worker = way.start("signal")
+            worker.wait_for("sent")
+            self.exit_while_paused(worker, way.server, "signal")
+            self.assertEqual(way.contents(), {"jobs": ["good", "good"]})
+
+    def exit_while_paused(self, client: Process, server: Process, last_words: str) -> None:
+        """Lets the client send and begin its exit before the server can answer."""
+        os.kill(server.pid, signal.SIGSTOP)
+        time.sleep(0.2)
+        client.tell("send")
+        client.wait_for(last_words)
+        time.sleep(0.1)
+        os.kill(server.pid, signal.SIGCONT)
+        client.finish(timeout=5)  # A close that gets no answer takes 10 s.
 
 
 class Idle(unittest.TestCase):

@@ -3,9 +3,11 @@
 #include <limits.h>
 #include <peerq.h>
 #include <poll.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/time.h>
 
 enum { send_count = 2000 };
 
@@ -101,10 +103,51 @@ static void publish_pages(peerq_service* service) {
   }
 }
 
+static void repeat_receive(peerq_queue* jobs) {
+  peerq_options* const options = option("attempt_id", "once");
+  need(peerq_options_set(options, "wait", "1h", &error));
+  peerq_call* calls[2];
+  for (int i = 0; i < 2; ++i) need(peerq_receive_start(jobs, options, &calls[i], &error));
+  peerq_results* results = NULL;
+  need(peerq_call_finish(calls[0], &results, &error));
+}
+
+static int exit_as_peer(const char* address) {
+  peerq_options* const options = option("insecure", "true");
+  need(peerq_options_set(options, "address", address, &error));
+  need(peerq_options_set(options, "peers", address, &error));
+  need(peerq_options_set(options, "tls_key", "key", &error));
+  need(peerq_options_set(options, "tls_certificate", "certificate", &error));
+  need(peerq_options_set(options, "tls_authority", "certificate", &error));
+  peerq_service* service = NULL;
+  need(peerq_open_peer("data", options, &service, &error));
+  puts("ready");
+  getchar();
+  return 0;
+}
+
+/* POSIX allows neither call in a signal handler, but programs make them. */
+static void exit_on_signal(int number) {
+  printf("signal %d\n", number); /* NOLINT(bugprone-signal-handler) */
+  exit(0);                       /* NOLINT(bugprone-signal-handler) */
+}
+
+/* The signal arrives in the first milliseconds of the send, in which its thread reads the connection. */
+static void exit_during_send(peerq_queue* jobs) {
+  need(peerq_send(jobs, "good", 4, NULL, NULL, &error));
+  puts("sent");
+  getchar();
+  signal(SIGALRM, exit_on_signal);
+  const struct itimerval soon = {.it_value = {.tv_usec = 8000}};
+  setitimer(ITIMER_REAL, &soon, NULL);
+  need(peerq_send(jobs, "good", 4, NULL, NULL, &error));
+}
+
 int main(int count, char** arguments) {
   if (count != 5) return 2;
   const char* const command = arguments[1];
   setvbuf(stdout, NULL, _IOLBF, 0);
+  if (strcmp(command, "exit") == 0) return exit_as_peer(arguments[3]);
   peerq_service* service = NULL;
   if (strcmp(arguments[2], "client") == 0) {
     need(peerq_connect(arguments[3], option("insecure", "true"), &service, &error));
@@ -112,12 +155,15 @@ int main(int count, char** arguments) {
     need(peerq_open(arguments[3], option("max_disk_bytes", arguments[4]), &service, &error));
   }
   peerq_queue* jobs = NULL;
-  need(peerq_open_queue(service, "jobs", &jobs, &error));
+  const char* const name = getenv("PEERQ_TEST_QUEUE");
+  need(peerq_open_queue(service, name != NULL ? name : "jobs", &jobs, &error));
   puts("ready");
   if (strcmp(command, "send") == 0) send_and_close(service, jobs);
   if (strcmp(command, "publish") == 0) publish_pages(service);
   if (strcmp(command, "idle") == 0) need(peerq_send(jobs, "good", 4, NULL, NULL, &error));
   if (strcmp(command, "consume") == 0 || strcmp(command, "idle") == 0) consume_jobs(jobs);
+  if (strcmp(command, "repeat") == 0) repeat_receive(jobs);
+  if (strcmp(command, "signal") == 0) exit_during_send(jobs);
   if (strcmp(command, "stop") == 0) stop_during_job(jobs);
   need(peerq_close(service, &error));
   return 0;

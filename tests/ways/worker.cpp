@@ -2,14 +2,17 @@
 
 #include <atomic>
 #include <chrono>
+#include <cstdlib>
 #include <future>
 #include <iostream>
 #include <memory>
+#include <sstream>
 #include <stdexcept>
 #include <stop_token>
 #include <string>
 #include <string_view>
 #include <thread>
+#include <vector>
 
 #include "peerq/client.hpp"
 #include "peerq/consumer.hpp"
@@ -68,7 +71,8 @@ void publish_pages(peerq::QueueService& service) {
 }
 
 void run_command(peerq::QueueService&& service, std::string_view command) {
-  const peerq::Queue jobs = service.open_queue("jobs").value();
+  const char* const name = std::getenv("PEERQ_TEST_QUEUE");
+  const peerq::Queue jobs = service.open_queue(name != nullptr ? name : "jobs").value();
   print_line("ready");
   if (command == "send") return send_and_close(service, jobs);
   if (command == "publish") publish_pages(service);
@@ -91,7 +95,10 @@ int main(int count, char** arguments) try {
       .data_dir = target, .max_disk_bytes = std::stoull(arguments[4]), .observer = log};
   if (role == "client") {
     const peerq::ClientOptions connecting{.credentials = {.insecure = true}, .observer = log};
-    run_command(peerq::Client::connect({target}, connecting).value(), command);
+    std::vector<std::string> addresses;
+    std::istringstream list(target);
+    for (std::string address; std::getline(list, address, ',');) addresses.push_back(address);
+    run_command(peerq::Client::connect(addresses, connecting).value(), command);
   } else if (role == "node") {
     // Sharing lets the test look at the queue, but it delays a close, which could hide dropped sends.
     options.shared = command != "send";

@@ -2,7 +2,9 @@
 
 import asyncio
 import contextlib
+import os
 import sys
+import threading
 import time
 
 import peerq
@@ -51,13 +53,25 @@ def publish_pages(service: peerq.Service) -> None:
         pages.publish(event, subject=event, deduplication_id="page")
 
 
+def exit_as_peer(address: str) -> None:
+    service = peerq.open_peer("data", address=address, peers=[address], insecure=True, tls_key="key",
+                              tls_certificate="certificate", tls_authority="certificate")
+    # A daemon thread keeps the interpreter from finalizing the service.
+    threading.Thread(target=consume_jobs, args=[service.queue("jobs")], daemon=True).start()
+    print("ready")
+    sys.stdin.readline()
+    sys.exit()
+
+
 def main(command: str, role: str, target: str, max_disk_bytes: str) -> None:
+    if command == "exit":
+        exit_as_peer(target)
     if role == "client":
-        service = peerq.connect(target, insecure=True)
+        service = peerq.connect(target.split(","), insecure=True)
     else:
         service = peerq.open(target, max_disk_bytes=max_disk_bytes)
     with service:
-        jobs = service.open_queue("jobs")
+        jobs = service.open_queue(os.environ.get("PEERQ_TEST_QUEUE", "jobs"))
         print("ready")
         if command == "send":
             asyncio.run(send_and_close(service, jobs))

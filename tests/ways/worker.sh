@@ -1,6 +1,7 @@
 #!/bin/bash
 # The worker of cases.py that uses the tool. That file describes its arguments.
 set -euo pipefail
+queue=${PEERQ_TEST_QUEUE:-jobs}
 place=(--dir "$3")
 if [ "$2" = client ]; then place=(--insecure --server "$3"); fi
 
@@ -16,22 +17,22 @@ peerq() { "$PEERQ_TEST_TOOL" "${place[@]}" "$@"; }
 run_until_cancelled() {
   local id='"id":"([^"]*)"'
   [[ $2 =~ $id ]]
-  peerq cancel jobs "${BASH_REMATCH[1]}" --running
-  while peerq extend jobs "$1" --for 1m &>/dev/null; do sleep 1; done
+  peerq cancel "$queue" "${BASH_REMATCH[1]}" --running
+  while peerq extend "$queue" "$1" --for 1m &>/dev/null; do sleep 1; done
 }
 
 consume_jobs() {
   local job fields='"receipt":"([^"]*)".*"body":"([^"]*)"'
   while true; do
-    job=$(peerq receive jobs --keep --json --wait 1h)
+    job=$(peerq receive "$queue" --keep --json --wait 1h)
     [[ $job =~ $fields ]]
     echo "job ${BASH_REMATCH[2]}"
     if [ "${BASH_REMATCH[2]}" = bad ]; then
-      peerq fail jobs "${BASH_REMATCH[1]}" --reason broken
+      peerq fail "$queue" "${BASH_REMATCH[1]}" --reason broken
     elif [ "${BASH_REMATCH[2]}" = endless ]; then
       run_until_cancelled "${BASH_REMATCH[1]}" "$job"
     else
-      peerq delete jobs "${BASH_REMATCH[1]}"
+      peerq delete "$queue" "${BASH_REMATCH[1]}"
     fi
   done
 }
@@ -39,7 +40,7 @@ consume_jobs() {
 # A pipeline stops when its reader ends.
 stop_during_job() {
   exec 3<&0
-  peerq receive jobs --follow | {
+  peerq receive "$queue" --follow | {
     read -r body
     echo "job $body"
     read -r <&3
@@ -61,8 +62,9 @@ publish_pages() {
 echo ready
 case $1 in
   consume) consume_jobs ;;
+  follow) peerq receive "$queue" --follow | sed -u 's/^/job /' ;;
   stop) stop_during_job ;;
-  send) seq 2000 | peerq send jobs ;;
+  send) seq 2000 | peerq send "$queue" ;;
   publish) publish_pages ;;
-  idle) peerq send jobs good && consume_jobs ;;
+  idle) peerq send "$queue" good && consume_jobs ;;
 esac
