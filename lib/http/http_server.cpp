@@ -60,7 +60,7 @@ class Router final : public Handler {
 
  private:
   Handler& handler_for(std::string_view path) const {
-    if (path == "/metrics" || path == "/healthz" || path == "/readyz") return *monitoring_;
+    if (path == "/metrics" || is_health_probe(path)) return *monitoring_;
     if (path == "/ui" || path.starts_with("/ui/")) return *dashboard_;
     return *sqs_;
   }
@@ -119,7 +119,8 @@ class NodeLog final : public Observer {
 /// Answers requests itself until it is given the handler of a node.
 class StartupHandler final : public Handler {
  public:
-  StartupHandler(Observer& log, RefusalLog& refusals) : log_(log), refusals_(refusals) {}
+  StartupHandler(Observer& log, RefusalLog& refusals, std::string_view public_url)
+      : public_path_(public_path_of(public_url)), log_(log), refusals_(refusals) {}
 
   void set_readiness(const Readiness& readiness) {
     const std::lock_guard lock(mutex_);
@@ -140,10 +141,11 @@ class StartupHandler final : public Handler {
 
  private:
   Response own_response(const Request& request) {
+    const std::string_view path = without_prefix(request.path, public_path_);
     std::unique_lock lock(mutex_);
-    Response response = startup_response(request, readiness_);
+    Response response = startup_response(path, readiness_);
     lock.unlock();
-    if (!is_health_probe(request))
+    if (!is_health_probe(path))
       log_refusal(refusals_, log_,
                   {.code = "starting",
                    .address = request.client_address,
@@ -152,6 +154,7 @@ class StartupHandler final : public Handler {
     return response;
   }
 
+  const std::string public_path_;
   Observer& log_;
   RefusalLog& refusals_;
   std::atomic<Handler*> next_{nullptr};
@@ -235,7 +238,7 @@ class Module {
   WorkerPool response_workers_;
   std::optional<Context> context_;
   std::unique_ptr<Handler> router_;
-  StartupHandler front_{*log_, *refusals_};
+  StartupHandler front_{*log_, *refusals_, options_.public_url};
   std::unique_ptr<WebServer> server_;
   std::shared_ptr<void> certificate_watch_;
   std::mutex close_mutex_;

@@ -28,8 +28,8 @@ Response refusal_response(const Error& error) {
                         error.detail.empty() ? error.text() : error.detail);
 }
 
-Response probe_response(const Request& request, const Readiness& readiness) {
-  const bool is_ok = request.path == "/healthz" ? readiness.alive : readiness.ready;
+Response probe_response(std::string_view path, const Readiness& readiness) {
+  const bool is_ok = path == "/healthz" ? readiness.alive : readiness.ready;
   return is_ok ? plain_response(200, "ok") : plain_response(503, readiness.reason);
 }
 
@@ -40,7 +40,7 @@ class MonitoringHandler final : public Handler {
   void handle(Request request, Respond respond) override {
     if (request.method != "GET" && request.method != "HEAD")
       return respond(plain_response(405, "use GET or HEAD", {{"Allow", "GET, HEAD"}}));
-    if (request.path != "/metrics") return respond(probe_response(request, context_.node.readiness()));
+    if (request.path != "/metrics") return respond(probe_response(request.path, context_.node.readiness()));
     const auto now = std::chrono::steady_clock::now();
     Scraper scraper{BasicLogin::claimed_name(request), request.client_address};
     login_.check(request, now,
@@ -118,12 +118,10 @@ class MonitoringHandler final : public Handler {
 }  // namespace
 }  // namespace monitoring
 
-bool is_health_probe(const Request& request) {
-  return request.path == "/healthz" || request.path == "/readyz";
-}
+bool is_health_probe(std::string_view path) { return path == "/healthz" || path == "/readyz"; }
 
-Response startup_response(const Request& request, const Readiness& readiness) {
-  if (is_health_probe(request)) return monitoring::probe_response(request, readiness);
+Response startup_response(std::string_view path, const Readiness& readiness) {
+  if (is_health_probe(path)) return monitoring::probe_response(path, readiness);
   return monitoring::plain_response(503, "the node is starting", {{"Retry-After", "1"}});
 }
 

@@ -29,4 +29,17 @@ TEST_CASE("http monitoring: probes are answered before there is a node, and ever
   CHECK(server.serve(node).error() == errc::closed);
 }
 
+TEST_CASE("a starting server answers the probes below its public path too") {
+  HttpOptions options{.insecure = true};
+  options.public_url = "http://localhost/queues/";
+  HttpServer server = HttpServer::listen({"http://127.0.0.1:0"}, options).value();
+  HttpClient client(http_port(server.addresses().front()));
+  CHECK(client.request({.target = "/queues/healthz"}).status == 200);
+  CHECK(client.request({.target = "/healthz"}).status == 200);
+  CHECK(client.request({.target = "/queues/readyz"}).status == 503);
+  server.set_readiness({.alive = true, .ready = true});
+  CHECK(client.request({.target = "/queues/readyz"}).status == 200);
+  CHECK(client.request({.target = "/queues/metrics"}).status == 503);
+}
+
 }  // namespace peerq::test
