@@ -154,6 +154,11 @@ Client connect_to_server(const Common& common, std::shared_ptr<Observer> observe
     options.credentials.password = password.verbatim;
     client = connect_with_retries(common, options);
   }
+  if (client.error() == errc::auth_failed && password.text.find('\r') != std::string::npos) {
+    throw Failure{{errc::auth_failed,
+                   cause_of_error(client.error()) +
+                       "; the password includes a carriage return, because only LF or CRLF ends its line"}};
+  }
   return need(std::move(client));
 }
 

@@ -213,7 +213,7 @@ ConfigFile read_config_file(const std::string& path) {
   const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(std::fopen(path.c_str(), "re"), std::fclose);
   if (!file) refuse_usage(fmt::format("cannot read --config {}: {}", path, std::strerror(errno)));
   ConfigFile out{.path = path, .server = {}, .queues = {}};
-  LineReader lines(::fileno(file.get()), path, std::size_t{64} << 10);
+  LineReader lines(::fileno(file.get()), path, std::size_t{64} << 10, {.lone_return = LoneReturn::line_end});
   ConfigSection* section = &out.server;
   for (;;) {
     auto next = lines.next();

@@ -166,10 +166,19 @@ void send_input_lines(const Common& common, bool keep_empty, BatchSender& sender
     if (typed) end_progress();
   };
   std::uint64_t lines = 0;
-  for (; auto line = need(reader.next(before_read)); ++lines)
+  bool has_returns = false;
+  for (; auto line = need(reader.next(before_read)); ++lines) {
+    if (lines == 0) has_returns = line->find('\r') != std::string::npos;
     sender.add(std::move(*line), {"line", reader.number()});
+  }
   sender.flush();
   end_progress();
+  // The input is not split there, because a body may contain carriage returns.
+  if (lines == 1 && has_returns) {
+    warn(common,
+         "the input became one message, because a carriage return alone does not end a line; "
+         "to send each line, convert the line ends to LF");
+  }
   if (reader.number() == lines) return;
   warn(common, fmt::format("skipped {}; --keep-empty sends empty lines",
                            count_with_noun(reader.number() - lines, "empty line")));

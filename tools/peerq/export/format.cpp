@@ -376,7 +376,8 @@ void import_line(std::uint64_t line, const std::function<void()>& step) {
 }
 
 ExportReader::ExportReader(int file, const std::string& name, std::function<void()> before_read)
-    : lines_(file, name, exported::line_size_max), before_read_(std::move(before_read)) {
+    : lines_(file, name, exported::line_size_max, {.lone_return = LoneReturn::as_first_line}),
+      before_read_(std::move(before_read)) {
   const auto text = next_text();
   if (!text) throw Failure{{errc::invalid_argument, name + " is empty"}};
   try {

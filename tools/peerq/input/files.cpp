@@ -150,12 +150,27 @@ LineReader::LineReader(int file, std::string name, std::size_t line_max, LineOpt
 Result<void> LineReader::fill() {
   buffer_.erase(0, std::exchange(begin_, 0));
   scanned_ = buffer_.size();
+  if (buffer_.ends_with('\r')) --scanned_;  // the next byte tells whether it ends a line
   std::array<char, 65'536> part;
   const ssize_t count = read_uninterrupted(file_, part.data(), part.size());
   if (count < 0) return read_failure(name_);
   buffer_.append(part.data(), static_cast<std::size_t>(count));
   ended_ = count == 0;
+  replace_lone_returns();
   return {};
+}
+
+void LineReader::replace_lone_returns() {
+  LoneReturn& meaning = options_.lone_return;
+  for (std::size_t at = scanned_; at < buffer_.size() && meaning != LoneReturn::content; ++at) {
+    const bool is_undecided = meaning == LoneReturn::as_first_line;
+    if (is_undecided && buffer_[at] == '\n') meaning = LoneReturn::content;
+    if (buffer_[at] != '\r' || at + 1 == buffer_.size()) continue;
+    // A file that was converted twice ends its lines in CR CR LF.
+    if (buffer_[at + 1] == '\n' || (is_undecided && buffer_[at + 1] == '\r')) continue;
+    buffer_[at] = '\n';
+    meaning = LoneReturn::line_end;
+  }
 }
 
 Result<std::optional<std::string>> LineReader::next(const std::function<void()>& before_read) {

@@ -11,11 +11,19 @@
 
 namespace peerq::tool {
 
+/// The meaning of a carriage return that no line feed follows.
+enum class LoneReturn : std::uint8_t {
+  content,
+  line_end,
+  as_first_line,  ///< A line end if one comes before the first line feed, and otherwise content.
+};
+
 struct LineOptions {
   /// Otherwise empty lines are skipped, but counted.
   bool keep_empty = false;
   /// Ends the error about UTF-16 text.
   std::string utf16_advice = "save it as UTF-8";
+  LoneReturn lone_return = LoneReturn::content;
 };
 
 /// Reads the lines of a file or a pipe in bounded memory.
@@ -36,6 +44,8 @@ class LineReader {
  private:
   /// Appends to `buffer_`, or sets `ended_`.
   Result<void> fill();
+  /// Replaces the carriage returns from `scanned_` on that end a line by line feeds.
+  void replace_lone_returns();
 
   int file_;
   std::string name_;

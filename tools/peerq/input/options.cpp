@@ -134,6 +134,10 @@ std::string secret_of(const Common& common, const std::string& path, std::string
         {errc::invalid_argument, name + " begins with a comment; its first line must be the password"}};
   if (secret.text == "peerq key 1" || secret.text.starts_with("-----BEGIN "))
     throw Failure{{errc::invalid_argument, name + " is a key or a certificate, not a password"}};
+  // Cutting it there would weaken a password of random bytes.
+  if (secret.text.find('\r') != std::string::npos)
+    warn(common, "the password in " + name +
+                     " includes a carriage return and what follows it; only LF or CRLF ends its line");
   if (const std::string text = secret_file_warning(path); !text.empty()) warn(common, text);
   return std::move(secret.text);
 }
