@@ -16,6 +16,7 @@
 #include "call/guard/exception_guard.hpp"
 #include "call/inline.hpp"
 #include "call/meters.hpp"
+#include "os/cancellation.hpp"
 #include "os/process_id.hpp"
 #include "peerq/engine/wording.hpp"
 #include "peerq/port/signals.hpp"
@@ -121,6 +122,22 @@ void NodeState::report_exception() const {
   node::ExceptionGuard* const guard = core().environment().guard.get();
   if (guard == nullptr) throw;
   guard->fail();
+}
+
+void NodeState::warn(std::string_view line) const {
+  const os::CancellationDisabled no_cancellation;
+  if (!line.empty()) core().observer().log(LogLevel::warning, line);
+}
+
+void NodeState::warn_once(const std::string& line) {
+  constexpr std::size_t remembered_max = 1'000;
+  if (line.empty()) return;
+  {
+    const std::lock_guard lock(root_.mutex_);
+    if (root_.warned_.size() == remembered_max) root_.warned_.clear();
+    if (!root_.warned_.insert(line).second) return;
+  }
+  warn(line);
 }
 
 SessionId NodeState::new_session_id() {

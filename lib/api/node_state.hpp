@@ -12,6 +12,7 @@
 #include <mutex>
 #include <new>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <type_traits>
@@ -151,6 +152,10 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
     notify(std::move(answer_now), where);
   }
   void confirm_clock();
+  /// Logs a warning about a call, unless `line` is empty.
+  void warn(std::string_view line) const;
+  /// As `warn`, but not if it has logged this line before: a program may declare its queue for every send.
+  void warn_once(const std::string& line);
 
   /// Runs code of the API layer that has no caller to throw to. An exception stops the node, and the result
   /// is then false.
@@ -247,6 +252,8 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   std::vector<std::weak_ptr<NodeDependent>> dependents_;
   int file_uses_ = 0;
   std::condition_variable file_uses_changed_;
+  /// The lines of `warn_once`. It is emptied when it gets large.
+  std::set<std::string> warned_;
 };
 
 /// For a call whose result is lost. The text is short enough to need no allocation.
