@@ -158,6 +158,12 @@ class ChangeWording {
     for (const std::string& prefix : filter.prefixes) text += " " + audit_quoted(prefix);
     return text;
   }
+  static std::string shown(std::span<const engine::CreateSubscribedTopic::Item> subscribers) {
+    std::string text;
+    for (const auto& [name, filter] : subscribers)
+      text += fmt::format(", subscribe queue {} ({})", audit_quoted(name), shown(filter));
+    return text;
+  }
   /// Other fields, such as messages, are never shown.
   template <class T>
   static std::string shown([[maybe_unused]] const T& value) {

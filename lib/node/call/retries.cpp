@@ -20,7 +20,9 @@ bool is_owed_at_close(const Request& request) {
 /// Spreading a queue twice changes nothing. Creating a queue is repeated unless it is known to have been
 /// applied: at worst an empty queue comes back.
 bool can_undo_later_change(const Request& request) {
-  if (request.kind != Kind::command || holds<engine::CreateQueue, engine::SpreadQueue>(request)) return false;
+  if (request.kind != Kind::command ||
+      holds<engine::CreateQueue, engine::CreateSubscribedTopic, engine::SpreadQueue>(request))
+    return false;
   if (holds<engine::DeleteQueue>(request)) return request.queue == QueueId();
   const auto* change = command_if<engine::ChangeMembers>(request);
   if (change == nullptr) return request.scope == Scope::catalog || request.scope == Scope::users;
@@ -44,7 +46,7 @@ bool is_marked_when_repeated(const Request& request) {
 }
 
 bool has_change_id(const Request& request) {
-  return holds<engine::CreateQueue>(request) || can_undo_later_change(request);
+  return holds<engine::CreateQueue, engine::CreateSubscribedTopic>(request) || can_undo_later_change(request);
 }
 
 Error result_of_both_attempts(const Request& request, Error error) {

@@ -60,6 +60,7 @@ void add_to_answer(engine::QueueConfig config, port::CatalogMachine& catalog, po
 
 /// A repeated subscription needs no space, so a program that drains a full disk gets its handle.
 bool adds_subscriber(const Request& request, port::CatalogMachine& catalog) {
+  if (holds<engine::CreateSubscribedTopic>(request)) return true;
   const auto* subscribe = command_if<engine::Subscribe>(request);
   const auto topic = subscribe != nullptr ? catalog.find(subscribe->queue) : std::nullopt;
   return topic && topic->topic.find(subscribe->subscriber) == nullptr;

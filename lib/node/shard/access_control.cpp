@@ -106,6 +106,14 @@ Error AccessControl::check_change(const Request& request) const {
     if (Error error = check_topic_right(principal, right, subscribe->name); error != errc::ok) return error;
     return check_right(principal, Right::manage, subscribe->subscriber);
   }
+  if (const auto* create = command_if<engine::CreateSubscribedTopic>(request)) {
+    for (const auto& subscriber : create->subscribers) {
+      if (Error error = check_right(principal, Right::manage, subscriber.queue); error != errc::ok)
+        return error;
+    }
+    if (Error error = check_topic_right(principal, right, create->name); error != errc::ok) return error;
+    return check_topic_right(principal, engine::Subscribe::traits.right, create->name);
+  }
   const auto* unsubscribe = command_if<engine::Unsubscribe>(request);
   if (unsubscribe != nullptr && current().allowed(principal, right, unsubscribe->name)) return {};
   return check_right(principal, right, subject_of(request));

@@ -25,7 +25,7 @@ bool holds_for_queue(const Request& request, port::CatalogMachine& catalog) {
   if (holds<engine::Subscribe, engine::Unsubscribe>(request)) return holds_for_subscription(request, catalog);
   const auto queue = catalog.find(subject_of(request));
   if (holds<engine::DeleteQueue>(request)) return !queue;
-  if (holds<engine::CreateQueue>(request)) return queue.has_value();
+  if (holds<engine::CreateQueue, engine::CreateSubscribedTopic>(request)) return queue.has_value();
   if (!queue || (request.queue != QueueId() && request.queue != queue->id)) return false;
   // Equal options would prove nothing here: another caller's edit may have had the same result.
   if (request.condition.expected_version != 0) return queue->version == request.condition.expected_version;

@@ -76,6 +76,7 @@ class CatalogEngine {
   void execute(const UpdateQueue& command, Reply& reply);
   void execute(const PauseQueue& command, Reply& reply);
   void execute(const DeleteQueue& command, Reply& reply);
+  void execute(const CreateSubscribedTopic& command, Reply& reply);
   void execute(const Subscribe& command, Reply& reply);
   void execute(const Unsubscribe& command, Reply& reply);
   void execute(const SpreadQueue& command, Reply& reply);

@@ -13,6 +13,52 @@
 namespace peerq::engine {
 inline namespace v1 {
 
+/// The first configuration that a shard gets of the topic lists all subscribers.
+template <Tables T>
+void CatalogEngine<T>::execute(const CreateSubscribedTopic& command, Reply& reply) {
+  if (Error error = validate_subscribed_topic(command); error.code != errc::ok)
+    return detail::fail(reply, std::move(error));
+  if (find(command.name))
+    return detail::fail(reply, errc::queue_exists, in_quotes(command.name) + " already exists");
+  CreateQueue create{command.name, options_of_topic(command.type, command.partitions)};
+  create.options.beside = command.beside.empty() ? command.subscribers.front().queue : command.beside;
+  QueueConfig topic{.id = {}, .version = 1, .name = std::string(command.name), .options = create.options};
+  topic.topic.is_topic = true;
+  std::vector<CatalogQueueRow> queues;
+  for (const auto& [name, filter] : command.subscribers) {
+    auto queue = tables_->template find<CatalogQueueRow>(TextKey{std::string(name)});
+    if (!queue) return detail::fail(reply, no_such_queue(name));
+    topic.topic.subscribers.push_back({queue->config.id, queue->config.name, filter});
+    queues.push_back(std::move(*queue));
+  }
+  ShardMap map = shards();
+  const Error misplaced = place(create, map, topic);
+  // If the caller has not named `beside`, the error about the subscriber is the one that explains it.
+  if (misplaced.code != errc::ok && !command.beside.empty()) return detail::fail(reply, misplaced);
+  for (const CatalogQueueRow& queue : queues) {
+    if (Error error = check_subscriber(topic, queue.config); error.code != errc::ok)
+      return detail::fail(reply, std::move(error));
+  }
+  if (misplaced.code != errc::ok) return detail::fail(reply, misplaced);
+  if (command.placement == (topic.shards.empty() ? QueuePlacement::spread : QueuePlacement::shared)) {
+    return detail::fail(reply, errc::cross_shard,
+                        "topic " + in_quotes(topic.name) +
+                            " must be on the same shards as its subscribers, "
+                            "which have another placement");
+  }
+  if (counters_.load().queue_count >= limits::queues_max)
+    return detail::fail(reply, limit_reached(limits::queues_max, "queues"));
+
+  count_parts(std::move(map), topic.shards, true);
+  const CatalogQueueRow created = insert_queue(std::move(topic));
+  for (CatalogQueueRow& queue : queues) {
+    queue.config.topic.subscribed_to.push_back(created.config.id);
+    save_queue(queue);
+    if (queue.confirmed < queue.config.version) reply.to_configure.push_back({queue.config, false});
+  }
+  reply_with(created, reply);
+}
+
 /// The subscriber precedes the topic in `to_configure`, so that a shard has a queue before it is listed
 /// there.
 template <Tables T>

@@ -135,6 +135,38 @@ struct Unsubscribe {
   static void fields(auto& self, auto visit) { visit(self.name, self.queue, self.subscriber); }
 };
 
+/// Creates a topic to which existing queues are subscribed from the start, or changes nothing (S111). It
+/// fails with `queue_exists` if the name is in use.
+struct CreateSubscribedTopic {
+  struct Item {
+    std::string_view queue;
+    SubjectFilter filter = {};
+
+    static void fields(auto& self, auto visit) { visit(self.queue, self.filter); }
+  };
+
+  std::string_view name;
+  QueueType type = QueueType::standard;
+  std::uint32_t partitions = 1;
+  /// Unless it is unset, the subscribers must have it too.
+  QueuePlacement placement = QueuePlacement::unset;
+  /// If it is empty, the topic is placed beside its first subscriber.
+  std::string_view beside = {};
+  /// At least one, ordered by name.
+  std::span<const Item> subscribers = {};
+
+  /// It also needs the rights of a `Subscribe` for each subscriber.
+  static constexpr CommandTraits traits{.scope = Scope::catalog,
+                                        .callers = Callers::clients,
+                                        .right = Right::manage,
+                                        .feature = features::subscribed_topics,
+                                        .audit = "create topic {0}{5}",
+                                        .row_kind = 9};
+  static void fields(auto& self, auto visit) {
+    visit(self.name, self.type, self.partitions, self.placement, self.beside, self.subscribers);
+  }
+};
+
 /// Gives a queue shards of its own, or more of them (S86).
 struct SpreadQueue {
   std::string_view name;

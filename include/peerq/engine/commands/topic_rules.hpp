@@ -9,7 +9,9 @@
 #include "peerq/base/errc.hpp"
 #include "peerq/base/limits.hpp"
 #include "peerq/base/queue_options.hpp"
+#include "peerq/engine/commands/catalog_commands.hpp"
 #include "peerq/engine/commands/config.hpp"
+#include "peerq/engine/commands/validate.hpp"
 #include "peerq/engine/wording.hpp"
 
 namespace peerq::engine {
@@ -64,6 +66,25 @@ inline Error validate_filter(const SubjectFilter& filter) {
     return {errc::invalid_argument, "subject " + in_quotes(prefix) +
                                         " has a wildcard; give only the beginning that subjects must have, "
                                         "or no subjects to get every message"};
+  }
+  return {};
+}
+
+/// The checks that need no catalog. **Errors** invalid_name, invalid_argument, limit_exceeded.
+inline Error validate_subscribed_topic(const CreateSubscribedTopic& command) {
+  if (Error error = validate_name(command.name); error != errc::ok) return error;
+  QueueOptions options = options_of_topic(command.type, command.partitions);
+  options.beside = command.beside;
+  if (Error error = validate(options); error != errc::ok) return error;
+  if (command.subscribers.empty()) return {errc::invalid_argument, "the list of subscribers is empty"};
+  if (command.subscribers.size() > limits::subscribers_max)
+    return limit_reached(limits::subscribers_max, "subscribers of topic " + in_quotes(command.name));
+  std::string_view previous;
+  for (const auto& [queue, filter] : command.subscribers) {
+    if (Error error = validate_name(queue); error != errc::ok) return error;
+    if (Error error = validate_filter(filter); error != errc::ok) return error;
+    if (queue <= previous) return {errc::invalid_argument, "the subscribers are not ordered by name"};
+    previous = queue;
   }
   return {};
 }

@@ -48,6 +48,8 @@ inline constexpr std::uint16_t entry_version_unique_jobs = 8;
 inline constexpr std::uint16_t entry_version_numbered_options = 8;
 /// From this version on, the catalog has topics.
 inline constexpr std::uint16_t entry_version_topics = 8;
+/// From this version on, a topic can be created together with its subscriptions (S111).
+inline constexpr std::uint16_t entry_version_subscribed_topics = 9;
 /// From this version on, chosen dead letters can be retried or deleted (S108).
 inline constexpr std::uint16_t entry_version_bulk_actions = 8;
 /// From this version on, a message can have a unique key (S109).
@@ -83,6 +85,8 @@ inline constexpr Feature zones{"automatic joins", entry_version_zones};
 inline constexpr Feature spreading{"changes of a queue's shards", entry_version_spreading};
 inline constexpr Feature sqs_rules{"the rules of SQS", entry_version_base, entry_version_sqs_rules};
 inline constexpr Feature topics{"topics", entry_version_topics};
+inline constexpr Feature subscribed_topics{"topics that begin with subscribers",
+                                           entry_version_subscribed_topics};
 inline constexpr Feature running_cancels{"cancellations of running jobs", entry_version_unique_jobs};
 inline constexpr Feature schedule_ids{"deduplication ids of schedules", entry_version_unique_jobs};
 inline constexpr Feature bulk_actions{"bulk actions on dead letters", entry_version_bulk_actions,

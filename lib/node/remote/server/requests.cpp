@@ -349,6 +349,11 @@ class RequestMaker {
     return is_for_clients || is_from_node(context_) ? accept(command) : nullptr;
   }
 
+  RequestPointer of(const engine::CreateSubscribedTopic& command) {
+    require(engine::validate_subscribed_topic(command));
+    return accept(command);
+  }
+
   RequestPointer of(const engine::SpreadQueue& command) {
     require(engine::validate_name(command.name));
     return accept(command);
