@@ -599,7 +599,8 @@ using CommandBody =
                  StartRedrive, StopRedrive, Arrive, Moved, OpenSession, CloseSession, PutSchedule,
                  ExtendSchedule, RemoveSchedule, SetWindow, PutUser, RemoveUser, GrantRights, RevokeRights,
                  ChangeMembers, ChangeShards, AddAccessKey, RemoveAccessKey, SpreadQueue, AdvanceSpreading,
-                 AwaitGroups, SetClockLag, CancelRunning, Subscribe, Unsubscribe, ResolveDeadLetters>;
+                 AwaitGroups, SetClockLag, CancelRunning, Subscribe, Unsubscribe, ResolveDeadLetters,
+                 CreateSubscribedTopic>;
 
 struct Command {
   Origin origin;
@@ -612,6 +613,10 @@ constexpr bool is_enumerator(GroupVerb verb) noexcept { return verb <= GroupVerb
 constexpr bool is_enumerator(MemberVerb verb) noexcept { return verb <= MemberVerb::pass_vote; }
 constexpr bool is_enumerator(ShardVerb verb) noexcept { return verb <= ShardVerb::recover; }
 constexpr bool is_enumerator(MissedRuns missed) noexcept { return missed <= MissedRuns::all; }
+constexpr bool is_enumerator(QueueType type) noexcept { return type <= QueueType::fifo; }
+constexpr bool is_enumerator(QueuePlacement placement) noexcept {
+  return placement <= QueuePlacement::spread;
+}
 inline bool is_enumerator(errc code) noexcept { return name_of(code) != "unknown"; }
 
 namespace detail {

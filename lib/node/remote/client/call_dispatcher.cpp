@@ -272,6 +272,8 @@ Error CallDispatcher::check_features(const PendingCall& call, const ClientLink& 
   if ((link.features & port::feature_shard_recovery) == 0 && request.kind == node::Kind::command &&
       engine::is_shard_recovery(request.get<node::CommandRequest>().body))
     return {errc::not_supported, "recovering a shard needs an upgrade of every peer"};
+  if ((link.features & feature_entry_version_9) == 0 && node::holds<engine::CreateSubscribedTopic>(request))
+    return {errc::not_supported, "the server is too old to create a topic together with its subscriptions"};
   if ((link.features & feature_spreading) == 0 && node::holds<engine::SpreadQueue>(request))
     return {errc::not_supported, "spreading an existing queue needs an upgrade of every peer"};
   if ((link.features & feature_spreading) == 0) {  // the version that has it has these too
