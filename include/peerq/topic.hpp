@@ -42,7 +42,8 @@ struct TopicOptions {
 
 struct SubscribeOptions {
   /// The queue gets the messages whose subject begins with one of these prefixes, or all messages if there
-  /// are none. Up to 32, of up to 128 bytes each. Wildcards such as `*` are refused.
+  /// are none. Up to 32, of up to 128 bytes each. Wildcards such as `*` are refused, and a prefix that looks
+  /// like another pattern or like a list is logged as a warning.
   std::vector<std::string> subjects = {};
   /// Options of the queue, as for `QueueService::declare_queue`. A new queue is created beside the topic, and
   /// has its type and partitions by default. If those are spread, its `deduplication_scope` is `group`.
@@ -121,8 +122,9 @@ class PEERQ_API Topic {
   Topic within(Milliseconds timeout) const { return Topic(target_.within(timeout)); }
 
   /// Declares the queue and subscribes it, in one step. If it is a subscriber already, its subjects are
-  /// replaced. It gets every matching publish that starts after this call has returned (S100). A user needs
-  /// the rights `receive` on the topic and `manage` on the queue. **Durable** on return.
+  /// replaced, and a warning names them. It gets every matching publish that starts after this call has
+  /// returned (S100). A user needs the rights `receive` on the topic and `manage` on the queue. **Durable**
+  /// on return.
   /// **Errors** as `QueueService::declare_queue`; invalid_argument and cross_shard (S102); limit_exceeded
   /// (100 subscribers); no_quorum, except that a starting peer may log a warning and answer from its own
   /// catalog, which can be out of date (S100). A refused call changes nothing.

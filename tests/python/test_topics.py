@@ -1,9 +1,12 @@
 """Topics."""
 
 import asyncio
+import json
+import os
+import signal
 import unittest
 
-from support import Case, bodies_in
+from support import Case, bodies_in, free_addresses, wait_until
 
 import peerq
 
@@ -127,6 +130,76 @@ class Topics(Case):
                 self.assertRaisesRegex((TypeError, ValueError), name, call)
         self.assertEqual((service.list_queues(), service.list_topics()), (["audit"], ["orders"]))
         self.assertEqual(self.audit.statistics().sent, 0)
+
+
+class Declarations(Case):
+    def test_the_host_and_a_guest_of_a_directory_get_each_warning_once(self):
+        host = self.open()
+        host.queue("samples", durability="interval")
+        for name, service in ("guest", self.open()), ("host", host):
+            with self.assertLogs("peerq", "WARNING") as log:
+                for _ in range(2):
+                    service.queue("samples")
+                    service.queue(f"{name}.named", durability="interval")
+                    service.topic("home").subscribe(name, "home/+/temp")
+                service.topic("home").subscribe(name, "garden/")
+                service.close()
+            for text in "keeps the durability interval", 'use the subject "home/"', "was replaced":
+                self.assertEqual(sum(text in line for line in log.output), 1, log.output)
+
+
+class NewTopics(Case):
+    """A publisher that waits for a new topic reaches all its subscribers with the first publish (S111)."""
+
+    queues = [f"q{number}" for number in range(30)]
+
+    def tool(self, *arguments):
+        return self.start(os.environ["PEERQ_TEST_TOOL"], *arguments)
+
+    def declare_in_file(self, placement):
+        lines = ["[topic orders]", f"placement = {placement}"]
+        lines += [f"subscribe = {name}" for name in self.queues]
+        (self.directory / "conf").write_text("\n".join(lines))
+
+    def check_first_publish(self, service):
+        def published():
+            try:
+                return service.open_topic("orders").publish("first")
+            except peerq.QueueNotFound:
+                return None
+
+        self.assertEqual(wait_until(published, "the topic").queues, len(self.queues))
+
+    def test_a_reload(self):
+        (self.directory / "conf").touch()
+        server = self.tool("serve", "data", "--listen", f"shm://{self.directory}/a", "--config", "conf")
+        server.wait_for("listening on")
+        service = self.open()
+        self.declare_in_file("shared")
+        os.kill(server.pid, signal.SIGHUP)
+        self.check_first_publish(service)
+
+    def test_the_first_start_of_a_cluster(self):
+        self.declare_in_file("spread")
+        addresses = free_addresses(3)
+        peers = [self.tool("serve", f"data{number}", "--insecure", "--listen", address, "--config", "conf",
+                           "--peer", ",".join(addresses)) for number, address in enumerate(addresses)]
+        peers[0].wait_for("listening on")
+        with peerq.connect(addresses) as service:
+            self.check_first_publish(service)
+        for peer in peers:
+            peer.wait_for("declares 30 queues and 1 topic")
+
+    def test_an_import(self):
+        lines = [{"type": "peerq-export", "version": 1}, {"type": "topic", "topic": "orders"}]
+        for name in self.queues:
+            lines.append({"type": "queue", "queue": name})
+            lines.append({"type": "subscription", "topic": "orders", "queue": name})
+        (self.directory / "file").write_text("\n".join(map(json.dumps, [*lines, {"type": "end"}])))
+        service = self.open()
+        importer = self.tool("--dir", "data", "import", "file")
+        self.check_first_publish(service)
+        importer.finish()
 
 
 if __name__ == "__main__":

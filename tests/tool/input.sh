@@ -1,6 +1,6 @@
 #!/bin/sh
 # The tool reads values and files as people type and save them.
-# steps: typed_values refused_values typed_addresses saved_secrets typed_password
+# steps: typed_values refused_values typed_addresses saved_secrets typed_password lone_returns kept_durability
 . "$(dirname "$0")/common.sh"
 
 # shows QUEUE PART...: each part occurs in the queue's parameters.
@@ -115,6 +115,43 @@ saved_secrets() {
   expect 4 'auth_failed' $remote --user bob --password-file plain user list
   chmod 644 plain
   expect 4 'mode 0644' $remote --user ann --password-file plain user list
+}
+
+lone_returns() {
+  printf '%s\r' '# a comment' '' '[queue jobs]' 'max-messages = 7' >conf
+  options='--config conf'
+  serve "shm://$work/socket"
+  expect 0 '"max_messages":7,' "$tool" --json queue show jobs
+  printf '# one\r\n# two\r\r# four\nwrong\r' >mixed
+  expect 2 'mixed:5: expected key' "$tool" serve other --config mixed
+  # The first read ends between a CR and what follows it.
+  for end in '\r' '\r\n'; do
+    printf "#%65534s${end}wrong" '' >long
+    expect 2 'long:2: expected key' "$tool" serve other --config long
+  done
+
+  printf 'a\rb\r' | "$tool" send jobs >sent 2>&1
+  expect 0 'warning: the input became one message' cat sent
+  "$tool" export | tr '\n' '\r' >saved
+  expect 0 'imported 1 queue and 1 message' "$tool" --dir imported import saved
+  # In a file with line feeds, a carriage return is a blank of JSON.
+  "$tool" export | sed '2,$s/}$/\r}/' >blanks
+  expect 0 'imported 1 queue and 1 message' "$tool" --dir again import blanks
+  printf 'a long password\ra note\r' >password
+  chmod 600 password
+  expect 0 'warning: .* includes a carriage return' "$tool" user add ann --new-password-file password
+}
+
+kept_durability() {
+  for queue in named unnamed; do expect 0 '' "$tool" --dir data queue create $queue --durability memory; done
+  printf '%s\n' '[queue named]' 'durability = memory' '[queue unnamed]' '[queue new]' >conf
+  options='--config conf'
+  serve "shm://$work/socket"
+  expect 0 'conf:3: queue unnamed keeps the durability memory' cat log
+  expect 0 '^1$' grep -c 'keeps the durability' log
+  printf '%s\n' '{"type":"peerq-export","version":1}' '{"type":"queue","queue":"named"}' \
+    '{"type":"end"}' >file
+  expect 0 'warning: line 2: queue named keeps the durability memory' "$tool" import --append file
 }
 
 typed_password() {

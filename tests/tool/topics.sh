@@ -1,7 +1,7 @@
 #!/bin/sh
 # Tests topics in the tool. Usage: topics.sh PEERQ STEP
 # steps: commands publishing refusals configuration bad_configuration copies recovery bad_exports
-# steps: declared_subscriber
+# steps: declared_subscriber doubtful_subjects subscribers_first interrupted_import
 . "$(dirname "$0")/common.sh"
 
 peerq() { "$tool" "$@"; }
@@ -113,6 +113,56 @@ declared_subscriber() {
   for queue in declared typed; do
     expect 0 '"partitions":2,.*"deduplication_scope":"group"' peerq --json queue show $queue
   done
+}
+
+doubtful_subjects() {
+  printf '%s\n' '[topic t]' 'subscribe = list: [a, b]' 'subscribe = mqtt: home/+/temp' \
+    'subscribe = amqp: a., #.error' 'subscribe = plain: a.' >conf
+  options='--config conf'
+  serve "shm://$work/socket"
+  expect 0 'conf:2: topic t: .* use subscribe = list: a, b' cat log
+  expect 0 'conf:3: .* use subscribe = mqtt: home/' cat log
+  expect 0 'conf:4: .* begins a comment' cat log
+  ! grep conf:5 log || fail "a warning about a plain prefix"
+  expect 0 "warning: .* use --subject 'a.' --subject 'b.'" peerq topic subscribe t typed --subject a.,b.
+  expect 0 "warning: .*\"a.\" was replaced .* with --subject 'a.' --subject 'b.'" \
+    peerq topic subscribe t plain --subject b.
+  expect 0 '' peerq topic subscribe t plain --subject b.
+  [ ! -s errors ] || fail "a warning about a repeat: $(cat errors)"
+  kill -HUP "$server"
+  soon 0 'queue plain to .*b\..* was replaced' cat log
+  peerq export | peerq --dir imported import >/dev/null 2>warnings
+  expect 0 'warning: line .*queue mqtt .* use the subject "home/"' cat warnings
+}
+
+# The queues are created before their topic, but where the file puts them. `early` is what a server leaves
+# if it is killed in between.
+subscribers_first() {
+  expect 0 '' peerq --dir data queue create early --partitions 2 --placement spread
+  expect 0 '' peerq --dir data cluster shards --spread-by-default true
+  printf '%s\n' '[topic resumed]' 'partitions = 2' 'subscribe = early' 'subscribe = another' \
+    '[topic first]' 'type = fifo' 'partitions = 2' 'subscribe = both' 'subscribe = one' \
+    '[topic second]' 'type = fifo' 'partitions = 2' 'beside = first' 'subscribe = both' 'subscribe = other' \
+    '[topic narrow]' 'placement = shared' 'subscribe = near' 'subscribe = next' >conf
+  options='--config conf'
+  serve "shm://$work/socket"
+  for topic in resumed first second narrow; do
+    expect 0 '"queues":2' peerq --json publish $topic x -g g
+  done
+  holds both 'x x'
+  expect 0 '"partitions":2,.*"deduplication_scope":"group".*"placement":"spread"' peerq --json queue show one
+  expect 0 '"placement":"shared"' peerq --json queue show next
+}
+
+interrupted_import() {
+  printf '%s\n' '{"type":"peerq-export","version":1}' '{"type":"queue","queue":"a"}' \
+    '{"type":"topic","topic":"t"}' '{"type":"subscription","topic":"t","queue":"a"}' \
+    '{"type":"queue","queue":"b"}' '{"type":"subscription","topic":"t","queue":"b"}' '{"type":"end"}' >file
+  import_beginning() { head -n 4 file | peerq --dir data import; }
+  expect 2 'with --from-line 3' import_beginning
+  expect 6 'topic "t" does not exist' peerq --dir data publish t early
+  expect 0 'set 1 topic with 2 subscriptions' peerq --dir data import file --from-line 3
+  expect 0 '"queues":2' peerq --dir data --json publish t late
 }
 
 bad_configuration() {

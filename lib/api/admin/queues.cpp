@@ -12,6 +12,7 @@
 #include "call/reply_queues.hpp"
 #include "os/cancellation.hpp"
 #include "peerq/base/queue_option_table.hpp"
+#include "peerq/declaration_support.hpp"
 #include "peerq/engine/commands/topic_rules.hpp"
 #include "peerq/engine/commands/validate.hpp"
 #include "peerq/engine/wording.hpp"
@@ -208,6 +209,9 @@ Result<Queue> QueueService::declare_queue(std::string_view name, const QueueDecl
   const SteadyTime deadline = detail::deadline_after(clock.steady(), state_->call_timeout());
   do {
     auto config = try_declare(*state_, name, declaration);
+    // Only a declaration that names no durability can succeed although a new queue would get another.
+    if (config && config->options.durability != detail::with_declared({}, declaration).durability)
+      state_->warn_once(detail::durability_warning(name, config->options.durability));
     if (config) return detail::handle_of(state_, *config);
     const errc code = config.error().code;
     if (code != errc::queue_exists && code != errc::queue_deleted && code != errc::in_use)

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <utility>
 #include <vector>
@@ -12,6 +13,7 @@
 #include "api/calls.hpp"
 #include "api/deadline.hpp"
 #include "api/monitoring/monitor.hpp"
+#include "peerq/declaration_support.hpp"
 #include "peerq/engine/commands/topic_rules.hpp"
 #include "peerq/engine/commands/validate.hpp"
 #include "peerq/tool_support.hpp"
@@ -70,6 +72,18 @@ Result<engine::QueueConfig> try_declare_topic(NodeState& state, std::string_view
   return std::move(found->configs.front());
 }
 
+Error create_subscribed_topic(NodeState& state, std::string_view name, const TopicOptions& options,
+                              const std::map<std::string, detail::Subjects>& subscribers) {
+  std::vector<engine::CreateSubscribedTopic::Item> items;
+  items.reserve(subscribers.size());
+  for (const auto& [queue, subjects] : subscribers) items.push_back({queue, {subjects}});
+  const QueueOptions stored = stored_topic_options(options);
+  const engine::CreateSubscribedTopic command{name,          stored.type, stored.partitions, stored.placement,
+                                              stored.beside, items};
+  if (Error error = engine::validate_subscribed_topic(command); error != errc::ok) return error;
+  return detail::execute(state, command).error();
+}
+
 /// Appends the topics of an answer, in which each is followed by its subscribers.
 Error append_topics(const port::Answer& answer, std::vector<TopicDescription>& topics) {
   for (std::size_t next = 0; next < answer.configs.size();) {
@@ -120,6 +134,19 @@ bool is_subscribed_without_quorum(const QueueHandle& topic, const engine::Subscr
   return subscriber != nullptr && subscriber->filter == command.filter;
 }
 
+/// The warning for the case that `command` is applied now.
+Result<std::string> warning_if_replaced(const QueueHandle& topic, const engine::Subscribe& command) {
+  const port::Ask ask{.question = port::Question::find_queue, .name = topic.name, .of_topics = true};
+  const auto found = detail::query(*topic.node, ask, topic.timeout);
+  const errc code = found.error().code;
+  if (code == errc::timeout || code == errc::no_quorum || code == errc::unreachable) return found.error();
+  if (!found) return std::string();  // the command reports the reason
+  const engine::Subscriber* const before = found->configs.front().topic.find(command.subscriber);
+  if (before == nullptr) return std::string();
+  return detail::replacement_warning({topic.name, command.subscriber, command.filter.prefixes},
+                                     before->filter.prefixes);
+}
+
 /// One attempt of `subscribe`. **Errors** in_use: another caller has changed the queue meanwhile.
 Result<engine::QueueConfig> try_subscribe(const QueueHandle& topic, std::string_view name,
                                           const SubscribeOptions& options) {
@@ -140,8 +167,11 @@ Result<engine::QueueConfig> try_subscribe(const QueueHandle& topic, std::string_
     command.known_id = queue->id;
     command.known_version = queue->version;
   }
+  const auto replaced = queue ? warning_if_replaced(topic, command) : Result<std::string>(std::string());
+  if (!replaced) return replaced.error();
   auto reply = detail::execute(state, node::make_command(std::move(command)), topic.timeout);
   if (!reply) return std::move(reply).error();
+  state.warn(*replaced);
   if (!queue || queue->options != *wanted) detail::warn_about_options(state, name, *wanted);
   return std::move(*reply->config);
 }
@@ -179,6 +209,31 @@ Result<Topic> QueueService::declare_topic(std::string_view name, const TopicOpti
   auto target = repeat_on_conflict(state_, name, state_->call_timeout(), errc::queue_exists, attempt);
   if (!target) return std::move(target).error();
   return detail::Access::topic(std::move(*target));
+}
+
+Result<std::string> detail::declare_subscribed_topic(QueueService& service, std::string_view name,
+                                                     const TopicOptions& options,
+                                                     const std::map<std::string, Subjects>& subscribers) {
+  std::string warning;
+  if (!subscribers.empty()) {
+    Error error = create_subscribed_topic(*Access::state(service), name, options, subscribers);
+    if (error == errc::ok) return warning;
+    if (error == errc::not_supported || error == errc::queue_not_found) {
+      warning = fmt::format(
+          "topic {} got its subscriptions one by one, so a publish during that time may have "
+          "missed some: {}",
+          name, error.detail);
+    } else if (error != errc::queue_exists) {
+      return error;
+    }
+  }
+  const auto topic = service.declare_topic(name, options);
+  if (!topic) return topic.error();
+  for (const auto& [queue, subjects] : subscribers) {
+    if (auto subscriber = topic->subscribe(queue, {.subjects = subjects}); !subscriber)
+      return subscriber.error();
+  }
+  return warning;
 }
 
 Result<Topic> QueueService::open_topic(std::string_view name) {
@@ -226,7 +281,9 @@ Result<Queue> Topic::subscribe(std::string_view queue, const SubscribeOptions& o
   if (auto checked = detail::check_subjects(options.subjects); !checked) return std::move(checked).error();
   const QueueHandle& topic = *detail::Access::handle(target_);
   const auto attempt = [&] { return try_subscribe(topic, queue, options); };
-  return repeat_on_conflict(topic.node, queue, topic.timeout, errc::in_use, attempt);
+  auto subscriber = repeat_on_conflict(topic.node, queue, topic.timeout, errc::in_use, attempt);
+  if (subscriber) topic.node->warn_once(detail::subjects_warning({topic.name, queue, options.subjects}));
+  return subscriber;
 }
 
 Result<bool> Topic::unsubscribe(std::string_view queue) const {

@@ -18,6 +18,7 @@
 #include "integration/support/eventually.hpp"
 #include "integration/support/opened.hpp"
 #include "integration/support/recorded_log.hpp"
+#include "peerq/declaration_support.hpp"
 #include "peerq/peerq.hpp"
 
 namespace peerq::test {
@@ -468,6 +469,87 @@ TEST_CASE("S103 a publisher needs rights only on the topic, and a subscriber on 
                            R"("mailer": unsubscribe queue "mail" from topic "orders": ok)",
                            R"("shop": delete topic "orders": ok)"})
     CHECK(log->count(LogLevel::info, line) == 1);
+}
+
+TEST_CASE("S111 a topic is created with all its subscriptions, or not at all", "[api][ways]") {
+  Opened opened;
+  opened.node.create_queue("audit").value();
+  opened.node.create_queue("mail", {.beside = "audit"}).value();
+  opened.node.create_queue("ordered", {.type = QueueType::fifo, .beside = "audit"}).value();
+  const auto declare = [&](const std::string& second) {
+    return peerq::detail::declare_subscribed_topic(opened.node, "orders", {},
+                                                   {{"audit", {}}, {second, {"paid."}}});
+  };
+  check_refusal(declare("ordered").error(), errc::invalid_argument, "needs a FIFO topic");
+  CHECK(opened.node.list_topics().value().empty());
+  CHECK(declare("mail").value().empty());
+  CHECK(declare("mail").value().empty());
+
+  opened.reopen();
+  const Topic orders = opened.node.open_topic("orders").value();
+  CHECK(orders.publish("a", {.subject = "paid.eu"}).value().queues == 2);
+  CHECK(orders.publish("b").value().queues == 1);
+  opened.node.delete_queue("audit").value();
+  CHECK(subscribers_of(opened.node, "orders") == "mail;");
+}
+
+TEST_CASE("S111 creating a topic with subscriptions needs the rights of each step", "[api]") {
+  const TemporaryDirectory directory;
+  const auto log = std::make_shared<RecordedLog>();
+  Node node = Node::open({.data_dir = directory.inside("data"), .observer = log}).value();
+  node.create_queue("mail").value();
+  const NodeAccess access(node);
+  UserHandle shop = access.as(enrol_user(node, access, "shop", "mail", Right::look));
+  const auto declare = [&] {
+    return peerq::detail::declare_subscribed_topic(shop, "orders", {}, {{"mail", {}}});
+  };
+  check_refusal(declare().error(), errc::permission_denied, "manage right on queue");
+  node.grant("shop", "mail", Right::manage).value();
+  check_refusal(declare().error(), errc::permission_denied, "manage right on topic");
+  node.grant("shop", "orders", Right::manage).value();
+  check_refusal(declare().error(), errc::permission_denied, "receive right on topic");
+  node.grant("shop", "orders", Right::receive).value();
+  CHECK(declare().has_value());
+  CHECK(log->count(LogLevel::info, R"(create topic "orders", subscribe queue "mail" (all subjects): ok)") ==
+        1);
+}
+
+TEST_CASE("S100 a subject that looks like a pattern or a list gets a warning with the prefixes to use",
+          "[api]") {
+  const auto warning = [](const char* subject) {
+    return peerq::detail::subjects_warning({"t", "q", {subject}});
+  };
+  for (const char* list :
+       {"a.,b.", "a., b.", "[a., b.]", R"(["a.", "b."])", "{a.,b.}", "a.;b.", "^(a.|b.)"}) {
+    INFO(list);
+    CHECK(warning(list).ends_with(R"(use the separate subjects "a.", "b.")"));
+  }
+  for (const char* pattern :
+       {"home/+/temp", "home/+", "home/#/temp", "home/>/temp", "home/%", " home/", "home/,"}) {
+    INFO(pattern);
+    CHECK(warning(pattern).ends_with(R"(use the subject "home/")"));
+  }
+  for (const char* all : {"#.error", "+", "[]"})
+    CHECK(warning(all).find("give no subjects") != std::string::npos);
+  for (const char* plain :
+       {"", "paid.", "/home/", "c++.", "c#.", "+49", "cpu[0]", "ERROR ", "eu|", "new york"})
+    CHECK(warning(plain).empty());
+}
+
+TEST_CASE("S100 a node logs doubtful subjects once, and each subscription that loses subjects", "[api]") {
+  const TemporaryDirectory directory;
+  const auto log = std::make_shared<RecordedLog>();
+  Node node = Node::open({.data_dir = directory.inside("data"), .observer = log}).value();
+  const Topic topic = node.declare_topic("home").value();
+  topic.subscribe("heat", {.subjects = {"a/+"}}).value();
+  topic.subscribe("heat", {.subjects = {"a/+"}}).value();
+  CHECK(log->count(LogLevel::warning, "literally") == 1);
+  topic.subscribe("heat", {.subjects = {"b", "a/+"}}).value();
+  CHECK(log->count(LogLevel::warning, "replaced") == 0);
+  topic.subscribe("heat").value();
+  CHECK(log->count(LogLevel::warning, R"(to "b", "a/+" was replaced by one to all subjects)") == 1);
+  topic.subscribe("heat", {.subjects = {"c"}}).value();
+  CHECK(log->count(LogLevel::warning, R"(to all subjects was replaced by one to "c")") == 1);
 }
 
 }  // namespace topic_cases

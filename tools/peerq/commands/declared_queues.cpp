@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "peerq/base/queue_option_table.hpp"
+#include "peerq/declaration_support.hpp"
 #include "peerq/engine/commands/validate.hpp"
 #include "peerq/tool_support.hpp"
 #include "tools/peerq/cli/command_line.hpp"
@@ -36,7 +37,9 @@ DeclaredQueue read_topic_declaration(const std::string& path, const ConfigSectio
   std::vector<std::string> read_below;  // with their lines
   options.add_option("--subscribe", read_below);
   apply_settings(options, path, section);
-  return {.section = section, .edits = *edits, .subscriptions = read_subscriptions(path, section)};
+  DeclaredQueue topic{.section = section, .edits = *edits};
+  topic.subscriptions = read_subscriptions(path, section, topic.warnings);
+  return topic;
 }
 
 DeclaredQueue read_declaration(const std::string& path, const ConfigSection& section) {
@@ -111,12 +114,15 @@ void order_declared(const std::string& name, std::map<std::string, DeclaredQueue
   const QueueOptions options = edited({}, queue.mapped().edits);
   for (const std::string& other : detail::queues_named_by(options)) order_declared(other, rest, order);
   order_declared(queue.mapped().topic, rest, order);
+  queue.mapped().beside = options.beside.empty() ? queue.mapped().topic : options.beside;
   order.push_back(std::move(queue.mapped()));
 }
 
 struct DeclaredChange {
   const DeclaredQueue* queue = nullptr;
   bool creates = false;
+  /// Of a new topic.
+  QueueOptions options = {};
 };
 
 struct SubscriptionChange {
@@ -128,11 +134,34 @@ QueueOptions options_if_new(QueuePlan& plan, const DeclaredQueue& queue) {
   return edited(queue.topic.empty() ? QueueOptions() : plan.subscriber_defaults(queue.topic), queue.edits);
 }
 
-void plan_topic(QueuePlan& plan, const DeclaredQueue& topic, std::vector<DeclaredChange>& changes) {
-  const QueueOptions* const now = plan.find_topic(topic.section.queue);
-  const QueueOptions wanted = edited(now != nullptr ? *now : QueueOptions(), topic.edits);
-  if (now == nullptr) changes.push_back({&topic, true});
-  plan.add_topic(topic.section.queue, wanted);
+/// An existing spread queue or topic that the file puts beside `name`, directly or through others; or else an
+/// empty string.
+std::string existing_neighbour(QueuePlan& plan, const DeclaredQueues& declared, const std::string& name) {
+  for (const DeclaredQueue& other : declared.queues) {
+    if (other.beside != name) continue;
+    if (plan.is_spread(other.section.queue)) return other.section.queue;
+    if (std::string found = existing_neighbour(plan, declared, other.section.queue); !found.empty())
+      return found;
+  }
+  return {};
+}
+
+void plan_topic(QueuePlan& plan, const DeclaredQueues& declared, const DeclaredQueue& topic,
+                std::vector<DeclaredChange>& changes) {
+  const std::string& name = topic.section.queue;
+  if (const QueueOptions* const now = plan.find_topic(name))
+    return plan.add_topic(name, edited(*now, topic.edits));
+  QueueOptions wanted = edited({}, topic.edits);
+  QueuePlacement placement = wanted.placement;
+  if (topic.beside.empty() && !topic.subscriptions.empty()) {
+    // The subscribers come first, and their defaults depend on the placement. Another peer, or an attempt
+    // that was interrupted, may have created some already.
+    if (placement == QueuePlacement::unset) placement = plan.default_placement();
+    if (placement == QueuePlacement::spread) wanted.beside = existing_neighbour(plan, declared, name);
+  }
+  plan.add_topic(name, wanted);
+  wanted.placement = placement;
+  changes.push_back({&topic, true, std::move(wanted)});
 }
 
 /// The changes that are needed, once all are known to be valid.
@@ -141,11 +170,15 @@ std::vector<DeclaredChange> plan_declared(QueuePlan& plan, const DeclaredQueues&
   std::vector<DeclaredChange> changes;
   for (const DeclaredQueue& queue : declared.queues) {
     at_declaration(declared, queue, command, [&] {
-      if (queue.is_topic()) return plan_topic(plan, queue, changes);
+      warnings.insert(warnings.end(), queue.warnings.begin(), queue.warnings.end());
+      if (queue.is_topic()) return plan_topic(plan, declared, queue, changes);
       const std::string& name = queue.section.queue;
       const QueueOptions* const now = plan.find(name);
       QueueOptions wanted = now != nullptr ? edited(*now, queue.edits) : options_if_new(plan, queue);
-      warnings.insert(warnings.end(), queue.warnings.begin(), queue.warnings.end());
+      if (wanted.durability != edited({}, queue.edits).durability) {
+        warnings.push_back(fmt::format("{}:{}: {}", declared.path, queue.section.line,
+                                       detail::durability_warning(name, wanted.durability)));
+      }
       for (const PlanWarning& warning : plan.check_placement(name, wanted)) {
         const std::uint64_t line = line_of(warning.option, queue.section).value_or(queue.section.line);
         warnings.push_back(warning_at(declared.path, line, queue.section, warning.text));
@@ -172,6 +205,63 @@ std::vector<SubscriptionChange> plan_subscriptions(QueuePlan& plan, const Declar
   }
   return changes;
 }
+
+/// Creates queues and topics. A topic with subscriptions is postponed until all queues exist, and is then
+/// created together with them, so that no publish misses a subscriber (S111).
+class DeclaredCreator {
+ public:
+  explicit DeclaredCreator(QueueService& service) : service_(service), actual_(&service) {}
+
+  bool is_postponed(const DeclaredQueue& topic) const { return postponed_.contains(topic.section.queue); }
+
+  // Both return a warning, or an empty string.
+
+  std::string create_or_postpone(const DeclaredChange& change) {
+    const DeclaredQueue& queue = *change.queue;
+    const std::string& name = queue.section.queue;
+    if (!queue.is_topic()) {
+      const QueueOptions options = placed(name, options_if_new(actual_, queue));
+      need(service_.create_queue(name, options));
+      return name_warning(name, options);
+    }
+    if (queue.subscriptions.empty()) {
+      need(service_.declare_topic(name, topic_options_of(placed(name, change.options))));
+    } else {
+      actual_.add_topic(name, change.options);
+      postponed_.emplace(name, change.options);
+    }
+    return {};
+  }
+
+  std::string create_postponed(const DeclaredQueue& topic) {
+    const std::string& name = topic.section.queue;
+    std::map<std::string, detail::Subjects> subscribers;
+    for (const DeclaredSubscription& one : topic.subscriptions) subscribers[one.queue] = one.subjects;
+    return need(
+        detail::declare_subscribed_topic(service_, name, topic_options_of(postponed_.at(name)), subscribers));
+  }
+
+ private:
+  /// The first queue that is to be beside a postponed topic gets that topic's placement instead. If that is
+  /// spread, the other queues and the topic are then put beside this queue.
+  QueueOptions placed(const std::string& name, QueueOptions options) {
+    while (postponed_.contains(options.beside)) {
+      QueueOptions& topic = postponed_.at(options.beside);
+      options.beside = topic.beside;
+      if (!topic.beside.empty()) continue;
+      if (options.placement != QueuePlacement::unset && options.placement != topic.placement)
+        throw Failure{{errc::invalid_argument, "placement differs from that of its topic; leave it out"}};
+      options.placement = topic.placement;
+      if (topic.placement == QueuePlacement::spread) topic.beside = name;
+    }
+    return options;
+  }
+
+  QueueService& service_;
+  /// Unlike the plan that checked the file, it sees where the cluster has placed the new queues.
+  QueuePlan actual_;
+  std::map<std::string, QueueOptions> postponed_;
+};
 
 std::string summary_of_changes(const DeclaredQueues& declared, const std::vector<DeclaredChange>& changes,
                                std::size_t subscriptions) {
@@ -241,6 +331,11 @@ bool QueueDeclarer::attempt(const DeclaredQueues& declared) {
     std::vector<std::string> warnings;
     const std::vector<DeclaredChange> changes = plan_declared(plan, declared, command_, warnings);
     const std::vector<SubscriptionChange> subscriptions = plan_subscriptions(plan, declared);
+    DeclaredCreator creator(service_);
+    const auto warn_at = [&](const DeclaredQueue& queue, const std::string& text) {
+      if (!text.empty())
+        log_.log(LogLevel::warning, fmt::format("{}:{}: {}", declared.path, queue.section.line, text));
+    };
     for (const DeclaredChange& change : changes) {
       const DeclaredQueue& queue = *change.queue;
       const std::string& name = queue.section.queue;
@@ -249,18 +344,15 @@ bool QueueDeclarer::attempt(const DeclaredQueues& declared) {
       };
       at_declaration(declared, queue, command_, [&] {
         if (!change.creates) return need(service_.edit_queue(name, edit));
-        QueuePlan actual(&service_);  // it sees where the cluster has placed a new topic
-        const QueueOptions options = options_if_new(actual, queue);
-        if (queue.is_topic()) {
-          need(service_.declare_topic(name, topic_options_of(options)));
-          return;
-        }
-        need(service_.create_queue(name, options));
-        if (const std::string text = name_warning(name, options); !text.empty())
-          log_.log(LogLevel::warning, fmt::format("{}:{}: {}", declared.path, queue.section.line, text));
+        warn_at(queue, creator.create_or_postpone(change));
       });
     }
+    for (const DeclaredQueue& topic : declared.queues) {
+      if (creator.is_postponed(topic))
+        at_declaration(declared, topic, command_, [&] { warn_at(topic, creator.create_postponed(topic)); });
+    }
     for (const SubscriptionChange& change : subscriptions) {
+      if (creator.is_postponed(*change.topic)) continue;
       at_subscription(declared, *change.subscription, [&] {
         const Topic topic = need(service_.open_topic(change.topic->section.queue));
         need(topic.subscribe(change.subscription->queue, {.subjects = change.subscription->subjects}));

@@ -26,6 +26,8 @@ struct DeclaredQueue {
   std::vector<DeclaredSubscription> subscriptions = {};
   /// Of a subscriber: its first topic, beside which it is created.
   std::string topic = {};
+  /// Where it is created: beside what its section names, or else beside `topic`.
+  std::string beside = {};
 
   bool is_topic() const noexcept { return section.kind == "topic"; }
 };

@@ -1,8 +1,11 @@
 #include "tools/peerq/commands/declared_subscriptions.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
+
+#include "peerq/declaration_support.hpp"
 
 namespace peerq::tool {
 
@@ -25,6 +28,21 @@ DeclaredSubscription parse_subscription(const ConfigSetting& setting) {
   return out;
 }
 
+std::string as_subscribe_line(std::string_view queue, const detail::Subjects& subjects) {
+  const auto has_blank = [](const std::string& subject) { return subject.find(' ') != std::string::npos; };
+  const char* const quote = std::ranges::any_of(subjects, has_blank) ? "\"" : "";
+  return fmt::format("subscribe = {0}{1}: {2}{0}", quote, queue, fmt::join(subjects, ", "));
+}
+
+std::string subscribe_line_warning(const ConfigSection& topic, const ConfigSetting& setting,
+                                   const DeclaredSubscription& read) {
+  std::string text = detail::subjects_warning({topic.queue, read.queue, read.subjects, as_subscribe_line});
+  if (!text.empty() || !setting.value.ends_with(',')) return text;
+  return fmt::format(
+      "topic {}: the subjects of queue {} end in a comma; \" #\" begins a comment, and is not a wildcard",
+      topic.queue, read.queue);
+}
+
 void merge_subscription(const DeclaredSubscription& next, std::vector<DeclaredSubscription>& all) {
   const auto known = std::ranges::find(all, next.queue, &DeclaredSubscription::queue);
   if (known == all.end()) return all.push_back(next);
@@ -35,12 +53,16 @@ void merge_subscription(const DeclaredSubscription& next, std::vector<DeclaredSu
 
 }  // namespace
 
-std::vector<DeclaredSubscription> read_subscriptions(const std::string& path, const ConfigSection& topic) {
+std::vector<DeclaredSubscription> read_subscriptions(const std::string& path, const ConfigSection& topic,
+                                                     std::vector<std::string>& warnings) {
   std::vector<DeclaredSubscription> all;
   for (const ConfigSetting& setting : topic.settings) {
     if (setting.key != "subscribe") continue;
     try {
-      merge_subscription(parse_subscription(setting), all);
+      const DeclaredSubscription read = parse_subscription(setting);
+      merge_subscription(read, all);
+      if (const std::string text = subscribe_line_warning(topic, setting, read); !text.empty())
+        warnings.push_back(fmt::format("{}:{}: {}", path, setting.line, text));
     } catch (const Failure& failure) {
       throw config_failure(path, setting.line, failure.error.detail);
     }

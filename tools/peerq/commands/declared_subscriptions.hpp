@@ -18,7 +18,8 @@ struct DeclaredSubscription {
 };
 
 /// Reads `subscribe = QUEUE` and `subscribe = QUEUE: PREFIX, PREFIX`. The prefixes of several lines for one
-/// queue add up. Throws a `Failure` that names the line.
-std::vector<DeclaredSubscription> read_subscriptions(const std::string& path, const ConfigSection& topic);
+/// queue add up. Each warning that it appends, and a `Failure` that it throws, names the line.
+std::vector<DeclaredSubscription> read_subscriptions(const std::string& path, const ConfigSection& topic,
+                                                     std::vector<std::string>& warnings);
 
 }  // namespace peerq::tool

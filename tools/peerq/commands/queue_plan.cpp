@@ -78,6 +78,17 @@ const QueueOptions* QueuePlan::find(const std::string& name) { return find_of_ki
 
 const QueueOptions* QueuePlan::find_topic(const std::string& name) { return find_of_kind(name, true); }
 
+bool QueuePlan::is_spread(const std::string& name) {
+  const Planned* const found = find_planned(name);
+  return found != nullptr && found->options.placement == QueuePlacement::spread;
+}
+
+QueuePlacement QueuePlan::default_placement() const {
+  if (service_ == nullptr) return QueuePlacement::unset;
+  const bool spreads = need(service_->cluster_status()).shard_options.spread_by_default;
+  return spreads ? QueuePlacement::spread : QueuePlacement::shared;
+}
+
 void QueuePlan::add_topic(const std::string& name, const QueueOptions& given) {
   need(detail::check_topic_options(name, topic_options_of(given)));
   const QueueOptions* const now = find_topic(name);

@@ -38,6 +38,10 @@ class QueuePlan {
 
   /// Whether a queue or a topic will have this name.
   bool has(const std::string& name) { return find_planned(name) != nullptr; }
+  /// Whether a spread queue or topic will have this name.
+  bool is_spread(const std::string& name);
+  /// The placement that the service gives to a queue or topic that names none.
+  QueuePlacement default_placement() const;
   /// As `find`, for a topic.
   const QueueOptions* find_topic(const std::string& name);
   /// Plans to create the topic, or checks that it has these options.

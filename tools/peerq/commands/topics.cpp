@@ -109,6 +109,13 @@ QueueDeclaration given_queue_options(const CLI::App& command, const Edits& edits
   return declaration;
 }
 
+std::string as_subject_flags(std::string_view, const detail::Subjects& subjects) {
+  std::string text;
+  for (const std::string& subject : subjects)
+    text += fmt::format("{}--subject '{}'", text.empty() ? "" : " ", subject);
+  return text;
+}
+
 void subscribe_queue(const Common& common, const SubscriptionArguments& wanted, const CLI::App& command,
                      const Edits& edits) {
   Reached service = reach(common);
@@ -118,9 +125,12 @@ void subscribe_queue(const Common& common, const SubscriptionArguments& wanted, 
   const QueueOptions now = is_new ? QueueOptions() : need(existing).options;
   const SubscribeOptions options{.subjects = wanted.subjects,
                                  .queue = given_queue_options(command, edits, now)};
+  const TopicDescription before = need(service.describe_topic(wanted.topic));
   const Queue queue = need(topic.subscribe(wanted.queue, options));
   say(common, fmt::format("{}subscribed {} to {}", is_new ? "created and " : "", wanted.queue, wanted.topic),
       {{"topic", wanted.topic}, {"subscribed", wanted.queue}, {"created", is_new}});
+  const detail::GivenSubscription given{wanted.topic, wanted.queue, wanted.subjects, as_subject_flags};
+  for (const std::string& text : subscription_warnings(given, before.subscriptions)) warn(common, text);
   const auto stored = queue.options();
   if (!stored || (!is_new && edits.empty())) return;
   for (const std::string& text :
@@ -192,6 +202,17 @@ TopicOptions topic_options_of(const QueueOptions& options) {
           .partitions = options.partitions,
           .placement = options.placement,
           .beside = options.beside};
+}
+
+std::vector<std::string> subscription_warnings(const detail::GivenSubscription& given,
+                                               const std::vector<Subscription>& before) {
+  std::vector<std::string> warnings{detail::subjects_warning(given)};
+  for (const Subscription& subscription : before) {
+    if (subscription.queue == given.queue)
+      warnings.push_back(detail::replacement_warning(given, subscription.subjects));
+  }
+  std::erase(warnings, "");
+  return warnings;
 }
 
 void print_topics(const Common& common, const std::vector<TopicDescription>& topics) {

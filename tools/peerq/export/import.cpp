@@ -124,6 +124,7 @@ void check_only(const Common& common, const ImportCommand& wanted, const ImportI
 }
 
 void print_import_result(const Common& common, const ImportTotals& totals, bool restores_pasts) {
+  for (const std::string& text : totals.warnings) warn(common, text);
   if (!totals.skipped_schedules.empty()) {
     warn(common, fmt::format("these schedules have no \"body\" and were not set; use peerq schedule set: {}",
                              fmt::join(totals.skipped_schedules, ", ")));
@@ -182,6 +183,8 @@ void load_export(const Common& common, const ImportCommand& wanted, const Import
     loader.finish();
   } catch (const Failure&) {
     state = loader.abandon();
+    end_progress();
+    for (const std::string& text : loader.totals().warnings) warn(common, text);
     throw;
   }
   check_from_line(options, reader);

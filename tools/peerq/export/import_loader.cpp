@@ -106,6 +106,17 @@ void ImportLoader::add(std::uint64_t line, ExportRecord record) {
     return;
   }
   create_queues();
+  const auto* topic = std::get_if<ExportedTopic>(&record);
+  const auto* subscription = std::get_if<ExportedSubscription>(&record);
+  if (topic != nullptr || subscription != nullptr) {
+    close_target();  // publishes must meet the queue's limits
+    import_line(line, [&] {
+      if (topic != nullptr) return add_topic(line, *topic);
+      add_subscription(line, *subscription);
+    });
+    return note_defined(line);
+  }
+  create_topics();
   if (auto* message = std::get_if<ExportedMessage>(&record)) return add_message(line, std::move(*message));
   flush();
   import_line(line, [&] { add_setting(record); });
@@ -114,6 +125,7 @@ void ImportLoader::add(std::uint64_t line, ExportRecord record) {
 
 void ImportLoader::finish() {
   create_queues();
+  create_topics();
   close_target();
 }
 
@@ -128,7 +140,8 @@ std::string ImportLoader::abandon() {
   }
   if (target_ && target_->lifted)
     exceptions_ += fmt::format("; queue {} lacks its limits until you continue", target_->queue.name());
-  if (imported_line_ < options_.from_line && totals_.queues == 0 && exceptions_.empty())
+  if (imported_line_ < options_.from_line && totals_.queues + totals_.topics + totals_.subscriptions == 0 &&
+      exceptions_.empty())
     return "nothing was imported";
   const std::string done = imported_line_ < options_.from_line
                                ? "no complete line"
@@ -156,15 +169,18 @@ void ImportLoader::create_queues() {
   }
   for (const auto& entry : std::exchange(new_queues_, {})) {
     const QueueDescription& wanted = entry.second;
+    if (std::ranges::count(new_topics_, wanted.options.beside, &NewTopic::name) != 0) create_topics();
     import_line(entry.first, [&] {
       auto created = service_.create_queue(wanted.name, wanted.options);
       const bool keeps_its_options = options_.append && !created && created.error() == errc::queue_exists;
       const Queue queue = need(keeps_its_options ? service_.open_queue(wanted.name) : std::move(created));
       ++totals_.queues;
+      if (keeps_its_options && wanted.options.durability == Durability::sync)
+        note_warning(entry.first, detail::durability_warning(wanted.name, need(queue.options()).durability));
       if (wanted.paused) need(queue.pause());
     });
     checked_.insert(wanted.name);
-    imported_line_ = entry.first;
+    note_defined(entry.first);
   }
 }
 
@@ -243,9 +259,6 @@ void ImportLoader::add_message(std::uint64_t line, ExportedMessage message) {
 }
 
 void ImportLoader::add_setting(const ExportRecord& record) {
-  if (const auto* topic = std::get_if<ExportedTopic>(&record)) return add_topic(*topic);
-  if (const auto* subscription = std::get_if<ExportedSubscription>(&record))
-    return add_subscription(*subscription);
   if (const auto* group = std::get_if<ExportedGroup>(&record)) {
     const Queue queue = need(service_.open_queue(group->queue));
     if (group->paused) need(queue.pause_group(group->group_id));
@@ -269,22 +282,58 @@ void ImportLoader::add_setting(const ExportRecord& record) {
   ++totals_.schedules;
 }
 
-void ImportLoader::add_topic(const ExportedTopic& topic) {
-  const bool keeps_its_options = options_.append && service_.open_topic(topic.name);
-  if (!keeps_its_options) need(service_.declare_topic(topic.name, topic_options_of(topic.options)));
+void ImportLoader::add_topic(std::uint64_t line, const ExportedTopic& topic) {
+  const auto existing = service_.open_topic(topic.name);
+  if (existing.error() == errc::queue_not_found)
+    return new_topics_.push_back({line, topic.name, topic_options_of(topic.options)});
+  need(existing);
+  if (!options_.append) need(service_.declare_topic(topic.name, topic_options_of(topic.options)));
   ++totals_.topics;
 }
 
 /// With `--append`, an existing subscription keeps its subjects, as a queue keeps its options.
-void ImportLoader::add_subscription(const ExportedSubscription& subscription) {
-  close_target();  // publishes must meet the queue's limits
-  const TopicDescription now = need(service_.describe_topic(subscription.topic));
-  if (!options_.append ||
-      std::ranges::count(now.subscriptions, subscription.queue, &Subscription::queue) == 0) {
-    const Topic topic = need(service_.open_topic(subscription.topic));
-    need(topic.subscribe(subscription.queue, {.subjects = subscription.subjects}));
+void ImportLoader::add_subscription(std::uint64_t line, const ExportedSubscription& subscription) {
+  const auto waiting = std::ranges::find(new_topics_, subscription.topic, &NewTopic::name);
+  const bool waits = waiting != new_topics_.end();
+  std::vector<Subscription> before;
+  if (!waits) {
+    before = need(service_.describe_topic(subscription.topic)).subscriptions;
+  } else if (waiting->subscribers.contains(subscription.queue)) {
+    before.push_back({.queue = subscription.queue, .subjects = waiting->subscribers.at(subscription.queue)});
   }
-  ++totals_.subscriptions;
+  if (!options_.append || std::ranges::count(before, subscription.queue, &Subscription::queue) == 0) {
+    if (waits) {
+      waiting->subscribers[subscription.queue] = subscription.subjects;
+    } else {
+      const Topic topic = need(service_.open_topic(subscription.topic));
+      need(topic.subscribe(subscription.queue, {.subjects = subscription.subjects}));
+    }
+    const detail::GivenSubscription given{subscription.topic, subscription.queue, subscription.subjects};
+    for (const std::string& text : subscription_warnings(given, before)) note_warning(line, text);
+  }
+  if (!waits) ++totals_.subscriptions;
+}
+
+void ImportLoader::create_topics() {
+  if (new_topics_.empty()) return;
+  for (const NewTopic& topic : std::exchange(new_topics_, {})) {
+    import_line(topic.line, [&] {
+      note_warning(topic.line, need(detail::declare_subscribed_topic(service_, topic.name, topic.options,
+                                                                     topic.subscribers)));
+    });
+    ++totals_.topics;
+    totals_.subscriptions += topic.subscribers.size();
+  }
+  imported_line_ = defined_line_;
+}
+
+void ImportLoader::note_defined(std::uint64_t line) {
+  defined_line_ = line;
+  if (new_topics_.empty()) imported_line_ = line;
+}
+
+void ImportLoader::note_warning(std::uint64_t line, const std::string& text) {
+  if (!text.empty()) totals_.warnings.push_back(fmt::format("line {}: {}", line, text));
 }
 
 void ImportLoader::open_target(const std::string& name) {

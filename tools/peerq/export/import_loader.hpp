@@ -39,6 +39,8 @@ struct ImportTotals {
   std::uint64_t expired = 0;
   /// "queue/name" of each schedule that was not set because it has no body.
   std::vector<std::string> skipped_schedules;
+  /// About queues, topics and subscriptions. Each begins with its line.
+  std::vector<std::string> warnings;
 };
 
 /// Records take effect in the order of their lines, so what was imported is described by one line number.
@@ -66,6 +68,13 @@ class ImportLoader {
     bool lifted = false;  ///< its limits are removed until its messages are loaded
     bool takes_pasts = true;
   };
+  struct NewTopic {
+    std::uint64_t line = 0;
+    std::string name;
+    TopicOptions options;
+    /// The subjects of each queue.
+    std::map<std::string, std::vector<std::string>> subscribers = {};
+  };
   struct Batch {
     std::vector<Message> messages;
     std::vector<detail::MessagePast> pasts;
@@ -80,8 +89,11 @@ class ImportLoader {
   void check_unused(const Queue& queue, const QueueStatistics& statistics);
   void add_message(std::uint64_t line, ExportedMessage message);
   void add_setting(const ExportRecord& record);
-  void add_topic(const ExportedTopic& topic);
-  void add_subscription(const ExportedSubscription& subscription);
+  void add_topic(std::uint64_t line, const ExportedTopic& topic);
+  void add_subscription(std::uint64_t line, const ExportedSubscription& subscription);
+  void create_topics();
+  void note_defined(std::uint64_t line);
+  void note_warning(std::uint64_t line, const std::string& text);
   void open_target(const std::string& name);
   void close_target();
   bool has_room(const ExportedMessage& message) const;
@@ -98,6 +110,10 @@ class ImportLoader {
   ImportTotals totals_;
   /// Consecutive queue lines wait here, so that all are checked before the first is created.
   std::vector<std::pair<std::uint64_t, QueueDescription>> new_queues_;
+  /// New topics wait here while definitions follow, so that each is created with its subscriptions (S111).
+  std::vector<NewTopic> new_topics_;
+  /// The last line that defined something. It counts as imported once no topic waits.
+  std::uint64_t defined_line_ = 0;
   /// For each queue, the number of its messages before `from_line`.
   std::map<std::string, std::uint64_t> skipped_;
   /// Queues that passed `check_unused`, or that this run created.
