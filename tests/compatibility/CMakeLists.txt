@@ -1,12 +1,13 @@
 # What the releases promise: their stored data opens whole, and programs written against them still work.
-# golden/ holds what the first release (fba3c0e) wrote, golden/second/ what the second (c47ddd2) wrote, and
-# golden/third/ what the third (a7d0634) wrote.
+# golden/ holds what the first release (fba3c0e) wrote, golden/second/ what the second (c47ddd2) wrote,
+# golden/third/ what the third (a7d0634) wrote, and golden/fourth/ what the fourth (2178c950) wrote.
 
 file(GLOB sources CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/program/*.cpp")
 add_executable(compatibility ${sources})
 peerq_target(compatibility)
 peerq_unity(compatibility ${sources})
 target_compile_options(compatibility PRIVATE -O0) # its time goes to the library
+target_include_directories(compatibility PRIVATE "${PROJECT_SOURCE_DIR}/tests")
 target_link_libraries(compatibility PRIVATE peerq::peerq fmt::fmt ${CMAKE_DL_LIBS})
 
 function(peerq_compatibility_test name)
@@ -18,21 +19,21 @@ endfunction()
 set(program $<TARGET_FILE:compatibility>)
 set(compiler "${CMAKE_CXX_COMPILER}"
   "-I$<JOIN:$<REMOVE_DUPLICATES:$<TARGET_PROPERTY:compatibility,INCLUDE_DIRECTORIES>>,$<SEMICOLON>-I>")
-foreach(release first second third)
+foreach(release first second third fourth)
   peerq_compatibility_test("a node's directory of the ${release} release opens whole"
     ${release} node ${program})
   peerq_compatibility_test("a cluster's directories of the ${release} release open whole"
     ${release} cluster ${program})
   set(name "the examples of the ${release} release compile unchanged")
   peerq_compatibility_test("${name}" ${release} joined ${compiler})
-  if(NOT release STREQUAL "third")
+  if(release MATCHES "first|second")
     set_tests_properties("compatibility: ${name}" PROPERTIES LABELS matrix)
   endif()
   set(name "each example of the ${release} release compiles alone")
   peerq_compatibility_test("${name}" ${release} examples ${compiler})
   set_tests_properties("compatibility: ${name}" PROPERTIES LABELS matrix)
 endforeach()
-foreach(release second third)
+foreach(release second third fourth)
   peerq_compatibility_test("a backup of the ${release} release is restored whole"
     ${release} backup ${program})
 endforeach()
@@ -42,16 +43,19 @@ if(PEERQ_BUILD_TOOLS)
   peerq_target(compatibility_clock)
   target_link_libraries(compatibility_clock PRIVATE ${CMAKE_DL_LIBS})
   add_dependencies(compatibility compatibility_clock peerq_peerq)
-  foreach(release second third)
+  foreach(release second third fourth)
     peerq_compatibility_test("an export of the ${release} release is imported whole"
       ${release} export ${program} $<TARGET_FILE:peerq_peerq> $<TARGET_FILE:compatibility_clock>)
   endforeach()
 endif()
 
-if(PEERQ_WITH_C)
-  peerq_compatibility_test("the C programs of the third release run"
-    third c "${CMAKE_C_COMPILER}" $<TARGET_FILE:peerq_c>)
-  peerq_compatibility_test("the Python programs of the third release run" third python $<TARGET_FILE:peerq_c>)
+if(PEERQ_WITH_C AND PEERQ_BUILD_TOOLS)
+  foreach(release third fourth)
+    peerq_compatibility_test("the C programs of the ${release} release run"
+      ${release} c "${CMAKE_C_COMPILER}" $<TARGET_FILE:peerq_c>)
+    peerq_compatibility_test("the Python programs of the ${release} release run"
+      ${release} python $<TARGET_FILE:peerq_c> $<TARGET_FILE:peerq_peerq>)
+  endforeach()
 endif()
 
 set(released_examples "${CMAKE_CURRENT_SOURCE_DIR}/golden/third/examples.tar.gz")

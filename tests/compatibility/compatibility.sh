@@ -5,15 +5,21 @@
 #        compatibility.sh RELEASE export PROGRAM TOOL CLOCK_PRELOAD
 #        compatibility.sh RELEASE examples|joined COMPILER FLAGS...
 #        compatibility.sh RELEASE c COMPILER LIBRARY
-#        compatibility.sh RELEASE python LIBRARY
-# RELEASE is first, second or third. `joined` compiles most examples as one unit, which is much quicker, but
-# lets one example use the headers of another.
+#        compatibility.sh RELEASE python LIBRARY TOOL
+# RELEASE is first, second, third or fourth. `joined` compiles most examples as one unit, which is much
+# quicker, but lets one example use the headers of another.
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
 case $1 in
   first) golden=$here/golden read=read demo=examples/demo ;;
   *) golden=$here/golden/$1 read=read-$1 demo=tools/demo ;;
 esac
+c_cases='messages settling queues batches transactions calls cancelling lifetimes arguments bad_options'
+python_tests='api asyncio manual'
+if [ "$1" = fourth ]; then
+  c_cases="$c_cases consumer inspecting dead_letters schedules groups requests topics cancel_running"
+  python_tests="$python_tests management topics"
+fi
 name=$2
 shift 2
 
@@ -25,7 +31,9 @@ case $name in
   *) archive=$name ;;
 esac
 tar -xzf "$golden/$archive.tar.gz" --no-same-owner
-case $name in c | python) git apply "$golden/corrections.patch" ;; esac
+case $name in
+  c | python) [ ! -e "$golden/corrections.patch" ] || git apply "$golden/corrections.patch" ;;
+esac
 
 # The build compiles the current examples, so those that have not changed since the release are skipped.
 is_current() { diff -rq "$1" "$here/../../$1" >/dev/null 2>&1; }
@@ -53,12 +61,14 @@ elif [ "$name" = c ]; then
   # With the release's header, it is the binary that a user has. With the current one, it is a rebuild.
   "$1" -std=c99 -D_GNU_SOURCE -I"$here/../../include" -Werror -fsyntax-only tests/c/*.c
   "$1" -std=c99 -D_GNU_SOURCE -Iinclude -pthread -o program tests/c/*.c "$2" -Wl,-rpath,"$(dirname "$2")"
-  ./program messages settling queues batches transactions calls cancelling lifetimes arguments bad_options
+  ./program $c_cases
 elif [ "$name" = python ]; then
   # The release's tests and the programs of its manual, on the current package.
   ln -s "$here/../../lib/bindings" lib
   cp "$here/../../include/peerq.h" include
-  for script in api asyncio manual; do PEERQ_LIBRARY=$1 python3 -B tests/python/test_$script.py; done
+  for script in $python_tests; do
+    PEERQ_LIBRARY=$1 PEERQ_TEST_TOOL=$2 python3 -B tests/python/test_$script.py
+  done
 else
   [ "$name" != export ] || LD_PRELOAD=$3 "$2" --dir imported import export.jsonl
   # expected.txt is what the release printed for the same files.

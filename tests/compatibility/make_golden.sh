@@ -1,7 +1,7 @@
 #!/bin/sh
 # Writes the golden files of a release with that release. Needed only when program/ stores or prints something
 # new; never to make a failing test pass.
-# Usage: make_golden.sh first|second|third [PROGRAMS]
+# Usage: make_golden.sh first|second|third|fourth [PROGRAMS]
 # PROGRAMS is a folder with the release's peerq and example_compatibility; by default they are built below
 # build/released, which needs Boost.URL and Boost.JSON.
 set -eu
@@ -17,7 +17,11 @@ case ${1:-} in
     commit=a7d0634 golden=$here/golden/third suffix=-third names='node cluster backup export'
     sources='examples tools/demo include/peerq.h tests/c/*.c tests/c/*.h tests/python/*.py docs/python.md'
     ;;
-  *) echo "usage: make_golden.sh first|second|third [PROGRAMS]" >&2 && exit 2 ;;
+  fourth)
+    commit=2178c950 golden=$here/golden/fourth suffix=-fourth names='node cluster backup export'
+    sources='examples tools/demo include/peerq.h tests/c/*.c tests/c/*.h tests/python/*.py docs/python.md'
+    ;;
+  *) echo "usage: make_golden.sh first|second|third|fourth [PROGRAMS]" >&2 && exit 2 ;;
 esac
 [ $# -gt 1 ] || "$here/build_release.sh" $commit "$root/build/released/$commit"
 programs=$(realpath "${2:-$root/build/released/$commit/build/release/bin}")
@@ -48,6 +52,16 @@ on_other_machine() {
 }
 
 for name in node cluster; do (cd $name && on_other_machine "$program" write$suffix $name); done
+if [ "$1" = fourth ]; then
+  # The first queue of program/corrected_rules.cpp, and so all that follows, must be left to the replay.
+  for directory in node/node cluster/peer1 cluster/peer2; do
+    "$programs/peerq" --json inspect $directory >inspection
+    if grep '"fourth.logged.rules.window".*"parts_counted":1' inspection; then
+      echo "a checkpoint of $directory covers entries that should be only in the log" >&2
+      exit 1
+    fi
+  done
+fi
 if [ "$1" != first ]; then
   mv node/backup backup
   "${CXX:-c++}" -std=c++20 -shared -fPIC -o clock.so "$here/clock_preload.cpp" "$here/program/wall_clock.cpp"

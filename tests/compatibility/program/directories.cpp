@@ -11,6 +11,7 @@
 #include <stdexcept>
 
 #include "content.hpp"
+#include "harness/storage/rebuilt.hpp"
 #include "listing.hpp"
 #include "wait.hpp"
 #include "wall_clock.hpp"
@@ -46,10 +47,16 @@ void wait_until_peers_agree(std::vector<Node>& peers) {
     const ClusterStatus first = peers.front().cluster_status().value();
     for (Node& peer : peers) {
       const ClusterStatus status = peer.cluster_status().value();
-      if (status.applied != first.applied || status.digest != first.digest) return false;
+      if (status.applied != first.applied) return false;
+      if (status.digest != first.digest)
+        throw std::runtime_error(fmt::format("the peers' digests differ at entry {}", first.applied));
     }
     return true;
   });
+  // A peer that differs from the majority is rebuilt and then agrees, but it keeps a copy of its files.
+  for (const std::string& name : peer_names) {
+    if (test::has_rebuilt_a_shard(name)) throw std::runtime_error(name + " had to be rebuilt");
+  }
 }
 
 void add_key_user(Node& node) {

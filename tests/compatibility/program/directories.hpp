@@ -17,6 +17,7 @@ using ConfigurePeer = std::function<void(peerq::ClusterOptions&, const std::stri
 /// Opens the first `count` peers.
 std::vector<peerq::Node> open_peers(std::size_t count, const ConfigurePeer& configure = {});
 void close_all(std::vector<peerq::Node> nodes);
+/// Throws if two peers have different state digests at the same entry, or a peer had to be rebuilt.
 void wait_until_peers_agree(std::vector<peerq::Node>& peers);
 /// Adds a user who logs in with the key in the new file `login.key`.
 void add_key_user(peerq::Node& node);

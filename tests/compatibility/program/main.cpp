@@ -1,5 +1,5 @@
 // The program of the compatibility tests. It is built against each release and the current library, so
-// it uses only the public API of the first release, except in the files named after later ones.
+// it uses only the public API of the first release, except in the files that build_release.sh leaves out.
 
 #include <fmt/format.h>
 
@@ -19,6 +19,10 @@
 #if __has_include("third_release.hpp")
 #include "third_release.hpp"
 #endif
+#if __has_include("fourth_release.hpp")
+#include "corrected_rules.hpp"
+#include "fourth_release.hpp"
+#endif
 
 namespace compatibility {
 
@@ -28,8 +32,9 @@ constexpr const char* usage = R"(usage, in a working directory:
   write node|cluster       write a golden directory of the first release
   read node|cluster        print its content and behaviour
   write-second node|cluster, read-second node|cluster|backup|export
-                           the same for the second release, and likewise for the third
+                           the same for the second release, and likewise for the third and fourth
   tour PREFIX ADDRESS...   create the same content through a server, and print it
+  rules PREFIX ADDRESS...  go through the situations of corrected_rules.hpp, and print the outcomes
   load PREFIX ADDRESS...   keep servers busy until the file "stop" exists
   fill COUNT ADDRESS..., produce FIRST ADDRESS..., consume ADDRESS...
                            send and receive numbers through a FIFO queue; see numbers.hpp
@@ -50,6 +55,16 @@ bool run_command(const std::vector<std::string>& words) {
 #endif
 #if __has_include("third_release.hpp")
   if (run_release(third_release(), words)) return true;
+#endif
+#if __has_include("fourth_release.hpp")
+  if (run_release(fourth_release(), words)) return true;
+  if (words.size() >= 3 && words[0] == "rules") {
+    peerq::Client client = connect_as_admin({words.begin() + 2, words.end()});
+    exercise_corrected_rules(client, words[1]);
+    print_rule_outcomes(client, words[1]);
+    client.close().value();
+    return true;
+  }
 #endif
   if (words == Words{"write", "node"}) write_node();
   if (words == Words{"write", "cluster"}) write_cluster();

@@ -148,6 +148,7 @@ void print_second_content(Node& node, const Release& release) {
   peers = open_peers(3, release.configure_peer);
   add_second_content(peers.front(), release, halves.back());
   wait_until_peers_agree(peers);
+  if (release.closes_last_peer) peers.back().close(60s).value();
   exit_without_closing();
 }
 
@@ -163,6 +164,7 @@ void read_second_node(const Release& release) {
 void read_second_cluster(const Release& release) {
   for (const std::string& name : peer_names) print_inspection(name);
   std::vector<Node> peers = open_peers(3, release.configure_peer);
+  wait_until_peers_agree(peers);
   print_everything(peers.back());
   print_second_content(peers.back(), release);
   wait_until_peers_agree(peers);

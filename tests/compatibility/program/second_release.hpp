@@ -20,6 +20,10 @@ struct Release {
   std::function<void(peerq::Node&, const std::string&)> print_content = {};
   /// Prints what an export keeps of that content.
   std::function<void(peerq::Node&, const std::string&)> print_imported = {};
+  /// The last peer of the cluster is closed, so its checkpoint has the state digest that the release
+  /// computed. The version that opens the cluster must reach the same digest by replaying the logs of the
+  /// other two.
+  bool closes_last_peer = false;
 };
 
 /// Runs `write-NAME node|cluster` or `read-NAME node|cluster|backup|export` in the current directory.

@@ -1,0 +1,141 @@
+#include "corrected_rules.hpp"
+
+#include <fmt/format.h>
+
+#include <atomic>
+#include <chrono>
+#include <vector>
+
+#include "listing.hpp"
+#include "wait.hpp"
+
+namespace compatibility {
+
+namespace {
+
+using namespace peerq;
+using namespace std::chrono_literals;
+
+Delivery lease_next(const Queue& queue) {
+  return queue.receive({.wait = 30s, .visibility_timeout = 12h}).value().at(0);
+}
+
+/// Repeats an id in a send, a batch and a transaction.
+void send_duplicates(QueueService& service, const Queue& queue) {
+  const SendOptions options{.deduplication_id = "repeated"};
+  queue.send("original", options).value();
+  queue.send("repeated alone", options).value();
+  const std::vector<Message> batch(2, Message{"repeated in a batch", options});
+  all_succeeded(queue.send(batch)).value();
+  service.transact(Transaction().send(queue, "repeated in a transaction", options)).value();
+}
+
+/// The consumer handles "a" and never sees "b" and "c". The id "b" is sent again before the stop, and "c"
+/// after it.
+void stop_prefetching_consumer(const Queue& queue) {
+  for (const std::string id : {"a", "b", "c"}) queue.send("old " + id, {.deduplication_id = id}).value();
+  std::atomic<bool> is_handling = false;
+  Consumer consumer(queue, {.prefetch = 2, .visibility_timeout = 1h},
+                    [&](const Delivery&, const std::stop_token& stop) {
+                      is_handling = true;
+                      wait_until("the consumer stops", [&] { return stop.stop_requested(); });
+                      return done;
+                    });
+  const auto in_flight = [&] { return queue.statistics().value().in_flight; };
+  wait_until("the consumer has prefetched", [&] { return is_handling && in_flight() == 3; });
+  queue.send("new b", {.deduplication_id = "b"}).value();
+  consumer.stop(0s);
+  wait_until("the consumer has settled its messages", [&] { return in_flight() == 0; });
+  queue.send("new c", {.deduplication_id = "c"}).value();
+}
+
+/// Sends ids again whose holders are leased, nacked, released and still waiting.
+void resend_after_leases(const Queue& queue) {
+  const std::vector<std::string> ids{"leased", "nacked", "released", "waiting"};
+  for (const std::string& id : ids) queue.send("old " + id, {.deduplication_id = id}).value();
+  lease_next(queue);
+  lease_next(queue).nack({.delay = 48h}).value();
+  lease_next(queue).release().value();
+  for (const std::string& id : ids) queue.send("new " + id, {.deduplication_id = id}).value();
+}
+
+/// Moves jobs from tomorrow to a time far beyond the deduplication window, in each way to send.
+void postpone_jobs(QueueService& service, const Topic& topic, const std::string& name) {
+  const SubscribeOptions keep_last{.subjects = {"postponed"},
+                                   .queue = {.deduplication_mode = DeduplicationMode::keep_last}};
+  const Queue queue = topic.subscribe(name, keep_last).value();
+  for (const auto ahead : {24h, 72h}) {
+    const auto time = std::chrono::system_clock::now() + ahead;
+    const auto at_time = [&](const char* id) {
+      return SendOptions{.deliver_at = time, .deduplication_id = id, .subject = "postponed"};
+    };
+    queue.send("sent", at_time("sent")).value();
+    topic.publish("published", at_time("published")).value();
+    service.transact(Transaction().send(queue, "transacted", at_time("transacted"))).value();
+    queue.send("delayed", {.delay = ahead, .deduplication_id = "delayed"}).value();
+  }
+}
+
+/// Publishes to a subscriber whose only message is in flight, and to one that is far above its limit.
+void overflow_subscribers(QueueService& service, const Topic& topic, const std::string& prefix) {
+  const SubscribeOptions only_newest{.subjects = {"reading"},
+                                     .queue = {.max_messages = 1U, .overflow = Overflow::drop_oldest}};
+  const SendOptions reading{.subject = "reading"};
+  const Queue busy = topic.subscribe(prefix + "busy", only_newest).value();
+  busy.send("in flight").value();
+  lease_next(busy);
+  const Queue backlog = service.create_queue(prefix + "backlog").value();
+  all_succeeded(backlog.send(std::vector<Message>(100, Message{"old", {}}))).value();
+  topic.subscribe(backlog.name(), only_newest).value();
+
+  topic.publish("published alone", reading).value();
+  const std::vector<Message> batch(2, Message{"published in a batch", reading});
+  all_succeeded(topic.publish_batch(batch, {.atomic = true})).value();
+  service.transact(Transaction().publish(topic, "published in a transaction", reading)).value();
+}
+
+/// One subscriber takes the id for that of a job, and the other for that of a repeated publish.
+void publish_edits(const Topic& topic, const std::string& prefix) {
+  SubscribeOptions options{.subjects = {"edit"}};
+  topic.subscribe(prefix + "every_edit", options).value();
+  options.queue.deduplication_mode = DeduplicationMode::keep_last;
+  topic.subscribe(prefix + "last_edit", options).value();
+  for (int edit = 1; edit <= 5; ++edit)
+    topic.publish(fmt::format("edit {}", edit), {.deduplication_id = "page", .subject = "edit"}).value();
+}
+
+}  // namespace
+
+void exercise_corrected_rules(QueueService& service, const std::string& prefix) {
+  const Queue plain = service.create_queue(prefix + "window").value();
+  stop_prefetching_consumer(plain);
+  send_duplicates(service, plain);
+
+  const Result<Topic> topic = service.declare_topic(prefix + "topic");
+  if (topic.error() == errc::not_supported) return;
+  publish_edits(topic.value(), prefix);
+  overflow_subscribers(service, topic.value(), prefix);
+  postpone_jobs(service, topic.value(), prefix + "postponed");
+  for (const auto& [name, mode] : {std::pair("keep_first", DeduplicationMode::keep_first),
+                                   {"keep_last", DeduplicationMode::keep_last}}) {
+    const QueueOptions options{.deduplication_mode = mode};
+    stop_prefetching_consumer(service.create_queue(prefix + name + "_prefetched", options).value());
+    const Queue queue = service.create_queue(prefix + name, options).value();
+    resend_after_leases(queue);
+    send_duplicates(service, queue);
+  }
+}
+
+void print_rule_outcomes(QueueService& service, const std::string& prefix) {
+  print_listing(service, prefix);
+  for (const QueueDescription& one : service.list_queues({.prefix = prefix}).value()) {
+    const ListPage page = service.open_queue(one.name).value().list().value();
+    for (const MessageSummary& message : page.messages) {
+      if (message.status != MessageStatus::delayed) continue;
+      const auto wait = std::chrono::round<std::chrono::days>(message.due_at.value() - message.sent_at);
+      fmt::print("'{}' in {} is due on day {}\n", message.body, one.name, wait.count());
+    }
+  }
+}
+
+}  // namespace compatibility
