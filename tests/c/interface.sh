@@ -3,7 +3,7 @@
 #   exports LIBRARY          it exports the functions of peerq.h and nothing else, under its soname
 #   header CC CXX            the header is C99 and C++, has the library's error codes, and is fully tested
 #   abi LIBRARY              abidiff finds no incompatible change from peerq_c.abi
-#   update-abi               rewrites peerq_c.abi, after functions were added
+#   update-abi               rewrites peerq_c.abi, after functions were added; refuses any other change
 #   valgrind PROGRAM CASE... no invalid access and no leak
 #   ruby LIBRARY             ruby-ffi sends and receives
 #   koffi LIBRARY DIRECTORY  so does Node.js with koffi, which is installed in DIRECTORY
@@ -12,6 +12,7 @@ here=$(cd "$(dirname "$0")" && pwd)
 source_dir=$here/../..
 header=$source_dir/include/peerq.h
 soname=libpeerq_c.so.1
+compare="abidiff --no-added-syms --no-architecture"
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
@@ -65,7 +66,6 @@ build_typed_library() {
 
 abi() {
   build_typed_library
-  compare="abidiff --no-added-syms --no-architecture"
   $compare "$here/peerq_c.abi" "$work/$soname"
   strip --strip-debug -o "$work/real.so" "$1"
   printf '[suppress_variable]\nsymbol_name_regexp = ^value_of_\n' >"$work/constants"
@@ -96,6 +96,7 @@ case $step in
   header) check_header "$@" ;;
   update-abi)
     build_typed_library
+    $compare "$here/peerq_c.abi" "$work/$soname" || fail "peerq_c.abi pins the releases, and may only grow"
     abidw --no-architecture --no-corpus-path --no-comp-dir-path --no-show-locs --no-elf-needed \
       --no-parameter-names --out-file "$here/peerq_c.abi" "$work/$soname"
     ;;

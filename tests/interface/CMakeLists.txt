@@ -2,7 +2,7 @@
 # Python signatures. The files in pins/ are generated once for each release (docs/internals/testing.md).
 
 set(here "${CMAKE_CURRENT_SOURCE_DIR}")
-set(releases a7d0634)
+set(releases a7d0634 2178c950)
 
 foreach(release IN LISTS releases)
   set(pins "${here}/pins/${release}")
@@ -10,12 +10,7 @@ foreach(release IN LISTS releases)
     COMMAND "${CMAKE_CXX_COMPILER}" -std=c++20 -fsyntax-only -Werror=narrowing -Wno-invalid-offsetof
       "-I${PROJECT_SOURCE_DIR}/include" -include "${here}/forms.inc" -include "${pins}.inc"
       -x c++ "${here}/restored_forms.inc")
-  if(PEERQ_BUILD_TOOLS)
-    set(name "interface: the tool has the JSON keys of ${release}")
-    add_test(NAME "${name}"
-      COMMAND python3 -B "${here}/json_pins.py" $<TARGET_FILE:peerq_peerq> "${pins}_json.txt")
-    set_tests_properties("${name}" PROPERTIES LABELS tool TIMEOUT 300)
-  endif()
+  list(APPEND json_pins "${pins}_json.txt")
   if(PEERQ_WITH_C)
     set(name "interface: the Python package has the signatures of ${release}")
     add_test(NAME "${name}" COMMAND python3 -B "${here}/python_pins.py" "${pins}_python.txt")
@@ -28,6 +23,10 @@ add_test(NAME "interface: the error for a wrong handler is short and names the a
   COMMAND python3 -B "${here}/wrong_handlers.py" "${CMAKE_CXX_COMPILER}" "${PROJECT_SOURCE_DIR}/include")
 
 if(PEERQ_BUILD_TOOLS)
+  set(name "interface: the tool has the JSON keys of every release")
+  add_test(NAME "${name}" COMMAND python3 -B "${here}/json_pins.py" $<TARGET_FILE:peerq_peerq> ${json_pins})
+  set_tests_properties("${name}" PROPERTIES LABELS tool TIMEOUT 300)
+
   find_package(CLI11 REQUIRED CONFIG)
   set(name "interface: the tool's JSON, export and help for queue options are unchanged")
   add_test(NAME "${name}" COMMAND python3 -B "${here}/queue_option_output.py" $<TARGET_FILE:peerq_peerq>

@@ -24,7 +24,7 @@ SKIPPED_HEADERS = {"parameters.hpp", "tool_support.hpp", "plant.hpp", "asio.hpp"
                    "enum_words.hpp", "queue_counters.hpp", "queue_option_table.hpp", "option_error.hpp",
                    "cluster_details.hpp", "message_display.hpp", "declaration_support.hpp"}
 # A program fills these structs, so they may get more fields at their end. It may bind any other struct.
-OPTION_STRUCT = re.compile(r"Options$|Declaration$|^(Credentials|UserChanges|SimLinks)$")
+OPTION_STRUCT = re.compile(r"Options$|Declaration$|Filter$|^(Credentials|UserChanges|SimLinks)$")
 # The class templates that are pinned, with their arguments.
 INSTANCES = {"Result": {"T": "int"}, "TypedDelivery": {"T": "int"},
              "TypedQueue": {"T": "int", "Codec": "IntCodec"}}

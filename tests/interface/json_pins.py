@@ -26,6 +26,7 @@ Rows = list[dict[str, Any]]
 def key_paths(value: object, path: str = "") -> Iterator[str]:
     if isinstance(value, dict):
         for key, inner in value.items():
+            key = "ID" if key.isdigit() else key
             yield f"{path}.{key}"
             yield from key_paths(inner, f"{path}.{key}")
     elif isinstance(value, list):
@@ -130,6 +131,33 @@ def use_messages(tool: Tool) -> None:
     tool("bench -n 10")
 
 
+def use_topics(tool: Tool) -> None:
+    for command in ("topic create news", "topic create gone", "topic delete gone",
+                    "topic subscribe news latest --subject page. --deduplication-mode keep_last",
+                    "topic subscribe news former", "topic unsubscribe news former",
+                    "publish news body --subject page.home --deduplication-id home", "topic list",
+                    "topic show news", "queue show latest", "peek latest", "export"):
+        tool(command)
+    message = tool("receive latest --keep --wait 100s")[0]
+    tool("fail latest {}", message["receipt"])
+    tool("cancel latest {} --running", message["id"])
+
+
+def use_dead_letters(tool: Tool) -> None:
+    for verb in ("reasons", "list", "retry", "delete"):
+        tool("send jobs body")
+        tool("reject jobs {} --reason why", tool("receive jobs --keep --wait 100s")[0]["receipt"])
+        if verb in ("retry", "delete"):
+            tool(f"dead-letter {verb} failed --reason why --dry-run")
+        tool(f"--yes dead-letter {verb} failed --reason why")
+
+
+def use_bridge(tool: Tool) -> None:
+    tool("send former body")
+    tool("bridge former --to {} --to-queue jobs --until-empty", address("a"))
+    tool("bridge --status")
+
+
 def use_users(tool: Tool) -> None:
     Path("password").touch(mode=0o600)
     Path("password").write_text("a long password\n")
@@ -167,6 +195,9 @@ def tool_facts(program: Path) -> set[str]:
             use_members(tool)
             use_queues(tool)
             use_messages(tool)
+            use_topics(tool)
+            use_dead_letters(tool)
+            use_bridge(tool)
             use_users(tool)
             tool("cluster shards")
             tool("cluster status")
