@@ -141,13 +141,15 @@ TEST_CASE("a batch of deletes takes 16 bytes a receipt") {
 
 TEST_CASE("an entry of a newer version is refused before anything else in it is looked at") {
   auto decoder = test::codec().make_decoder();
-  for (const std::uint16_t version : {9, 10, 0xffff}) {
+  constexpr std::uint16_t next_version = engine::entry_version + 1;
+  for (const std::uint16_t version : {next_version, std::uint16_t{next_version + 1}, std::uint16_t{0xffff}}) {
     CHECK(decoder->decode(entry_of_version(version)).error() == errc::version_mismatch);
   }
-  const auto newer = entry_of_version(9);
+  const auto newer = entry_of_version(next_version);
   auto* pointer = const_cast<std::byte*>(newer.bytes().data()) + 8 + 4 * 8;
   std::memset(pointer, 0x77, 8);
   CHECK(decoder->decode(newer).error() == errc::version_mismatch);
+  CHECK(decoder->decode(entry_of_version(engine::entry_version)).has_value());
   CHECK(decoder->decode(entry_of_version(4)).has_value());
   CHECK(decoder->decode(entry_of_version(3)).has_value());
   CHECK(decoder->decode(entry_of_version(2)).has_value());
