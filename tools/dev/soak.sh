@@ -1,7 +1,7 @@
 # ./run soak; sourced by run. Programs and how much of each is done: tests/soak/programs.txt.
 
 soak_table=$root/tests/soak/programs.txt
-released_commits="fba3c0e c47ddd2 a7d0634"
+released_commits="fba3c0e c47ddd2 a7d0634 2178c950"
 
 soak_names() { sed -n 's/^\([a-z]*\) *|.*/\1/p' "$soak_table"; }
 
@@ -47,7 +47,7 @@ run_soak() {
         shift
         ;;
       --cycles | --images | --steps | --runs | --seeds | --spread-seeds | --seed | \
-        --deployment-seeds | --topic-seeds | --gib | --minutes | --peers | --messages | --backlog)
+        --deployment-seeds | --topic-seeds | --gib | --minutes | --peers | --messages | --backlog | --oldest)
         case ${2:-} in '' | *[!0-9.]*) wrong_usage "$1 needs a number" ;; esac
         options="$options $1 $2"
         shift

@@ -4,8 +4,8 @@
 
 #include <fmt/format.h>
 
+#include <array>
 #include <filesystem>
-#include <fstream>
 #include <stdexcept>
 #include <vector>
 
@@ -51,17 +51,7 @@ void run_tours(const std::string& directory, const Version& released, const Vers
   }
 }
 
-/// Runs a command of the tool, which must exit with 1 and report this error.
-void expect_refusal(const Stage& stage, const std::string& name, std::vector<std::string> words, errc error) {
-  Child command(stage.directory(), name, std::move(words));
-  wait_until("the command ends", [&] { return command.ended().has_value(); });
-  std::string output;
-  std::getline(std::ifstream(command.log()), output, '\0');
-  if (command.ended()->status != 1 || output.find(name_of(error)) == std::string::npos)
-    throw std::runtime_error(fmt::format("{} did not fail with {}: {}", name, name_of(error), output));
-}
-
-/// A released server cannot apply a filter. It must not act without it, and a redrive must still work.
+/// A released server either applies a filter or does not act at all, and a redrive must still work.
 void run_dead_letter_trial(const std::string& directory, const Version& released, const Version& current) {
   const Stage stage(fmt::format("{}/dead_{}", directory, released.name));
   Child serving(stage.directory(), "server",
@@ -77,12 +67,16 @@ void run_dead_letter_trial(const std::string& directory, const Version& released
   const Queue failed = client.open_queue("failed").value();
   wait_until("both are dead letters", [&] { return failed.statistics().value().ready == 2; });
   for (const char* verb : {"reasons", "list", "retry", "delete"}) {
-    expect_refusal(stage, verb,
-                   {current.tool, "-s", address, "--yes", "dead-letter", verb, "failed", "--reason=declined"},
-                   errc::not_supported);
+    std::vector<std::string> command{current.tool, "-s", address, "--yes"};
+    command.insert(command.end(), {"dead-letter", verb, "failed", "--reason=declined"});
+    if (released.has_topics()) {
+      Child(stage.directory(), verb, command).finish();
+    } else {
+      expect_refusal(stage, verb, command, errc::not_supported);
+    }
   }
-  if (failed.statistics().value().ready != 2)
-    throw std::runtime_error("a refused command removed a dead letter");
+  if (failed.statistics().value().ready != (released.has_topics() ? 1U : 2U))
+    throw std::runtime_error("the commands left the wrong number of dead letters in " + released.name);
   Child(stage.directory(), "redrive", {current.tool, "-s", address, "redrive", "failed"}).finish();
   wait_until("both are redriven", [&] { return orders.statistics().value().ready == 2; });
   client.close().value();
@@ -107,13 +101,13 @@ void run_lock_trial(const std::string& directory, const Version& released, const
   auto client = Client::open({.data_dir = stage.directory() + "/data"}).value();
   if (client.list_users().value().size() != 1) throw std::runtime_error("the release's user is missing");
   // The first release cannot read the upgraded directory, and says so before it tries the lock.
-  if (!released.is_first_release) expect_locked(stage, released);
+  if (!released.is_first_release()) expect_locked(stage, released);
   client.close().value();
 }
 
 /// The tool of one version uses a directory that the other hosts, and hosts it when that one has left.
 void run_sharing_trial(const std::string& directory, const Version& host, const Version& guest) {
-  const Stage stage(fmt::format("{}/shared_by_{}", directory, host.name));
+  const Stage stage(fmt::format("{}/{}_hosts_{}", directory, host.name, guest.name));
   Child serving(stage.directory(), "server",
                 stage.serve_command(host, "data", "tcp://127.0.0.1:" + test::free_port()));
   stage.add_admin("data");
@@ -127,24 +121,47 @@ void run_sharing_trial(const std::string& directory, const Version& host, const 
 }
 
 void run_directory_trials(const std::string& directory, const Version& released, const Version& current) {
-  if (released.name != "a7d0634") return run_lock_trial(directory, released, current);
+  if (!released.shares_directories()) return run_lock_trial(directory, released, current);
   run_sharing_trial(directory, released, current);
   run_sharing_trial(directory, current, released);
 }
 
-/// The programs that tests/compatibility/build_release.sh has built in `directory`/`commit`.
-Version released_version(const std::string& directory, const std::string& commit, bool is_first_release) {
-  const std::string programs =
-      (std::filesystem::absolute(directory) / commit / "build/release/bin/").string();
-  return {commit, programs + "peerq", programs + "example_compatibility", is_first_release};
+constexpr std::array released_commits{"fba3c0e", "c47ddd2", "a7d0634", "2178c950"};
+
+/// The programs that tests/compatibility/build_release.sh has built below `directory`, from the release with
+/// the number `oldest` on.
+std::vector<Version> released_versions(const std::string& directory, std::size_t oldest) {
+  std::vector<Version> versions;
+  for (std::size_t number = oldest; number <= released_commits.size(); ++number) {
+    const std::string commit = released_commits.at(number - 1);
+    const std::string programs =
+        (std::filesystem::absolute(directory) / commit / "build/release/bin/").string();
+    versions.push_back({commit, programs + "peerq", programs + "example_compatibility", number});
+  }
+  return versions;
+}
+
+/// Any release but the first. The clients of the second do not know that a queue can be spread.
+const Version& release_to_grow(const std::vector<Version>& releases, std::uint64_t seed) {
+  const std::size_t skipped = releases.front().is_first_release() ? 1 : 0;
+  return releases.at(skipped + seed % (releases.size() - skipped));
 }
 
 std::string words_of(const Counts& counts) {
   return fmt::format(
-      "upgraded_peers {} snapshots {} released_aborts {} calls {} repeated {} longest_send_ms {} "
-      "failed {} lost {} duplicates {} reordered {}",
-      counts.upgraded_peers, counts.snapshots, counts.released_aborts.load(), counts.calls, counts.repeated,
-      counts.longest_send_ms, counts.failed, counts.lost, counts.duplicates, counts.reordered);
+      "upgraded_peers {} snapshots {} digest_checks {} released_aborts {} calls {} repeated {} "
+      "longest_send_ms {} failed {} lost {} duplicates {} reordered {}",
+      counts.upgraded_peers, counts.snapshots, counts.digest_checks, counts.released_aborts.load(),
+      counts.calls, counts.repeated, counts.longest_send_ms, counts.failed, counts.lost, counts.duplicates,
+      counts.reordered);
+}
+
+/// Returns the number of violations, 0 or 1.
+std::uint64_t report_slow_send(const crash::SoakProgram& program, const Counts& counts) {
+  if (counts.longest_send_ms <= spreading_send_ms_max) return 0;
+  program.say(fmt::format("upgrade: violation: a send took {} ms after spread_queue, and the limit is {} ms",
+                          counts.longest_send_ms, spreading_send_ms_max));
+  return 1;
 }
 
 int run(int count, char** arguments) {
@@ -153,6 +170,7 @@ int run(int count, char** arguments) {
   std::uint64_t cycles = 1;
   std::uint64_t runs = 1;
   std::uint64_t backlog = 1'000'000;
+  std::size_t oldest = 1;
   std::string release_dir;
   program.options().add_option("--cycles", cycles,
                                "how many clusters of each release are upgraded; 0 also skips the tours");
@@ -164,14 +182,15 @@ int run(int count, char** arguments) {
       ->envname("PEERQ_RELEASED")
       ->required()
       ->check(CLI::ExistingDirectory);
+  program.options()
+      .add_option("--oldest", oldest, "leave out the releases before this one; 1 is the first")
+      ->check(CLI::Range(std::size_t{1}, released_commits.size()));
   if (const int status = program.parse(count, arguments); status != crash::go_on) return status;
-  const std::vector<Version> releases{released_version(release_dir, "fba3c0e", true),
-                                      released_version(release_dir, "c47ddd2", false),
-                                      released_version(release_dir, "a7d0634", false)};
+  const std::vector<Version> releases = released_versions(release_dir, oldest);
   const Version current{.name = "current",
                         .tool = test::program_dir() + "peerq",
                         .client = test::program_dir() + "compatibility",
-                        .has_topics = true};
+                        .number = released_commits.size() + 1};
 
   crash::ScratchDirectory scratch("upgrade", crash::ScratchDirectory::Where::disk);
   Counts counts;
@@ -180,8 +199,9 @@ int run(int count, char** arguments) {
   std::uint64_t grown = 0;
   std::uint64_t violations = 0;
   try {
-    run_bridge_trial(Stage(scratch.path() + "/bridge"), releases.at(2), current);
     for (const Version& released : releases) {
+      if (released.number >= 3)
+        run_bridge_trial(Stage(scratch.path() + "/bridge_" + released.name), released, current);
       run_dead_letter_trial(scratch.path(), released, current);
       if (cycles == 0) continue;
       run_tours(scratch.path(), released, current, tours);
@@ -199,10 +219,9 @@ int run(int count, char** arguments) {
     }
     for (; grown < runs && violations == 0; ++grown) {
       const Stage stage(scratch.path() + "/growth");
-      // The clients of the second release do not know that a queue can be spread, and those of the third do.
-      const Version& released = releases.at(1 + (program.seed() + grown) % 2);
+      const Version& released = release_to_grow(releases, program.seed() + grown);
       run_growth_trial(stage, {released, current, backlog}, program, counts);
-      violations = counts.violations() + (counts.longest_send_ms > spreading_send_ms_max ? 1 : 0);
+      violations = counts.violations() + report_slow_send(program, counts);
       if (violations == 0) std::filesystem::remove_all(stage.directory());
     }
   } catch (const std::exception& error) {

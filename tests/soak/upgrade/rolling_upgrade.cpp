@@ -16,6 +16,7 @@
 #include <thread>
 
 #include "harness/storage/rebuilt.hpp"
+#include "rule_trial.hpp"
 #include "spread_queue.hpp"
 #include "storage/inspect/inspected_store.hpp"
 #include "supervised_peer.hpp"
@@ -106,6 +107,8 @@ class Cluster {
         return one.applied && one.digest && one.applied == peers.front().applied;
       });
     });
+    if (peers.size() != peer_count || peers.front().digest->find_first_not_of('0') == std::string::npos)
+      throw std::runtime_error("the cluster does not report a digest for each peer");
     for (const PeerStatus& one : peers) {
       if (one.digest != peers.front().digest || one.stage != PeerStage::member)
         throw std::runtime_error(
@@ -116,6 +119,7 @@ class Cluster {
       if (test::has_rebuilt_a_shard(directory_of(peer)))
         throw std::runtime_error(name_of_peer(peer) + " had to be rebuilt");
     }
+    ++counts_.digest_checks;
   }
 
   void stop_and_check_files() {
@@ -135,7 +139,7 @@ class Cluster {
     command.insert(command.end(), {"--peer", fmt::to_string(fmt::join(addresses_, ",")), "--cluster-key-file",
                                    "cluster.key"});
     processes_.at(peer).emplace(stage_.directory(), name_of_peer(peer), std::move(command),
-                                version.is_first_release ? &counts_.released_aborts : nullptr);
+                                version.is_first_release() ? &counts_.released_aborts : nullptr);
   }
 
   PeerStatus status_of(std::size_t peer) {
@@ -166,14 +170,15 @@ void add_summary(const std::string& output, Counts& counts) {
 
 /// Lets each peer lead under load, and then compares the peers while the clients are frozen. `oldest` is the
 /// oldest version in the cluster.
-void exercise(Cluster& cluster, const std::list<Child>& clients, const Version& oldest) {
+void exercise(Cluster& cluster, RuleTrial& rules, const std::list<Child>& clients, const Version& oldest) {
   for (std::size_t peer = 0; peer < peer_count; ++peer) {
     cluster.lead_with(peer);
-    for (std::size_t asked = 0; oldest.is_first_release && asked < peer_count; ++asked)
+    for (std::size_t asked = 0; oldest.is_first_release() && asked < peer_count; ++asked)
       check_that_spread_is_refused(cluster.connect(asked));
-    for (std::size_t asked = 0; !oldest.has_topics && asked < peer_count; ++asked)
+    for (std::size_t asked = 0; !oldest.has_topics() && asked < peer_count; ++asked)
       check_that_topics_are_refused(cluster.connect(asked));
     std::this_thread::sleep_for(time_per_leader);
+    rules.check(oldest);
   }
   for (const Child& client : clients) client.signal(SIGSTOP);
   cluster.check_that_peers_agree();
@@ -199,28 +204,30 @@ void run_rolling_upgrade(const Stage& stage, const Version& released, const Vers
   const auto [first, second, third] = order;
 
   Cluster cluster(stage, released, counts);
+  RuleTrial rules(stage, released, current, cluster.addresses());
   std::list<Child> clients;
   for (const Version* version : {&released, &current}) {
     std::vector<std::string> command{version->client, "load", version->name + "."};
     command.insert(command.end(), cluster.addresses().begin(), cluster.addresses().end());
     clients.emplace_back(stage.directory(), version->name + "_client", std::move(command));
   }
-  exercise(cluster, clients, released);
+  exercise(cluster, rules, clients, released);
   // If the release has spread queues, one holds messages during each step. They are checked through `peer`.
-  const bool has_spread_queue = !released.is_first_release;
+  const bool has_spread_queue = !released.is_first_release();
   const auto renew_spread_queue = [&](std::size_t peer) {
     if (!has_spread_queue) return;
     check_spread_queue(cluster.connect(peer));
     fill_spread_queue(cluster.connect(peer));
   };
   if (has_spread_queue) fill_spread_queue(cluster.connect(first));
+  if (released.has_topics()) fill_topic(cluster.connect(first));
 
   // The first peer is upgraded with a snapshot of the release, and then sends one to a peer of the release.
   restart_behind(cluster, first, current, third);
   ++counts.upgraded_peers;
   restart_behind(cluster, second, released, first);
   counts.snapshots += 2;
-  exercise(cluster, clients, released);
+  exercise(cluster, rules, clients, released);
   for (const std::size_t peer : order) renew_spread_queue(peer);
 
   // The others are taken down while they lead.
@@ -228,15 +235,15 @@ void run_rolling_upgrade(const Stage& stage, const Version& released, const Vers
     cluster.lead_with(peer);
     cluster.take_down(peer);
     if (!has_spread_queue) check_that_spread_is_refused(cluster.connect(first));
-    check_that_topics_are_refused(cluster.connect(first));
+    if (!released.has_topics()) check_that_topics_are_refused(cluster.connect(first));
     cluster.bring_up(peer, current);
     ++counts.upgraded_peers;
-    exercise(cluster, clients, peer == third ? current : released);
+    exercise(cluster, rules, clients, peer == third ? current : released);
     renew_spread_queue(peer);
   }
 
   // A spread queue and a topic work after the upgrade, and keep their messages through a rolling restart.
-  fill_topic(cluster.connect(first));
+  if (!released.has_topics()) fill_topic(cluster.connect(first));
   if (!has_spread_queue) fill_spread_queue(cluster.connect(first));
   for (const std::size_t peer : order) {
     cluster.take_down(peer);

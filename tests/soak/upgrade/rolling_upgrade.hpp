@@ -13,6 +13,8 @@ struct Counts {
   std::uint64_t upgraded_peers = 0;
   /// Installed from a leader of the other version.
   std::uint64_t snapshots = 0;
+  /// How often all three peers were found to have the same state digest at the same entry.
+  std::uint64_t digest_checks = 0;
   /// Restarts of peers of the first release after its known abort (`SupervisedPeer`).
   std::atomic<std::uint64_t> released_aborts = 0;
   std::uint64_t calls = 0;

@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <filesystem>
+#include <fstream>
 #include <stdexcept>
 #include <thread>
 #include <utility>
@@ -65,6 +66,15 @@ Result<Client> Stage::connect_as_admin(const std::vector<std::string>& addresses
 void expect_error(const char* call, const Error& error, errc expected) {
   if (error == expected) return;
   throw std::runtime_error(fmt::format("{} got {} instead of {}", call, error.text(), name_of(expected)));
+}
+
+void expect_refusal(const Stage& stage, const std::string& name, std::vector<std::string> words, errc error) {
+  Child command(stage.directory(), name, std::move(words));
+  wait_until("the command ends", [&] { return command.ended().has_value(); });
+  std::string output;
+  std::getline(std::ifstream(command.log()), output, '\0');
+  if (command.ended()->status != 1 || output.find(name_of(error)) == std::string::npos)
+    throw std::runtime_error(fmt::format("{} did not fail with {}: {}", name, name_of(error), output));
 }
 
 void wait_until(const std::string& what, const std::function<bool()>& condition, std::chrono::minutes limit) {

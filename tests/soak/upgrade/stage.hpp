@@ -2,6 +2,7 @@
 // Servers and clients of two versions, as processes that share a working directory.
 
 #include <chrono>
+#include <cstddef>
 #include <functional>
 #include <string>
 #include <vector>
@@ -18,10 +19,15 @@ struct Version {
   std::string tool;
   /// tests/compatibility/program.
   std::string client;
+  /// Its place in the order of the releases, from 1. This version comes last.
+  std::size_t number = 0;
+
   /// It has no spread queues, and has a known abort (`SupervisedPeer`).
-  bool is_first_release = false;
-  /// It has topics, deduplication modes and `cancel_running`.
-  bool has_topics = false;
+  bool is_first_release() const noexcept { return number == 1; }
+  /// Several of its processes can open one directory.
+  bool shares_directories() const noexcept { return number >= 3; }
+  /// It has topics, deduplication modes, `cancel_running` and the search of dead letters.
+  bool has_topics() const noexcept { return number >= 4; }
 };
 
 using test::Child;
@@ -51,6 +57,8 @@ class Stage {
 
 /// Throws unless the call has failed as expected.
 void expect_error(const char* call, const Error& error, errc expected);
+/// Runs a command of the tool, which must exit with 1 and report this error.
+void expect_refusal(const Stage& stage, const std::string& name, std::vector<std::string> words, errc error);
 
 /// Polls `condition`; throws after `limit`.
 void wait_until(const std::string& what, const std::function<bool()>& condition,
