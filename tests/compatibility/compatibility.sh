@@ -64,7 +64,8 @@ elif [ "$name" = c ]; then
   ./program $c_cases
 elif [ "$name" = python ]; then
   # The release's tests and the programs of its manual, on the current package.
-  ln -s "$here/../../lib/bindings" lib
+  mkdir lib
+  ln -s "$here/../../lib/bindings" "$here/../../lib/bindings/python" lib # 0.2.0 had it in lib/python
   cp "$here/../../include/peerq.h" include
   for script in $python_tests; do
     PEERQ_LIBRARY=$1 PEERQ_TEST_TOOL=$2 python3 -B tests/python/test_$script.py
