@@ -17,7 +17,9 @@
 #include "peerq/node.hpp"
 #include "peerq/tool_support.hpp"
 #include "runtime/system_clock.hpp"
+#include "shard/time/clock_keeper.hpp"
 #include "storage/backup/backup_directory.hpp"
+#include "storage/clock_file.hpp"
 #include "storage/disk/files.hpp"
 #include "storage/salvage/salvage_directory.hpp"
 #include "wire/codec.hpp"
@@ -75,12 +77,25 @@ bool refuses_one_item(const Error& error) {
 /// Sends the messages as they come, and applies the settings in `finish`.
 class SalvageLoader final : public storage::SalvageSink {
  public:
-  /// `look` gets the bytes of the messages so far.
-  SalvageLoader(Node& node, bool keeps_expired, port::Look look)
-      : node_(node), keeps_expired_(keeps_expired), look_(std::move(look)) {}
+  /// `source` is the corrupt directory. `look` gets the bytes of the messages so far.
+  SalvageLoader(std::string source, Node& node, bool keeps_expired, port::Look look)
+      : source_(std::move(source)), node_(node), keeps_expired_(keeps_expired), look_(std::move(look)) {}
 
   bool needs_contents() const noexcept override { return true; }
   WallTime now() const override { return runtime::make_system_clock()->wall(); }
+
+  Milliseconds downtime(ShardId shard, Stamps newest) override {
+    const port::Boot boot = storage::read_boot();
+    const auto clock = runtime::make_system_clock();
+    const port::ClockRecord clocks{.machine = boot.machine,
+                                   .boot = boot.id,
+                                   .uptime = std::chrono::floor<Microseconds>(clock->steady() - boot.began),
+                                   .stamps = {},
+                                   .clock = clock->wall(),
+                                   .term = {}};
+    const auto record = storage::open_clock_file(source_, boot)->read(shard);
+    return std::chrono::floor<Milliseconds>(node::downtime_since(newest, record, clocks).elapsed);
+  }
 
   /// The options of a part have only its share of the limits, so they never replace the catalog's.
   void add_queue(const engine::QueueConfig& config) override {
@@ -359,6 +374,7 @@ class SalvageLoader final : public storage::SalvageSink {
     return {};
   }
 
+  const std::string source_;
   Node& node_;
   const bool keeps_expired_;
   port::Look look_;
@@ -386,7 +402,7 @@ Result<SalvageSummary> load_salvaged(const std::string& from, const std::string&
   if (!node) return std::move(node).error();
   auto report = detail::progress_hook(options.progress, options.stop);
   std::uint64_t size = 0;
-  SalvageLoader loader(*node, options.keep_expired, [&](std::uint64_t done, std::uint64_t) {
+  SalvageLoader loader(from, *node, options.keep_expired, [&](std::uint64_t done, std::uint64_t) {
     return report(size + std::min(done, size), 2 * size);
   });
   const auto read = storage::salvage_directory(from, *wire::make_codec()->make_decoder(), loader,

@@ -274,6 +274,8 @@ TEST_CASE("salvage: it takes a step of the clock from an entry that cannot be ap
   const auto now = std::chrono::floor<Milliseconds>(std::chrono::system_clock::now());
   const std::string running = rig.temporary.inside("running");
   testkit::Simulation simulation;
+  // The clock is corrected forward, or back.
+  if (GENERATE(false, true)) simulation.clock()->jump_wall(now.time_since_epoch());
   Node before = open_in_virtual_time(simulation, {.directory = running}).value();
   const Queue queue = before.create_queue("jobs", {.retention = 48h}).value();
   queue.send(job_body(0)).value();

@@ -34,9 +34,12 @@ bool lacks_meta_page(const DamagedFile& damaged) { return damaged.file && !damag
 /// Loads the root of a directory, or one replica, and passes on its queues and users.
 class StoreSalvage {
  public:
-  /// `folder` is empty for the root, and else the replica's with a slash.
-  StoreSalvage(std::string folder, port::EntryDecoder& decoder, SalvageSink& sink)
-      : folder_(std::move(folder)), decoder_(decoder), sink_(sink) {}
+  /// `replica` is none for the root.
+  StoreSalvage(std::optional<port::ReplicaName> replica, port::EntryDecoder& decoder, SalvageSink& sink)
+      : replica_(replica),
+        folder_(replica ? replica_path(*replica) + '/' : ""),
+        decoder_(decoder),
+        sink_(sink) {}
 
   Result<void> load(const std::string& directory, const InspectedStore& inspected) {
     try {
@@ -199,10 +202,13 @@ class StoreSalvage {
         if (!entry) return entry.error();
         salvaged.add_unapplied(*entry);
       }
+      salvaged.compare_with_clock(replica_ ? replica_->shard : shard);
       return {};
     }
   }
 
+  const std::optional<port::ReplicaName> replica_;
+  /// Empty for the root, and else the replica's folder with a slash.
   const std::string folder_;
   port::EntryDecoder& decoder_;
   SalvageSink& sink_;
@@ -278,12 +284,12 @@ Result<void> salvage_directory(const std::string& directory, port::EntryDecoder&
                   names_file ? damage.what : fmt::format("{}{}: {}", damage.file, place, damage.what));
   }
   std::deque<StoreSalvage> stores;
-  StoreSalvage& root = stores.emplace_back("", decoder, sink);
+  StoreSalvage& root = stores.emplace_back(std::nullopt, decoder, sink);
   if (auto loaded = root.load(directory, found->root); !loaded) return loaded;
   const auto replicas = most_advanced_replicas(*found);
   for (const auto& [shard, replica] : replicas) {
     if (auto checked = check_links(directory + '/' + replica_path(replica->name)); !checked) return checked;
-    StoreSalvage& store = stores.emplace_back(replica_path(replica->name) + '/', decoder, sink);
+    StoreSalvage& store = stores.emplace_back(replica->name, decoder, sink);
     if (auto loaded = store.load(directory, replica->store); !loaded) return loaded;
   }
   if (auto saved = save_messages_by_part(stores); !saved) return saved;

@@ -59,6 +59,9 @@ class SalvageSink {
   virtual bool needs_contents() const noexcept = 0;
   /// Reads the clock to which the times of messages are converted.
   virtual WallTime now() const = 0;
+  /// The time that is known to have passed since `newest`, the shard's newest stamps, whatever the clock
+  /// says.
+  virtual Milliseconds downtime(ShardId /*shard*/, Stamps /*newest*/) { return {}; }
   /// A queue or a topic. It may come in several versions, the catalog's first. All come before the messages.
   virtual void add_queue(const engine::QueueConfig& config) = 0;
   virtual void add_user(engine::UserInfo user) = 0;

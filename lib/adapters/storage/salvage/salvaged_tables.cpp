@@ -26,7 +26,7 @@ void step_past(engine::ScheduleKey& key) { key.name.push_back('\0'); }
 
 SalvagedMessage message_by_clock(SalvagedMessage message, Milliseconds lag) {
   const auto add_lag = [lag](WallTime& time) {
-    if (time != WallTime()) time = time + lag;
+    if (time != WallTime()) time = std::max(time + lag, WallTime{1});
   };
   add_lag(message.due);
   add_lag(message.expires);
@@ -65,22 +65,23 @@ void SalvagedTables::save_queues() {
 }
 
 void SalvagedTables::read_clock_state() {
+  newest_ = tables_.find<engine::ShardRow>({}).value_or(engine::ShardRow()).stamps;
   const auto epoch = tables_.find<engine::EpochRow>({});
   if (!epoch) return;
+  stored_lag_ = epoch->clock.lag;
   periods_ = epoch->clock.periods;
-  WallTime newest = tables_.find<engine::ShardRow>({}).value_or(engine::ShardRow()).stamps.wall;
-  if (!periods_.empty()) newest = std::max(newest, periods_.back().end);
-  set_lag(epoch->clock.lag, newest);
+  if (!periods_.empty()) newest_.wall = std::max(newest_.wall, periods_.back().end);
 }
 
-/// A clock that is now far behind the stamp `newest` has been corrected, which takes back the unconfirmed
-/// lag.
-void SalvagedTables::set_lag(engine::ClockLag stored, WallTime newest) {
-  lag_ = Milliseconds(stored.total_ms);
-  const Milliseconds confirmed(stored.confirmed_ms);
-  const Milliseconds left = sink_.now() - newest;
-  if (lag_ - left > limits::clock_suspect_jump && confirmed - left <= limits::clock_suspect_jump)
-    lag_ = std::max(left, confirmed);
+/// A clock that is now far behind the shard's time has been corrected. As in a node that opens the directory,
+/// that takes back the unconfirmed lag (S64). If the clock is far behind even then, timers keep the time that
+/// they have left (S4).
+void SalvagedTables::compare_with_clock(ShardId id) {
+  lag_ = Milliseconds(stored_lag_.total_ms);
+  const Milliseconds left = sink_.now() - (newest_.wall + sink_.downtime(id, newest_));
+  if (lag_ - left <= limits::clock_suspect_jump) return;
+  const Milliseconds confirmed(stored_lag_.confirmed_ms);
+  lag_ = confirmed - left > limits::clock_suspect_jump ? left : std::max(left, confirmed);
 }
 
 /// A restore confirms every step, so a message keeps only the lag under which it arrived.
@@ -255,6 +256,7 @@ void SalvagedTables::save_payloads_without_row() {
 
 void SalvagedTables::add_unapplied(const engine::EntryView& entry) {
   const WallTime now = entry.header.stamps.wall;
+  if (now >= newest_.wall) newest_ = entry.header.stamps;
   for (const engine::Command& command : entry.commands) {
     if (const auto* configure = std::get_if<engine::Configure>(&command.body)) {
       if (!configure->removed) add_queue(configure->config);
@@ -265,7 +267,7 @@ void SalvagedTables::add_unapplied(const engine::EntryView& entry) {
     } else if (const auto* arrive = std::get_if<engine::Arrive>(&command.body)) {
       add_arrived(*arrive);
     } else if (const auto* step = std::get_if<engine::SetClockLag>(&command.body)) {
-      set_lag(step->lag, now);
+      stored_lag_ = step->lag;
     } else if (const auto* schedule = std::get_if<engine::PutSchedule>(&command.body)) {
       sink_.add_loss(schedule->queue, {},
                      fmt::format("the last change of schedule {} is lost", schedule->name));

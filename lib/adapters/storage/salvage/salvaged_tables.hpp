@@ -27,6 +27,9 @@ class SalvagedTables {
   /// Takes the queues and messages of an entry that cannot be applied, because something before it is lost.
   /// Its deletes are ignored: they name messages by numbers that depend on the lost part.
   void add_unapplied(const engine::EntryView& entry);
+  /// Works out how the stored times differ from the clock. `id` is the shard's id in the node, which for a
+  /// spread shard is not the one in its store.
+  void compare_with_clock(ShardId id);
   /// Passes on the messages of the parts with this number. A queue that is not spread counts as part 0.
   Result<void> save_part(std::uint32_t part);
   /// Passes on the moving messages, the bodies without a row, the held groups and the schedules.
@@ -37,7 +40,6 @@ class SalvagedTables {
   void each(typename Row::Key from, const typename Row::Key& end, Visit visit) const;
   void find_queues_with_messages();
   void read_clock_state();
-  void set_lag(engine::ClockLag stored, WallTime newest);
   Milliseconds lag_after_restore(WallTime arrived) const;
   void add_queue(const engine::QueueConfig& config);
   void save_settings();
@@ -58,7 +60,11 @@ class SalvagedTables {
   SalvageSink& sink_;
   /// The first error of the sink. It ends all loops.
   Result<void> status_;
+  /// The newest of each in the tables and the unapplied entries.
+  Stamps newest_;
+  engine::ClockLag stored_lag_;
   /// By how much the stored times are behind the clock, and by how much they were before each step (S64).
+  /// `lag_` is negative if they are ahead (S4).
   Milliseconds lag_{0};
   std::vector<engine::LagPeriod> periods_;
   std::map<QueueId, QueueOptions> options_;

@@ -2,12 +2,15 @@
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 #include <chrono>
+#include <filesystem>
 #include <string>
 
 #include "harness/storage/scratch_directory.hpp"
 #include "harness/storage/virtual_time_node.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/salvage.hpp"
+#include "runtime/system_clock.hpp"
+#include "storage/clock_file.hpp"
 
 namespace peerq::test {
 namespace {
@@ -72,6 +75,39 @@ TEST_CASE("S64 a salvage leaves out a step that was corrected while the node was
   REQUIRE(messages.size() == 2);
   for (const auto& message : messages)
     CHECK(std::chrono::abs(message.due_at.value() - (std::chrono::system_clock::now() + 1h)) < 10min);
+}
+
+/// The time from now until the first message of the directory is due.
+Milliseconds first_delay_in_directory(const std::string& directory) {
+  Node node = Node::open({.data_dir = directory}).value();
+  const auto due = node.open_queue("q").value().list().value().messages.at(0).due_at.value();
+  return std::chrono::floor<Milliseconds>(due - std::chrono::system_clock::now());
+}
+
+TEST_CASE("S4 a salvage keeps the delays of a directory that was created under a clock far ahead") {
+  const ScratchDirectory scratch;
+  const std::string directory = scratch.path() + "/data";
+  const auto last_lead = GENERATE(0h, 365 * 24h);  // corrected before the node closed, or after
+  send_around_clock_step(directory, 365 * 24h, last_lead);
+  if (GENERATE(false, true)) std::filesystem::remove_all(directory + "/log");
+  REQUIRE(salvage(directory, directory + "-salvaged"));
+  CHECK(std::chrono::abs(first_delay_in_directory(directory + "-salvaged") - 1h) < 10min);
+}
+
+TEST_CASE("S2 after a correction of the clock, a salvage counts the downtime as an open does") {
+  const ScratchDirectory scratch;
+  const std::string directory = scratch.path() + "/data";
+  const auto first_lead = GENERATE(0h, 365 * 24h);
+  const auto clock = runtime::make_system_clock();
+  const WallTime started = clock->wall() + (first_lead - 30min);
+  send_around_clock_step(directory, first_lead - 30min, 365 * 24h);
+  const port::Boot boot = storage::read_boot();
+  const auto uptime = std::chrono::floor<Microseconds>(clock->steady() - boot.began);
+  const port::ClockRecord record{boot.machine, boot.id, uptime - 30min, {LeaseTime(), started}, started, {}};
+  REQUIRE(storage::open_clock_file(directory, boot)->write(data_shard, record));
+  REQUIRE(salvage(directory, directory + "-salvaged"));
+  CHECK(std::chrono::abs(first_delay_in_directory(directory) - 30min) < 10min);
+  CHECK(std::chrono::abs(first_delay_in_directory(directory + "-salvaged") - 30min) < 10min);
 }
 
 }  // namespace
