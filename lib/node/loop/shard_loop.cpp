@@ -37,10 +37,14 @@ void load_queue_state(ShardComponents& parts, port::Freshness /*freshness*/) {
   parts.runner.view.load_queues();
 }
 
-/// For the shard that owns the sessions.
-void forget_ended_session(ShardComponents& parts, SessionId session) {
+void forget_ended_session(ShardComponents& parts, SessionId session) { parts.runner.sessions.erase(session); }
+
+/// For the shard that owns the sessions. The memory shard opens a session that it does not remember, so it
+/// may forget one only when that has ended here.
+void announce_ended_session(ShardComponents& parts, SessionId session) {
   ShardRunner& runner = parts.runner;
-  if (parts.context.is_clustered()) runner.sessions.erase(session);
+  if (!parts.context.is_clustered())
+    runner.tell(memory_shard, [session](ShardRunner& shard) { shard.sessions.erase(session); });
   if (runner.replica.serves)
     runner.tell(catalog_shard, [session](ShardRunner& shard) { delete_reply_queue(shard, session); });
 }
@@ -161,7 +165,8 @@ ShardHooks::ShardHooks(const ShardComponents& parts) {
   const bool has_copier = parts.copier != nullptr;
   load_state = is_catalog ? load_catalog_state : load_queue_state;
   if (is_data) add_store_hooks(*this);
-  if (is_data && !has_copier) session_ended.push_back(forget_ended_session);
+  if (parts.runner.replica.id != memory_shard) session_ended.push_back(forget_ended_session);
+  if (is_data && !has_copier) session_ended.push_back(announce_ended_session);
   if (is_catalog && is_replicated) add_cluster_manager_hooks(*this);
   if (is_catalog) add_catalog_hooks(*this);
   if (is_spread && is_replicated) add_replica_manager_hooks(*this);
