@@ -12,10 +12,23 @@ namespace {
 
 using SessionVerb = SessionRequest::Verb;
 
+bool is_past_idle_time(const SessionUse& use, SteadyTime now) { return use.touched_at + use.info.idle < now; }
+
+/// The shard may not have seen the end of an idle session: timers wait while the log is kept for a purge, and
+/// a snapshot names no ended sessions. Such sessions do not count.
+Error check_room_for_session(const ShardRunner& shard) {
+  if (shard.replica.check_budget(Growth::sessions, shard.sessions.size()) == errc::ok) return {};
+  const auto is_in_use = [now = shard.services.context.now](const auto& one) {
+    return !is_past_idle_time(one.second, now);
+  };
+  const auto in_use = static_cast<std::uint64_t>(std::ranges::count_if(shard.sessions, is_in_use));
+  return shard.replica.check_budget(Growth::sessions, in_use);
+}
+
 void remember_session(ShardRunner& shard, SessionId session, const SessionInfo& info, SteadyTime touched_at) {
   if (shard.sessions.size() >= limits::sessions_max && !shard.sessions.contains(session)) {
     std::erase_if(shard.sessions, [now = shard.services.context.now](const auto& one) {
-      return one.second.touched_at + one.second.info.idle < now;
+      return is_past_idle_time(one.second, now);
     });
   }
   shard.sessions[session] = {info, touched_at};
@@ -65,8 +78,7 @@ void SessionKeeper::admit(const std::shared_ptr<SessionRequest>& request) {
       request->idle_ms = known->idle.count();
   }
   // A client needs a session to purge, so a full disk alone is no reason to refuse one.
-  if (request->verb != SessionVerb::open ||
-      !results.refuse(request, replica.check_budget(Growth::sessions, shard_.sessions.size())))
+  if (request->verb != SessionVerb::open || !results.refuse(request, check_room_for_session(shard_)))
     shard_.intake.push(request);
 }
 
