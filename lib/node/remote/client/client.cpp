@@ -584,8 +584,8 @@ Result<void> Client::close(SteadyTime deadline) {
   std::unique_lock lock(mutex_);
   const auto connection = connections_.connector().link().connection;
   lock.unlock();
+  abandon();  // first, or the end of the connection would cause a new dial
   if (connection != nullptr) connection->close();
-  abandon();
   return is_drained ? Result<void>() : Result<void>(errc::timeout);
 }
 
