@@ -9,6 +9,7 @@
 #include "os/listeners.hpp"
 #include "os/resource_limits.hpp"
 #include "peerq/base/assert.hpp"
+#include "system_error.hpp"
 
 namespace peerq::shm {
 
@@ -132,8 +133,10 @@ void Listener::admit(os::Descriptor socket, const PeerCredentials& peer) {
     auto handler = call_acceptor(link, offer->channel.socket);
     if (handler == nullptr) return link->end(errc::peer_rejected);
     link->set_handler(std::move(handler));
-    if (!send_offer(*offer))
-      return link->end(Error(errc::unreachable, "the other process exited or dropped the connection"));
+    if (!send_offer(*offer)) {
+      if (errno == EPIPE) return link->end(errc::closed);  // the client has given up its dial
+      return link->end(system_error(errc::unreachable, "cannot pass the shared memory to the client"));
+    }
     link->open(std::move(offer->channel), identity_of(peer, "process " + std::to_string(peer.pid)));
   } catch (...) {
     link->on_stop();  // it may not be registered with the loop yet
