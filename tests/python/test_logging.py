@@ -1,6 +1,5 @@
 """The library's warnings in `logging`. A host warns when it has restored a file that was removed."""
 
-import re
 import textwrap
 import unittest
 
@@ -22,7 +21,6 @@ def set_up_logging():
     logged = threading.Event()
     handler = logging.Handler()
     handler.emit = lambda record: (time.sleep(0.01), logged.set())
-    handler.addFilter(lambda record: "restored" in record.getMessage())
     logging.getLogger().addHandler(handler)
     return logged
 """
@@ -32,9 +30,7 @@ class Shared:
     first = ""
 
     def output_of(self, code):
-        """Leaves out the warning of a dropped connection, which can occur on a loaded machine."""
-        output = self.python(self.first + HELPERS + textwrap.dedent(code)).finish()
-        return re.sub(r"(?m)^peerq.* a client: unreachable: .*\n", "", output)
+        return self.python(self.first + HELPERS + textwrap.dedent(code)).finish()
 
     def test_an_idle_program_gets_each_warning_once(self):
         output = self.output_of("""

@@ -28,7 +28,10 @@ class Wire::Mouth final : public port::Connection {
   void resume_reading() override { real_->resume_reading(); }
   void allow_frames(std::size_t frame_bytes_max) override { real_->allow_frames(frame_bytes_max); }
   const port::PeerIdentity& peer() const noexcept override { return real_->peer(); }
-  void close() override { real_->close(); }
+  void close() override {
+    real_->close();
+    if (wire_.after_close) wire_.after_close();
+  }
   void cancel() override {
     if (wire_.lost_.get() != this && !wire_.frozen.contains(address_)) real_->cancel();
   }

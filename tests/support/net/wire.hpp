@@ -25,6 +25,8 @@ class Wire final : public port::Transport {
   std::set<std::string> frozen;
   /// Told of each frame of a client before it goes out.
   std::function<void(std::span<const SharedBytes>)> before_send;
+  /// Called when a client has closed a connection, before that call returns.
+  std::function<void()> after_close;
   /// Feature bits that are removed from each hello, so that both sides take the other for an older release.
   std::uint64_t hidden_features = 0;
 

@@ -39,8 +39,11 @@ void ServerChannel::drop(const Error& why) {
 
 void ServerChannel::on_end(const Error& why) {
   const Stage before = stage_.exchange(Stage::ended);
-  const bool is_usual = why.code == errc::closed || (before == Stage::ready && why.code == errc::unreachable);
-  if (before != Stage::ended && !is_usual) log(before, why);
+  if (before == Stage::ended || why.code == errc::closed) return;
+  // A client may be closed during its login. If it is on this machine, no network fault can be the cause.
+  const bool is_local = before != Stage::connecting && connection_->peer().uid.has_value();
+  if (why.code == errc::unreachable && (before == Stage::ready || is_local)) return;
+  log(before, why);
 }
 
 /// A client that has not logged in is told only an error code, so the host needs the reason in its log.
