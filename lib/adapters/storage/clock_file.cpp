@@ -14,6 +14,7 @@
 
 #include "os/checksum/checksum.hpp"
 #include "os/descriptors.hpp"
+#include "storage/directory_lock.hpp"
 #include "storage/disk/files.hpp"
 #include "storage/log/little_endian.hpp"
 
@@ -52,11 +53,10 @@ std::optional<SteadyTime> boot_clock_offset(const std::string& self) {
 
 class ClockFile final : public port::ClockRecords {
  public:
-  ClockFile(std::string path, port::Boot boot)
-      : path_(std::move(path)),
-        boot_(boot),
-        slots_(read_short_file(path_, std::min<std::size_t>(file_size(path_), clock_file_size_max))
-                   .value_or("")) {}
+  ClockFile(const std::string& directory, port::Boot boot) : directory_(directory), boot_(boot) {
+    const std::string path = directory + "/CLOCK";
+    slots_ = read_short_file(path, std::min<std::size_t>(file_size(path), clock_file_size_max)).value_or("");
+  }
 
   port::Boot boot() const noexcept override { return boot_; }
 
@@ -95,15 +95,18 @@ class ClockFile final : public port::ClockRecords {
     const std::size_t offset = shard.value * clock_slot_size;
     slots_.resize(std::max(slots_.size(), offset + slot.size()));
     slots_.replace(offset, slot.size(), as_text(Bytes(slot)));
-    const Descriptor file(os::open_file(path_, O_WRONLY | O_CREAT));
-    if (file.number() < 0) return file_error(errno, path_, "cannot be opened");
+    const auto directory = directory_.locate();
+    if (!directory) return Error(errc::data_dir_unsupported, directory.error().detail);
+    const std::string path = *directory + "/CLOCK";
+    const Descriptor file(os::open_file(path, O_WRONLY | O_CREAT));
+    if (file.number() < 0) return file_error(errno, path, "cannot be opened");
     const ssize_t written = ::pwrite(file.number(), slot.data(), slot.size(), static_cast<off_t>(offset));
     if (written == static_cast<ssize_t>(slot.size())) return {};
-    return file_error(written < 0 ? errno : ENOSPC, path_, "cannot be written");
+    return file_error(written < 0 ? errno : ENOSPC, path, "cannot be written");
   }
 
  private:
-  const std::string path_;
+  const HeldDirectory directory_;
   const port::Boot boot_;
   mutable std::mutex mutex_;
   /// The contents of the file.
@@ -129,7 +132,7 @@ Result<void> create_clock_file(const std::string& directory) {
 }
 
 std::shared_ptr<port::ClockRecords> open_clock_file(const std::string& directory, port::Boot boot) {
-  return std::make_shared<ClockFile>(directory + "/CLOCK", boot);
+  return std::make_shared<ClockFile>(directory, boot);
 }
 
 }  // namespace peerq::storage

@@ -262,4 +262,21 @@ Result<void> DirectoryLock::restore_file() {
   return {};
 }
 
+HeldDirectory::HeldDirectory(std::string path)
+    : path_(std::move(path)), lock_(DirectoryLock::held_here(path_)) {}
+
+Result<void> HeldDirectory::check_not_replaced() const {
+  const auto lock = lock_.lock();
+  if (lock == nullptr || !lock->place().is_replaced()) return {};
+  return Error(errc::node_failed, path_ + " was replaced by another directory while it was open");
+}
+
+Result<std::string> HeldDirectory::locate() const {
+  const auto lock = lock_.lock();
+  if (lock == nullptr) return path_;
+  if (auto kept = check_not_replaced(); !kept) return std::move(kept).error();
+  if (auto path = lock->place().current_path()) return std::move(*path);
+  return Error(errc::node_failed, path_ + " was removed or has become inaccessible while it was open");
+}
+
 }  // namespace peerq::storage

@@ -63,6 +63,7 @@ class DirectoryLock {
 
   /// The `errno` with which the system has refused the mark on the directory, or 0.
   int mark_error() const noexcept { return mark_error_; }
+  const FilePlace& place() const noexcept { return place_; }
   /// Tells other processes why they cannot connect; empty if they can. It needs no new descriptor.
   void set_notice(std::string_view notice);
   /// Whether LOCK is still the file that was locked.
@@ -85,6 +86,24 @@ class DirectoryLock {
   std::unique_ptr<LockableFile> file_;
   /// Released before `file_`, so that the next holder of the `flock` finds no mark.
   const LockableFile folder_;
+  const FilePlace place_{folder_.descriptor(), directory_};
+};
+
+/// The way to a directory whose lock this process holds, for code that opens files in it later. By then the
+/// directory may have been renamed, and another one may be at its path (S89).
+/// It does not prolong the lock, and without one it stands for the path alone. **Thread** any.
+class HeldDirectory {
+ public:
+  explicit HeldDirectory(std::string path);
+
+  /// **Errors** node_failed: another directory is at the path.
+  Result<void> check_not_replaced() const;
+  /// Where the directory is now. **Errors** node_failed: it was replaced, or cannot be found.
+  Result<std::string> locate() const;
+
+ private:
+  std::string path_;
+  std::weak_ptr<const DirectoryLock> lock_;
 };
 
 }  // namespace peerq::storage

@@ -9,6 +9,7 @@
 #include <filesystem>
 #include <mutex>
 #include <new>
+#include <optional>
 
 #include "storage/backup/backup_directory.hpp"
 #include "storage/backup/directory_copier.hpp"
@@ -136,6 +137,9 @@ class DirectoryStore final : public port::Store {
   Result<SetsInUse> sets_in_use();
 
   DataDirectory directory_;
+  /// Set with the lock: the store's own directory, and the node's. They differ for a spread shard.
+  std::optional<HeldDirectory> held_;
+  std::optional<HeldDirectory> root_;
   MapPlan maps_;
   OpenNodeCount count_;
   const ShrinkOptions shrink_;
@@ -176,11 +180,13 @@ Result<void> DirectoryStore::open_environments(std::uint32_t format, std::shared
   log_ = std::move(*log);
   auto sets = sets_in_use();
   if (!sets) return std::move(sets).error();
+  const auto check_root = [root = *root_] { return root.check_not_replaced(); };
   auto state = LmdbState::open({.folder = directory_.state_folder(),
                                 .map_size = maps_.state.map_size,
                                 .tables_max = StateTables::tables_max,
                                 .keep_alive = std::move(lock),
-                                .guard_map_size = maps_.is_limited() ? maps_.state.map_size : 0},
+                                .guard_map_size = maps_.is_limited() ? maps_.state.map_size : 0,
+                                .check_directory = check_root},
                                format, *space_, *sets);
   if (!state) return std::move(state).error();
   state_ = std::move(*state);
@@ -239,6 +245,8 @@ Result<void> DirectoryStore::open(const port::StoreOptions& options, const Direc
                                    bytes_without_holes(directory_.state_folder() + "/data.mdb");
   auto lock = DirectoryLock::take(directory_.path(), sharing);
   if (!lock) return std::move(lock).error();
+  root_ = held_.emplace(directory_.path());
+  if (options.has_only_data) root_.emplace(parent_of(parent_of(directory_.path())));
   warn_if_unmarked(**lock, options, observer);
   // The facts were read without the lock. Files that another process has completed must not count as partial.
   const auto format = directory_.format();
@@ -340,9 +348,11 @@ Result<void> DirectoryStore::create(const port::StoreOptions& options, port::Ent
 /// that replaces them.
 Result<std::string> DirectoryStore::set_aside(port::Look look) {
   const std::lock_guard lock(quarantining_);
+  const auto directory = held_->locate();
+  if (!directory) return directory.error();
   std::string place;
   for (int number = 1; number <= damaged_copies_max && place.empty(); ++number) {
-    const std::string name = fmt::format("{}/damaged-{}", directory_.path(), number);
+    const std::string name = fmt::format("{}/damaged-{}", *directory, number);
     std::error_code ignored;
     if (path_exists(name + "/" + copying_file)) std::filesystem::remove_all(name, ignored);  // incomplete
     if (!path_exists(name)) place = name;
@@ -351,8 +361,8 @@ Result<std::string> DirectoryStore::set_aside(port::Look look) {
     return Error(errc::limit_exceeded,
                  fmt::format("{} already holds {} copies of damaged files (damaged-N), which is "
                              "the limit; check the disk, then move them elsewhere",
-                             directory_.path(), damaged_copies_max));
-  const std::uint64_t needed = 2 * directory_.data_bytes();
+                             *directory, damaged_copies_max));
+  const std::uint64_t needed = 2 * DataDirectory(*directory).data_bytes();
   if (free_bytes_of(state_->environment()->descriptor()) < needed)
     return Error(
         errc::storage_full,

@@ -32,7 +32,7 @@ constexpr std::uint64_t pinned_bytes_min = std::uint64_t{1} << 20;
 
 /// Pins the file at its last commit with a read transaction.
 Result<FrozenFile> freeze(const LmdbEnvironment& environment) {
-  auto file = PageFile::open(environment.folder() + "/data.mdb");
+  auto file = PageFile::open(environment.current_folder() + "/data.mdb");
   if (!file) return std::move(file).error();
   std::vector<std::byte> start(2 * environment.page_size());
   for (int tries = 0; tries < freeze_tries; ++tries) {
@@ -169,8 +169,9 @@ class DirectoryCopier final : public port::StoreCopier {
   Result<std::unique_ptr<port::PinnedStore>> pin(const std::string& scratch_folder) override {
     if (!scratch_folder.empty()) return pin_files(scratch_folder, false);
     // The copy of the journal must not take the last space of the node's own disk.
-    if (free_bytes_of(log_->descriptor()) > 2 * file_size(journal_path(log_->folder()))) {
-      auto pinned = pin_files(log_->folder(), false);
+    const std::string folder = log_->current_folder();
+    if (free_bytes_of(log_->descriptor()) > 2 * file_size(journal_path(folder))) {
+      auto pinned = pin_files(folder, false);
       if (pinned.error() != errc::storage_full) return pinned;
     }
     return pin_files({}, false);
@@ -180,12 +181,13 @@ class DirectoryCopier final : public port::StoreCopier {
   /// Without a `scratch_folder`, the journal is copied to memory.
   Result<std::unique_ptr<port::PinnedStore>> pin_files(const std::string& scratch_folder,
                                                        bool as_it_is) const {
+    if (auto present = log_->check_not_removed(); !present) return std::move(present).error();
     const std::string staged_path = scratch_folder.empty() ? "" : scratch_folder + "/journal.staged";
     auto frozen = freeze_all(staged_path, as_it_is);
     if (!staged_path.empty()) (void)::unlink(staged_path.c_str());  // `frozen` keeps it open
     if (!frozen) return error_of_source(std::move(frozen).error());
     // Read after pinning the files: FORMAT is raised before any data that needs the new format is written.
-    const auto format = DataDirectory(parent_of(state_->folder())).format_of_data();
+    const auto format = DataDirectory(parent_of(state_->current_folder())).format_of_data();
     if (!format) return format.error();
     const std::uint64_t available_bytes =
         space_ == nullptr ? free_bytes_of(state_->descriptor()) : space_->available_bytes(DataFile::state);
@@ -210,7 +212,7 @@ class DirectoryCopier final : public port::StoreCopier {
       const std::pair commits(store.log.meta.transaction, store.state.meta.transaction);
       if (!as_it_is && std::exchange(last_commits, commits) == commits) break;
       if (!as_it_is || (fits && tries < damaged_tries)) continue;
-      if (auto raw = PageFile::open(journal_path(log_->folder()))) store.journal = std::move(*raw);
+      if (auto raw = PageFile::open(journal_path(log_->current_folder()))) store.journal = std::move(*raw);
       return store;
     }
     return Error(errc::corrupt, log_->folder() + ": log and state do not belong together");
@@ -253,7 +255,7 @@ class DirectoryCopier final : public port::StoreCopier {
     const JournalScanOptions options{
         .visit = copy, .ends_before = trims_newer_state(store.state.file, store.state.meta, found)};
     auto is_stable =
-        inspect_journal(journal_path(log_->folder()), store.log.file, store.log.meta, options, found);
+        inspect_journal(journal_path(log_->current_folder()), store.log.file, store.log.meta, options, found);
     if (!is_stable || !*is_stable) return is_stable;
     if (auto resized = of_target(staged.resize(found.journal_bytes)); !resized)
       return std::move(resized).error();

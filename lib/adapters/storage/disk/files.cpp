@@ -6,7 +6,10 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include <array>
 #include <cerrno>
+#include <climits>
+
 #include "os/descriptors.hpp"
 #include "os/resource_limits.hpp"
 
@@ -24,6 +27,13 @@ Result<void> check_link(const std::string& path) {
       fmt::format("{}: is a symbolic link in a directory of uid {}, which root follows only to a folder "
                   "of that user; run as that user",
                   path, owner));
+}
+
+bool is_unlinked(int descriptor) noexcept {
+  // Not fstat: asking for timestamps makes recent kernels update the inode at the next write.
+  struct statx info {};
+  if (statx(descriptor, "", AT_EMPTY_PATH, STATX_NLINK, &info) != 0) return false;
+  return (info.stx_mask & STATX_NLINK) != 0 && info.stx_nlink == 0;
 }
 
 }  // namespace
@@ -88,11 +98,45 @@ std::uint64_t file_size(const std::string& path) {
   return stat(path.c_str(), &info) == 0 ? static_cast<std::uint64_t>(info.st_size) : 0;
 }
 
-bool is_unlinked(int descriptor) noexcept {
-  // Not fstat: asking for timestamps makes recent kernels update the inode at the next write.
+FilePlace::FilePlace(int descriptor, std::string path)
+    : descriptor_(descriptor),
+      path_(std::move(path)),
+      inode_(inode_at(AT_FDCWD, path_.c_str())),
+      counts_links_(!is_unlinked(descriptor)) {}
+
+/// Like `is_unlinked`, it must not ask for timestamps.
+std::optional<FilePlace::Inode> FilePlace::inode_at(int descriptor, const char* path) noexcept {
   struct statx info {};
-  if (statx(descriptor, "", AT_EMPTY_PATH, STATX_NLINK, &info) != 0) return false;
-  return (info.stx_mask & STATX_NLINK) != 0 && info.stx_nlink == 0;
+  if (statx(descriptor, path, AT_EMPTY_PATH, STATX_TYPE | STATX_INO, &info) != 0) return std::nullopt;
+  return Inode{{info.stx_dev_major, info.stx_dev_minor}, info.stx_ino, S_ISDIR(info.stx_mode)};
+}
+
+/// An overlay file system may renumber an open file, so the descriptor is asked again after a mismatch.
+bool FilePlace::is_own(const std::optional<Inode>& inode) const noexcept {
+  return inode && (inode == inode_ || inode == inode_at(descriptor_, ""));
+}
+
+bool FilePlace::is_replaced() const noexcept {
+  if (!inode_) return false;
+  const auto found = inode_at(AT_FDCWD, path_.c_str());
+  return found && found->is_folder == inode_->is_folder && !is_own(found);
+}
+
+/// Every commit calls this, so the usual case takes one system call.
+Result<void> FilePlace::check_not_removed() const {
+  if (is_own(inode_at(AT_FDCWD, path_.c_str()))) return {};
+  const bool is_removed = counts_links_ && is_unlinked(descriptor_);
+  if (!is_removed && !is_replaced()) return {};
+  return Error(errc::node_failed, path_ + " was removed or replaced while it was open");
+}
+
+std::optional<std::string> FilePlace::current_path() const {
+  if (!inode_ || is_own(inode_at(AT_FDCWD, path_.c_str()))) return path_;
+  const std::string link = fmt::format("/proc/thread-self/fd/{}", descriptor_);
+  std::array<char, PATH_MAX> target{};
+  if (::readlink(link.c_str(), target.data(), target.size() - 1) <= 0) return std::nullopt;
+  if (!is_own(inode_at(AT_FDCWD, target.data()))) return std::nullopt;
+  return target.data();
 }
 
 std::uint64_t free_bytes_of(int descriptor) {

@@ -3,6 +3,7 @@
 
 #include <charconv>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <system_error>
@@ -39,8 +40,41 @@ bool path_exists(const std::string& path);
 std::uint64_t file_size(int descriptor);
 std::uint64_t file_size(const std::string& path);
 
-/// Whether an open file has no name left, so that its contents vanish when it is closed.
-bool is_unlinked(int descriptor) noexcept;
+/// Finds out what has happened to the path by which a file or folder was opened. **Thread** any.
+class FilePlace {
+ public:
+  FilePlace() = default;
+  /// `descriptor` must stay open, which also keeps the system from giving the inode to another file.
+  FilePlace(int descriptor, std::string path);
+
+  /// Whether the path leads to another file, or the path of a folder to another folder.
+  bool is_replaced() const noexcept;
+  /// Writes to a file that was removed or replaced succeed, but the next open does not find them. A rename
+  /// alone is no error. **Errors** node_failed.
+  Result<void> check_not_removed() const;
+  /// The path that leads to it now. None if it was removed, or if it was renamed and /proc is not available.
+  std::optional<std::string> current_path() const;
+
+ private:
+  struct Inode {
+    std::pair<std::uint32_t, std::uint32_t> device;
+    std::uint64_t number = 0;
+    bool is_folder = false;
+
+    friend bool operator==(const Inode&, const Inode&) = default;
+  };
+
+  /// The arguments are those of `statx`. An empty path means the descriptor itself.
+  static std::optional<Inode> inode_at(int descriptor, const char* path) noexcept;
+  bool is_own(const std::optional<Inode>& inode) const noexcept;
+
+  int descriptor_ = -1;
+  std::string path_;
+  /// What the path led to at first. None if that is unknown; the file then never counts as replaced.
+  std::optional<Inode> inode_;
+  /// False on a file system that reports 0 links for every file, as a FUSE driver may.
+  bool counts_links_ = false;
+};
 
 /// The free space of the file system that holds an open file; 0 on an error.
 std::uint64_t free_bytes_of(int descriptor);

@@ -38,7 +38,7 @@ JournalFile::JournalFile(std::string path, Descriptor file)
       file_(std::move(file)),
       close_on_fork_(file_.number()),
       process_(::getpid()),
-      counts_links_(!is_unlinked(file_.number())) {}
+      place_(file_.number(), path_) {}
 
 /// Some file systems accept O_DIRECT and then reject the I/O, or require larger blocks. It is turned off
 /// then.
@@ -100,11 +100,6 @@ Result<std::uint64_t> JournalFile::size() const {
   struct stat info {};
   if (::fstat(file_.number(), &info) != 0) return failure(errno, "cannot be read");
   return static_cast<std::uint64_t>(info.st_size) / journal_block * journal_block;
-}
-
-Result<void> JournalFile::check_not_removed() const {
-  if (!counts_links_ || !is_unlinked(file_.number())) return {};
-  return Error(errc::node_failed, path_ + " was removed or replaced while it was open");
 }
 
 }  // namespace peerq::storage

@@ -66,8 +66,8 @@ class JournalFile {
   Result<void> resize(std::uint64_t size) const;
   /// The size, rounded down to whole blocks. **Errors** node_failed.
   Result<std::uint64_t> size() const;
-  /// **Errors** node_failed: the file has no name any more, so its contents end with the process.
-  Result<void> check_not_removed() const;
+  /// **Errors** node_failed: the file was removed or replaced.
+  Result<void> check_not_removed() const { return place_.check_not_removed(); }
 
   const std::string& path() const noexcept { return path_; }
 
@@ -80,8 +80,7 @@ class JournalFile {
   os::CloseOnFork close_on_fork_;
   /// The process that opened the file.
   int process_;
-  /// False on a file system that reports 0 links for every file, as a FUSE driver may.
-  bool counts_links_;
+  FilePlace place_;
 };
 
 }  // namespace peerq::storage

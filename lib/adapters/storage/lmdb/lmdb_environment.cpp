@@ -169,6 +169,7 @@ Error lmdb_error(int code, std::string_view what) {
 LmdbEnvironment::LmdbEnvironment(const Options& options)
     : keep_alive_(options.keep_alive),
       folder_(options.folder),
+      check_directory_(options.check_directory),
       process_(getpid()),
       names_(options.tables_max + main_table + 1) {}
 
@@ -227,7 +228,7 @@ Result<std::shared_ptr<LmdbEnvironment>> LmdbEnvironment::open_with(const Option
     return os::is_resource_error(code) ? read_error(code, options.folder) : lmdb_error(code, options.folder);
   mdb_env_get_fd(environment, &opened->descriptor_);
   fcntl(opened->descriptor_, F_SETFD, FD_CLOEXEC);  // LMDB sets it on all its descriptors but this one
-  opened->counts_links_ = !is_unlinked(opened->descriptor_);
+  opened->place_ = FilePlace(opened->descriptor_, options.folder + "/data.mdb");
   MDB_stat stats{};
   mdb_env_stat(environment, &stats);
   opened->page_size_ = stats.ms_psize;
@@ -240,12 +241,18 @@ Result<void> LmdbEnvironment::made_by_this_process() const {
   return Error(errc::forked);
 }
 
-/// Writes to a removed file succeed, but are lost at the next restart.
+/// The directory comes first, because its replacement explains that of the files.
 Result<void> LmdbEnvironment::check_not_removed() const {
-  if (counts_links_ && is_unlinked(descriptor_)) {
-    return Error(errc::node_failed, folder_ + "/data.mdb was removed or replaced while it was open");
-  }
-  return dependency_ != nullptr ? dependency_->check_not_removed() : Result<void>();
+  Result<void> present;
+  if (check_directory_) present = check_directory_();
+  if (present && dependency_ != nullptr) present = dependency_->check_not_removed();
+  if (present) present = place_.check_not_removed();
+  return present;
+}
+
+std::string LmdbEnvironment::current_folder() const {
+  const auto path = place_.current_path();
+  return path ? parent_of(*path) : folder_;
 }
 
 Result<LmdbTransaction> LmdbEnvironment::begin_write() {

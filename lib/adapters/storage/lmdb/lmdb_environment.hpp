@@ -18,6 +18,7 @@
 
 #include "peerq/base/bytes.hpp"
 #include "peerq/base/result.hpp"
+#include "storage/disk/files.hpp"
 #include "storage/integrity/page_guard.hpp"
 #include "storage/lmdb/lock_file_layout.hpp"
 
@@ -187,6 +188,8 @@ class LmdbEnvironment {
     std::shared_ptr<void> keep_alive = {};
     /// Address space for `guard` to reserve at open, in case there is none left when the file grows.
     std::uint64_t guard_map_size = 0;
+    /// If it returns an error, so do commits and `check_not_removed`. It may be null.
+    std::function<Result<void>()> check_directory = nullptr;
   };
 
   /// **Errors** corrupt, version_mismatch, storage_full, limit_exceeded, node_failed.
@@ -240,8 +243,11 @@ class LmdbEnvironment {
   /// commit.
   void depend_on(std::shared_ptr<const LmdbEnvironment> other) noexcept { dependency_ = std::move(other); }
 
-  /// **Errors** node_failed: the data file, or that of the environment given to `depend_on`, was removed.
+  /// **Errors** node_failed: the data file, or that of the environment given to `depend_on`, was removed or
+  /// replaced.
   Result<void> check_not_removed() const;
+  /// As `folder`, but it follows a rename. Use it to open files.
+  std::string current_folder() const;
 
   /// Releases the reader slots of dead processes.
   void check_readers() noexcept;
@@ -262,8 +268,8 @@ class LmdbEnvironment {
   MDB_env* environment_ = nullptr;
   std::string folder_;
   int descriptor_ = -1;
-  /// False on a file system that reports 0 links for every file, as a FUSE driver may.
-  bool counts_links_ = false;
+  FilePlace place_;
+  std::function<Result<void>()> check_directory_;
   /// The process that opened the environment; used to detect a fork.
   int process_ = 0;
   std::uint64_t page_size_ = 4096;

@@ -69,12 +69,14 @@ Result<void> remove_folder(const std::string& path) {
 class ReplicaDirectories final : public port::ReplicaStores {
  public:
   ReplicaDirectories(std::string directory, OpenStore open)
-      : directory_(std::move(directory)), folder_(directory_ + "/shards"), open_(std::move(open)) {}
+      : directory_(std::move(directory)), open_(std::move(open)) {}
 
   /// A replica is registered after its directory is complete, and takes part only after that.
   Result<std::unique_ptr<port::Store>> open(port::ReplicaName name, port::StoreOptions options) override {
-    options.directory = path_of(name);
-    const auto listing = list_replicas(directory_);
+    auto root = directory_.locate();
+    if (!root) return root.error();
+    options.directory = path_of(*root, name);
+    const auto listing = list_replicas(*root);
     if (!listing) return listing.error();
     const auto later = std::ranges::upper_bound(listing->registered, name);
     if (later != listing->registered.end() && later->shard == name.shard)
@@ -86,21 +88,24 @@ class ReplicaDirectories final : public port::ReplicaStores {
       return std::move(kept).error();
     auto store = open_(options);
     if (!store || is_registered) return store;
-    if (auto registered = register_replicas(directory_, {name}); !registered)
-      return std::move(registered).error();
+    root = directory_.locate();  // creating a store takes several syncs
+    if (!root) return root.error();
+    if (auto registered = register_replicas(*root, {name}); !registered) return std::move(registered).error();
     return store;
   }
 
   /// A repetition only begins one more epoch.
   Result<void> inherit(port::ReplicaName name, ReplicaId origin, port::StoreOptions options,
                        const port::EpochWrites& begin) override {
-    const auto listing = list_replicas(directory_);
+    const auto root = directory_.locate();
+    if (!root) return root.error();
+    const auto listing = list_replicas(*root);
     if (!listing) return listing.error();
     const auto known = std::ranges::lower_bound(listing->registered, name);
     if (known != listing->registered.end() && known->shard == name.shard) return {};
-    const bool is_in_place = origin == ReplicaId() || path_exists(path_of(name));
+    const bool is_in_place = origin == ReplicaId() || path_exists(path_of(*root, name));
     const port::ReplicaName former = is_in_place ? name : port::ReplicaName{name.shard, origin};
-    options.directory = path_of(former);
+    options.directory = path_of(*root, former);
     if (origin == ReplicaId()) {
       if (auto created = open_(options); !created) return std::move(created).error();
     }
@@ -109,35 +114,40 @@ class ReplicaDirectories final : public port::ReplicaStores {
     const auto renewed = renew_replica({.directory = options.directory, .name = replica_path(former)},
                                        *options.identity, begin);
     if (!renewed) return renewed.error();
-    return rename_replica(directory_, former, name);
+    return rename_replica(*root, former, name);
   }
 
   /// The rename keeps a half-deleted directory from being opened.
   Result<void> remove(port::ReplicaName name) override {
-    const std::string removed = path_of(name).append(removed_suffix);
-    if (path_exists(path_of(name))) {
-      if (auto renamed = rename_durably(path_of(name), removed); !renamed) return renamed;
+    const auto root = directory_.locate();
+    if (!root) return root.error();
+    const std::string removed = path_of(*root, name).append(removed_suffix);
+    if (path_exists(path_of(*root, name))) {
+      if (auto renamed = rename_durably(path_of(*root, name), removed); !renamed) return renamed;
     }
     return remove_folder(removed);
   }
 
   /// Also completes the deletions that a crash has interrupted.
   Result<std::vector<port::ReplicaName>> list() override {
-    const auto entries = entries_of(folder_);
+    const auto root = directory_.locate();
+    if (!root) return root.error();
+    const auto entries = entries_of(*root + "/shards");
     if (!entries) return entries.error();
     std::vector<port::ReplicaName> names;
     for (const std::string& entry : *entries) {
       if (const auto name = parse_folder_name(entry)) names.push_back(*name);
-      if (entry.ends_with(removed_suffix)) (void)remove_folder(folder_ + '/' + entry);
+      if (entry.ends_with(removed_suffix)) (void)remove_folder(*root + "/shards/" + entry);
     }
     return names;
   }
 
  private:
-  std::string path_of(port::ReplicaName name) const { return folder_ + '/' + folder_name(name); }
+  static std::string path_of(const std::string& root, port::ReplicaName name) {
+    return root + '/' + replica_path(name);
+  }
 
-  const std::string directory_;
-  const std::string folder_;
+  const HeldDirectory directory_;
   const OpenStore open_;
 };
 
