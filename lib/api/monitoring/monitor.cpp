@@ -8,6 +8,7 @@
 #include "call/meters.hpp"
 #include "os/cancellation.hpp"
 #include "peerq/node_access.hpp"
+#include "shard/shard_runner.hpp"
 
 namespace peerq {
 namespace detail {
@@ -78,6 +79,8 @@ Readiness readiness_of_node(const NodeState& state) {
   using node::Health;
   if (state.forked()) return {.reason = "the node belongs to the parent of this process"};
   if (state.has_failed() && !state.ended()) return {.reason = "the node has stopped after an exception"};
+  if (!state.ended() && state.monitor()->fail_if_directory_replaced())
+    return {.reason = "the node has stopped because its data directory was replaced"};
   const auto not_ready = [](const char* reason) { return Readiness{.alive = true, .reason = reason}; };
   constexpr const char* no_quorum = "no quorum: this peer is not in contact with a leader";
   const auto lacks_quorum = [&](std::string reason) {
@@ -151,6 +154,20 @@ Result<Metrics> NodeMonitor::collect(const MetricsOptions& options, PrincipalId 
   out.memory.waiting_bytes = parts_.waiting_bytes->load();
   if (parts_.measure_host) parts_.measure_host(out);
   return out;
+}
+
+bool NodeMonitor::fail_if_directory_replaced() const {
+  if (!parts_.check_directory) return false;
+  const Error error = parts_.check_directory().error();
+  if (error == errc::ok) return false;
+  // A visit from this thread could run a step here, and with it the application's completion handlers.
+  parts_.node->environment().executor->post(port::Lane::core, [weak = std::weak_ptr(parts_.node->root()),
+                                                               error] {
+    const auto root = weak.lock();
+    if (root == nullptr) return;
+    root->visit(data_shard, [error](node::ShardRunner& shard) { shard.services.context.fail_node(error); });
+  });
+  return true;
 }
 
 node::Health NodeMonitor::health() {

@@ -20,6 +20,8 @@ struct MonitorDependencies {
   /// See `NodeDependencies::measure_host`.
   std::function<void(Metrics&)> measure_host = nullptr;
   node::SharedTotal waiting_bytes = nullptr;
+  /// See `NodeDependencies::check_directory`.
+  std::function<Result<void>()> check_directory = nullptr;
 };
 
 /// **Thread** any.
@@ -31,6 +33,9 @@ class NodeMonitor {
   Result<Metrics> collect(const MetricsOptions& options, PrincipalId viewer, SteadyTime deadline);
   /// Never blocks.
   node::Health health();
+  /// Returns whether the data directory was replaced, and then makes the node fail in the background. An idle
+  /// node would otherwise notice only at its next commit (S89).
+  bool fail_if_directory_replaced() const;
   const node::LocalNode& local_node() const noexcept { return *parts_.node; }
   BridgeReports& bridges() noexcept { return bridges_; }
 

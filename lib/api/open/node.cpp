@@ -2,7 +2,10 @@
 
 #include <unistd.h>
 
+#include <array>
 #include <chrono>
+#include <climits>
+#include <cstdlib>
 #include <filesystem>
 #include <new>
 #include <string>
@@ -65,11 +68,24 @@ struct HostEnvironment {
   storage::Sharing sharing = storage::Sharing::none;
 };
 
-/// Some files are opened later, when the working directory may have changed.
-std::string absolute_path(const std::string& path) {
+/// Resolves the symbolic links in the part of an absolute path that exists.
+std::string without_symbolic_links(const std::string& path) {
+  std::array<char, PATH_MAX> resolved{};
+  if (::realpath(path.c_str(), resolved.data()) != nullptr) {
+    // The text of a link in /proc need not name its target, which may be in another mount namespace.
+    if (storage::file_identity(resolved.data()) != storage::file_identity(path)) return path;
+    return resolved.data();
+  }
+  const std::string parent = storage::parent_of(path);
+  if (parent == "/" || path.size() >= resolved.size()) return path;
+  return without_symbolic_links(parent) + path.substr(parent.size());
+}
+
+/// Some files are opened later, when the working directory or a link in the path may have changed.
+std::string resolved_data_path(const std::string& path) {
   std::error_code failed;
-  auto absolute = std::filesystem::absolute(path, failed).string();
-  return failed ? path : absolute;
+  const std::string absolute = std::filesystem::absolute(path, failed).string();
+  return failed ? path : without_symbolic_links(absolute);
 }
 
 constexpr std::uint64_t max_disk_bytes_min = 1024 * 1024;
@@ -115,19 +131,20 @@ detail::SpreadDependencies spread_dependencies(const port::StoreOptions& options
           .ensure_thread = [pool] { return pool == nullptr || pool->ensure_thread(); }};
 }
 
-void measure_host(const port::StoreOptions& options, HostEnvironment& environment, Metrics& out) {
-  if (const auto facts = environment.file_system.facts(options.directory))
-    out.disk.free_bytes = facts->free_bytes;
+std::optional<port::DiskUsage> measure_disk(const port::StoreOptions& options,
+                                            const storage::HeldDirectory& directory) {
+  const auto facts = storage::SystemFileSystem().facts(directory.locate().value_or(options.directory));
+  if (!facts) return std::nullopt;
+  return port::DiskUsage{.free_bytes = facts->free_bytes, .limit_bytes = options.max_disk_bytes};
+}
+
+void measure_host(const port::StoreOptions& options, const storage::HeldDirectory& directory,
+                  const HostEnvironment& environment, Metrics& out) {
+  if (const auto disk = measure_disk(options, directory)) out.disk.free_bytes = disk->free_bytes;
   out.disk.limit_bytes = options.max_disk_bytes;
   if (const auto resident = os::resident_set()) out.memory.resident_bytes = resident->bytes;
   out.memory.budget_bytes = options.memory_budget;
   out.memory.unsaved_bytes = environment.memory->bytes.load();
-}
-
-std::optional<port::DiskUsage> measure_disk(const port::StoreOptions& options) {
-  const auto facts = storage::SystemFileSystem().facts(options.directory);
-  if (!facts) return std::nullopt;
-  return port::DiskUsage{.free_bytes = facts->free_bytes, .limit_bytes = options.max_disk_bytes};
 }
 
 Result<void> open_directory(const port::StoreOptions& options, detail::NodeDependencies& parts,
@@ -139,8 +156,12 @@ Result<void> open_directory(const port::StoreOptions& options, detail::NodeDepen
   parts.store = std::move(*store);
   parts.keep_alive = environment;
   parts.clock_records = storage::open_clock_file(options.directory, storage::read_boot());
-  parts.measure_host = [options, environment](Metrics& out) { measure_host(options, *environment, out); };
-  parts.measure_disk = [options] { return measure_disk(options); };
+  const storage::HeldDirectory directory(options.directory);
+  parts.measure_host = [options, directory, environment](Metrics& out) {
+    measure_host(options, directory, *environment, out);
+  };
+  parts.measure_disk = [options, directory] { return measure_disk(options, directory); };
+  parts.check_directory = [directory] { return directory.check_not_replaced(); };
   parts.spread = spread_dependencies(options, parts, environment);
   return {};
 }
@@ -254,7 +275,8 @@ Result<Node> assemble(NodeDependencies parts) {
   auto monitor =
       std::make_shared<NodeMonitor>(MonitorDependencies{.node = local,
                                                         .measure_host = std::move(parts.measure_host),
-                                                        .waiting_bytes = parts.budgets.waiting_bytes});
+                                                        .waiting_bytes = parts.budgets.waiting_bytes,
+                                                        .check_directory = std::move(parts.check_directory)});
   auto service = node::make_guarded_service(*made);
   auto state = std::make_shared<NodeState>(NodeStateDependencies{.core = std::move(service),
                                                                  .executor = std::move(parts.executor),
@@ -293,7 +315,7 @@ Result<Node> open_once(const NodeOptions& options, storage::Sharing sharing, std
   environment->on_exception = [guard = parts.guard] { guard->fail(); };
   environment->shrink = {.trim_heap = options.trim_heap, .compact_files = options.compact_files};
   environment->memory = std::make_shared<storage::DeltaShare>(options.memory_budget);
-  port::StoreOptions store_options{.directory = absolute_path(options.data_dir),
+  port::StoreOptions store_options{.directory = options.data_dir,
                                    .max_disk_bytes = options.max_disk_bytes,
                                    .memory_budget = options.memory_budget,
                                    .initial_configuration = detail::initial_configuration()};
@@ -324,7 +346,7 @@ constexpr auto lock_poll = std::chrono::milliseconds(10);
 /// server out for as long as one of them runs.
 Result<Node> open_shared(const NodeOptions& options, std::string_view* wrong_field) {
   using storage::DirectoryLock;
-  const std::string directory = absolute_path(options.data_dir);
+  const std::string& directory = options.data_dir;
   const auto clock = runtime::make_system_clock();
   const SteadyTime deadline = detail::deadline_after(clock->steady(), options.call_timeout);
   const auto must_displace = [&] {
@@ -347,17 +369,16 @@ Result<Node> open_shared(const NodeOptions& options, std::string_view* wrong_fie
 
 Result<NodeOptions> detail::checked_options(NodeOptions options) {
   if (Error error = peerq::check(options).error; error.code != errc::ok) return error;
-  options.data_dir = absolute_path(options.data_dir);
+  options.data_dir = resolved_data_path(options.data_dir);
   return options;
 }
 
 Result<Node> detail::open_serving_node(const NodeOptions& options, storage::Sharing sharing,
                                        HostCallbacks host, std::string_view* wrong_field) {
-  const std::string directory = absolute_path(options.data_dir);
   auto node = open_once(options, sharing, wrong_field);
   if (!node) return node;
   NodeState& state = *Access::state(*node);
-  auto server = DirectoryServer::start(state, directory, std::move(host));
+  auto server = DirectoryServer::start(state, options.data_dir, std::move(host));
   if (!server) {
     (void)node->close();
     return std::move(server).error();
@@ -376,12 +397,13 @@ detail::OptionError detail::check_node_options(const NodeOptions& options) {
 Result<Node> detail::open_node(const NodeOptions& options, std::string_view& wrong_field) try {
   const os::CancellationDisabled no_cancellation;
   constexpr auto ending_node_wait = std::chrono::seconds(5);
-  if (Error error = peerq::check(options).error; error.code != errc::ok) return error;
+  const auto checked = checked_options(options);
+  if (!checked) return checked.error();
   const auto deadline = std::chrono::steady_clock::now() + ending_node_wait;
   for (;;) {
     const bool may_wait = detail::EndingNodes::any() && std::chrono::steady_clock::now() < deadline;
-    auto node = options.shared ? open_shared(options, &wrong_field)
-                               : open_once(options, storage::Sharing::none, &wrong_field);
+    auto node = options.shared ? open_shared(*checked, &wrong_field)
+                               : open_once(*checked, storage::Sharing::none, &wrong_field);
     if (node || node.error() != errc::data_dir_locked || !may_wait) return node;
     std::this_thread::sleep_for(lock_poll);
   }

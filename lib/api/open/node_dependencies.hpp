@@ -63,6 +63,8 @@ struct NodeDependencies {
   /// See `node::NodeResources`.
   std::shared_ptr<port::ClockRecords> clock_records = nullptr;
   std::function<std::optional<port::DiskUsage>()> measure_disk = nullptr;
+  /// Fails if another directory has taken the place of the data directory. Null in a simulation.
+  std::function<Result<void>()> check_directory = nullptr;
 
   // Only for a member of a cluster.
 
