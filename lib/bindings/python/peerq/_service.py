@@ -290,6 +290,16 @@ def _absolute(path: Path, what: str) -> str:
     return text if os.path.isabs(text) else os.path.join(os.getcwd(), text)
 
 
+def _without_links(path: bytes) -> bytes:
+    """For a child process, which must find the same directory even if a link has changed by then."""
+    try:
+        resolved = os.path.realpath(path)
+        # The text of a link in /proc need not name its target.
+        return resolved if os.path.samefile(resolved, path) else path
+    except OSError:
+        return path
+
+
 class _Opener:
     """Opens a service. It can be pickled, so `function` is the name of the C function."""
 
@@ -351,7 +361,9 @@ def open(directory: Path, **options: Option) -> Service:
     """
     path = _absolute(directory, "the directory")
     opener = directory_opener(path, open_defaults | options)
-    return Service(path, opener(), opener)
+    service = Service(path, opener(), opener)
+    opener.target = _without_links(opener.target)
+    return service
 
 
 def open_peer(directory: Path, *, address: str, peers: Iterable[str], **options: Option) -> Service:
