@@ -57,5 +57,24 @@ class Hosts(Case):
         self.assertEqual(bodies_in(self.open().open_queue("jobs")), ["from the worker", "from the master"])
 
 
+class ChangedPaths(Case):
+    def test_a_forked_child_and_the_next_host_do_not_need_a_removed_link(self):
+        output = self.python("""
+            import os, sys, peerq
+            host = peerq.open("data")
+            os.symlink("data", "link")
+            jobs = peerq.open("link").queue("jobs")
+            os.unlink("link")
+            host.close()
+            jobs.send("from the next host")
+            if os.fork() == 0:
+                jobs.send("from its child")
+                sys.exit()
+            assert os.wait()[1] == 0
+            print(jobs.statistics().ready, os.path.lexists("link"))
+            """).finish()
+        self.assertEqual(output, "2 False\n")
+
+
 if __name__ == "__main__":
     unittest.main()

@@ -34,10 +34,10 @@ constexpr auto host_close_time_min = std::chrono::seconds(1);
 /// `Node::close` may take this much longer than its deadline.
 constexpr auto host_close_margin = std::chrono::milliseconds(100);
 
-/// Whether the descriptors suffice for both ends of a connection, and the directory's watch. A host that
+/// Whether the descriptors suffice for both ends of a connection, the directory and its watch. A host that
 /// cannot even accept its own client would stall everyone.
 bool can_accept_own_client() {
-  std::array<storage::Descriptor, 11> held;
+  std::array<storage::Descriptor, 12> held;
   for (storage::Descriptor& descriptor : held) descriptor = storage::Descriptor(os::open_placeholder());
   return held.back().number() >= 0 && os::has_descriptor_for_client();
 }
@@ -173,6 +173,7 @@ void DirectoryHost::run() {
   }
   node_.reset();
   const std::lock_guard lock(mutex_);
+  joined_.reset();
   closed_ = std::move(closed);
   has_closed_.notify_one();
 }
@@ -180,6 +181,19 @@ void DirectoryHost::run() {
 bool DirectoryHost::has_other_host() const {
   return storage::DirectoryLock::sharing_of(options_.data_dir) != storage::Sharing::none ||
          storage::DirectoryLock::is_claimed(options_.data_dir);
+}
+
+/// Another directory at the path may be a copy that is still being made, which a node would damage. The
+/// client uses it only after a new open has given it a host.
+Error DirectoryHost::check_same_directory() const {
+  const std::string& directory = options_.data_dir;
+  if (!storage::is_data_directory(directory))
+    return {errc::data_dir_unsupported, directory + " was removed while it was in use"};
+  const std::lock_guard lock(mutex_);
+  if (!joined_ || !joined_->place.is_replaced()) return {};
+  return {
+      errc::data_dir_unsupported,
+      directory + " was replaced by another directory while it was in use; open it again to use the new one"};
 }
 
 void DirectoryHost::try_hosting() {
@@ -193,8 +207,7 @@ void DirectoryHost::try_hosting() {
     return set_obstacle({});
   }
   if (Clock::now() < next_attempt_at_) return;
-  if (refusal.code == errc::ok && !may_create_ && !storage::is_data_directory(directory))
-    refusal = {errc::data_dir_unsupported, directory + " was removed while it was in use"};
+  if (refusal.code == errc::ok && !may_create_) refusal = check_same_directory();
   if (refusal.code != errc::ok) {
     succession_.note_failure();
     return set_obstacle(std::move(refusal), other_user_wait);
@@ -255,6 +268,7 @@ void DirectoryHost::set_obstacle(Error error, Clock::duration grace) {
 
 bool DirectoryHost::attach(const port::Nonce& nonce, const std::shared_ptr<remote::DirectRoute>& route) {
   std::unique_lock lock(mutex_);
+  if (!is_stopping_) joined_.emplace(options_.data_dir);
   const auto server = server_.lock();
   lock.unlock();
   if (server == nullptr || !server->attach(nonce, route)) return false;

@@ -20,6 +20,7 @@
 #include "call/request.hpp"
 #include "peerq/node.hpp"
 #include "remote/client/client_config.hpp"
+#include "storage/disk/lockable_file.hpp"
 
 namespace peerq::remote {
 class Server;
@@ -89,7 +90,16 @@ class DirectoryHost final : public remote::SharedDirectory {
     Clock::time_point final_at = {};
   };
 
+  struct JoinedDirectory {
+    explicit JoinedDirectory(const std::string& path)
+        : folder(path, O_PATH | O_DIRECTORY), place(folder.descriptor(), path) {}
+
+    storage::LockableFile folder;
+    storage::FilePlace place;
+  };
+
   void run();
+  Error check_same_directory() const;
   void try_hosting();
   void open_node();
   bool has_other_host() const;
@@ -112,6 +122,8 @@ class DirectoryHost final : public remote::SharedDirectory {
   /// Guards the fields below.
   mutable std::mutex mutex_;
   Obstacle obstacle_;
+  /// The directory at whose socket the client has logged in last.
+  std::optional<JoinedDirectory> joined_;
   /// The server of the last node that this process has opened, and the client's last route to one.
   std::weak_ptr<remote::Server> server_;
   std::shared_ptr<const remote::DirectRoute> route_;

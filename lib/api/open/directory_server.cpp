@@ -11,6 +11,7 @@
 #include <string_view>
 #include <utility>
 
+#include "api/monitoring/monitor.hpp"
 #include "api/node_state.hpp"
 #include "api/open/authenticator.hpp"
 #include "api/open/directory_host.hpp"
@@ -84,7 +85,7 @@ class ReportingAuthenticator final : public remote::ClientAuthenticator {
 /// An immediate repair would make `rm -r` of the whole directory fail. The thread also begins with this
 /// pause, so that a short command does not use inotify, which takes milliseconds to close.
 constexpr std::chrono::milliseconds file_repair_delay{250};
-constexpr std::chrono::milliseconds unwatched_check_interval{1'000};
+constexpr std::chrono::milliseconds unwatched_check_interval{500};
 
 }  // namespace
 
@@ -110,7 +111,7 @@ void DirectoryWatch::stop() noexcept {
 void DirectoryWatch::run() {
   bool is_subscribed = true;
   bool is_damaged = false;
-  while (pause(is_subscribed ? file_repair_delay : unwatched_check_interval)) {
+  while (pause(is_subscribed || is_damaged ? file_repair_delay : unwatched_check_interval)) {
     try {
       if (is_damaged) repair_();
       do {
@@ -137,7 +138,12 @@ bool DirectoryWatch::subscribe() {
     close_on_fork_ = os::CloseOnFork::of_new([] { return ::inotify_init1(IN_CLOEXEC); });
     events_ = storage::Descriptor(close_on_fork_.descriptor());
   }
-  subscription_ = ::inotify_add_watch(events_.number(), directory_.c_str(), IN_DELETE | IN_MOVE);
+  // The directory gets no event when a folder above it is renamed.
+  for (std::string above = storage::parent_of(directory_); above.size() > 1;
+       above = storage::parent_of(above))
+    ::inotify_add_watch(events_.number(), above.c_str(), IN_MOVE_SELF | IN_MASK_ADD);
+  subscription_ =
+      ::inotify_add_watch(events_.number(), directory_.c_str(), IN_DELETE | IN_MOVE | IN_MOVE_SELF);
   return subscription_ >= 0;
 }
 
@@ -162,6 +168,7 @@ Result<std::shared_ptr<DirectoryServer>> DirectoryServer::start(const NodeState&
   started->clock_ = node.core().environment().clock;
   started->directory_ = directory;
   started->lock_ = storage::DirectoryLock::held_here(directory);
+  started->monitor_ = node.monitor();
   started->observer_ = node.core().environment().observer;
   const std::uint32_t other_user = ::geteuid() == 0 ? owner_of(directory) : 0;
   started->transport_ = make_shm_transport({.allowed_uids = {other_user}});
@@ -217,13 +224,15 @@ std::shared_ptr<storage::DirectoryLock> DirectoryServer::lock_if_in_place() cons
   return lock;
 }
 
+/// While the directory is not in place, no event would announce another one, so the watch keeps checking.
 bool DirectoryServer::needs_repair() const {
   const std::lock_guard guard(mutex_);
   const auto lock = lock_if_in_place();
-  return lock != nullptr && !(lock->has_file() && has_socket());
+  return lock == nullptr || !lock->has_file() || !has_socket();
 }
 
 void DirectoryServer::repair() {
+  if (monitor_->fail_if_directory_replaced()) return;
   const std::lock_guard guard(mutex_);
   const auto lock = lock_if_in_place();
   if (lock == nullptr) return;
@@ -254,6 +263,7 @@ void DirectoryServer::suspend() {
 void DirectoryServer::resume() {
   const std::lock_guard guard(mutex_);
   is_suspended_ = false;
+  if (lock_if_in_place() == nullptr) return;
   (void)listen();  // after a failure, `repair` tries again and reports the cause
 }
 

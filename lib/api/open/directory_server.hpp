@@ -25,9 +25,9 @@ class Server;
 
 namespace peerq::detail {
 
-/// Notices that files of a directory were removed or replaced, without polling.
-/// A thread that calls `needs_repair` after each removal or rename in the directory, and `repair` a moment
-/// after each time that it has returned true. Where inotify is not available, it checks every second.
+/// Notices without polling that files of a directory were removed or replaced, or that it was moved.
+/// A thread that calls `needs_repair` after each such event, and `repair` a moment after each time that it
+/// has returned true. Where inotify is not available, it checks twice a second.
 class DirectoryWatch {
  public:
   /// **Errors** as for `std::thread`.
@@ -61,6 +61,7 @@ class DirectoryWatch {
   std::thread thread_;
 };
 
+class NodeMonitor;
 class NodeState;
 
 std::string socket_path(const std::string& directory);
@@ -79,7 +80,8 @@ struct HostCallbacks {
 std::shared_ptr<const remote::Identification> make_yielding_identification();
 
 /// Admits the node's system user, the directory's owner and root, who can read the files anyway, with every
-/// right. Restores SOCKET and LOCK if they are removed or replaced (S89).
+/// right. Restores SOCKET and LOCK if they are removed or replaced, and makes the node fail if the whole
+/// directory is replaced (S89).
 /// **Thread** one at a time.
 class DirectoryServer {
  public:
@@ -108,6 +110,8 @@ class DirectoryServer {
 
   std::string directory_;
   std::weak_ptr<storage::DirectoryLock> lock_;
+  /// The node closes this server, which stops `watch_`, before it destroys its monitor.
+  const NodeMonitor* monitor_ = nullptr;
   std::shared_ptr<Observer> observer_;
   std::shared_ptr<port::Clock> clock_;
   std::shared_ptr<port::Transport> transport_;
@@ -124,11 +128,13 @@ class DirectoryServer {
   std::optional<DirectoryWatch> watch_;
 };
 
-/// Opens a node that has a `DirectoryServer`. Makes one attempt at the lock. **Errors** as `Node::open`.
+/// Opens a node that has a `DirectoryServer`. Makes one attempt at the lock. `options` come from
+/// `checked_options`. **Errors** as `Node::open`.
 Result<Node> open_serving_node(const NodeOptions& options, storage::Sharing sharing, HostCallbacks host,
                                std::string_view* wrong_field = nullptr);
 
-/// The options with an absolute `data_dir`. **Errors** invalid_argument.
+/// The options with a `data_dir` that is absolute and has its links resolved.
+/// **Errors** invalid_argument.
 Result<NodeOptions> checked_options(NodeOptions options);
 
 }  // namespace peerq::detail
