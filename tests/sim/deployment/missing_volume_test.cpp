@@ -91,4 +91,55 @@ TEST_CASE("auto join: a second cluster is unready while members of the first one
   }
 }
 
+TEST_CASE("auto join: the instances of a second cluster return to the first one", "[heavy]") {
+  SettledInstances instances(3, 7);
+  // With seven voters, the first cluster keeps a quorum without its initial members.
+  for (std::size_t i = SimInstances::listed; i < instances.size(); ++i)
+    REQUIRE(instances.node(0)->promote_peer(instances.identity(i)->peer.value));
+  REQUIRE(instances.node(0)->create_queue("jobs").value().send("first"));
+  instances.settle();
+  for (std::size_t i = SimInstances::listed; i < instances.size(); ++i) instances.kill(i);
+  for (std::size_t i = 0; i < SimInstances::listed; ++i) {
+    instances.detach_volume(i);
+    instances.start(i);
+  }
+  REQUIRE(instances.run_until([&] { return instances.node(2) != nullptr && instances.is_ready(2); }));
+  REQUIRE((instances.identity(2)->cluster != instances.identity(3)->cluster));
+
+  SECTION("their volumes are put back") {
+    for (std::size_t i = 0; i < SimInstances::listed; ++i) instances.attach_volume(i);
+  }
+  SECTION("they are emptied, and a member is added to their peers") {
+    for (std::size_t i = 0; i < SimInstances::listed; ++i) {
+      instances.wipe(i);
+      instances.options(i).peers.push_back(instances.options(3).address);
+    }
+  }
+  instances.settle();
+  CHECK(instances.node(0)->open_queue("jobs").value().receive().value().at(0).body() == "first");
+}
+
+TEST_CASE("auto join: an empty instance joins although its list of peers differs from the members' list") {
+  SettledInstances instances(3, 3);
+  instances.wipe(0);
+  instances.options(0).peers.push_back(testkit::SimCluster::address(3));
+  instances.settle();
+  CHECK((instances.identity(0)->cluster == instances.identity(1)->cluster));
+}
+
+TEST_CASE("auto join: initial members form their cluster once a wrong key is corrected") {
+  using namespace std::chrono_literals;
+  SimInstances instances(3, 3);
+  instances.options(2).key_file = instances.make_key("other.key");
+  for (std::size_t i = 0; i < instances.size(); ++i) {
+    instances.options(i).forming_timeout = 1min;
+    instances.start(i);
+  }
+  instances.run_for(2s);
+  instances.kill(2);
+  instances.options(2).key_file = instances.options(0).key_file;
+  instances.start(2);
+  CHECK(instances.run_until([&] { return instances.node(2) != nullptr && instances.is_ready(2); }, 10s));
+}
+
 }  // namespace peerq::test

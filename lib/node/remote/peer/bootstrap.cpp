@@ -28,11 +28,17 @@ constexpr std::chrono::nanoseconds round_pause_max = std::chrono::seconds(1);
 /// Twice the longest pause between the dials of a peer that finds no listener (peer_link.cpp).
 constexpr auto former_peer_pause = std::chrono::seconds(2);
 
+enum class QueryExtent : std::uint8_t {
+  status,
+  login_only,  ///< An accepted login gives an empty status.
+};
+
 /// Queries all listed peers at once, each on a connection of its own. A link's id is the peer's index.
 class QueryRound final : public DialListener, public std::enable_shared_from_this<QueryRound> {
  public:
   /// Keeps no transport: a transport's thread may be the last owner of this object, and must not destroy one.
-  QueryRound(BootstrapConfig config, std::size_t peers) : config_(std::move(config)), queries_(peers) {
+  QueryRound(BootstrapConfig config, std::size_t peers, QueryExtent extent)
+      : config_(std::move(config)), extent_(extent), queries_(peers) {
     config_.transports.clear();
     config_.on_waiting = nullptr;
   }
@@ -63,9 +69,13 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
     return results;
   }
 
+  /// After `run`: whether the peer has accepted the connection, and so is running.
+  bool has_connected(std::size_t peer) const { return queries_[peer].has_connected; }
+
  private:
   struct Query {
     std::shared_ptr<port::Connection> connection;
+    std::atomic<bool> has_connected{false};
     /// Used only by the connection's callbacks.
     bool is_logged_in = false;
     /// The answer or the first error.
@@ -92,7 +102,9 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
   void send_on(std::uint64_t link, const port::ProtocolMessage& message) override {
     (void)connection_of(link)->send(config_.protocol->encode(message));
   }
+  void on_open(std::uint64_t link) override { queries_[link].has_connected = true; }
   void on_welcome(std::uint64_t link, port::Welcome&, SteadyTime) override {
+    if (extent_ == QueryExtent::login_only) return finish(link, port::BootstrapStatus{});
     queries_[link].is_logged_in = true;
     send_on(link, port::BootstrapStatus{.peer = config_.self->status().peer});
   }
@@ -122,6 +134,7 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
   }
 
   BootstrapConfig config_;
+  const QueryExtent extent_;
   /// Guards `unanswered_`, the results, and the connections until all are dialled.
   std::mutex mutex_;
   std::vector<Query> queries_;
@@ -166,9 +179,12 @@ class ClusterDiscovery {
     auto members = listed_;
     own(members).id = self_;
     const SteadyTime asked_at = config_.clock->steady();
-    const auto results = query_all();
+    const auto round = std::make_shared<QueryRound>(config_, listed_.size(), QueryExtent::status);
+    const auto results = round->run(listed_, config_.transports);
     if (auto existing = find_cluster(results)) return existing;
-    bool is_refused = false;
+    if (config_.self->rules().auto_join && is_refused_by_member(results))
+      return Error(errc::peer_rejected, "a listed peer belongs to a cluster that this one can join");
+    bool is_missing_peer_running = false;
     for (std::size_t i = 0; i < listed_.size(); ++i) {
       if (listed_[i].id == provisional_id_) continue;
       if (results[i]) {
@@ -180,9 +196,10 @@ class ClusterDiscovery {
       // With `auto_join`, a peer that has no cluster closes without a refusal.
       if (why == errc::closed && config_.self->rules().auto_join)
         missing_ += ", which may have a different list of peers";
-      is_refused = is_refused || (why != errc::unreachable && why != errc::timeout);
+      const bool is_silent = why == errc::unreachable || why == errc::timeout;
+      if (!is_silent || round->has_connected(i)) is_missing_peer_running = true;
     }
-    const bool may_be_first_start = !is_refused && !config_.self->was_contacted();
+    const bool may_be_first_start = !is_missing_peer_running && !config_.self->was_contacted();
     awaited_ = may_be_first_start && !missing_.empty() ? Awaited::initial_members : Awaited::formation;
     // All initial members may have lost their directories, in which case the other members keep dialling.
     if (is_creator() && config_.self->rules().auto_join && config_.self->was_contacted()) {
@@ -234,7 +251,32 @@ class ClusterDiscovery {
   }
 
   std::vector<Result<port::BootstrapStatus>> query_all() const {
-    return std::make_shared<QueryRound>(config_, listed_.size())->run(listed_, config_.transports);
+    return std::make_shared<QueryRound>(config_, listed_.size(), QueryExtent::status)
+        ->run(listed_, config_.transports);
+  }
+
+  /// A member refuses to bootstrap with a peer whose list differs from its own, and gives no reason. But only
+  /// a member with the same key accepts the login of a joining peer, which by itself changes nothing.
+  bool is_refused_by_member(const std::vector<Result<port::BootstrapStatus>>& results) {
+    std::vector<std::string> addresses;
+    for (std::size_t i = 0; i < results.size(); ++i) {
+      if (results[i].error() == errc::peer_rejected) addresses.push_back(listed_[i].address);
+    }
+    if (addresses.empty()) return false;
+    PeerRules rules = config_.self->rules();
+    rules.cluster = joining_cluster();
+    rules.joining_address = own(listed_).address;
+    rules.self = provisional_id(rules.joining_address);
+    const std::vector<port::Server> refusing = provisional_members(addresses);
+    const auto known = std::make_shared<KnownPeers>();
+    known->set_committed(refusing);
+    BootstrapConfig joining = config_;
+    joining.self = std::make_shared<BootstrapPeer>(
+        std::make_shared<PeerAuthenticator>(std::move(rules), known), config_.self->status());
+    const auto round =
+        std::make_shared<QueryRound>(std::move(joining), refusing.size(), QueryExtent::login_only);
+    return std::ranges::any_of(round->run(refusing, config_.transports),
+                               [](const auto& login) { return login.has_value(); });
   }
 
   /// Returns nothing if no peer has answered with a cluster. Only some may still know its initial members.
