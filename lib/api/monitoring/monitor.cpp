@@ -4,6 +4,7 @@
 #include <string>
 
 #include "api/deadline.hpp"
+#include "api/monitoring/missing_voters.hpp"
 #include "api/node_state.hpp"
 #include "call/meters.hpp"
 #include "os/cancellation.hpp"
@@ -113,6 +114,8 @@ Readiness readiness_of_node(const NodeState& state) {
   if (health == Health::no_quorum || !state.core().reaches_leader()) return lacks_quorum(no_quorum);
   if (health == Health::catching_up)
     return not_ready("catching up: this peer is behind the leader of a shard");
+  if (state.monitor()->awaits_voters())
+    return not_ready("a shard lacks a voter until its replica is replaced; see peerq cluster status");
   return {.alive = true, .ready = true};
 }
 
@@ -178,6 +181,14 @@ node::Health NodeMonitor::health() {
   if (!node::has_caught_up(*parts_.node)) return node::Health::catching_up;
   has_caught_up_.store(true);
   return gravest;
+}
+
+bool NodeMonitor::awaits_voters() {
+  PEERQ_ASSERT(has_caught_up_.load());
+  if (has_awaited_voters_.load()) return false;
+  if (awaits_missing_voters(*parts_.node, parts_.is_new_peer)) return true;
+  has_awaited_voters_.store(true);
+  return false;
 }
 
 }  // namespace detail

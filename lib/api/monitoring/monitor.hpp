@@ -22,6 +22,8 @@ struct MonitorDependencies {
   node::SharedTotal waiting_bytes = nullptr;
   /// See `NodeDependencies::check_directory`.
   std::function<Result<void>()> check_directory = nullptr;
+  /// The peer has started without a log: it is joining the cluster, perhaps in place of another.
+  bool is_new_peer = false;
 };
 
 /// **Thread** any.
@@ -36,6 +38,8 @@ class NodeMonitor {
   /// Returns whether the data directory was replaced, and then makes the node fail in the background. An idle
   /// node would otherwise notice only at its next commit (S89).
   bool fail_if_directory_replaced() const;
+  /// See `awaits_missing_voters`. Call it only after `health` has been good.
+  bool awaits_voters();
   const node::LocalNode& local_node() const noexcept { return *parts_.node; }
   BridgeReports& bridges() noexcept { return bridges_; }
 
@@ -45,8 +49,9 @@ class NodeMonitor {
   /// Held while `survey_` runs.
   std::mutex mutex_;
   QueueSurvey survey_;
-  /// It is never reset, so that neither load nor the move of a replica makes a ready peer unready.
+  /// These are never reset, so that neither load nor the move of a replica makes a ready peer unready.
   std::atomic<bool> has_caught_up_{false};
+  std::atomic<bool> has_awaited_voters_{false};
 };
 
 /// Never blocks. The reasons are shown without a login, so they name no paths or addresses.

@@ -250,6 +250,8 @@ SharedBytes initial_configuration() {
 Result<Node> assemble(NodeDependencies parts) {
   const port::Identity identity = parts.store->identity();
   auto sealer = security::make_receipt_sealer(identity.receipt_key);
+  const auto catalog_log = parts.store->log().state(catalog_shard);
+  const bool is_new_peer = catalog_log && catalog_log->last == LogIndex();
   node::NodeResources resources;
   resources.clock = std::move(parts.clock);
   resources.meters = std::make_shared<node::Meters>(resources.clock);
@@ -276,7 +278,8 @@ Result<Node> assemble(NodeDependencies parts) {
       std::make_shared<NodeMonitor>(MonitorDependencies{.node = local,
                                                         .measure_host = std::move(parts.measure_host),
                                                         .waiting_bytes = parts.budgets.waiting_bytes,
-                                                        .check_directory = std::move(parts.check_directory)});
+                                                        .check_directory = std::move(parts.check_directory),
+                                                        .is_new_peer = is_new_peer});
   auto service = node::make_guarded_service(*made);
   auto state = std::make_shared<NodeState>(NodeStateDependencies{.core = std::move(service),
                                                                  .executor = std::move(parts.executor),

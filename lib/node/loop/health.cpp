@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <chrono>
 
-#include "cluster/cluster_members.hpp"
 #include "loop/local_node.hpp"
 #include "loop/shared_parts.hpp"
 #include "shard/node_view.hpp"
@@ -12,20 +11,8 @@ namespace peerq::node {
 namespace {
 
 constexpr auto healthy_commit_max = std::chrono::seconds(10);
-/// How long readiness waits for a shard to get a leader, and for the planner to give this peer another
-/// replica.
+/// How long readiness waits for a shard to get a leader.
 constexpr auto readiness_patience = std::chrono::seconds(10);
-
-/// Whether a shard that has no replica on `self` has one on a peer that is no longer to store any.
-bool may_inherit_replica(const CatalogView& catalog, PeerId self) {
-  const auto is_orphan = [&catalog](const engine::ReplicaPlace& replica) {
-    return replica.stays() && !holds_shards(catalog.members, replica.peer);
-  };
-  return holds_shards(catalog.members, self) &&
-         std::ranges::any_of(catalog.shards->shards, [&](const engine::ShardPlace& shard) {
-           return shard.on(self) == nullptr && std::ranges::any_of(shard.replicas, is_orphan);
-         });
-}
 
 }  // namespace
 
@@ -73,9 +60,7 @@ Milliseconds leaderless_for(const LocalNode& node) {
 bool has_caught_up(const LocalNode& node) {
   if (!node.is_clustered()) return true;
   const SteadyTime now = node.environment().clock->steady();
-  SteadyTime last_progress;
-  const auto is_caught_up = [&](const ShardStatus& status) {
-    last_progress = std::max(last_progress, status.caught_up_at.value_or(SteadyTime()));
+  const auto is_caught_up = [](const ShardStatus& status) {
     return status.caught_up_at || status.role.serves;
   };
   const StatusBoard::Statuses root = node.root()->board()->all();
@@ -90,8 +75,7 @@ bool has_caught_up(const LocalNode& node) {
     if (is_caught_up(*status) || status->role.is_stopped()) continue;
     if (status->raft == nullptr || now - status->raft->led_at < readiness_patience) return false;
   }
-  // A peer that replaces another gets its replicas a few at a time, and their shards lack a vote until then.
-  return now - last_progress >= readiness_patience || !may_inherit_replica(catalog, node.self());
+  return true;
 }
 
 }  // namespace peerq::node

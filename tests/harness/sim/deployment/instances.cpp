@@ -194,6 +194,10 @@ void SimInstances::isolate(std::size_t instance) {
   }
 }
 
+void SimInstances::set_frozen(std::size_t instance, bool frozen) {
+  machines_.at(instance)->process->transport->set_frozen(frozen);
+}
+
 void SimInstances::launch(Machine& machine) {
   machine.process = std::make_unique<Process>();
   Process& process = *machine.process;

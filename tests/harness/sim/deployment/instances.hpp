@@ -45,6 +45,8 @@ class SimInstances {
   void attach_volume(std::size_t instance);
   /// Cuts all links of the instance, until the network is healed.
   void isolate(std::size_t instance);
+  /// The host of a frozen instance accepts connections, but the instance does not react to them.
+  void set_frozen(std::size_t instance, bool frozen);
 
   void run_for(Milliseconds time);
   /// Returns whether `condition` became true within `time`.

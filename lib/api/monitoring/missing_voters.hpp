@@ -1,0 +1,13 @@
+#pragma once
+// Keeps a starting peer unready while shards lack voters, because an operator takes its readiness as the
+// signal to stop the next peer (R42).
+
+#include "loop/local_node.hpp"
+
+namespace peerq::detail {
+
+/// Whether the peer has to wait. `is_new` means that it started without a log. It must have caught up, so
+/// that its catalog includes its own admission. Never blocks. **Thread** any.
+bool awaits_missing_voters(const node::LocalNode& peer, bool is_new);
+
+}  // namespace peerq::detail

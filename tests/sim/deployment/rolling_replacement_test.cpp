@@ -1,0 +1,148 @@
+// An operator replaces the volumes of all instances in turn, and relies on their readiness alone.
+
+#include <algorithm>
+#include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "api/monitoring/monitor.hpp"
+#include "api/node_state.hpp"
+#include "sim/deployment/settled_instances.hpp"
+#include "support/environment.hpp"
+
+namespace peerq::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+/// Unlike a status, reading this takes no simulated time, in which a repair could end.
+const node::LocalNode& local_node_in(const Node& peer) {
+  return detail::Access::state(peer)->monitor()->local_node();
+}
+
+/// Five instances, with a queue on five shards.
+struct RolledInstances : SettledInstances {
+  static constexpr std::size_t messages = 20;
+
+  explicit RolledInstances(std::uint64_t seed) : SettledInstances(seed, 5) {
+    REQUIRE(node(0)->configure_shards({.replicas_per_peer = 3}));
+    const Queue queue =
+        node(0)->create_queue("events", {.partitions = 5, .placement = QueuePlacement::spread}).value();
+    for (std::size_t i = 0; i < messages; ++i) REQUIRE(queue.send("event", {.group_id = std::to_string(i)}));
+    run_for(2s);
+  }
+
+  /// Returns the former id of the instance, once it has joined under a new one.
+  std::uint64_t replace_volume(std::size_t instance) {
+    const std::uint64_t former = identity(instance)->peer.value;
+    wipe(instance);
+    start(instance);
+    if (!run_until([&] { return node(instance) != nullptr; })) FAIL(failure(instance).text());
+    return former;
+  }
+
+  void await_readiness(std::size_t instance) {
+    for (auto waited = 0ms; waited < 2min && !is_ready(instance); waited += 5ms) run_for(5ms);
+    if (!is_ready(instance)) FAIL(describe());
+  }
+
+  /// The number of shards that have a replica on `peer`, as far as `instance` knows.
+  std::ptrdiff_t shards_on(std::uint64_t peer, std::size_t instance) const {
+    const auto catalog = local_node_in(*node(instance)).catalog();
+    return std::ranges::count_if(catalog->shards->shards, [peer](const engine::ShardPlace& shard) {
+      return shard.on(PeerId(peer)) != nullptr;
+    });
+  }
+};
+
+}  // namespace
+
+TEST_CASE("auto join: replacing each volume when the last instance is ready costs no majority (R42)",
+          "[heavy]") {
+  const std::uint64_t first = number_from_environment("PEERQ_TEST_FIRST_ORDER", 1);
+  for (std::uint64_t seed = first; seed < first + number_from_environment("PEERQ_TEST_ORDERS", 2); ++seed) {
+    INFO("PEERQ_TEST_FIRST_ORDER=" << seed);
+    RolledInstances instances(seed);
+    testkit::SimScheduler& random = instances.scheduler();
+    for (std::vector<std::size_t> left{0, 1, 2, 3, 4}; !left.empty();) {
+      const std::size_t next = left[random.below(left.size())];
+      std::erase(left, next);
+      const std::uint64_t former = instances.replace_volume(next);
+      // Under load, a machine stalls for a while during the repair.
+      instances.run_for(Milliseconds(random.below(1'500)));
+      const std::size_t stalled = random.below(instances.size());
+      instances.set_frozen(stalled, true);
+      instances.run_until([&] { return instances.is_ready(next); }, Milliseconds(random.below(4'000)));
+      instances.set_frozen(stalled, false);
+      instances.await_readiness(next);
+      CHECK(instances.shards_on(former, next) == 0);
+    }
+    CHECK(instances.node(0)->open_queue("events").value().statistics().value().ready ==
+          RolledInstances::messages);
+  }
+}
+
+TEST_CASE("auto join: a replacement is unready for as long as a shard lacks a voter (R42)", "[heavy]") {
+  RolledInstances instances(2);
+  const std::uint64_t former = instances.replace_volume(3);
+  // The shards that both had cannot be repaired without this one.
+  instances.kill(4);
+  CHECK_FALSE(instances.run_until([&] { return instances.is_ready(3); }, 25s));
+  CHECK(instances.readiness(3).reason.starts_with("a shard lacks a voter"));
+  REQUIRE(instances.shards_on(former, 3) > 0);
+
+  // The other shards must stay available, so a restarted member does not wait for ever.
+  instances.kill(2);
+  instances.start(2);
+  CHECK(instances.run_until([&] { return instances.is_ready(2); }, 15s));
+
+  instances.start(4);
+  instances.await_readiness(3);
+  CHECK(instances.shards_on(former, 3) == 0);
+}
+
+TEST_CASE("auto join: a replacement that restarts still waits for its predecessor's shards (R42)") {
+  RolledInstances instances(2);
+  const std::uint64_t former = instances.replace_volume(3);
+  REQUIRE(instances.run_until([&] { return instances.replica_count(3) != 0; }));
+  instances.kill(3);
+  instances.start(3);
+  instances.await_readiness(3);
+  CHECK(instances.shards_on(former, 3) == 0);
+}
+
+TEST_CASE("auto join: the replacement of a voter is ready only when it votes (R42)") {
+  SettledInstances instances(GENERATE(1U, 2U), 3);
+  REQUIRE(instances.node(0)->create_queue("jobs").value().send("job"));
+  for (std::size_t next = 0; next < instances.size(); ++next) {
+    instances.wipe(next);
+    instances.start(next);
+    instances.network().set_rate(next, 50'000);
+    for (auto waited = 0ms; waited < 20s && !instances.is_ready(next); ++waited) instances.run_for(1ms);
+    REQUIRE(instances.is_ready(next));
+    instances.network().set_rate(next, 0);
+    const node::LocalNode& peer = local_node_in(*instances.node(next));
+    for (const ShardId shard : {catalog_shard, data_shard}) {
+      const auto status = peer.root()->board()->get(shard);
+      CHECK(std::ranges::count(status->raft->committed_members, port::ServerRole::voter,
+                               &port::Server::role) == 3);
+    }
+  }
+  CHECK(instances.node(0)->open_queue("jobs").value().statistics().value().ready == 1);
+}
+
+TEST_CASE("auto join: an empty instance does not take members that are slow to answer for a first start") {
+  SettledInstances instances(1, 3);
+  instances.wipe(2);
+  for (const std::size_t member : {0U, 1U}) instances.set_frozen(member, true);
+  instances.start(2);
+  CHECK_FALSE(instances.run_until([&] { return instances.is_ready(2); }, 5s));
+  for (const std::size_t member : {0U, 1U}) instances.set_frozen(member, false);
+  instances.settle();
+}
+
+}  // namespace peerq::test
