@@ -1,12 +1,29 @@
 #include "api/calls.hpp"
 
 #include <algorithm>
+#include <variant>
+
+#include "api/admin/pending_declarations.hpp"
 
 namespace peerq::detail {
+namespace {
+
+/// The queue whose declaration the command can contradict, or "". The other such commands follow a lookup,
+/// which has waited for pending declarations.
+std::string_view queue_redeclared_by(const engine::CommandBody& command) {
+  if (const auto* create = std::get_if<engine::CreateQueue>(&command)) return create->name;
+  if (const auto* update = std::get_if<engine::UpdateQueue>(&command)) return update->name;
+  if (const auto* unsubscribe = std::get_if<engine::Unsubscribe>(&command)) return unsubscribe->subscriber;
+  return {};
+}
+
+}  // namespace
 
 Result<engine::Reply> execute(NodeState& state, const std::shared_ptr<node::CommandRequest>& request,
                               Milliseconds timeout) {
-  state.call(request, timeout);
+  const auto left = state.pending_declarations().await(queue_redeclared_by(request->body), timeout);
+  if (!left) return left.error();
+  state.call(request, *left);
   if (request->error.code != errc::ok) return request->error;
   return std::move(request->reply);
 }
@@ -28,6 +45,11 @@ std::shared_ptr<node::QueryRequest> make_query(const QueueHandle& queue, const p
 }
 
 Result<port::Answer> query(NodeState& state, const port::Ask& ask, Milliseconds timeout) {
+  if (ask.question == port::Question::find_queue && !ask.stale_ok) {
+    const auto left = state.pending_declarations().await(ask.name, timeout);
+    if (!left) return left.error();
+    timeout = *left;
+  }
   const auto request = node::make_query(ask);
   state.call(request, timeout);
   return take_answer(*request);

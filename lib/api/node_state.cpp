@@ -6,6 +6,7 @@
 #include <thread>
 
 #include "api/acting_user.hpp"
+#include "api/admin/pending_declarations.hpp"
 #include "api/consumer/state.hpp"
 #include "api/consumer/thread_registry.hpp"
 #include "api/deadline.hpp"
@@ -36,6 +37,7 @@ NodeState::NodeState(NodeStateDependencies parts)
       parts_(std::move(parts)),
       owner_(os::process_id()),
       request_pool_(std::make_unique<node::RequestPool>()),
+      pending_declarations_(std::make_unique<PendingDeclarations>(*this)),
       consumer_threads_(std::make_shared<ThreadRegistry>()) {}
 
 // A fork must not take the lock of the meters.
@@ -51,6 +53,7 @@ NodeState::~NodeState() {
   if (!forked()) return;
   new (std::nothrow) NodeStateDependencies(std::move(parts_));
   new (std::nothrow) std::unique_ptr<node::RequestPool>(std::move(request_pool_));
+  new (std::nothrow) std::unique_ptr<PendingDeclarations>(std::move(pending_declarations_));
   new (std::nothrow) std::shared_ptr<ThreadRegistry>(std::move(consumer_threads_));
 }
 

@@ -70,6 +70,7 @@ class IssuedReceipts {
 class DirectoryHost;
 class DirectoryServer;
 class NodeMonitor;
+class PendingDeclarations;
 class ThreadRegistry;
 
 /// Something with threads of its own, such as a bridge, that a closing node stops first. **Thread** any.
@@ -127,6 +128,7 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
     if (identity() != nullptr) return identity()->cluster;
     return root_.parts_.server_cluster ? root_.parts_.server_cluster() : ClusterId();
   }
+  PendingDeclarations& pending_declarations() const noexcept { return *root_.pending_declarations_; }
   NodeMonitor* monitor() const noexcept { return root_.parts_.monitor.get(); }
   Milliseconds call_timeout() const noexcept { return root_.parts_.call_timeout; }
   const port::ReceiptSealer& sealer() const noexcept { return *root_.parts_.sealer; }
@@ -245,6 +247,7 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   SilentShards silent_shards_;
   IssuedReceipts receipts_;
   std::unique_ptr<node::RequestPool> request_pool_;
+  std::unique_ptr<PendingDeclarations> pending_declarations_;
   std::shared_ptr<ThreadRegistry> consumer_threads_;
   /// Guards the fields below and the use of `entropy`. No other code is called while it is held.
   std::mutex mutex_;

@@ -1,11 +1,10 @@
 #include "api/admin/declarations.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <string>
 #include <utility>
 
+#include "api/admin/pending_declarations.hpp"
 #include "api/calls.hpp"
 #include "calendar/spelling.hpp"
 #include "os/cancellation.hpp"
@@ -18,6 +17,23 @@ namespace {
 void log_queue_warning(const NodeState& state, std::string_view line) {
   const os::CancellationDisabled no_cancellation;
   state.core().observer().log(LogLevel::warning, line);
+}
+
+DeclaringCommand plan_queue_declaration(const NodeState& state, std::string_view name,
+                                        const QueueDeclaration& declaration,
+                                        const std::optional<engine::QueueConfig>& queue) {
+  if (!queue) {
+    engine::CreateQueue create{name, with_declared({}, declaration)};
+    if (Error error = prepare_options(state.core().calendar(), name, create.options); error != errc::ok)
+      return error;
+    return node::make_command(std::move(create));
+  }
+  const auto wanted = declared_options(state, *queue, declaration);
+  if (!wanted) return wanted.error();
+  if (*wanted == queue->options) return std::shared_ptr<node::CommandRequest>();
+  auto update = node::make_command(engine::UpdateQueue{name, queue->id, *wanted});
+  update->condition.expected_version = queue->version;
+  return update;
 }
 
 }  // namespace
@@ -72,29 +88,25 @@ std::optional<engine::QueueConfig> find_without_quorum(NodeState& state, std::st
   return std::move(lookup->answer.configs.front());
 }
 
-void warn_about_missing_quorum(const NodeState& state, const engine::QueueConfig& declared) {
-  log_queue_warning(state,
-                    fmt::format("{} {}: no leader has confirmed the declaration; it matches the peer's own "
-                                "catalog, which may be out of date",
-                                declared.topic.is_topic ? "topic" : "queue", declared.name));
-}
-
-void warn_about_unconfirmed_subscription(const NodeState& state, std::string_view topic,
-                                         std::string_view queue) {
-  log_queue_warning(state,
-                    fmt::format("topic {}: no leader has confirmed the subscription of {}; if it may have "
-                                "changed while this peer was down, subscribe again when the peer is ready",
-                                topic, queue));
+std::optional<engine::QueueConfig> find_as_declared(NodeState& state, std::string_view name,
+                                                    const QueueDeclaration& declaration) {
+  auto queue = find_without_quorum(state, name, false);
+  if (!queue) return std::nullopt;
+  const auto wanted = declared_options(state, *queue, declaration);
+  if (!wanted || *wanted != queue->options) return std::nullopt;
+  return queue;
 }
 
 Result<engine::QueueConfig> declare_without_quorum(NodeState& state, std::string_view name,
                                                    const QueueDeclaration& declaration,
                                                    const Error& no_quorum) {
-  auto queue = find_without_quorum(state, name, false);
+  auto queue = find_as_declared(state, name, declaration);
   if (!queue) return no_quorum;
-  const auto wanted = declared_options(state, *queue, declaration);
-  if (!wanted || *wanted != queue->options) return no_quorum;
-  warn_about_missing_quorum(state, *queue);
+  const auto plan = [declared = queue->name, declaration](NodeState& node, const DeclaredState& found) {
+    return plan_queue_declaration(node, declared, declaration, found.queue);
+  };
+  state.pending_declarations().add(state.acting_user(),
+                                   {.queue = queue->name, .id = queue->id, .plan = plan});
   return std::move(*queue);
 }
 

@@ -26,11 +26,11 @@ void warn_about_options(const NodeState& state, std::string_view name, const Que
 /// Looks the name up in the catalog of the local or connected peer.
 std::optional<engine::QueueConfig> find_without_quorum(NodeState& state, std::string_view name,
                                                        bool is_topic);
-void warn_about_missing_quorum(const NodeState& state, const engine::QueueConfig& declared);
-void warn_about_unconfirmed_subscription(const NodeState& state, std::string_view topic,
-                                         std::string_view queue);
-/// Returns the queue if that catalog has it as declared, and otherwise `no_quorum`. A service that exited
-/// over that error would take its vote away from the cluster (S48).
+/// Returns the queue if that catalog has it as declared.
+std::optional<engine::QueueConfig> find_as_declared(NodeState& state, std::string_view name,
+                                                    const QueueDeclaration& declaration);
+/// The same, but the declaration is repeated once there is a leader. Otherwise it returns `no_quorum`. A
+/// service that exited over that error would take its vote away from the cluster (S48).
 Result<engine::QueueConfig> declare_without_quorum(NodeState& state, std::string_view name,
                                                    const QueueDeclaration& declaration,
                                                    const Error& no_quorum);

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "api/admin/declarations.hpp"
+#include "api/admin/pending_declarations.hpp"
 #include "api/arguments.hpp"
 #include "api/calls.hpp"
 #include "api/deadline.hpp"
@@ -49,6 +50,20 @@ Error check_topic_is_as_declared(const engine::QueueConfig& topic, const TopicOp
           fmt::format("{}, and cannot be changed after topic \"{}\" is created", difference, topic.name)};
 }
 
+void declare_topic_later(const NodeState& state, const engine::QueueConfig& topic,
+                         const TopicOptions& options) {
+  const auto plan = [name = topic.name, options](
+                        NodeState&, const detail::DeclaredState& found) -> detail::DeclaringCommand {
+    if (!found.topic) {
+      return node::make_command(
+          engine::CreateQueue{.name = name, .options = stored_topic_options(options), .is_topic = true});
+    }
+    if (Error error = check_topic_is_as_declared(*found.topic, options); error != errc::ok) return error;
+    return std::shared_ptr<node::CommandRequest>();
+  };
+  state.pending_declarations().add(state.acting_user(), {.topic = topic.name, .id = topic.id, .plan = plan});
+}
+
 /// One attempt of `declare_topic`. **Errors** queue_exists: another caller came first.
 Result<engine::QueueConfig> try_declare_topic(NodeState& state, std::string_view name,
                                               const TopicOptions& options) {
@@ -56,7 +71,7 @@ Result<engine::QueueConfig> try_declare_topic(NodeState& state, std::string_view
   if (found.error() == errc::no_quorum) {
     auto topic = detail::find_without_quorum(state, name, true);
     if (!topic || check_topic_is_as_declared(*topic, options) != errc::ok) return found.error();
-    detail::warn_about_missing_quorum(state, *topic);
+    declare_topic_later(state, *topic, options);
     return std::move(*topic);
   }
   if (found.error() == errc::queue_not_found) {
@@ -120,8 +135,31 @@ Result<QueueOptions> new_subscriber_options(const QueueHandle& topic, std::strin
   if (!options.beside.empty() && options.beside != topic.name)
     return Error(errc::invalid_argument,
                  "beside cannot be chosen for a subscriber, which is created beside its topic");
-  if (Error error = detail::prepare_options(*topic.node, name, options); error != errc::ok) return error;
+  if (Error error = detail::prepare_options(topic.node->core().calendar(), name, options); error != errc::ok)
+    return error;
   return options;
+}
+
+/// The command is needed even if the catalog has the subscription, because the topic's shards may not.
+void subscribe_later(const QueueHandle& topic, const engine::QueueConfig& queue,
+                     const SubscribeOptions& options) {
+  const auto plan = [topic_name = topic.name, name = queue.name, options](
+                        NodeState& state, const detail::DeclaredState& found) -> detail::DeclaringCommand {
+    if (!found.topic) return engine::no_such_topic(topic_name);
+    const Queue current = detail::handle_of(state.shared_from_this(), *found.topic);
+    const auto wanted = found.queue
+                            ? detail::declared_options(state, *found.queue, options.queue)
+                            : new_subscriber_options(*detail::Access::handle(current), name, options.queue);
+    if (!wanted) return wanted.error();
+    engine::Subscribe command{topic_name, found.topic->id, name, {options.subjects}, *wanted};
+    if (found.queue) {
+      command.known_id = found.queue->id;
+      command.known_version = found.queue->version;
+    }
+    return node::make_command(std::move(command));
+  };
+  topic.node->pending_declarations().add(
+      topic.node->acting_user(), {.topic = topic.name, .queue = queue.name, .id = queue.id, .plan = plan});
 }
 
 /// An outdated catalog can show a subscription that has ended. So it is trusted only by a service that is
@@ -154,9 +192,10 @@ Result<engine::QueueConfig> try_subscribe(const QueueHandle& topic, std::string_
   engine::Subscribe command{topic.name, topic.id, name, {options.subjects}};
   const auto queue = detail::find_queue(state, name, topic.timeout);
   if (queue.error() == errc::no_quorum && is_subscribed_without_quorum(topic, command)) {
-    auto known = detail::declare_without_quorum(state, name, options.queue, queue.error());
-    if (known) detail::warn_about_unconfirmed_subscription(state, topic.name, name);
-    return known;
+    auto known = detail::find_as_declared(state, name, options.queue);
+    if (!known) return queue.error();
+    subscribe_later(topic, *known, options);
+    return std::move(*known);
   }
   if (!queue && queue.error() != errc::queue_not_found) return queue.error();
   const auto wanted = queue ? detail::declared_options(state, *queue, options.queue)

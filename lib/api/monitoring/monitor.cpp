@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 
+#include "api/admin/pending_declarations.hpp"
 #include "api/deadline.hpp"
 #include "api/monitoring/missing_voters.hpp"
 #include "api/node_state.hpp"
@@ -116,6 +117,8 @@ Readiness readiness_of_node(const NodeState& state) {
     return not_ready("catching up: this peer is behind the leader of a shard");
   if (state.monitor()->awaits_voters())
     return not_ready("a shard lacks a voter until its replica is replaced; see peerq cluster status");
+  if (!state.pending_declarations().empty())
+    return not_ready("this peer is repeating the declarations that it accepted without a quorum");
   return {.alive = true, .ready = true};
 }
 

@@ -4,14 +4,54 @@
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 #include <chrono>
+#include <cstdint>
 #include <string>
 
 #include "peerq/testkit/cluster.hpp"
 
 namespace peerq::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+/// Peer 0 is down, and knows the queue "jobs" and the topic "orders" with its subscriber "mail".
+struct OutdatedPeer {
+  OutdatedPeer() {
+    for (std::size_t i = 0; i < 3; ++i) REQUIRE(cluster.start(i));
+    REQUIRE(cluster.leader());
+    REQUIRE(peer().add_user("ann", {.administrator = true}));
+    REQUIRE(peer().declare_queue("jobs", {.max_receives = 3}));
+    REQUIRE(peer().declare_topic("orders").value().subscribe("mail"));
+    cluster.scheduler().run_for(1s);
+    REQUIRE(cluster.close(0));
+  }
+
+  Node& peer() { return cluster.node(0); }
+  Node& other() { return cluster.node(1); }
+  void restart_alone() {
+    for (const std::size_t i : {1U, 2U}) REQUIRE(cluster.close(i));
+    REQUIRE(cluster.start(0));
+  }
+  void start_others() {
+    for (const std::size_t i : {1U, 2U}) REQUIRE(cluster.start(i));
+  }
+  void await_readiness() {
+    const auto is_ready = [this] { return peer().readiness().ready; };
+    REQUIRE(cluster.scheduler().run_until(is_ready, cluster.scheduler().now() + 20s));
+  }
+  std::uint32_t max_receives() { return other().describe_queue("jobs").value().options.max_receives; }
+  std::uint32_t copies() { return other().open_topic("orders").value().publish("order").value().queues; }
+  bool has_logged(LogLevel level, const std::string& start) {
+    return std::ranges::any_of(cluster.observer(0).lines(level),
+                               [&start](const std::string& line) { return line.starts_with(start); });
+  }
+
+  testkit::SimCluster cluster{{.full_stack = true}};
+};
+
+}  // namespace
 
 TEST_CASE("the first peer back after a full stop can declare an unchanged queue, and no other (S48)") {
-  using namespace std::chrono_literals;
   const bool loses_power = GENERATE(false, true);
   const QueuePlacement placement = GENERATE(QueuePlacement::shared, QueuePlacement::spread);
   CAPTURE(loses_power, placement);
@@ -70,6 +110,88 @@ TEST_CASE("a peer whose catalog is out of date declares a queue at the leader (S
   REQUIRE(cluster.start(0));
   CHECK(cluster.node(0).declare_queue("jobs", {.max_receives = 3}).value().options().value().max_receives ==
         3);
+}
+
+TEST_CASE("a peer repeats the declarations that it made without a quorum before it is ready (S48, S100)") {
+  OutdatedPeer test;
+  const Topic topic = test.other().open_topic("orders").value();
+  bool is_deleted = false;
+  SECTION("nothing has changed") {}
+  SECTION("the subscription has ended") { REQUIRE(topic.unsubscribe("mail")); }
+  SECTION("the subjects have changed") { REQUIRE(topic.subscribe("mail", {.subjects = {"other"}})); }
+  SECTION("an option has changed") { REQUIRE(test.other().declare_queue("jobs", {.max_receives = 4})); }
+  SECTION("everything was deleted") {
+    REQUIRE(test.other().delete_topic("orders"));
+    for (const char* queue : {"jobs", "mail"}) REQUIRE(test.other().delete_queue(queue));
+    is_deleted = true;
+  }
+  test.restart_alone();
+  REQUIRE(test.peer().declare_topic("orders").value().subscribe("mail"));
+  REQUIRE(test.peer().declare_queue("jobs", {.max_receives = 3}));
+  test.start_others();
+  test.await_readiness();
+  test.cluster.kill(0);
+  CHECK(test.max_receives() == 3);
+  CHECK(test.copies() == 1);
+  for (const std::string name : {"queue jobs", "queue mail", "topic orders"})
+    CHECK(test.has_logged(LogLevel::warning, name + " was deleted") == is_deleted);
+}
+
+TEST_CASE("a repeated declaration does not undo a later call of the same peer (S48, S100)") {
+  OutdatedPeer test;
+  REQUIRE(test.other().declare_queue("jobs", {.max_receives = 4}));
+  test.restart_alone();
+  const Topic topic = test.peer().declare_topic("orders").value();
+  REQUIRE(topic.subscribe("mail"));
+  REQUIRE(test.peer().declare_queue("jobs", {.max_receives = 3}));
+  test.start_others();
+  SECTION("unsubscribe") {
+    REQUIRE(topic.unsubscribe("mail"));
+    test.await_readiness();
+    CHECK(test.copies() == 0);
+  }
+  SECTION("another declaration, or an update") {
+    if (GENERATE(false, true)) {
+      REQUIRE(test.peer().declare_queue("jobs", {.max_receives = 4}));
+    } else {
+      REQUIRE(test.peer().update_queue("jobs", {.max_receives = 4}));
+    }
+    test.await_readiness();
+    CHECK(test.max_receives() == 4);
+  }
+  SECTION("delete") {
+    REQUIRE(test.peer().delete_queue("jobs"));
+    test.await_readiness();
+    CHECK(test.other().open_queue("jobs").error() == errc::queue_not_found);
+  }
+}
+
+TEST_CASE("a repeated declaration that the leader refuses is logged, and holds nothing up (S48)") {
+  OutdatedPeer test;
+  REQUIRE(test.other().delete_topic("orders"));
+  SECTION("the topic has another type") {
+    REQUIRE(test.other().declare_topic("orders", {.type = QueueType::fifo}));
+  }
+  SECTION("a queue has its name") { REQUIRE(test.other().declare_queue("orders")); }
+  REQUIRE(test.other().declare_queue("jobs", {.max_receives = 4}));
+  test.restart_alone();
+  REQUIRE(test.peer().declare_topic("orders", {.type = QueueType::standard}));
+  REQUIRE(test.peer().declare_queue("jobs", {.max_receives = 3}));
+  test.start_others();
+  test.await_readiness();
+  CHECK(test.has_logged(LogLevel::error, "topic orders: the declaration, which was made without a quorum"));
+  CHECK(test.max_receives() == 3);
+}
+
+TEST_CASE("a client repeats a declaration that it made without a quorum (S48)") {
+  OutdatedPeer test;
+  REQUIRE(test.other().declare_queue("jobs", {.max_receives = 4}));
+  test.restart_alone();
+  Client client = test.cluster.connect("ann", {0}).value();
+  REQUIRE(client.declare_queue("jobs", {.max_receives = 3}));
+  test.start_others();
+  test.cluster.scheduler().run_for(10s);
+  CHECK(test.max_receives() == 3);
 }
 
 }  // namespace peerq::test

@@ -51,9 +51,9 @@ void TopicLife::create_topics(Node& node) {
     const Topic created = node.declare_topic(topic, topic == "spread" ? spread : TopicOptions()).value();
     world_.add(detail::Access::target(created));
     begin_change(topic, topic + ".all", "");
-    attempt_change(topic, topic + ".all").value();
+    attempt_change(any_handle(topic), topic + ".all").value();
     begin_change(topic, topic + ".small", "paid.");
-    attempt_change(topic, topic + ".small", {.max_messages = 12}).value();
+    attempt_change(any_handle(topic), topic + ".small", {.max_messages = 12}).value();
   }
 }
 
@@ -103,16 +103,6 @@ Queue TopicLife::any_handle(const std::string& name) {
   return world_.queue(cluster_.node(peer), name, timeout);
 }
 
-/// A starting peer answers from its own catalog if it finds no quorum (S100). The history could not tell that
-/// success from a completed change, so the remote client takes its place.
-Topic TopicLife::handle_for_subscribe(const std::string& topic) {
-  Queue target = any_handle(topic);
-  const detail::QueueHandle& handle = *detail::Access::handle(target);
-  if (remote_ && detail::is_starting_peer(*handle.node))
-    return detail::Access::topic(world_.queue(*remote_, topic, handle.timeout));
-  return detail::Access::topic(std::move(target));
-}
-
 void TopicLife::run(std::uint64_t steps) {
   testkit::SimScheduler& scheduler = cluster_.scheduler();
   const std::uint64_t pause_ms = 200 + scheduler.below(2'500);
@@ -138,10 +128,10 @@ void TopicLife::begin_change(const std::string& topic, const std::string& queue,
 }
 
 /// Makes the call for the change of `queue` that was begun last.
-Result<void> TopicLife::attempt_change(const std::string& topic, const std::string& queue,
+Result<void> TopicLife::attempt_change(const Queue& topic, const std::string& queue,
                                        QueueDeclaration declaration) {
-  SubscriptionChange& change = recorded_.subscriptions.at(topic).at(queue).back();
-  const Topic handle = change.prefix ? handle_for_subscribe(topic) : detail::Access::topic(any_handle(topic));
+  SubscriptionChange& change = recorded_.subscriptions.at(topic.name()).at(queue).back();
+  const Topic handle = detail::Access::topic(topic);
   if (change.prefix) {
     declaration.visibility_timeout = cluster_lease;
     SubscribeOptions options{.queue = std::move(declaration)};
@@ -161,6 +151,8 @@ Result<void> TopicLife::attempt_change(const std::string& topic, const std::stri
 void TopicLife::change_subscription(const std::string& topic) {
   constexpr std::array prefixes{"", "paid", "paid.e", "sent."};
   ChangingSubscriber& subscriber = changing_[topic];
+  if (subscriber.unready_peer) await_unready_peer(topic);
+  if (subscriber.unready_peer) return;
   if (!subscriber.is_unfinished) {
     std::optional<std::string> prefix = prefixes.at(cluster_.scheduler().below(prefixes.size()));
     if (subscriber.queue.empty()) {
@@ -170,14 +162,35 @@ void TopicLife::change_subscription(const std::string& topic) {
     }
     begin_change(topic, subscriber.queue, prefix);
   }
-  const Result<void> changed = attempt_change(topic, subscriber.queue);
+  const Queue handle = any_handle(topic);
+  const std::shared_ptr<detail::NodeState>& caller = detail::Access::handle(handle)->node;
+  const Result<void> changed = attempt_change(handle, subscriber.queue);
+  SubscriptionChange& change = recorded_.subscriptions.at(topic).at(subscriber.queue).back();
   if (!changed) {
     subscriber.is_unfinished = true;
     if (world_.is_ending() || !is_of_failover(changed.error()))
       world_.violation(fmt::format("a change of {} fails: {}", subscriber.queue, changed.error().text()));
+  } else if (change.prefix && caller->monitor() != nullptr && !detail::readiness_of_node(*caller).ready) {
+    change.span = {change.span.start_us};
+    subscriber.is_unfinished = true;
+    subscriber.unready_peer = caller;
   } else if (subscriber.is_unfinished) {
     world_.meet(Sometimes::subscription_change_repeated);
     subscriber = {};
+  }
+}
+
+/// The change ends when the peer is ready. If the peer has stopped before that, the change is repeated, as a
+/// restarted service would do.
+void TopicLife::await_unready_peer(const std::string& topic) {
+  ChangingSubscriber& subscriber = changing_.at(topic);
+  const auto peer = subscriber.unready_peer->lock();
+  const Readiness readiness = peer != nullptr ? detail::readiness_of_node(*peer) : Readiness();
+  if (readiness.ready) {
+    recorded_.subscriptions.at(topic).at(subscriber.queue).back().span.end_us = world_.now_us();
+    subscriber = {};
+  } else if (!readiness.alive || world_.is_ending()) {
+    subscriber.unready_peer.reset();
   }
 }
 

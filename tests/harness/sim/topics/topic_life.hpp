@@ -42,6 +42,9 @@ class TopicLife {
     std::string queue = {};
     /// Its last change has failed, and must be repeated.
     bool is_unfinished = false;
+    /// The peer that was not ready when it accepted the last change. A subscription is certain only once it
+    /// is (S100).
+    std::optional<std::weak_ptr<detail::NodeState>> unready_peer = {};
   };
 
   void create_topics(Node& node);
@@ -50,12 +53,12 @@ class TopicLife {
   void add_queue(const Queue& queue);
   /// Returns a handle to a queue or topic, through the remote client or a random peer.
   Queue any_handle(const std::string& name);
-  Topic handle_for_subscribe(const std::string& topic);
 
   void begin_change(const std::string& topic, const std::string& queue, std::optional<std::string> prefix);
-  Result<void> attempt_change(const std::string& topic, const std::string& queue,
+  Result<void> attempt_change(const Queue& topic, const std::string& queue,
                               QueueDeclaration declaration = {});
   void change_subscription(const std::string& topic);
+  void await_unready_peer(const std::string& topic);
   void crash_soon();
   void check_holders(const std::string& queue);
 
