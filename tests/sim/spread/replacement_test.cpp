@@ -143,7 +143,7 @@ TEST_CASE("a replica whose log cannot be synced is replaced") {
   CHECK(drain_bodies(test.queue_at(test.follower)).size() == 11);
 }
 
-TEST_CASE("a shard's failed replica on one peer is replaced at most three times") {
+TEST_CASE("a shard's failed replica on one peer is replaced at most three times, until a restart") {
   FailingReplicas test;
   for (int failures = 1; failures <= 4; ++failures) {
     CAPTURE(failures);
@@ -152,6 +152,10 @@ TEST_CASE("a shard's failed replica on one peer is replaced at most three times"
     test.cluster.scheduler().run_for(1min);
     CHECK((test.id_on(test.follower) != failed) == (failures <= 3));
   }
+  test.cluster.kill(test.follower);
+  REQUIRE(test.cluster.start(test.follower));
+  test.cluster.scheduler().run_for(10s);
+  test.check_whole();
 }
 
 TEST_CASE("a replica that can be rebuilt or needs an upgrade is not replaced") {
