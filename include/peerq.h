@@ -375,6 +375,13 @@ int peerq_queue_cancel(peerq_queue* queue, const char* id, const peerq_options* 
 /** Also removes a message that is in flight. Its worker finds out when it next extends the lease. */
 int peerq_queue_cancel_running(peerq_queue* queue, const char* id, const peerq_options* options, int* removed,
                                peerq_error** error);
+/** Removes the waiting message that holds a unique key. `*removed` is 0 if there is none. Option: group_id,
+ * for a queue with the deduplication_scope group. */
+int peerq_queue_cancel_by_key(peerq_queue* queue, const void* key, size_t size, const peerq_options* options,
+                              int* removed, peerq_error** error);
+/** Counts the sends that were not stored because they repeated a deduplication id or a unique key. */
+int peerq_queue_duplicates(peerq_queue* queue, const peerq_options* options, uint64_t* count,
+                           peerq_error** error);
 
 /** Sends one dead letter again with a new id, and removes it from `queue`. Option: target. */
 int peerq_queue_retry_dead_letter(peerq_queue* queue, const char* id, const peerq_options* options,

@@ -43,7 +43,7 @@ struct SendOptions {
   std::string group_id = {};
   /// Up to 128 arbitrary bytes. A send that repeats an id within the queue's deduplication window is not
   /// stored again (S17). If empty, the message has no id, unless the queue derives one from the body.
-  /// The queue's `deduplication_mode` can instead keep only the first or last waiting message of an id.
+  /// A queue with the `deduplication_mode` `keep_first` or `keep_last` takes it for a `unique_key`.
   std::string deduplication_id = {};
   /// Timeout of the call, at least 1 ms. Defaults to the handle's (`Queue::within`).
   std::optional<Milliseconds> timeout = {};
@@ -54,6 +54,10 @@ struct SendOptions {
   /// Up to 128 bytes, by which the subscribers of a topic select the message (S99). It is stored as the
   /// attribute `subject_attribute`, and replaces one of that name.
   std::string subject = {};
+  /// Up to 128 arbitrary bytes. A queue with the `deduplication_mode` `keep_first` or `keep_last` keeps one
+  /// waiting message for each key, and other queues ignore it (S109). A send cannot have a `deduplication_id`
+  /// too. It gets `not_supported` until the server and all peers are upgraded.
+  std::string unique_key = {};
 };
 
 /// One message of a batch. The body is any bytes (S13). `options.timeout` is ignored in favor of the batch's.

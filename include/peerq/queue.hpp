@@ -127,6 +127,10 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
 
   /// Returns the queue's current counters.
   Result<QueueStatistics> statistics() const;
+  /// Returns how many sends and published copies the queue did not store because they repeated a
+  /// deduplication id or a unique key. Versions before 0.4 do not count them. A replaced message counts as
+  /// `cancelled`.
+  Result<std::uint64_t> duplicates() const;
   /// Returns ready messages: grouped ones in send order, even if held, then the others by falling priority.
   Result<std::vector<MessageSummary>> peek(std::size_t max_messages = 1) const;
   /// The same, in pages.
@@ -135,6 +139,8 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
   Result<ListPage> list(const ListOptions& options = {}) const;
   /// Returns one message. **Errors** message_not_found.
   Result<MessageSummary> get(const MessageId& id, const GetOptions& options = {}) const;
+  /// Returns the key that a waiting message holds (S109), or an empty string. **Errors** message_not_found.
+  Result<std::string> unique_key_of(const MessageId& id, const GetOptions& options = {}) const;
   /// Returns the reasons why a message cannot be delivered now. **Errors** message_not_found.
   Result<Explanation> explain(const MessageId& id) const;
   /// Lists by name the groups that have messages or are paused or parked. Reads until the page is full.
@@ -162,6 +168,10 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
   /// which stops the handler's stop token. The next message of its group can start before then.
   /// **Errors** not_supported: the server or a peer is too old.
   Result<Deleted> cancel_running(const MessageId& id) const;
+  /// Removes the waiting message that holds this key (S109). If there is none, the result is `already_gone`.
+  /// With the `deduplication_scope` `group`, give the message's group too.
+  /// **Errors** invalid_argument, also in the mode `window`; not_supported: the server or a peer is too old.
+  Result<Deleted> cancel_by_key(std::string_view unique_key, std::string_view group_id = {}) const;
 
   // Redriving a dead-letter queue.
 
@@ -303,7 +313,7 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
       QueueCalls::release, QueueCalls::reject, QueueCalls::extend, QueueCalls::done, QueueCalls::pause_group,
       QueueCalls::resume_group, QueueCalls::park_group, QueueCalls::resume_parked_group,
       QueueCalls::send_async, QueueCalls::request_async, QueueCalls::send_request_async,
-      QueueCalls::done_async, QueueCalls::reject_async;
+      QueueCalls::done_async, QueueCalls::reject_async, QueueCalls::cancel_by_key;
 
  private:
   friend struct detail::Access;

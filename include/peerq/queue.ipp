@@ -32,6 +32,7 @@ struct PEERQ_API QueueCalls {
   void done(PointerPair, std::string_view, const Attributes& = {}) const = delete;
   void done(std::string_view, PointerPair, const Attributes& = {}) const = delete;
 
+  void cancel_by_key(PointerPair, std::string_view = {}) const = delete;
   void pause_group(PointerPair) const = delete;
   void resume_group(PointerPair) const = delete;
   void park_group(PointerPair) const = delete;

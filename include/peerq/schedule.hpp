@@ -31,8 +31,9 @@ struct ScheduleOptions {
   MissedRuns missed = MissedRuns::one;
   /// The body of each message.
   std::string body = {};
-  /// Options of each message; `delay` and `deliver_at` are not allowed. A `deduplication_id` needs the
-  /// `deduplication_mode` `keep_first` or `keep_last`: a run is then skipped while a message holds the id.
+  /// Options of each message; `delay` and `deliver_at` are not allowed. A run is skipped while a
+  /// message holds its `unique_key`. A `deduplication_id` does the same, but needs `keep_first` or
+  /// `keep_last`.
   SendOptions message = {};
 };
 
@@ -47,7 +48,7 @@ struct ScheduleSummary {
   std::uint64_t sent = 0;
   /// Runs that the queue refused, for example because it was full.
   std::uint64_t lost = 0;
-  /// Runs that were skipped because of an outage, or because a message held their deduplication id.
+  /// Runs that were skipped because of an outage, or because a message held their key.
   std::uint64_t missed_runs = 0;
 };
 

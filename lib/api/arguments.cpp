@@ -60,6 +60,10 @@ Error check_order(const SendOptions& options) {
   if (options.deduplication_id.size() > limits::deduplication_id_size_max) {
     return too_long("deduplication_id", options.deduplication_id.size(), limits::deduplication_id_size_max);
   }
+  if (options.unique_key.size() > limits::deduplication_id_size_max)
+    return too_long("unique_key", options.unique_key.size(), limits::deduplication_id_size_max);
+  if (!options.unique_key.empty() && !options.deduplication_id.empty())
+    return {errc::invalid_argument, "a message can have a unique_key or a deduplication_id, but not both"};
   return {};
 }
 

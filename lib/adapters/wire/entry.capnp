@@ -18,6 +18,9 @@
 #            `putUniqueSchedule`; numbered queue options. Topics: `createTopic`, `configureTopic`,
 #            `subscribe`, row kind 3 (`Unsubscribe`), and `subjects` and `contentIds` of a send.
 #            Row kind 4 (`ResolveDeadLetters`).
+#   9        `uniqueKeys` of a send, `putKeyedSchedule`, and row kind 5 (`CancelByKey`). Three rules: queues
+#            count duplicates, a replacement keeps the time that it names (S97), and a full subscriber
+#            prefers a copy to its older messages (S101).
 @0x85d25a62806e87d8;
 
 using Cxx = import "/capnp/c++.capnp";
@@ -95,6 +98,7 @@ struct Command {
     createTopic @46 :PlacedQueue;
     configureTopic @47 :ConfigureTopic;
     subscribe @48 :Subscribe;
+    putKeyedSchedule @49 :KeyedSchedule;
   }
 }
 
@@ -170,6 +174,21 @@ struct Send {
     pasts @7 :List(Data);
     subjects @8 :List(Data);
     contentIds @9 :List(Data);
+  }
+
+  # Instead of those four if a message has a unique key.
+  struct KeyedExtras {
+    priorities @0 :List(UInt8);
+    dueMs @1 :List(Int64);
+    timeToLiveMs @2 :List(Int64);
+    groupIds @3 :List(Data);
+    deduplicationIds @4 :List(Data);
+    outcomeUntilMs @5 :List(Int64);
+    duplicateOf @6 :List(Kick.Id);
+    pasts @7 :List(Data);
+    subjects @8 :List(Data);
+    contentIds @9 :List(Data);
+    uniqueKeys @10 :List(Data);
   }
 }
 
@@ -345,6 +364,11 @@ struct PutSchedule {
 struct UniqueSchedule {
   schedule @0 :PutSchedule;
   deduplicationId @1 :Data;
+}
+
+struct KeyedSchedule {
+  unique @0 :UniqueSchedule;
+  uniqueKey @1 :Data;
 }
 
 struct ExtendSchedule {

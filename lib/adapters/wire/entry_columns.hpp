@@ -21,13 +21,14 @@ struct SendColumns {
       deduplication |= !item.deduplication_id.empty();
       outcomes |= item.outcome_until.ms != 0;
       duplicates |= item.duplicate_of.incarnation != QueueId();
+      unique_keys |= !item.unique_key.empty();
       pasts |= !item.past.empty();
       published |= (item.subject.size() | item.content_id.size()) != 0;
     }
   }
   bool any() const noexcept {
     return priorities || due || time_to_live || groups || deduplication || outcomes || duplicates || pasts ||
-           published;
+           published || unique_keys;
   }
 
   bool priorities = false;
@@ -40,6 +41,7 @@ struct SendColumns {
   bool pasts = false;
   /// The subjects and the content ids.
   bool published = false;
+  bool unique_keys = false;
 };
 
 /// The same of a settle.

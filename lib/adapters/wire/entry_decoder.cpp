@@ -47,6 +47,7 @@ class Decoder final : public port::EntryDecoder {
   std::span<const engine::ShardHolder> read_holders(capnp::List<schema::PlacedQueue::Holder>::Reader from);
   engine::PutSchedule read_schedule(QueueId queue, schema::PutSchedule::Reader put);
   engine::PutSchedule read_schedule(QueueId queue, schema::UniqueSchedule::Reader unique);
+  engine::PutSchedule read_schedule(QueueId queue, schema::KeyedSchedule::Reader keyed);
   std::span<const std::int64_t> read_times(capnp::List<std::int64_t>::Reader from);
   std::span<const MessageId> read_ids(capnp::List<schema::Kick::Id>::Reader from);
   const SharedBytes* share_of(Bytes payload);
@@ -298,6 +299,9 @@ void Decoder::read_second_body(schema::Command::Reader command, CommandBody& out
     case schema::Command::PUT_UNIQUE_SCHEDULE:
       out = read_schedule(queue, command.getPutUniqueSchedule());
       return;
+    case schema::Command::PUT_KEYED_SCHEDULE:
+      out = read_schedule(queue, command.getPutKeyedSchedule());
+      return;
     case schema::Command::EXTEND_SCHEDULE:
     case schema::Command::REPLAN_SCHEDULE: {
       const bool replaces = command.isReplanSchedule();
@@ -506,6 +510,12 @@ engine::PutSchedule Decoder::read_schedule(QueueId queue, schema::UniqueSchedule
   return out;
 }
 
+engine::PutSchedule Decoder::read_schedule(QueueId queue, schema::KeyedSchedule::Reader keyed) {
+  engine::PutSchedule out = read_schedule(queue, keyed.getUnique());
+  out.item.unique_key = from_data(keyed.getUniqueKey());
+  return out;
+}
+
 void read_extras(schema::Send::Extras::Reader extras, std::span<SendItem> items) {
   read_column(extras.getPriorities(), items, [](auto& item, auto priority) { item.priority = priority; });
   read_column(extras.getDueMs(), items, [](auto& item, auto ms) { item.due = {ms}; });
@@ -518,6 +528,8 @@ void read_extras(schema::Send::Extras::Reader extras, std::span<SendItem> items)
               [](auto& item, auto id) { item.duplicate_of = message_id(id); });
   read_column(capnp::toAny(extras).as<schema::Send::ImportedExtras>().getPasts(), items,
               [](auto& item, auto past) { item.past = from_data(past); });
+  read_column(capnp::toAny(extras).as<schema::Send::KeyedExtras>().getUniqueKeys(), items,
+              [](auto& item, auto key) { item.unique_key = from_data(key); });
   const auto published = capnp::toAny(extras).as<schema::Send::PublishedExtras>();
   if (!published.hasSubjects()) return;
   read_column(published.getSubjects(), items, [](auto& item, auto text) { item.subject = from_data(text); });

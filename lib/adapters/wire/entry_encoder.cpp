@@ -84,10 +84,16 @@ void write_extras(schema::Send::Extras::Builder extras, std::span<const SendItem
 /// The extras are the third pointer of a send.
 schema::Send::Extras::Builder init_extras(schema::Send::Builder send, std::span<const SendItem> items,
                                           const SendColumns& columns) {
-  if (!columns.duplicates && !columns.pasts && !columns.published) return send.initExtras();
+  if (!columns.duplicates && !columns.pasts && !columns.published && !columns.unique_keys)
+    return send.initExtras();
   auto pointer = capnp::toAny(send).getPointerSection()[2];
+  // The largest struct comes first, so that the others are views of it.
+  if (columns.unique_keys) {
+    auto keyed = pointer.initAs<schema::Send::KeyedExtras>();
+    set_blobs(keyed.initUniqueKeys(list_size(items)), items, &SendItem::unique_key);
+  }
   if (columns.published) {
-    auto published = pointer.initAs<schema::Send::PublishedExtras>();
+    auto published = pointer.getAs<schema::Send::PublishedExtras>();
     set_blobs(published.initSubjects(list_size(items)), items, &SendItem::subject);
     set_blobs(published.initContentIds(list_size(items)), items, &SendItem::content_id);
   }
@@ -188,10 +194,19 @@ class Writer {
     out.setRefused(static_cast<std::uint16_t>(moved.refused));
   }
   void operator()(const engine::PutSchedule& put) {
-    if (put.item.deduplication_id.empty()) return write_schedule(to_.initPutSchedule(), put);
-    auto unique = to_.initPutUniqueSchedule();
+    if (!put.item.unique_key.empty()) {
+      auto keyed = to_.initPutKeyedSchedule();
+      write_schedule(keyed.initUnique(), put);
+      keyed.setUniqueKey(to_data(put.item.unique_key));
+    } else if (!put.item.deduplication_id.empty()) {
+      write_schedule(to_.initPutUniqueSchedule(), put);
+    } else {
+      write_schedule(to_.initPutSchedule(), put);
+    }
+  }
+  void write_schedule(schema::UniqueSchedule::Builder unique, const engine::PutSchedule& put) {
     write_schedule(unique.initSchedule(), put);
-    unique.setDeduplicationId(to_data(put.item.deduplication_id));
+    if (!put.item.deduplication_id.empty()) unique.setDeduplicationId(to_data(put.item.deduplication_id));
   }
   void write_schedule(schema::PutSchedule::Builder out, const engine::PutSchedule& put) {
     if (!put.name.empty()) fill(out.initName(list_size(put.name)), put.name);

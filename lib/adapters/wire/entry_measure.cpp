@@ -21,9 +21,15 @@ std::size_t body_words(const engine::Send& send) {
   const SendColumns columns(send.items);
   if (!columns.any()) return words;
   if (columns.published) {
-    words += schema_words<schema::Send::PublishedExtras> + 2 * count;
+    words += 2 * count;
     for (const auto& item : send.items)
       words += words_of(item.subject.size()) + words_of(item.content_id.size());
+  }
+  if (columns.unique_keys) {
+    words += schema_words<schema::Send::KeyedExtras> + count;
+    for (const auto& item : send.items) words += words_of(item.unique_key.size());
+  } else if (columns.published) {
+    words += schema_words<schema::Send::PublishedExtras>;
   } else if (columns.pasts) {
     words += schema_words<schema::Send::ImportedExtras>;
   } else {

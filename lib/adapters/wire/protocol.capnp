@@ -311,6 +311,18 @@ struct Shown {
     atRate @6 :Bool;
   }
 
+  # Instead of Facts if the queue has had duplicates. Older versions cannot read a row that counts them.
+  struct FactsWithDuplicates {
+    counters @0 :Data;
+    oldestMs @1 :Int64;
+    hasOldest @2 :Bool;
+    atInFlightCap @3 :Bool;
+    paused @4 :Bool;
+    windowClosed @5 :Bool;
+    atRate @6 :Bool;
+    duplicates @7 :UInt64;
+  }
+
   struct Page {
     messages @0 :List(MessageInfo);
     applied @1 :UInt64;

@@ -99,8 +99,17 @@ void write_configs(Shown::Builder to, const port::Answer& answer) {
   write(pointer.initAs<capnp::List<Shown::SpreadConfig>>(list_size(configs)));
 }
 
+Shown::Facts::Builder init_facts(Shown::Builder to, std::uint64_t duplicates) {
+  if (duplicates == 0) return to.initFacts();
+  auto pointer = capnp::toAny(to).getPointerSection()[1];  // `facts` is the second pointer
+  pointer.initAs<Shown::FactsWithDuplicates>().setDuplicates(duplicates);
+  return to.getFacts();
+}
+
 void write_facts(Shown::Facts::Builder to, const engine::QueueStats& facts) {
-  to.setCounters(blob(row_bytes(facts.counters)));
+  engine::QueueRow counters = facts.counters;
+  counters.duplicates = 0;  // `init_facts` has written them
+  to.setCounters(blob(row_bytes(counters)));
   to.setHasOldest(facts.oldest.has_value());
   to.setOldestMs(facts.oldest.value_or(WallTime{}).ms);
   to.setAtInFlightCap(facts.at_in_flight_cap);
@@ -226,7 +235,7 @@ void write_usage(Shown::Usage::Builder to, const port::StoreUsage& usage) {
 
 void write_shown(Shown::Builder to, const port::Answer& answer) {
   if (!answer.configs.empty()) write_configs(to, answer);
-  if (answer.facts) write_facts(to.initFacts(), *answer.facts);
+  if (answer.facts) write_facts(init_facts(to, answer.facts->counters.duplicates), *answer.facts);
   if (answer.page) write_page(to, *answer.page);
   if (answer.explanation) write_explanation(to.initExplanation(), *answer.explanation, answer.explained);
   if (answer.groups) write_groups(to.initGroups(), *answer.groups);

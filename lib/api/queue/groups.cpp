@@ -57,6 +57,14 @@ Result<Deleted> Queue::cancel_running(const MessageId& id) const {
   return Deleted{.already_gone = item.already_gone};
 }
 
+Result<Deleted> Queue::cancel_by_key(std::string_view unique_key, std::string_view group_id) const {
+  const engine::CancelByKey command{handle_->id, as_bytes(unique_key), as_bytes(group_id)};
+  if (Error error = command.check(); error != errc::ok) return error;
+  auto reply = detail::execute(*handle_, command);
+  if (!reply) return std::move(reply).error();
+  return Deleted{.already_gone = reply->count == 0};
+}
+
 Result<void> Queue::pause_group(std::string_view group_id) const {
   return change_group(*handle_, engine::GroupVerb::pause, group_id);
 }

@@ -87,7 +87,8 @@ void reserve(node::Outgoing& to, std::size_t messages) {
                       .time_to_live_ms = options.time_to_live ? options.time_to_live->count() : 0,
                       .group_id = kept(options.group_id, to),
                       .deduplication_id = kept(options.deduplication_id, to),
-                      .outcome_until = {}});
+                      .outcome_until = {},
+                      .unique_key = kept(options.unique_key, to)});
   // Digests must cover every message from the first on. Otherwise admission computes them all.
   if (queue.content_based->load(std::memory_order_relaxed) && to.digests.size() + 1 == to.items.size())
     to.digests.push_back(core.digest().of(parts.body));

@@ -179,6 +179,21 @@ Result<QueueStatistics> Queue::statistics() const {
   return statistics_of(*handle_, *request);
 }
 
+Result<QueueStatistics> detail::statistics_with_duplicates(const Queue& queue, std::uint64_t& duplicates) {
+  const QueueHandle& handle = *Access::handle(queue);
+  const auto request = statistics_query(handle);
+  handle.node->call(request, handle.timeout);
+  if (request->error == errc::ok) duplicates = request->answer.facts->counters.duplicates;
+  return peerq::statistics_of(handle, *request);
+}
+
+Result<std::uint64_t> Queue::duplicates() const {
+  std::uint64_t count = 0;
+  auto read = detail::statistics_with_duplicates(*this, count);
+  if (!read) return std::move(read).error();
+  return count;
+}
+
 void Queue::statistics_async(UniqueFunction<void(Result<QueueStatistics>)> answer, RunOn where) const {
   auto request = statistics_query(*handle_);
   request->on_done = [queue = handle_, answer = std::move(answer)](node::Request& finished) mutable {
@@ -213,12 +228,35 @@ Result<ListPage> detail::list_with_held_ids(const Queue& queue, const ListOption
   return read_pages(*Access::handle(queue), wanted, options, &held_ids);
 }
 
-Result<MessageSummary> Queue::get(const MessageId& id, const GetOptions& options) const {
-  auto answer = detail::query(*handle_, {.question = Question::get, .id = id, .stale_ok = options.stale_ok});
-  if (!answer && answer.error() == errc::message_not_found) return detail::no_such_message(name(), id);
+Result<ListPage> detail::peek_with_held_ids(const Queue& queue, const PeekOptions& options,
+                                            std::vector<std::string>& held_ids) {
+  engine::PageRequest wanted;
+  wanted.deliverable_only = true;
+  held_ids.clear();
+  return read_pages(*Access::handle(queue), wanted, options, &held_ids);
+}
+
+Result<MessageSummary> detail::get_with_held_id(const Queue& queue, const MessageId& id,
+                                                const GetOptions& options, std::string& held_id) {
+  const QueueHandle& handle = *Access::handle(queue);
+  auto answer = query(handle, {.question = Question::get, .id = id, .stale_ok = options.stale_ok});
+  if (!answer && answer.error() == errc::message_not_found) return no_such_message(handle.name, id);
   if (!answer) return std::move(answer).error();
   const engine::MessagePage& page = *answer->page;
-  return detail::summary_of(handle_->node->core().codec(), page.messages.front(), page.applied, true);
+  held_id = page.messages.front().held_id;
+  return summary_of(handle.node->core().codec(), page.messages.front(), page.applied, true);
+}
+
+Result<MessageSummary> Queue::get(const MessageId& id, const GetOptions& options) const {
+  std::string key;
+  return detail::get_with_held_id(*this, id, options, key);
+}
+
+Result<std::string> Queue::unique_key_of(const MessageId& id, const GetOptions& options) const {
+  std::string key;
+  auto message = detail::get_with_held_id(*this, id, options, key);
+  if (!message) return std::move(message).error();
+  return key;
 }
 
 Result<std::uint64_t> Queue::purge() const {

@@ -311,7 +311,7 @@ Result<std::vector<Result<Sent>>> detail::send_with_pasts(const Queue& queue,
     if (!batch->is_valid(i)) continue;
     // A parked message has been leased, so it must not absorb later sends as the holder of an id (S96).
     if (pasts[i].parked && handle.deduplication_mode != DeduplicationMode::window)
-      item->deduplication_id = {};
+      item->deduplication_id = item->unique_key = {};
     const QueueId source = sources->at(pasts[i].failure.source);
     item->past = as_bytes(request.names.emplace_back(encoded_past(pasts[i], source)));
     request.payload_bytes += (item++)->past.size();

@@ -156,6 +156,7 @@ void read_message_options(OptionReader& in, SendOptions& options) {
     options.priority = static_cast<std::uint8_t>(*priority);
   in.bytes("group_id", options.group_id);
   in.bytes("deduplication_id", options.deduplication_id);
+  in.bytes("unique_key", options.unique_key);
   in.bytes("correlation_id", options.correlation_id);
   in.text("reply_to", options.reply_to);
   in.bytes("subject", options.subject);

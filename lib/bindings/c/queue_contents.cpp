@@ -96,7 +96,10 @@ int peerq_queue_list(peerq_queue* queue, const peerq_options* options, peerq_rec
     OptionReader in(options);
     auto listing = read_page_options<ListOptions>(in);
     listing.status = in.parsed("status", read_enumerator<MessageStatus>);
-    out = hand_over_record(queue_for("list", queue, in).list(listing));
+    std::vector<std::string> keys;
+    const ListPage found =
+        peerq::detail::list_with_held_ids(queue_for("list", queue, in), listing, keys).value();
+    out = hand_over(make_record(found, keys));
   });
 }
 
@@ -106,7 +109,10 @@ int peerq_queue_peek(peerq_queue* queue, const peerq_options* options, peerq_rec
     auto& out = output(page, "page");
     OptionReader in(options);
     const auto peeking = read_page_options<PeekOptions>(in);
-    out = hand_over_record(queue_for("peek", queue, in).peek(peeking));
+    std::vector<std::string> keys;
+    const ListPage found =
+        peerq::detail::peek_with_held_ids(queue_for("peek", queue, in), peeking, keys).value();
+    out = hand_over(make_record(found, keys));
   });
 }
 
@@ -117,7 +123,11 @@ int peerq_queue_get(peerq_queue* queue, const char* id, const peerq_options* opt
     OptionReader in(options);
     GetOptions getting;
     in.flag("stale_ok", getting.stale_ok);
-    out = hand_over_record(queue_for("get", queue, in).get(id_argument(id, "id"), getting));
+    const Queue of = queue_for("get", queue, in);
+    std::string key;
+    const MessageSummary found =
+        peerq::detail::get_with_held_id(of, id_argument(id, "id"), getting, key).value();
+    out = hand_over(make_record(found, key));
   });
 }
 
@@ -171,6 +181,26 @@ int peerq_queue_cancel_running(peerq_queue* queue, const char* id, const peerq_o
     const Deleted deleted = of.cancel_running(id_argument(id, "id")).value();
     store_optional(removed, deleted.already_gone ? 0 : 1);
   });
+}
+
+int peerq_queue_cancel_by_key(peerq_queue* queue, const void* key, size_t size, const peerq_options* options,
+                              int* removed, peerq_error** error) {
+  store_optional(removed, 0);
+  return guarded(error, [&] {
+    OptionReader in(options);
+    std::string group_id;
+    in.bytes("group_id", group_id);
+    const Queue of = queue_for("cancel_by_key", queue, in);
+    const Deleted deleted = of.cancel_by_key(bytes_argument(key, size, "key"), group_id).value();
+    store_optional(removed, deleted.already_gone ? 0 : 1);
+  });
+}
+
+int peerq_queue_duplicates(peerq_queue* queue, const peerq_options* options, uint64_t* count,
+                           peerq_error** error) {
+  store_optional(count, 0);
+  return guarded(
+      error, [&] { store_optional(count, queue_for("duplicates", queue, options).duplicates().value()); });
 }
 
 int peerq_queue_retry_dead_letter(peerq_queue* queue, const char* id, const peerq_options* options,

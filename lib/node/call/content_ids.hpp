@@ -22,7 +22,7 @@ inline void identify_by_content(const Environment& environment, const QueueOptio
     engine::SendItem& item = sent.items[i];
     // An imported message brings its id if it held one (S96).
     if (queue.deduplication_mode != DeduplicationMode::window && !item.past.empty()) continue;
-    if (item.deduplication_id.empty()) item.deduplication_id = sent.digests[i];
+    if (engine::compared_id(queue, item).empty()) item.deduplication_id = sent.digests[i];
   }
 }
 

@@ -10,9 +10,9 @@ namespace peerq::node {
 
 /// Whether a duplicate of the message could have another group, and so go to another part of the queue.
 inline bool may_recur_in_other_group(const QueueOptions& queue, const engine::SendItem& item) {
-  if (item.group_id.empty() || item.deduplication_id.empty()) return false;
+  const std::string_view id = as_text(engine::compared_id(queue, item));
+  if (item.group_id.empty() || id.empty()) return false;
   if (queue.deduplication_scope == DeduplicationScope::group) return false;
-  const std::string_view id = as_text(item.deduplication_id);
   const bool has_holders = queue.deduplication_mode != DeduplicationMode::window;
   if (has_holders && id == as_text(item.group_id)) return false;  // the id selects the part
   return !is_retry_id(id);

@@ -49,12 +49,19 @@ Error PublishPlan::add_message(const engine::QueueConfig& topic, Outgoing& sent,
   item.subject = as_bytes(port::subject_in(*message).substr(0, limits::subject_size_max));
   std::size_t copies = 0;
   bool needs_content_id = false;
+  std::string_view unique_subscriber;
+  std::string_view window_subscriber;
   for (const engine::Subscriber& subscriber : topic.topic.subscribers) {
     if (!subscriber.filter.matches(as_text(item.subject))) continue;
     ++copies;
     const engine::QueueConfig* const queue = shard_.replica.queues->config(subscriber.queue);
     if (queue == nullptr) continue;
     needs_content_id = needs_content_id || queue->options.content_based_deduplication;
+    if (engine::holds_ids(queue->options)) {
+      unique_subscriber = subscriber.name;
+    } else if (queue->options.deduplication_window.count() > 0) {
+      window_subscriber = subscriber.name;
+    }
     if (may_miss_duplicate(*queue, item, shard_.view.catalog())) {
       return {errc::cross_shard,
               fmt::format("subscriber \"{}\" is on several shards, so a message with a group "
@@ -62,6 +69,8 @@ Error PublishPlan::add_message(const engine::QueueConfig& topic, Outgoing& sent,
                           queue->name)};
     }
   }
+  if (!item.deduplication_id.empty() && !unique_subscriber.empty() && !window_subscriber.empty())
+    warn_of_mixed_modes(topic, unique_subscriber, window_subscriber);
   if (needs_content_id && item.deduplication_id.empty()) {
     const port::Digest::Value digest = context.digest->of(message->body);
     item.content_id = as_bytes(sent.names.emplace_back(as_text(Bytes(digest))));
@@ -69,6 +78,18 @@ Error PublishPlan::add_message(const engine::QueueConfig& topic, Outgoing& sent,
   counted_bytes_ += copies * item.counted_bytes;
   if (copies > 1) copy_bytes_ += (copies - 1) * (item.payload.size() + Outgoing::rows_bytes);
   return shard_.replica.machine->damage();  // loading a subscriber may have found corruption
+}
+
+void PublishPlan::warn_of_mixed_modes(const engine::QueueConfig& topic, std::string_view unique,
+                                      std::string_view window) {
+  if (!warned_topics_.insert(topic.id).second) return;
+  shard_.services.context.observer->log(
+      LogLevel::warning,
+      fmt::format(
+          "topic \"{0}\": subscriber \"{1}\" takes a deduplication_id for the key of a unique job, but "
+          "\"{2}\" drops every message that repeats it within its deduplication_window; publish with "
+          "unique_key instead if \"{2}\" must get them all",
+          topic.name, unique, window));
 }
 
 void name_refusing_subscribers(port::QueueMachine& machine, Request& send) {

@@ -3,6 +3,7 @@
 // strand.
 
 #include <cstddef>
+#include <set>
 
 #include "call/request.hpp"
 #include "shard/shard_runner.hpp"
@@ -13,7 +14,9 @@ namespace peerq::node {
 /// The subscribers may still change before the entry is applied, so the sums are estimates.
 class PublishPlan {
  public:
-  explicit PublishPlan(ShardRunner& shard) noexcept : shard_(shard) {}
+  /// `warned_topics` are those for which the log already says that an id has two meanings (S109).
+  PublishPlan(ShardRunner& shard, std::set<QueueId>& warned_topics) noexcept
+      : shard_(shard), warned_topics_(warned_topics) {}
 
   /// Sets the subjects and content ids. **Errors** invalid_argument, cross_shard, batch_too_large,
   /// message_too_large.
@@ -23,8 +26,11 @@ class PublishPlan {
 
  private:
   Error add_message(const engine::QueueConfig& topic, Outgoing& sent, std::size_t index);
+  void warn_of_mixed_modes(const engine::QueueConfig& topic, std::string_view unique,
+                           std::string_view window);
 
   ShardRunner& shard_;
+  std::set<QueueId>& warned_topics_;
   std::size_t messages_ = 0;
   std::size_t copy_bytes_ = 0;
   /// The bodies and attributes of all copies.

@@ -156,6 +156,10 @@ struct ShowCommand {
   std::string operator()(const engine::CancelRunning& cancel) const {
     return (*this)(engine::Cancel{cancel.queue, cancel.ids}) + " even if running";
   }
+  std::string operator()(const engine::CancelByKey& cancel) const {
+    return fmt::format("cancel {} key '{}' group '{}'", show(cancel.queue), text(cancel.unique_key),
+                       text(cancel.group_id));
+  }
   std::string operator()(const engine::ChangeGroup& change) const {
     constexpr std::string_view verbs[] = {"pause", "resume", "park", "unpark"};
     return fmt::format("{} {} group '{}'", verbs[static_cast<std::size_t>(change.verb)], show(change.queue),
@@ -216,11 +220,12 @@ struct ShowCommand {
     std::string out = !items.empty() && items[0].sqs_rules ? " as SQS" : "";
     for (const auto& item : items) {
       out += fmt::format(
-          " ({} bytes {}{} due {} ttl {}{}{}{})", text(item.payload), item.counted_bytes,
+          " ({} bytes {}{} due {} ttl {}{}{}{}{})", text(item.payload), item.counted_bytes,
           item.priority == limits::priority_default ? "" : fmt::format(" priority {}", item.priority),
           item.due.ms, item.time_to_live_ms,
           item.group_id.empty() ? "" : fmt::format(" group '{}'", text(item.group_id)),
           item.deduplication_id.empty() ? "" : fmt::format(" once '{}'", text(item.deduplication_id)),
+          item.unique_key.empty() ? "" : fmt::format(" key '{}'", text(item.unique_key)),
           item.outcome_until.ms == 0 ? "" : fmt::format(" awaited until {}", item.outcome_until.ms));
     }
     return out;
@@ -510,12 +515,12 @@ std::string show(const engine::QueueStats& facts) {
   return fmt::format(
       "ready {} delayed {} in_flight {} parked {} moving {} bytes {} sent {} arrived {} received {} "
       "redelivered {} deleted {} expired {} dead_lettered {} purged {} cancelled {} dropped {} redriven {} "
-      "moving_bytes {} held {} parked_groups {} paused_groups {} "
+      "moving_bytes {} held {} parked_groups {} paused_groups {} duplicates {} "
       "cap {} paused {} oldest {}",
       c.ready, c.delayed, c.in_flight, c.parked, c.moving, c.bytes, c.sent, c.arrived, c.received,
       c.redelivered, c.deleted, c.expired, c.dead_lettered, c.purged, c.cancelled, c.dropped, c.redriven,
-      c.moving_bytes, c.held, c.parked_groups, c.paused_groups, facts.at_in_flight_cap, facts.paused,
-      facts.oldest.value_or(WallTime{}).ms);
+      c.moving_bytes, c.held, c.parked_groups, c.paused_groups, c.duplicates, facts.at_in_flight_cap,
+      facts.paused, facts.oldest.value_or(WallTime{}).ms);
 }
 
 std::string dump(const ReferenceModel& model) {

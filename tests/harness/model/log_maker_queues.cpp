@@ -103,6 +103,11 @@ QueueOptions LogMaker::some_options(Dice& dice, std::size_t index) const {
 void LogMaker::add_cancel(Dice& dice) {
   engine::Cancel cancel;
   cancel.queue = some_queue(dice);
+  if (with_unique_jobs_ && header_.version >= engine::entry_version_unique_keys && dice.chance(40)) {
+    const engine::SendItem item = send_item(dice, cancel.queue);
+    const Bytes key = dice.chance(90) ? keep("d" + std::to_string(dice.below(5))) : item.deduplication_id;
+    return push(dice, engine::CancelByKey{cancel.queue, key, item.group_id});
+  }
   auto& ids = ids_.emplace_back();
   const auto known = model_.queues.find(cancel.queue);
   if (known != model_.queues.end()) {

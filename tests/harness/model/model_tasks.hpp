@@ -147,12 +147,10 @@ struct ModelTasks : ModelCommands {
     require(queue.schedules.contains(std::string(put.name)) || all < limits::schedules_max,
             errc::limit_exceeded);
     auto& is = queue.schedules[std::string(put.name)];
-    if (is.as_set == row && is.body == as_text(i.payload) &&
-        is.deduplication_id == as_text(i.deduplication_id))
-      return;
+    if (is.as_set == row && is.body == as_text(i.payload) && is.deduplication_id == id_in(queue, i)) return;
     static_cast<ScheduleRow&>(is) = is.as_set = row;
     is.body = as_text(i.payload);
-    is.deduplication_id = as_text(i.deduplication_id);
+    is.deduplication_id = id_in(queue, i);
     std::tie(is.anchor, is.version, is.last) = std::tuple(put.anchor, ++schedule_versions, now.wall);
     add_runs(is, put.runs_ms);
   }

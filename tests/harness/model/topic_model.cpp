@@ -46,7 +46,9 @@ struct ReferenceSubscriber {
 
   /// Returns false for a duplicate. The queue may exceed its capacity.
   bool store(const Message& message) {
-    const std::string& id = message.options.deduplication_id;
+    const SendOptions& options = message.options;
+    const bool uses_key = kind.mode != DeduplicationMode::window && !options.unique_key.empty();
+    const std::string& id = uses_key ? options.unique_key : options.deduplication_id;
     if (!id.empty()) {
       const auto holds_id = [&id](const auto& stored) { return stored.second == id; };
       if (kind.mode == DeduplicationMode::window && !seen.insert(id).second) return false;
@@ -216,6 +218,7 @@ class TopicModelRun {
     out.options.subject = dice_.pick({"", "a", "a.x", "a.y", "b.x"});
     if (dice_.chance(60)) out.options.deduplication_id = std::to_string(messages_ / 16 + dice_.below(3));
     out.body = fmt::format("{}/{}/{}", messages_, out.options.subject, out.options.deduplication_id);
+    if (messages_ % 3 == 0) std::swap(out.options.unique_key, out.options.deduplication_id);
     return out;
   }
 

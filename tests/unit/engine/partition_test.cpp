@@ -15,7 +15,9 @@ std::optional<std::uint32_t> partition(std::string_view group, std::string_view 
   engine::SendItem item;
   item.group_id = as_bytes(group);
   item.deduplication_id = as_bytes(id);
-  return engine::partition_of(item, partitions);
+  engine::QueueConfig queue;
+  queue.options.partitions = partitions;
+  return engine::partition_of(queue, item);
 }
 
 TEST_CASE("S80 the partition of a message is that of its group, else of its deduplication id, else any") {

@@ -19,6 +19,7 @@ struct ScheduleArguments {
   ScheduleOptions options;
   std::string file;
   std::string deduplication_id;
+  std::string unique_key;
   std::string missed = "one";
   MessageArguments message;
 };
@@ -72,6 +73,7 @@ void set_schedule(const Common& common, const Queue& queue, const ScheduleArgume
   options.missed = detail::enum_of_word<MissedRuns>(wanted.missed).value();
   options.message = wanted.message.send_options(common);
   options.message.deduplication_id = wanted.deduplication_id;
+  options.message.unique_key = wanted.unique_key;
   need(queue.put_schedule(wanted.name, options));
   std::string text = "set schedule " + wanted.name;
   Json json{{"queue", queue.name()}, {"set", wanted.name}};
@@ -122,6 +124,9 @@ void add_schedule_commands(CLI::App& app, const Common& common) {
   command->add_option(
       "--deduplication-id", wanted->deduplication_id,
       "Skip a run while a message with this id waits; needs the mode keep_first or keep_last");
+  command->add_option(
+      "--unique-key", wanted->unique_key,
+      "Skip a run while a message with this key waits, in the modes keep_first and keep_last");
   wanted->message.add_to(*command);
   examples(command,
            {"peerq schedule set jobs cleanup 'every 5m' cleanup",

@@ -21,6 +21,8 @@ struct SettleArguments {
   std::string reason;
   bool all = false;
   bool running = false;
+  std::optional<std::string> unique_key;
+  std::string group;
 };
 
 /// How a command reports its work. `already` counts the messages for which there was nothing left to do.
@@ -138,7 +140,19 @@ void check_message_ids(const std::vector<std::string>& ids) {
   for (const std::string& id : ids) (void)need(parse_message_id(id));
 }
 
-void cancel_by_id(const Common& common, const Queue& queue, const SettleArguments& wanted) {
+void cancel_holder(const Common& common, const Queue& queue, const SettleArguments& wanted) {
+  settle_each(common, {*wanted.unique_key}, {"cancelled"}, [&](const std::string& key) -> Result<bool> {
+    const auto cancelled = queue.cancel_by_key(key, wanted.group);
+    if (!cancelled || !cancelled->already_gone) return was_changed(cancelled);
+    return Error(errc::message_not_found, fmt::format("no waiting message of queue {} holds the key {}",
+                                                      queue.name(), printable(key)));
+  });
+}
+
+void cancel_messages(const Common& common, const Queue& queue, const SettleArguments& wanted) {
+  if (wanted.unique_key.has_value() != wanted.items.empty())
+    refuse_usage("give either the ids of messages or --unique-key");
+  if (wanted.unique_key) return cancel_holder(common, queue, wanted);
   check_message_ids(wanted.items);
   settle_each(common, wanted.items, {"cancelled"}, [&](const std::string& id) -> Result<bool> {
     const MessageId message = *parse_message_id(id);
@@ -235,11 +249,16 @@ void add_settle_commands(CLI::App& app, const Common& common) {
   command->add_flag("--all", wanted->all, "Kick all parked messages of the queue");
   examples(command, {"peerq kick orders ID", "peerq kick orders --all"});
 
-  command = add("cancel", "Remove messages that are ready, delayed or parked", cancel_by_id);
-  command->add_option("id", wanted->items, "Ids of the messages")->default_str("")->required();
+  command = add("cancel", "Remove messages that are ready, delayed or parked", cancel_messages);
+  command->add_option("id", wanted->items, "Ids of the messages")->default_str("");
   command->add_flag("--running", wanted->running,
                     "Also remove messages in flight; a consumer finds out when it next extends its lease");
-  examples(command, {"peerq cancel orders ID", "peerq cancel orders ID --running"});
+  command->add_option("--unique-key", wanted->unique_key, "Remove the waiting message that holds this key")
+      ->excludes("--running");
+  command->add_option("--group", wanted->group, "Its group, if the queue's deduplication scope is group")
+      ->needs("--unique-key");
+  examples(command, {"peerq cancel orders ID", "peerq cancel orders ID --running",
+                     "peerq cancel index --unique-key page-7"});
 }
 
 }  // namespace peerq::tool

@@ -102,13 +102,29 @@ struct SendItem {
   /// subscribers that deduplicate by content.
   Bytes subject = {};
   Bytes content_id = {};
+  /// Takes the place of `deduplication_id` under `keep_first` and `keep_last`. Other queues ignore it (S109).
+  Bytes unique_key = {};
 
   static void fields(auto& self, auto visit) {
     visit(self.payload, self.own, self.counted_bytes, self.priority, self.sqs_rules, self.due,
           self.time_to_live_ms, self.group_id, self.deduplication_id, self.outcome_until, self.duplicate_of,
-          self.past, self.subject, self.content_id);
+          self.past, self.subject, self.content_id, self.unique_key);
   }
 };
+
+/// The id by which a queue with these options compares the message with others; empty = none.
+constexpr Bytes compared_id(const QueueOptions& queue, const SendItem& item) noexcept {
+  const bool uses_key = !item.unique_key.empty() && queue.deduplication_mode != DeduplicationMode::window;
+  return uses_key ? item.unique_key : item.deduplication_id;
+}
+
+inline bool have_unique_keys(std::span<const SendItem> items) noexcept {
+  return std::ranges::any_of(items, [](const SendItem& item) { return !item.unique_key.empty(); });
+}
+
+inline bool have_deduplication_ids(std::span<const SendItem> items) noexcept {
+  return std::ranges::any_of(items, [](const SendItem& item) { return !item.deduplication_id.empty(); });
+}
 
 inline bool have_pasts(std::span<const SendItem> items) noexcept {
   for (const SendItem& item : items) {
@@ -135,8 +151,11 @@ struct Send {
   Feature feature() const noexcept {
     // `duplicate_of` and publishes need none: they follow an entry of the catalog that no older version
     // passes.
-    if (have_pasts(items)) return features::message_pasts;
-    return ask_for_sqs_rules(items) ? features::sqs_rules : features::none;
+    if (have_unique_keys(items)) return features::unique_keys;
+    Feature feature = ask_for_sqs_rules(items) ? features::sqs_rules : features::none;
+    if (have_pasts(items)) feature = features::message_pasts;
+    if (have_deduplication_ids(items)) feature.rules_version = entry_version_send_rules;
+    return feature;
   }
 };
 
@@ -291,6 +310,35 @@ struct CancelRunning {
   static void fields(auto& self, auto visit) { visit(self.queue, self.ids); }
 };
 
+/// Deletes the message that holds a key, if there is one (S109).
+struct CancelByKey {
+  QueueId queue;
+  Bytes unique_key;
+  /// Used only with the scope `group`.
+  Bytes group_id;
+
+  static constexpr CommandTraits traits{.scope = Scope::queue,
+                                        .callers = Callers::clients,
+                                        .right = Right::manage,
+                                        .feature = features::unique_keys,
+                                        .fanout = Fanout::custom,
+                                        .audit = "cancel key {1} of {0}",
+                                        .counts_messages = true,
+                                        .row_kind = 5};
+  static void fields(auto& self, auto visit) { visit(self.queue, self.unique_key, self.group_id); }
+
+  /// **Errors** invalid_argument.
+  Error check() const {
+    if (unique_key.empty() || unique_key.size() > limits::deduplication_id_size_max)
+      return {errc::invalid_argument,
+              "unique_key must have 1 to " + std::to_string(limits::deduplication_id_size_max) + " bytes"};
+    if (group_id.size() > limits::group_id_size_max)
+      return {errc::invalid_argument,
+              "group_id is at most " + std::to_string(limits::group_id_size_max) + " bytes"};
+    return {};
+  }
+};
+
 /// Deletes and sends in one shard: all or nothing (S76).
 struct Transact {
   struct Part {
@@ -312,10 +360,13 @@ struct Transact {
       .scope = Scope::queue, .callers = Callers::clients, .fanout = Fanout::custom, .has_own_request = true};
   static void fields(auto& self, auto visit) { visit(self.parts); }
   Feature feature() const noexcept {
+    Feature feature = features::none;
     for (const Part& part : parts) {
-      if (ask_for_sqs_rules(part.sends)) return features::sqs_rules;
+      if (have_unique_keys(part.sends)) return features::unique_keys;
+      if (have_deduplication_ids(part.sends)) feature = features::deduplication_ids;
+      if (ask_for_sqs_rules(part.sends) && feature == features::none) feature = features::sqs_rules;
     }
-    return features::none;
+    return feature;
   }
 };
 
@@ -494,6 +545,7 @@ struct PutSchedule {
           self.runs_ms, self.elsewhere);
   }
   Feature feature() const noexcept {
+    if (!item.unique_key.empty()) return features::unique_keys;
     return item.deduplication_id.empty() ? features::none : features::schedule_ids;
   }
 };
@@ -600,7 +652,8 @@ using CommandBody =
                  ExtendSchedule, RemoveSchedule, SetWindow, PutUser, RemoveUser, GrantRights, RevokeRights,
                  ChangeMembers, ChangeShards, AddAccessKey, RemoveAccessKey, SpreadQueue, AdvanceSpreading,
                  AwaitGroups, SetClockLag, CancelRunning, Subscribe, Unsubscribe, ResolveDeadLetters,
-                 CreateSubscribedTopic>;
+                 CreateSubscribedTopic,
+                 CancelByKey>;
 
 struct Command {
   Origin origin;

@@ -26,16 +26,19 @@ constexpr std::uint64_t partition_hash(Bytes key) noexcept {
   return mix(hash);
 }
 
-/// The group id, or else the deduplication id. It is empty if the message has neither.
-constexpr Bytes key_of(const SendItem& item) noexcept {
-  return item.group_id.empty() ? item.deduplication_id : item.group_id;
+/// The group id, or else the id that the queue compares. It is empty if the message has neither. A topic
+/// always uses a unique key, because a subscriber may.
+inline Bytes key_of(const QueueConfig& queue, const SendItem& item) noexcept {
+  if (!item.group_id.empty()) return item.group_id;
+  if (queue.topic.is_topic && !item.unique_key.empty()) return item.unique_key;
+  return compared_id(queue.options, item);
 }
 
 /// Returns nothing if the message has no key and may go to any partition.
-constexpr std::optional<std::uint32_t> partition_of(const SendItem& item, std::uint32_t partitions) noexcept {
-  const Bytes key = key_of(item);
+inline std::optional<std::uint32_t> partition_of(const QueueConfig& queue, const SendItem& item) noexcept {
+  const Bytes key = key_of(queue, item);
   if (key.empty()) return std::nullopt;
-  return static_cast<std::uint32_t>(partition_hash(key) % partitions);
+  return static_cast<std::uint32_t>(partition_hash(key) % queue.options.partitions);
 }
 
 }  // namespace v1

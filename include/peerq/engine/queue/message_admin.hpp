@@ -1,5 +1,5 @@
 #pragma once
-// Kick (S67) and cancel (S66, S98).
+// Kick (S67) and cancel (S66, S98, S109).
 #include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
@@ -27,6 +27,7 @@ class MessageAdmin {
         queues_(state.queues),
         deduplication_(state.deduplication),
         messages_(state.messages),
+        holders_(state.holders),
         mover_(state.mover),
         lifecycle_(state.lifecycle) {}
 
@@ -44,6 +45,20 @@ class MessageAdmin {
   void cancel(const Cancel& command, Reply& reply) { cancel_all(command.queue, command.ids, false, reply); }
   void cancel(const CancelRunning& command, Reply& reply) {
     cancel_all(command.queue, command.ids, true, reply);
+  }
+  void cancel(const CancelByKey& command, Reply& reply) {
+    if (Error error = command.check(); error != errc::ok) return fail(reply, std::move(error));
+    QueueContext* queue = queues_.use(command.queue, reply);
+    if (queue == nullptr) return;
+    if (!holds_ids(queue->config.options)) {
+      return fail(reply, errc::invalid_argument,
+                  "the queue ignores unique keys, because its deduplication_mode is window");
+    }
+    const SendItem wanted{.payload = {}, .group_id = command.group_id, .unique_key = command.unique_key};
+    auto holder = holders_.find(*queue, wanted, entry_.wall());
+    if (!holder) return;
+    messages_.cancel(*queue, holder->key, holder->row);
+    reply.count = 1;
   }
 
  private:
@@ -126,6 +141,7 @@ class MessageAdmin {
   QueueCache<T>& queues_;
   Deduplication<T>& deduplication_;
   Messages<T>& messages_;
+  Holders<T>& holders_;
   Mover<T>& mover_;
   Lifecycle<T>& lifecycle_;
 };

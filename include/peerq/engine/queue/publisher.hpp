@@ -153,6 +153,7 @@ class Publisher {
     } else if (sender_.send_one(queue, copy, sent, false).code != errc::ok) {
       // A dropped copy must neither replace a holder nor make its retry a duplicate.
       copy.deduplication_id = {};
+      copy.unique_key = {};
       copy.duplicate_of = {};
       sender_.add_checked(queue, copy, sent);
       capacity_.drop(queue, {queue.id, sent.id.sequence});

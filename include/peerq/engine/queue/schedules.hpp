@@ -77,7 +77,7 @@ class Schedules {
     auto before = tables_.template find<ScheduleRow>(key);
     ScheduleRow row = make_row(command);
     const ScheduleBodyRow body{std::string(as_text(command.item.payload)),
-                               std::string(as_text(command.item.deduplication_id))};
+                               std::string(as_text(compared_id(queue->config.options, command.item)))};
     if (before && before->asks_the_same(row) && require_body(key) == body) return;
     ScheduleCountRow count =
         tables_.template find<ScheduleCountRow>(SingleKey{}).value_or(ScheduleCountRow{});

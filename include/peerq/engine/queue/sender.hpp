@@ -1,5 +1,5 @@
 #pragma once
-// The send command (S12-S17, S96, S97).
+// The send command (S12-S17, S96, S97, S109).
 #include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
@@ -95,6 +95,10 @@ class Sender {
       return {errc::invalid_argument,
               "deduplication_id is at most " + std::to_string(limits::deduplication_id_size_max) + " bytes"};
     }
+    if (item.unique_key.size() > limits::deduplication_id_size_max) {
+      return {errc::invalid_argument,
+              "unique_key is at most " + std::to_string(limits::deduplication_id_size_max) + " bytes"};
+    }
     if (entry_.follows_sqs_rules(item) && is_unique(queue, item))
       return {errc::not_supported, "a deduplication id from an SQS client needs deduplication_mode window"};
     if (item.priority > limits::priority_max) return {errc::invalid_argument, "priority is 0 to 9"};
@@ -168,6 +172,7 @@ class Sender {
     } else if (!keeps_last(queue) || PEERQ_PLANTED(replacement_keeps_old_body)) {
       reply.id = holder->row.id(holder->key);
       reply.deduplicated = !keeps_last(queue);
+      if (reply.deduplicated) count_duplicate(queue);
     } else if (inherits_place(queue, item, *holder)) {
       reply.id = replace_in_place(queue, item, *holder);
     } else {
@@ -209,11 +214,17 @@ class Sender {
   }
 
   /// Sets the first message's id in `reply` if the item is a duplicate.
-  bool is_duplicate(const QueueContext& queue, const SendItem& item, ItemReply& reply) const {
+  bool is_duplicate(QueueContext& queue, const SendItem& item, ItemReply& reply) const {
     const auto first = deduplication_.duplicate_of(queue, item);
-    if (first) reply.id = *first;
     reply.deduplicated = first.has_value();
-    return first.has_value();
+    if (!first) return false;
+    reply.id = *first;
+    count_duplicate(queue);
+    return true;
+  }
+
+  void count_duplicate(QueueContext& queue) const noexcept {
+    if (entry_.header.version >= entry_version_send_rules) ++queue.row.duplicates;
   }
 
   /// In a FIFO batch, a message fails if the previous message of its group did (S14).

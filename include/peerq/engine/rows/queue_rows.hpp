@@ -81,6 +81,8 @@ struct QueueRow {
   /// Groups that wait for an operator.
   std::uint64_t parked_groups = 0;
   std::uint64_t paused_groups = 0;
+  /// Sends that were not stored because they repeated an id or a key (S17, S96). They are not in `sent`.
+  std::uint64_t duplicates = 0;
 
   std::uint64_t live() const noexcept { return ready + delayed + in_flight + parked + moving; }
   friend bool operator==(const QueueRow&, const QueueRow&) = default;
@@ -103,7 +105,9 @@ struct QueueRow {
            next_group != plain.next_group || turn != 0 || purged_turn != 0 || purges != 0 ||
            credits != plain.credits || bucket != plain.bucket || timer != plain.timer || has_third();
   }
-  bool has_third() const noexcept { return unplaced_groups != 0 || parked_groups != 0 || paused_groups != 0; }
+  bool has_third() const noexcept {
+    return unplaced_groups != 0 || parked_groups != 0 || paused_groups != 0 || duplicates != 0;
+  }
   /// What the second format added.
   static void layout_second(auto& archive, auto& row) {
     for (auto* number : {&row.cancelled, &row.dropped, &row.redriven, &row.moving_bytes, &row.held,
@@ -121,6 +125,7 @@ struct QueueRow {
     archive.field(row.unplaced_groups);
     archive.field(row.parked_groups);
     archive.field(row.paused_groups);
+    if (archive.more(row.duplicates != 0)) archive.field(row.duplicates);
   }
 };
 

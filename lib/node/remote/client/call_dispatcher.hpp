@@ -52,7 +52,7 @@ class PartAvoidance {
     if (found == recent_.end()) return 0;
     const Avoided& avoided = found->second;
     const auto has_key = [](const engine::SendItem& item) {
-      return !item.group_id.empty() || !item.deduplication_id.empty();
+      return !item.group_id.empty() || !item.deduplication_id.empty() || !item.unique_key.empty();
     };
     if (std::ranges::any_of(send.items, has_key)) return 0;
     const bool is_small = send.items.size() <= node::undivided_batch_max;

@@ -68,7 +68,7 @@ std::size_t part_for_key(const engine::QueueConfig& queue, std::size_t generatio
 
 std::optional<std::size_t> part_for_item(const engine::QueueConfig& queue, std::size_t generation,
                                          const engine::SendItem& item) {
-  const Bytes key = engine::key_of(item);
+  const Bytes key = engine::key_of(queue, item);
   return key.empty() ? std::nullopt : std::optional(part_for_key(queue, generation, key));
 }
 
@@ -96,7 +96,9 @@ Assignment::Assignment(Router& router, const node::Request& call, const engine::
                        std::span<const engine::SendItem> items, bool is_atomic)
     : queue_(queue), items_(items), is_atomic_(is_atomic), parts_(std::max<std::size_t>(items.size(), 1)) {
   const engine::Origin& origin = call.origin;
-  const auto has_key = [](const engine::SendItem& item) { return !engine::key_of(item).empty(); };
+  const auto has_key = [&queue](const engine::SendItem& item) {
+    return !engine::key_of(queue, item).empty();
+  };
   if (!items.empty() && std::ranges::all_of(items, has_key)) return;
   const bool has_session = origin.session != SessionId();
   seed_ = engine::mix(has_session ? origin.session.value ^ engine::mix(origin.sequence) : router.next_turn());

@@ -238,7 +238,7 @@ Result<std::optional<std::size_t>> part_of_transaction(node::TransactRequest& tr
   return Error(
       errc::cross_shard,
       "the transaction's messages belong to different partitions, which are on different shards; give the "
-      "new messages the group of the deleted ones, or neither a group nor a deduplication id");
+      "new messages the group of the deleted ones, or neither a group nor a deduplication id or key");
 }
 
 void route_new_transaction(Router& router, RequestPointer request, const node::CatalogView& catalog,
@@ -277,7 +277,7 @@ void route_send(Router& router, RequestPointer request, const SpreadQueue& queue
   auto& send = request->get<SendRequest>();
   node::identify_by_content(router.environment(), queue->options, send);
   send.is_unordered = std::ranges::all_of(
-      send.items, [](const engine::SendItem& item) { return engine::key_of(item).empty(); });
+      send.items, [&queue](const engine::SendItem& item) { return engine::key_of(*queue, item).empty(); });
   if (send.relayed_by) return relay_send(router, std::move(request), *queue, caller);
   const auto [generation, is_superseded] = generation_for(*queue, send.origin);
   if (Error error = check_deduplication(*queue, generation, send.items); error != errc::ok)

@@ -95,6 +95,15 @@ class CommandRouter {
     run_commands(router_, whole_, std::move(parts));
   }
 
+  /// With the scope `queue`, a holder on one of several shards has no group other than its key (S96).
+  void route(const engine::CancelByKey& command) const {
+    const bool by_group =
+        queue_->options.deduplication_scope == DeduplicationScope::group && !command.group_id.empty();
+    const Bytes key = by_group ? command.group_id : command.unique_key;
+    const std::size_t part = part_for_key(*queue_, queue_->spreading.generation(), key);
+    run_commands(router_, whole_, {command_for_part(whole_, *queue_, part, command)});
+  }
+
   /// A schedule lives in its message's part. One that it replaces may have had another group.
   void route(const engine::PutSchedule& command) const {
     const std::size_t generation = queue_->spreading.generation();

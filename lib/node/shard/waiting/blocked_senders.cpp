@@ -24,7 +24,7 @@ using ScopedId = std::pair<std::string_view, std::string_view>;
 
 ScopedId scoped_id(const QueueOptions& options, const engine::SendItem& item) {
   const bool by_group = options.deduplication_scope == DeduplicationScope::group;
-  return {as_text(by_group ? item.group_id : Bytes()), as_text(item.deduplication_id)};
+  return {as_text(by_group ? item.group_id : Bytes()), as_text(engine::compared_id(options, item))};
 }
 
 Error never_fits(const char* limit, std::uint64_t value, std::uint64_t wanted) {
@@ -83,7 +83,7 @@ void BlockedSenders::count_needs(SendRequest& send) const {
   std::map<ScopedId, std::uint32_t> sizes;
   for (const auto& item : send.items) {
     if (item.counted_bytes > options.max_message_size) continue;  // the engine refuses it
-    if (deduplicates && !item.deduplication_id.empty()) {
+    if (deduplicates && !engine::compared_id(options, item).empty()) {
       const auto [size, is_new] = sizes.try_emplace(scoped_id(options, item), item.counted_bytes);
       // The last body of an id must fit, and unless the batch is atomic, so must each earlier one.
       if (options.deduplication_mode == DeduplicationMode::keep_last &&

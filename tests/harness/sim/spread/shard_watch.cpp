@@ -94,7 +94,7 @@ void ShardWatch::check_send(ShardId shard, const port::LogRecord& record, const 
   const engine::PartRole& role = seal->second;
   const bool keeps_nothing = std::ranges::count(role.successors, QueueId()) == 0;
   const auto is_handed_over = [&role](const engine::SendItem& item) {
-    const Bytes key = engine::key_of(item);
+    const Bytes key = engine::key_of({}, item);
     return !key.empty() && role.successor_of(engine::partition_hash(key)) != QueueId();
   };
   if (keeps_nothing || std::ranges::any_of(send.items, is_handed_over))

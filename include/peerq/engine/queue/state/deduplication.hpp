@@ -48,7 +48,7 @@ class Deduplication {
       out.push_back(static_cast<char>(item.group_id.size()));
       out.append(as_text(item.group_id));
     }
-    out.append(as_text(item.deduplication_id));
+    out.append(as_text(compared_id(queue.config.options, item)));
   }
 
   /// The message that was accepted under the item's id, if its window is still open.
