@@ -57,6 +57,14 @@ PEERQ_API Result<void> kick_in_batches(const Queue& queue, std::span<const Messa
 /// holds (S96), or an empty string.
 PEERQ_API Result<ListPage> list_with_held_ids(const Queue& queue, const ListOptions& options,
                                               std::vector<std::string>& held_ids);
+/// The same for `Queue::peek`.
+PEERQ_API Result<ListPage> peek_with_held_ids(const Queue& queue, const PeekOptions& options,
+                                              std::vector<std::string>& held_ids);
+/// `Queue::get` and `Queue::unique_key_of` in one query.
+PEERQ_API Result<MessageSummary> get_with_held_id(const Queue& queue, const MessageId& id,
+                                                  const GetOptions& options, std::string& held_id);
+/// `Queue::statistics` and `Queue::duplicates` in one query.
+PEERQ_API Result<QueueStatistics> statistics_with_duplicates(const Queue& queue, std::uint64_t& duplicates);
 
 /// What happened to a message before it was exported.
 struct MessagePast {

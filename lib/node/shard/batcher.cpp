@@ -17,8 +17,18 @@ constexpr std::size_t delayed_bytes_max = entries_in_flight_max * limits::entry_
 /// The copies of a publish are neither logged nor replicated, so they count for less in the size of an entry.
 constexpr std::size_t copy_bytes_divisor = 16;
 
-bool is_paced(const Request& request) {
-  return request.kind == Kind::settle && request.get<SettleRequest>().is_paced;
+bool includes_publish(const Request& request) {
+  if (request.kind == Kind::send) return request.get<SendRequest>().is_publish;
+  if (request.kind != Kind::transact) return false;
+  return std::ranges::any_of(request.get<TransactRequest>().parts,
+                             [](const auto& part) { return part.sends.is_publish; });
+}
+
+/// The entry version of the rules that the request needs for reasons that its command does not show.
+std::uint16_t rules_version_of(const Request& request) {
+  if (request.kind == Kind::settle && request.get<SettleRequest>().is_paced)
+    return engine::entry_version_paced_settles;
+  return includes_publish(request) ? engine::entry_version_send_rules : engine::entry_version_base;
 }
 
 /// Lets `emplace_back` construct the command of a request in its place, because a command is costly to move.
@@ -77,10 +87,10 @@ bool Batcher::propose() {
   take_pending(entry);
   receivers_.piggyback(entry.requests);
   commands_.clear();
-  bool has_paced = false;
+  std::uint16_t rules_version = engine::entry_version_base;
   for (const auto& request : entry.requests) {
     commands_.emplace_back(CommandOfRequest{*request});
-    has_paced = has_paced || is_paced(*request);
+    rules_version = std::max(rules_version, rules_version_of(*request));
   }
   if (replica_.must_log_lag()) {
     replica_.logged_lag = replica_.stamper->lag();
@@ -96,8 +106,7 @@ bool Batcher::propose() {
   ticker_.wants_tick = false;
   ticker_.stamped_at = context.now;
   timers_.convert(commands_, replica_.stamper->stamped_offset());
-  header.version = engine::version_needed(commands_);
-  if (has_paced) header.version = std::max(header.version, engine::entry_version_paced_settles);
+  header.version = std::max(engine::version_needed(commands_), rules_version);
   if (replica_.group != nullptr) header.version = std::min(header.version, replica_.raft.entry_version);
   if (is_written) entry.bytes = context.codec->encode_entry(header, commands_);
   replica_.propose(std::move(entry));

@@ -54,6 +54,10 @@ void HolderCheck::note_command(const engine::Command& command, const engine::Rep
     }
   } else if (const auto* purge = std::get_if<engine::Purge>(&command.body)) {
     for (auto& [id, sent] : waiting_) sent.may_be_gone |= id.incarnation == purge->queue;
+  } else if (const auto* cancel = std::get_if<engine::CancelByKey>(&command.body)) {
+    for (auto& [id, sent] : waiting_)
+      sent.may_be_gone |=
+          id.incarnation == cancel->queue && std::get<2>(sent.name) == as_text(cancel->unique_key);
   } else if (const auto* configure = std::get_if<engine::Configure>(&command.body)) {
     // A new retention hides messages before an event reports their expiry.
     if (!configure->config.options.retention) return;
@@ -76,11 +80,11 @@ void HolderCheck::note_sends(const engine::Origin& origin, QueueId queue,
   for (std::size_t i = 0; i < std::min(items.size(), replies.size()); ++i) {
     const engine::SendItem& item = items[i];
     const engine::ItemReply& reply = replies[i];
-    if (item.deduplication_id.empty() || reply.code != errc::ok || (reply.deduplicated && !replaces))
-      continue;
+    const Bytes key = item.unique_key.empty() ? item.deduplication_id : item.unique_key;
+    if (key.empty() || reply.code != errc::ok || (reply.deduplicated && !replaces)) continue;
     if (origin.session != SessionId() && !answered_.emplace(origin.session, origin.sequence, reply.id).second)
       continue;
-    const Name name(queue, as_text(by_group ? item.group_id : Bytes()), as_text(item.deduplication_id));
+    const Name name(queue, as_text(by_group ? item.group_id : Bytes()), as_text(key));
     for (auto& [id, sent] : waiting_) sent.may_be_gone |= replaces && sent.name == name;
     waiting_[reply.id] = {name, std::string(as_text(item.payload))};
   }

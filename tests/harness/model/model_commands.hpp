@@ -74,10 +74,15 @@ struct ModelCommands : ModelShard {
     }
   }
 
+  /// S109.
+  static std::string_view id_in(const ModelQueue& queue, const SendItem& i) {
+    return as_text(queue.unique() && !i.unique_key.empty() ? i.unique_key : i.deduplication_id);
+  }
+
   void check(const ModelQueue& queue, const SendItem& i) const {
     require(within(i.group_id.size(), queue.fifo() ? 1U : 0U, limits::group_id_size_max) &&  // S62
-            i.deduplication_id.size() <= limits::deduplication_id_size_max);
-    require(!as_sqs(i) || !queue.unique() || i.deduplication_id.empty(), errc::not_supported);  // S96
+            std::max(i.deduplication_id.size(), i.unique_key.size()) <= limits::deduplication_id_size_max);
+    require(!as_sqs(i) || !queue.unique() || id_in(queue, i).empty(), errc::not_supported);  // S96
     require(i.priority <= limits::priority_max && within(i.time_to_live_ms, -1, limits::expiry_max.count()) &&
             within(i.due.ms, -limits::delay_max.count(), (now.wall + limits::delay_max).ms));
     require(i.counted_bytes <= queue.options.max_message_size, errc::message_too_large);
@@ -85,19 +90,19 @@ struct ModelCommands : ModelShard {
 
   /// Its deduplication id, inside its scope; empty also where it does not count.
   static std::string once(const ModelQueue& queue, const SendItem& i) {
-    if (i.deduplication_id.empty() || (queue.options.deduplication_window.count() == 0 && !queue.unique()))
+    if (id_in(queue, i).empty() || (queue.options.deduplication_window.count() == 0 && !queue.unique()))
       return {};
-    std::string id(as_text(i.deduplication_id));
+    std::string id(id_in(queue, i));
     if (queue.options.deduplication_scope == DeduplicationScope::queue) return id;
     return std::to_string(i.group_id.size()) + ":" + std::string(as_text(i.group_id)) + id;
   }
   /// S96.
   const ModelMessage* holder_of(const ModelQueue& queue, const SendItem& i) const {
-    if (i.deduplication_id.empty()) return nullptr;
+    if (id_in(queue, i).empty()) return nullptr;
     const bool by_group = queue.options.deduplication_scope == DeduplicationScope::group;
     for (const auto& [position, m] : queue.messages) {
       const bool in_scope = !by_group || m.group_id == as_text(i.group_id);
-      if (in_scope && m.held_id == as_text(i.deduplication_id) && !expiry(m)) return &m;
+      if (in_scope && m.held_id == id_in(queue, i) && !expiry(m)) return &m;
     }
     return nullptr;
   }
@@ -179,7 +184,10 @@ struct ModelCommands : ModelShard {
   WallTime when(WallTime time) const { return time.ms < 0 ? now.wall + Milliseconds(-time.ms) : time; }
 
   ItemReply add(ModelQueue& queue, const SendItem& i, bool makes_room) {
-    if (const auto* first = first_of(queue, i)) return {.id = *first, .deduplicated = true};
+    if (const auto* first = first_of(queue, i)) {
+      if (version >= 9) ++queue.totals.duplicates;
+      return {.id = *first, .deduplicated = true};
+    }
     if (makes_room) drop(in_the_way(queue, {&i, 1}));
     ModelMessage m = message_of(i);
     m.arrived = m.first_sent = now.wall;
@@ -188,7 +196,7 @@ struct ModelCommands : ModelShard {
     if (in_order && queue.groups.contains(m.group_id) && queue.group(m.group_id).live > 0)
       due = std::max(due, queue.groups.at(m.group_id).last_due);
     const ModelMessage* holder = holder_of(queue, i);
-    if (queue.unique()) m.held_id = as_text(i.deduplication_id);
+    if (queue.unique()) m.held_id = id_in(queue, i);
     m.latest_due =
         holder != nullptr ? holder->latest_due : std::max(due, now.wall) + queue.options.deduplication_window;
     due = std::min(due, m.latest_due);
@@ -522,6 +530,19 @@ struct ModelCommands : ModelShard {
 
   void run(const Cancel& cancel) { cancel_all(cancel, false); }
   void run(const CancelRunning& cancel) { cancel_all({cancel.queue, cancel.ids}, true); }  // S98
+
+  /// S109.
+  void run(const CancelByKey& cancel) {
+    require(within(cancel.unique_key.size(), 1U, limits::deduplication_id_size_max) &&
+            cancel.group_id.size() <= limits::group_id_size_max);
+    auto& queue = need(cancel.queue);
+    require(queue.unique());
+    const auto* holder =
+        holder_of(queue, {.payload = {}, .group_id = cancel.group_id, .unique_key = cancel.unique_key});
+    if (holder == nullptr) return;
+    cancel_one(queue, holder->id, false);
+    reply.count = 1;
+  }
 
   void cancel_all(const Cancel& cancel, bool running) {
     auto& queue = need_batch(cancel.queue, cancel.ids.size(), limits::batch_max);

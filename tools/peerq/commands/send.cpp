@@ -28,6 +28,7 @@ struct SendArguments {
   bool lines = false;
   bool keep_empty = false;
   std::string deduplication_id;
+  std::string unique_key;
   std::string subject;
   std::optional<std::int64_t> delay_ms;
   std::optional<std::int64_t> deliver_at_ms;
@@ -208,6 +209,7 @@ void send_messages(const Common& common, const SendArguments& wanted) {
   if (wanted.delay_ms && wanted.deliver_at_ms) refuse_usage("--delay and --at cannot be combined");
   SendOptions options = wanted.message.send_options(common);
   options.deduplication_id = wanted.deduplication_id;
+  options.unique_key = wanted.unique_key;
   options.subject = wanted.subject;
   if (wanted.delay_ms) options.delay = Milliseconds(*wanted.delay_ms);
   if (wanted.deliver_at_ms)
@@ -241,6 +243,8 @@ void add_send_inputs(CLI::App& command, SendArguments& wanted) {
                                     "Deliver only from this time on, such as 2030-01-31T09:00:00Z"));
   command.add_option("--deduplication-id", wanted.deduplication_id,
                      "Keep only one message with this id, as the queue's --deduplication-mode says");
+  command.add_option("--unique-key", wanted.unique_key,
+                     "Keep one waiting message with this key, in the modes keep_first and keep_last");
   command.add_option("--subject", wanted.subject,
                      "Subject, by which the subscribers of a topic select messages");
   wanted.message.add_to(command);

@@ -102,6 +102,8 @@ void read_send_options(Fields& fields, SendOptions& options) {
   fields.optional("reply_to", options.reply_to);
   fields.optional("correlation_id", options.correlation_id);
   fields.optional("deduplication_id", options.deduplication_id);
+  fields.optional("unique_key", options.unique_key);
+  check_field_size("unique_key", options.unique_key, limits::deduplication_id_size_max);
   check_group_id(options.group_id);
   check_field_size("deduplication_id", options.deduplication_id, limits::deduplication_id_size_max);
   check_field_size("reply_to", options.reply_to, limits::queue_name_size_max);

@@ -246,6 +246,8 @@ void ImportLoader::add_message(std::uint64_t line, ExportedMessage message) {
         std::clamp(std::chrono::ceil<Milliseconds>(left), limits::time_to_live_min, limits::expiry_max);
     if (*message.expires_at <= now) ++totals_.expired;
   }
+  // Where a key counts, it is stored like an id, which older servers accept too.
+  if (!send.unique_key.empty()) send.deduplication_id = std::exchange(send.unique_key, {});
   // A window would drop a message whose id or body it has seen, even if no such message waits.
   if (queue.deduplication_mode == DeduplicationMode::window)
     send.deduplication_id = queue.content_based_deduplication ? unique_id() : "";

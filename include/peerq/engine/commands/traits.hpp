@@ -52,6 +52,9 @@ inline constexpr std::uint16_t entry_version_topics = 8;
 inline constexpr std::uint16_t entry_version_subscribed_topics = 9;
 /// From this version on, chosen dead letters can be retried or deleted (S108).
 inline constexpr std::uint16_t entry_version_bulk_actions = 8;
+/// From this version on, a queue counts its duplicates, a replacement keeps the time that it names (S97), and
+/// a full subscriber prefers a copy to its older messages (S101).
+inline constexpr std::uint16_t entry_version_send_rules = 9;
 /// From this version on, a message can have a unique key (S109).
 inline constexpr std::uint16_t entry_version_unique_keys = 9;
 /// From this version on, a message that no user has seen can return as if it had not been leased (S110).
@@ -92,6 +95,7 @@ inline constexpr Feature schedule_ids{"deduplication ids of schedules", entry_ve
 inline constexpr Feature bulk_actions{"bulk actions on dead letters", entry_version_bulk_actions,
                                       entry_version_separate_retries};
 inline constexpr Feature clock_steps{"steps of the clock", entry_version_clock_steps};
+inline constexpr Feature deduplication_ids{"deduplication ids", entry_version_base, entry_version_send_rules};
 inline constexpr Feature unique_keys{"unique keys", entry_version_unique_keys};
 inline constexpr Feature unseen_returns{"returns of unseen messages", entry_version_base,
                                         entry_version_unseen_returns};

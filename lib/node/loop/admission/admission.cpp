@@ -97,12 +97,11 @@ Error check_sizes(const engine::QueueConfig& queue, std::span<const engine::Send
 
 /// Messages that are stored all or none must belong to one partition (S80).
 Error check_partitions(const engine::QueueConfig& queue, std::span<const engine::SendItem> items) {
-  const std::uint32_t partitions = queue.options.partitions;
-  if (partitions == 1) return {};
+  if (queue.options.partitions == 1) return {};
   std::optional<std::uint32_t> first;
   std::size_t first_index = 0;
   for (std::size_t i = 0; i < items.size(); ++i) {
-    const auto partition = engine::partition_of(items[i], partitions);
+    const auto partition = engine::partition_of(queue, items[i]);
     if (!partition || partition == first) continue;
     if (first) {
       return {errc::cross_shard, fmt::format("messages {} and {} to queue \"{}\" belong to partitions {} and "
@@ -173,15 +172,11 @@ bool adds_note(const CommandRequest& command) {
   return change->verb == engine::GroupVerb::pause || change->verb == engine::GroupVerb::park;
 }
 
-/// A peer sends a new command only after the catalog has established that all peers read it.
-Error check_peers_read(ShardRunner& shard, const CommandRequest& command) {
+/// **Errors** not_supported: a peer is too old for the feature, or may be.
+Error check_peers_read(ShardRunner& shard, const engine::Feature& feature) {
   Replica& replica = shard.replica;
-  if (replica.group == nullptr || command.traits().callers != engine::Callers::clients) return {};
-  const engine::Feature feature = engine::feature_of(command.body);
+  if (replica.group == nullptr) return {};
   if (feature.version <= std::max(replica.raft.entry_version, engine::entry_version_base)) return {};
-  // The catalog has checked the peers for the queue's options, while a new leader may not have their reports.
-  const QueueOptions& options = replica.queues->config(command.queue)->options;
-  if (feature.version <= peerq::detail::numbered_options_version(options)) return {};
   // Otherwise the reports would count only from the next heartbeat on.
   const Context& context = shard.services.context;
   std::uint16_t common = context.entry_versions.newest;
@@ -202,6 +197,21 @@ Error check_peers_read(ShardRunner& shard, const CommandRequest& command) {
   }
   replica.raft.entry_version = common;
   return {};
+}
+
+/// A peer sends a new command only after the catalog has established that all peers read it.
+Error check_peers_read(ShardRunner& shard, const CommandRequest& command) {
+  if (command.traits().callers != engine::Callers::clients) return {};
+  const engine::Feature feature = engine::feature_of(command.body);
+  // The catalog has checked the peers for the queue's options, while a new leader may not have their reports.
+  const QueueOptions& options = shard.replica.queues->config(command.queue)->options;
+  if (feature.version <= peerq::detail::numbered_options_version(options)) return {};
+  return check_peers_read(shard, feature);
+}
+
+Error check_peers_read(ShardRunner& shard, const Outgoing& sent) {
+  if (!engine::have_unique_keys(sent.items)) return {};
+  return check_peers_read(shard, engine::features::unique_keys);
 }
 
 /// The API gives out no `Queue` for a topic, but a call could name its id (S102).
@@ -380,8 +390,9 @@ PEERQ_INLINE std::optional<Error> Admission::dispatch(const RequestPointer& requ
 
 PEERQ_INLINE std::optional<Error> Admission::admit_send(const RequestPointer& request,
                                                         const engine::QueueConfig& queue) {
-  if (queue.topic.is_topic) return admit_publish(request, queue);
   auto& send = request->get<SendRequest>();
+  if (Error error = check_peers_read(shard_, send); error != errc::ok) return error;
+  if (queue.topic.is_topic) return admit_publish(request, queue);
   if (Error error = check_sizes(queue, send.items, send.atomic); error != errc::ok) {
     if (send.atomic || send.items.size() == 1) return error;
     send.reply.items.assign(send.items.size(), {.code = errc::message_too_large});
@@ -407,7 +418,7 @@ PEERQ_INLINE std::optional<Error> Admission::admit_send(const RequestPointer& re
   if (send.atomic) {
     if (Error error = check_partitions(topic, send.items); error != errc::ok) return error;
   }
-  PublishPlan plan(shard_);
+  PublishPlan plan(shard_, warned_topics_);
   if (Error error = plan.add(topic, send); error != errc::ok) return error;
   send.copy_bytes = plan.copy_bytes();
   const std::size_t bytes = send.stored_size() + send.copy_bytes;
@@ -455,9 +466,10 @@ std::optional<Error> Admission::admit_transact(const RequestPointer& request) {
   std::size_t stored = 0;
   std::size_t charged = 0;
   std::size_t overhead = command_bytes;
-  PublishPlan publishes(shard_);
+  PublishPlan publishes(shard_, warned_topics_);
   for (auto& part : transact.parts) {
     const engine::QueueConfig& queue = *machine.config(part.queue);
+    if (Error error = check_peers_read(shard_, part.sends); error != errc::ok) return error;
     if (Error error = check_sizes(queue, part.sends.items, true); error != errc::ok) return error;
     if (queue.topic.is_topic) {
       if (Error error = publishes.add(queue, part.sends); error != errc::ok) return error;

@@ -3,6 +3,7 @@
 // passes is proposed, answered from the state, or left to wait.
 
 #include <optional>
+#include <set>
 
 #include "loop/admission/handover.hpp"
 #include "loop/admission/send_sequencer.hpp"
@@ -41,6 +42,8 @@ class Admission {
   SessionKeeper& sessions_;
   const SendSequencer& sequencer_;
   Handover& handover_;
+  /// See `PublishPlan`.
+  std::set<QueueId> warned_topics_;
 };
 
 }  // namespace peerq::node

@@ -17,6 +17,16 @@ namespace peerq::remote {
 
 namespace {
 
+bool uses_unique_keys(const node::Request& request) {
+  if (const auto* send = request.as<node::SendRequest>()) return engine::have_unique_keys(send->items);
+  if (const auto* transact = request.as<node::TransactRequest>()) {
+    return std::ranges::any_of(transact->parts,
+                               [](const auto& part) { return engine::have_unique_keys(part.sends.items); });
+  }
+  const auto* command = request.as<node::CommandRequest>();
+  return command != nullptr && engine::feature_of(command->body) == engine::features::unique_keys;
+}
+
 using node::Kind;
 using node::Request;
 
@@ -268,6 +278,8 @@ Error CallDispatcher::check_features(const PendingCall& call, const ClientLink& 
   if ((link.features & feature_dead_letter_search) == 0 &&
       (node::scans_lanes(request) || node::holds<engine::ResolveDeadLetters>(request)))
     return {errc::not_supported, "searching dead letters needs an upgrade of the server and of every peer"};
+  if ((link.features & feature_entry_version_9) == 0 && uses_unique_keys(request))
+    return {errc::not_supported, "unique keys need an upgrade of the server and of every peer"};
   if ((link.features & port::feature_shards) == 0 && needs_shards(request)) return lacks_shards(request);
   if ((link.features & port::feature_shard_recovery) == 0 && request.kind == node::Kind::command &&
       engine::is_shard_recovery(request.get<node::CommandRequest>().body))

@@ -117,6 +117,7 @@ class RequestMaker {
     item.payload = to.payloads.back().bytes();
     item.group_id = copy_into(to.names, item.group_id);
     item.deduplication_id = copy_into(to.names, item.deduplication_id);
+    item.unique_key = copy_into(to.names, item.unique_key);
     item.past = copy_into(to.names, item.past);
   }
   void adopt(engine::SettleItem& item) {
@@ -272,6 +273,10 @@ class RequestMaker {
   }
   RequestPointer of(const engine::CancelRunning& command) {
     require(check_count(command.ids.size(), "message ids"));
+    return accept(command);
+  }
+  RequestPointer of(const engine::CancelByKey& command) {
+    require(command.check());
     return accept(command);
   }
   RequestPointer of(const engine::ChangeGroup& command) {

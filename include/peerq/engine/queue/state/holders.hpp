@@ -30,7 +30,7 @@ struct Holder {
 
 /// Whether the item will hold its deduplication id if it is stored.
 inline bool is_unique(const QueueContext& queue, const SendItem& item) noexcept {
-  return !item.deduplication_id.empty() && holds_ids(queue.config.options);
+  return holds_ids(queue.config.options) && !compared_id(queue.config.options, item).empty();
 }
 
 inline bool keeps_last(const QueueContext& queue) noexcept {
