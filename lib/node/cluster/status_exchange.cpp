@@ -125,11 +125,35 @@ void StatusExchange::send_reports() {
   });
   if (own.is_replicated) replica_.raft.replicated = own.last;
   if (replica_.id == data_shard) health_.view_for_followers(*own.view);
-  std::uint16_t common_version = context_.entry_versions.newest;
   for (const port::Server& server : servers) {
     if (server.id == context_.self) continue;
     own.acknowledged = replica_.group->match(server.id);
     context_.send(server.id, {replica_.id, own});
+  }
+  raise_entry_version();
+}
+
+bool StatusExchange::awaits_versions(const ClusterMembers& members) {
+  if (replica_.queues == nullptr) return false;  // `FeatureAdmission` holds the commands of the catalog
+  raise_entry_version();
+  if (replica_.raft.entry_version >= context_.entry_versions.newest) return false;
+  const auto is_awaited = [&](const port::Server& server) {
+    return server.id != context_.self && replica_.raft.peers.report_of(server.id) == nullptr &&
+           members.is_heard(server.id);
+  };
+  if (std::ranges::none_of(replica_.group->members(), is_awaited)) return false;
+  if (asked_in_ != replica_.group->term()) {
+    asked_in_ = replica_.group->term();
+    awaits_until_ = context_.now + context_.election_timeout / 4;
+    send_reports();
+  }
+  return context_.now < awaits_until_;
+}
+
+void StatusExchange::raise_entry_version() {
+  std::uint16_t common_version = context_.entry_versions.newest;
+  for (const port::Server& server : replica_.group->members()) {
+    if (server.id == context_.self) continue;
     const auto* report = replica_.raft.peers.report_of(server.id);
     common_version = std::min(
         common_version, report != nullptr ? report->status.entry_version : context_.entry_versions.common);

@@ -12,6 +12,7 @@
 
 #include <optional>
 
+#include "cluster/cluster_members.hpp"
 #include "cluster/peer_health.hpp"
 
 namespace peerq::node {
@@ -30,6 +31,10 @@ class StatusExchange {
   /// On the leader. Raises the entry version once all followers read it, and stops the shard if its state
   /// differs from the majority's.
   void send_reports();
+  /// Whether a new leader should wait before it serves, because a live peer has not reported its entry
+  /// version. Its first calls would follow older rules, or get `not_supported`. The first call of a term asks
+  /// for the reports, and the wait ends after a quarter of the election timeout at the latest.
+  bool awaits_versions(const ClusterMembers& members);
   /// Stores a report. If it is the leader's, checks this peer against it and answers.
   void on_report(PeerId from, const port::StatusReport& report);
   /// A stopped shard takes no part in Raft, but still tells the leader why.
@@ -43,6 +48,7 @@ class StatusExchange {
   port::Freshness freshness() const;
 
  private:
+  void raise_entry_version();
   std::optional<StateDigest> agreed_digest() const;
   const PeerReport* recent_report(PeerId peer) const;
   bool detect_old_copy(const port::StatusReport& report);
@@ -55,6 +61,9 @@ class StatusExchange {
   /// The leader's term, and the end of its log when it first reported to this peer in that term.
   Term first_report_term_;
   LogIndex first_report_last_;
+  /// The term in which `awaits_versions` has last asked for reports, and when it stops waiting for them.
+  Term asked_in_;
+  SteadyTime awaits_until_;
 };
 
 }  // namespace peerq::node

@@ -395,7 +395,8 @@ void ShardLoop::update_role() {
     parts.mover.reset();
     resumed_in_ = {};
   } else if (!replica_.serves && leads && replica_.log.empty() &&
-             replica_.machine->applied() == group.last()) {
+             replica_.machine->applied() == group.last() &&
+             !parts.raft->status.awaits_versions(parts.raft->members)) {
     runner_.begin_serving();
     parts.raft->status.compare_clocks();
     parts.strand.run_again();  // for its first entry
