@@ -199,6 +199,7 @@ struct ModelCommands : ModelShard {
     if (queue.unique()) m.held_id = id_in(queue, i);
     m.latest_due =
         holder != nullptr ? holder->latest_due : std::max(due, now.wall) + queue.options.deduplication_window;
+    if (version >= 9 && i.due > now.wall) m.latest_due = due + queue.options.deduplication_window;  // S97
     due = std::min(due, m.latest_due);
     if (due > now.wall) std::tie(m.state, m.due) = std::tuple(MessageState::delayed, due);
     m.time_to_live_ms = std::max<std::int64_t>(0, i.time_to_live_ms);
@@ -222,7 +223,7 @@ struct ModelCommands : ModelShard {
   MessageId replace(ModelQueue& queue, const ModelMessage& holder, ModelMessage m) {
     tell(holder, Fate::cancelled);
     const bool alike = holder.group_id == m.group_id && holder.priority == m.priority;
-    if (queue.fifo() || !alike || holder.latest_due > now.wall) {
+    if (queue.fifo() || !alike || m.latest_due > now.wall) {
       const MessageId id = put(queue, std::move(m)).id;
       remove(holder, &QueueRow::cancelled);
       return id;
