@@ -38,7 +38,7 @@ template <Tables T>
 class Publisher {
  public:
   Publisher(ShardState<T>& state, Sender<T>& sender) noexcept
-      : queues_(state.queues), capacity_(state.capacity), sender_(sender) {}
+      : entry_(state.entry), queues_(state.queues), capacity_(state.capacity), sender_(sender) {}
 
   bool is_topic(QueueId id) const {
     const QueueContext* const found = queues_.find(id);
@@ -144,13 +144,23 @@ class Publisher {
     return {subscriber_error(code, queue.config), queue.id};
   }
 
-  /// A subscriber with `drop_oldest` must not hold up the others, so if it has no older message that it may
-  /// drop, it drops the new one.
+  /// Returns false, and changes nothing, if the copy itself must be dropped.
+  bool store_by_dropping(QueueContext& queue, const SendItem& copy, ItemReply& sent) {
+    if (entry_.header.version < entry_version_send_rules)
+      return sender_.send_one(queue, copy, sent, false) == errc::ok;
+    Demand demand;
+    sender_.add_to_demand(queue, copy, demand);
+    if (!capacity_.make_space_for_copy(queue, demand)) return false;
+    sender_.add_checked(queue, copy, sent);
+    return true;
+  }
+
+  /// A subscriber with `drop_oldest` must not hold up the others, so it drops a copy that it cannot store.
   ItemReply store_copy(QueueContext& queue, SendItem copy) {
     ItemReply sent;
     if (!drops_when_full(queue)) {
       sender_.add_checked(queue, copy, sent);
-    } else if (sender_.send_one(queue, copy, sent, false).code != errc::ok) {
+    } else if (!store_by_dropping(queue, copy, sent)) {
       // A dropped copy must neither replace a holder nor make its retry a duplicate.
       copy.deduplication_id = {};
       copy.unique_key = {};
@@ -161,6 +171,7 @@ class Publisher {
     return sent;
   }
 
+  EntryContext& entry_;
   QueueCache<T>& queues_;
   Capacity<T>& capacity_;
   Sender<T>& sender_;

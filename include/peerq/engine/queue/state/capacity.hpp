@@ -1,5 +1,5 @@
 #pragma once
-// Queue limits and the overflow policy `drop_oldest` (S15).
+// Queue limits and the overflow policy `drop_oldest` (S15, S101).
 #include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
@@ -63,7 +63,7 @@ inline Error check_depth(const QueueContext& queue, const Demand& demand) {
   return {};
 }
 
-/// Frees capacity in a full queue by dropping its oldest ready messages.
+/// Frees capacity in a full queue by dropping its oldest messages.
 template <Tables T>
 class Capacity {
  public:
@@ -99,6 +99,25 @@ class Capacity {
     return enough;
   }
 
+  /// Drops waiting messages of no higher priority for one copy of a publish (S101). The queue can remain
+  /// above its limits: messages in flight cannot be dropped, and a large excess takes several steps. Returns
+  /// false, and drops nothing, if the copy itself must be dropped.
+  bool make_space_for_copy(QueueContext& queue, const Demand& demand) {
+    CopyStep step{queue, demand};
+    if (!demand.needs_capacity() || step.is_over()) return true;
+    const QueueRow& row = queue.row;
+    const bool are_all_indexed = row.delayed + row.parked + row.parked_groups + row.unplaced_groups == 0;
+    for (std::uint8_t level = 0; level <= demand.lowest && !step.is_over(); ++level) {
+      if (!are_all_indexed) drop_waiting(step, level);
+      drop_ready(step, level);
+    }
+    const std::uint64_t waiting = row.ready + row.delayed + row.parked;
+    if (step.dropped != 0 || demand.count == 0) return true;
+    if (waiting >= queue.config.options.max_messages.value_or(waiting + 1)) return false;
+    // The next copy of this priority will find this one and drop it, so the excess does not grow.
+    return waiting == 0 || (waiting < row.live() && step.reads_left != 0);
+  }
+
   /// Dead-letters or discards a victim.
   void drop(QueueContext& queue, const MessageKey& key) {
     MessageRow row = require_message(tables_, key);
@@ -111,6 +130,75 @@ class Capacity {
   }
 
  private:
+  /// What has been dropped for one copy.
+  struct CopyStep {
+    QueueContext& queue;
+    const Demand& demand;
+    std::size_t dropped = 0;
+    std::uint64_t dropped_bytes = 0;
+    std::size_t reads_left = limits::drop_skip_budget;
+
+    /// A step that frees twice the copy's size reduces an excess of bytes, however small the victims are.
+    bool is_over() const {
+      if (check_depth(queue, demand) == errc::ok || dropped == limits::drop_skip_budget) return true;
+      const bool frees_enough = !queue.config.options.max_bytes || dropped_bytes >= 2 * demand.bytes;
+      return dropped >= limits::drop_max && frees_enough;
+    }
+  };
+
+  void drop_in_step(CopyStep& step, const MessageKey& key, std::uint64_t bytes) {
+    ++step.dropped;
+    step.dropped_bytes += bytes;
+    drop(step.queue, key);
+  }
+
+  void drop_ready(CopyStep& step, std::uint8_t level) {
+    while (step.queue.row.ready != 0 && !step.is_over()) {
+      std::vector<MessageKey> victims;
+      Demand chosen{.holders = step.demand.holders};
+      if (!choose_at_level(step.queue, level, victims, chosen, [] { return true; })) return;
+      drop_in_step(step, victims.front(), chosen.freed_bytes);
+    }
+  }
+
+  /// Reads the lanes themselves, because no index has a queue's delayed messages or those of parked groups.
+  /// The lane of the groups has all priorities, so it is read only once, with the last level.
+  void drop_waiting(CopyStep& step, std::uint8_t level) {
+    auto single = first_waiting(step, level);
+    auto grouped = level == step.demand.lowest ? first_waiting(step, limits::group_lane) : std::nullopt;
+    while (single || grouped) {
+      auto& taken = single && (!grouped || single->row.arrived <= grouped->row.arrived) ? single : grouped;
+      drop_in_step(step, taken->key, taken->row.counted_bytes);
+      if (step.is_over()) return;
+      taken = next_waiting(step, taken->key.sequence.next());
+    }
+  }
+
+  std::optional<Found<MessageRow>> first_waiting(CopyStep& step, std::uint8_t number) const {
+    const QueueContext& queue = step.queue;
+    if (!queue.has_lane(number)) return std::nullopt;
+    const LaneContext& lane = queue.lanes[number];
+    const auto first = lane.messages.first(tables_, {queue.id, Sequence::make(number, lane.row.horizon)},
+                                           {queue.id, Sequence::make(number, lane.row.next)});
+    return first ? next_waiting(step, first->key.sequence) : std::nullopt;
+  }
+
+  /// The next message in the lane of `from` that the copy may displace.
+  std::optional<Found<MessageRow>> next_waiting(CopyStep& step, Sequence from) const {
+    const QueueContext& queue = step.queue;
+    const MessageKey end{queue.id, Sequence::make(from.lane(), queue.lanes[from.lane()].row.next)};
+    for (; step.reads_left != 0; --step.reads_left) {
+      auto found = first_between<MessageRow>(tables_, {queue.id, from}, end);
+      if (!found) break;
+      const bool is_spared = found->row.state == MessageState::in_flight ||
+                             priority_of(found->key, found->row) > step.demand.lowest ||
+                             std::ranges::count(step.demand.holders, found->key.sequence) != 0;
+      if (!is_spared) return found;
+      from = found->key.sequence.next();
+    }
+    return std::nullopt;
+  }
+
   /// The position of a scan over the ready messages of one priority level, oldest first. An index finds the
   /// grouped ones, so the scan can skip any number of those. After a switch to `drop_oldest`, existing groups
   /// enter it at `limits::reclaim_rows_per_entry` per entry.
