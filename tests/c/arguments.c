@@ -99,6 +99,8 @@ static void check_queue_calls(peerq_queue* of, const peerq_options* options, con
   INVALID(problem, peerq_queue_kick_all(of, options, NULL, E));
   INVALID(problem, peerq_queue_cancel(of, id, options, NULL, E));
   INVALID(problem, peerq_queue_cancel_running(of, id, options, NULL, E));
+  INVALID(problem, peerq_queue_cancel_by_key(of, "k", 1, options, NULL, E));
+  INVALID(problem, peerq_queue_duplicates(of, options, NULL, E));
   INVALID(problem, peerq_queue_retry_dead_letter(of, id, options, &record, E));
   INVALID(problem, peerq_queue_redrive(of, options, E));
   INVALID(problem, peerq_queue_redrive_dry_run(of, options, NULL, E));

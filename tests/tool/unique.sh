@@ -25,6 +25,25 @@ modes() {
   expect 0 '' peerq queue create plain
   expect 0 '' peerq send plain a --deduplication-id page
   ! peerq export plain | grep 'deduplication_\(mode\|id\)' || fail "the export needs a new version"
+  keys
+}
+
+keys() {
+  expect 0 '^sent 2$' peerq send plain b c --unique-key page
+  expect 0 '^sent 1, 1 duplicate$' peerq send first c d --unique-key other
+  expect 0 '"duplicates":2' peerq --json stats first
+  expect 0 'key other' peerq list first
+  expect 0 'other' peerq peek first
+  id=$(peerq --json list first | grep '"unique_key":"other"' | field id)
+  expect 0 '"unique_key":"other"' peerq --json get first "$id"
+  expect 0 'cancelled 1' peerq cancel first --unique-key page
+  expect 1 'holds the key page' peerq cancel first --unique-key page
+  expect 2 'either' peerq cancel first
+  expect 0 '' peerq schedule set first yearly 'every 365d' run --unique-key scheduled
+  peerq export first | sed 's/"first"/"copy"/; s/"deduplication_id"/"unique_key"/' >keys.jsonl
+  expect 0 '' peerq import keys.jsonl
+  expect 0 '"unique_key":"other"' peerq --json peek copy
+  expect 0 '"deduplication_id":"scheduled"' peerq export copy
 }
 
 # In each copy, the waiting message holds its id again, and one that has been received does not.

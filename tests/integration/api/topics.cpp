@@ -308,13 +308,14 @@ TEST_CASE("S101 a subscriber with drop_oldest loses only its own messages", "[ap
   CHECK(held.body() == "last");
   CHECK(topic.publish("nothing older can be dropped").value().queues == 2);
   held.erase().value();
+  CHECK(latest.statistics().value().ready == 1);
   topic.publish("a").value();
   CHECK(latest.statistics().value().dropped == 40);
   CHECK(copies_in(latest) == "a");
   CHECK(all.statistics().value().ready == 42);
 }
 
-TEST_CASE("S101 a copy that is dropped at once replaces no holder", "[api]") {
+TEST_CASE("S101 a larger replacement displaces an older message, even a delayed one", "[api]") {
   OpenedNode opened;
   const Topic topic = opened.node.declare_topic("pages").value();
   const QueueDeclaration tight{.max_message_size = 4,
@@ -326,7 +327,7 @@ TEST_CASE("S101 a copy that is dropped at once replaces no holder", "[api]") {
   topic.publish("a", {.deduplication_id = "page"}).value();
   topic.publish("bb", {.deduplication_id = "page"}).value();
   CHECK(index.statistics().value().dropped == 1);
-  CHECK(copies_in(index) == "a");
+  CHECK(copies_in(index) == "bb");
 }
 
 TEST_CASE("S102 a refused subscription says why and changes nothing", "[api][ways]") {

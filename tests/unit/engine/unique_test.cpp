@@ -49,6 +49,29 @@ TEST_CASE("S96 a holder that is delayed beyond the window keeps its id until its
   CHECK(shard.take_all() == Texts{"third"});
 }
 
+TEST_CASE(
+    "S97, S101 an entry before version 9 caps a named time, drops the new copy and counts no duplicate") {
+  const bool is_old = GENERATE(true, false);
+  Unique shard({.max_messages = 1, .overflow = Overflow::drop_oldest, .deduplication_mode = keep_last});
+  shard.version = is_old ? 8 : 9;
+  shard.put("first");
+  SendItem moved = shard.job("moved");
+  moved.due = shard.now.wall + 1h;
+  const MessageId id = shard.send_batch(shard.queue, {moved}).items.at(0).id;
+  CHECK(shard.get(shard.queue, id).value().due == shard.now.wall + (is_old ? 5min : 60min));
+
+  const QueueId window = shard.make(90).id;
+  QueueConfig topic = shard.make(91);
+  ++topic.version;
+  topic.topic = {.is_topic = true, .subscribers = {{shard.queue}, {window}}};
+  shard.configure(topic);
+  shard.send_batch(topic.id, {shard.job("copy", "other"), shard.job("last", "other")});
+  shard.restart();
+  CHECK(shard.counters(window).duplicates == (is_old ? 0U : 1U));
+  shard.tick(1h);
+  CHECK(shard.take_all() == Texts{is_old ? "moved" : "last"});
+}
+
 TEST_CASE("S96 a drained queue keeps no ids, however it was drained") {
   const DeduplicationMode mode = GENERATE(keep_first, keep_last);
   Unique shard(

@@ -87,6 +87,7 @@ TEST_CASE("command traits: an audit text shows the fields that it names") {
       {engine::DeleteQueue{"jobs", queue}, R"(delete queue "jobs")"},
       {engine::SpreadQueue{"jobs", queue, {}}, R"(spread queue "jobs")"},
       {engine::Purge{queue}, "purge queue 7"},
+      {engine::CancelByKey{queue, {}, {}}, "cancel key \"\" of queue 7"},
       {engine::CancelRunning{queue, {}}, "cancel running 0 messages of queue 7"},
       {engine::StopRedrive{queue}, "stop the redrive of queue 7"},
       {put, R"(set schedule "nightly" of queue 7 to "0 3 * * *")"},

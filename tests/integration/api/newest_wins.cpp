@@ -1,0 +1,121 @@
+// What becomes of a new message that meets older ones: in a full subscriber (S101), and under `keep_last`
+// (S97).
+
+#include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
+#include <string>
+#include <vector>
+
+#include "peerq/peerq.hpp"
+#include "peerq/testkit/node.hpp"
+
+namespace peerq::test::newest_wins {
+namespace {
+
+using namespace std::chrono_literals;
+using Texts = std::vector<std::string>;
+
+Texts bodies_in(const Queue& queue) {
+  Texts bodies;
+  const ListPage page = queue.list({.max_messages = 1'000}).value();
+  for (const MessageSummary& message : page.messages) bodies.push_back(message.body);
+  return bodies;
+}
+
+struct Screen {
+  testkit::Simulation simulation;
+  Node node = testkit::open_node(simulation).value();
+  Topic topic = node.declare_topic("prices", {.type = QueueType::standard}).value();
+
+  Queue subscribe(QueueDeclaration queue) const {
+    queue.overflow = Overflow::drop_oldest;
+    return topic.subscribe("screen", {.queue = std::move(queue)}).value();
+  }
+  void publish(std::size_t count, const std::string& body, const SendOptions& options = {}) const {
+    topic.publish_batch(std::vector<Message>(count, {body, options}), {.atomic = true}).value();
+  }
+};
+
+TEST_CASE("S101 the newest copy waits while a full subscriber handles an older one", "[api]") {
+  Screen screen;
+  const Queue queue = screen.subscribe({.max_messages = 1});
+  screen.publish(1, "running");
+  const Delivery running = queue.receive().value().at(0);
+  screen.publish(20, "outdated");
+  screen.node.transact(Transaction().publish(screen.topic, "newest")).value();
+  CHECK(bodies_in(queue) == Texts{"running", "newest"});
+  CHECK(queue.statistics().value().dropped == 20);
+  CHECK(queue.send("direct").error() == errc::queue_full);
+}
+
+TEST_CASE("S101 a subscriber above its new limit drops the oldest messages in steps", "[api]") {
+  Screen screen;
+  const std::string group = GENERATE("", "group");
+  const Milliseconds delay = GENERATE(0ms, 3'600'000ms);
+  screen.subscribe({});
+  screen.publish(200, "old", {.delay = delay, .group_id = group});
+  const Queue queue = screen.subscribe({.max_messages = 100});
+  screen.publish(1, "new", {.group_id = group});
+  CHECK(queue.statistics().value().dropped == limits::drop_max);
+  screen.publish(49, "new", {.group_id = group});
+  Texts expected(50, "old");
+  expected.resize(100, "new");
+  CHECK(bodies_in(queue) == expected);
+}
+
+TEST_CASE("S101 failed messages make way for newer copies", "[api]") {
+  Screen screen;
+  screen.topic = screen.node.declare_topic("ordered", {.type = QueueType::fifo}).value();
+  const Queue queue =
+      screen.subscribe({.type = GENERATE(QueueType::standard, QueueType::fifo), .max_messages = 2});
+  screen.publish(1, "failed", {.group_id = "a"});
+  const Delivery failed = queue.receive().value().at(0);
+  SECTION("retry delay") { failed.nack({.delay = 1h}).value(); }
+  SECTION("parked") { failed.reject().value(); }
+  SECTION("parked or paused group") {
+    failed.release().value();
+    const bool is_fifo = queue.options().value().type == QueueType::fifo;
+    REQUIRE((is_fifo ? queue.park_group("a") : queue.pause_group("a")));
+  }
+  screen.publish(2, "new", {.group_id = "b"});
+  CHECK(bodies_in(queue) == Texts{"new", "new"});
+}
+
+TEST_CASE("S101 a large copy displaces as many small messages as it needs", "[api]") {
+  const Screen screen;
+  const Queue queue = screen.subscribe({.max_message_size = 100, .max_bytes = 100});
+  screen.publish(100, "x");
+  screen.publish(1, std::string(99, 'y'));
+  CHECK(bodies_in(queue) == Texts{"x", std::string(99, 'y')});
+}
+
+TEST_CASE("S101 a copy is dropped only for waiting messages of higher priority", "[api]") {
+  const Screen screen;
+  const Queue queue = screen.subscribe({.max_messages = 2});
+  screen.publish(2, "urgent", {.priority = 9});
+  screen.publish(1, "dropped");
+  CHECK(bodies_in(queue) == Texts{"urgent", "urgent"});
+  const Delivery running = queue.receive().value().at(0);
+  screen.publish(5, "kept");
+  CHECK(queue.statistics().value().ready == 2);
+  CHECK(queue.statistics().value().dropped == 5);
+}
+
+TEST_CASE("S97 a replacement is due at its deliver_at, and a later delay counts in full", "[api]") {
+  Screen screen;
+  const Queue queue = screen.subscribe({.deduplication_mode = DeduplicationMode::keep_last});
+  const Milliseconds delay = GENERATE(0ms, 86'400'000ms);
+  const Sent first = queue.send("first", {.delay = delay, .deduplication_id = "id"}).value();
+  const auto later = queue.get(first.id).value().sent_at + 72h;
+  screen.simulation.run_for(6min);
+  const Sent moved = queue.send("moved", {.deliver_at = later, .deduplication_id = "id"}).value();
+  CHECK((queue.get(moved.id).value().due_at == later));
+  const Sent delayed = queue.send("delayed", {.delay = 48h, .deduplication_id = "id"}).value();
+  const MessageSummary summary = queue.get(delayed.id).value();
+  CHECK((summary.due_at == summary.sent_at + 48h));
+  const Sent capped = queue.send("capped", {.delay = 100h, .deduplication_id = "id"}).value();
+  CHECK((queue.get(capped.id).value().due_at == later + 5min));
+}
+
+}  // namespace
+}  // namespace peerq::test::newest_wins
