@@ -38,6 +38,17 @@ class Values(Case):
         self.assertEqual((message.group_id, message.correlation_id), (str(key), str(key)))
         self.assertEqual(message.json(), [str(key), "2030-01-02T00:00:00+00:00"])
 
+    def test_a_unique_key_is_text_bytes_or_a_uuid(self):
+        jobs = self.open().queue("jobs", deduplication_mode="keep_first", deduplication_scope="group")
+        for key in ("page", b"\xff\0k", uuid.uuid4()):
+            sent = jobs.send("first", group_id="g", unique_key=key)
+            shown = jobs.unique_key_of(sent)
+            self.assertTrue(asyncio.run(jobs.send_async("next", group_id="g", unique_key=key)).deduplicated)
+            self.assertFalse(jobs.cancel_by_key(key))
+            self.assertTrue(jobs.cancel_by_key(shown, group_id="g"))
+        self.assertEqual(jobs.duplicates(), 3)
+        self.assertIsNone(jobs.unique_key_of(jobs.send("plain")))
+
     def test_a_body_that_needs_json_gets_advice(self):
         jobs = self.open().queue("jobs")
         self.assertRaisesRegex(TypeError, "body .* not dict.*json.dumps", jobs.send, {"user": "ann"})

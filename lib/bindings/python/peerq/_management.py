@@ -83,9 +83,9 @@ class QueueManagement:
         interruptibly(invoke, function, self._handle.get(), *arguments, make_options(options), byref(count))
         return count.value
 
-    def _remove(self, function: Callable[..., int], name: bytes, **options: object) -> bool:
+    def _remove(self, function: Callable[..., int], *arguments: object, **options: object) -> bool:
         removed = c_int()
-        interruptibly(invoke, function, self._handle.get(), name, make_options(options), byref(removed))
+        interruptibly(invoke, function, self._handle.get(), *arguments, make_options(options), byref(removed))
         return bool(removed)
 
     def _pages(self, function: Callable[..., int], kind: str, limit: int | None,
@@ -147,6 +147,27 @@ class QueueManagement:
         Its worker finds out when it next extends the lease: `Message.stop_requested` then becomes true.
         """
         return self._remove(library.peerq_queue_cancel_running, message_id(id), timeout=timeout)
+
+    def cancel_by_key(self, unique_key: Body | uuid.UUID, *, group_id: Body | uuid.UUID | None = None,
+                      timeout: Duration | None = None) -> bool:
+        """Removes the waiting message that holds this key, or returns False if there is none.
+
+        If the queue's deduplication_scope is "group", give the message's `group_id` too.
+        """
+        key = id_bytes(unique_key, "unique_key")
+        return self._remove(library.peerq_queue_cancel_by_key, key, len(key), group_id=group_id,
+                            timeout=timeout)
+
+    def unique_key_of(self, id: MessageId, *, stale_ok: bool = False,
+                      timeout: Duration | None = None) -> str | None:
+        """Returns the key that a waiting message holds, or None. Raises MessageNotFound."""
+        record = self._read(library.peerq_queue_get, message_id(id), stale_ok=stale_ok, timeout=timeout)
+        key: str | None = record.read("unique_key", "str | None")
+        return key
+
+    def duplicates(self, *, timeout: Duration | None = None) -> int:
+        """Counts the sends that were not stored because they repeated a deduplication id or a unique key."""
+        return self._count(library.peerq_queue_duplicates, timeout=timeout)
 
     def kick(self, ids: MessageId | Iterable[MessageId], *, timeout: Duration | None = None) -> int:
         """Makes parked messages ready with new attempts, and returns their number. Other ids are skipped."""
@@ -210,8 +231,8 @@ class QueueManagement:
         `specification` is an interval of whole seconds (a timedelta, a number, "5m" or "every 5m"), or a cron
         expression ("0 3 * * mon-fri" or "@daily") in `zone`, which is UTC by default. `missed` says how many
         runs are sent after an outage: "one" (the default), "none" or "all". `options` are those of `send`,
-        except delay and deliver_at. With a deduplication_id, which needs the deduplication_mode keep_first or
-        keep_last, a run is skipped while the last one waits.
+        except delay and deliver_at. With a unique_key and the deduplication_mode keep_first or keep_last,
+        a run is skipped while the last one waits.
         """
         text = c_text(duration_text(specification, "specification"), "specification")
         data = to_bytes(body, "the body")

@@ -31,7 +31,7 @@ DURATIONS = frozenset(("call_timeout", "connect_timeout", "election_timeout", "f
                        "wait", *(name for name, form in QUEUE_OPTION_FORMS.items() if b"TIME" in form)))
 # The options that take a mapping, and the prefix of its keys.
 _MAPPINGS = {"attributes": "attribute.", "tags": "tag."}
-_IDS = ("correlation_id", "deduplication_id", "group_id")
+_IDS = ("correlation_id", "deduplication_id", "group_id", "unique_key")
 _QUEUE_NAMES = ("reply_to", "source", "target",
                 *(name for name, form in QUEUE_OPTION_FORMS.items() if b"NAME" in form))
 # The options that take a list as one value, with commas.

@@ -24,7 +24,7 @@ from ._record import only_record
 from ._sends import awaitable_send
 
 _SEND_OPTIONS = ("delay", "deliver_at", "time_to_live", "priority", "group_id", "deduplication_id",
-                 "attributes", "reply_to", "correlation_id", "subject", "timeout")
+                 "attributes", "reply_to", "correlation_id", "subject", "timeout", "unique_key")
 _PRIORITY = _SEND_OPTIONS.index("priority")
 # Kubernetes kills a process 30 s after SIGTERM by default.
 DEFAULT_GRACE_SECONDS = 25
@@ -156,15 +156,16 @@ class Queue(QueueManagement):
              deduplication_id: str | bytes | uuid.UUID | None = None,
              attributes: Mapping[str, Body] | None = None, reply_to: Queue | str | None = None,
              correlation_id: str | uuid.UUID | None = None, subject: str | bytes | None = None,
-             timeout: Duration | None = None) -> Sent:
+             timeout: Duration | None = None, unique_key: str | bytes | uuid.UUID | None = None) -> Sent:
         """Sends a message, and returns when it is durable.
 
         `deliver_at` is a datetime, a Unix time or ISO 8601 text, and replaces `delay`. `priority` is 0 to 9,
-        and 9 is delivered first. A FIFO queue needs a `group_id`.
+        and 9 is delivered first. A FIFO queue needs a `group_id`. A queue with the deduplication_mode
+        keep_first or keep_last keeps one waiting message for each `unique_key`; other queues ignore it.
         """
         data = to_bytes(body, "the body")
         options = _send_options(delay, deliver_at, time_to_live, priority, group_id, deduplication_id,
-                                attributes, reply_to, correlation_id, subject, timeout)
+                                attributes, reply_to, correlation_id, subject, timeout, unique_key)
         id_buffer = _IdBuffer()
         deduplicated = c_int()
         running = invoke_quick(library.peerq_send_quick, self._handle.get(), data, len(data), options,
@@ -179,11 +180,12 @@ class Queue(QueueManagement):
               deduplication_id: str | bytes | uuid.UUID | None = None,
               attributes: Mapping[str, Body] | None = None, reply_to: Queue | str | None = None,
               correlation_id: str | uuid.UUID | None = None, subject: str | bytes | None = None,
-              timeout: Duration | None = None) -> Call[Sent]:
+              timeout: Duration | None = None,
+              unique_key: str | bytes | uuid.UUID | None = None) -> Call[Sent]:
         """The asynchronous form of `send`."""
         data = to_bytes(body, "the body")
         options = _send_options(delay, deliver_at, time_to_live, priority, group_id, deduplication_id,
-                                attributes, reply_to, correlation_id, subject, timeout)
+                                attributes, reply_to, correlation_id, subject, timeout, unique_key)
         return Call.start(_read_one_sent, library.peerq_send_start, self._handle.get(), byref(c_char_p(data)),
                           byref(c_size_t(len(data))), None, 1, options)
 
