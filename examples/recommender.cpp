@@ -133,7 +133,7 @@ int aggregate(const peerq::Queue& events, const peerq::Queue& work, Model& model
       const auto names = split(event.body());
       model.count({names.begin(), names.end()});
       for (const auto& name : names)
-        stale.push_back({name, {.priority = background_priority, .deduplication_id = name}});
+        stale.push_back({name, {.priority = background_priority, .unique_key = name}});
     }
     send_all(work, stale);  // send before deleting: a crash in between repeats work but loses none
     peerq::all_succeeded(events.erase(batch)).value();
