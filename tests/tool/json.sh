@@ -51,7 +51,8 @@ END
 {"queue":"q","ready":0,"delayed":0,"in_flight":0,"parked":0,"bytes":0,"sent":0,"received":0,"deleted":0,
 "dead_lettered":0,"oldest":"-","held_by":"-","oldest_age_ms":null,"held":0,"parked_groups":0,
 "paused_groups":0,"moving":0,"arrived":0,"redelivered":0,"expired":0,"purged":0,"cancelled":0,"dropped":0,
-"redriven":0,"paused":false,"window_closed":false,"at_in_flight_cap":false,"at_rate_limit":false}
+"redriven":0,"duplicates":0,"paused":false,"window_closed":false,"at_in_flight_cap":false,
+"at_rate_limit":false}
 END
   )" stats q
 }
