@@ -222,10 +222,15 @@ struct LeaseRef {
 
 enum class Verb : std::uint8_t { erase, extend, nack, release, reject };
 
+/// The `SettleItem::value_ms` of a release whose message no user has seen (S110). Older servers and peers
+/// ignore the value of a release, so they make a plain one.
+inline constexpr std::int64_t released_unseen = -2;
+
 /// One receipt of a delete, extend, nack, release or reject.
 struct SettleItem {
   LeaseRef lease;
-  /// extend: duration in ms from now; nack: delay in ms, -1 = the queue's retry policy.
+  /// extend: duration in ms from now; nack: delay in ms, -1 = the queue's retry policy;
+  /// release: `released_unseen`, or any other value for a plain release.
   std::int64_t value_ms = -1;
   /// nack, reject: the reason, truncated to 1 KiB.
   Bytes reason = {};

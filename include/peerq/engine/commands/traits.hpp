@@ -97,8 +97,6 @@ inline constexpr Feature bulk_actions{"bulk actions on dead letters", entry_vers
 inline constexpr Feature clock_steps{"steps of the clock", entry_version_clock_steps};
 inline constexpr Feature deduplication_ids{"deduplication ids", entry_version_base, entry_version_send_rules};
 inline constexpr Feature unique_keys{"unique keys", entry_version_unique_keys};
-inline constexpr Feature unseen_returns{"returns of unseen messages", entry_version_base,
-                                        entry_version_unseen_returns};
 
 }  // namespace features
 
