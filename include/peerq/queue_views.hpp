@@ -112,7 +112,9 @@ struct QueueStatistics {
   std::uint64_t sent = 0;
   /// Messages that arrived by dead-lettering or a redrive.
   std::uint64_t arrived = 0;
+  /// Leases, including those of messages that were prefetched and returned unseen.
   std::uint64_t received = 0;
+  /// Leases other than a message's first. One that follows an unseen return is not counted (S110).
   std::uint64_t redelivered = 0;
   std::uint64_t deleted = 0;
   std::uint64_t expired = 0;

@@ -171,6 +171,8 @@ struct ReceiveRequest final : Request {
   SteadyTime wait_until;
   /// No shard can have seen its attempt id.
   bool is_first_try = false;
+  /// One of its queues has a unique mode, so it needs `engine::entry_version_unseen_returns`.
+  bool may_lease_holders = false;
 
   /// Its position among the waiters. It keeps it if it was proposed and got nothing.
   std::uint64_t ticket = 0;

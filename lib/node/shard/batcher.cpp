@@ -24,11 +24,28 @@ bool includes_publish(const Request& request) {
                              [](const auto& part) { return part.sends.is_publish; });
 }
 
-/// The entry version of the rules that the request needs for reasons that its command does not show.
-std::uint16_t rules_version_of(const Request& request) {
-  if (request.kind == Kind::settle && request.get<SettleRequest>().is_paced)
-    return engine::entry_version_paced_settles;
-  return includes_publish(request) ? engine::entry_version_send_rules : engine::entry_version_base;
+/// Whether it releases a message as unseen, or may return the later messages of a FIFO group (S110).
+bool may_return_unseen(const SettleRequest& settle, port::QueueMachine& machine) {
+  using engine::Verb;
+  if (settle.verb == Verb::erase || settle.verb == Verb::reject) return false;
+  const auto has_value = [&settle](std::int64_t value) {
+    return std::ranges::find(settle.items, value, &engine::SettleItem::value_ms) != settle.items.end();
+  };
+  if (settle.verb == Verb::release && has_value(engine::released_unseen)) return true;
+  if (settle.verb == Verb::extend && !has_value(0)) return false;
+  const engine::QueueConfig* const queue = machine.config(settle.queue);
+  return queue != nullptr && queue->options.type == QueueType::fifo;
+}
+
+/// The entry version of the rules that depend on a request's queue, which its command does not show.
+PEERQ_INLINE std::uint16_t rules_version_of(const Request& request, const Replica& replica) {
+  if (request.kind == Kind::receive && request.get<ReceiveRequest>().may_lease_holders)
+    return engine::entry_version_unseen_returns;
+  if (includes_publish(request)) return engine::entry_version_send_rules;
+  if (request.kind != Kind::settle) return engine::entry_version_base;
+  const auto& settle = request.get<SettleRequest>();
+  if (may_return_unseen(settle, *replica.queues)) return engine::entry_version_unseen_returns;
+  return settle.is_paced ? engine::entry_version_paced_settles : engine::entry_version_base;
 }
 
 /// Lets `emplace_back` construct the command of a request in its place, because a command is costly to move.
@@ -90,7 +107,7 @@ bool Batcher::propose() {
   std::uint16_t rules_version = engine::entry_version_base;
   for (const auto& request : entry.requests) {
     commands_.emplace_back(CommandOfRequest{*request});
-    rules_version = std::max(rules_version, rules_version_of(*request));
+    rules_version = std::max(rules_version, rules_version_of(*request, replica_));
   }
   if (replica_.must_log_lag()) {
     replica_.logged_lag = replica_.stamper->lag();

@@ -58,6 +58,11 @@ void HolderCheck::note_command(const engine::Command& command, const engine::Rep
     for (auto& [id, sent] : waiting_)
       sent.may_be_gone |=
           id.incarnation == cancel->queue && std::get<2>(sent.name) == as_text(cancel->unique_key);
+  } else if (const auto* settle = std::get_if<engine::Settle>(&command.body)) {
+    // Under `keep_first`, an older message that returns unseen cancels the holder (S110).
+    const engine::QueueConfig* config = system_.config(settle->queue);
+    if (config == nullptr || config->options.deduplication_mode != DeduplicationMode::keep_first) return;
+    for (auto& [id, sent] : waiting_) sent.may_be_gone |= id.incarnation == settle->queue;
   } else if (const auto* configure = std::get_if<engine::Configure>(&command.body)) {
     // A new retention hides messages before an event reports their expiry.
     if (!configure->config.options.retention) return;

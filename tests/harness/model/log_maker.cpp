@@ -400,6 +400,9 @@ engine::SettleItem LogMaker::settle_item(Dice& dice, Verb verb, QueueId queue) {
   if (verb == Verb::extend)
     item.value_ms = dice.pick<std::int64_t>({0, 1, 1, 5, 20, 100, 1000, 50'000'000, -1});
   if (verb == Verb::nack) item.value_ms = dice.pick<std::int64_t>({-1, -1, -1, 0, 0, 1, 5, 100, 2000});
+  // Derived from the lease, so that a seed decides the same as without it.
+  if (verb == Verb::release && (item.lease.sequence.number() + item.lease.attempt) % 4 != 0)
+    item.value_ms = engine::released_unseen;
   if (verb == Verb::nack && dice.chance(2)) {
     item.value_ms = dice.pick<std::int64_t>({-2, limits::delay_max.count(), limits::delay_max.count() + 1});
   }

@@ -208,7 +208,7 @@ struct ModelCommands : ModelShard {
     if (m.time_to_live_ms > 0) m.expires = std::max(now.wall, due) + Milliseconds(m.time_to_live_ms);
     const WallTime until = when(i.outcome_until);
     if (until > now.wall && m.expires > until) m.expires = until;  // S77: useless after the wait
-    ++queue.totals.sent;
+    m.send_number = ++queue.totals.sent;
     const MessageId id =
         holder != nullptr ? replace(queue, *holder, std::move(m)) : put(queue, std::move(m)).id;
     if (in_order) queue.groups.at(std::string(as_text(i.group_id))).last_due = due;
@@ -223,7 +223,8 @@ struct ModelCommands : ModelShard {
   MessageId replace(ModelQueue& queue, const ModelMessage& holder, ModelMessage m) {
     tell(holder, Fate::cancelled);
     const bool alike = holder.group_id == m.group_id && holder.priority == m.priority;
-    if (queue.fifo() || !alike || m.latest_due > now.wall) {
+    const bool is_plain = holder.state == MessageState::ready && holder.note == NoteRow{};
+    if (queue.fifo() || !alike || !is_plain || m.latest_due > now.wall) {
       const MessageId id = put(queue, std::move(m)).id;
       remove(holder, &QueueRow::cancelled);
       return id;
@@ -232,6 +233,8 @@ struct ModelCommands : ModelShard {
     const MessageId id{queue.id, next_position(queue, place.lane())};
     queue.last[place.lane()] = id.sequence.number();
     std::tie(m.id, m.queue, m.sequence) = std::tie(id, queue.id, place);
+    m.unseen = holder.unseen;
+    if (m.unseen) m.attempt = holder.attempt + 1;
     m.inherited = holder.waits_since();
     queue.messages.at(place) = std::move(m);
     ++queue.totals.cancelled;
@@ -332,9 +335,11 @@ struct ModelCommands : ModelShard {
 
   void give(ModelQueue& queue, ModelMessage& m, const Receive& receive) {
     ++queue.totals.received;
-    queue.totals.redelivered += m.attempt > 0 ? 1 : 0;
+    queue.totals.redelivered += m.attempt > 0 && !m.unseen ? 1 : 0;
+    m.unseen = false;
     ++m.attempt;
     ++m.receive_count;
+    if (version >= 9) m.leased_id = m.held_id;
     m.held_id.clear();
     m.leased = receives;
     const int debt_max = limits::receive_messages_max;
@@ -408,7 +413,9 @@ struct ModelCommands : ModelShard {
 
   void run(const Settle& all) {
     need_batch(all.queue, all.items.size(), limits::batch_max);
+    settling = &all;
     each(all.items, [&](const SettleItem& i) { return settle(all.queue, all.verb, i); });
+    settling = nullptr;
   }
 
   /// Applies the deadlines of a message that a command names, whatever its origin. Returns null if it is
@@ -460,6 +467,8 @@ struct ModelCommands : ModelShard {
                 m.attempt < UINT32_MAX,
             errc::lease_expired);
     ++m.attempt;
+    m.unseen = false;
+    m.held_id.clear();
     m.latest = now.lease + queue.options.max_lease_time;
     change(m, MessageState::in_flight);
     return extend(queue, m, i.value_ms);
@@ -479,8 +488,10 @@ struct ModelCommands : ModelShard {
       dead_letter(m, Cause::rejected);
     else if (verb == Verb::nack && i.value_ms < 0)
       retry(queue.options.retry, m);
+    else if (verb == Verb::release)
+      end_lease(m, false, {}, i.value_ms == released_unseen);
     else
-      end_lease(m, verb != Verb::release, Milliseconds(verb == Verb::release ? 0 : i.value_ms));
+      end_lease(m, true, Milliseconds(i.value_ms));
     return {};
   }
 

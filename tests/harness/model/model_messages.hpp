@@ -17,10 +17,11 @@ struct ModelShard {
   std::uint64_t schedule_versions = 0;
   std::uint64_t receives = 0;
   Stamps now;
-  std::uint16_t version = 0;       // of the entry that is being applied
-  bool halted = false;             // S64
-  std::uint64_t number_floor = 1;  // S58
-  Effects effects;                 // of the last entry
+  std::uint16_t version = 0;         // of the entry that is being applied
+  bool halted = false;               // S64
+  std::uint64_t number_floor = 1;    // S58
+  const Settle* settling = nullptr;  // the command that is being applied, if it is one
+  Effects effects;                   // of the last entry
 
   bool as_sqs(const auto& item) const { return item.sqs_rules && version >= 7; }  // S87
 
@@ -118,6 +119,7 @@ struct ModelShard {
     m.deadline = m.latest = {};
     m.bound = {};
     m.holds = false;
+    m.leased_id.clear();
   }
 
   void lapse(ModelMessage& m) {
@@ -126,15 +128,53 @@ struct ModelShard {
   }
 
   /// Nacked, released (does not count, S20) or lapsed: a FIFO group's later ones return with it (S44).
-  void end_lease(ModelMessage& m, bool counts, Milliseconds delay = {}) {
+  void end_lease(ModelMessage& m, bool counts, Milliseconds delay = {}, bool unseen = false) {
     std::vector<ModelMessage*> later;
     for (auto& [position, other] : queues.at(m.queue).messages) {
       const bool leased = other.state == MessageState::in_flight && other.group_id == m.group_id;
       if (leased && queues.at(m.queue).shares_leases(m.group_id) && position > m.sequence)
         later.push_back(&other);
     }
-    end_attempt(m, counts, delay);
-    for (auto* other : later) end_attempt(*other, false, {});
+    if (counts) {
+      end_attempt(m, true, delay);
+    } else {
+      release(m, unseen);
+    }
+    for (auto* other : later) release(*other, follows_unseen(*other));
+  }
+
+  bool follows_unseen(const ModelMessage& m) const {
+    return settling != nullptr && std::ranges::none_of(settling->items, [&](const SettleItem& i) {
+             const bool unseen = settling->verb == Verb::release && i.value_ms == released_unseen;
+             return !unseen && i.lease == LeaseRef{m.sequence, m.attempt};
+           });
+  }
+
+  /// S20, S110.
+  void release(ModelMessage& m, bool unseen) {
+    auto& queue = queues.at(m.queue);
+    const Sequence at = m.sequence;
+    m.unseen = unseen && version >= 9;
+    const std::string id = m.unseen ? m.leased_id : "";
+    end_attempt(m, false, {});
+    if (id.empty() || !queue.messages.contains(at)) return;
+    const bool by_group = queue.options.deduplication_scope == DeduplicationScope::group;
+    ModelMessage* loser = queue.first([&](const ModelMessage& other) {
+      return other.held_id == id && (!by_group || other.group_id == m.group_id) && !expiry(other);
+    });
+    if (loser != nullptr && loser->state == MessageState::parked) return;
+    m.held_id = id;
+    if (loser == nullptr) return;
+    ModelMessage* survivor = &m;
+    if ((loser->send_number > m.send_number) == queue.replaces()) std::swap(survivor, loser);
+    if (end(*loser, Cause::time_to_live) > end(*survivor, Cause::time_to_live))
+      survivor->expires = loser->expires;
+    const WallTime since = std::min(loser->waits_since(), now.wall);
+    if (queue.options.retention && !queue.replaces() && since > survivor->waits_since())
+      survivor->due = since;
+    survivor->latest_due = std::min(survivor->latest_due, loser->latest_due);
+    tell(*loser, Fate::cancelled);
+    remove(*loser, &QueueRow::cancelled);
   }
 
   void end_attempt(ModelMessage& m, bool counts, Milliseconds delay) {
@@ -218,6 +258,7 @@ struct ModelShard {
     give_back(m);
     m.due = m.expires = {};
     m.held_id.clear();
+    m.unseen = false;
     m.leased = 0;
     m.dead_lettered = dead_lettered;
   }

@@ -30,6 +30,9 @@ struct ModelMessage : MessageInfo {
   WallTime latest_due;                  // of a replacement, while it has a `held_id` (S97)
   std::optional<std::uint64_t> opened;  // its group's ring position when it arrived
   std::optional<WallTime> inherited;    // since when the place that it took over has waited (S97)
+  std::string leased_id;                // the id that it held until its current lease (S110)
+  std::uint64_t send_number = 0;        // rises with each send to its queue
+  bool unseen = false;                  // nobody saw its last lease (S110)
 
   WallTime waits_since() const { return inherited && !held_id.empty() ? *inherited : std::max(arrived, due); }
 };

@@ -252,10 +252,12 @@ std::string check_holders(const NaiveTables& tables) {
   };
   for (const auto& [key, row] : tables.rows<MessageDeduplicationRow>()) {
     const auto message = tables.find<MessageRow>(key);
+    if (message && message->remembers_id && message->state == MessageState::in_flight) continue;
     if (!message || !message->has_deduplication) return "an id without its message";
     if (!has_holders(key.queue)) continue;
     const auto id = tables.find<DeduplicationRow>({key.queue, row.id});
-    if (!id || id->message.sequence != key.sequence || message->attempt != 0) return "a false holder";
+    const bool was_seen = message->attempt != 0 && !message->returned_unseen;
+    if (!id || id->message.sequence != key.sequence || was_seen) return "a false holder";
   }
   for (const auto& [key, row] : tables.rows<DeduplicationRow>()) {
     if (has_holders(key.queue) && !tables.find<MessageDeduplicationRow>({key.queue, row.message.sequence}))

@@ -25,6 +25,10 @@ struct Unique : OneQueue {
   ItemReply put(std::string_view body, std::string_view id = "id", Milliseconds delay = 0ms) {
     return send_batch(queue, {job(body, id, delay)}).items.at(0);
   }
+  LeaseRef lease() { return receive_one(queue).lease; }
+  void return_unseen(LeaseRef which) {
+    REQUIRE(settle(queue, Verb::release, which, released_unseen).code == errc::ok);
+  }
   Texts take_all() { return bodies(receive(queue, 100)); }
   std::size_t id_rows() const {
     return tables.rows<DeduplicationRow>().size() + tables.rows<DeduplicationEndRow>().size() +
@@ -79,7 +83,12 @@ TEST_CASE("S96 a drained queue keeps no ids, however it was drained") {
   shard.put("first");
   const MessageId id = shard.put("second").id;
   REQUIRE(shard.id_rows() == 2);
-  SECTION("received") { shard.receive_one(shard.queue); }
+  SECTION("handled") { shard.erase(shard.queue, shard.receive_one(shard.queue).lease); }
+  SECTION("nacked") { shard.nack(shard.queue, shard.receive_one(shard.queue).lease); }
+  SECTION("purged in flight") {
+    shard.receive_one(shard.queue);
+    shard.apply(Purge{shard.queue});
+  }
   SECTION("received and deleted") { shard.apply(Receive{.queue = shard.queue, .erase = true}); }
   SECTION("cancelled") { shard.apply(Cancel{shard.queue, {&id, 1}}); }
   SECTION("purged") { shard.apply(Purge{shard.queue}); }
@@ -87,6 +96,66 @@ TEST_CASE("S96 a drained queue keeps no ids, however it was drained") {
   SECTION("dropped") { shard.send("plain"); }
   SECTION("deleted") { shard.configure(shard.config, true); }
   CHECK(shard.id_rows() == 0);
+}
+
+TEST_CASE("S110 the mode decides between the messages of an id, in whichever order they return unseen") {
+  const DeduplicationMode mode = GENERATE(keep_first, keep_last);
+  const bool older_returns_first = GENERATE(false, true);
+  const bool third_waits = GENERATE(false, true);
+  Unique shard({.deduplication_mode = mode});
+  shard.put("first");
+  const LeaseRef first = shard.lease();
+  shard.put("second");
+  const LeaseRef second = shard.lease();
+  if (third_waits) shard.put("third");
+  shard.restart();
+  shard.return_unseen(older_returns_first ? first : second);
+  shard.return_unseen(older_returns_first ? second : first);
+  const std::string last = third_waits ? "third" : "second";
+  CHECK(shard.take_all() == Texts{mode == keep_first ? "first" : last});
+  CHECK(shard.counters(shard.queue).cancelled == (third_waits ? 2U : 1U));
+  CHECK(shard.counters(shard.queue).redelivered == 0);
+}
+
+TEST_CASE("S110 the survivor keeps the later expiry") {
+  QueueOptions options{.deduplication_mode = keep_first};
+  SECTION("time-to-live") { options.time_to_live = 10s; }
+  SECTION("retention") { options.retention = 10s; }
+  const Milliseconds leased_for = GENERATE(9'000ms, 11'000ms);
+  Unique shard(options);
+  shard.put("old");
+  const LeaseRef old = shard.lease();
+  shard.tick(leased_for);
+  shard.put("new");
+  shard.return_unseen(old);
+  shard.tick(9'999ms);
+  CHECK(shard.counters(shard.queue).ready == 1);
+  shard.tick(1ms);
+  CHECK(shard.counters(shard.queue).ready == 0);
+}
+
+TEST_CASE("S110 a replacement takes the place of an unseen message, whose receipt cannot delete it") {
+  Unique shard({.deduplication_window = 0ms, .deduplication_mode = keep_last});
+  shard.put("old");
+  shard.send("behind");
+  const LeaseRef old = shard.lease();
+  shard.return_unseen(old);
+  shard.put("new");
+  CHECK(shard.erase(shard.queue, old).code == errc::stale_receipt);
+  CHECK(shard.take_all() == Texts{"new", "behind"});
+  CHECK(shard.counters(shard.queue).redelivered == 0);
+}
+
+TEST_CASE("S110 an older entry remembers no id, and makes a plain release") {
+  Unique shard({.deduplication_mode = keep_first});
+  shard.version = entry_version_unseen_returns - 1;
+  shard.put("old");
+  const LeaseRef old = shard.lease();
+  CHECK(shard.id_rows() == 0);
+  shard.return_unseen(old);
+  shard.put("new");
+  CHECK(shard.take_all() == Texts{"old", "new"});
+  CHECK(shard.counters(shard.queue).redelivered == 1);
 }
 
 TEST_CASE("S96 a purged or expired message frees its id before its rows are erased") {

@@ -48,6 +48,7 @@ class Receiver {
         timers_(state.timers),
         groups_(state.groups),
         messages_(state.messages),
+        holders_(state.holders),
         dead_letters_(state.dead_letters),
         lifecycle_(state.lifecycle) {}
 
@@ -460,7 +461,7 @@ class Receiver {
     }
     messages_.take_out(queue, key, row);
     ++queue.row.received;
-    if (row.attempt != 0) ++queue.row.redelivered;
+    if (row.attempt != 0 && !row.returned_unseen) ++queue.row.redelivered;
     if (!PEERQ_PLANTED(attempt_reused) || row.attempt == 0) ++row.attempt;
     ++row.receive_count;
     if (batch.command->erase) {
@@ -472,6 +473,8 @@ class Receiver {
     row.deadline = batch.deadline;
     row.attempt_token = batch.token;
     row.session = batch.session;
+    if (row.has_deduplication && holds_ids(queue.config.options) && entry_.returns_unseen())
+      holders_.suspend(queue, key, row);
     messages_.enter_flight(queue, key, row);
     messages_.fill_grant(batch.reply->grants.emplace_back(), key, row);
 #ifdef PEERQ_PLANTS
@@ -517,6 +520,7 @@ class Receiver {
   Timers<T>& timers_;
   Groups<T>& groups_;
   Messages<T>& messages_;
+  Holders<T>& holders_;
   DeadLetters<T>& dead_letters_;
   Lifecycle<T>& lifecycle_;
 

@@ -209,8 +209,7 @@ class SessionRequests {
         continue;
       }
       if (!lifecycle_.catch_up(queue, key, row) || row.state != MessageState::in_flight) continue;
-      const SettleItem item{{key.sequence, row.attempt}, 0, as_bytes(std::string_view("session ended"))};
-      settler_.nack(queue, 0, item, key, row);
+      settler_.abandon(queue, key, row);
     }
     if (const auto replies = table_.close(session)) {
       entry_.effects->sessions.push_back(session);

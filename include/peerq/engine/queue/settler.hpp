@@ -1,5 +1,5 @@
 #pragma once
-// Delete, extend, nack, release and reject (S31-S37).
+// Delete, extend, nack, release and reject (S31-S37, S110).
 //
 // One entry returns or extends only so many FIFO messages (S44), because a batch could otherwise reach a
 // million and block its shard for seconds. A session stores the replies so far, so that any leader can
@@ -9,6 +9,8 @@
 #include <algorithm>
 #include <cstdint>
 #include <limits>
+#include <string_view>
+#include <vector>
 
 #include "peerq/base/limits.hpp"
 #include "peerq/base/plant.hpp"
@@ -47,6 +49,7 @@ class Settler {
     if (queue == nullptr) return;
     reply.items.reserve(command.items.size());
     const bool may_defer = !in_session || entry_.paces_settles();
+    if (queue->is_fifo() && command.verb != Verb::erase) note_seen(command);
     bool deferred = false;
     for (const SettleItem& item : command.items.subspan(reply.items.size())) {
       deferred = (deferred && in_session) || (may_defer && is_deferred(*queue, command.verb, item));
@@ -64,6 +67,30 @@ class Settler {
     return {.requester_gone = !recorded && !item.result.empty()};
   }
 
+  /// Ends a lease whose session has ended (S70). Nobody knows how far the receiver got in its FIFO group.
+  void abandon(QueueContext& queue, const MessageKey& key, MessageRow& row) {
+    record_reason(key, row, as_bytes(std::string_view("session ended")));
+    const std::uint64_t group = row.group;
+    lifecycle_.end_attempt(queue, key, row, 0);
+    lifecycle_.requeue_followers(queue, group, key.sequence, [](LeaseRef) { return false; });
+  }
+
+ private:
+  void note_seen(const Settle& command) {
+    seen_.clear();
+    for (const SettleItem& item : command.items) {
+      if (command.verb != Verb::release || item.value_ms != released_unseen) seen_.push_back(item.lease);
+    }
+    std::sort(seen_.begin(), seen_.end());
+  }
+
+  /// The turn of a group's later messages has not come, so they are unseen unless the command says otherwise.
+  void requeue_followers(QueueContext& queue, std::uint64_t group, Sequence after) {
+    lifecycle_.requeue_followers(queue, group, after, [this](LeaseRef lease) {
+      return !std::binary_search(seen_.begin(), seen_.end(), lease);
+    });
+  }
+
   /// A `delay_ms` of -1 selects the queue's retry policy.
   ItemReply nack(QueueContext& queue, std::int64_t delay_ms, const SettleItem& item, const MessageKey& key,
                  MessageRow& row) {
@@ -73,11 +100,10 @@ class Settler {
     record_reason(key, row, item.reason);
     const std::uint64_t group = row.group;
     lifecycle_.end_attempt(queue, key, row, delay_ms);
-    if (queue.is_fifo()) lifecycle_.requeue_followers(queue, group, key.sequence);
+    if (queue.is_fifo()) requeue_followers(queue, group, key.sequence);
     return {};
   }
 
- private:
   /// Returns whether the item must wait for the next entry, because it would affect other leases of its FIFO
   /// group and the entry's budget for those is used up (S44). The group stays leased meanwhile, so no client
   /// sees a difference. A lease that an earlier item already ended is answered now.
@@ -165,10 +191,8 @@ class Settler {
       case Verb::reject: return reject(queue, item, key, row);
       case Verb::release: break;
     }
-    messages_.take_out(queue, key, row);
-    if (!PEERQ_PLANTED(release_counts) && row.receive_count > 0) --row.receive_count;
-    lifecycle_.requeue(queue, key, row, 0);
-    if (queue.is_fifo()) lifecycle_.requeue_followers(queue, row.group, key.sequence);
+    lifecycle_.release(queue, key, row, item.value_ms == released_unseen);
+    if (queue.is_fifo()) requeue_followers(queue, row.group, key.sequence);
     return {};
   }
 
@@ -241,6 +265,9 @@ class Settler {
   Messages<T>& messages_;
   DeadLetters<T>& dead_letters_;
   Lifecycle<T>& lifecycle_;
+
+  /// While a command returns FIFO messages: the leases that it names, except as unseen, in order.
+  std::vector<LeaseRef> seen_;
 };
 
 }  // namespace detail

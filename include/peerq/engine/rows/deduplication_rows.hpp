@@ -3,12 +3,14 @@
 // message until the window ends. After that it is invisible to every operation and is reclaimed in slices.
 //
 // With `keep_first` and `keep_last` (S96) there is no `DeduplicationEndRow`. A `DeduplicationRow` and a
-// `MessageDeduplicationRow` then refer to each other, and are erased together.
+// `MessageDeduplicationRow` then refer to each other. A lease erases the first, and keeps the second until
+// it ends (S110).
 #include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
 #include <compare>
 #include <cstddef>
+#include <cstdint>
 #include <string>
 
 #include "peerq/base/ids.hpp"
@@ -89,9 +91,19 @@ struct MessageDeduplicationRow {
   static constexpr bool dense = false;
 
   std::string id;
+  /// The value of `QueueRow::received` at a holder's first lease; 0 before that. The holders of an id get
+  /// their first leases in the order of their sends, so this tells which of two is older (S110).
+  std::uint64_t first_lease = 0;
+  /// During a lease: the `DeduplicationRow::until` that the holder had.
+  WallTime latest_due = {};
 
   friend bool operator==(const MessageDeduplicationRow&, const MessageDeduplicationRow&) = default;
-  static void layout(auto& archive, auto& row) { archive.text(row.id); }
+  static void layout(auto& archive, auto& row) {
+    archive.text(row.id);
+    if (!archive.more(row.first_lease != 0)) return;
+    archive.field(row.first_lease);
+    archive.field(row.latest_due);
+  }
 };
 
 }  // namespace v1

@@ -169,10 +169,14 @@ struct MessageRow {
   std::uint64_t group_lease = 0;
   /// While in flight: the session that the lease ends with; 0 = none.
   SessionId session;
-  /// A `MessageDeduplicationRow` exists.
+  /// A `MessageDeduplicationRow` has its id. With `keep_first` and `keep_last`, it holds that id (S96).
   bool has_deduplication = false;
   /// A requester waits for the outcome, which is not recorded yet (S77).
   bool has_outcome = false;
+  /// Only while in flight: it held an id until this lease, and its `MessageDeduplicationRow` is kept (S110).
+  bool remembers_id = false;
+  /// Never while in flight: nobody saw its latest lease, so the next one is no redelivery (S110).
+  bool returned_unseen = false;
   /// The original time-to-live, which a redrive restarts; 0 = none.
   std::int64_t time_to_live_ms = 0;
 
@@ -217,6 +221,12 @@ struct MessageRow {
     if (present & 0x0800) archive.field(row.group_lease);
     if (present & 0x2000) archive.field(row.session);
     if (present & 0x4000) archive.field(row.time_to_live_ms);
+    if (!archive.more(row.remembers_id || row.returned_unseen)) return;
+    archive.field(row.remembers_id);
+    archive.field(row.returned_unseen);
+    if constexpr (std::remove_reference_t<decltype(archive)>::reading) {
+      if (row.remembers_id == row.returned_unseen) archive.refuse();
+    }
   }
 
  private:

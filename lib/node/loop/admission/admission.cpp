@@ -13,6 +13,7 @@
 #include "call/replies.hpp"
 #include "peerq/engine/commands/partition.hpp"
 #include "peerq/engine/commands/topic_rules.hpp"
+#include "peerq/engine/rows/deduplication_rows.hpp"
 #include "peerq/engine/rows/message_past.hpp"
 #include "peerq/engine/wording.hpp"
 #include "shard/placement.hpp"
@@ -234,6 +235,15 @@ Error check_reaches_target(const Context& context, const ShardRunner& shard, con
                       target->name)};
 }
 
+PEERQ_INLINE bool has_unique_queue(port::QueueMachine& machine, const ReceiveRequest& receive,
+                                   const engine::QueueConfig& first) {
+  for (const engine::WeightedQueue& one : receive.several) {
+    const engine::QueueConfig* const queue = machine.config(one.queue);
+    if (queue != nullptr && engine::holds_ids(queue->options)) return true;
+  }
+  return engine::holds_ids(first.options);
+}
+
 /// The leases are counted only while the budget limits them.
 Error check_leases(ShardRunner& shard, const ReceiveRequest& receive) {
   if (receive.erase || !shard.services.storage.limits_leases()) return {};
@@ -380,7 +390,7 @@ PEERQ_INLINE std::optional<Error> Admission::dispatch(const RequestPointer& requ
   }
   switch (request->kind) {
     case Kind::send: return admit_send(request, *queue);
-    case Kind::receive: return admit_receive(request);
+    case Kind::receive: return admit_receive(request, *queue);
     case Kind::settle: return admit_settle(request);
     case Kind::transact: return admit_transact(request);
     case Kind::command: return admit_command(request);
@@ -428,8 +438,11 @@ PEERQ_INLINE std::optional<Error> Admission::admit_send(const RequestPointer& re
   return std::nullopt;
 }
 
-PEERQ_INLINE std::optional<Error> Admission::admit_receive(const RequestPointer& request) {
-  if (Error error = check_leases(shard_, request->get<ReceiveRequest>()); error != errc::ok) return error;
+PEERQ_INLINE std::optional<Error> Admission::admit_receive(const RequestPointer& request,
+                                                           const engine::QueueConfig& queue) {
+  auto& receive = request->get<ReceiveRequest>();
+  receive.may_lease_holders = has_unique_queue(*shard_.replica.queues, receive, queue);
+  if (Error error = check_leases(shard_, receive); error != errc::ok) return error;
   shard_.pacer.note_receive(request->queue);
   return shard_.receivers.admit(request);
 }

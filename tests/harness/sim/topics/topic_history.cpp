@@ -78,7 +78,10 @@ class TopicChecker {
       if (copy->ids.contains(send.answer.id)) explained_.insert(copy);
       return;
     }
-    if (queue == keep_first_queue) return violation("I1", send.body, "is lost");
+    if (queue == keep_first_queue) {
+      if (!has_yielded(send, send, rivals)) violation("I1", send.body, "is lost");
+      return;
+    }
     world_.meet(Sometimes::holder_replaced);
     const auto is_delivered_instead = [&](const UniqueSend& rival) {
       return !rival.span.precedes(send.span) && find(rival.body, queue) != nullptr;
@@ -87,11 +90,24 @@ class TopicChecker {
       violation("I25", send.body, "is not delivered, and neither is a later body with its id");
   }
 
+  /// Whether an older message can have returned unseen and cancelled `holder` (S110). Its first delivery must
+  /// then follow `send`, which is the holder's or that of a duplicate.
+  bool has_yielded(const UniqueSend& holder, const UniqueSend& send,
+                   const std::vector<UniqueSend>& rivals) const {
+    return std::ranges::any_of(rivals, [&](const UniqueSend& rival) {
+      const DeliveredCopy* const copy = find(rival.body, keep_first_queue);
+      return copy != nullptr && !holder.span.precedes(rival.span) && copy->first_us >= send.span.start_us;
+    });
+  }
+
   void check_duplicate(const UniqueSend& send, const std::vector<UniqueSend>& rivals) {
     world_.meet(Sometimes::holder_kept);
     const auto is_holder = [&](const UniqueSend& rival) {
       const DeliveredCopy* const copy = find(rival.body, keep_first_queue);
-      return copy != nullptr && copy->ids.contains(send.answer.id) && copy->first_us >= send.span.start_us;
+      if (copy == nullptr)
+        return !rival.answer.deduplicated && rival.answer.id == send.answer.id &&
+               has_yielded(rival, send, rivals);
+      return copy->ids.contains(send.answer.id) && copy->first_us >= send.span.start_us;
     };
     if (std::ranges::none_of(rivals, is_holder))
       violation("I24", send.body, "is deduplicated, but no message was waiting with its id");

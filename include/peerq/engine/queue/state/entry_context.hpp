@@ -45,6 +45,7 @@ struct EntryContext {
   }
 
   bool paces_settles() const noexcept { return header.version >= entry_version_paced_settles; }
+  bool returns_unseen() const noexcept { return header.version >= entry_version_unseen_returns; }
 
   /// Whether S87 applies to a `SendItem` or a `SettleItem`.
   bool follows_sqs_rules(const auto& item) const noexcept {

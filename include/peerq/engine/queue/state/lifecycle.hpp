@@ -1,5 +1,5 @@
 #pragma once
-// What happens to a message when time passes or its lease ends (S3, S37, S40, S44).
+// What happens to a message when time passes or its lease ends (S3, S37, S40, S44, S110).
 #include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
@@ -7,11 +7,13 @@
 #include <optional>
 #include <utility>
 
+#include "peerq/base/plant.hpp"
 #include "peerq/engine/commands/reply.hpp"
 #include "peerq/engine/queue/state/dead_letters.hpp"
 #include "peerq/engine/queue/state/entry_context.hpp"
 #include "peerq/engine/queue/state/groups.hpp"
 #include "peerq/engine/queue/state/helpers.hpp"
+#include "peerq/engine/queue/state/holders.hpp"
 #include "peerq/engine/queue/state/messages.hpp"
 #include "peerq/engine/queue/state/queue_context.hpp"
 #include "peerq/engine/rows/tables.hpp"
@@ -25,9 +27,14 @@ namespace detail {
 template <Tables T>
 class Lifecycle {
  public:
-  Lifecycle(T& tables, EntryContext& entry, Groups<T>& groups, Messages<T>& messages,
+  Lifecycle(T& tables, EntryContext& entry, Groups<T>& groups, Messages<T>& messages, Holders<T>& holders,
             DeadLetters<T>& dead_letters) noexcept
-      : tables_(tables), entry_(entry), groups_(groups), messages_(messages), dead_letters_(dead_letters) {}
+      : tables_(tables),
+        entry_(entry),
+        groups_(groups),
+        messages_(messages),
+        holders_(holders),
+        dead_letters_(dead_letters) {}
 
   /// Returns the message as of the entry's timestamps (S3), or nothing if it is no longer in this queue.
   std::optional<MessageRow> current(QueueContext& queue, const MessageKey& key) {
@@ -100,22 +107,32 @@ class Lifecycle {
     return requeue(queue, key, row, delay_ms);
   }
 
+  /// Ends a lease without counting the attempt (S20). An unseen message also takes its id back (S110).
+  void release(QueueContext& queue, const MessageKey& key, MessageRow row, bool is_unseen) {
+    row.returned_unseen = is_unseen && entry_.returns_unseen();
+    std::optional<MessageDeduplicationRow> id;
+    if (row.returned_unseen && row.remembers_id) id = messages_.deduplication_of(key);
+    messages_.take_out(queue, key, row);
+    if (!PEERQ_PLANTED(release_counts) && row.receive_count > 0) --row.receive_count;
+    if (requeue(queue, key, row, 0) && id) holders_.restore(queue, key, row, *id);
+  }
+
   /// Whether the group's leases end and are extended together (S44, S87).
   bool shares_leases(QueueContext& queue, std::uint64_t group) {
     return queue.is_fifo() && !groups_.require(queue, group).row.separate_leases;
   }
 
   /// Requeues the in-flight messages of a FIFO group behind `after`, without counting their attempt (S44).
-  void requeue_followers(QueueContext& queue, std::uint64_t number, Sequence after) {
+  /// `is_unseen` is called with the `LeaseRef` of each.
+  template <class IsUnseen>
+  void requeue_followers(QueueContext& queue, std::uint64_t number, Sequence after, IsUnseen is_unseen) {
     if (!shares_leases(queue, number)) return;
     while (const auto follower = groups_.first_in_flight(queue, number, after.next())) {
       after = *follower;
       const MessageKey key{queue.id, after};
-      MessageRow row = require_message(tables_, key);
+      const MessageRow row = require_message(tables_, key);
       if (row.state != MessageState::in_flight) throw_corrupt("a message in flight is in another state", key);
-      messages_.take_out(queue, key, row);
-      if (row.receive_count > 0) --row.receive_count;
-      requeue(queue, key, row, 0);
+      release(queue, key, row, is_unseen(LeaseRef{after, row.attempt}));
       if (entry_.followers_left > 0) --entry_.followers_left;
       // The whole group is always requeued. The entry then handles fewer other due rows (S3).
       if (entry_.due_budget > 0) --entry_.due_budget;
@@ -132,7 +149,8 @@ class Lifecycle {
     const MessageKey head{queue.id, *first};
     MessageRow head_row = require_message(tables_, head);
     end_attempt(queue, head, head_row, 0);
-    requeue_followers(queue, row.group, head.sequence);
+    // Nobody knows how far the receiver got.
+    requeue_followers(queue, row.group, head.sequence, [](LeaseRef) { return false; });
     auto now = tables_.template find<MessageRow>(key);
     if (!now) return false;
     row = std::move(*now);
@@ -143,6 +161,7 @@ class Lifecycle {
   EntryContext& entry_;
   Groups<T>& groups_;
   Messages<T>& messages_;
+  Holders<T>& holders_;
   DeadLetters<T>& dead_letters_;
 };
 

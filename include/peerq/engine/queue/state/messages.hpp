@@ -51,6 +51,7 @@ class Messages {
       row.deadline = row.latest_deadline = LeaseTime{};
       row.attempt_token = 0;
       row.session = SessionId(0);
+      row.remembers_id = false;
       if (queue.config.options.max_in_flight != 0) queue.announce();
       if (row.group != 0) {
         GroupContext& group = groups_.require(queue, row.group);
@@ -113,6 +114,7 @@ class Messages {
       erase_deduplication_rows(queue, key);
       row.has_deduplication = false;
     }
+    row.returned_unseen = false;
     row.state = MessageState::in_flight;
     ++queue.row.in_flight;
     timers_.insert_lease_deadline(key, row.deadline);
@@ -188,15 +190,23 @@ class Messages {
     tables_.erase_payload(before.id(key));
     if (before.foreign_id != MessageId{}) tables_.template erase<ForeignRow>({queue.id, before.foreign_id});
     tables_.template insert<ForeignRow>({queue.id, row.foreign_id}, ForeignRow{key.sequence});
+    if (before.returned_unseen) {  // the new message has had no lease
+      tables_.template update<MessageDeduplicationRow>(key, {deduplication_of(key).id});
+    }
     move_times(queue, key, before, row);
+  }
+
+  /// For a message with `has_deduplication` or `remembers_id`.
+  MessageDeduplicationRow deduplication_of(const MessageKey& key) const {
+    auto found = tables_.template find<MessageDeduplicationRow>(key);
+    if (!found) throw_corrupt("a message has no deduplication id", key);
+    return std::move(*found);
   }
 
   /// For a message with `has_deduplication`. An id that it holds becomes free; a window stays in force.
   [[gnu::noinline]] void erase_deduplication_rows(const QueueContext& queue, const MessageKey& key) {
     if (holds_ids(queue.config.options)) {
-      auto held = tables_.template find<MessageDeduplicationRow>(key);
-      if (!held) throw_corrupt("a message has no deduplication id", key);
-      tables_.template erase<DeduplicationRow>({queue.id, std::move(held->id)});
+      tables_.template erase<DeduplicationRow>({queue.id, deduplication_of(key).id});
     }
     tables_.template erase<MessageDeduplicationRow>(key);
   }
@@ -316,6 +326,7 @@ class Messages {
         break;
       case MessageState::in_flight:
         tables_.template erase<LeaseDueRow>({row.deadline, key.queue, key.sequence});
+        if (row.remembers_id) tables_.template erase<MessageDeduplicationRow>(key);
         if (row.attempt_token != 0) remove_from_attempt(queue, key.sequence, row.attempt_token);
         if (row.session.value != 0) {
           tables_.template erase<SessionLeaseRow>({row.session, queue.id, key.sequence});

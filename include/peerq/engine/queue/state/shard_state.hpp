@@ -48,7 +48,7 @@ struct ShardState {
   Holders<T> holders{tables, entry, messages};
   Mover<T> mover{tables, entry, queues, groups, messages};
   DeadLetters<T> dead_letters{tables, entry, queues, groups, outcomes, messages, mover};
-  Lifecycle<T> lifecycle{tables, entry, groups, messages, dead_letters};
+  Lifecycle<T> lifecycle{tables, entry, groups, messages, holders, dead_letters};
   Capacity<T> capacity{tables, outcomes, messages, dead_letters};
 };
 
