@@ -195,7 +195,7 @@ class Sender {
     const MessageRow& row = holder.row;
     if (holder.latest_due > entry_.wall() || queue.is_fifo() || row.state != MessageState::ready)
       return false;
-    const bool has_past = row.has_note || row.attempt != 0 || !item.past.empty();
+    const bool has_past = row.has_note || (row.attempt != 0 && !row.returned_unseen) || !item.past.empty();
     if (has_past || priority_of(holder.key, row) != item.priority) return false;
     if (row.group == 0) return item.group_id.empty();
     return groups_.require(queue, row.group).row.name == as_text(item.group_id);
@@ -213,6 +213,8 @@ class Sender {
     row.priority = holder.row.priority;
     row.due = std::min(holder.row.waiting_since(), entry_.wall());
     row.has_deduplication = true;
+    row.returned_unseen = holder.row.returned_unseen;
+    if (row.returned_unseen) row.attempt = holder.row.attempt + 1;  // the holder's receipts become stale
     accept(queue, item, row.foreign_id, row);
     messages_.overwrite(queue, holder.key, holder.row, row);
     return row.foreign_id;
