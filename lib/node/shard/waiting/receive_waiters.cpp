@@ -246,7 +246,8 @@ void ReceiveWaiters::give_back(const ReceiveRequest& receive) {
     release->shard = replica_.id;
     release->verb = engine::Verb::release;
     for (const auto& grant : receive.reply.grants) {
-      if (grant.queue == queue) release->items.push_back({.lease = grant.lease});
+      if (grant.queue == queue)
+        release->items.push_back({.lease = grant.lease, .value_ms = engine::released_unseen});
     }
     if (release->items.empty()) return;
     release->epochs.assign(release->items.size(), replica_.queues->receipt_epoch(queue));
