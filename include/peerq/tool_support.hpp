@@ -44,6 +44,12 @@ PEERQ_API Result<void> check_subjects(const std::vector<std::string>& subjects);
 PEERQ_API Result<Returned> return_failed_job(const Queue& queue, std::string_view receipt,
                                              std::string_view reason);
 
+/// Like `Queue::release_async` with `RunOn::any_thread`, for messages that no user has seen. They return as
+/// if they had not been leased (S110), except those at the positions `seen`, which get a plain release.
+PEERQ_API void release_unseen(const Queue& queue, std::span<const Delivery> deliveries,
+                              UniqueFunction<void(Result<std::vector<Result<Returned>>>)> answer,
+                              std::span<const std::size_t> seen = {});
+
 /// Whether an extension or a nack has shown that someone else removed the message during its lease, as
 /// `Queue::cancel_running` does (S98). Such a job has not failed, and needs no settlement. **Thread** any.
 PEERQ_API bool was_cancelled(const Delivery& delivery);

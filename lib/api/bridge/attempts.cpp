@@ -101,9 +101,7 @@ bool Attempts::note(const Delivery& delivery, const Confirmation& result, Steady
     const bool is_new_there = result.fate == Fate::stored && !result.deduplicated;
     return is_new_there && earlier.maybe_stored_at <= now && now - earlier.maybe_stored_at >= window;
   }
-  // A function that asks for a retry may have passed the message on all the same.
-  if (window == Milliseconds(0) || result.error.happened() != Happened::no)
-    earlier.maybe_stored_at = std::min(earlier.maybe_stored_at, began);
+  if (result.may_have_arrived(window)) earlier.maybe_stored_at = std::min(earlier.maybe_stored_at, began);
   earlier.attempt = delivery.attempt();
   record_of(delivery.id(), earlier.sent_at) = earlier;
   return false;

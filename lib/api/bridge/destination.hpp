@@ -20,6 +20,15 @@ struct Confirmation {
   Error error = {};
   /// The destination had it already.
   bool deduplicated = false;
+  /// False if the bridge stopped before it gave the message to the destination.
+  bool was_sent = true;
+
+  /// `window` is that of `DestinationLimits`. A function that asks for a retry may have passed the message on
+  /// all the same.
+  bool may_have_arrived(Milliseconds window) const {
+    if (!was_sent) return false;
+    return fate == Fate::stored || window == Milliseconds(0) || error.happened() != Happened::no;
+  }
 };
 using Confirmations = std::vector<Confirmation>;
 

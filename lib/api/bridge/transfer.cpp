@@ -8,6 +8,7 @@
 
 #include "api/queue/outgoing.hpp"
 #include "peerq/base/assert.hpp"
+#include "peerq/tool_support.hpp"
 #include "runtime/system_clock.hpp"
 
 namespace peerq::detail::bridging {
@@ -86,7 +87,8 @@ void Transfer::on_received(Result<LeasedBatch> received) {
   if (!context_.answered.empty()) settle_answered(batch);
   if (batch.empty()) return;
   if (!is_ending()) return send(std::move(batch));
-  settle(batch, Confirmations(batch.size(), {.error = errc::cancelled}), runtime::steady_now());
+  settle(batch, Confirmations(batch.size(), {.error = errc::cancelled, .was_sent = false}),
+         runtime::steady_now());
 }
 
 /// Settles the messages for which the destination has answered already, and takes them out of the batch.
@@ -140,6 +142,7 @@ void Transfer::settle(const LeasedBatch& batch, const Confirmations& results, St
   const Milliseconds window = context_.destination.current_limits().window;
   std::vector<Delivery> stored;
   std::vector<Delivery> retried;
+  std::vector<std::size_t> maybe_arrived;
   std::set<std::string_view> waiting_groups;
   std::uint64_t repeats = 0;
   for (std::size_t i = 0; i < batch.size(); ++i) {
@@ -148,6 +151,7 @@ void Transfer::settle(const LeasedBatch& batch, const Confirmations& results, St
     if (results[i].fate == Fate::retry || waiting_groups.contains(delivery.group_id())) {
       if (source_.options().type == QueueType::fifo) waiting_groups.insert(delivery.group_id());
       if (results[i].error == errc::queue_not_found) note_stuck(delivery);
+      if (results[i].may_have_arrived(window)) maybe_arrived.push_back(retried.size());
       retried.push_back(delivery);
     } else if (results[i].fate == Fate::stored) {
       stored.push_back(delivery);
@@ -157,7 +161,7 @@ void Transfer::settle(const LeasedBatch& batch, const Confirmations& results, St
   }
   if (repeats > 0) context_.board.note_possible_repeats(repeats);
   if (!stored.empty()) erase(stored);  // durable: the destination has confirmed each of them
-  if (!retried.empty()) release(retried);
+  if (!retried.empty()) release(retried, maybe_arrived);
 }
 
 void Transfer::note_stuck(const Delivery& delivery) {
@@ -197,11 +201,14 @@ void Transfer::reject(const Delivery& delivery, const Error& reason) {
   source_.queue().reject_async(delivery, reason.detail, on_pump(rejected), RunOn::any_thread);
 }
 
-/// If the call fails, the messages return when their leases end.
-void Transfer::release(const std::vector<Delivery>& deliveries) {
+/// The destination may have the messages at the positions `maybe_arrived`, and would drop their repeats. So
+/// they must not displace a newer message, and take their ids back only under `keep_last` (S110). If the call
+/// fails, the messages return when their leases end.
+void Transfer::release(const std::vector<Delivery>& deliveries, std::span<const std::size_t> maybe_arrived) {
+  if (source_.options().deduplication_mode == DeduplicationMode::keep_last) maybe_arrived = {};
   const auto released = [this](const Result<std::vector<Result<Returned>>>&) { --settling_; };
   ++settling_;
-  source_.queue().release_async(deliveries, on_pump(released), RunOn::any_thread);
+  release_unseen(source_.queue(), deliveries, on_pump(released), maybe_arrived);
 }
 
 }  // namespace peerq::detail::bridging

@@ -4,9 +4,11 @@
 // Each receive is one batch. A FIFO group delivers nothing while it has a message in flight (S43), so it is
 // in only one of the batches in flight, and these may succeed or fail in any order.
 
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <span>
 #include <stop_token>
 #include <vector>
 
@@ -69,7 +71,7 @@ class Transfer {
   void note_stuck(const Delivery& delivery);
   void erase(const std::vector<Delivery>& deliveries);
   void reject(const Delivery& delivery, const Error& reason);
-  void release(const std::vector<Delivery>& deliveries);
+  void release(const std::vector<Delivery>& deliveries, std::span<const std::size_t> maybe_arrived = {});
 
   TransferContext& context_;
   const Source& source_;

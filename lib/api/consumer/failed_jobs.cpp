@@ -130,11 +130,13 @@ void release_free_jobs(std::unique_ptr<JobReturn> work) {
   if (work->to_release.empty()) return work->answer(std::move(work->results));
   const Queue queue = work->time.for_settling();
   const std::vector<Delivery> deliveries = work->deliveries_at(work->to_release);
+  const bool is_unseen = work->job.end == JobEnd::unstarted;
   auto released = [owned = std::move(work)](const Result<ReturnedJobs>& batch) mutable {
     const auto ended = std::move(owned);
     ended->set_results(ended->to_release, batch);
     ended->answer(std::move(ended->results));
   };
+  if (is_unseen) return release_unseen(queue, deliveries, std::move(released));
   queue.release_async(deliveries, std::move(released), RunOn::any_thread);
 }
 

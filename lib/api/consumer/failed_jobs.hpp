@@ -21,6 +21,8 @@ enum class JobEnd : std::uint8_t {
   cancelled,
   /// The worker is shutting down, so the attempt is free.
   stopped,
+  /// No handler has seen the message, so it returns as if it had not been leased (S110).
+  unstarted,
 };
 
 /// For a job that ended its process: 0, and 128 plus the number of a signal, mean a shutdown.

@@ -10,6 +10,7 @@
 #include "api/queue/receive.hpp"
 #include "call/batches.hpp"
 #include "peerq/base/assert.hpp"
+#include "peerq/tool_support.hpp"
 
 namespace peerq::detail {
 
@@ -500,7 +501,9 @@ void ConsumerPipeline::release_all(const HeldList& messages) {
   for (auto next = messages.begin(); next != messages.end();) {
     HeldList batch;
     std::vector<Delivery> deliveries;
+    std::vector<std::size_t> seen;
     for (; next != messages.end() && batch.size() < limits::batch_max; ++next) {
+      if ((*next)->begun) seen.push_back(batch.size());  // `begin_release` has made the flag final
       batch.push_back(*next);
       deliveries.push_back((*next)->delivery);
     }
@@ -518,7 +521,7 @@ void ConsumerPipeline::release_all(const HeldList& messages) {
         self.advance();
       });
     };
-    with_.queue.release_async(deliveries, std::move(answer), RunOn::any_thread);
+    release_unseen(with_.queue, deliveries, std::move(answer), seen);
   }
 }
 

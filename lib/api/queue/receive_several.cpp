@@ -147,14 +147,14 @@ std::size_t within(const Deliveries& got, const ReceiveOptions& options) {
   return count;
 }
 
-/// Returns surplus deliveries to their queues, without counting the receive (S27).
+/// Returns surplus deliveries to their queues, as if they had not been leased (S27, S110).
 void release(NodeState& node, std::span<const Delivery> deliveries) {
   for (const auto& delivery : deliveries) {
     const auto& state = *Access::state(delivery);
     auto request = std::make_shared<node::SettleRequest>();
     detail::address(*request, *state.queue);
     request->verb = engine::Verb::release;
-    request->items.push_back({.lease = state.lease, .value_ms = -1, .reason = {}, .result = {}});
+    request->items.push_back({.lease = state.lease, .value_ms = engine::released_unseen});
     request->epochs.push_back(state.epoch);
     request->seals.push_back(state.seal);
     node.submit(std::move(request), limits::timeout_default, RunOn::any_thread);

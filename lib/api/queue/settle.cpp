@@ -339,6 +339,18 @@ void detail::nack_with_delays(const Queue& queue, std::span<const Delivery> deli
   submit_settle(handle, std::move(request), lease_results<Returned>, std::move(answer), RunOn::any_thread);
 }
 
+void detail::release_unseen(const Queue& queue, std::span<const Delivery> deliveries,
+                            UniqueFunction<void(Result<std::vector<Result<Returned>>>)> answer,
+                            std::span<const std::size_t> seen) {
+  const QueueHandle& handle = *Access::handle(queue);
+  auto request = batch_request(handle, deliveries, {engine::Verb::release, engine::released_unseen});
+  for (const std::size_t position : seen) {
+    PEERQ_ASSERT(position < deliveries.size());
+    if (request) (*request)->items[position].value_ms = -1;
+  }
+  submit_settle(handle, std::move(request), lease_results<Returned>, std::move(answer), RunOn::any_thread);
+}
+
 Result<Delivery> detail::delivery_of_receipt(const Queue& queue, std::string_view receipt) {
   auto parts = open_receipt(*Access::handle(queue), receipt, {engine::Verb::erase});
   if (!parts) return std::move(parts).error();

@@ -16,7 +16,7 @@ std::vector<std::shared_ptr<node::SettleRequest>> releases_of(std::span<const en
     release->queue = grants[i].queue;
     release->shard = shard;
     release->deadline = now + limits::timeout_default;
-    release->items.push_back({.lease = grants[i].lease, .reason = {}, .result = {}});
+    release->items.push_back({.lease = grants[i].lease, .value_ms = engine::released_unseen});
     release->epochs.push_back(proofs[i].epoch);
     release->seals.push_back(proofs[i].seal);
   }

@@ -20,7 +20,9 @@ RequestPointer settle_fetched(ShardRunner& shard, QueueId queue, engine::Verb ve
   settle->shard = shard.replica.id;
   settle->verb = verb;
   const Bytes reason = verb == engine::Verb::reject ? as_bytes(corrupt_message_reason) : Bytes();
-  for (const engine::LeaseRef lease : leases) settle->items.push_back({.lease = lease, .reason = reason});
+  const std::int64_t value = verb == engine::Verb::release ? engine::released_unseen : -1;
+  for (const engine::LeaseRef lease : leases)
+    settle->items.push_back({.lease = lease, .value_ms = value, .reason = reason});
   settle->epochs.assign(leases.size(), shard.replica.queues->receipt_epoch(queue));
   settle->seals.assign(leases.size(), 0);
   shard.intake.push(settle, 128 + leases.size() * (24 + reason.size()));

@@ -370,7 +370,7 @@ class MessagePrinter {
   void settle(std::span<const Delivery> written, std::span<const Delivery> unwritten) {
     if (!unwritten.empty()) {  // if this fails, their leases expire
       await_call<Result<Returned>>(
-          [&](auto answer) { queue_.release_async(unwritten, std::move(answer), RunOn::any_thread); });
+          [&](auto answer) { detail::release_unseen(queue_, unwritten, std::move(answer)); });
     }
     written_ += written.size();
     if (written.empty() || wanted_.keep) return;

@@ -314,6 +314,7 @@ TEST_CASE("server: messages that a client has asked for go out as it takes them"
     const auto& release = scene.service->requests[i]->get<node::SettleRequest>();
     CHECK(release.kind == node::Kind::settle);
     CHECK(release.verb == engine::Verb::release);
+    CHECK(release.items.at(0).value_ms == engine::released_unseen);
   }
   CHECK(scene.lines().empty());
 }
