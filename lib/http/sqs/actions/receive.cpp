@@ -9,6 +9,7 @@
 #include "http/sqs/actions/message_format.hpp"
 #include "http/sqs/actions/parameters.hpp"
 #include "peerq/sqs_rules.hpp"
+#include "peerq/tool_support.hpp"
 
 namespace peerq::http::sqs {
 
@@ -117,7 +118,7 @@ void release_unseen(Workers& workers, std::shared_ptr<const CachedQueue> queue, 
         auto answer = [queue, done = std::move(done)](const Result<std::vector<Result<Returned>>>&) mutable {
           done();
         };
-        queue->handle.release_async(deliveries, std::move(answer), RunOn::any_thread);
+        peerq::detail::release_unseen(queue->handle, deliveries, std::move(answer));
       });
 }
 
