@@ -1,6 +1,8 @@
 #include "c/receive_ahead.hpp"
 
 #include <algorithm>
+#include <atomic>
+#include <cstddef>
 #include <utility>
 
 #include "api/consumer/settlement.hpp"
@@ -22,7 +24,33 @@ bool suits_receiving_ahead(const Queue& queue, const QueueOptions& options) {
   return !detail::Access::handle(queue)->divides_limits;
 }
 
+/// The sends of all services of this process. The table needs no lock, so it also works after a fork. Queues
+/// may share a row, which only causes a needless release. The last row is for sends to unknown queues.
+auto& send_counters_of(const Queue* queue) noexcept {
+  constexpr std::size_t queue_rows = 251;
+  static std::array<std::array<std::atomic<std::uint32_t>, limits::priority_count>, queue_rows + 1>
+      counters{};
+  return counters[queue == nullptr ? queue_rows : detail::Access::handle(*queue)->id.value % queue_rows];
+}
+
+SendCounts send_counts_of(const Queue& queue) noexcept {
+  const auto& direct = send_counters_of(&queue);
+  const auto& unknown = send_counters_of(nullptr);
+  SendCounts counts{};
+  for (std::size_t priority = 0; priority < counts.size(); ++priority)
+    counts[priority] = direct[priority].load() + unknown[priority].load();
+  return counts;
+}
+
 }  // namespace
+
+void note_send(const Queue* queue, std::uint8_t priority) noexcept {
+  if (priority <= limits::priority_max) ++send_counters_of(queue)[priority];  // otherwise the send fails
+}
+
+void note_sends(const Queue* queue, std::span<const Message> messages) noexcept {
+  for (const Message& message : messages) note_send(queue, message.options.priority);
+}
 
 ReceiveAhead::ReceiveAhead(Queue queue, ReceiveOptions options)
     : queue_(std::move(queue)), options_(std::move(options)) {
@@ -32,7 +60,8 @@ ReceiveAhead::ReceiveAhead(Queue queue, ReceiveOptions options)
 void ReceiveAhead::next(const std::stop_token& stop, UniqueFunction<void(Received)> answer) {
   const SteadyTime asked_at = now();
   Lock lock(mutex_);
-  if (held_ && asked_at >= held_until_) {  // the timer is late, and the lease may have ended
+  // If the timer is late, the lease may have ended.
+  if (held_ && (asked_at >= held_until_ || is_overtaken())) {
     start_release(std::move(lock));
     lock = Lock(mutex_);
   }
@@ -71,6 +100,15 @@ bool ReceiveAhead::may_receive_after(const Delivery& delivery) const noexcept {
   return !limit_.has_last_attempts() && detail::Access::state(delivery)->lease_length >= held_lease_min;
 }
 
+/// Under the lock. Whether this process has sent a message that is more urgent than the held one, or that may
+/// have its id (S110).
+bool ReceiveAhead::is_overtaken() const noexcept {
+  const bool has_ids = detail::Access::handle(queue_)->deduplication_mode != DeduplicationMode::window;
+  const int lowest = has_ids ? 0 : std::min<int>(held_->priority(), limits::priority_max) + 1;
+  const SendCounts sends = send_counts_of(queue_);
+  return !std::equal(sends.begin() + lowest, sends.end(), sends_before_.begin() + lowest);
+}
+
 void ReceiveAhead::refresh_limit() {
   const SteadyTime time = now();
   {
@@ -93,7 +131,10 @@ void ReceiveAhead::erase(const Delivery& delivery, UniqueFunction<void(Result<De
     return queue_.erase_async(delivery, std::move(answer), RunOn::any_thread);
   }
   const bool receives = may_receive_after(delivery);
-  if (receives) state_ = State::receiving;
+  if (receives) {
+    state_ = State::receiving;
+    sends_before_ = send_counts_of(queue_);
+  }
   current_.reset();
   lock.unlock();
 
@@ -146,10 +187,10 @@ void ReceiveAhead::start_release(Lock lock) {
   state_ = State::releasing;
   give_up_at_ = std::chrono::steady_clock::now() + detail::settlement_patience;
   lock.unlock();
-  const auto on_released = [self = shared_from_this()](const Result<Returned>&) {
+  const auto on_released = [self = shared_from_this()](const Result<std::vector<Result<Returned>>>&) {
     self->resume(Lock(self->mutex_), State::idle);
   };
-  node().contain([&] { queue_.release_async(delivery, on_released, RunOn::any_thread); });
+  node().contain([&] { detail::release_unseen(queue_, {&delivery, 1}, on_released); });
 }
 
 /// Ends a busy state.

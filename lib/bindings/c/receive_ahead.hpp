@@ -7,12 +7,14 @@
 // only briefly. A receive cannot leave out last attempts, so a queue with `max_receives` gets no such
 // request.
 
+#include <array>
 #include <chrono>
 #include <condition_variable>
 #include <cstdint>
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <span>
 #include <stop_token>
 #include <vector>
 
@@ -20,6 +22,15 @@
 #include "api/node_state.hpp"
 
 namespace peerq::c {
+
+/// Call one of these before each send, so that no loop of this process prefers a message that it has received
+/// ahead to a more urgent one. `queue` is null if the caller does not know which queues get the message.
+/// **Thread** any.
+void note_send(const Queue* queue, std::uint8_t priority) noexcept;
+void note_sends(const Queue* queue, std::span<const Message> messages) noexcept;
+
+/// For each priority, a number that changes when this process sends such a message to a certain queue.
+using SendCounts = std::array<std::uint32_t, limits::priority_count>;
 
 /// **Thread** any. Completion handlers run on any thread, possibly inside the call.
 class ReceiveAhead : public std::enable_shared_from_this<ReceiveAhead> {
@@ -35,7 +46,7 @@ class ReceiveAhead : public std::enable_shared_from_this<ReceiveAhead> {
   const Queue& queue() const noexcept { return queue_; }
   QueueId queue_id() const noexcept { return detail::Access::handle(queue_)->id; }
 
-  /// Answers with the message that is held, or else receives one.
+  /// Answers with the message that is held, unless a send has overtaken it. Otherwise it receives one.
   void next(const std::stop_token& stop, UniqueFunction<void(Received)> answer);
   /// Deletes a message of the loop. If it also receives the next one, it answers after both.
   void erase(const Delivery& delivery, UniqueFunction<void(Result<Deleted>)> answer);
@@ -54,6 +65,7 @@ class ReceiveAhead : public std::enable_shared_from_this<ReceiveAhead> {
   using Lock = std::unique_lock<std::mutex>;
 
   bool may_receive_after(const Delivery& delivery) const noexcept;
+  bool is_overtaken() const noexcept;
   bool is_busy() const noexcept { return state_ == State::receiving || state_ == State::releasing; }
   void refresh_limit();
   void erased(Result<Deleted> result, UniqueFunction<void(Result<Deleted>)> answer);
@@ -74,6 +86,8 @@ class ReceiveAhead : public std::enable_shared_from_this<ReceiveAhead> {
   std::condition_variable resumed_;
   /// Set exactly in the state `holding`.
   std::optional<Delivery> held_;
+  /// As of the request for `held_`.
+  SendCounts sends_before_{};
   /// When `held_` is released.
   SteadyTime held_until_;
   /// In the state `releasing`: when `await_release` gives up.

@@ -2,15 +2,18 @@
 
 #include "c/calls.hpp"
 #include "c/options.hpp"
+#include "c/receive_ahead.hpp"
 #include "c/records.hpp"
 
 namespace peerq::c {
 
 namespace {
 
-RequestOptions read_request(const peerq_options* options, const std::stop_token& stop = {}) {
+RequestOptions prepare_request(const Queue& queue, const peerq_options* options,
+                               const std::stop_token& stop = {}) {
   RequestOptions request{.message = read_send(options, "a request"), .stop = stop};
   request.timeout = request.message.timeout;
+  note_send(&queue, request.message.priority);
   return request;
 }
 
@@ -33,7 +36,8 @@ int peerq_request(peerq_queue* queue, const void* body, size_t size, const peerq
   return guarded(error, [&] {
     auto& out = output(outcome, "outcome");
     const auto& to = use_handle<QueueHandle>(queue, "queue");
-    out = hand_over_record(to.queue.request(bytes_argument(body, size, "body"), read_request(options)));
+    out = hand_over_record(
+        to.queue.request(bytes_argument(body, size, "body"), prepare_request(to.queue, options)));
   });
 }
 
@@ -43,7 +47,7 @@ int peerq_request_start(peerq_queue* queue, const void* body, size_t size, const
     auto& out = output(call, "call");
     const auto& to = use_handle<QueueHandle>(queue, "queue");
     auto started = make_pollable_call(to.service, CallState::Kind::long_change);
-    const RequestOptions request = read_request(options, started->state->stop_token());
+    const RequestOptions request = prepare_request(to.queue, options, started->state->stop_token());
     to.queue.request_async(bytes_argument(body, size, "body"), request, record_completion_of(started->state),
                            RunOn::any_thread);
     out = hand_over(std::move(started));
@@ -56,7 +60,7 @@ int peerq_send_request(peerq_queue* queue, const void* body, size_t size, const 
   return guarded(error, [&] {
     const auto& to = use_handle<QueueHandle>(queue, "queue");
     const Sent sent =
-        to.queue.send_request(bytes_argument(body, size, "body"), read_request(options)).value();
+        to.queue.send_request(bytes_argument(body, size, "body"), prepare_request(to.queue, options)).value();
     store_id(sent.id, id);
   });
 }
@@ -67,7 +71,7 @@ int peerq_send_request_start(peerq_queue* queue, const void* body, size_t size, 
     auto& out = output(call, "call");
     const auto& to = use_handle<QueueHandle>(queue, "queue");
     auto started = make_pollable_call(to.service, CallState::Kind::long_change);
-    const RequestOptions request = read_request(options, started->state->stop_token());
+    const RequestOptions request = prepare_request(to.queue, options, started->state->stop_token());
     to.queue.send_request_async(bytes_argument(body, size, "body"), request,
                                 single_completion_of(started->state), RunOn::any_thread);
     out = hand_over(std::move(started));
@@ -102,6 +106,7 @@ int peerq_reply(peerq_message* message, const void* body, size_t size, const pee
   return guarded(error, [&] {
     const Delivery& request = use_handle<MessageHandle>(message, "message").lease.delivery();
     const SendOptions sending = read_send(options, "a reply");
+    note_send(nullptr, sending.priority);
     const Replied replied = request.reply(bytes_argument(body, size, "body"), sending).value();
     if (!replied.requester_gone) store_id(replied.id, id);
   });

@@ -107,8 +107,7 @@ Items::~Items() {
     for (const auto& [id, deliveries] : left) {
       // No call stands for this release, so the library itself must wait for it when it closes.
       const Queue queue = detail::with_consumer_role(queue_of(deliveries.front()), false);
-      queue.release_async(
-          deliveries, [](const Result<std::vector<Result<Returned>>>&) {}, RunOn::any_thread);
+      detail::release_unseen(queue, deliveries, [](const Result<std::vector<Result<Returned>>>&) {});
     }
   });
 }

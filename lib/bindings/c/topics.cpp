@@ -7,6 +7,7 @@
 
 #include "c/calls.hpp"
 #include "c/options.hpp"
+#include "c/receive_ahead.hpp"
 #include "c/records.hpp"
 #include "c/services.hpp"
 #include "peerq/parameters.hpp"
@@ -137,6 +138,7 @@ int peerq_publish(peerq_topic* topic, const void* body, size_t size, const peerq
   return guarded(error, [&] {
     const auto& to = use_handle<TopicHandle>(topic, "topic");
     const SendOptions sending = read_send(options, "a publish");
+    note_send(nullptr, sending.priority);
     const Published published = to.topic.publish(bytes_argument(body, size, "body"), sending).value();
     store_optional(queues, published.queues);
   });
@@ -149,6 +151,7 @@ int peerq_publish_batch(peerq_topic* topic, const void* const* bodies, const siz
   return guarded(error, [&] {
     const auto& to = use_handle<TopicHandle>(topic, "topic");
     const SendBatch batch = read_send_batch(bodies, sizes, each, count, options, "a publish");
+    note_sends(nullptr, batch.messages);
     deliver(to.service, items_of(to.topic.publish_batch(batch.messages, batch.options)), results);
   });
 }
@@ -161,6 +164,7 @@ int peerq_publish_start(peerq_topic* topic, const void* const* bodies, const siz
     const auto& to = use_handle<TopicHandle>(topic, "topic");
     const SendBatch batch = read_send_batch(bodies, sizes, each, count, options, "a publish");
     auto started = make_pollable_call(to.service, CallState::Kind::change);
+    note_sends(nullptr, batch.messages);
     to.topic.publish_batch_async(batch.messages, batch.options, completion_of(started->state),
                                  RunOn::any_thread);
     out = hand_over(std::move(started));
