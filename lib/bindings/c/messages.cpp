@@ -24,12 +24,14 @@ void start_many(const Queue& queue, const void* const* bodies, const std::size_t
                 const SharedCall& call) {
   const SendOptions common = read_send(options, "a send of many messages");
   const Queue timed = common.timeout ? queue.within(*common.timeout) : queue;
-  detail::send_many(timed, read_messages(bodies, sizes, each, count, common), call->stop_token(),
-                    completion_of(call));
+  auto messages = read_messages(bodies, sizes, each, count, common);
+  note_sends(&queue, messages);
+  detail::send_many(timed, std::move(messages), call->stop_token(), completion_of(call));
 }
 
 /// A single message takes the faster path of a single send.
 void start_sends(const Queue& queue, SendBatch batch, const SharedCall& call) {
+  note_sends(&queue, batch.messages);
   if (batch.messages.size() > 1)
     return queue.send_async(batch.messages, batch.options, completion_of(call), RunOn::any_thread);
   Message& message = batch.messages.front();
@@ -271,8 +273,8 @@ class Settlement {
       refuse(errc::invalid_argument, "cause and exit_status are both set; use only one of them");
     if (status) end_ = detail::job_end_of_exit(static_cast<std::uint8_t>(*status));
     if (cause != nullptr) {
-      end_ = static_cast<detail::JobEnd>(
-          OptionReader::named("cause", detail::input::read_word(*cause, {"failed", "cancelled", "stopped"})));
+      end_ = static_cast<detail::JobEnd>(OptionReader::named(
+          "cause", detail::input::read_word(*cause, {"failed", "cancelled", "stopped", "unstarted"})));
     }
     is_interrupted_ = status || end_ != detail::JobEnd::failed;
   }
@@ -338,17 +340,24 @@ struct TransactionHandle : HandleOf<peerq_transaction, Tag::transaction> {
     if (other != service) refuse_argument(name, "belongs to another service than the transaction");
   }
 
+  SendOptions read_step(const peerq_options* options) {
+    OptionReader in(options);
+    SendOptions sending;
+    read_message_options(in, sending);
+    in.finish("a message");
+    highest_priority = std::max(highest_priority.value_or(0), sending.priority);
+    return sending;
+  }
+
+  void note_commit() const noexcept {
+    if (highest_priority) note_send(nullptr, *highest_priority);
+  }
+
   SharedService service;
   Transaction steps;
+  /// Of its sends and publishes, if it has any.
+  std::optional<std::uint8_t> highest_priority;
 };
-
-SendOptions read_step_options(const peerq_options* options) {
-  OptionReader in(options);
-  SendOptions sending;
-  read_message_options(in, sending);
-  in.finish("a message");
-  return sending;
-}
 
 TransactOptions read_commit_options(const peerq_options* options) {
   OptionReader in(options);
@@ -370,6 +379,7 @@ int peerq_send(peerq_queue* queue, const void* body, size_t size, const peerq_op
   return guarded(error, [&] {
     const auto& to = use_handle<QueueHandle>(queue, "queue");
     const SendOptions sending = read_send(options);
+    note_send(&to.queue, sending.priority);
     store_id(to.queue.send(bytes_argument(body, size, "body"), sending).value().id, id);
   });
 }
@@ -384,6 +394,7 @@ int peerq_send_quick(peerq_queue* queue, const void* body, size_t size, const pe
     const SendOptions sending = read_send(options);
     const std::string_view bytes = bytes_argument(body, size, "body");
     QuickCall quick(to.service, CallState::Kind::change, wait_ms);
+    note_send(&to.queue, sending.priority);
     to.queue.send_async(bytes, sending, single_completion_of(quick.handle().state), RunOn::any_thread);
     const std::optional<Items> items = quick.finish(pending);
     if (!items) return;
@@ -400,6 +411,7 @@ int peerq_send_batch(peerq_queue* queue, const void* const* bodies, const size_t
   return guarded(error, [&] {
     const auto& to = use_handle<QueueHandle>(queue, "queue");
     const SendBatch batch = read_send_batch(bodies, sizes, each, count, options);
+    note_sends(&to.queue, batch.messages);
     deliver(to.service, items_of(to.queue.send(batch.messages, batch.options)), results);
   });
 }
@@ -666,7 +678,7 @@ int peerq_transaction_send(peerq_transaction* transaction, peerq_queue* queue, c
     auto& to = use_handle<TransactionHandle>(transaction, "transaction");
     const auto& target = use_handle<QueueHandle>(queue, "queue");
     to.check_same(target.service, "queue");
-    to.steps.send(target.queue, std::string(bytes_argument(body, size, "body")), read_step_options(options));
+    to.steps.send(target.queue, std::string(bytes_argument(body, size, "body")), to.read_step(options));
   });
 }
 
@@ -676,8 +688,7 @@ int peerq_transaction_publish(peerq_transaction* transaction, peerq_topic* topic
     auto& to = use_handle<TransactionHandle>(transaction, "transaction");
     const auto& target = use_handle<TopicHandle>(topic, "topic");
     to.check_same(target.service, "topic");
-    to.steps.publish(target.topic, std::string(bytes_argument(body, size, "body")),
-                     read_step_options(options));
+    to.steps.publish(target.topic, std::string(bytes_argument(body, size, "body")), to.read_step(options));
   });
 }
 
@@ -686,6 +697,7 @@ int peerq_transaction_commit(peerq_transaction* transaction, const peerq_options
   clear_optional(results);
   return guarded(error, [&] {
     const auto& of = use_handle<TransactionHandle>(transaction, "transaction");
+    of.note_commit();
     const auto sent = of.service->queues().transact(of.steps, read_commit_options(options));
     deliver(of.service, items_of(sent), results);
   });
@@ -698,6 +710,7 @@ int peerq_transaction_start(peerq_transaction* transaction, const peerq_options*
     const auto& of = use_handle<TransactionHandle>(transaction, "transaction");
     const TransactOptions commit = read_commit_options(options);
     auto started = make_pollable_call(of.service, CallState::Kind::change);
+    of.note_commit();
     of.service->queues().transact_async(of.steps, commit, completion_of(started->state), RunOn::any_thread);
     out = hand_over(std::move(started));
   });
