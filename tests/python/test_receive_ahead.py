@@ -1,4 +1,4 @@
-"""The message that a consume() loop receives together with a delete."""
+"""The message that a consume() loop receives together with a delete, and those that it leaves unsettled."""
 
 import contextlib
 import time
@@ -137,6 +137,88 @@ class ReceiveAhead(Case):
             if number % 7 == 6:
                 time.sleep(0.05)
         self.assertEqual(list(handled.values()), [[(number, 1) for number in range(10)]] * 3)
+
+    def test_it_keeps_its_id_after_a_break(self):
+        for mode, expected in (("keep_first", "old"), ("keep_last", "new")):
+            jobs = self.service.queue(mode, deduplication_mode=mode)
+            for _ in range(5):
+                for number in range(6):
+                    jobs.send("old", deduplication_id=str(number))
+                handle(iter(jobs.consume()), 5)
+                jobs.send("new", deduplication_id="5")
+                self.assertEqual([job.text for job in jobs.peek(10)], [expected])
+                jobs.purge()
+
+    def test_a_loop_does_not_run_a_body_that_it_has_replaced(self):
+        jobs = self.service.queue("jobs", deduplication_mode="keep_last")
+        for _ in range(5):
+            for number in range(6):
+                jobs.send("old", deduplication_id=str(number))
+            loop = iter(jobs.consume())
+            handle(loop, 5)
+            jobs.send("new", deduplication_id="5")
+            with next(loop) as message:
+                self.assertEqual(message.text, "new")
+
+    def test_consuming_in_chunks_causes_no_redelivery(self):
+        jobs = self.filled(40)
+        for _ in range(8):
+            handle(iter(jobs.consume()), 5)
+        self.assertEqual(jobs.statistics().redelivered, 0)
+
+    def test_an_urgent_send_between_two_blocks_is_next(self):
+        def commit():
+            with self.service.transaction() as transaction:
+                transaction.send(jobs, "urgent", priority=9)
+
+        topic = self.service.topic("events")
+        jobs = topic.subscribe("jobs")
+        elsewhere = self.open().open_queue("jobs")
+        sends = {"send": lambda: jobs.send("urgent", priority=9),
+                 "batch": lambda: jobs.send_batch(["urgent"] * 2, priority=9),
+                 "many": lambda: jobs.send_many(["urgent"], priority=9),
+                 "request": lambda: jobs.send_request("urgent", priority=9),
+                 "publish": lambda: topic.publish("urgent", priority=9),
+                 "transaction": commit,
+                 "another service": lambda: elsewhere.send("urgent", priority=9)}
+        for name, send in sends.items():
+            with self.subTest(name):
+                for _ in range(3):
+                    loop = iter(self.filled(6).consume())
+                    handle(loop, 5)
+                    send()
+                    with next(loop) as message:
+                        self.assertEqual(message.text, "urgent")
+
+    def test_a_send_that_is_not_more_urgent_leaves_it_leased(self):
+        observed = self.open().queue("jobs")
+        for _ in range(50):  # A loop that the machine delays releases the message anyway.
+            jobs = self.filled(6)
+            loop = iter(jobs.consume())
+            handle(loop, 5)
+            was_ahead = observed.statistics().in_flight == 1
+            jobs.send("ordinary")
+            with next(loop) as message:
+                if was_ahead and message.attempt == 1:
+                    return
+        self.fail("the message was always released")
+
+    def test_close_releases_the_unsettled_messages_of_a_loop(self):
+        jobs = self.filled(4)
+        loop = iter(jobs.consume())
+        held = [next(loop), next(loop), next(loop), jobs.receive()]
+        receipt = held[2].receipt
+        self.service.close()
+        jobs = self.open().open_queue("jobs")
+        returned = [(job.text, job.receive_count) for job in jobs.receive_batch(4)]
+        self.assertEqual(returned, [("0", 1), ("1", 1)])
+        jobs.settle(receipt, "ack")
+
+    def test_an_exception_that_closes_the_service_counts_the_attempt(self):
+        with self.assertRaises(KeyError), self.service:
+            for message in self.filled(1, max_receives=1).consume():
+                raise KeyError(message.text)
+        self.assertEqual(self.open().open_queue("jobs").statistics().parked, 1)
 
 
 if __name__ == "__main__":

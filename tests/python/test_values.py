@@ -53,6 +53,16 @@ class Values(Case):
         jobs = self.open().queue("jobs")
         self.assertRaisesRegex(TypeError, "body .* not dict.*json.dumps", jobs.send, {"user": "ann"})
 
+    def test_text_returns_a_str_with_escaped_bytes_as_it_was_sent(self):
+        jobs = self.open().queue("names")
+        name = b"caf\xe9.txt".decode(errors="surrogateescape")
+        sent = jobs.send_request(name)
+        self.assertEqual(jobs.peek()[0].text, name)
+        message = jobs.receive()
+        self.assertEqual(message.text, name)
+        message.done(name)
+        self.assertEqual(jobs.outcome(sent).text, name)
+
 
 class Many(Case):
     def test_a_generator_that_reuses_its_buffer_is_sent_in_order(self):

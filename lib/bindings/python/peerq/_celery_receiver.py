@@ -12,7 +12,7 @@ from ._celery_loop import Loop
 from ._celery_queues import MISSING, RENEWAL_SECONDS, Declaration, Queues
 from ._consumer import _TEMPORARY
 from ._errors import Error, NodeFailed, warn
-from ._message import Batch, Message
+from ._message import UNSTARTED, Batch, Message
 
 _BATCH_MAX = 100
 _QUEUES_PER_RECEIVE = 64
@@ -32,21 +32,24 @@ class Settlements:
     def __init__(self) -> None:
         self._calls: collections.deque[Call[None]] = collections.deque()
 
-    def start(self, messages: list[Message], action: str, reason: str | None = None) -> None:
+    def start(self, messages: list[Message], action: str, reason: str | None = None,
+              **options: object) -> None:
         is_crowded = len(self._calls) >= _RUNNING_SETTLEMENTS_MAX
         self.finish(_RETRY_PAUSE_SECONDS if is_crowded else 0)
         try:
-            self._calls.append(Batch(messages)._settle(action, reason=reason, timeout=_SETTLEMENT_TIMEOUT))
+            call = Batch(messages)._settle(action, reason=reason, timeout=_SETTLEMENT_TIMEOUT, **options)
+            self._calls.append(call)
         except Error as error:
             warn(_NOT_SETTLED, error)
 
-    def release(self, messages: Iterable[Message]) -> None:
+    def release(self, messages: Iterable[Message], *, unseen: bool = False) -> None:
+        action, options = ("fail", UNSTARTED) if unseen else ("release", {})
         by_queue = collections.defaultdict(list)
         for message in messages:
             by_queue[message.queue_name].append(message)
         for group in by_queue.values():
             for first in range(0, len(group), _BATCH_MAX):
-                self.start(group[first:first + _BATCH_MAX], "release")
+                self.start(group[first:first + _BATCH_MAX], action, None, **options)
 
     def finish(self, seconds: float = _SETTLEMENT_PATIENCE_SECONDS) -> bool:
         """Returns whether all calls have ended within that time."""
@@ -150,7 +153,7 @@ class Receiver:
         message = self.arrived.popleft()
         subscription = self._by_queue.get(message.queue_name)
         if subscription is None or not message.lease_left:  # Another worker may have it by now.
-            self.settlements.release([message])
+            self.settlements.release([message], unseen=True)
         else:
             subscription.deliver(message)
 
@@ -197,7 +200,8 @@ class Receiver:
             call.cancel()
         arrived = self.arrived
         self.arrived = collections.deque(each for each in arrived if each.queue_name in self._by_queue)
-        self.settlements.release(each for each in arrived if each.queue_name not in self._by_queue)
+        unwanted = [each for each in arrived if each.queue_name not in self._by_queue]
+        self.settlements.release(unwanted, unseen=True)
         self._loop.wake()
 
     def _start_receive(self, group: _Group, count: int, wait: float) -> Call[Any]:

@@ -28,11 +28,12 @@ class Consumer:
     """What `Queue.consume` returns: an iterator for `for` and `async for`. Threads or tasks may share it."""
 
     def __init__(self, open_loop: Callable[[Duration], Handle], is_closed: Callable[[], bool],
-                 idle_timeout: Duration | None) -> None:
+                 idle_timeout: Duration | None, consumed: set[weakref.ref[Message]]) -> None:
         self._open_loop = functools.partial(open_loop, _LONG_POLL if idle_timeout is None else idle_timeout)
         # The native consumer. Only this object owns it, so that its end releases a message received ahead.
         self._native = PerProcess(None, self._open_loop)
         self._is_closed = is_closed
+        self._consumed = consumed
         self._idle_timeout = idle_timeout
         self._shutdown = Shutdown()
         self._waiting: set[Call[Message | None]] = set()
@@ -120,6 +121,7 @@ class Consumer:
 
     def _adopt(self, message: Message, native: Handle) -> Message:
         message._loop = weakref.ref(native)
+        self._consumed.add(weakref.ref(message, self._consumed.discard))
         message._origin = self._open_loop
         message._consumer_shutdown = self._shutdown
         self._warning.watch(message, message._unattended, None if self._current is None else self)

@@ -25,6 +25,9 @@ if TYPE_CHECKING:
 
 ACTIONS = {"ack": 1, "nack": 2, "release": 3, "reject": 4, "extend": 5, "fail": 6, "done": 7}
 
+# The options of "fail" for a message that no handler has seen. It returns as if it had not been leased.
+UNSTARTED: dict[str, object] = {"cause": "unstarted"}
+
 # For the messages that no consumer has received. It never begins.
 _NO_SHUTDOWN = Shutdown()
 
@@ -71,6 +74,7 @@ class Leased(abc.ABC):
             return Call.finished(None)
         for message in messages:
             message._unattended.clear()
+            message._is_handed_over |= action != "extend"
 
         def read(results: Handle) -> None:
             errors = [item_error(results, index) for index in range(len(messages))]
@@ -169,6 +173,8 @@ class Message(Leased):
     _settled_by = ""
     # Another process holds the lease, so the message has no handle.
     _is_forwarded = False
+    # A call has begun to settle it, or the program has taken its receipt, so `close` must leave it alone.
+    _is_handed_over = False
 
     def __init__(self, handle: Handle, body: bytes) -> None:
         self._handle = handle
@@ -188,6 +194,7 @@ class Message(Leased):
     def _ack_quick(self, wait_ms: int) -> Call[None] | None:
         """Returns the call if it is still running after `wait_ms`."""
         self._unattended.clear()
+        self._is_handed_over = True
         loop = self._loop()
         # The ack of a loop also receives its next message, for which a running job leaves no free slot.
         if loop is None or self._job or self._consumer_shutdown.has_begun:
@@ -293,8 +300,8 @@ class Message(Leased):
 
     @property
     def text(self) -> str:
-        """The body, decoded as UTF-8."""
-        return self.body.decode()
+        """The body, decoded as UTF-8. Other bytes are escaped as by `surrogateescape`, as in `send`."""
+        return decode(self.body)
 
     @property
     def attributes(self) -> dict[str, str]:
@@ -313,6 +320,7 @@ class Message(Leased):
     def receipt(self) -> str:
         """A token for `Queue.settle`, which works later or in another process."""
         self._unattended.clear()
+        self._is_handed_over = True
         return self._field(b"receipt")
 
     @property
@@ -459,7 +467,25 @@ def take_message(results: Handle, origin: object = None) -> Message | None:
 def release_unseen(message: Handle) -> None:
     """Returns a message that the program will not get. Nobody waits for it. At worst, the lease ends."""
     with contextlib.suppress(Error):
-        invoke_quick(library.peerq_settle_quick, message, ACTIONS["release"], None, 0)
+        invoke_quick(library.peerq_settle_quick, message, ACTIONS["fail"], make_options(UNSTARTED), 0)
+
+
+def return_unfinished(consumed: set[weakref.ref[Message]], exception: BaseException | None) -> None:
+    """Starts to return the messages that the loops of a closing service have left unsettled.
+
+    If an exception closes the service, they return as from a `with` block that it has ended.
+    """
+    end: dict[str, object] = {"cause": "stopped"}
+    if exception is not None:
+        end = {"reason": _describe(exception), **_job_end(exception, is_stopping=True)}
+    for reference in consumed.copy():
+        message = reference()
+        # A worker's handler that is still running keeps the rest of its lease.
+        if message is None or message._settled or message._is_handed_over or message._job:
+            continue
+        message._is_handed_over = True
+        with contextlib.suppress(Error):  # At worst, the lease ends.
+            invoke_quick(library.peerq_settle_quick, message._handle, ACTIONS["fail"], make_options(end), 0)
 
 
 def receive_quick(wait_ms: int, function: Callable[..., int],

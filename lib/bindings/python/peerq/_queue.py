@@ -309,7 +309,7 @@ class Queue(QueueManagement):
                           options)
 
         idle = None if idle_timeout is None else duration_text(idle_timeout, "idle_timeout")
-        return Consumer(open_loop, self._is_closed, idle)
+        return Consumer(open_loop, self._is_closed, idle, self._service._consumed)
 
     def work(self, handler: Callable[[Message], object], *, concurrency: int = 1,
              timeout: Duration | None = None, grace: Duration = DEFAULT_GRACE_SECONDS,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 import os
+import sys
 import threading
 import time
 import weakref
@@ -15,7 +16,7 @@ from ._errors import Closed, Error, Forked, InvalidArgument, not_hiding
 from ._fork import PerProcess, close_when_worker_exits, is_pickled_by_multiprocessing
 from ._lazy import T, monitoring, peerq, topics, typing, views
 from ._log import LogReader
-from ._message import Message, take_message, take_messages
+from ._message import Message, return_unfinished, take_message, take_messages
 from ._native import Handle, c_text, create, decode, invoke, library
 from ._options import Duration, Option, Path, duration_seconds, iterate, make_options
 from ._queue import Queue
@@ -78,6 +79,8 @@ class Service:
         self._name = name
         self._closed = closed
         self._waiting_sends: dict[int, WaitingSends] = {}  # by process id
+        # The messages of consumer loops, as long as the program refers to them.
+        self._consumed: set[weakref.ref[Message]] = set()
         self._handle = PerProcess(handle, reopen_unless_closed)
         # None for a cluster peer, which no other process can open.
         self._opener = reopen if isinstance(reopen, _Opener) else None
@@ -246,7 +249,7 @@ class Service:
 
         Sends that have begun are finished first, including asynchronous ones that wait for their turn. Those
         that get no turn within `timeout` raise Closed. If a running call does not end in time, this raises
-        Timeout, and the service is closed anyway.
+        Timeout, and the service is closed anyway. The unsettled messages of `Queue.consume` are returned.
         """
         seconds = duration_seconds(timeout, "timeout")
         deadline = time.monotonic() + seconds
@@ -256,6 +259,7 @@ class Service:
             return
         reserved_for_library = seconds / 4
         try:
+            return_unfinished(self._consumed, sys.exc_info()[1])
             waiting_sends_of(self).finish(deadline - reserved_for_library)
         finally:
             left = max(deadline - time.monotonic(), reserved_for_library)
@@ -275,6 +279,7 @@ class Service:
         import asyncio
 
         with not_hiding(exception):
+            return_unfinished(self._consumed, exception)  # The other thread cannot see the exception.
             await asyncio.to_thread(self.close)
 
 

@@ -23,7 +23,7 @@ from queue import SimpleQueue
 from ._child import STOP_REQUEST, Assignment, Reply
 from ._errors import Error, QueueNotFound
 from ._job import INTERRUPTED, FailOptions, Job, StopCause, counted_failure, logger
-from ._message import Message
+from ._message import UNSTARTED, Message
 from ._native import library, record_items
 from ._queue import Queue
 from ._service import Service
@@ -174,7 +174,7 @@ class ChildWorker(ThreadWorker):
         with self._running_suspect:
             if not self._is_stopping():
                 return super()._process(slot, message)
-        with contextlib.suppress(Error), self._failing(message, INTERRUPTED) as call:
+        with contextlib.suppress(Error), self._failing(message, UNSTARTED) as call:
             call.wait()  # At worst, the lease ends.
 
     def _run_job(self, slot: int, job: Job) -> FailOptions | None:
@@ -196,7 +196,7 @@ class ChildWorker(ThreadWorker):
             self._child.kill()
             self._child.ended.wait()
             if not has_started:
-                return INTERRUPTED
+                return UNSTARTED
             return job.report(self._judge_lost_job(job))
         finally:
             message._job = None

@@ -123,8 +123,8 @@ class MessageSummary:
 
     @property
     def text(self) -> str:
-        """The body, decoded as UTF-8."""
-        return self.body.decode()
+        """The body, decoded as UTF-8. Other bytes are escaped as by `surrogateescape`, as in `send`."""
+        return decode(self.body)
 
     @property
     def attributes(self) -> dict[str, str]:
@@ -248,8 +248,8 @@ class RequestOutcome:
 
     @property
     def text(self) -> str:
-        """The result, decoded as UTF-8."""
-        return self.result.decode()
+        """The result, decoded as UTF-8. Other bytes are escaped as by `surrogateescape`, as in `send`."""
+        return decode(self.result)
 
     @property
     def attributes(self) -> dict[str, str]:

@@ -192,7 +192,7 @@ class Worker(abc.ABC):
     def _may_be_given_up(job: Job, failure: FailOptions | None) -> bool:
         action = job.message._settled_by
         if action == "fail":
-            return failure is None or failure.get("cause") != "stopped"
+            return failure is None or failure.get("cause") not in ("stopped", "unstarted")
         return action in ("nack", "reject")
 
     def _ask_to_stop(self, job: Job, cause: StopCause) -> None:
