@@ -32,6 +32,7 @@ peerq_test_suite(conformance RECURSE COMPUTES release TIMEOUT 300 THREADS "trans
 if(NOT PEERQ_SANITIZE MATCHES "thread") # these have one thread
   peerq_test_suite(sim RECURSE PROGRAM peerq_sim_tests)
   peerq_test_suite(model RECURSE COMPUTES always TIMEOUT 300)
+  peerq_test_suite(pairs TIMEOUT 900)
 endif()
 peerq_test_suite(integration RECURSE TIMEOUT 300 WAYS ${ways} USUAL_WAYS ${usual_ways})
 if(NOT PEERQ_SANITIZE MATCHES "thread") # it replaces operator new
