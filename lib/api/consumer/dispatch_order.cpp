@@ -69,6 +69,15 @@ std::vector<HeldPtr> DispatchOrder::drop_lease_of(const Held& held) {
   return out;
 }
 
+bool DispatchOrder::drop_if_waiting(const HeldPtr& held, std::size_t keep) {
+  PEERQ_ASSERT(held->group_lease() == nullptr);
+  const auto first = ready_.begin() + static_cast<std::ptrdiff_t>(std::min(keep, ready_.size()));
+  const auto found = std::find(first, ready_.end(), held);
+  if (found == ready_.end()) return false;
+  ready_.erase(found);
+  return true;
+}
+
 std::vector<HeldPtr> DispatchOrder::drop_waiting(std::size_t keep) {
   const auto first = ready_.begin() + static_cast<std::ptrdiff_t>(std::min(keep, ready_.size()));
   std::vector<HeldPtr> out(first, ready_.end());

@@ -97,6 +97,8 @@ class DispatchOrder {
   void finish(const Held& held);
   /// Removes and returns, in order, the messages that share the lease of `held` and have not begun.
   std::vector<HeldPtr> drop_lease_of(const Held& held);
+  /// Removes a message of a standard queue if it has not begun and is not among the first `keep` ready ones.
+  bool drop_if_waiting(const HeldPtr& held, std::size_t keep);
   /// Removes every message that has not begun, except the first `keep` ready ones; those of a lease in order.
   std::vector<HeldPtr> drop_waiting(std::size_t keep);
   /// Moves the first ready message that must run alone to the front and returns it, or null.

@@ -446,7 +446,9 @@ void ConsumerPipeline::settled(const HeldPtr& held, const Settlement& settlement
   advance();
 }
 
-/// Interrupts the handler that works under this lease. FIFO messages that wait under it are released (S44).
+/// Interrupts the handler that works under this lease. Messages that wait under it are released, so that
+/// they neither use up an attempt nor run without a lease. One for which a handler is free still starts in a
+/// standard queue, or a very short lease would let nothing run.
 void ConsumerPipeline::lose(const HeldPtr& held) {
   HeldList interrupted;
   HeldList unwanted;
@@ -468,8 +470,10 @@ void ConsumerPipeline::lose(const HeldPtr& held) {
       for (const auto& other : held_) {
         if (other->group_lease() == held->group_lease()) mark(other);
       }
+      unwanted = begin_release(order_.drop_lease_of(*held));
+    } else if (order_.drop_if_waiting(held, with_.options.concurrency - activity_.handlers)) {
+      unwanted = begin_release({held});
     }
-    unwanted = begin_release(order_.drop_lease_of(*held));
   }
   interrupt_in_background(interrupted);
   release_all(unwanted);

@@ -67,6 +67,27 @@ TEST_CASE("without extension the token is stopped before the lease ends (S65)") 
   check_token_stops_in_time({.visibility_timeout = 1s}, {.extend = false});
 }
 
+TEST_CASE("a prefetched message whose lease cannot be extended uses up no attempt (S65)") {
+  LeaseScene scene;
+  INFO(scene.way());
+  const bool extends = GENERATE(false, true);
+  const Queue queue = scene.create_queue({.visibility_timeout = 1s, .max_lease_time = 1s});
+  for (int i = 0; i < 4; ++i) REQUIRE(queue.send("job"));
+  int runs = 0;
+  int runs_under_first_lease = 0;
+  const Consumer consumer(queue, {.prefetch = 3, .extend = extends}, [&](const Delivery& delivery) {
+    ++runs;
+    if (delivery.receive_count() == 1 && delivery.lease_left() > 0ms) ++runs_under_first_lease;
+    if (runs > 1) return;
+    delivery.erase().value();
+    scene.run_for(2500ms);
+  });
+  scene.run_for(10s);
+  CHECK(runs == 4);
+  CHECK(runs_under_first_lease == 4);
+  CHECK(queue.statistics().value().redelivered == 0);
+}
+
 TEST_CASE("the token is stopped before a lease reaches max_lease_time (S35, S65)") {
   QueueOptions options{.visibility_timeout = 2s};
   options.max_lease_time = GENERATE(2'000ms, 2'225ms);
