@@ -18,9 +18,10 @@
 #            `putUniqueSchedule`; numbered queue options. Topics: `createTopic`, `configureTopic`,
 #            `subscribe`, row kind 3 (`Unsubscribe`), and `subjects` and `contentIds` of a send.
 #            Row kind 4 (`ResolveDeadLetters`).
-#   9        `uniqueKeys` of a send, `putKeyedSchedule`, and row kind 5 (`CancelByKey`). Three rules: queues
-#            count duplicates, a replacement keeps the time that it names (S97), and a full subscriber
-#            prefers a copy to its older messages (S101).
+#   9        `uniqueKeys` of a send, `putKeyedSchedule`, and row kinds 5 (`CancelByKey`) and 9
+#            (`CreateSubscribedTopic`). Five rules: queues count duplicates, a replacement keeps the time that
+#            it names (S97), a full subscriber prefers a copy to its older messages (S101), a bulk retry
+#            limits its moves for each destination (S108), and messages can return unseen (S110).
 @0x85d25a62806e87d8;
 
 using Cxx = import "/capnp/c++.capnp";

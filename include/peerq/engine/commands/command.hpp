@@ -657,8 +657,7 @@ using CommandBody =
                  ExtendSchedule, RemoveSchedule, SetWindow, PutUser, RemoveUser, GrantRights, RevokeRights,
                  ChangeMembers, ChangeShards, AddAccessKey, RemoveAccessKey, SpreadQueue, AdvanceSpreading,
                  AwaitGroups, SetClockLag, CancelRunning, Subscribe, Unsubscribe, ResolveDeadLetters,
-                 CreateSubscribedTopic,
-                 CancelByKey>;
+                 CreateSubscribedTopic, CancelByKey>;
 
 struct Command {
   Origin origin;
