@@ -117,6 +117,22 @@ TEST_CASE("S110 the mode decides between the messages of an id, in whichever ord
   CHECK(shard.counters(shard.queue).redelivered == 0);
 }
 
+TEST_CASE("S101 a copy displaces only one message if the dead-letter queue is on another shard") {
+  Unique shard({.deduplication_mode = keep_last});
+  QueueConfig subscriber = shard.make(90);
+  ++subscriber.version;
+  subscriber.options = {.max_messages = 5, .overflow = Overflow::drop_oldest, .dead_letter_queue = "far"};
+  subscriber.dead_letter = QueueId(99);
+  shard.configure(subscriber);
+  QueueConfig topic = shard.make(91);
+  ++topic.version;
+  topic.topic = {.is_topic = true, .subscribers = {{subscriber.id}}};
+  shard.configure(topic);
+  for (int i = 0; i < 7; ++i) shard.send_batch(topic.id, {shard.job("copy", "")});
+  CHECK(shard.counters(subscriber.id).ready == 5);
+  CHECK(shard.counters(subscriber.id).moving == 2);
+}
+
 TEST_CASE("S110 the survivor keeps the later expiry") {
   QueueOptions options{.deduplication_mode = keep_first};
   SECTION("time-to-live") { options.time_to_live = 10s; }

@@ -140,7 +140,12 @@ class Capacity {
 
     /// A step that frees twice the copy's size reduces an excess of bytes, however small the victims are.
     bool is_over() const {
-      if (check_depth(queue, demand) == errc::ok || dropped == limits::drop_skip_budget) return true;
+      // A victim whose dead-letter queue is on another shard is still moving, but has made its room.
+      const Demand net{.freed = demand.freed + queue.row.moving,
+                       .freed_bytes = demand.freed_bytes + queue.row.moving_bytes,
+                       .count = demand.count,
+                       .bytes = demand.bytes};
+      if (check_depth(queue, net) == errc::ok || dropped == limits::drop_skip_budget) return true;
       const bool frees_enough = !queue.config.options.max_bytes || dropped_bytes >= 2 * demand.bytes;
       return dropped >= limits::drop_max && frees_enough;
     }
