@@ -172,7 +172,8 @@ struct ModelShard {
     const WallTime since = std::min(loser->waits_since(), now.wall);
     if (queue.options.retention && !queue.replaces() && since > survivor->waits_since())
       survivor->due = since;
-    survivor->latest_due = std::min(survivor->latest_due, loser->latest_due);
+    if (survivor->due <= loser->latest_due || survivor->due <= now.wall)
+      survivor->latest_due = std::min(survivor->latest_due, loser->latest_due);
     tell(*loser, Fate::cancelled);
     remove(*loser, &QueueRow::cancelled);
   }

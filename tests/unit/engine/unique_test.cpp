@@ -133,6 +133,19 @@ TEST_CASE("S101 a copy displaces only one message if the dead-letter queue is on
   CHECK(shard.counters(subscriber.id).moving == 2);
 }
 
+TEST_CASE("S110 an unseen return does not bring back the cap of a job that was moved") {
+  Unique shard({.deduplication_mode = keep_last});
+  shard.put("old");
+  const LeaseRef old = shard.lease();
+  SendItem item = shard.job("new");
+  item.due = shard.now.wall + 72h;
+  shard.send_batch(shard.queue, {item});
+  shard.return_unseen(old);
+  item.due = WallTime{-Milliseconds(24h).count()};
+  const MessageId id = shard.send_batch(shard.queue, {item}).items.at(0).id;
+  CHECK(shard.get(shard.queue, id).value().due == shard.now.wall + 24h);
+}
+
 TEST_CASE("S110 the survivor keeps the later expiry") {
   QueueOptions options{.deduplication_mode = keep_first};
   SECTION("time-to-live") { options.time_to_live = 10s; }

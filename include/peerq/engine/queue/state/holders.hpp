@@ -136,7 +136,9 @@ class Holders {
     // Retention counts from the due time. Under `keep_last` the survivor is the younger one anyway.
     const WallTime base = std::min(loser.row.retention_base(), entry_.wall());
     if (queue.config.options.retention && !keeps_last(queue) && base > row.retention_base()) row.due = base;
-    survivor.latest_due = std::min(survivor.latest_due, loser.latest_due);
+    // A job that was moved beyond the old cap keeps its own (S97).
+    if (row.due <= std::max(loser.latest_due, entry_.wall()))
+      survivor.latest_due = std::min(survivor.latest_due, loser.latest_due);
     messages_.move_times(queue, survivor.key, before, row);
     messages_.cancel(queue, loser.key, loser.row);
   }
