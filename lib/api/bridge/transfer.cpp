@@ -195,7 +195,8 @@ void Transfer::reject(const Delivery& delivery, const Error& reason) {
     if (result) return context_.board.note_rejected(reason);
     fail(at_source(result.error()));
     note_stuck(delivery);
-    release({delivery});
+    const std::size_t only = 0;  // a message that will be refused again must not displace a newer one
+    release({delivery}, {&only, 1});
   };
   ++settling_;
   source_.queue().reject_async(delivery, reason.detail, on_pump(rejected), RunOn::any_thread);
