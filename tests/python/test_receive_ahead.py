@@ -214,6 +214,17 @@ class ReceiveAhead(Case):
         self.assertEqual(returned, [("0", 1), ("1", 1)])
         jobs.settle(receipt, "ack")
 
+    def test_close_neither_returns_a_running_job_nor_counts_a_handled_exception(self):
+        loop = iter(self.filled(2, max_receives=1).consume())
+        held = [next(loop), next(loop)]
+        held[0].__enter__()
+        try:
+            raise KeyError("unrelated")
+        except KeyError:
+            self.service.close()
+        counts = self.open().open_queue("jobs").statistics()
+        self.assertEqual((counts.in_flight, counts.ready, counts.parked), (1, 1, 0))
+
     def test_an_exception_that_closes_the_service_counts_the_attempt(self):
         with self.assertRaises(KeyError), self.service:
             for message in self.filled(1, max_receives=1).consume():

@@ -173,7 +173,7 @@ class Message(Leased):
     _settled_by = ""
     # Another process holds the lease, so the message has no handle.
     _is_forwarded = False
-    # A call has begun to settle it, or the program has taken its receipt, so `close` must leave it alone.
+    # Its `with` block or its settlement has begun, or its receipt was taken, so `close` must leave it alone.
     _is_handed_over = False
 
     def __init__(self, handle: Handle, body: bytes) -> None:
@@ -246,6 +246,7 @@ class Message(Leased):
 
     def __enter__(self) -> Message:
         self._unattended.clear()
+        self._is_handed_over = True
         return self
 
     async def __aenter__(self) -> Message:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import functools
 import os
-import sys
 import threading
 import time
 import weakref
@@ -259,7 +258,7 @@ class Service:
             return
         reserved_for_library = seconds / 4
         try:
-            return_unfinished(self._consumed, sys.exc_info()[1])
+            return_unfinished(self._consumed, None)
             waiting_sends_of(self).finish(deadline - reserved_for_library)
         finally:
             left = max(deadline - time.monotonic(), reserved_for_library)
@@ -270,6 +269,7 @@ class Service:
 
     def __exit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
         with not_hiding(exception):
+            return_unfinished(self._consumed, exception)
             self.close()
 
     async def __aenter__(self) -> Service:
@@ -279,7 +279,7 @@ class Service:
         import asyncio
 
         with not_hiding(exception):
-            return_unfinished(self._consumed, exception)  # The other thread cannot see the exception.
+            return_unfinished(self._consumed, exception)
             await asyncio.to_thread(self.close)
 
 
