@@ -77,8 +77,11 @@ class Way(contextlib.ExitStack):
         # The process that runs the node, unless the worker does.
         self.server: Process | None = None
 
+    def connect(self) -> peerq.Service:
+        return peerq.open(self.data)
+
     def prepare(self, bodies: list[str], visibility_timeout: str = "1h") -> None:
-        with peerq.open(self.data) as service:
+        with self.connect() as service:
             service.queue("jobs", visibility_timeout=visibility_timeout).send_batch(bodies)
 
     def start(self, command: str, max_disk_bytes: int = 0) -> Process:
@@ -97,8 +100,8 @@ class Way(contextlib.ExitStack):
         return worker
 
     def open(self) -> peerq.Service:
-        """Opens the directory in the process of the test."""
-        return self.enter_context(peerq.open(self.data))
+        """Returns a service in the process of the test, which lasts until the case ends."""
+        return self.enter_context(self.connect())
 
     def contents(self) -> dict[str, list[str]]:
         """Returns the bodies in each queue."""
@@ -111,15 +114,45 @@ class Way(contextlib.ExitStack):
         return process
 
 
+class ClusterWay(Way):
+    """A client of three peers, whose leader fails for good as soon as the worker is ready."""
+
+    def __init__(self, language: str, fault: str) -> None:
+        super().__init__(language, "client")
+        self._fault = fault
+        self._cluster = self.enter_context(Cluster(self.data.parent))
+        self._working = list(self._cluster.addresses)
+        for peer in range(3):
+            self._cluster.start(peer)
+
+    def connect(self) -> peerq.Service:
+        self._cluster.leader(asked=self._cluster.addresses.index(self._working[0]))
+        return peerq.connect(self._working, insecure=True, call_timeout=PATIENCE)
+
+    def start(self, command: str, max_disk_bytes: int = 0) -> Process:
+        leader = self._cluster.leader(asked=0)
+        self.server = self._cluster.peers[leader]
+        servers = ",".join([self._working.pop(leader), *self._working])
+        worker = self._run("worker", *WORKERS[self._language], command, "client", servers, max_disk_bytes)
+        worker.wait_for("ready")
+        if command == "stop":  # Its cases signal the server themselves.
+            return worker
+        if self._fault == "cut off":
+            self._cluster.cut_off(leader)
+        else:
+            os.kill(self.server.pid, signal.SIGSTOP if self._fault == "paused" else signal.SIGKILL)
+        return worker
+
+
 def in_every_way(case: Callable[..., None]) -> Callable[..., None]:
     @functools.wraps(case)
-    def test(self: unittest.TestCase) -> None:
+    def test(self: "EveryWay") -> None:
         def run(language: str, role: str) -> None:
-            with Way(language, role) as way:
+            with self.make_way(language, role) as way:
                 case(self, way)
 
         with ThreadPoolExecutor(len(WAYS)) as pool:
-            for way, running in [(way, pool.submit(run, *way)) for way in WAYS]:
+            for way, running in [(way, pool.submit(run, *way)) for way in self.ways()]:
                 with self.subTest(" as ".join(way)):
                     running.result()
 
@@ -144,7 +177,14 @@ def repeating(step: Callable[[], None], pause: float) -> Iterator[None]:
         running.result()
 
 
-class Busy(unittest.TestCase):
+class EveryWay(unittest.TestCase):
+    make_way = Way
+
+    def ways(self) -> list[tuple[str, str]]:
+        return WAYS
+
+
+class Busy(EveryWay):
     def check_backoff(self, way: Way, max_disk_bytes: int = 0) -> peerq.Queue:
         way.prepare(["bad"] + ["good"] * 3)
         began = time.monotonic()
@@ -169,7 +209,7 @@ class Busy(unittest.TestCase):
 
     @in_every_way
     def test_a_job_that_uses_up_its_attempts_is_dead_lettered_with_its_reason(self, way: Way) -> None:
-        with peerq.open(way.data) as service:
+        with way.connect() as service:
             service.queue("jobs", max_receives=2, dead_letter_queue="failed").send("bad")
         worker = way.start("consume")
         worker.wait_for("job bad", times=2)
@@ -178,7 +218,7 @@ class Busy(unittest.TestCase):
 
     @in_every_way
     def test_a_failed_job_returns_on_a_full_disk(self, way: Way) -> None:
-        with peerq.open(way.data) as service:
+        with way.connect() as service:
             service.queue("ballast").send_batch([bytes(100_000)] * 20)
         limit = 1 << 20
         if way.yields_host:  # The test's own send would not meet the tool's limit.
@@ -227,7 +267,7 @@ class Busy(unittest.TestCase):
 
     @in_every_way
     def test_a_publish_follows_the_subjects_and_the_mode_of_each_subscriber(self, way: Way) -> None:
-        with peerq.open(way.data) as service:
+        with way.connect() as service:
             service.queue("jobs", deduplication_window=0)
         way.start("publish").finish()
         self.assertEqual(way.contents(), {"jobs": ["edit.1", "edit.2", "view.3"], "keep_first": ["edit.1"],
@@ -235,7 +275,7 @@ class Busy(unittest.TestCase):
 
     @in_every_way
     def test_a_full_subscriber_is_named_and_no_other_gets_the_message(self, way: Way) -> None:
-        with peerq.open(way.data) as service:
+        with way.connect() as service:
             service.queue("jobs", deduplication_window=0, max_messages=1)
         self.assertIn('subscriber "jobs"', way.start("publish").finish(status=1))
         self.assertEqual(way.contents(), dict.fromkeys(["jobs", "keep_first", "keep_last"], ["edit.1"]))
@@ -255,6 +295,19 @@ class Busy(unittest.TestCase):
         with Way("C", "host") as way:
             way.prepare([])
             self.assertIn("cancelled", way.start("repeat").finish(status=1))
+
+
+class BusyCluster(Busy):
+    """Each case meets all three faults, and each language meets them in different cases."""
+
+    make_way = ClusterWay
+    # A follower whose disk is full counts as down (S54), and the other case has only one way.
+    test_a_failed_job_returns_on_a_full_disk = None
+    test_a_receive_that_its_caller_repeats_is_cancelled_and_not_closed = None
+
+    def ways(self) -> list[tuple[str, str]]:
+        faults = itertools.cycle(["paused", "killed", "cut off"])
+        return list(zip(WORKERS, itertools.islice(faults, len(self.id()), None)))
 
 
 class Failover(Case):
@@ -459,7 +512,7 @@ class Exit(Case):
         client.finish(timeout=5)  # A close that gets no answer takes 10 s.
 
 
-class Idle(unittest.TestCase):
+class Idle(EveryWay):
     @in_every_way
     def test_an_idle_minute_writes_nothing(self, way: Way) -> None:
         def last_write() -> float:
