@@ -125,6 +125,13 @@ struct ReasonLabel {
            gap.find_first_not_of(" =-_'\"") == std::string_view::npos;
   }
 
+  /// In "HTTP request 404" and "fetch_user 404" the number may be an id or a status. A group that is split
+  /// needlessly does less harm than one that joins two failures.
+  bool may_name_call() const {
+    if (before.ends_with('_')) return gap == " " && reason_words::contain(reason_words::nouns, word);
+    return (gap == " " || gap == "=") && reason_words::contain(" message request ", word);
+  }
+
   std::string_view before;
   /// The last letters. It is empty if a number or an id has followed them.
   std::string_view word;
@@ -152,6 +159,7 @@ bool is_code_after(std::string_view pattern, std::string_view word) {
   const ReasonLabel nearest(pattern);
   ReasonLabel label = nearest;
   while (label.is_in(reason_words::fillers)) label = ReasonLabel(label.before);
+  if (is_protocol_status(word) && label.may_name_call() && !pattern.ends_with('#')) return true;
   if (label.announces_id() && nearest.word != "with" && nearest.word != "was") return false;
   // A path, an amount or the milliseconds of a time.
   if (pattern.ends_with('/') || pattern.ends_with('$') || pattern.ends_with("#,")) return false;
@@ -189,6 +197,17 @@ bool contains_error_code(std::string_view word) {
   return (is_named || !label.gap.empty()) && is_code_after(prefix, number);
 }
 
+/// "after 500 ms" has an amount. In "rc=1 ms=20" and "HTTPError: 404 retries: 3", the unit names the next
+/// field.
+bool is_reason_amount(std::string_view pattern, std::string_view word, std::string_view rest) {
+  const std::string_view unit = first_reason_word(rest);
+  if (!reason_words::contain(reason_words::units, unit) || rest.substr(unit.size()).starts_with('='))
+    return false;
+  const ReasonLabel label(pattern);
+  if (label.is_in(reason_words::code_labels)) return false;
+  return !label.is_in(reason_words::failures) || !is_protocol_status(word);
+}
+
 /// Whether a word with digits tells failures apart. `pattern` is what precedes it, and `rest` what follows.
 /// Neither's ids matter, so the pattern of a pattern is that pattern.
 bool is_error_code(std::string_view pattern, std::string_view word, std::string_view rest) {
@@ -198,7 +217,7 @@ bool is_error_code(std::string_view pattern, std::string_view word, std::string_
   if (word == "1.1") return false;
   if (word.size() == 3 && word[1] == '.' && ReasonLabel(pattern).is_in(" http ")) return true;
   while (!rest.empty() && is_reason_space(rest.front())) rest.remove_prefix(1);
-  if (reason_words::contain(reason_words::units, first_reason_word(rest))) return false;
+  if (is_reason_amount(pattern, word, rest)) return false;
   if (pattern.empty() && rest.empty() && looks_like_error_code(word)) return true;
   return is_code_after(pattern, word) || (!ReasonLabel(pattern).announces_id() && contains_error_code(word));
 }

@@ -149,6 +149,9 @@ TEST_CASE("S107 a reason's pattern keeps status and error codes in any wording")
                                    "1213"})
     CHECK(reason_pattern(reason) == reason);
   CHECK(reason_pattern("GET /orders/404 -> 503 after 500 ms") == "GET /orders/# -> 503 after # ms");
+  CHECK(reason_pattern("HTTPError: 404 retries: 3") == "HTTPError: 404 retries: #");
+  CHECK(reason_pattern("POST 503 ms=20") == "POST 503 ms=#");
+  CHECK(reason_pattern("fetch_user 404, HTTP request 503") == "fetch_user 404, HTTP request 503");
   CHECK(reason_pattern("HTTP/1.0 503") != reason_pattern("HTTP/1.1 503"));
 }
 
