@@ -33,7 +33,7 @@ void send_duplicates(QueueService& service, const Queue& queue) {
 /// The consumer handles "a" and never sees "b" and "c". The id "b" is sent again before the stop, and "c"
 /// after it.
 void stop_prefetching_consumer(const Queue& queue) {
-  for (const std::string id : {"a", "b", "c"}) queue.send("old " + id, {.deduplication_id = id}).value();
+  queue.send("old a", {.deduplication_id = "a"}).value();
   std::atomic<bool> is_handling = false;
   Consumer consumer(queue, {.prefetch = 2, .visibility_timeout = 1h},
                     [&](const Delivery&, const std::stop_token& stop) {
@@ -41,8 +41,13 @@ void stop_prefetching_consumer(const Queue& queue) {
                       wait_until("the consumer stops", [&] { return stop.stop_requested(); });
                       return done;
                     });
+  // The consumer of a standard queue may start with any of its messages, so the others are sent only now.
+  wait_until("the handler runs", [&] { return is_handling.load(); });
+  const std::vector<Message> others{{"old b", {.deduplication_id = "b"}},
+                                    {"old c", {.deduplication_id = "c"}}};
+  all_succeeded(queue.send(others)).value();
   const auto in_flight = [&] { return queue.statistics().value().in_flight; };
-  wait_until("the consumer has prefetched", [&] { return is_handling && in_flight() == 3; });
+  wait_until("the consumer has prefetched", [&] { return in_flight() == 3; });
   queue.send("new b", {.deduplication_id = "b"}).value();
   consumer.stop(0s);
   wait_until("the consumer has settled its messages", [&] { return in_flight() == 0; });
@@ -57,6 +62,18 @@ void resend_after_leases(const Queue& queue) {
   lease_next(queue).nack({.delay = 48h}).value();
   lease_next(queue).release().value();
   for (const std::string& id : ids) queue.send("new " + id, {.deduplication_id = id}).value();
+}
+
+/// Nacks the first of three leased messages of a group, which returns the other two (S44).
+void return_fifo_group(const Queue& queue) {
+  const auto send = [&](const std::string& age, const std::string& id) {
+    queue.send(age + " " + id, {.group_id = "g", .deduplication_id = id}).value();
+  };
+  for (const char* id : {"a", "b", "c"}) send("old", id);
+  const std::vector<Delivery> leased = queue.receive({.max_messages = 3, .visibility_timeout = 1h}).value();
+  send("new", "b");
+  leased.at(0).nack({.delay = 0s}).value();
+  send("new", "c");
 }
 
 /// Moves jobs from tomorrow to a time far beyond the deduplication window, in each way to send.
@@ -76,7 +93,8 @@ void postpone_jobs(QueueService& service, const Topic& topic, const std::string&
   }
 }
 
-/// Publishes to a subscriber whose only message is in flight, and to one that is far above its limit.
+/// Publishes to full subscribers whose message is in flight, delayed or parked, and to one far above its
+/// limit.
 void overflow_subscribers(QueueService& service, const Topic& topic, const std::string& prefix) {
   const SubscribeOptions only_newest{.subjects = {"reading"},
                                      .queue = {.max_messages = 1U, .overflow = Overflow::drop_oldest}};
@@ -84,6 +102,10 @@ void overflow_subscribers(QueueService& service, const Topic& topic, const std::
   const Queue busy = topic.subscribe(prefix + "busy", only_newest).value();
   busy.send("in flight").value();
   lease_next(busy);
+  topic.subscribe(prefix + "delayed", only_newest).value().send("delayed", {.delay = 48h}).value();
+  const Queue parked = topic.subscribe(prefix + "parked", only_newest).value();
+  parked.send("parked").value();
+  lease_next(parked).reject("unreadable").value();
   const Queue backlog = service.create_queue(prefix + "backlog").value();
   all_succeeded(backlog.send(std::vector<Message>(100, Message{"old", {}}))).value();
   topic.subscribe(backlog.name(), only_newest).value();
@@ -123,6 +145,8 @@ void exercise_corrected_rules(QueueService& service, const std::string& prefix) 
     const Queue queue = service.create_queue(prefix + name, options).value();
     resend_after_leases(queue);
     send_duplicates(service, queue);
+    const QueueOptions fifo{.type = QueueType::fifo, .deduplication_mode = mode};
+    return_fifo_group(service.create_queue(prefix + name + "_fifo", fifo).value());
   }
 }
 
