@@ -27,6 +27,9 @@ constexpr std::chrono::nanoseconds round_pause_min = std::chrono::milliseconds(1
 constexpr std::chrono::nanoseconds round_pause_max = std::chrono::seconds(1);
 /// Twice the longest pause between the dials of a peer that finds no listener (peer_link.cpp).
 constexpr auto former_peer_pause = std::chrono::seconds(2);
+/// A peer whose queries time out may be an overloaded member, or a machine that is switched off. Only after
+/// this time is it taken for one that has yet to start, which makes this peer report that it is ready.
+constexpr auto stalled_peer_patience = std::chrono::seconds(20);
 
 enum class QueryExtent : std::uint8_t {
   status,
@@ -69,13 +72,9 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
     return results;
   }
 
-  /// After `run`: whether the peer has accepted the connection, and so is running.
-  bool has_connected(std::size_t peer) const { return queries_[peer].has_connected; }
-
  private:
   struct Query {
     std::shared_ptr<port::Connection> connection;
-    std::atomic<bool> has_connected{false};
     /// Used only by the connection's callbacks.
     bool is_logged_in = false;
     /// The answer or the first error.
@@ -102,7 +101,6 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
   void send_on(std::uint64_t link, const port::ProtocolMessage& message) override {
     (void)connection_of(link)->send(config_.protocol->encode(message));
   }
-  void on_open(std::uint64_t link) override { queries_[link].has_connected = true; }
   void on_welcome(std::uint64_t link, port::Welcome&, SteadyTime) override {
     if (extent_ == QueryExtent::login_only) return finish(link, port::BootstrapStatus{});
     queries_[link].is_logged_in = true;
@@ -179,12 +177,11 @@ class ClusterDiscovery {
     auto members = listed_;
     own(members).id = self_;
     const SteadyTime asked_at = config_.clock->steady();
-    const auto round = std::make_shared<QueryRound>(config_, listed_.size(), QueryExtent::status);
-    const auto results = round->run(listed_, config_.transports);
+    const auto results = query_all();
     if (auto existing = find_cluster(results)) return existing;
     if (config_.self->rules().auto_join && is_refused_by_member(results))
       return Error(errc::peer_rejected, "a listed peer belongs to a cluster that this one can join");
-    bool is_missing_peer_running = false;
+    bool may_missing_peer_run = false;
     for (std::size_t i = 0; i < listed_.size(); ++i) {
       if (listed_[i].id == provisional_id_) continue;
       if (results[i]) {
@@ -196,10 +193,10 @@ class ClusterDiscovery {
       // With `auto_join`, a peer that has no cluster closes without a refusal.
       if (why == errc::closed && config_.self->rules().auto_join)
         missing_ += ", which may have a different list of peers";
-      const bool is_silent = why == errc::unreachable || why == errc::timeout;
-      if (!is_silent || round->has_connected(i)) is_missing_peer_running = true;
+      const bool is_long_silent = why == errc::timeout && asked_at >= began_ + stalled_peer_patience;
+      if (why != errc::unreachable && !is_long_silent) may_missing_peer_run = true;
     }
-    const bool may_be_first_start = !is_missing_peer_running && !config_.self->was_contacted();
+    const bool may_be_first_start = !may_missing_peer_run && !config_.self->was_contacted();
     awaited_ = may_be_first_start && !missing_.empty() ? Awaited::initial_members : Awaited::formation;
     // All initial members may have lost their directories, in which case the other members keep dialling.
     if (is_creator() && config_.self->rules().auto_join && config_.self->was_contacted()) {
@@ -310,6 +307,7 @@ class ClusterDiscovery {
   }
 
   const BootstrapConfig& config_;
+  const SteadyTime began_ = config_.clock->steady();
   const PeerId self_;
   /// This peer's provisional id, and the configured peers under theirs.
   const PeerId provisional_id_;
