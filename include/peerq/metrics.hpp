@@ -165,9 +165,10 @@ struct Readiness {
   /// It is alive, can commit requests, and has disk space for sends. A peer has also caught up with the
   /// leaders of all its shards since it was opened.
   ///
-  /// A shard has caught up when it has all that its leader had committed a second ago. A peer that replaces
-  /// another also waits for that peer's replicas, and a spread shard without a leader delays readiness by at
-  /// most 10 s. Load, the move of a replica, and a slow or nearly full disk do not make a ready peer unready.
+  /// A shard has caught up when it has all that its leader had committed a second ago. A spread shard without
+  /// a leader delays that by at most 10 s. A new peer, such as a replacement, also waits until every shard
+  /// has all its voters, and any peer until it has repeated the declarations that it accepted without a
+  /// quorum. Load, the move of a replica, and a slow or nearly full disk do not make a ready peer unready.
   bool ready = false;
   /// Why it is not ready.
   std::string reason = {};

@@ -57,6 +57,7 @@ class PEERQ_API QueueService {
   /// Creates the queue, or changes only the options that `declaration` names, like `edit_queue` (S9). If they
   /// have these values already, nothing is written. Use it when a program starts. If the call finds no
   /// quorum in time, but the peer's own catalog has these values, it logs a warning and succeeds (S48).
+  /// The declaration is then repeated in the background once there is a leader.
   /// It also warns, once, if it names no durability and finds a queue that is not `sync`.
   /// **Errors** as `create_queue` and `edit_queue`, but never queue_exists. **Durable** on return.
   Result<Queue> declare_queue(std::string_view name, const QueueDeclaration& declaration = {});

@@ -127,7 +127,7 @@ class PEERQ_API Topic {
   /// on return.
   /// **Errors** as `QueueService::declare_queue`; invalid_argument and cross_shard (S102); limit_exceeded
   /// (100 subscribers); no_quorum, except that a starting peer may log a warning and answer from its own
-  /// catalog, which can be out of date (S100). A refused call changes nothing.
+  /// catalog. It then subscribes again before it is ready (S100). A refused call changes nothing.
   Result<Queue> subscribe(std::string_view queue, const SubscribeOptions& options = {}) const;
   /// Ends a subscription, and returns whether there was one. The queue and its messages stay. A user needs
   /// the right `manage` on the queue or on the topic. **Durable** on return.
