@@ -107,8 +107,8 @@ issue() {
 }
 
 list_as_ann() {
-  "$tool" --server "$(sed -n 's/^listening on //p' served)" --user ann --key-file login.key --ca-file trusted \
-    --client-cert-file ann.crt --client-cert-key-file ann.key queue list
+  "$tool" --server "$(sed -n 's/^listening on //p' served)" --user ann --key-file login.key \
+    --ca-file trusted --client-cert-file ann.crt --client-cert-key-file ann.key queue list
 }
 
 # docs/cluster.md, "Rotating certificates". Both sides of a connection show a certificate, as peers do.
