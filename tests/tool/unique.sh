@@ -37,7 +37,7 @@ keys() {
   id=$(peerq --json list first | grep '"unique_key":"other"' | field id)
   expect 0 '"unique_key":"other"' peerq --json get first "$id"
   expect 0 'cancelled 1' peerq cancel first --unique-key page
-  expect 1 'holds the key page' peerq cancel first --unique-key page
+  expect 6 'holds the key page' peerq cancel first --unique-key page
   expect 2 'either' peerq cancel first
   expect 0 '' peerq schedule set first yearly 'every 365d' run --unique-key scheduled
   peerq export first | sed 's/"first"/"copy"/; s/"deduplication_id"/"unique_key"/' >keys.jsonl
