@@ -39,7 +39,8 @@ TEST_CASE("S110 the messages that a stopped consumer has prefetched keep their i
   send_three_ids(queue, "old");
   std::atomic<bool> began = false;
   {
-    Consumer consumer(queue, {.prefetch = 2}, [&](const Delivery& job, const std::stop_token& stop) {
+    // A client divides its prefetch between two receives, and only one of them gets a FIFO group.
+    Consumer consumer(queue, {.prefetch = 9}, [&](const Delivery& job, const std::stop_token& stop) {
       began = true;
       if (eventually([&] { return stop.stop_requested(); })) job.erase().value();
     });
