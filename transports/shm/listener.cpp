@@ -133,11 +133,12 @@ void Listener::admit(os::Descriptor socket, const PeerCredentials& peer) {
     auto handler = call_acceptor(link, offer->channel.socket);
     if (handler == nullptr) return link->end(errc::peer_rejected);
     link->set_handler(std::move(handler));
-    if (!send_offer(*offer)) {
-      if (errno == EPIPE) return link->end(errc::closed);  // the client has given up its dial
+    const bool is_sent = send_offer(*offer);
+    if (!is_sent && errno != EPIPE)
       return link->end(system_error(errc::unreachable, "cannot pass the shared memory to the client"));
-    }
     link->open(std::move(offer->channel), identity_of(peer, "process " + std::to_string(peer.pid)));
+    // A client that leaves just before the offer is reported like one that leaves just after it.
+    if (!is_sent) link->end(Error(errc::unreachable, "the other process exited or dropped the connection"));
   } catch (...) {
     link->on_stop();  // it may not be registered with the loop yet
     throw;
