@@ -57,6 +57,19 @@ struct RolledInstances : SettledInstances {
       return shard.on(PeerId(peer)) != nullptr;
     });
   }
+
+  /// The other instance that has the most shards in common with this one.
+  std::size_t closest_partner_of(std::size_t instance) {
+    const auto catalog = local_node_in(*node(instance)).catalog();
+    std::vector<std::size_t> common(size());
+    for (const engine::ShardPlace& shard : catalog->shards->shards) {
+      if (shard.on(identity(instance)->peer) == nullptr) continue;
+      for (std::size_t other = 0; other < size(); ++other) {
+        if (other != instance && shard.on(identity(other)->peer) != nullptr) ++common[other];
+      }
+    }
+    return static_cast<std::size_t>(std::ranges::max_element(common) - common.begin());
+  }
 };
 
 }  // namespace
@@ -88,19 +101,21 @@ TEST_CASE("auto join: replacing each volume when the last instance is ready cost
 
 TEST_CASE("auto join: a replacement is unready for as long as a shard lacks a voter (R42)", "[heavy]") {
   RolledInstances instances(2);
+  const std::size_t partner = instances.closest_partner_of(3);
   const std::uint64_t former = instances.replace_volume(3);
   // The shards that both had cannot be repaired without this one.
-  instances.kill(4);
+  instances.kill(partner);
   CHECK_FALSE(instances.run_until([&] { return instances.is_ready(3); }, 25s));
   CHECK(instances.readiness(3).reason.starts_with("a shard lacks a voter"));
   REQUIRE(instances.shards_on(former, 3) > 0);
 
   // The other shards must stay available, so a restarted member does not wait for ever.
-  instances.kill(2);
-  instances.start(2);
-  CHECK(instances.run_until([&] { return instances.is_ready(2); }, 15s));
+  const std::size_t restarted = partner == 2 ? 1 : 2;
+  instances.kill(restarted);
+  instances.start(restarted);
+  CHECK(instances.run_until([&] { return instances.is_ready(restarted); }, 15s));
 
-  instances.start(4);
+  instances.start(partner);
   instances.await_readiness(3);
   CHECK(instances.shards_on(former, 3) == 0);
 }
