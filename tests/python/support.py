@@ -5,6 +5,7 @@ consumer.cpp. PEERQ_TEST_SYNC_CONTROL names the library of tests/preload/sync_co
 With PEERQ_TEST_LONG, the tests that repeat something do so many more times.
 """
 
+import itertools
 import os
 import re
 import signal
@@ -36,13 +37,17 @@ def wait_until(condition, what):
     return value
 
 
+# No port is given out twice, because the first caller may not be listening yet.
+_ports = itertools.count(10_001 + os.getpid() * 7 % 20_000)
+
+
 def free_addresses(count):
     """Loopback addresses whose ports are below the range that the kernel gives to other tests' sockets."""
-    addresses, port = [], 10_000 + os.getpid() * 7 % 20_000
+    addresses = []
     while len(addresses) < count:
         with socket.socket() as probe:
             try:
-                probe.bind(("127.0.0.1", port := port + 1))
+                probe.bind(("127.0.0.1", port := next(_ports)))
             except OSError:
                 continue
         addresses.append(f"tcp://127.0.0.1:{port}")
