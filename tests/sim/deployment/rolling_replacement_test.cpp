@@ -102,9 +102,16 @@ TEST_CASE("auto join: replacing each volume when the last instance is ready cost
 TEST_CASE("auto join: a replacement is unready for as long as a shard lacks a voter (R42)", "[heavy]") {
   RolledInstances instances(2);
   const std::size_t partner = instances.closest_partner_of(3);
+  // Copying a shard must outlast the join, so that the repair can be interrupted.
+  for (int i = 0; i < 40; ++i) {
+    const Queue events = instances.node(0)->open_queue("events").value();
+    REQUIRE(events.send(std::string(200'000, 'x'), {.group_id = std::to_string(i)}));
+  }
+  for (std::size_t i = 0; i < instances.size(); ++i) instances.network().set_rate(i, 1'000'000);
   const std::uint64_t former = instances.replace_volume(3);
   // The shards that both had cannot be repaired without this one.
   instances.kill(partner);
+  for (std::size_t i = 0; i < instances.size(); ++i) instances.network().set_rate(i, 0);
   CHECK_FALSE(instances.run_until([&] { return instances.is_ready(3); }, 25s));
   CHECK(instances.readiness(3).reason.starts_with("a shard lacks a voter"));
   REQUIRE(instances.shards_on(former, 3) > 0);
