@@ -36,13 +36,14 @@ class Intent {
   }
 
   /// Whether the counters suffice to give each of the jobs a removal that it allows.
-  bool accounts_for(std::span<const Job* const> jobs, std::map<Removal, std::uint64_t> counters) const {
+  bool accounts_for(std::span<const Job* const> jobs,
+                    const std::map<Removal, std::uint64_t>& counters) const {
     if (jobs.empty()) return true;
-    for (auto& [removal, count] : counters) {
+    for (const auto& [removal, count] : counters) {
       if (count == 0 || !allows(removal, *jobs.front())) continue;
-      --count;
-      if (accounts_for(jobs.subspan(1), counters)) return true;
-      ++count;
+      auto rest = counters;
+      --rest[removal];
+      if (accounts_for(jobs.subspan(1), rest)) return true;
     }
     return false;
   }

@@ -25,15 +25,15 @@ class OpenSslUse {
   OpenSslUse() noexcept {
     static const bool cleans_up = initialize();
     if (!cleans_up) return;
-    ++own_uses_;
-    ++uses_;
+    ++uses_of_thread;
+    ++all_uses;
     is_counted_ = true;
-    is_allowed_ = !is_exiting_;
+    is_allowed_ = !process_exits;
   }
   ~OpenSslUse() {
     if (!is_counted_) return;
-    --uses_;
-    --own_uses_;
+    --all_uses;
+    --uses_of_thread;
   }
   OpenSslUse(const OpenSslUse&) = delete;
   OpenSslUse& operator=(const OpenSslUse&) = delete;
@@ -54,7 +54,7 @@ class OpenSslUse {
     // This registers OpenSSL's handler if it has none yet. Handlers run in reverse order.
     OPENSSL_init_crypto(OPENSSL_INIT_LOAD_CONFIG, nullptr);
     std::atexit(end_uses);
-    ::pthread_atfork(nullptr, nullptr, [] { uses_ = own_uses_; });
+    ::pthread_atfork(nullptr, nullptr, [] { all_uses = uses_of_thread; });
     return true;
   }
 
@@ -74,22 +74,22 @@ class OpenSslUse {
     // NOLINTNEXTLINE(performance-no-int-to-ptr): the kernel passes the address as a number
     const void* const program = object_of(reinterpret_cast<const void*>(::getauxval(AT_PHDR)));
     const void* const openssl = object_of(OpenSSL_version(OPENSSL_VERSION));
-    return openssl != program && openssl == object_of(&uses_);
+    return openssl != program && openssl == object_of(&all_uses);
   }
 
   /// The wait is limited, because a call may be reading a certificate from a file system that hangs.
   static void end_uses() noexcept {
-    is_exiting_ = true;
+    process_exits = true;
     const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(5);
-    while (uses_ > own_uses_ && std::chrono::steady_clock::now() < deadline)
+    while (all_uses > uses_of_thread && std::chrono::steady_clock::now() < deadline)
       std::this_thread::sleep_for(std::chrono::milliseconds(1));
   }
 
-  static inline std::atomic<bool> is_exiting_{false};
+  static inline std::atomic<bool> process_exits{false};
   /// The scopes of all threads, and those of this one, which a signal handler that exits may have
   /// interrupted.
-  static inline std::atomic<int> uses_{0};
-  static inline thread_local int own_uses_ = 0;
+  static inline std::atomic<int> all_uses{0};
+  static inline thread_local int uses_of_thread = 0;
 
   bool is_counted_ = false;
   bool is_allowed_ = true;
