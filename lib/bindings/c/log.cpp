@@ -17,6 +17,7 @@
 #include "os/descriptor.hpp"
 #include "os/descriptors.hpp"
 #include "peerq/base/input.hpp"
+#include "peerq/log_support.hpp"
 
 namespace peerq::c {
 
@@ -126,8 +127,7 @@ class LineObserver final : public Observer {
     guarded(nullptr, [&] {
       if (buffer_ != nullptr && buffer_->wants(level)) buffer_->add(level, without_controls(line), source_);
       if (!printed_ || level < *printed_) return;
-      const std::string text = fmt::format("peerq: {}: {}\n", name_of(level), without_controls(line));
-      [[maybe_unused]] const auto written = ::write(STDERR_FILENO, text.data(), text.size());
+      detail::write_stderr_line(fmt::format("peerq: {}: {}", name_of(level), without_controls(line)));
     });
   }
 

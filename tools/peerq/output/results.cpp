@@ -1,6 +1,5 @@
 // Prints results to standard output, as tables or as JSON.
 
-#include <fmt/chrono.h>
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -75,10 +74,6 @@ void say(const Common& common, std::string_view text, const Json& same) {
   say(common, text);
 }
 
-std::string text_of(std::chrono::system_clock::time_point time) {
-  const auto ms = std::chrono::duration_cast<Milliseconds>(time.time_since_epoch());
-  const std::time_t seconds = std::chrono::duration_cast<std::chrono::seconds>(ms).count();
-  return fmt::format("{:%Y-%m-%dT%H:%M:%S}.{:03}Z", fmt::gmtime(seconds), ms.count() % 1'000);
-}
+std::string text_of(std::chrono::system_clock::time_point time) { return detail::rfc3339_text(time); }
 
 }  // namespace peerq::tool

@@ -2,9 +2,9 @@
 
 #include <fmt/format.h>
 
-#include "tools/peerq/tool.hpp"
+#include "peerq/log_support.hpp"
 
-namespace peerq::tool {
+namespace peerq::detail {
 
 namespace {
 
@@ -59,4 +59,4 @@ std::string printable(std::string_view text) {
   return out;
 }
 
-}  // namespace peerq::tool
+}  // namespace peerq::detail
