@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "peerq/client.hpp"
+#include "peerq/log_support.hpp"
 #include "peerq/node.hpp"
 #include "tools/peerq/input/options.hpp"
 
@@ -119,9 +120,8 @@ std::size_t terminal_columns(int file);
 /// Rewrites a status line, at most ten times a second, if standard error is a terminal.
 void show_progress(std::string_view text);
 void end_progress();
-/// Escapes control characters and invalid UTF-8 (`\n`, `\x1b`). Applying it twice changes nothing more.
 /// `print` applies it to every cell.
-std::string printable(std::string_view text);
+using detail::printable;
 /// True on a terminal, unless --yes was given.
 bool asks_for_confirmation(const Common& common);
 /// Asks a question such as "Delete queue orders?" if `asks_for_confirmation`. Any answer but yes ends the

@@ -105,22 +105,11 @@ class ServerLog final : public Observer {
     write_log_line(common_, level, is_verbatim ? std::string(line) : with_flag_names(line, command_));
   }
 
-  /// The library reports these events without a log line.
   void event(NodeEvent event, std::string_view, std::uint64_t) noexcept override {
-    switch (event) {
-      case NodeEvent::storage_full:
-        return log(LogLevel::error, "storage_full: the disk or --max-disk is full, so sends are refused");
-      case NodeEvent::storage_freed: return log(LogLevel::info, "storage_freed: sends are accepted again");
-      case NodeEvent::clock_suspect:
-        return log(LogLevel::error,
-                   "clock_suspect: the wall clock jumped more than a day ahead, which older messages ignore");
-      case NodeEvent::clock_confirmed: return log(LogLevel::info, "clock_confirmed: expiry has resumed");
-      case NodeEvent::node_failed:
-        node_failed_ = true;
-        ::kill(::getpid(), SIGTERM);
-        return;
-      default: return;
-    }
+    detail::log_silent_event(*this, event);
+    if (event != NodeEvent::node_failed) return;
+    node_failed_ = true;
+    ::kill(::getpid(), SIGTERM);
   }
 
   bool node_failed() const noexcept { return node_failed_; }
