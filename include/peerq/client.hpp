@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <memory>
+#include <stop_token>
 #include <string>
 #include <utility>
 #include <vector>
@@ -91,6 +92,15 @@ class PEERQ_API Client : public QueueService {
     if (options.transports.empty()) options.transports = all_transports({.tls = options.tls}, options.shm);
     return connect_over(addresses, options);
   }
+  /// Like `connect`, but waits without a time limit while the servers are down, starting or busy, and logs
+  /// why (S116). `connect_timeout` limits each attempt. A wrong password, certificate or option fails at
+  /// once.
+  /// **Errors** as `connect`, except unreachable, timeout and auth_busy; cancelled: a stop was requested.
+  static Result<Client> connect_when_ready(const std::vector<std::string>& addresses,
+                                           ClientOptions options = {}, const std::stop_token& stop = {}) {
+    if (options.transports.empty()) options.transports = all_transports({.tls = options.tls}, options.shm);
+    return connect_when_ready_over(addresses, options, stop);
+  }
 
   /// Like `Node::backup`, but reads the data through the connection and writes `directory` on this machine.
   /// Any peer of a cluster will do.
@@ -119,6 +129,8 @@ class PEERQ_API Client : public QueueService {
   friend struct detail::Access;
   explicit Client(std::shared_ptr<detail::NodeState> state) noexcept : QueueService(std::move(state)) {}
   static Result<Client> connect_over(const std::vector<std::string>& addresses, const ClientOptions& options);
+  static Result<Client> connect_when_ready_over(const std::vector<std::string>& addresses,
+                                                const ClientOptions& options, const std::stop_token& stop);
 };
 
 }  // namespace peerq

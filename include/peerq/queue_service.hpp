@@ -7,6 +7,7 @@
 #include <memory>
 #include <optional>
 #include <span>
+#include <stop_token>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -61,6 +62,13 @@ class PEERQ_API QueueService {
   /// It also warns, once, if it names no durability and finds a queue that is not `sync`.
   /// **Errors** as `create_queue` and `edit_queue`, but never queue_exists. **Durable** on return.
   Result<Queue> declare_queue(std::string_view name, const QueueDeclaration& declaration = {});
+  /// Like `declare_queue`, but waits without a time limit until a leader has confirmed the declaration, and
+  /// logs why it waits (S116). An error that waiting cannot cure, such as a wrong option, is returned at
+  /// once.
+  /// **Errors** as `declare_queue`, except no_quorum, timeout and unreachable. After a stop: cancelled, or
+  /// outcome_unknown if a change was already sent. **Durable** on return.
+  Result<Queue> declare_queue_when_ready(std::string_view name, const QueueDeclaration& declaration = {},
+                                         const std::stop_token& stop = {});
   /// Creates the queue, or returns the existing one if its options are equal (S6).
   /// **Errors** invalid_name, invalid_argument, not_supported, queue_exists, limit_exceeded, storage_full.
   /// **Durable** on return.
@@ -103,6 +111,9 @@ class PEERQ_API QueueService {
   /// **Errors** invalid_argument, also if a queue has this name or the topic has other options;
   /// limit_exceeded, storage_full. **Durable** on return.
   Result<Topic> declare_topic(std::string_view name, const TopicOptions& options = {});
+  /// Like `declare_topic`, but waits and stops like `declare_queue_when_ready`.
+  Result<Topic> declare_topic_when_ready(std::string_view name, const TopicOptions& options = {},
+                                         const std::stop_token& stop = {});
   /// Opens an existing topic. Any right on it is enough.
   Result<Topic> open_topic(std::string_view name);
   /// Describes a topic and its subscribers. Any right on the topic is enough.

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <optional>
 #include <span>
+#include <stop_token>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -129,6 +130,9 @@ class PEERQ_API Topic {
   /// (100 subscribers); no_quorum, except that a starting peer may log a warning and answer from its own
   /// catalog. It then subscribes again before it is ready (S100). A refused call changes nothing.
   Result<Queue> subscribe(std::string_view queue, const SubscribeOptions& options = {}) const;
+  /// Like `subscribe`, but waits and stops like `QueueService::declare_queue_when_ready`.
+  Result<Queue> subscribe_when_ready(std::string_view queue, const SubscribeOptions& options = {},
+                                     const std::stop_token& stop = {}) const;
   /// Ends a subscription, and returns whether there was one. The queue and its messages stay. A user needs
   /// the right `manage` on the queue or on the topic. **Durable** on return.
   Result<bool> unsubscribe(std::string_view queue) const;
@@ -188,6 +192,8 @@ class PEERQ_API Topic {
   }
 
   void subscribe(detail::PointerPair, const SubscribeOptions& = {}) const = delete;
+  void subscribe_when_ready(detail::PointerPair, const SubscribeOptions& = {},
+                            const std::stop_token& = {}) const = delete;
   void unsubscribe(detail::PointerPair) const = delete;
   void publish(detail::PointerPair, const SendOptions& = {}) const = delete;
   template <class Answer>

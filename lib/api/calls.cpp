@@ -1,9 +1,11 @@
 #include "api/calls.hpp"
 
 #include <algorithm>
+#include <atomic>
 #include <variant>
 
 #include "api/admin/pending_declarations.hpp"
+#include "call/stoppable_wait.hpp"
 
 namespace peerq::detail {
 namespace {
@@ -19,12 +21,38 @@ std::string_view queue_redeclared_by(const engine::CommandBody& command) {
 
 }  // namespace
 
+Error call_until_stopped(NodeState& state, const node::RequestPointer& request, Milliseconds timeout,
+                         const std::stop_token& stop) {
+  if (stop.stop_requested()) return errc::cancelled;
+  if (!stop.stop_possible() || state.forked()) {
+    state.call(request, timeout);
+    return request->error;
+  }
+  struct Wait {
+    std::atomic<std::uint32_t> is_over{0};
+    std::atomic<bool> is_answered{false};
+  };
+  const auto wait = std::make_shared<Wait>();
+  port::Executor& executor = state.core().executor();
+  request->is_of_consumer = true;  // so that a close after the stop does not wait for it either
+  request->on_done = [wait, &executor](node::Request&) {
+    wait->is_answered = true;
+    node::raise_flag(executor, wait->is_over);
+  };
+  state.submit(request, timeout, RunOn::any_thread);
+  const std::stop_callback on_stop(stop, [&] { node::raise_flag(executor, wait->is_over); });
+  state.core().await_word(wait->is_over);
+  if (wait->is_answered) return request->error;
+  state.cancel(request);
+  if (request->kind == node::Kind::query) return errc::cancelled;
+  return {errc::outcome_unknown, "the call was stopped before its answer arrived"};
+}
+
 Result<engine::Reply> execute(NodeState& state, const std::shared_ptr<node::CommandRequest>& request,
-                              Milliseconds timeout) {
-  const auto left = state.pending_declarations().await(queue_redeclared_by(request->body), timeout);
+                              Milliseconds timeout, const std::stop_token& stop) {
+  const auto left = state.pending_declarations().await(queue_redeclared_by(request->body), timeout, stop);
   if (!left) return left.error();
-  state.call(request, *left);
-  if (request->error.code != errc::ok) return request->error;
+  if (Error error = call_until_stopped(state, request, *left, stop); error != errc::ok) return error;
   return std::move(request->reply);
 }
 
@@ -44,14 +72,15 @@ std::shared_ptr<node::QueryRequest> make_query(const QueueHandle& queue, const p
   return request;
 }
 
-Result<port::Answer> query(NodeState& state, const port::Ask& ask, Milliseconds timeout) {
+Result<port::Answer> query(NodeState& state, const port::Ask& ask, Milliseconds timeout,
+                           const std::stop_token& stop) {
   if (ask.question == port::Question::find_queue && !ask.stale_ok) {
-    const auto left = state.pending_declarations().await(ask.name, timeout);
+    const auto left = state.pending_declarations().await(ask.name, timeout, stop);
     if (!left) return left.error();
     timeout = *left;
   }
   const auto request = node::make_query(ask);
-  state.call(request, timeout);
+  if (Error error = call_until_stopped(state, request, timeout, stop); error != errc::ok) return error;
   return take_answer(*request);
 }
 
@@ -79,9 +108,9 @@ Result<port::Answer> take_answer(node::Request& finished) {
 }
 
 Result<engine::QueueConfig> find_queue(NodeState& state, std::string_view name, Milliseconds timeout,
-                                       bool stale_ok) {
-  auto found =
-      query(state, {.question = port::Question::find_queue, .name = name, .stale_ok = stale_ok}, timeout);
+                                       bool stale_ok, const std::stop_token& stop) {
+  auto found = query(state, {.question = port::Question::find_queue, .name = name, .stale_ok = stale_ok},
+                     timeout, stop);
   if (!found) return std::move(found).error();
   return std::move(found->configs.front());
 }

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <stop_token>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -12,8 +13,15 @@
 
 namespace peerq::detail {
 
+/// Like `NodeState::call`, but returns the request's error. At a stop it returns at once, although a frozen
+/// server or a leader without a quorum may never confirm the cancellation. The request may then still be in
+/// use, so the caller must not read it after an error. The functions below stop in the same way.
+/// **Errors** also cancelled; outcome_unknown: a command was stopped after it had been submitted.
+Error call_until_stopped(NodeState& state, const node::RequestPointer& request, Milliseconds timeout,
+                         const std::stop_token& stop);
+
 Result<engine::Reply> execute(NodeState& state, const std::shared_ptr<node::CommandRequest>& request,
-                              Milliseconds timeout);
+                              Milliseconds timeout, const std::stop_token& stop = {});
 /// Executes a command about queues, users or members, with the node's default timeout.
 PEERQ_TESTKIT_API Result<engine::Reply> execute(NodeState& state, engine::CommandBody command);
 /// Executes a command on the queue's shard, under the handle's session request if it has one (S18).
@@ -22,7 +30,8 @@ Result<engine::Reply> execute(const QueueHandle& queue, engine::CommandBody comm
 /// Builds a query for the queue's shard.
 std::shared_ptr<node::QueryRequest> make_query(const QueueHandle& queue, const port::Ask& ask);
 /// Asks the node or its catalog.
-Result<port::Answer> query(NodeState& state, const port::Ask& ask, Milliseconds timeout);
+Result<port::Answer> query(NodeState& state, const port::Ask& ask, Milliseconds timeout,
+                           const std::stop_token& stop = {});
 /// Asks the queue's shard.
 Result<port::Answer> query(const QueueHandle& queue, const port::Ask& ask);
 /// The same for the questions that `Queue::allow_partial` affects. Adds to `missing_shards`.
@@ -32,7 +41,7 @@ Result<port::Answer> query_parts(const QueueHandle& queue, const port::Ask& ask,
 Result<port::Answer> take_answer(node::Request& finished);
 
 Result<engine::QueueConfig> find_queue(NodeState& state, std::string_view name, Milliseconds timeout,
-                                       bool stale_ok = false);
+                                       bool stale_ok = false, const std::stop_token& stop = {});
 /// Checks that the queue's dead letters can move to the queue of this name. Returns 0 if it is empty.
 Result<QueueId> find_redrive_target(const QueueHandle& queue, const std::string& name);
 

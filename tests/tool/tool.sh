@@ -483,8 +483,11 @@ full_peer() {
 
 # A peer that waits for the other initial members stops on a signal.
 forming() {
-  expect 124 'waiting for the other peers' timeout --kill-after 30 3 \
-    "$tool" serve data --listen "shm://$work/socket" --peer "shm://$work/socket,shm://$work/nobody"
+  status=0
+  timeout --kill-after 30 3 "$tool" serve data --listen "shm://$work/socket" \
+    --peer "shm://$work/socket,shm://$work/nobody" 2>forming.log || status=$?
+  [ $status = 124 ] || fail "the peer ended with status $status"
+  expect 0 'waiting for the other peers' cat forming.log
 }
 
 # A removal finishes even if only the removed peer is asked.

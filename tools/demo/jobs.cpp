@@ -244,7 +244,7 @@ void drain_dead_letters(const peerq::Queue& dead, const Workspace& workspace) {
 
 }  // namespace
 
-peerq::QueueOptions queue_options() {
+peerq::QueueDeclaration queue_options() {
   return {.max_messages = queue_capacity,
           .overflow = peerq::Overflow::block,
           .visibility_timeout = visibility_timeout,

@@ -8,7 +8,7 @@
 
 namespace demo {
 
-peerq::QueueOptions queue_options();
+peerq::QueueDeclaration queue_options();
 
 /// Sends the records that are not yet acknowledged, spread over at least `time`. Returns the longest gap
 /// between acknowledgements.

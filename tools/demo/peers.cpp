@@ -48,18 +48,11 @@ peerq::ClusterOptions cluster_options(const Workspace& workspace, std::size_t nu
   return out;
 }
 
-/// Retries, because a cluster refuses spread queues until all peers have reported their versions, and the
-/// leader may change during the call.
-peerq::Queue create_spread_queue(peerq::Node& node) {
-  peerq::QueueOptions options = queue_options();
+peerq::Queue declare_spread_queue(peerq::Node& node) {
+  peerq::QueueDeclaration options = queue_options();
   options.placement = peerq::QueuePlacement::spread;
   options.partitions = cluster_partitions;
-  const auto until = std::chrono::steady_clock::now() + connect_timeout;
-  for (;;) {
-    auto queue = node.create_queue(queue_name, options);
-    if (queue || std::chrono::steady_clock::now() >= until) return std::move(queue).value();
-    std::this_thread::sleep_for(50ms);
-  }
+  return node.declare_queue_when_ready(queue_name, options).value();
 }
 
 }  // namespace
@@ -94,7 +87,7 @@ void work_as_peer(const Workspace& workspace, std::size_t number) {
   auto node = peerq::Node::open(
                   {.data_dir = workspace.queues_of(number), .cluster = cluster_options(workspace, number)})
                   .value();
-  const auto queue = create_spread_queue(node);
+  const auto queue = declare_spread_queue(node);
   const auto key = peerq::public_key_of(workspace.key()).value();
   const auto added =
       with_retries([&] { return node.add_user(operator_name, {.keys = {key}, .administrator = true}); });

@@ -28,7 +28,7 @@ constexpr const char* consumer_name = "consumer";
 
 void work(const Workspace& workspace) {
   auto node = peerq::Node::open({.data_dir = workspace.queues()}).value();
-  const auto queue = node.create_queue(queue_name, queue_options()).value();
+  const auto queue = node.declare_queue(queue_name, queue_options()).value();
   const auto dead = node.open_queue(dead_letter_queue_name).value();
   auto consumer = start_processing(queue, workspace);
   send_records(queue, workspace);
@@ -54,7 +54,7 @@ std::string tcp_address(const Workspace& workspace) {
 /// A restarted server reuses the port that the kernel chose for the first one.
 void serve(const Workspace& workspace) {
   auto node = peerq::Node::open({.data_dir = workspace.queues()}).value();
-  node.create_queue(queue_name, queue_options()).value();
+  node.declare_queue(queue_name, queue_options()).value();
   add_consumer_user(node, workspace);
   const std::string before = tcp_address(workspace);
   const auto server =

@@ -131,7 +131,8 @@ DirectoryLock::DirectoryLock(std::string directory, int flags, Sharing sharing)
       file_(std::make_unique<LockableFile>(directory_ + "/LOCK", flags)),
       folder_(directory_, O_RDONLY | O_DIRECTORY) {}
 
-Result<std::shared_ptr<DirectoryLock>> DirectoryLock::take(const std::string& directory, Sharing sharing) {
+Result<std::shared_ptr<DirectoryLock>> DirectoryLock::take(const std::string& directory, Sharing sharing,
+                                                           const std::stop_token& stop) {
   if (auto checked = check_links(directory); !checked) return std::move(checked).error();
   std::shared_ptr<DirectoryLock> lock(new DirectoryLock(directory, O_RDWR | O_CREAT, sharing));
   if (const int code = lock->file_->open_error(); code != 0)
@@ -148,6 +149,8 @@ Result<std::shared_ptr<DirectoryLock>> DirectoryLock::take(const std::string& di
     const int holder = last_holder(directory);
     if (!is_worth_waiting(directory, holder, sharing) || std::chrono::steady_clock::now() >= deadline)
       return locked_error(directory, holder);
+    if (stop.stop_requested())
+      return Error(errc::cancelled, "stopped while waiting for the lock of " + directory);
     std::this_thread::sleep_for(orphaned_lock_poll);
   }
   mark_sharing(lock->folder_, sharing);

@@ -14,6 +14,7 @@
 #include <cstdint>
 #include <memory>
 #include <mutex>
+#include <stop_token>
 #include <string>
 #include <string_view>
 
@@ -40,9 +41,10 @@ enum class HostMark : std::uint8_t {
 /// ends with the process that took it. **Thread** any.
 class DirectoryLock {
  public:
-  /// **Errors** data_dir_locked, data_dir_unsupported, storage_full, limit_exceeded.
+  /// **Errors** data_dir_locked, data_dir_unsupported, storage_full, limit_exceeded, cancelled.
   static Result<std::shared_ptr<DirectoryLock>> take(const std::string& directory,
-                                                     Sharing sharing = Sharing::none);
+                                                     Sharing sharing = Sharing::none,
+                                                     const std::stop_token& stop = {});
   /// Keeps nodes out, but not other readers. Needs neither write access nor LOCK. **Errors** as `take`.
   static Result<std::shared_ptr<void>> take_for_reading(const std::string& directory);
   /// Keeps clients from taking the lock until the result is destroyed, if the directory exists.

@@ -91,7 +91,7 @@ class DirectoryStore final : public port::Store {
   }
 
   Result<void> open(const port::StoreOptions& options, const DirectoryStatus& facts, port::Entropy& entropy,
-                    Observer& observer, Sharing sharing);
+                    Observer& observer, Sharing sharing, const std::stop_token& stop);
 
   const port::Identity& identity() const noexcept override { return identity_; }
   port::Log& log() noexcept override { return *journal_; }
@@ -238,12 +238,13 @@ Result<SetsInUse> DirectoryStore::sets_in_use() {
 }
 
 Result<void> DirectoryStore::open(const port::StoreOptions& options, const DirectoryStatus& facts,
-                                  port::Entropy& entropy, Observer& observer, Sharing sharing) {
+                                  port::Entropy& entropy, Observer& observer, Sharing sharing,
+                                  const std::stop_token& stop) {
   const std::uint64_t disk_bytes = facts.free_bytes +
                                    bytes_without_holes(journal_path(directory_.log_folder())) +
                                    bytes_without_holes(directory_.log_folder() + "/data.mdb") +
                                    bytes_without_holes(directory_.state_folder() + "/data.mdb");
-  auto lock = DirectoryLock::take(directory_.path(), sharing);
+  auto lock = DirectoryLock::take(directory_.path(), sharing, stop);
   if (!lock) return std::move(lock).error();
   root_ = held_.emplace(directory_.path());
   if (options.has_only_data) root_.emplace(parent_of(parent_of(directory_.path())));
@@ -419,7 +420,8 @@ Result<std::unique_ptr<port::Store>> open_store(const port::StoreOptions& option
                                                 port::FileSystem& file_system, port::Entropy& entropy,
                                                 Observer& observer, std::shared_ptr<DiskShare> share,
                                                 std::shared_ptr<DeltaShare> memory, ShrinkOptions shrink,
-                                                std::function<void()> on_exception, Sharing sharing) {
+                                                std::function<void()> on_exception, Sharing sharing,
+                                                const std::stop_token& stop) {
   if (auto supported = check_lmdb_version(); !supported) return std::move(supported).error();
   const DataDirectory directory(options.directory);
   auto facts = directory.inspect(file_system);
@@ -453,7 +455,7 @@ Result<std::unique_ptr<port::Store>> open_store(const port::StoreOptions& option
   auto store = std::make_unique<DirectoryStore>(
       options, file_system, std::move(*maps), std::move(count), std::move(*member), std::move(memory),
       supported_shrink(shrink, options, observer), std::move(on_exception));
-  if (auto opened = store->open(options, *facts, entropy, observer, sharing); !opened)
+  if (auto opened = store->open(options, *facts, entropy, observer, sharing, stop); !opened)
     return std::move(opened).error();
   if (open_lock) open_lock.unlock();
   if (facts->is_on_fuse) {

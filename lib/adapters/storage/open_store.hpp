@@ -3,6 +3,7 @@
 
 #include <functional>
 #include <memory>
+#include <stop_token>
 
 #include "peerq/base/result.hpp"
 #include "peerq/port/entropy.hpp"
@@ -27,13 +28,14 @@ struct DeltaShare;
 /// If the store's background thread meets an exception, it calls `on_exception` from its catch block.
 ///
 /// **Errors** data_dir_locked, data_dir_unsupported, storage_full, corrupt: nothing was written, and the
-/// detail says what to do; node_failed.
+/// detail says what to do; node_failed; cancelled: `stop` has ended the wait for the lock.
 /// **Durable** a newly created directory, on return.
 /// **Thread** blocks on the disk.
 Result<std::unique_ptr<port::Store>> open_store(
     const port::StoreOptions& options, port::FileSystem& file_system, port::Entropy& entropy,
     Observer& observer, std::shared_ptr<DiskShare> share = nullptr,
     std::shared_ptr<DeltaShare> memory = nullptr, ShrinkOptions shrink = {},
-    std::function<void()> on_exception = nullptr, Sharing sharing = Sharing::none);
+    std::function<void()> on_exception = nullptr, Sharing sharing = Sharing::none,
+    const std::stop_token& stop = {});
 
 }  // namespace peerq::storage

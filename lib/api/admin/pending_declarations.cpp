@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "api/calls.hpp"
+#include "api/waiting.hpp"
 #include "call/tasks.hpp"
 #include "os/cancellation.hpp"
 
@@ -22,11 +23,6 @@ std::pair<std::string, std::string> log_words_of(const PendingDeclaration& decla
   if (declaration.topic.empty()) return {"queue " + declaration.queue, "declaration"};
   if (declaration.queue.empty()) return {"topic " + declaration.topic, "declaration"};
   return {"topic " + declaration.topic, "subscription of " + declaration.queue};
-}
-
-bool lacks_leaders_answer(const Error& error) {
-  return error == errc::no_quorum || error == errc::timeout || error == errc::unreachable ||
-         error == errc::outcome_unknown || error == errc::auth_busy;
 }
 
 }  // namespace
@@ -141,7 +137,8 @@ void PendingDeclarations::add(PrincipalId user, PendingDeclaration declaration) 
   if (is_first) repeat_first_after({});
 }
 
-Result<Milliseconds> PendingDeclarations::await(std::string_view name, Milliseconds timeout) const {
+Result<Milliseconds> PendingDeclarations::await(std::string_view name, Milliseconds timeout,
+                                                const std::stop_token& stop) const {
   if (empty() || node_.forked() || !concerns(name)) return timeout;
   const os::CancellationDisabled no_cancellation;
   const port::Clock& clock = node_.core().clock();
@@ -154,8 +151,8 @@ Result<Milliseconds> PendingDeclarations::await(std::string_view name, Milliseco
   do {
     // A call waits for the leader as the caller's own would have, and fails with the same error.
     const auto lookup = node::make_query({.question = port::Question::find_queue, .name = name});
-    node_.call(lookup, time_left());
-    if (lacks_leaders_answer(lookup->error)) return lookup->error;
+    Error error = call_until_stopped(node_, lookup, time_left(), stop);
+    if (lacks_leaders_answer(error) || error == errc::cancelled) return error;
     node_.core().executor().wait(unchanged, 0, clock.steady() + redeclaration_poll_interval);
     if (!concerns(name) || node_.ended() || node_.has_failed()) return time_left();
   } while (time_left() > Milliseconds(0));

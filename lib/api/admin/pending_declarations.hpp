@@ -8,6 +8,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <stop_token>
 #include <string>
 #include <string_view>
 
@@ -43,8 +44,9 @@ class PendingDeclarations {
   void add(PrincipalId user, PendingDeclaration declaration);
   bool empty() const noexcept { return is_empty_.load(); }
   /// Blocks while a declaration of this queue or topic is pending, because that could undo the caller's next
-  /// change. Returns what is left of `timeout`. **Errors** no_quorum, timeout, unreachable.
-  Result<Milliseconds> await(std::string_view name, Milliseconds timeout) const;
+  /// change. Returns what is left of `timeout`. **Errors** no_quorum, timeout, unreachable, cancelled.
+  Result<Milliseconds> await(std::string_view name, Milliseconds timeout,
+                             const std::stop_token& stop = {}) const;
 
  private:
   class Attempt;

@@ -65,8 +65,12 @@ Result<Client> detail::assemble_client(ClientDependencies parts, const std::vect
   if (parts.on_created) parts.on_created(client);
   const SteadyTime deadline = deadline_after(client->clock().steady(), options.connect_timeout);
   Result<void> connected;
-  if (!node::guarded(parts.guard.get(), [&] { connected = client->connect(deadline); }))
-    connected = state->failure();
+  {
+    const std::stop_callback on_stop(parts.stop, [&state] { state->core().abandon(); });
+    if (!node::guarded(parts.guard.get(), [&] { connected = client->connect(deadline); }))
+      connected = state->failure();
+  }
+  if (parts.stop.stop_requested()) connected = Error(errc::cancelled, "stopped while connecting");
   if (!connected) {
     state->abandon();
     return std::move(connected).error();
@@ -95,6 +99,7 @@ Result<std::vector<std::string>> prepare_addresses(const std::vector<std::string
 
 /// `host` is null except for `Client::open`.
 Result<Client> start_client(const std::vector<std::string>& addresses, const ClientOptions& options,
+                            const std::stop_token& stop = {},
                             const std::shared_ptr<detail::DirectoryHost>& host = nullptr,
                             detail::ClientWatcher on_created = nullptr) {
   if (Error error = detail::check_timeout(options.call_timeout); error.code != errc::ok) return error;
@@ -118,7 +123,8 @@ Result<Client> start_client(const std::vector<std::string>& addresses, const Cli
                                   .host = host,
                                   .max_waiting_bytes = host != nullptr ? host->options().max_waiting_bytes
                                                                        : limits::max_waiting_bytes_default,
-                                  .on_created = std::move(on_created)},
+                                  .on_created = std::move(on_created),
+                                  .stop = stop},
                                  *standard, options);
 }
 
@@ -130,8 +136,8 @@ std::shared_ptr<port::Transport> make_transport_to_host(const std::string& direc
 }  // namespace
 
 Result<Client> detail::connect_client(const std::vector<std::string>& addresses, const ClientOptions& options,
-                                      ClientWatcher on_created) {
-  return start_client(addresses, options, nullptr, std::move(on_created));
+                                      ClientWatcher on_created, const std::stop_token& stop) {
+  return start_client(addresses, options, stop, nullptr, std::move(on_created));
 }
 
 Error detail::check_client_options(const std::vector<std::string>& addresses, const ClientOptions& options) {
@@ -148,9 +154,10 @@ Error detail::check_client_options(const std::vector<std::string>& addresses, co
   return {};
 }
 
-void detail::wake_host(const std::string& directory) {
+void detail::wake_host(const std::string& directory, const std::stop_token& stop) {
   (void)start_client({socket_address(directory)},
-                     {.connect_timeout = host_wait_min, .transports = {make_transport_to_host(directory)}});
+                     {.connect_timeout = host_wait_min, .transports = {make_transport_to_host(directory)}},
+                     stop);
 }
 
 Result<Client> Client::connect_over(const std::vector<std::string>& addresses, const ClientOptions& options) {
@@ -167,6 +174,7 @@ Result<Client> Client::open(const NodeOptions& options) try {
   }
   const auto checked = detail::checked_options(options);
   if (!checked) return checked.error();
+  if (options.stop.stop_requested()) return detail::stopped_open(options);
   const auto host = std::make_shared<detail::DirectoryHost>(*checked);
   auto client = start_client({detail::socket_address(checked->data_dir)},
                              {.connect_timeout = std::max(options.call_timeout, host_wait_min),
@@ -174,8 +182,10 @@ Result<Client> Client::open(const NodeOptions& options) try {
                               .executor = options.executor,
                               .call_timeout = options.call_timeout,
                               .transports = {make_transport_to_host(checked->data_dir)}},
-                             host);
-  if (client && !host->yields()) detail::await_handover(checked->data_dir, options.call_timeout);
+                             options.stop, host);
+  if (client && !host->yields())
+    detail::await_handover(checked->data_dir, options.call_timeout, options.stop);
+  if (options.stop.stop_requested()) return detail::stopped_open(options);
   host->note_opened();
   return client;
 } catch (const std::bad_alloc&) {

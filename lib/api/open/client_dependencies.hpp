@@ -3,6 +3,7 @@
 
 #include <functional>
 #include <memory>
+#include <stop_token>
 #include <string>
 #include <vector>
 
@@ -38,6 +39,8 @@ struct ClientDependencies {
   std::shared_ptr<DirectoryHost> host = nullptr;
   std::uint64_t max_waiting_bytes = limits::max_waiting_bytes_default;
   ClientWatcher on_created = nullptr;
+  /// Ends the wait for the first connection.
+  std::stop_token stop = {};
 };
 
 /// Creates the client and makes its first connection. **Errors** as `Client::connect`.
@@ -47,11 +50,15 @@ PEERQ_TESTKIT_API Result<Client> assemble_client(ClientDependencies parts,
 
 /// Like `Client::connect`, with the transports of `options`.
 Result<Client> connect_client(const std::vector<std::string>& addresses, const ClientOptions& options,
-                              ClientWatcher on_created);
+                              ClientWatcher on_created, const std::stop_token& stop = {});
 /// Returns the errors of `connect_client` that can be found without connecting.
 Error check_client_options(const std::vector<std::string>& addresses, const ClientOptions& options);
 
 /// Logs in at the socket of `directory`, and leaves again. That makes its host look for a claim on the lock.
-void wake_host(const std::string& directory);
+void wake_host(const std::string& directory, const std::stop_token& stop);
+
+inline Error stopped_open(const NodeOptions& options) {
+  return {errc::cancelled, "stopped while opening " + options.data_dir};
+}
 
 }  // namespace peerq::detail

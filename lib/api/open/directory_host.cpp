@@ -219,6 +219,7 @@ void DirectoryHost::open_node() {
   NodeOptions options = options_;
   options.observer = observer_ = std::make_shared<NodeObserver>(options_.observer, wakeup_);
   options.executor = nullptr;  // other processes must not depend on how busy the application keeps it
+  options.stop = {};           // it is for `Client::open`, and must not prevent a later takeover
   wakeup_->has_ordinary_login = false;
   HostCallbacks callbacks;
   callbacks.on_start = [this](const std::shared_ptr<remote::Server>& server) {

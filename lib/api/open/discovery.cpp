@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "api/deadline.hpp"
+#include "api/waiting.hpp"
 #include "remote/client/client.hpp"
 #include "remote/peer/joining.hpp"
 #include "remote/transport_for.hpp"
@@ -60,8 +61,12 @@ Readiness readiness_while(remote::Awaited awaited, bool auto_join) {
 
 remote::BootstrapConfig discovery_config(const PeerSetup& setup, const NodeDependencies& parts,
                                          std::shared_ptr<const remote::BootstrapPeer> self) {
-  auto on_waiting = [&options = setup.options, observer = parts.observer, has_warned = false](
-                        remote::Awaited awaited, const std::string& responses) mutable {
+  // Peers that are started together find each other before the first report.
+  WaitReports reports(parts.clock->steady() + std::chrono::seconds(2));
+  auto on_waiting = [&options = setup.options, observer = parts.observer, clock = parts.clock, reports,
+                     has_warned = false](remote::Awaited awaited, const std::string& responses) mutable {
+    if (!responses.empty() && reports.take_turn(clock->steady()))
+      observer->log(LogLevel::info, "still waiting for " + responses);
     if (awaited == remote::Awaited::shard_majority && !std::exchange(has_warned, true))
       observer->log(LogLevel::warning, "cannot join the cluster yet: " + responses);
     if (options.on_waiting) options.on_waiting(readiness_while(awaited, options.auto_join));
@@ -72,7 +77,8 @@ remote::BootstrapConfig discovery_config(const PeerSetup& setup, const NodeDepen
           .protocol = setup.protocol,
           .transports = setup.transports,
           .self = std::move(self),
-          .on_waiting = std::move(on_waiting)};
+          .on_waiting = std::move(on_waiting),
+          .stop = parts.stop};
 }
 
 /// A server without a node, which answers only bootstrap queries.

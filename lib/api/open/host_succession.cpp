@@ -101,10 +101,11 @@ bool HostSuccession::begin_handover(Node& node, bool has_ordinary_login) {
   return false;
 }
 
-void await_handover(const std::string& directory, std::chrono::milliseconds time_max) {
+void await_handover(const std::string& directory, std::chrono::milliseconds time_max,
+                    const std::stop_token& stop) {
   const auto deadline = HostSuccession::Clock::now() + std::min(time_max, host_handover_wait_max);
   while (storage::DirectoryLock::has_mark(directory, storage::HostMark::offer) &&
-         has_host_candidate(directory) && HostSuccession::Clock::now() < deadline)
+         has_host_candidate(directory) && HostSuccession::Clock::now() < deadline && !stop.stop_requested())
     std::this_thread::sleep_for(host_handover_poll);
 }
 

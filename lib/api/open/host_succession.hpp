@@ -8,6 +8,7 @@
 #include <chrono>
 #include <memory>
 #include <optional>
+#include <stop_token>
 #include <string>
 
 #include "peerq/node.hpp"
@@ -49,6 +50,7 @@ class HostSuccession {
 
 /// For an ordinary process that has just logged in: waits until a yielding host has left or declined, so
 /// that the handover interrupts none of the first calls.
-void await_handover(const std::string& directory, std::chrono::milliseconds time_max);
+void await_handover(const std::string& directory, std::chrono::milliseconds time_max,
+                    const std::stop_token& stop);
 
 }  // namespace peerq::detail

@@ -10,6 +10,7 @@
 #include <string_view>
 #include <variant>
 
+#include "call/stoppable_wait.hpp"
 #include "remote/dial_handler.hpp"
 #include "remote/frame_limits.hpp"
 #include "remote/peer/joining.hpp"
@@ -60,8 +61,7 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
     if (unanswered_ == 0) is_complete_ = 1;
     lock.unlock();
     const SteadyTime until = config_.clock->steady() + query_timeout;
-    while (is_complete_.load(std::memory_order_acquire) == 0 && config_.clock->steady() < until)
-      config_.executor->wait(is_complete_, 0, until);
+    node::await_flag(*config_.executor, *config_.clock, is_complete_, until, config_.stop);
     for (const Query& query : queries_) {
       if (query.connection != nullptr) query.connection->cancel();
     }
@@ -137,7 +137,7 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
   std::mutex mutex_;
   std::vector<Query> queries_;
   std::size_t unanswered_ = 0;
-  /// Set to 1 when every query has a result.
+  /// Set to 1 when every query has a result, or at a stop.
   std::atomic<std::uint32_t> is_complete_{0};
 };
 
@@ -320,7 +320,7 @@ class ClusterDiscovery {
 
 void pause_until(const BootstrapConfig& config, SteadyTime end) {
   std::atomic<std::uint32_t> nothing{0};
-  while (config.clock->steady() < end) config.executor->wait(nothing, 0, end);
+  node::await_flag(*config.executor, *config.clock, nothing, end, config.stop);
 }
 
 /// Repeats `round` until it has a result. `failure` begins the detail of a timeout.
@@ -329,14 +329,17 @@ Result<port::BootstrapStatus> discover(
     std::optional<Result<port::BootstrapStatus>> (ClusterDiscovery::*round)(), const char* failure) {
   ClusterDiscovery discovery(config);
   const SteadyTime began = config.clock->steady();
-  for (;;) {
-    if (auto found = (discovery.*round)()) return std::move(*found);
+  while (!config.stop.stop_requested()) {
+    auto found = (discovery.*round)();
+    if (config.stop.stop_requested()) break;  // A round that was cut short proves nothing.
+    if (found) return std::move(*found);
     if (config.on_waiting) config.on_waiting(discovery.awaited(), discovery.missing());
     const SteadyTime now = config.clock->steady();
     if (now >= deadline) return Error(errc::timeout, failure + discovery.missing());
     const auto pause = std::clamp((now - began) / 10, round_pause_min, round_pause_max);
     pause_until(config, std::min(deadline, now + pause));
   }
+  return Error(errc::cancelled, "stopped while waiting for the other peers");
 }
 
 /// A sole initial member cannot ask anyone whether it has formed a cluster before and lost its directory

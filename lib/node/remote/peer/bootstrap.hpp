@@ -21,6 +21,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <stop_token>
 #include <utility>
 #include <vector>
 
@@ -73,6 +74,8 @@ struct BootstrapConfig {
   std::shared_ptr<const BootstrapPeer> self;
   /// Called after each round of queries that has no result, with the peers' responses. May be empty.
   std::function<void(Awaited, const std::string& responses)> on_waiting = {};
+  /// Ends every wait with `cancelled`.
+  std::stop_token stop = {};
 };
 
 /// Queries the other initial members until the cluster's identity and members are known. Blocks.
