@@ -21,6 +21,7 @@ if(PEERQ_SANITIZE MATCHES "thread") # the other code with threads
     "integration/api/(consumer/|edit_queue|node_access|receive_from|sessions|unique)"
     "integration/cluster/(home|local|members|node_access|snapshots)"
     "integration/process/(client_monitoring|shared_directory|yielding_host)"
+    "integration/(cluster/waiting|process/stderr_observer)"
     "integration/spread/(backup|cluster|rights)"
     "integration/storage/(backup\\.|journal_at_close)"
     "integration/transport/(logins|password_admission)"

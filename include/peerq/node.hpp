@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <stop_token>
 #include <string>
 #include <utility>
 
@@ -87,6 +88,10 @@ struct NodeOptions {
   /// from running at a script's priority. The handover waits while a `memory` queue holds messages or
   /// schedules (S88). A `Node` ignores it.
   bool yield_host = false;
+  /// Makes `Node::open` or `Client::open` return `cancelled` instead of waiting any longer for other peers,
+  /// the directory's lock or its host. The directory can then be opened again. It does not interrupt the
+  /// replay of the log, and has no effect once the call has returned (S116).
+  std::stop_token stop = {};
 };
 
 /// An open data directory. A node is movable. Its queue handles and deliveries may outlive it; their calls
@@ -129,10 +134,10 @@ class PEERQ_API Node : public QueueService {
   /// to replace it. No descriptor survives `exec`, but a program that another thread starts during `open`,
   /// `backup` or `restore` can inherit `data.mdb`.
   /// **Errors** invalid_argument, data_dir_unsupported, data_dir_locked, storage_full, corrupt,
-  /// version_mismatch, node_failed, limit_exceeded; not_supported: `shared` is set, but the socket or shared
-  /// memory cannot be created. For a peer also in_use; config_insecure; timeout: the detail names the missing
-  /// members, or says that this peer was not added; peer_rejected: the cluster was formed without this
-  /// directory.
+  /// version_mismatch, node_failed, limit_exceeded, cancelled; not_supported: `shared` is set, but the socket
+  /// or shared memory cannot be created. For a peer also in_use; config_insecure; timeout: the detail names
+  /// the missing members, or says that this peer was not added; peer_rejected: the cluster was formed without
+  /// this directory.
   static Result<Node> open(const NodeOptions& options);
 
   /// Confirms that a wall clock jump of more than a day was time that really passed (S64). Messages from

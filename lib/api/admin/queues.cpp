@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "api/admin/declarations.hpp"
+#include "api/admin/when_ready.hpp"
 #include "api/arguments.hpp"
 #include "api/calls.hpp"
 #include "api/deadline.hpp"
@@ -53,24 +54,29 @@ Result<QueueId> id_of(NodeState& state, std::string_view name) {
 
 /// Stores the options of `changed`, unless the queue has changed since that version was read.
 /// **Errors** in_use if it has.
-Result<void> update_if_unchanged(NodeState& state, const engine::QueueConfig& changed) {
+Result<void> update_if_unchanged(NodeState& state, const engine::QueueConfig& changed,
+                                 const detail::DeclarationWait& wait) {
   const auto update = node::make_command(engine::UpdateQueue{changed.name, changed.id, changed.options});
   update->condition.expected_version = changed.version;
-  auto updated = naming_queue(changed.name, detail::execute(state, update, state.call_timeout()));
+  auto updated = naming_queue(changed.name, detail::execute(state, update, wait.timeout, wait.stop));
   if (updated) warn_about_options(state, changed.name, changed.options);
   return detail::without_reply(std::move(updated));
 }
 
 /// One attempt of `declare_queue`. **Errors** queue_exists, queue_deleted, in_use: another caller came first.
 Result<engine::QueueConfig> try_declare(NodeState& state, std::string_view name,
-                                        const QueueDeclaration& declaration) {
-  auto config = config_of(state, name);
-  if (config.error() == errc::no_quorum)
+                                        const QueueDeclaration& declaration,
+                                        const detail::DeclarationWait& wait) {
+  auto config = naming_queue(name, detail::find_queue(state, name, wait.timeout, false, wait.stop));
+  if (config.error() == errc::no_quorum && !wait.needs_leader)
     return declare_without_quorum(state, name, declaration, config.error());
   if (config.error() == errc::queue_not_found) {
     engine::CreateQueue create{name, detail::with_declared({}, declaration)};
-    if (Error error = prepare_options(state, name, create.options); error.code != errc::ok) return error;
-    auto created = naming_queue(name, detail::execute(state, std::move(create)));
+    if (Error error = detail::prepare_options(state.core().calendar(), name, create.options);
+        error.code != errc::ok)
+      return error;
+    const auto request = node::make_command(std::move(create));
+    auto created = naming_queue(name, detail::execute(state, request, wait.timeout, wait.stop));
     if (!created) return std::move(created).error();
     config = std::move(*created->config);
     warn_about_options(state, name, config->options);
@@ -81,8 +87,26 @@ Result<engine::QueueConfig> try_declare(NodeState& state, std::string_view name,
   if (!wanted) return std::move(wanted).error();
   if (*wanted == config->options) return config;
   config->options = std::move(*wanted);
-  if (auto updated = update_if_unchanged(state, *config); !updated) return std::move(updated).error();
+  if (auto updated = update_if_unchanged(state, *config, wait); !updated) return std::move(updated).error();
   return config;
+}
+
+Result<Queue> declare_queue_at(const std::shared_ptr<NodeState>& state, std::string_view name,
+                               const QueueDeclaration& declaration, const detail::DeclarationWait& wait) {
+  if (Error error = engine::validate_name(name); error.code != errc::ok) return error;
+  const auto& clock = state->core().clock();
+  const SteadyTime deadline = detail::deadline_after(clock.steady(), wait.timeout);
+  do {
+    auto config = try_declare(*state, name, declaration, wait);
+    // Only a declaration that names no durability can succeed although a new queue would get another.
+    if (config && config->options.durability != detail::with_declared({}, declaration).durability)
+      state->warn_once(detail::durability_warning(name, config->options.durability));
+    if (config) return detail::handle_of(state, *config);
+    const errc code = config.error().code;
+    if (code != errc::queue_exists && code != errc::queue_deleted && code != errc::in_use)
+      return std::move(config).error();
+  } while (clock.steady() < deadline);
+  return Error(errc::timeout, fmt::format("other callers kept changing queue \"{}\"", name));
 }
 
 /// Reply queues have reserved names, but a worker may open one in order to reply.
@@ -204,20 +228,17 @@ QueueService::~QueueService() {
 }
 
 Result<Queue> QueueService::declare_queue(std::string_view name, const QueueDeclaration& declaration) {
-  if (Error error = engine::validate_name(name); error.code != errc::ok) return error;
-  const auto& clock = state_->core().clock();
-  const SteadyTime deadline = detail::deadline_after(clock.steady(), state_->call_timeout());
-  do {
-    auto config = try_declare(*state_, name, declaration);
-    // Only a declaration that names no durability can succeed although a new queue would get another.
-    if (config && config->options.durability != detail::with_declared({}, declaration).durability)
-      state_->warn_once(detail::durability_warning(name, config->options.durability));
-    if (config) return detail::handle_of(state_, *config);
-    const errc code = config.error().code;
-    if (code != errc::queue_exists && code != errc::queue_deleted && code != errc::in_use)
-      return std::move(config).error();
-  } while (clock.steady() < deadline);
-  return Error(errc::timeout, fmt::format("other callers kept changing queue \"{}\"", name));
+  return declare_queue_at(state_, name, declaration, {state_->call_timeout()});
+}
+
+Result<Queue> QueueService::declare_queue_when_ready(std::string_view name,
+                                                     const QueueDeclaration& declaration,
+                                                     const std::stop_token& stop) {
+  if (Error error = detail::check_declared_values(declaration); error != errc::ok) return error;
+  const auto declare = [&](const detail::DeclarationWait& wait) {
+    return declare_queue_at(state_, name, declaration, wait);
+  };
+  return detail::declare_when_ready(*state_, fmt::format("declare queue {}", name), stop, declare);
 }
 
 Result<Queue> QueueService::create_queue(std::string_view name, const QueueOptions& options) {
@@ -301,7 +322,7 @@ Result<void> QueueService::edit_queue(std::string_view name, UniqueFunction<void
     if (!current) return std::move(current).error();
     edit(current->options);
     if (Error error = prepare_options(*state_, name, current->options); error.code != errc::ok) return error;
-    auto updated = update_if_unchanged(*state_, *current);
+    auto updated = update_if_unchanged(*state_, *current, {state_->call_timeout()});
     if (updated.error() != errc::in_use) return updated;
   } while (clock.steady() < deadline);
   return Error(errc::timeout,

@@ -10,6 +10,7 @@
 
 #include "api/admin/declarations.hpp"
 #include "api/admin/pending_declarations.hpp"
+#include "api/admin/when_ready.hpp"
 #include "api/arguments.hpp"
 #include "api/calls.hpp"
 #include "api/deadline.hpp"
@@ -27,10 +28,11 @@ namespace {
 using detail::NodeState;
 using detail::QueueHandle;
 
-Result<port::Answer> look_up_topic(NodeState& state, std::string_view name) {
+Result<port::Answer> look_up_topic(NodeState& state, std::string_view name,
+                                   const detail::DeclarationWait& wait) {
   if (Error error = engine::validate_name(name); error != errc::ok) return error;
   const port::Ask ask{.question = port::Question::find_queue, .name = name, .of_topics = true};
-  return detail::query(state, ask, state.call_timeout());
+  return detail::query(state, ask, wait.timeout, wait.stop);
 }
 
 /// What `options` leaves out is taken from `otherwise`.
@@ -66,17 +68,19 @@ void declare_topic_later(const NodeState& state, const engine::QueueConfig& topi
 
 /// One attempt of `declare_topic`. **Errors** queue_exists: another caller came first.
 Result<engine::QueueConfig> try_declare_topic(NodeState& state, std::string_view name,
-                                              const TopicOptions& options) {
-  auto found = look_up_topic(state, name);
-  if (found.error() == errc::no_quorum) {
+                                              const TopicOptions& options,
+                                              const detail::DeclarationWait& wait) {
+  auto found = look_up_topic(state, name, wait);
+  if (found.error() == errc::no_quorum && !wait.needs_leader) {
     auto topic = detail::find_without_quorum(state, name, true);
     if (!topic || check_topic_is_as_declared(*topic, options) != errc::ok) return found.error();
     declare_topic_later(state, *topic, options);
     return std::move(*topic);
   }
   if (found.error() == errc::queue_not_found) {
-    auto created = detail::execute(
-        state, engine::CreateQueue{.name = name, .options = stored_topic_options(options), .is_topic = true});
+    const auto request = node::make_command(
+        engine::CreateQueue{.name = name, .options = stored_topic_options(options), .is_topic = true});
+    auto created = detail::execute(state, request, wait.timeout, wait.stop);
     if (!created) return std::move(created).error();
     created->config->topic.is_topic = true;  // a server sends the role only in answer to a query
     return std::move(*created->config);
@@ -173,9 +177,10 @@ bool is_subscribed_without_quorum(const QueueHandle& topic, const engine::Subscr
 }
 
 /// The warning for the case that `command` is applied now.
-Result<std::string> warning_if_replaced(const QueueHandle& topic, const engine::Subscribe& command) {
+Result<std::string> warning_if_replaced(const QueueHandle& topic, const engine::Subscribe& command,
+                                        const detail::DeclarationWait& wait) {
   const port::Ask ask{.question = port::Question::find_queue, .name = topic.name, .of_topics = true};
-  const auto found = detail::query(*topic.node, ask, topic.timeout);
+  const auto found = detail::query(*topic.node, ask, wait.timeout, wait.stop);
   const errc code = found.error().code;
   if (code == errc::timeout || code == errc::no_quorum || code == errc::unreachable) return found.error();
   if (!found) return std::string();  // the command reports the reason
@@ -187,11 +192,13 @@ Result<std::string> warning_if_replaced(const QueueHandle& topic, const engine::
 
 /// One attempt of `subscribe`. **Errors** in_use: another caller has changed the queue meanwhile.
 Result<engine::QueueConfig> try_subscribe(const QueueHandle& topic, std::string_view name,
-                                          const SubscribeOptions& options) {
+                                          const SubscribeOptions& options,
+                                          const detail::DeclarationWait& wait) {
   NodeState& state = *topic.node;
   engine::Subscribe command{topic.name, topic.id, name, {options.subjects}};
-  const auto queue = detail::find_queue(state, name, topic.timeout);
-  if (queue.error() == errc::no_quorum && is_subscribed_without_quorum(topic, command)) {
+  const auto queue = detail::find_queue(state, name, wait.timeout, false, wait.stop);
+  if (queue.error() == errc::no_quorum && !wait.needs_leader &&
+      is_subscribed_without_quorum(topic, command)) {
     auto known = detail::find_as_declared(state, name, options.queue);
     if (!known) return queue.error();
     subscribe_later(topic, *known, options);
@@ -206,9 +213,10 @@ Result<engine::QueueConfig> try_subscribe(const QueueHandle& topic, std::string_
     command.known_id = queue->id;
     command.known_version = queue->version;
   }
-  const auto replaced = queue ? warning_if_replaced(topic, command) : Result<std::string>(std::string());
+  const auto replaced =
+      queue ? warning_if_replaced(topic, command, wait) : Result<std::string>(std::string());
   if (!replaced) return replaced.error();
-  auto reply = detail::execute(state, node::make_command(std::move(command)), topic.timeout);
+  auto reply = detail::execute(state, node::make_command(std::move(command)), wait.timeout, wait.stop);
   if (!reply) return std::move(reply).error();
   state.warn(*replaced);
   if (!queue || queue->options != *wanted) detail::warn_about_options(state, name, *wanted);
@@ -229,6 +237,28 @@ Result<Queue> repeat_on_conflict(const std::shared_ptr<NodeState>& state, std::s
   return Error(errc::timeout, fmt::format("other callers kept changing \"{}\"", name));
 }
 
+Result<Queue> declare_topic_at(const std::shared_ptr<NodeState>& state, std::string_view name,
+                               const TopicOptions& options, const detail::DeclarationWait& wait) {
+  if (auto checked = detail::check_topic_options(name, options); !checked) return std::move(checked).error();
+  const auto attempt = [&] { return try_declare_topic(*state, name, options, wait); };
+  return repeat_on_conflict(state, name, wait.timeout, errc::queue_exists, attempt);
+}
+
+Result<Topic> topic_with_target(Result<Queue> target) {
+  if (!target) return std::move(target).error();
+  return detail::Access::topic(std::move(*target));
+}
+
+Result<Queue> subscribe_to_topic(const QueueHandle& topic, std::string_view queue,
+                                 const SubscribeOptions& options, const detail::DeclarationWait& wait) {
+  if (Error error = engine::validate_name(queue); error != errc::ok) return error;
+  if (auto checked = detail::check_subjects(options.subjects); !checked) return std::move(checked).error();
+  const auto attempt = [&] { return try_subscribe(topic, queue, options, wait); };
+  auto subscriber = repeat_on_conflict(topic.node, queue, wait.timeout, errc::in_use, attempt);
+  if (subscriber) topic.node->warn_once(detail::subjects_warning({topic.name, queue, options.subjects}));
+  return subscriber;
+}
+
 }  // namespace
 
 Result<void> detail::check_topic_options(std::string_view name, const TopicOptions& options) {
@@ -243,11 +273,16 @@ Result<void> detail::check_subjects(const std::vector<std::string>& subjects) {
 }
 
 Result<Topic> QueueService::declare_topic(std::string_view name, const TopicOptions& options) {
-  if (auto checked = detail::check_topic_options(name, options); !checked) return std::move(checked).error();
-  const auto attempt = [&] { return try_declare_topic(*state_, name, options); };
-  auto target = repeat_on_conflict(state_, name, state_->call_timeout(), errc::queue_exists, attempt);
-  if (!target) return std::move(target).error();
-  return detail::Access::topic(std::move(*target));
+  return topic_with_target(declare_topic_at(state_, name, options, {state_->call_timeout()}));
+}
+
+Result<Topic> QueueService::declare_topic_when_ready(std::string_view name, const TopicOptions& options,
+                                                     const std::stop_token& stop) {
+  const auto declare = [&](const detail::DeclarationWait& wait) {
+    return declare_topic_at(state_, name, options, wait);
+  };
+  return topic_with_target(
+      detail::declare_when_ready(*state_, fmt::format("declare topic {}", name), stop, declare));
 }
 
 Result<std::string> detail::declare_subscribed_topic(QueueService& service, std::string_view name,
@@ -276,13 +311,13 @@ Result<std::string> detail::declare_subscribed_topic(QueueService& service, std:
 }
 
 Result<Topic> QueueService::open_topic(std::string_view name) {
-  const auto found = look_up_topic(*state_, name);
+  const auto found = look_up_topic(*state_, name, {state_->call_timeout()});
   if (!found) return found.error();
   return detail::Access::topic(detail::handle_of(state_, found->configs.front()));
 }
 
 Result<TopicDescription> QueueService::describe_topic(std::string_view name) {
-  const auto found = look_up_topic(*state_, name);
+  const auto found = look_up_topic(*state_, name, {state_->call_timeout()});
   if (!found) return found.error();
   std::vector<TopicDescription> topics;
   if (Error error = append_topics(*found, topics); error != errc::ok) return error;
@@ -308,7 +343,7 @@ Result<std::vector<TopicDescription>> QueueService::list_topics(const ListTopics
 }
 
 Result<void> QueueService::delete_topic(std::string_view name) {
-  const auto found = look_up_topic(*state_, name);
+  const auto found = look_up_topic(*state_, name, {state_->call_timeout()});
   if (!found) return found.error();
   auto deleted = detail::execute(*state_, engine::DeleteQueue{name, found->configs.front().id});
   if (deleted.error() == errc::queue_deleted) return engine::no_such_topic(name);
@@ -316,13 +351,19 @@ Result<void> QueueService::delete_topic(std::string_view name) {
 }
 
 Result<Queue> Topic::subscribe(std::string_view queue, const SubscribeOptions& options) const {
-  if (Error error = engine::validate_name(queue); error != errc::ok) return error;
-  if (auto checked = detail::check_subjects(options.subjects); !checked) return std::move(checked).error();
   const QueueHandle& topic = *detail::Access::handle(target_);
-  const auto attempt = [&] { return try_subscribe(topic, queue, options); };
-  auto subscriber = repeat_on_conflict(topic.node, queue, topic.timeout, errc::in_use, attempt);
-  if (subscriber) topic.node->warn_once(detail::subjects_warning({topic.name, queue, options.subjects}));
-  return subscriber;
+  return subscribe_to_topic(topic, queue, options, {topic.timeout});
+}
+
+Result<Queue> Topic::subscribe_when_ready(std::string_view queue, const SubscribeOptions& options,
+                                          const std::stop_token& stop) const {
+  if (Error error = detail::check_declared_values(options.queue); error != errc::ok) return error;
+  const QueueHandle& topic = *detail::Access::handle(target_);
+  const auto declare = [&](const detail::DeclarationWait& wait) {
+    return subscribe_to_topic(topic, queue, options, wait);
+  };
+  return detail::declare_when_ready(
+      *topic.node, fmt::format("subscribe queue {} to topic {}", queue, topic.name), stop, declare);
 }
 
 Result<bool> Topic::unsubscribe(std::string_view queue) const {

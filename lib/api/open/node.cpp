@@ -151,7 +151,7 @@ Result<void> open_directory(const port::StoreOptions& options, detail::NodeDepen
                             const std::shared_ptr<HostEnvironment>& environment) {
   auto store = storage::open_store(options, environment->file_system, *parts.entropy, *parts.observer,
                                    environment->disk, environment->memory, environment->shrink,
-                                   environment->on_exception, environment->sharing);
+                                   environment->on_exception, environment->sharing, parts.stop);
   if (!store) return std::move(store).error();
   parts.store = std::move(*store);
   parts.keep_alive = environment;
@@ -307,7 +307,9 @@ Result<Node> assemble(NodeDependencies parts) {
 namespace {
 
 Result<Node> open_once(const NodeOptions& options, storage::Sharing sharing, std::string_view* wrong_field) {
+  if (options.stop.stop_requested()) return detail::stopped_open(options);
   detail::NodeDependencies parts;
+  parts.stop = options.stop;
   parts.observer = options.observer != nullptr ? options.observer : std::make_shared<Observer>();
   parts.guard = std::make_shared<node::ExceptionGuard>("node", parts.observer);
   parts.clock = runtime::make_system_clock();
@@ -359,7 +361,8 @@ Result<Node> open_shared(const NodeOptions& options, std::string_view* wrong_fie
   for (;;) {
     const auto claim = DirectoryLock::claim(directory);
     while (must_displace()) {
-      detail::wake_host(directory);
+      if (options.stop.stop_requested()) return detail::stopped_open(options);
+      detail::wake_host(directory, options.stop);
       std::this_thread::sleep_for(lock_poll);
     }
     auto node = detail::open_serving_node(options, storage::Sharing::node, {}, wrong_field);

@@ -4,6 +4,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <stop_token>
 #include <string_view>
 
 #include "call/node_budgets.hpp"
@@ -80,6 +81,9 @@ struct NodeDependencies {
   /// Without these two, a request that this peer cannot serve ends with no_quorum.
   routing::Forwarding forwarding = {};
   std::shared_ptr<PeerConnections> connections = nullptr;
+
+  /// See `NodeOptions::stop`. The node does not keep it.
+  std::stop_token stop = {};
 };
 
 /// Recovers the store and starts the node. **Errors** as `Node::open`.

@@ -138,7 +138,7 @@ struct CallOptions {
   /// The node made it for work that it resumes after a restart, so closing does not wait for it.
   bool is_background = false;
   /// It concerns only a consumer's leases, which expire if it fails. The consumer waits for it when it stops,
-  /// so closing does not wait again (S93).
+  /// so closing does not wait again (S93). A call that its caller abandons at a stop sets it too (S116).
   bool is_of_consumer = false;
   /// Stands for the thread or the connection that it came from; 0 = the node itself.
   std::uint64_t caller = 0;

@@ -387,6 +387,7 @@ Result<void> Client::await_host(SteadyTime deadline) {
     const std::uint32_t seen = progress_.load(std::memory_order_acquire);
     std::unique_lock lock(mutex_);
     if (connections_.connector().is_ready()) return {};
+    if (is_closed()) return errc::closed;
     const Error last = connections_.connector().last_error();
     lock.unlock();
     const bool is_final = is_refusal(last.code) || last.code == errc::limit_exceeded;
@@ -644,7 +645,7 @@ void Client::abandon() {
     released = connections_.close();
     effects.done.swap(answered_);  // The client may be gone when their burst ends.
     dispatcher_.fail_all(errc::closed, effects.done);
-    effects.ends_first_connect = true;
+    effects.ends_first_connect = effects.made_progress = true;
   });
 }
 
