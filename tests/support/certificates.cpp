@@ -52,6 +52,7 @@ X509* make_certificate(EVP_PKEY* key, X509* issuer, EVP_PKEY* issuer_key, const 
   add_extension(certificate, issuer, NID_basic_constraints, is_authority ? "critical,CA:TRUE" : "CA:FALSE");
   if (!wishes.other_names.empty())
     add_extension(certificate, issuer, NID_subject_alt_name, wishes.other_names);
+  if (!wishes.usage.empty()) add_extension(certificate, issuer, NID_ext_key_usage, wishes.usage);
   need(X509_sign(certificate, issuer_key, EVP_sha256()) != 0, "signature");
   return certificate;
 }

@@ -20,6 +20,8 @@ struct CertificateWishes {
   std::string key_type = "P-256";
   /// It was issued this many days ago. Unless it has expired, it is valid for one more day.
   long age_days = 2;
+  /// Its extended key usage, such as "serverAuth"; if empty, it is valid for every use.
+  std::string usage = {};
 };
 
 /// Of a peer of a cluster.

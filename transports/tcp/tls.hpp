@@ -27,6 +27,8 @@ class Tls {
 
   /// Returns the identity in this side's certificate. **Errors** as above.
   Result<port::PeerIdentity> own_identity();
+  /// See `port::Transport`. It leaves files that cannot be loaded to `own_identity`.
+  Result<void> check_own_certificate(port::CertificateRole role);
   /// See `port::Listener::certificate_validity`.
   std::optional<port::CertificateValidity> validity();
 

@@ -171,10 +171,29 @@ class TcpTransport final : public port::Transport {
 
   Result<void> prepare_to_dial() override { return loop_->start(); }
 
+  Result<void> check_listen_address(const std::string& address) const override {
+    const auto parsed = parse_address(address);
+    if (!parsed) return parsed.error();
+    if (const auto host = allowed_listen_host(*parsed); !host) return host.error();
+    return {};
+  }
+
+  Result<void> check_own_certificate(const std::string& address, port::CertificateRole role) override {
+    const auto parsed = parse_address(address);
+    if (!parsed || !parsed->is_tls) return {};
+    os::reserve_standard_descriptors();
+    return tls_->check_own_certificate(role);
+  }
+
  private:
-  Result<void> check_listening(const Address& address, const boost::asio::ip::address& host) const {
-    if (address.is_tls) return tls_->check_for_listening();
-    if (host.is_loopback() || options_.insecure) return {};
+  Result<boost::asio::ip::address> allowed_listen_host(const Address& address) const {
+    const auto host = address_to_listen_on(address.host);
+    if (!host)
+      return Error(errc::invalid_argument,
+                   fmt::format("cannot listen on {}: the host must be an IP address or "
+                               "localhost; use 0.0.0.0 or [::] for all interfaces",
+                               address.text));
+    if (address.is_tls || host->is_loopback() || options_.insecure) return *host;
     return Error(errc::config_insecure,
                  fmt::format("cannot listen on {}: tcp:// is unencrypted and other machines can "
                              "reach this address; use tls:// or 127.0.0.1, or allow it with "
@@ -195,13 +214,12 @@ Result<std::unique_ptr<port::Listener>> TcpTransport::listen(const std::string& 
   if (auto started = loop_->start(); !started) return std::move(started).error();
   const auto parsed = parse_address(address);
   if (!parsed) return parsed.error();
-  const auto host = address_to_listen_on(parsed->host);
-  if (!host)
-    return Error(errc::invalid_argument, fmt::format("cannot listen on {}: the host must be an IP address or "
-                                                     "localhost; use 0.0.0.0 or [::] for all interfaces",
-                                                     address));
-  if (const auto allowed = check_listening(*parsed, *host); !allowed) return allowed.error();
-  if (parsed->is_tls) tls_->log_to(options.observer);
+  const auto host = allowed_listen_host(*parsed);
+  if (!host) return host.error();
+  if (parsed->is_tls) {
+    if (const auto usable = tls_->check_for_listening(); !usable) return usable.error();
+    tls_->log_to(options.observer);
+  }
 
   Listener::Options listener_options{
       .listen = options,

@@ -197,6 +197,9 @@ struct DialOptions {
   std::chrono::milliseconds handshake_timeout{0};
 };
 
+/// The end of a connection that presents a certificate.
+enum class CertificateRole : std::uint8_t { server, client };
+
 /// Creates connections and listeners. **Thread** every method may be called from any thread.
 /// **Ownership** the destructor stops the listeners, cancels the connections, and returns once every handler
 /// has received `on_end`. Connections and listeners may outlive the transport, but do nothing: `send` returns
@@ -231,6 +234,17 @@ class Transport {
   /// Acquires the thread and descriptors that `dial` would otherwise acquire on first use, when it cannot
   /// report a failure. Optional, and may be repeated. **Errors** limit_exceeded.
   virtual Result<void> prepare_to_dial() { return {}; }
+
+  /// Fails if the address and the options alone show that `listen` would fail. Optional; does not block.
+  /// **Errors** invalid_argument, config_insecure.
+  virtual Result<void> check_listen_address(const std::string& /*address*/) const { return {}; }
+
+  /// If connections at this address use certificates, checks this side's as another cluster member would.
+  /// Optional; reads files. **Errors** invalid_argument: every member will reject it; peer_rejected: those
+  /// will that have the same authorities and the same time as this side.
+  virtual Result<void> check_own_certificate(const std::string& /*address*/, CertificateRole /*role*/) {
+    return {};
+  }
 };
 
 }  // namespace peerq::port

@@ -23,6 +23,7 @@ constexpr std::pair<std::string_view, std::string_view> advice_in_flags[] = {
     {"open it with NodeOptions::cluster to", "restart it with peerq serve --peer to"},
     {"open it with NodeOptions::cluster", "start it with peerq serve --peer"},
     {"certificate_file on every peer", "--cert-file on every peer"},
+    {"ClusterOptions::listen, and keep the name in address", "--listen, and give the name to --address"},
     {"delete with force", "delete with --force"},
     {"set shards to 1", "use --shards 1"},
     {"raise replicas_per_peer", "raise --replicas-per-peer with peerq cluster shards"},
