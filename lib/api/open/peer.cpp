@@ -15,6 +15,7 @@
 #include "api/node_state.hpp"
 #include "api/open/authenticator.hpp"
 #include "api/open/bootstrap.hpp"
+#include "api/open/peer_checks.hpp"
 #include "call/guard/exception_guard.hpp"
 #include "peerq/engine/catalog/members.hpp"
 #include "peerq/engine/wording.hpp"
@@ -65,6 +66,14 @@ class LocalTransport final : public port::Transport {
   Result<void> check_peer_address(const std::string& address) const override {
     const std::string& to = dial_address(address);
     return remote::transport_for(transports_, to)->check_peer_address(to);
+  }
+
+  Result<void> check_listen_address(const std::string& address) const override {
+    return remote::transport_for(transports_, address)->check_listen_address(address);
+  }
+
+  Result<void> check_own_certificate(const std::string& address, port::CertificateRole role) override {
+    return remote::transport_for(transports_, address)->check_own_certificate(address, role);
   }
 
  private:
@@ -237,10 +246,11 @@ Result<void> PeerOpening::check_certificate(PeerId self) const {
 }
 
 Result<void> PeerOpening::bootstrap(const NodeDependencies& parts, port::StoreOptions& store) {
-  if (storage::is_data_directory(store.directory)) return {};
+  if (storage::is_data_directory(store.directory)) return check_restarted_peer(setup_, *parts.observer);
   auto id = storage::bootstrap_id(store.directory, *parts.entropy);
   if (!id) return id.error();
   if (auto certified = check_certificate(*id); !certified) return certified;
+  if (auto usable = check_new_peer(setup_, parts, wrong_field_); !usable) return usable;
   if (setup_.is_listed()) {
     const auto formed = discover_initial_members(setup_, parts, *id);
     if (formed) {
