@@ -110,6 +110,17 @@ std::optional<port::Server> NodeService::leader_of(ShardId shard) {
   return route != nullptr ? route->leader() : std::nullopt;
 }
 
+bool NodeService::accepts_coalesced(const engine::Send& send) const {
+  const auto catalog = node_.catalog();
+  const node::QueuePlace* const place = catalog->queues.find(send.queue);
+  if (place == nullptr) return true;  // The queue was deleted, or the client's knowledge of it is newer.
+  if (place->coalescing == node::Coalescing::undivided && send.items.size() > node::undivided_batch_max)
+    return false;
+  return std::ranges::all_of(send.items, [place](const engine::SendItem& item) {
+    return node::may_coalesce(item, place->coalescing, place->max_message_size);
+  });
+}
+
 SteadyTime NodeService::admit_relay(PeerId from, ShardId shard) {
   const auto route = router_->route_to(shard);
   return route != nullptr ? route->admit_relay(from, clock().steady()) : SteadyTime();

@@ -107,6 +107,7 @@ class NodeService final : public node::Service,
   std::optional<port::Server> leader() const override { return router_->root_route().leader(); }
   std::optional<port::Server> leader_of(ShardId shard) override;
   bool reaches_leader() const override;
+  bool accepts_coalesced(const engine::Send& send) const override;
   SteadyTime admit_relay(PeerId from, ShardId shard) override;
   void confirm_clock() override { node_.confirm_clock(); }
   void report_damage(ShardId shard, Error damage) override { node_.report_damage(shard, std::move(damage)); }

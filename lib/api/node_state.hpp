@@ -313,6 +313,8 @@ struct QueueHandle {
   bool sqs_rules = false;
   /// It is the copy that a consumer and its deliveries use.
   bool is_of_consumer = false;
+  /// For single sends, as of the creation of the handle.
+  node::Coalescing coalescing = node::Coalescing::never;
   /// The timeout of calls that specify none.
   Milliseconds timeout = limits::timeout_default;
   /// The session request under which this handle's calls run (`Queue::in`); none by default.

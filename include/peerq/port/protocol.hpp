@@ -108,7 +108,7 @@ struct Call {
   SteadyTime deadline = {};                   ///< command: latest start, by the server's clock; 0 = none
   SteadyTime first_sent_at = {};              ///< catalog change: time of the first attempt; 0 = unknown
   bool in_order = false;                      ///< send: never stored after a later send of its session
-  bool is_first_try = false;                  ///< receive: its attempt id has not been used before
+  bool is_first_try = false;                  ///< receive: its attempt id is new; send: it is tentative
   std::uint64_t avoided_parts = 0;  ///< send: a bit for each part that is not to get messages without a key
   std::uint8_t generation = 0;      ///< from a peer: see `node::Routing`, also for the next field
   bool may_relay = false;

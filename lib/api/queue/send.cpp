@@ -39,6 +39,10 @@ void fill_single(const QueueHandle& queue, std::string_view body, const SendOpti
                  SendRequest& request) {
   prepare(queue, 1, request);
   detail::add_message(queue, body, options, request);
+  // A server cancels only whole calls, so a send that can be stopped needs a call of its own.
+  if (!options.stop.stop_possible() &&
+      node::may_coalesce(request.items.front(), queue.coalescing, queue.max_message_size))
+    request.coalescing = queue.coalescing;
 }
 
 /// A batch, and the errors of the messages that failed validation.

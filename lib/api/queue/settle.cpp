@@ -61,14 +61,29 @@ OwnSettlement attempt_of(const SettleAction& action) {
 
 // Requests
 
+/// A full disk refuses a whole batch that stores notes. In a FIFO queue, returning or extending a message
+/// affects others in a way that depends on the rest of the batch (S44, S110).
+bool is_independent_of_batch(const QueueHandle& queue, const SettleAction& action) {
+  if (queue.sqs_rules) return false;
+  if (action.verb == engine::Verb::erase) return true;
+  return !queue.fifo && action.verb != engine::Verb::reject && action.reason.empty();
+}
+
 /// A reason is truncated to its limit, at a byte boundary (S36).
 std::shared_ptr<SettleRequest> settle_request(const QueueHandle& queue, const SettleAction& action) {
   auto request = queue.node->request_pool().take_detached<SettleRequest>();
   detail::address_once(*request, queue);
   request->verb = action.verb;
+  if (is_independent_of_batch(queue, action)) request->coalescing = node::Coalescing::freely;
   if (!action.reason.empty()) request->reason = action.reason.substr(0, limits::reason_size_max);
   return request;
 }
+
+/// One invalid MAC fails a whole call, and a client cannot verify a lease that it has not received itself.
+bool is_own_lease(const QueueHandle& queue, const DeliveryState& held) {
+  return held.queue->node == queue.node;
+}
+bool is_own_lease(const QueueHandle&, const port::ReceiptParts&) { return false; }
 
 /// `held` is the state of a delivery, or the parts of a receipt.
 void add_lease(const QueueHandle& queue, SettleRequest& request, const SettleAction& action,
@@ -79,6 +94,7 @@ void add_lease(const QueueHandle& queue, SettleRequest& request, const SettleAct
                            .sqs_rules = queue.sqs_rules});
   request.epochs.push_back(held.epoch);
   request.seals.push_back(held.seal);
+  if (!is_own_lease(queue, held)) request.coalescing = node::Coalescing::never;
 }
 
 std::shared_ptr<SettleRequest> lease_request(const QueueHandle& queue, const auto& held,
@@ -145,6 +161,7 @@ MadeSettle with_result(const QueueHandle& queue, MadeSettle made, std::string_vi
   auto bytes = detail::make_result(queue, result, attributes);
   if (!bytes) return std::move(bytes).error();
   SettleRequest& request = **made;
+  request.coalescing = node::Coalescing::never;
   request.items.front().result = request.results.emplace_back(std::move(*bytes)).bytes();
   return made;
 }

@@ -106,6 +106,8 @@ struct SendRequest final : Request, Outgoing {
   bool atomic = false;
   /// Its client resends it if it is refused with `parts_to_avoid` (`remote::PartAvoidance`).
   bool is_steerable = false;
+  /// At a client: it is the first attempt of a coalesced call, which the server may skip.
+  bool is_tentative = false;
   std::uint64_t parts_to_avoid = 0;
   /// The parts that its client's next small sends should pass over, if not those that it has (`StickyParts`).
   std::uint64_t parts_to_pass = 0;

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "call/coalescing.hpp"
 #include "peerq/engine/commands/spread_ids.hpp"
 #include "peerq/port/protocol.hpp"
 
@@ -140,6 +141,9 @@ struct CallOptions {
   /// It concerns only a consumer's leases, which expire if it fails. The consumer waits for it when it stops,
   /// so closing does not wait again (S93). A call that its caller abandons at a stop sets it too (S116).
   bool is_of_consumer = false;
+  /// Whether a client may send it in one batch with others (S120). Unless `never`, it is a single send or a
+  /// settlement, and is not cancelled.
+  Coalescing coalescing = Coalescing::never;
   /// Stands for the thread or the connection that it came from; 0 = the node itself.
   std::uint64_t caller = 0;
   /// At a server: the number of the call in which it arrived.

@@ -101,6 +101,8 @@ class Service {
   virtual void confirm_clock() = 0;
   /// A delivered message is corrupt, so its shard stops (S55).
   virtual void report_damage(ShardId shard, Error damage) = 0;
+  /// Whether the queue's current options allow these messages to be coalesced (S120).
+  virtual bool accepts_coalesced(const engine::Send&) const { return true; }
 
   const Environment& environment() const noexcept { return environment_; }
   port::Clock& clock() const noexcept { return *environment_.clock; }

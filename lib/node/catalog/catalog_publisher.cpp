@@ -14,12 +14,21 @@ namespace {
 QueuePlace place_of(const engine::QueueConfig& queue) {
   QueuePlace place{queue.name, shard_of(queue), home_of(queue)};
   place.is_topic = queue.topic.is_topic;
+  place.coalescing = coalescing_of(queue);
+  place.max_message_size = static_cast<std::uint32_t>(queue.options.max_message_size);
   if (queue.shards.empty()) return place;
   const bool is_creating = queue.spreading.progress.stage == SpreadStage::creating;
   engine::QueueConfig routed = is_creating ? engine::before_last_generation(queue) : queue;
   if (engine::is_spread(routed.shards.back()))
     place.spread = std::make_shared<const engine::QueueConfig>(std::move(routed));
   return place;
+}
+
+bool has_outdated_place(const CatalogView& view, const engine::QueueConfig& queue) {
+  const QueuePlace* const place = view.queues.find(queue.id);
+  if (place == nullptr) return false;
+  return queue.spreading.is_used() || place->coalescing != coalescing_of(queue) ||
+         place->max_message_size != queue.options.max_message_size;
 }
 
 void set_queue(CatalogView& view, const engine::QueueConfig& queue) {
@@ -74,13 +83,12 @@ void CatalogPublisher::load(port::Freshness freshness) {
 }
 
 /// Every new or deleted queue is passed to its shard. The place of another changes only if it is spread
-/// later.
+/// later or updated.
 void CatalogPublisher::note_applied(const engine::Effects& effects) {
   CatalogView* next = nullptr;
   const auto edited = [&]() -> CatalogView& { return *(next = next != nullptr ? next : &replace()); };
   for (const engine::Reply& reply : effects.replies) {
-    if (reply.config && reply.config->spreading.is_used() &&
-        view_.catalog().queues.contains(reply.config->id))
+    if (reply.config && has_outdated_place(view_.catalog(), *reply.config))
       set_queue(edited(), *reply.config);
     for (const auto& [queue, removed] : reply.to_configure) {
       if (view_.catalog().queues.contains(queue.id) != removed) continue;

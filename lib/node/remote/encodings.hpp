@@ -15,6 +15,21 @@ namespace peerq::remote {
 /// The count in the answer to `Question::available` that stands for `Availability::is_remembered`.
 inline constexpr std::uint64_t remembered_count = ~std::uint64_t{0};
 
+/// The count in a `cancelled` answer which says that the server has skipped the call (`resume_calls`).
+inline constexpr std::uint64_t skipped_call_count = ~std::uint64_t{0} - 1;
+
+inline port::Answer make_skip(std::uint64_t number) {
+  port::Answer answer;
+  answer.number = number;
+  answer.error = errc::cancelled;
+  answer.reply.count = skipped_call_count;
+  return answer;
+}
+
+inline bool is_skip(const port::Answer& answer) noexcept {
+  return answer.error.code == errc::cancelled && answer.reply.count == skipped_call_count;
+}
+
 /// `ask` then points into `question`.
 inline void encode_question(const node::Availability& question, port::Ask& ask) {
   ask.max = static_cast<std::uint32_t>(question.wait.count());

@@ -50,4 +50,11 @@ static_assert((feature_entry_version_9 & port::features_supported) == 0);
 /// The server then treats the next calls as those of a new connection. No forwarded call has this number.
 inline constexpr std::uint64_t restart_forwarding = 0;
 
+/// The number in a `CancelCall` with which a client ends the skipping of its calls. No call has this number.
+///
+/// A server with `feature_entry_version_9` skips a tentative send whose messages must not be coalesced. It
+/// also skips all later calls of the connection, which would otherwise overtake that send, and finally this
+/// number.
+inline constexpr std::uint64_t resume_calls = ~std::uint64_t{0};
+
 }  // namespace peerq::remote

@@ -15,6 +15,7 @@
 #include <variant>
 #include <vector>
 
+#include "call/coalescing.hpp"
 #include "peerq/port/peer_network.hpp"
 #include "peerq/port/permissions.hpp"
 #include "shard/shared_map.hpp"
@@ -104,6 +105,9 @@ struct QueuePlace {
   /// parts appear in it once they exist.
   std::shared_ptr<const engine::QueueConfig> spread = nullptr;
   bool is_topic = false;
+  /// What a server checks a coalesced send against. Both follow updates of the queue.
+  Coalescing coalescing = Coalescing::never;
+  std::uint32_t max_message_size = 0;
 
   std::size_t parts() const noexcept { return spread != nullptr ? spread->shards.size() : 1; }
 };

@@ -104,6 +104,7 @@ class GuardedService final : public Service, public port::PeerListener {
   PrincipalId principal() const noexcept override { return inner_->principal(); }
   std::shared_ptr<const port::Permissions> permissions() const override { return inner_->permissions(); }
   std::size_t standing_receives() const noexcept override { return inner_->standing_receives(); }
+  bool accepts_coalesced(const engine::Send& send) const override { return inner_->accepts_coalesced(send); }
   bool is_outsider() const override { return inner_->is_outsider(); }
   bool was_member() const override { return inner_->was_member(); }
   bool has_rival() const override { return inner_->has_rival(); }

@@ -146,6 +146,13 @@ bool is_leaders_verdict(const Request& request, const port::Answer& answer, Stea
          (answer.error == errc::outcome_unknown && request.deadline <= now + deadline_margin);
 }
 
+/// The client gives up a coalesced call only when the time of every member is over.
+SteadyTime latest_deadline_of(std::span<const node::RequestPointer> members) {
+  SteadyTime latest;
+  for (const node::RequestPointer& member : members) latest = std::max(latest, member->deadline);
+  return latest;
+}
+
 /// The error of a forwarded call whose deadline has passed.
 Error forwarding_timeout(const PendingCall& call, const ClientConfig& config) {
   if (!call.sent) return {errc::no_quorum, config.no_quorum_detail};
@@ -221,6 +228,7 @@ bool CallDispatcher::end_linger(SteadyTime now) noexcept {
 CallBatch CallDispatcher::take_batch(const ClientLink& link, bool holds_calls, node::Done& done) {
   CallBatch batch;
   linger_until_ = SteadyTime::never();
+  holds_calls = holds_calls || coalescer_.is_skipping();
   if (!holds_calls) batch.calls.reserve(std::min(unsent_count(), CallBatch::calls_max));
   // The older call goes first, so that none overtakes a send that has lingered.
   while (!holds_calls && !batch.is_full()) {
@@ -242,7 +250,11 @@ void CallDispatcher::take_front(std::deque<std::uint64_t>& queue, const ClientLi
   PEERQ_ASSERT(!call->sent && !call->is_abandoned);
   if (config_.forwards && backoff_.defer(*call, clock_.steady()))
     return timer_.fire_by(backoff_.next_deadline());
+  if (!queue.empty() && !config_.forwards) coalescer_.coalesce(*call, queue, link.features, clock_.steady());
   Request& request = *call->request;
+  // A repeat must stay one batch, because only the batch's session number can find the first attempt.
+  if (call->is_send && !call->members.empty())
+    request.get<node::SendRequest>().is_tentative = !call->sent_before;
   if (call->sent_before && node::is_marked_when_repeated(request)) request.condition.repeated = true;
   // An older server ignores `repeated` and applies the change, as it does for its own clients. Failing
   // instead would fail calls at each change of leader during an upgrade.
@@ -343,10 +355,36 @@ std::vector<std::shared_ptr<node::SettleRequest>> CallDispatcher::on_answer(Pend
       avoidance_.take_suggestion(call.request->queue, has_failed ? 0 : answer.parts_to_avoid,
                                  clock_.steady());
     take_answer(*call.request, std::move(answer), time);
-    done.push_back(std::move(call.request));
+    calls_.finish(call, done);
+    return releases;
   }
   calls_.erase(call);
   return releases;
+}
+
+/// The skipped calls count as in flight until all are known. If the connection ends before that, they are all
+/// resent as they were, so their session numbers still rise in call order.
+void CallDispatcher::on_skip(std::uint64_t number, node::Done& done) {
+  if (number != resume_calls) {
+    if (coalescer_.note_skipped(number)) cancels_.push_back({.number = resume_calls});
+    return;
+  }
+  for (const std::uint64_t skipped : coalescer_.take_skipped()) {
+    PendingCall* const call = calls_.find(skipped);
+    if (call != nullptr && call->sent) requeue_skipped(*call, done);
+  }
+}
+
+/// The members of a split call need session numbers, so the later calls need new ones too (S61).
+void CallDispatcher::requeue_skipped(PendingCall& call, node::Done& done) {
+  if (call.is_abandoned) return calls_.erase(call);
+  call.sent = false;
+  if (call.cancel_code != errc::ok) return calls_.fail_unanswered(call, call.cancel_code, done);
+  if (call.sent_before) return enqueue(call);
+  if (std::exchange(call.has_sequence, false)) call.request->origin = {};
+  const std::uint64_t end = call.number + call.request_count();
+  calls_.split(call);
+  for (std::uint64_t number = call.number; number < end; ++number) enqueue(*calls_.find(number));
 }
 
 /// Either prepares the call for another attempt, or turns the answer's error into what the caller is to see.
@@ -402,6 +440,7 @@ void CallDispatcher::requeue_all(node::Done& done) {
   sendable_.clear();
   unsequenced_.clear();
   cancels_.clear();
+  coalescer_.take_skipped();
   backoff_.on_disconnect();
   const errc no_server = config_.forwards ? errc::no_quorum : errc::unreachable;
   calls_.for_each([&](PendingCall& call) {
@@ -482,6 +521,7 @@ void CallDispatcher::expire(SteadyTime now, const Error& error, node::Done& done
 /// A forwarded long poll that finds no leader reports that soon after its wait time has ended (S48).
 SteadyTime CallDispatcher::expires_at(const PendingCall& call) const {
   const Request& request = *call.request;
+  if (!call.members.empty()) return latest_deadline_of(call.members);
   if (!config_.forwards || call.sent || request.kind != Kind::receive) return request.deadline;
   const SteadyTime wait_until = request.get<node::ReceiveRequest>().wait_until;
   if (wait_until == SteadyTime()) return request.deadline;

@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "peerq/port/clock.hpp"
+#include "remote/client/call_coalescer.hpp"
 #include "remote/client/call_table.hpp"
 #include "remote/client/client_config.hpp"
 #include "remote/client/client_link.hpp"
@@ -51,10 +52,7 @@ class PartAvoidance {
     const auto found = recent_.find(send.queue);
     if (found == recent_.end()) return 0;
     const Avoided& avoided = found->second;
-    const auto has_key = [](const engine::SendItem& item) {
-      return !item.group_id.empty() || !item.deduplication_id.empty() || !item.unique_key.empty();
-    };
-    if (std::ranges::any_of(send.items, has_key)) return 0;
+    if (std::ranges::any_of(send.items, node::has_any_key)) return 0;
     const bool is_small = send.items.size() <= node::undivided_batch_max;
     return is_small && avoided.others.until > now ? avoided.others.parts
            : avoided.unavailable.until > now      ? avoided.unavailable.parts
@@ -164,6 +162,8 @@ class CallDispatcher {
   /// release the messages in the answer (S23).
   std::vector<std::shared_ptr<node::SettleRequest>> on_answer(PendingCall& call, port::Answer&& answer,
                                                               const ServerTime& time, node::Done& done);
+  /// For an answer that `is_skip`. Once the server has resumed, requeues the calls that it has skipped.
+  void on_skip(std::uint64_t number, node::Done& done);
   /// Asks the server to cancel the long polls in flight, which are then requeued. Messages that are granted
   /// meanwhile stay leased if the resent call can find them by its sequence number or attempt id.
   void recall_long_polls();
@@ -205,6 +205,7 @@ class CallDispatcher {
   void enqueue(PendingCall& call);
   void take_front(std::deque<std::uint64_t>& queue, const ClientLink& link, CallBatch& batch,
                   node::Done& done);
+  void requeue_skipped(PendingCall& call, node::Done& done);
   Error check_features(const PendingCall& call, const ClientLink& link) const;
   bool should_resend(PendingCall& call, port::Answer& answer);
   void fail_forwarded(PendingCall& call, const Error& error, node::Done& done);
@@ -216,6 +217,7 @@ class CallDispatcher {
   /// The prefix of the attempt ids that this client generates.
   const std::string attempt_prefix_;
   CallTable calls_;
+  CallCoalescer coalescer_{calls_};
   ClientSession session_{config_.spread_shard != ShardId()};
   ForwardBackoff backoff_{config_.spread_shard != ShardId(),
                           config_.forwards ? config_.entropy->number() : 0};

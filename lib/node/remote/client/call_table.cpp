@@ -19,6 +19,27 @@ std::uint64_t memory_of(const node::Request& request) {
   return sizeof(send) + send.payload_bytes + sizeof(engine::SendItem) * send.items.size();
 }
 
+/// Gives each member of a coalesced call its own items of the batch's result.
+void share_result(const PendingCall& call) {
+  const node::Request& batch = *call.request;
+  std::size_t next = 0;
+  for (const node::RequestPointer& member : call.members) {
+    if (batch.error != errc::ok) {
+      member->error = batch.error;
+      member->has_waited_for_capacity = batch.has_waited_for_capacity;
+      continue;
+    }
+    member->stamped_at = batch.stamped_at;
+    member->stamped_lease = batch.stamped_lease;
+    const std::size_t end = next + node::items_of(*member);
+    PEERQ_ASSERT(end <= batch.reply.items.size());
+    for (; next < end; ++next) {
+      member->reply.items.push_back(batch.reply.items[next]);
+      if (!batch.item_details.empty()) member->item_details.emplace_back(batch.detail_of_item(next));
+    }
+  }
+}
+
 }  // namespace
 
 bool PendingCall::is_deleting_receive() const noexcept {
@@ -78,18 +99,64 @@ void CallTable::erase(const PendingCall& call) {
   const auto found = locate(call.number);
   PEERQ_ASSERT(found != calls_.end() && bytes_ >= call.bytes);
   set_bytes(bytes_ - call.bytes);
-  if (call.is_send) --send_count_;
-  Calls::node_type spare = calls_.extract(found);
+  if (call.is_send) send_count_ -= call.request_count();
+  recycle(calls_.extract(found));
+}
+
+void CallTable::recycle(Calls::node_type spare) {
   spare.mapped() = {};
   if (spare_nodes_.size() < spare_nodes_max) spare_nodes_.push_back(std::move(spare));
+}
+
+void CallTable::join(PendingCall& first, node::RequestPointer batch,
+                     std::span<const node::RequestPointer> members) {
+  PEERQ_ASSERT(first.members.empty() && members.size() > 1 && members.front() == first.request);
+  spare_nodes_.reserve(spare_nodes_max);  // Nothing below may throw, or a request would be in no call.
+  auto next = std::next(locate(first.number));
+  for (const node::RequestPointer& member : members.subspan(1)) {
+    PEERQ_ASSERT(next != calls_.end() && next->second.request == member && !next->second.sent);
+    first.bytes += next->second.bytes;
+    recycle(calls_.extract(next++));
+  }
+  batch->sent_number = first.number;
+  first.request = std::move(batch);
+  first.members = members;
+}
+
+void CallTable::split(PendingCall& call) {
+  PEERQ_ASSERT(!call.sent && !call.sent_before && !call.has_sequence);
+  if (call.members.empty()) return;
+  Calls others;  // If an allocation fails, the table is unchanged.
+  for (const node::RequestPointer& member : call.members.subspan(1)) {
+    PendingCall& other = others[member->sent_number];
+    other.number = member->sent_number;
+    other.request = member;
+    other.is_send = call.is_send;
+    other.bytes = memory_of(*member);
+  }
+  calls_.merge(others);
+  PEERQ_ASSERT(others.empty());
+  node::RequestPointer first = std::exchange(call.members, {}).front();
+  call.bytes = memory_of(*first);
+  call.request = std::move(first);
+}
+
+void CallTable::finish(PendingCall& call, node::Done& done) {
+  if (call.members.empty()) {
+    done.push_back(std::move(call.request));
+  } else {
+    share_result(call);
+    done.insert(done.end(), call.members.begin(), call.members.end());
+  }
+  erase(call);
 }
 
 void CallTable::fail(PendingCall& call, Error error, node::Done& done) {
   PEERQ_ASSERT(!call.is_abandoned);
   call.request->error = std::move(error);
+  if (!call.sent || call.request->kind != node::Kind::receive) return finish(call, done);
   done.push_back(call.request);
   call.is_abandoned = true;
-  if (!call.sent || call.request->kind != node::Kind::receive) erase(call);
 }
 
 void CallTable::fail_unanswered(PendingCall& call, Error error, node::Done& done) {

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <span>
 #include <utility>
 #include <vector>
 
@@ -42,7 +43,12 @@ struct PendingCall {
   SteadyTime slow_since = SteadyTime::never();
   /// What the call counts against the table's memory limit.
   std::uint64_t bytes = 0;
+  /// Of a coalesced call: the callers' requests, whose numbers count up from `number`. `request` is then
+  /// their batch, and owns them. Empty for any other call.
+  std::span<const node::RequestPointer> members;
 
+  /// How many of the callers' requests it stands for.
+  std::size_t request_count() const noexcept { return std::max<std::size_t>(members.size(), 1); }
   /// Whether the answer may take long although nothing is wrong. Such a call can be cancelled at any time.
   bool is_long_poll() const noexcept {
     return request->kind == node::Kind::receive || node::is_waiting_query(*request);
@@ -72,7 +78,13 @@ class CallTable {
   /// Returns null if there is no such call.
   PendingCall* find(std::uint64_t number) noexcept;
   void erase(const PendingCall& call);
+  /// Replaces the unsent calls of `members`, which begin with `first`, by one call of `batch`.
+  void join(PendingCall& first, node::RequestPointer batch, std::span<const node::RequestPointer> members);
+  /// The inverse, for an unsent call that has had no effect. Does nothing unless the call is coalesced.
+  void split(PendingCall& call);
 
+  /// Completes the request, which has its result, and erases the call.
+  void finish(PendingCall& call, node::Done& done);
   /// Completes the request with `error`, and erases the call unless it is a receive in flight, which is kept
   /// as abandoned. The call must not be abandoned already.
   void fail(PendingCall& call, Error error, node::Done& done);
@@ -83,7 +95,7 @@ class CallTable {
 
   bool empty() const noexcept { return calls_.empty(); }
   std::size_t size() const noexcept { return calls_.size(); }
-  /// How many of the calls are sends.
+  /// How many sends the calls stand for.
   std::size_t send_count() const noexcept { return send_count_; }
   /// The number that the next call will get.
   std::uint64_t next_number() const noexcept { return next_number_; }
@@ -114,6 +126,7 @@ class CallTable {
 
   Calls::iterator locate(std::uint64_t number) noexcept;
   PendingCall& append(std::uint64_t number);
+  void recycle(Calls::node_type spare);
   void set_bytes(std::uint64_t bytes) noexcept;
 
   const std::uint64_t bytes_max_;
@@ -125,7 +138,7 @@ class CallTable {
   std::vector<Calls::node_type> spare_nodes_;
   /// The sum of `PendingCall::bytes`, which is also this table's share of `total_`.
   std::uint64_t bytes_ = 0;
-  /// The number of calls with `PendingCall::is_send`.
+  /// The sum of `PendingCall::request_count` over the calls with `is_send`.
   std::size_t send_count_ = 0;
   std::uint64_t next_number_ = 1;
 };

@@ -117,6 +117,8 @@ port::Call call_of(const Request& request, std::uint64_t number, SteadyTime now,
   if (const auto* receive = request.as<node::ReceiveRequest>()) {
     call.wait_ms = wait_ms(*receive, now);
     call.is_first_try = receive->is_first_try;
+  } else if (const auto* send = request.as<node::SendRequest>()) {
+    call.is_first_try = send->is_tentative;
   } else if (const auto* settle = request.as<node::SettleRequest>()) {
     add_proofs(settle->epochs, settle->seals, proofs);
   } else if (const auto* transact = request.as<node::TransactRequest>()) {

@@ -13,6 +13,7 @@
 #include "peerq/base/assert.hpp"
 #include "peerq/port/signals.hpp"
 #include "remote/client/calls.hpp"
+#include "remote/encodings.hpp"
 #include "remote/forwarding.hpp"
 #include "remote/frame_limits.hpp"
 #include "remote/transport_for.hpp"
@@ -287,6 +288,16 @@ void Client::on_answer(std::uint64_t link, port::Answer& answer, node::Done* bat
   perform(effects);
 }
 
+void Client::on_skip(std::uint64_t link, std::uint64_t number) {
+  update([&](ClientEffects& effects) {
+    if (link != connections_.connector().link().id) return;
+    dispatcher_.on_skip(number, effects.done);
+    connections_.on_answer();
+    effects.flushes = true;
+    effects.made_progress = is_closing_;
+  });
+}
+
 void Client::on_burst_begin(std::uint64_t link) {
   const std::lock_guard lock(mutex_);
   if (link == connections_.connector().link().id) burst_link_ = link;
@@ -544,7 +555,11 @@ std::shared_ptr<DirectRoute> Client::find_route(std::uint64_t link) {
 
 Error Client::on_message(std::uint64_t link, port::ProtocolMessage& message) {
   if (auto* answer = std::get_if<port::Answer>(&message)) {
-    on_answer(link, *answer);
+    if (is_skip(*answer)) {
+      on_skip(link, answer->number);
+    } else {
+      on_answer(link, *answer);
+    }
   } else if (const auto* pong = std::get_if<port::Pong>(&message)) {
     update([&](ClientEffects& effects) { connections_.on_pong(link, *pong, effects); });
   } else if (std::holds_alternative<port::Ping>(message)) {

@@ -105,6 +105,7 @@ class Client final : public node::Service,
   void update(Change change);
   void perform(ClientEffects& effects);
   void on_answer(std::uint64_t link, port::Answer& answer, node::Done* batch = nullptr);
+  void on_skip(std::uint64_t link, std::uint64_t number);
   void end_answers(std::uint64_t link, node::Done& batch, ClientEffects& effects);
   std::shared_ptr<DirectRoute> find_route(std::uint64_t link);
   void on_timer();

@@ -9,6 +9,7 @@
 #include "call/own_payloads.hpp"
 #include "call/reorder_buffer.hpp"
 #include "peerq/base/assert.hpp"
+#include "remote/encodings.hpp"
 #include "remote/forwarding.hpp"
 #include "remote/releases.hpp"
 
@@ -68,6 +69,10 @@ void CallHandler::submit_direct(std::vector<node::RequestPointer>& requests) con
 /// Returns null if the call is refused.
 node::RequestPointer CallHandler::admit(const port::Call& call, const SharedBytes& frame,
                                         PrincipalId principal, PeerId forwarder, SteadyTime now) {
+  if (skips(call)) {
+    channel_->send(make_skip(call.number));
+    return nullptr;
+  }
   const bool is_forwarded = forwarder != PeerId();
   auto made = request_of(call, frame, now, context(principal, is_forwarded));
   if (!made) {
@@ -107,6 +112,16 @@ node::RequestPointer CallHandler::admit(const port::Call& call, const SharedByte
   if (is_long_poll) request->source = {};  // It does not point into the frame, and there may be many.
   if (!open(request, is_long_poll, is_forwarded)) return nullptr;
   return std::move(*made);
+}
+
+bool CallHandler::skips(const port::Call& call) {
+  if (is_skipping_) return true;
+  if (!call.is_first_try || (features_ & feature_entry_version_9) == 0) return false;
+  const auto* command = std::get_if<engine::Command>(&call.body);
+  const auto* send = command != nullptr ? std::get_if<engine::Send>(&command->body) : nullptr;
+  if (send == nullptr || channel_->service().accepts_coalesced(*send)) return false;
+  is_skipping_ = true;
+  return true;
 }
 
 /// Returns whether the request was added to the open calls.
@@ -153,6 +168,7 @@ void CallHandler::on_cancel(const port::CancelCall& cancel) {
     forwarded_sends_ = nullptr;
     relays_until_.reset();
   }
+  if (cancel.number == resume_calls && is_skipping_.exchange(false)) channel_->send(make_skip(resume_calls));
   std::unique_lock lock(mutex_);
   auto target = calls_.find(cancel.number);
   DirectRoute* const route = route_.get();

@@ -1,6 +1,7 @@
 #pragma once
 // Executes the calls of one connection, sends their answers, and applies flow control.
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -104,6 +105,7 @@ class CallHandler final : public node::WaitObserver, public std::enable_shared_f
   node::RequestPointer admit(const port::Call& call, const SharedBytes& frame, PrincipalId principal,
                              PeerId forwarder, SteadyTime now);
   bool open(const node::RequestPointer& request, bool is_long_poll, bool is_forwarded);
+  bool skips(const port::Call& call);
   bool relays(PeerId forwarder, ShardId shard);
   void on_finished(node::Request& request);
   void send_finished();
@@ -128,6 +130,8 @@ class CallHandler final : public node::WaitObserver, public std::enable_shared_f
   /// Decided with the first forwarded call for a spread shard after each start, so that no relayed send
   /// overtakes a refused one.
   std::optional<SteadyTime> relays_until_;
+  /// Set from a refused tentative send until `resume_calls`. With a `route_`, they come on different threads.
+  std::atomic<bool> is_skipping_{false};
 
   /// Guards the fields below. While it is held, only the connection and the executor are called, which never
   /// call back.

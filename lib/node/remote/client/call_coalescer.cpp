@@ -1,0 +1,148 @@
+#include "remote/client/call_coalescer.hpp"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "remote/forwarding.hpp"
+
+namespace peerq::remote {
+
+namespace {
+
+/// A request with a session number, from its caller or from an earlier attempt, must keep it to itself.
+bool is_coalescible(const PendingCall& call) noexcept {
+  const node::Request& request = *call.request;
+  return request.coalescing != node::Coalescing::never && request.origin == engine::Origin() &&
+         !call.sent_before;
+}
+
+/// A cluster with an old peer refuses a whole batch that has a unique key.
+bool fits_same_batch(const node::SendRequest& first, const node::SendRequest& next) noexcept {
+  return engine::have_unique_keys(first.items) == engine::have_unique_keys(next.items);
+}
+
+/// Receipts of one epoch belong to one part of their queue.
+bool fits_same_batch(const node::SettleRequest& first, const node::SettleRequest& next) noexcept {
+  const auto is_same_epoch = [&first](std::uint32_t epoch) { return epoch == first.epochs.front(); };
+  return first.verb == next.verb && std::ranges::all_of(next.epochs, is_same_epoch);
+}
+
+/// Adds up the requests of a coalesced call, and checks them against its limits.
+class CoalescedTotals {
+ public:
+  CoalescedTotals(const node::Request& first, SteadyTime now) noexcept
+      : first_(first), now_(now), earliest_(first.deadline), latest_(first.deadline) {}
+
+  /// Returns whether the request can join. After it has returned false, it must not be called again.
+  bool add(const node::Request& next) noexcept {
+    if (next.kind != first_.kind || next.queue != first_.queue || next.coalescing != first_.coalescing ||
+        next.is_of_consumer != first_.is_of_consumer || !add_deadline(next.deadline))
+      return false;
+    if (const auto* settle = next.as<node::SettleRequest>()) {
+      items_ += settle->items.size();
+      return items_ <= limits::batch_max && fits_same_batch(first_.get<node::SettleRequest>(), *settle);
+    }
+    const auto& send = next.get<node::SendRequest>();
+    PEERQ_ASSERT(send.items.size() == 1 && !send.atomic);
+    ++items_;
+    payload_bytes_ += send.payload_bytes;
+    if (send.coalescing == node::Coalescing::undivided && items_ > node::undivided_batch_max) return false;
+    return payload_bytes_ <= CallCoalescer::payload_bytes_max &&
+           fits_same_batch(first_.get<node::SendRequest>(), send);
+  }
+
+ private:
+  bool add_deadline(SteadyTime deadline) noexcept {
+    earliest_ = std::min(earliest_, deadline);
+    latest_ = std::max(latest_, deadline);
+    const auto spread = latest_ - earliest_;
+    return spread <= CallCoalescer::deadline_spread_max && spread <= (earliest_ - now_) / 100;
+  }
+
+  const node::Request& first_;
+  const SteadyTime now_;
+  SteadyTime earliest_;
+  SteadyTime latest_;
+  std::size_t items_ = 0;
+  std::size_t payload_bytes_ = 0;
+};
+
+void append_member(const node::SendRequest& member, node::SendRequest& batch) {
+  batch.items.push_back(member.items.front());
+  batch.payload_bytes += member.payload_bytes;
+}
+
+void append_member(const node::SettleRequest& member, node::SettleRequest& batch) {
+  PEERQ_ASSERT(member.results.empty());
+  batch.verb = member.verb;
+  batch.items.insert(batch.items.end(), member.items.begin(), member.items.end());
+  batch.epochs.insert(batch.epochs.end(), member.epochs.begin(), member.epochs.end());
+  batch.seals.insert(batch.seals.end(), member.seals.begin(), member.seals.end());
+}
+
+/// The batch owns its members, because its items point into them and it may still be encoded when they end.
+/// It gets their earliest deadline, so that no member takes effect after its own (S61).
+template <class Batch>
+void join_members(CallTable& calls, PendingCall& first, std::vector<node::RequestPointer> members) {
+  struct Owner {
+    std::vector<node::RequestPointer> members;
+    Batch batch;
+  };
+  const auto owner = std::make_shared<Owner>();
+  owner->members = std::move(members);
+  Batch& batch = owner->batch;
+  batch.queue = first.request->queue;
+  batch.shard = first.request->shard.load();
+  batch.is_of_consumer = first.request->is_of_consumer;
+  batch.items.reserve(owner->members.size());
+  for (const node::RequestPointer& member : owner->members) {
+    append_member(member->get<Batch>(), batch);
+    batch.deadline = std::min(batch.deadline, member->deadline);
+    batch.holds_caller = batch.holds_caller || member->holds_caller;
+  }
+  calls.join(first, node::RequestPointer(owner, &batch), owner->members);
+}
+
+}  // namespace
+
+void CallCoalescer::coalesce(PendingCall& first, std::deque<std::uint64_t>& waiting, std::uint64_t features,
+                             SteadyTime now) {
+  if (!is_coalescible(first)) return;
+  // An older server would not check a tentative send.
+  const bool is_checked = (features & feature_entry_version_9) != 0;
+  if (first.is_send && (!is_checked || refused_queues_.contains(first.request->queue))) return;
+  CoalescedTotals totals(*first.request, now);
+  if (!totals.add(*first.request)) return;
+
+  std::vector<node::RequestPointer> members;
+  std::size_t count = 1;
+  for (const std::uint64_t number : waiting) {
+    if (number != first.number + count || count == members_max) break;
+    const PendingCall* const next = calls_.find(number);
+    if (next == nullptr || !is_coalescible(*next) || !totals.add(*next->request)) break;
+    if (members.empty()) {
+      members.reserve(std::min(waiting.size() + 1, members_max));
+      members.push_back(first.request);
+    }
+    members.push_back(next->request);
+    ++count;
+  }
+  if (members.empty()) return;
+
+  if (first.is_send) {
+    join_members<node::SendRequest>(calls_, first, std::move(members));
+  } else {
+    join_members<node::SettleRequest>(calls_, first, std::move(members));
+  }
+  waiting.erase(waiting.begin(), waiting.begin() + static_cast<std::ptrdiff_t>(count - 1));
+}
+
+bool CallCoalescer::note_skipped(std::uint64_t number) {
+  skipped_.push_back(number);
+  if (skipped_.size() > 1) return false;
+  if (const PendingCall* const call = calls_.find(number)) refused_queues_.insert(call->request->queue);
+  return true;
+}
+
+}  // namespace peerq::remote
