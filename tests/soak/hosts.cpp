@@ -15,6 +15,7 @@
 #include <thread>
 #include <vector>
 
+#include "call/batches.hpp"
 #include "harness/crash/soak_program.hpp"
 #include "integration/support/forked_process.hpp"
 #include "peerq/peerq.hpp"
@@ -30,7 +31,7 @@ using Clock = std::chrono::steady_clock;
 constexpr std::size_t worker_count = 8;
 constexpr std::size_t kills_max = 2'000;
 constexpr std::size_t jobs_max = std::size_t{1} << 22;
-/// The sends of a round are in flight together.
+/// The sends of a round are in flight together. Those of every other round are coalesced (S120).
 constexpr std::uint64_t sends_per_round = 4;
 
 /// What one worker process has done. It outlives the process.
@@ -56,6 +57,8 @@ std::string queue_of(std::size_t record) { return fmt::format("sent-{}", record)
 void send_round(const Queue& own, const Queue& jobs, Ledger& ledger, Record& record) {
   const Clock::time_point began = Clock::now();
   std::vector<std::future<Result<Sent>>> answers;
+  std::optional<node::SubmitBatch> burst;
+  if (record.started / sends_per_round % 2 == 1) burst.emplace();
   for (std::uint64_t i = 0; i < sends_per_round; ++i) {
     std::promise<Result<Sent>> answer;
     answers.push_back(answer.get_future());
@@ -63,6 +66,7 @@ void send_round(const Queue& own, const Queue& jobs, Ledger& ledger, Record& rec
         std::to_string(record.started++), {},
         [answer = std::move(answer)](Result<Sent> sent) mutable { answer.set_value(std::move(sent)); });
   }
+  if (burst) burst->end();
   if (const std::uint64_t job = ledger.next_job++; job < jobs_max) {
     jobs.send(std::to_string(job)).value();
     ledger.is_job_sent[job] = true;

@@ -6,6 +6,7 @@
 #include <array>
 #include <utility>
 
+#include "call/batches.hpp"
 #include "harness/history/body.hpp"
 
 namespace peerq::test {
@@ -49,13 +50,21 @@ void ClusterPipeliner::send_next() {
   const SteadyTime now = world_.scheduler().now();
   is_sending_ = now < until_ && !world_.is_ending();
   if (!is_sending_) return;
+  const Milliseconds pause(1 + random_() % 80);
+  const int count = pause > 60ms ? 3 : 1;
+  node::SubmitBatch burst;  // The client coalesces its sends (S120).
+  for (int i = 0; i < count; ++i) send_one(now);
+  burst.end();
+  world_.scheduler().after(pause, [this] { send_next(); });
+}
+
+void ClusterPipeliner::send_one(SteadyTime now) {
   const std::size_t call = outcomes_.size();
   outcomes_.push_back(history::Outcome::info);
   ++unanswered_;
   queue_.send_async(history::make_body({number_, call}),
                     {.group_id = std::to_string(number_), .timeout = timeout_},
                     [this, call, now](const Result<Sent>& sent) { answered(call, now, sent); });
-  world_.scheduler().after(Milliseconds(1 + random_() % 80), [this] { send_next(); });
 }
 
 void ClusterPipeliner::answered(std::size_t call, SteadyTime called, const Result<Sent>& sent) {

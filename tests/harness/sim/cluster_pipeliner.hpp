@@ -36,6 +36,7 @@ class ClusterPipeliner {
 
  private:
   void send_next();
+  void send_one(SteadyTime now);
   void answered(std::size_t call, SteadyTime called, const Result<Sent>& sent);
 
   ClusterWorld& world_;

@@ -18,6 +18,7 @@
 #include <thread>
 #include <vector>
 
+#include "call/batches.hpp"
 #include "integration/support/interposed.hpp"
 #include "integration/support/shared_scene.hpp"
 #include "peerq/peerq.hpp"
@@ -186,6 +187,25 @@ TEST_CASE("own host: sends in flight are stored once and in order across changes
   await([&] { return acknowledged == count; });
   CHECK(drain_bodies(jobs) == numbers_below(count));
   CHECK(writer_completes_sends(jobs));
+  CHECK(client.close());
+}
+
+TEST_CASE("own host: coalesced sends are repeated one by one if their queue has begun to block (S120)",
+          "[process]") {
+  const Scene scene;
+  std::atomic<int> acknowledged = 0;
+  Client client = scene.open();
+  const Queue jobs = client.declare_queue("jobs").value();
+  REQUIRE(client.update_queue("jobs", {.max_messages = 5, .overflow = Overflow::block}));
+  const std::vector<std::string> bodies = numbers_below(100);
+  node::SubmitBatch burst;
+  for (const std::string& body : bodies)
+    jobs.send_async(body, {.timeout = 1h}, [&](const Result<Sent>& sent) { acknowledged += sent ? 1 : 0; });
+  burst.end();
+  await([&] { return acknowledged == 5; });
+  REQUIRE(client.update_queue("jobs", QueueOptions()));
+  await([&] { return acknowledged == 100; });
+  CHECK(drain_bodies(jobs) == bodies);
   CHECK(client.close());
 }
 
