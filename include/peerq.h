@@ -246,7 +246,20 @@ size_t peerq_results_queues(const peerq_results* results, size_t index);
 const peerq_record* peerq_results_record(const peerq_results* results, size_t index);
 /** Hands a received message to the caller, who frees it. A second call with this index returns NULL. */
 peerq_message* peerq_results_take_message(peerq_results* results, size_t index);
-/** Releases the received messages that were not taken. */
+/** The next three functions serve bindings, whose calls are costly. They fill arrays of `count` elements
+ * for the first `count` items, and with NULL or 0 where there is no value. Any array may be NULL.
+ *
+ * This one stores what peerq_results_error, _id, _deduplicated and _queues return. */
+void peerq_results_read(const peerq_results* results, size_t count, const peerq_error** errors,
+                        const char** ids, int* deduplicated, size_t* queues);
+/** Stores the received messages that were not taken, and their bodies. The messages belong to the results,
+ * and can no longer be taken. The caller must settle them: freeing the results does not release them. */
+int peerq_results_borrow_messages(peerq_results* results, size_t count, peerq_message** messages,
+                                  const void** bodies, size_t* sizes, peerq_error** error);
+/** Stores the value with this name among the peerq_message_fields of each borrowed message. */
+void peerq_results_message_field(const peerq_results* results, const char* name, size_t count,
+                                 const char** values, size_t* sizes);
+/** Releases the received messages that were neither taken nor borrowed. */
 void peerq_results_free(peerq_results* results);
 
 /** A transaction collects acks and sends; committing applies all or none. It has a result for each send.

@@ -207,6 +207,12 @@ static void check_accessors(void* bad) {
   CHECK(peerq_results_count(bad) == 0 && peerq_results_error(bad, 0) == NULL);
   CHECK(peerq_results_id(bad, 0) == NULL && peerq_results_deduplicated(bad, 0) == 0);
   CHECK(peerq_results_take_message(bad, 0) == NULL);
+  const char* texts[] = {"id", "field"};
+  peerq_results_read(bad, 1, NULL, &texts[0], NULL, NULL);
+  size = 1;
+  peerq_results_message_field(bad, NULL, 1, &texts[1], &size);
+  CHECK(texts[0] == NULL && texts[1] == NULL && size == 0);
+  INVALID("'results'", peerq_results_borrow_messages(bad, 1, NULL, NULL, NULL, E));
   CHECK(peerq_error_code(bad) == -1 && peerq_error_text(bad) == NULL && peerq_error_happened(bad) == -1);
   CHECK(peerq_call_fd(bad) == -1 && peerq_call_wait(bad, 0) == -1);
   CHECK(peerq_record_item(bad, "a", 0) == NULL && peerq_results_record(bad, 0) == NULL);

@@ -34,6 +34,7 @@ PROTOTYPES = {
     "message_lease_left_ms": "l:p", "message_free": "v:p",
     "results_count": "z:p", "results_error": "p:pz", "results_id": "s:pz", "results_deduplicated": "i:pz",
     "results_take_message": "p:pz", "results_free": "v:p",
+    "results_read": "v:pzpppp", "results_borrow_messages": "i:pzpppp", "results_message_field": "v:pszpp",
     "transaction_new": "i:ppp", "transaction_ack": "i:ppp", "transaction_send": "i:pppzpp",
     "transaction_ack_receipt": "i:ppspp", "transaction_free": "v:p",
     "send_start": "i:ppppzppp", "receive_start": "i:pppp", "settle_start": "i:pzippp",
@@ -84,7 +85,7 @@ def _load() -> ctypes.CDLL:
     path = os.environ.get("PEERQ_LIBRARY") or (bundled if os.path.exists(bundled) else SONAME)
     try:
         loaded = _Library(path)
-        getattr(loaded, "peerq_publish")  # An older library lacks it.
+        getattr(loaded, "peerq_results_read")  # An older library lacks it.
     except (OSError, AttributeError) as error:
         raise ImportError(f"cannot load peerq's C library: {error}. Install peerq's wheel, "
                           f"or set PEERQ_LIBRARY to the path of {SONAME}") from None
