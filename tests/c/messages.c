@@ -215,6 +215,9 @@ void test_batches(void) {
   CHECK(peerq_results_count(results) == 3);
   peerq_message* const taken[] = {peerq_results_take_message(results, 0),
                                   peerq_results_take_message(results, 1)};
+  peerq_message* borrowed[] = {taken[0], taken[1]};
+  OK(peerq_results_borrow_messages(results, 2, borrowed, NULL, NULL, E));
+  CHECK(borrowed[0] == NULL && borrowed[1] == NULL);
   CHECK(body_is(taken[0], "a") && body_is(taken[1], "b") && is(field(taken[1], "priority"), "8"));
   CHECK(peerq_results_take_message(results, 0) == NULL && peerq_results_take_message(results, 3) == NULL);
   peerq_results_free(results);

@@ -16,6 +16,8 @@ struct ResultsHandle : HandleOf<peerq_results, Tag::results> {
   struct Shown {
     std::unique_ptr<ErrorHandle> error;
     std::string id;
+    /// Set once the caller has borrowed it.
+    std::unique_ptr<MessageHandle> message;
   };
 
   ResultsHandle(SharedService of, Items&& outcome) : service(std::move(of)), items(std::move(outcome)) {
@@ -40,6 +42,12 @@ struct ResultsHandle : HandleOf<peerq_results, Tag::results> {
 ResultsHandle* results_with(const peerq_results* results, std::size_t index) noexcept {
   auto* const found = find_handle<ResultsHandle>(results);
   return found != nullptr && index < found->shown.size() ? found : nullptr;
+}
+
+/// Null unless the message of this index has been borrowed.
+peerq_message* borrowed_message(const peerq_results* results, std::size_t index) noexcept {
+  const auto* const found = results_with(results, index);
+  return found == nullptr || !found->shown[index].message ? nullptr : found->shown[index].message->opaque();
 }
 
 /// Like `all_succeeded`, it reports the first item whose outcome is unknown, or else the first that failed.
@@ -216,6 +224,44 @@ peerq_message* peerq_results_take_message(peerq_results* results, size_t index) 
     lease.reset();
   });
   return message;
+}
+
+void peerq_results_read(const peerq_results* results, size_t count, const peerq_error** errors,
+                        const char** ids, int* deduplicated, size_t* queues) {
+  for (std::size_t i = 0; i < count; ++i) {
+    if (errors != nullptr) errors[i] = peerq_results_error(results, i);
+    if (ids != nullptr) ids[i] = peerq_results_id(results, i);
+    if (deduplicated != nullptr) deduplicated[i] = peerq_results_deduplicated(results, i);
+    if (queues != nullptr) queues[i] = peerq_results_queues(results, i);
+  }
+}
+
+int peerq_results_borrow_messages(peerq_results* results, size_t count, peerq_message** messages,
+                                  const void** bodies, size_t* sizes, peerq_error** error) {
+  return guarded(error, [&] {
+    auto& of = use_handle<ResultsHandle>(results, "results");
+    for (std::size_t i = 0; i < count; ++i) {
+      if (i < of.shown.size() && of.items.list[i].lease) {
+        std::optional<Lease>& lease = of.items.list[i].lease;
+        of.shown[i].message = std::make_unique<MessageHandle>(of.service, std::move(*lease));
+        of.shown[i].message->is_borrowed = true;
+        lease.reset();
+      }
+      peerq_message* const message = borrowed_message(results, i);
+      const void* const body = peerq_message_body(message, sizes != nullptr ? &sizes[i] : nullptr);
+      if (messages != nullptr) messages[i] = message;
+      if (bodies != nullptr) bodies[i] = body;
+    }
+  });
+}
+
+void peerq_results_message_field(const peerq_results* results, const char* name, size_t count,
+                                 const char** values, size_t* sizes) {
+  for (std::size_t i = 0; i < count; ++i) {
+    const peerq_record* const fields = peerq_message_fields(borrowed_message(results, i));
+    const char* const value = peerq_record_get(fields, name, sizes != nullptr ? &sizes[i] : nullptr);
+    if (values != nullptr) values[i] = value;
+  }
 }
 
 void peerq_results_free(peerq_results* results) { free_handle<ResultsHandle>(results); }

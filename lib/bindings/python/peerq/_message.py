@@ -15,6 +15,7 @@ from ._lazy import TYPE_CHECKING, json, peerq, typing, views
 from ._native import ID_SIZE, Handle, decode, invoke, invoke_quick, library, read_bytes, record_items
 from ._options import Body, Duration, Option, make_options, to_bytes
 from ._record import Record
+from ._results import BorrowedMessage, Outcomes, ReceivedMessages
 from ._turns import turns_of
 from ._unsettled import Marks
 
@@ -77,14 +78,15 @@ class Leased(abc.ABC):
             message._is_handed_over |= action != "extend"
 
         def read(results: Handle) -> None:
-            errors = [item_error(results, index) for index in range(len(messages))]
+            errors = Outcomes(results).errors
             for message, error in zip(messages, errors):
                 if error is None and action != "extend":
                     message._settled = True
                     message._settled_by = action
             self._report(errors)
 
-        pointers = (c_void_p * len(messages))(*(message._handle.address for message in messages))
+        pointers = (c_void_p * len(messages))()
+        pointers[:] = [message._handle.address for message in messages]
         return Call.start(read, library.peerq_settle_start, pointers, len(messages), ACTIONS[action],
                           make_options(options))
 
@@ -176,7 +178,7 @@ class Message(Leased):
     # Its `with` block or its settlement has begun, or its receipt was taken, so `close` must leave it alone.
     _is_handed_over = False
 
-    def __init__(self, handle: Handle, body: bytes) -> None:
+    def __init__(self, handle: Handle | BorrowedMessage, body: bytes) -> None:
         self._handle = handle
         self._settled = False
         self._consumer_shutdown = _NO_SHUTDOWN
@@ -290,6 +292,8 @@ class Message(Leased):
             raise errors[0]
 
     def _field(self, name: bytes) -> str:
+        if isinstance(self._handle, BorrowedMessage):
+            return decode(self._handle.field(name))
         return decode(read_bytes(library.peerq_record_get, library.peerq_message_fields(self._handle), name))
 
     def __repr__(self) -> str:
@@ -416,7 +420,8 @@ class Batch(Leased, Sequence[Message]):
         return [message for message in self._items if not message._settled]
 
     def _report(self, errors: list[Error | None]) -> None:
-        check_batch(errors)
+        if any(errors):
+            check_batch(errors)
 
     ack = blocking(Leased._ack)
 
@@ -450,22 +455,41 @@ class Batch(Leased, Sequence[Message]):
         return Batch(self._items[index]) if isinstance(index, slice) else self._items[index]
 
 
-def take_messages(results: Handle, origin: object) -> Batch:
-    messages = []
-    for index in range(library.peerq_results_count(results)):
-        handle = Handle(library.peerq_message_free)
-        handle.adopt(library.peerq_results_take_message(results, index))
-        message = Message(handle, read_bytes(library.peerq_message_body, handle))
+def _take_one(results: Handle, index: int) -> Message:
+    handle = Handle(library.peerq_message_free)
+    handle.adopt(library.peerq_results_take_message(results, index))
+    return Message(handle, read_bytes(library.peerq_message_body, handle))
+
+
+def _borrow_all(results: Handle, count: int) -> list[Message]:
+    received = ReceivedMessages(results, count)
+    try:
+        bodies = received.borrow()
+        return [Message(BorrowedMessage(received, index), body) for index, body in enumerate(bodies)]
+    except BaseException:
+        for index in range(count):
+            release_unseen(BorrowedMessage(received, index))
+        raise
+
+
+def take_messages(results: Handle, origin: object, keep_alive: bool = False) -> Batch:
+    """A lease is kept alive until its native message is freed, so such messages cannot be freed together."""
+    count = library.peerq_results_count(results)
+    batch = Batch()
+    if keep_alive or count < 2:
+        batch._items = [_take_one(results, index) for index in range(count)]
+    else:
+        batch._items = _borrow_all(results, count)
+    for message in batch:
         message._origin = origin
-        messages.append(message)
-    return Batch(messages)
+    return batch
 
 
 def take_message(results: Handle, origin: object = None) -> Message | None:
     return next(iter(take_messages(results, origin)), None)
 
 
-def release_unseen(message: Handle) -> None:
+def release_unseen(message: Handle | BorrowedMessage) -> None:
     """Returns a message that the program will not get. Nobody waits for it. At worst, the lease ends."""
     with contextlib.suppress(Error):
         invoke_quick(library.peerq_settle_quick, message, ACTIONS["fail"], make_options(UNSTARTED), 0)

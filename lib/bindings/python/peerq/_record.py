@@ -24,7 +24,7 @@ _READERS: dict[str, tuple[str, Callable[[bytes], object]]] = {
 class Record:
     """A record, and the handle that owns it."""
 
-    def __init__(self, pointer: Handle | int, owner: Handle) -> None:
+    def __init__(self, pointer: Handle | int, owner: object) -> None:
         self._pointer = pointer
         self._owner = owner
         self.fields = dict(record_items(pointer))

@@ -13,8 +13,9 @@ from ._json import encode_json
 from ._lazy import TYPE_CHECKING, peerq, typing, views
 from ._native import Handle, c_text, invoke, library
 from ._options import Body, Option, make_options, to_bytes
-from ._queue import Outgoing, Queue, encode_messages, read_batch, start_batch
+from ._queue import Outgoing, Queue, encode_messages, start_batch
 from ._record import fetch_record
+from ._results import Outcomes
 from ._sends import awaitable_send
 
 if TYPE_CHECKING:
@@ -27,19 +28,17 @@ else:
     Published.__doc__ = "How many `queues` matched a publish, and whether all of them saw a duplicate in it."
 
 
-def _read_published(results: Handle, index: int) -> Published:
-    return Published(library.peerq_results_queues(results, index),
-                     bool(library.peerq_results_deduplicated(results, index)))
-
-
 def _read_one(results: Handle) -> Published:
     if error := item_error(results, 0):
         raise error
-    return _read_published(results, 0)
+    return Published(library.peerq_results_queues(results, 0),
+                     bool(library.peerq_results_deduplicated(results, 0)))
 
 
 def _read_all(results: Handle) -> list[Published]:
-    return read_batch(results, _read_published)
+    outcomes = Outcomes(results)
+    return outcomes.checked([Published(queues, bool(deduplicated))
+                             for queues, deduplicated in zip(outcomes.queues, outcomes.deduplicated)])
 
 
 class Topic:

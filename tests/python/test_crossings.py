@@ -1,0 +1,110 @@
+"""The number of calls into the C library does not grow with a batch."""
+
+import collections
+import contextlib
+import ctypes
+import unittest
+from unittest import mock
+
+from support import PATIENCE, Case, bodies_in
+
+import peerq
+from peerq import _message, _native
+
+
+@contextlib.contextmanager
+def counting():
+    """Yields how often each C function is called meanwhile. `string_at` calls one too."""
+    counts = collections.Counter()
+
+    def count(owner, name):
+        function = getattr(owner, name)
+
+        def counted(*arguments):
+            counts[name] += 1
+            return function(*arguments)
+
+        return mock.patch.object(owner, name, counted)
+
+    with contextlib.ExitStack() as patches:
+        patches.enter_context(count(ctypes, "_string_at"))
+        for name in _native.PROTOTYPES:
+            patches.enter_context(count(_native.library, f"peerq_{name}"))
+        yield counts
+
+
+class Batches(Case):
+    def setUp(self):
+        super().setUp()
+        self.service = self.open()
+        self.jobs = self.service.queue("jobs", visibility_timeout="1h")
+
+    def check_constant(self, cycle):
+        totals = []
+        for size in (2, 2, 256):  # The first cycle warms up.
+            with counting() as counts:
+                cycle([b"\0%d" % number for number in range(size - 1)] + [b""])
+            totals.append(counts)
+        self.assertEqual(totals[1], totals[2])
+
+    def test_sending_receiving_reading_and_deleting(self):
+        def cycle(bodies):
+            sent = self.jobs.send_batch(bodies, priority=7)
+            with self.jobs.receive_batch(1_000) as batch:
+                self.assertEqual([message.body for message in batch], bodies)
+                self.assertEqual([peerq.Sent(message.id, False) for message in batch], sent)
+                self.assertEqual({(message.priority, message.group_id) for message in batch}, {(7, None)})
+
+        self.check_constant(cycle)
+        self.assertEqual(self.jobs.statistics().deleted, 260)
+
+    def test_publishing_and_receiving_from_several_queues(self):
+        topic = self.service.topic("events")
+        topic.subscribe("jobs")
+
+        def cycle(bodies):
+            self.assertEqual(topic.publish_batch(bodies), [(1, False)] * len(bodies))
+            peerq.Batch(self.service.receive_batch_from([self.jobs], 1_000)).ack()
+
+        self.check_constant(cycle)
+
+    def test_a_message_outlives_its_batch_and_the_others_stay_leased(self):
+        self.jobs.send_batch(["a", "b", "c"], attributes={"key": "value"})
+        message = self.jobs.receive_batch(3)[1]
+        self.assertEqual((message.text, message.attributes), ("b", {"key": "value"}))
+        message.ack()
+        del message
+        self.assertIsNone(self.jobs.receive())
+
+    def test_a_dropped_message_is_no_longer_kept_alive_by_the_rest_of_its_batch(self):
+        self.jobs.send_batch(["dropped", "kept"])
+        kept = self.jobs.receive_batch(2, visibility_timeout=0.5, keep_alive=True)[1]
+        self.assertEqual((self.jobs.receive(wait=PATIENCE).text, kept.text), ("dropped", "kept"))
+
+    def test_an_interrupt_returns_the_messages_that_the_program_did_not_get(self):
+        self.jobs.send_batch(["a", "b"])
+        with mock.patch.object(_message, "Message", side_effect=KeyboardInterrupt):
+            self.assertRaises(KeyboardInterrupt, self.jobs.receive_batch, 2)
+        self.assertEqual(bodies_in(self.jobs), ["a", "b"])
+
+    def test_finalizers_in_a_reference_cycle_find_no_freed_message(self):
+        self.jobs.send_batch(["a", "b"])
+        output = self.python("""
+            import gc, peerq
+            gc.disable()
+
+            class Owner:
+                def __del__(self):
+                    print(self.message._handle.address, self.message.lease_left, repr(self.message.id))
+
+            message = peerq.open("data").queue("jobs").receive_batch(2)[0]
+            owner = Owner()  # The collector finalizes the older objects first.
+            owner.message, owner.cycle = message, owner
+            del message, owner
+            gc.collect()
+        """).finish()
+        self.assertEqual(output, "None 0:00:00 ''\n")
+
+
+if __name__ == "__main__":
+    unittest.main()
