@@ -12,7 +12,7 @@ from types import SimpleNamespace
 
 from ._call import Call, awaitable, blocking, interruptibly, item_error, quick_wait_ms
 from ._consumer import Consumer
-from ._errors import Error, InvalidArgument, check_batch
+from ._errors import InvalidArgument
 from ._fork import PerProcess, is_pickled_by_multiprocessing, this_process
 from ._json import encode_json
 from ._lazy import TYPE_CHECKING, T, asyncio, peerq, statistics, typing, uuid, views
@@ -21,6 +21,7 @@ from ._message import ACTIONS, Batch, Message, receive_quick, take_message, take
 from ._native import ID_SIZE, Handle, c_text, create, decode, invoke, invoke_quick, library, record_items
 from ._options import Body, Duration, Option, duration_text, iterate, make_options, to_bytes
 from ._record import only_record
+from ._results import Outcomes
 from ._sends import awaitable_send
 
 _SEND_OPTIONS = ("delay", "deliver_at", "time_to_live", "priority", "group_id", "deduplication_id",
@@ -75,26 +76,17 @@ def _send_options(*values: object) -> Handle | None:
     return make_options(dict(zip(_SEND_OPTIONS, values, strict=True)))
 
 
-def read_sent(results: Handle, index: int) -> Sent:
-    return Sent(library.peerq_results_id(results, index).decode(),
-                bool(library.peerq_results_deduplicated(results, index)))
-
-
 def _read_one_sent(results: Handle) -> Sent:
     if error := item_error(results, 0):
         raise error
-    return read_sent(results, 0)
-
-
-def read_batch(results: Handle, read_item: Callable[[Handle, int], T]) -> list[T]:
-    items = [item_error(results, index) or read_item(results, index)
-             for index in range(library.peerq_results_count(results))]
-    check_batch(items)
-    return [item for item in items if not isinstance(item, Error)]
+    return Sent(library.peerq_results_id(results, 0).decode(),
+                bool(library.peerq_results_deduplicated(results, 0)))
 
 
 def read_all_sent(results: Handle) -> list[Sent]:
-    return read_batch(results, read_sent)
+    outcomes = Outcomes(results)
+    return outcomes.checked([Sent((id or b"").decode(), bool(deduplicated))
+                             for id, deduplicated in zip(outcomes.ids, outcomes.deduplicated)])
 
 
 def _read_outcome(results: Handle) -> peerq.RequestOutcome:
@@ -112,10 +104,13 @@ def encode_messages(method: str,
     options = []
     # A generator may reuse its buffer, so each message is encoded before the next is taken.
     for index, message in enumerate(iterate(messages, "messages")):
-        item = message if isinstance(message, Outgoing) else Outgoing(message)
         try:
-            bodies.append(to_bytes(item.body, "the body"))
-            options.append(make_options(item.options))
+            if isinstance(message, Outgoing):
+                bodies.append(to_bytes(message.body, "the body"))
+                options.append(make_options(message.options))
+            else:
+                bodies.append(to_bytes(message, "the body"))
+                options.append(None)
         except (TypeError, InvalidArgument) as error:
             error.args = (f"message {index}: {error}",)
             raise
@@ -277,7 +272,8 @@ class Queue(QueueManagement):
                        wait: Duration | None = None, visibility_timeout: Duration | None = None,
                        keep_alive: bool = False, timeout: Duration | None = None) -> Call[Batch]:
         """Like `receive`, for up to 1,000 messages. It waits only for the first, and may return none."""
-        return self._start_receive(take_messages, max_messages=max_messages, max_bytes=max_bytes, wait=wait,
+        read = functools.partial(take_messages, keep_alive=keep_alive)
+        return self._start_receive(read, max_messages=max_messages, max_bytes=max_bytes, wait=wait,
                                    visibility_timeout=visibility_timeout, keep_alive=keep_alive,
                                    timeout=timeout)
 

@@ -205,7 +205,7 @@ class Service:
                             wait: Duration | None = None, visibility_timeout: Duration | None = None,
                             keep_alive: bool = False, timeout: Duration | None = None) -> Call[list[Message]]:
         """Like `receive_from`, for up to 1,000 messages. It returns a list, because a Batch has one queue."""
-        return self._start_receive(lambda results: list(take_messages(results, self)), queues,
+        return self._start_receive(lambda results: list(take_messages(results, self, keep_alive)), queues,
                                    max_messages=max_messages, max_bytes=max_bytes, wait=wait,
                                    visibility_timeout=visibility_timeout, keep_alive=keep_alive,
                                    timeout=timeout)
