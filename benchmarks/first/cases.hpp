@@ -17,6 +17,8 @@ void run_first_suite(Session& session);
 void run_host_cases(Session& session);
 /// The same client against SQLite.
 void run_sqlite_cases(Session& session);
+/// A client's pipelined single sends, against batches.
+void run_coalescing_cases(Session& session);
 /// A queue between two threads, against a `std::deque`.
 void run_thread_cases(Session& session);
 /// One Python process, against a `sqlite3` table.

@@ -20,6 +20,7 @@ struct PythonCase {
 
 constexpr PythonCase python_cases[] = {{"python/send", "send", 1},
                                        {"python/consume", "consume", 1.5},
+                                       {"python/drain", "drain", 1},
                                        {"python/threads-8/send", "threads-send", 1},
                                        {"python/threads-8/work", "threads-work", 3},
                                        {"python/idle-queues-1000/send", "idle-queues-send", 1},

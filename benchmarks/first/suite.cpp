@@ -66,6 +66,7 @@ void add_idle_queues(QueueService& service, std::size_t count, Durability durabi
 void run_first_suite(Session& session) {
   everyday::run_groups(session, {{"host", run_host_cases},
                                  {"SQLite", run_sqlite_cases},
+                                 {"coalescing", run_coalescing_cases},
                                  {"processes", run_process_case},
                                  {"count", run_count_cases},
                                  {"thread", run_thread_cases},

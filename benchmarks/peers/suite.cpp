@@ -51,6 +51,13 @@ std::vector<Pairing> pairings() {
            "Redis Streams (appendfsync always)",
            start_redis,
            {{latency_workload, 1}, {sends_workload, 3}, {lifecycle_workload, 2.5}}},
+          // These targets are for Redis 8.8, which `PEERQ_BENCH_REDIS` can select.
+          {"coalescing",
+           start_peerq_server,
+           "redis",
+           "Redis Streams (appendfsync always)",
+           start_redis,
+           {{sends_workload, 2.3}, {lifecycle_workload, 2}}},
           {"cluster",
            start_peerq_cluster,
            "rabbitmq",

@@ -8,6 +8,7 @@ Usage: python_first.py peerq|sqlite3 WORKLOAD DIRECTORY BODY_BYTES SECONDS
   idle-queues-send  the same on one thread, beside 1,000 empty queues or tables
   consume           leases and deletes the messages of a backlog, one at a time
   threads-work      the same on 8 threads, which for peerq are those of Queue.work
+  drain             leases, reads and deletes the backlog of a reopened queue, in batches of 256
   script            new interpreters that import, open, send once and exit
   first-script      the same, each on a new directory or database
 
@@ -40,6 +41,12 @@ LEASE = """
     UPDATE messages SET visible_at = :now + 30
     WHERE id = (SELECT id FROM messages WHERE visible_at <= :now ORDER BY visible_at LIMIT 1)
     RETURNING id, body"""
+LEASE_BATCH = """
+    UPDATE messages SET visible_at = :now + 30
+    WHERE id IN (SELECT id FROM messages WHERE visible_at <= :now ORDER BY visible_at LIMIT :count)
+    RETURNING id, body"""
+DRAIN_BATCH = 256
+DRAIN_BATCHES_PER_SECOND = 200
 BACKLOG_BATCH = 100
 BACKLOG_BATCHES_PER_SECOND = 20
 THREADS = 8
@@ -86,6 +93,14 @@ with peerq.open(sys.argv[1]) as service:
         self.queue.work(lambda message: sizes.append(len(message.body)), concurrency=THREADS, idle_timeout=0)
         return sum(sizes)
 
+    def drain(self) -> int:
+        """Like `consume`, in batches."""
+        total = 0
+        while batch := self.queue.receive_batch(DRAIN_BATCH):
+            total += sum(len(message.body) for message in batch)
+            batch.ack()
+        return total
+
     def purge(self) -> int:
         return self.queue.purge()
 
@@ -131,6 +146,15 @@ database.close()"""
 
     def work(self) -> int:
         return sum_on_threads(self.consume)
+
+    def drain(self) -> int:
+        total = 0
+        while rows := self.database.execute(LEASE_BATCH, dict(now=time.time(), count=DRAIN_BATCH)).fetchall():
+            total += sum(len(body) for _, body in rows)
+            self.database.execute("BEGIN")
+            self.database.executemany("DELETE FROM messages WHERE id = ?", [row[:1] for row in rows])
+            self.database.execute("COMMIT")
+        return total
 
     def purge(self) -> int:
         return self.database.execute("DELETE FROM messages").rowcount
@@ -180,14 +204,29 @@ def measure_consumer(system: str, path: str, body: bytes, seconds: float, thread
     batches = max(1, int(seconds * BACKLOG_BATCHES_PER_SECOND))
     for _ in range(batches):
         queue.send_batch([body] * BACKLOG_BATCH)
-    count = batches * BACKLOG_BATCH
+    return time_emptying(queue, queue.work if threaded else queue.consume, batches * BACKLOG_BATCH, body)
+
+
+def time_emptying(queue: PeerqQueue | SqliteQueue, empty: Callable[[], int], count: int,
+                  body: bytes) -> float:
+    """Returns the rate at which `empty` removes the queue's `count` messages, and closes the queue."""
     begin = time.monotonic()
-    total = queue.work() if threaded else queue.consume()
+    total = empty()
     rate = count / (time.monotonic() - begin)
     if total != count * len(body):
         sys.exit("messages were lost or duplicated")
     purge_and_close(queue, 0)
     return rate
+
+
+def measure_drain(system: str, path: str, body: bytes, seconds: float) -> float:
+    queue = SYSTEMS[system](path)
+    batches = max(1, int(seconds * DRAIN_BATCHES_PER_SECOND))
+    for _ in range(batches):
+        queue.send_batch([body] * DRAIN_BATCH)
+    queue.close()
+    queue = SYSTEMS[system](path)
+    return time_emptying(queue, queue.drain, batches * DRAIN_BATCH, body)
 
 
 def run_script(system: str, path: str, body: bytes) -> None:
@@ -215,6 +254,7 @@ WORKLOADS: dict[str, Callable[[str, str, bytes, float], float]] = {
     "idle-queues-send": functools.partial(measure_sends, idle_queues=IDLE_QUEUES),
     "consume": measure_consumer,
     "threads-work": functools.partial(measure_consumer, threaded=True),
+    "drain": measure_drain,
     "script": measure_scripts,
     "first-script": measure_first_scripts,
 }
