@@ -107,7 +107,7 @@ struct GuardedCall {
   firstSentNs @9 :Int64;
   # This send must not be stored behind one with a higher number of its session.
   inOrder @10 :Bool;
-  # The attempt id of this receive has not been used before.
+  # The attempt id of this receive has not been used before, or the server may skip this coalesced send.
   firstTry @11 :Bool;
 }
 
