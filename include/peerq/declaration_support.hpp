@@ -14,6 +14,9 @@
 
 namespace peerq::detail {
 
+/// The durability of a new queue for which the user has named none (S114).
+PEERQ_API Durability default_durability(const QueueService& service);
+
 using Subjects = std::vector<std::string>;
 
 /// Declares a topic together with its subscriptions, so that no publish misses one of them (S111). A new

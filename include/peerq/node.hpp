@@ -140,6 +140,15 @@ class PEERQ_API Node : public QueueService {
   /// this directory.
   static Result<Node> open(const NodeOptions& options);
 
+  /// Opens a node without a data directory, for work between threads. It creates no file, and its queues end
+  /// with it, whatever a call says about being durable (S114). Topics, and queues that are declared without a
+  /// durability, are `memory`. Another durability gets `not_supported`. That includes the default of
+  /// `QueueOptions`, so use `declare_queue` rather than `create_queue`. Only `max_messages` and `max_bytes`
+  /// limit the memory of a queue; `memory_budget` does not.
+  /// **Errors** invalid_argument, also if `data_dir`, `max_disk_bytes`, `cluster` or `shared` is set;
+  /// limit_exceeded, node_failed.
+  static Result<Node> open_in_memory(const NodeOptions& options = {});
+
   /// Confirms that a wall clock jump of more than a day was time that really passed (S64). Messages from
   /// before the jump grow older by it, and may expire or fall due. Later messages are not affected.
   void confirm_clock();

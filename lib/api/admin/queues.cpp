@@ -10,6 +10,7 @@
 #include "api/calls.hpp"
 #include "api/deadline.hpp"
 #include "calendar/system_calendar.hpp"
+#include "call/in_memory.hpp"
 #include "call/reply_queues.hpp"
 #include "os/cancellation.hpp"
 #include "peerq/base/queue_option_table.hpp"
@@ -63,6 +64,10 @@ Result<void> update_if_unchanged(NodeState& state, const engine::QueueConfig& ch
   return detail::without_reply(std::move(updated));
 }
 
+QueueOptions options_if_created(const NodeState& state, const QueueDeclaration& declaration) {
+  return detail::with_declared({.durability = node::default_durability(state.cluster_id())}, declaration);
+}
+
 /// One attempt of `declare_queue`. **Errors** queue_exists, queue_deleted, in_use: another caller came first.
 Result<engine::QueueConfig> try_declare(NodeState& state, std::string_view name,
                                         const QueueDeclaration& declaration,
@@ -71,7 +76,7 @@ Result<engine::QueueConfig> try_declare(NodeState& state, std::string_view name,
   if (config.error() == errc::no_quorum && !wait.needs_leader)
     return declare_without_quorum(state, name, declaration, config.error());
   if (config.error() == errc::queue_not_found) {
-    engine::CreateQueue create{name, detail::with_declared({}, declaration)};
+    engine::CreateQueue create{name, options_if_created(state, declaration)};
     if (Error error = detail::prepare_options(state.core().calendar(), name, create.options);
         error.code != errc::ok)
       return error;
@@ -99,7 +104,7 @@ Result<Queue> declare_queue_at(const std::shared_ptr<NodeState>& state, std::str
   do {
     auto config = try_declare(*state, name, declaration, wait);
     // Only a declaration that names no durability can succeed although a new queue would get another.
-    if (config && config->options.durability != detail::with_declared({}, declaration).durability)
+    if (config && config->options.durability != options_if_created(*state, declaration).durability)
       state->warn_once(detail::durability_warning(name, config->options.durability));
     if (config) return detail::handle_of(state, *config);
     const errc code = config.error().code;
@@ -187,6 +192,10 @@ Result<void> detail::check_queue_options(std::string_view name, QueueOptions& op
   if (Error error = prepare_options(*calendar::make_calendar(), name, options); error.code != errc::ok)
     return error;
   return {};
+}
+
+Durability detail::default_durability(const QueueService& service) {
+  return node::default_durability(Access::state(service)->cluster_id());
 }
 
 Queue detail::handle_of(const std::shared_ptr<NodeState>& state, const engine::QueueConfig& config) {

@@ -39,6 +39,7 @@ Result<port::Answer> look_up_topic(NodeState& state, std::string_view name,
 QueueOptions stored_topic_options(const TopicOptions& options, const QueueOptions& otherwise = {}) {
   QueueOptions stored = engine::options_of_topic(options.type.value_or(otherwise.type),
                                                  options.partitions.value_or(otherwise.partitions));
+  stored.durability = otherwise.durability;
   stored.placement = options.placement;
   stored.beside = options.beside;
   return stored;
@@ -135,6 +136,7 @@ Result<QueueOptions> new_subscriber_options(const QueueHandle& topic, std::strin
                                             const QueueDeclaration& declaration) {
   const QueueType type = topic.fifo ? QueueType::fifo : QueueType::standard;
   QueueOptions options = engine::options_of_subscriber(type, topic.partitions, topic.divides_limits);
+  if (topic.shard == memory_shard) options.durability = Durability::memory;
   options = detail::with_declared(std::move(options), declaration);
   if (!options.beside.empty() && options.beside != topic.name)
     return Error(errc::invalid_argument,

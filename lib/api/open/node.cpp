@@ -247,6 +247,18 @@ SharedBytes initial_configuration() {
                                              .role = replication::ServerRole::voter}});
 }
 
+NodeDependencies system_dependencies(const NodeOptions& options) {
+  NodeDependencies parts;
+  parts.observer = options.observer != nullptr ? options.observer : std::make_shared<Observer>();
+  parts.guard = std::make_shared<node::ExceptionGuard>("node", parts.observer);
+  parts.clock = runtime::make_system_clock();
+  parts.entropy = security::make_system_entropy();
+  parts.max_waiting_bytes = options.max_waiting_bytes;
+  parts.real_time = true;
+  parts.call_timeout = options.call_timeout;
+  return parts;
+}
+
 Result<Node> assemble(NodeDependencies parts) {
   const port::Identity identity = parts.store->identity();
   auto sealer = security::make_receipt_sealer(identity.receipt_key);
@@ -308,12 +320,8 @@ namespace {
 
 Result<Node> open_once(const NodeOptions& options, storage::Sharing sharing, std::string_view* wrong_field) {
   if (options.stop.stop_requested()) return detail::stopped_open(options);
-  detail::NodeDependencies parts;
+  detail::NodeDependencies parts = detail::system_dependencies(options);
   parts.stop = options.stop;
-  parts.observer = options.observer != nullptr ? options.observer : std::make_shared<Observer>();
-  parts.guard = std::make_shared<node::ExceptionGuard>("node", parts.observer);
-  parts.clock = runtime::make_system_clock();
-  parts.entropy = security::make_system_entropy();
   auto environment = std::make_shared<HostEnvironment>();
   environment->host = options.executor;
   environment->sharing = sharing;
@@ -324,9 +332,6 @@ Result<Node> open_once(const NodeOptions& options, storage::Sharing sharing, std
                                    .max_disk_bytes = options.max_disk_bytes,
                                    .memory_budget = options.memory_budget,
                                    .initial_configuration = detail::initial_configuration()};
-  parts.max_waiting_bytes = options.max_waiting_bytes;
-  parts.real_time = true;
-  parts.call_timeout = options.call_timeout;
   if (!options.cluster) {
     auto node = open_standalone(store_options, std::move(parts), environment);
     if (!node) return with_recovery_advice(std::move(node).error(), options.data_dir, nullptr);

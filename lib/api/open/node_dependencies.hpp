@@ -86,6 +86,9 @@ struct NodeDependencies {
   std::stop_token stop = {};
 };
 
+/// The dependencies that every node of a real process has. The store and the executor are still missing.
+NodeDependencies system_dependencies(const NodeOptions& options);
+
 /// Recovers the store and starts the node. **Errors** as `Node::open`.
 PEERQ_TESTKIT_API Result<Node> assemble(NodeDependencies parts);
 

@@ -6,6 +6,9 @@
 #include <variant>
 #include <vector>
 
+#include "call/in_memory.hpp"
+#include "call/reply_queues.hpp"
+#include "peerq/base/queue_option_table.hpp"
 #include "peerq/engine/catalog/layout_changes.hpp"
 #include "peerq/engine/catalog/shard_changes.hpp"
 #include "peerq/engine/commands/topic_rules.hpp"
@@ -66,6 +69,28 @@ bool adds_subscriber(const Request& request, port::CatalogMachine& catalog) {
   return topic && topic->topic.find(subscribe->subscriber) == nullptr;
 }
 
+/// A node without a data directory has only `memory` queues (S114). Topics and reply queues get that
+/// durability here, because their callers cannot name one.
+Error admit_durability(Request& request, const ClusterId& cluster) {
+  auto* const create = std::get_if<engine::CreateQueue>(&request.get<CommandRequest>().body);
+  if (!is_in_memory(cluster)) {
+    if (create == nullptr || !create->is_topic || create->options.durability == Durability::sync) return {};
+    return {errc::invalid_argument, "a topic has only a type, partitions and a placement"};
+  }
+  // It can create only a `sync` topic. Its caller then subscribes the queues one by one (S111).
+  if (holds<engine::CreateSubscribedTopic>(request))
+    return {errc::not_supported, "this node has no data directory"};
+  if (create != nullptr && (create->is_topic || is_reply_queue(create->name)))
+    create->options.durability = Durability::memory;
+  const QueueOptions* const options = options_of(request);
+  if (options == nullptr || options->durability == Durability::memory) return {};
+  return {
+      errc::not_supported,
+      "queue " + engine::in_quotes(subject_of(request)) + " cannot have durability " +
+          peerq::detail::shown_option("durability", *options) +
+          ", because this node has no data directory; set its durability to memory, or use a node with one"};
+}
+
 }  // namespace
 
 void CatalogRequests::admit_queues(const RequestPointer& request) {
@@ -80,6 +105,7 @@ void CatalogRequests::admit_queues(const RequestPointer& request) {
     list_queues(*query);
     return catalog_.finish_read(request, {});
   }
+  if (results.refuse(request, admit_durability(*request, context_.store->identity().cluster))) return;
   if (results.refuse(request, placement_.check_home(*request))) return;
   if (const auto* spread = command_if<engine::SpreadQueue>(*request)) {
     const std::size_t parts = spread->options.shards != 0 ? spread->options.shards : limits::partitions_max;

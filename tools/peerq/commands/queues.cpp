@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "peerq/declaration_support.hpp"
 #include "peerq/enum_words.hpp"
 #include "peerq/tool_support.hpp"
 #include "tools/peerq/cli/command_line.hpp"
@@ -52,13 +53,14 @@ void warn_about_flags(const Common& common, const CLI::App& command, const std::
 }
 
 /// The library ignores `placement` and `beside` if the queue exists.
-void create_queue(const Common& common, const std::string& name, const QueueOptions& wanted) {
+void create_queue(const Common& common, const std::string& name, const Edits& edits) {
   if (!common.directory.empty()) {
-    QueueOptions checked = wanted;
+    QueueOptions checked = edited({}, edits);
     need(detail::check_queue_options(name, checked));  // a mistake leaves no new directory
     create_directory_if_new(common);
   }
   Reached service = reach(common);
+  const QueueOptions wanted = edited({.durability = detail::default_durability(service)}, edits);
   if (!wanted.beside.empty()) refuse_beside_if_exists(service, name, wanted.beside);
   need(service.create_queue(name, wanted));
   if (wanted.placement != QueuePlacement::unset) {
@@ -145,7 +147,7 @@ void add_queue_changes(CLI::App& parent, const Common& common) {
   create->add_option("queue", *name, "Name of the queue")->required();
   create->callback([name, edits = add_parameters(*create, true, warning), create, &common] {
     const QueueOptions options = edited({}, *edits);
-    create_queue(common, *name, options);
+    create_queue(common, *name, *edits);
     warn_about_flags(common, *create, *name, options);
     if (const std::string text = name_warning(*name, options); !text.empty()) warn(common, text);
   });

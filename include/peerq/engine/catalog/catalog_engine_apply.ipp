@@ -43,8 +43,7 @@ void CatalogEngine<T>::execute(const CreateQueue& command, Reply& reply) {
   if (Error error = validate(command.options); error.code != errc::ok)
     return detail::fail(reply, std::move(error));
   const QueueOptions& options = command.options;
-  if (command.is_topic &&
-      !first_difference(options, options_of_topic(options.type, options.partitions)).empty())
+  if (command.is_topic && !are_options_of_topic(options))
     return detail::fail(reply, errc::invalid_argument, "a topic has only a type, partitions and a placement");
   const auto existing = tables_->template find<CatalogQueueRow>(TextKey{std::string(command.name)});
   if (!existing) return create_new(command, reply);

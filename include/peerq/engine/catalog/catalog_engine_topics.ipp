@@ -115,7 +115,7 @@ void CatalogEngine<T>::declare_subscriber(const Subscribe& command, const QueueC
                         "partitions must be " + std::to_string(topic.options.partitions) +
                             ", as in the spread topic " + in_quotes(topic.name));
   }
-  wanted.options.beside = topic.name;
+  if (topic.options.durability == Durability::sync) wanted.options.beside = topic.name;
   create_new({name, wanted.options}, reply);
 }
 

@@ -27,6 +27,13 @@ inline QueueOptions options_of_topic(QueueType type, std::uint32_t partitions) {
   return options;
 }
 
+/// Only a node without a data directory proposes a `memory` topic (S114), so none is stored or replicated.
+inline bool are_options_of_topic(const QueueOptions& options) {
+  QueueOptions allowed = options_of_topic(options.type, options.partitions);
+  if (options.durability == Durability::memory) allowed.durability = Durability::memory;
+  return first_difference(options, allowed).empty();
+}
+
 /// The defaults of a new subscriber of a topic with these properties.
 inline QueueOptions options_of_subscriber(QueueType type, std::uint32_t partitions,
                                           bool is_on_several_shards) {
@@ -98,7 +105,7 @@ inline Error check_subscriber(const QueueConfig& topic, const QueueConfig& queue
   const QueueOptions& options = queue.options;
   if (queue.topic.is_topic)
     return refuse(errc::invalid_argument, "it is a topic, and only queues can subscribe");
-  if (options.durability != Durability::sync)
+  if (options.durability != topic.options.durability)
     return refuse(errc::cross_shard, "its durability must be sync, like that of the topic");
   if (options.overflow == Overflow::block)
     return refuse(errc::invalid_argument,

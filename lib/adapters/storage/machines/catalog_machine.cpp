@@ -1,5 +1,6 @@
 #include "storage/machines/machine.hpp"
 #include "storage/machines/machines.hpp"
+#include "storage/machines/memory_shard.hpp"
 #include "storage/machines/shard_delta.hpp"
 
 namespace peerq::storage {
@@ -12,6 +13,10 @@ Result<std::unique_ptr<port::CatalogMachine>> make_catalog_machine(QueueId first
   auto machine = std::make_unique<CatalogMachineOver<ShardDelta>>(std::move(state), first_queue);
   if (!opened) machine->poison(std::move(opened).error());
   return std::unique_ptr<port::CatalogMachine>(std::move(machine));
+}
+
+std::unique_ptr<port::CatalogMachine> make_memory_catalog_machine(QueueId first_queue) {
+  return std::make_unique<CatalogMachineOver<MemoryShard>>(MemoryShard(), first_queue);
 }
 
 }  // namespace peerq::storage

@@ -33,5 +33,7 @@ UniqueFunction<void(LogIndex, const engine::EntryView&)> make_queue_replayer(Del
 
 /// The machine of an empty in-memory shard of queues.
 std::unique_ptr<port::QueueMachine> make_memory_queue_machine();
+/// The machine of an empty in-memory catalog.
+std::unique_ptr<port::CatalogMachine> make_memory_catalog_machine(QueueId first_queue);
 
 }  // namespace peerq::storage
