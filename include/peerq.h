@@ -395,6 +395,14 @@ int peerq_queue_cancel_by_key(peerq_queue* queue, const void* key, size_t size, 
 /** Counts the sends that were not stored because they repeated a deduplication id or a unique key. */
 int peerq_queue_duplicates(peerq_queue* queue, const peerq_options* options, uint64_t* count,
                            peerq_error** error);
+/** Waits until the queue has no ready, delayed, leased or moving message, so settle your own messages first.
+ * `*parked` counts those that wait for an operator; it may be null. Option: timeout, by default none. */
+int peerq_queue_wait_until_empty(peerq_queue* queue, const peerq_options* options, uint64_t* parked,
+                                 peerq_error** error);
+/** The same on a thread of its own, until peerq_call_cancel ends it with PEERQ_CANCELLED. Its one result has
+ * a record with the field `parked`. */
+int peerq_queue_wait_until_empty_start(peerq_queue* queue, const peerq_options* options, peerq_call** call,
+                                       peerq_error** error);
 
 /** Sends one dead letter again with a new id, and removes it from `queue`. Option: target. */
 int peerq_queue_retry_dead_letter(peerq_queue* queue, const char* id, const peerq_options* options,

@@ -41,7 +41,7 @@ peerq_take_sources(cold node
   "api/(admin|dead_letters|monitoring|parameters)/"
   "api/open/(authenticator|bootstrap|client|directory_|discovery|host_|identification|moved_from)"
   "api/open/(peer|server|shards)"
-  "api/queue/(dead_letter|explain|groups|queries|redrive|schedules)"
+  "api/queue/(dead_letter|drain|explain|groups|queries|redrive|schedules)"
   "node/(catalog|placement)/"
   "node/cluster/(cluster_|feature_|membership_|replica_manager|shard_re|snapshots/|voter_)"
   "node/loop/(disk/(backup_source|table_collector)|health|recovery|shutdown)"

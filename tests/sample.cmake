@@ -12,6 +12,7 @@ set(peerq_sample_paths
   "integration/api/consumer/(basics|coroutines|groups|stop)"
   "integration/(bridge/(lifetime|outages)|cluster/basics|faults/(failover|network))"
   "integration/spread/(consumer|spreading)"
+  "integration/api/(drain|in_memory)"
   "integration/process/(exceptions|own_host|thread_cancellation)"
   "integration/transport/(busy_tls_server|hanging_names|server_|shm_|tcp_threads)"
   "http/(dashboard/|server/(lifetime|tls)|sqs_actions/)")

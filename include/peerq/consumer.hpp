@@ -123,6 +123,12 @@ class PEERQ_API Consumer {
   /// ended and every message is settled or left to its lease. **Errors** forked.
   void stop_async(Milliseconds grace, UniqueFunction<void(Result<void>)> answer);
 
+  /// Waits like `Queue::wait_until_empty`, and then stops like `stop`. The timeout and the stop token cover
+  /// both steps. If they end the first step, the consumer keeps running.
+  /// **Errors** as `Queue::wait_until_empty`; the error that ended the consumer (see `status`); cancelled
+  /// also if the consumer was stopped with work left; invalid_argument where `stop` would not wait.
+  Result<Drained> drain(const DrainOptions& options = {});
+
   ConsumerStatistics statistics() const;
 
   /// Returns success if the consumer is running or was stopped, otherwise the error that ended it:

@@ -146,6 +146,14 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
   /// Lists by name the groups that have messages or are paused or parked. Reads until the page is full.
   Result<GroupPage> list_groups(const ListGroupsOptions& options = {}) const;
 
+  /// Waits until, at one moment, no part of the queue has a ready, delayed, leased or moving message (S113).
+  /// That covers every send that was acknowledged before the call, and the jobs that their handlers send to
+  /// this queue. Parked messages and parked groups are reported instead of awaited. It keeps waiting while
+  /// the queue is paused or unavailable. It needs the right `look`.
+  /// **Errors** timeout: the detail says what is left; cancelled; invalid_argument: it was called from a
+  /// handler of this queue or from a completion handler.
+  Result<Drained> wait_until_empty(const DrainOptions& options = {}) const;
+
   // Managing.
 
   /// Removes every message sent before the call (S8) and returns their number.

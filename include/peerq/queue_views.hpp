@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cstdint>
 #include <optional>
+#include <stop_token>
 #include <string>
 #include <vector>
 
@@ -140,6 +141,20 @@ struct QueueStatistics {
   bool at_rate_limit = false;
   /// With `Queue::allow_partial`: the unavailable shards whose parts of the queue are not counted, sorted.
   std::vector<std::uint32_t> missing_shards = {};
+};
+
+/// For `Queue::wait_until_empty` and `Consumer::drain`.
+struct DrainOptions {
+  /// How long to wait; at least 1 ms. By default there is no limit: the timeout of the handle does not apply.
+  std::optional<Milliseconds> timeout = {};
+  /// Ends the wait with `cancelled`.
+  std::stop_token stop = {};
+};
+
+/// What remains in a queue that has no work left.
+struct Drained {
+  /// Messages that wait for an operator: parked ones, and the ready messages of parked FIFO groups (S45).
+  std::uint64_t parked = 0;
 };
 
 /// The state of one message group.

@@ -120,6 +120,8 @@ static void check_queue_calls(peerq_queue* of, const peerq_options* options, con
   INVALID(problem, peerq_send_request_start(of, "a", 1, options, &call, E));
   INVALID(problem, peerq_outcome(of, id, options, &record, E));
   INVALID(problem, peerq_outcome_start(of, id, options, &call, E));
+  INVALID(problem, peerq_queue_wait_until_empty(of, options, NULL, E));
+  INVALID(problem, peerq_queue_wait_until_empty_start(of, options, &call, E));
   INVALID(problem, peerq_send_many(of, bodies, sizes, NULL, 1, options, &results, E));
   INVALID(problem, peerq_send_many_start(of, bodies, sizes, NULL, 1, options, &call, E));
   INVALID(problem, peerq_receive_from(&of, NULL, 1, options, &results, E));

@@ -52,6 +52,13 @@ static void check_ended_waits(peerq_service* service, peerq_queue* queue) {
   peerq_call_free(call);
   peerq_results_free(sent);
 
+  uint64_t parked = 0;
+  FAILS(PEERQ_TIMEOUT, "empty", peerq_queue_wait_until_empty(queue, WITH("timeout", "10ms"), &parked, E));
+  OK(peerq_queue_wait_until_empty_start(queue, NULL, &call, E));
+  peerq_call_cancel(call);
+  FAILS(PEERQ_CANCELLED, "", peerq_call_finish(call, NULL, E));
+  peerq_call_free(call);
+
   peerq_call* calls[2];
   for (int i = 0; i < 2; ++i) OK(peerq_request_start(queue, "?", 1, patient, &calls[i], E));
   await_counter(queue, "ready", 3);

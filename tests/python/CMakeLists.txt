@@ -25,6 +25,7 @@ peerq_python_test("listings, retries, schedules, requests and monitoring" "" pyt
 peerq_python_test("calls into C for a batch" "" python3 test_crossings.py)
 peerq_python_test("topics" "" python3 test_topics.py)
 peerq_python_test("JSON, UUIDs, many messages and wrong arguments" "" python3 test_values.py)
+peerq_python_test("waiting until a queue is empty" "" python3 test_drain.py)
 peerq_python_test("the library's warnings in logging" "" python3 test_logging.py Threads)
 peerq_python_test("temporary services" "" python3 test_temporary.py)
 peerq_python_test("asyncio" "" python3 test_asyncio.py)

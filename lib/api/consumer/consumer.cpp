@@ -59,6 +59,14 @@ void Consumer::stop_async(Milliseconds grace, UniqueFunction<void(Result<void>)>
   state_->stop_async(detail::deadline_after(state_->now(), grace), std::move(answer));
 }
 
+Result<Drained> Consumer::drain(const DrainOptions& options) {
+  const os::CancellationDisabled no_cancellation;
+  if (state_ == nullptr) return errc::closed;
+  // A handler may destroy the consumer meanwhile.
+  const auto state = state_;
+  return state->drain(options);
+}
+
 Result<void> Consumer::status() const {
   if (state_ == nullptr) return errc::closed;
   return state_->status();

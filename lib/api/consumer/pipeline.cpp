@@ -7,6 +7,7 @@
 #include <unordered_set>
 #include <utility>
 
+#include "api/queue/drain.hpp"
 #include "api/queue/receive.hpp"
 #include "call/batches.hpp"
 #include "peerq/base/assert.hpp"
@@ -348,6 +349,7 @@ void ConsumerPipeline::run_next() {
 
 void ConsumerPipeline::run_function(std::shared_ptr<HandlerRunner> runner, const HeldPtr& held) {
   const UserCode scope(with_.key, UserCode::Kind::handler);
+  const HandledQueue handled(with_.queue);
   Verdict verdict;
   try {
     runner->run(held->delivery, held->stop.get_token(),

@@ -96,6 +96,8 @@ class ConsumerPipeline : public std::enable_shared_from_this<ConsumerPipeline> {
 
   ConsumerStatistics statistics() const;
   Result<void> status() const;
+  bool is_stopping() const;
+  const Queue& queue() const noexcept { return with_.queue; }
 
  private:
   class CoroutineCall;

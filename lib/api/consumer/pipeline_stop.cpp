@@ -37,6 +37,11 @@ void ConsumerPipeline::stop(const Error& cause) {
   });
 }
 
+bool ConsumerPipeline::is_stopping() const {
+  const std::lock_guard lock(mutex_);
+  return stopping_;
+}
+
 /// What `advance` does after `stop`. Unlocks.
 void ConsumerPipeline::advance_stop(std::unique_lock<std::mutex>& lock) {
   const bool has_handlers = activity_.handlers > 0;

@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "api/arguments.hpp"
+#include "api/deadline.hpp"
+#include "api/queue/drain.hpp"
 #include "call/completion.hpp"
 #include "call/guard/exception_guard.hpp"
 #include "peerq/engine/wording.hpp"
@@ -189,6 +191,44 @@ void ConsumerState::stop_async(SteadyTime until, UniqueFunction<void(Result<void
   pipeline->stop();
   pipeline->interrupt_handlers_at(until);
   pipeline->when_idle([answer = std::move(answer)]() mutable { answer({}); });
+}
+
+Result<Drained> ConsumerState::drain(const DrainOptions& options) {
+  if (auto healthy = status(); !healthy) return std::move(healthy).error();
+  const ConsumerWait wait(key_);
+  if (!may_block(wait) && !pipeline_->is_stopping()) {
+    return Error(errc::invalid_argument,
+                 "drain() would wait for itself: it cannot be called from the consumer's own handler, from a "
+                 "callback, or where the executor of its coroutines cannot run");
+  }
+  const SteadyTime deadline = deadline_after(now(), options.timeout.value_or(Milliseconds::max()));
+  auto drained = wait_until_empty(pipeline_->queue(), options, [this] { return is_running(); });
+  if (!drained) return drained;
+  if (Error error = stop_after_drain(deadline, options.stop); error != errc::ok) return error;
+  return drained;
+}
+
+/// Coroutines whose executor has stopped handle nothing more.
+Result<bool> ConsumerState::is_running() const {
+  const bool is_stopped = pipeline_->is_stopping() || !can_resume();
+  if (auto healthy = status(); !healthy) return std::move(healthy).error();
+  return !is_stopped;
+}
+
+/// A handler can still be running: it has settled its message itself or lost its lease, or has got a new one.
+Error ConsumerState::stop_after_drain(SteadyTime deadline, const std::stop_token& token) {
+  constexpr auto grace = std::chrono::seconds(30);  // the default of `Consumer::stop`
+  const ConsumerWait wait(key_);
+  pipeline_->stop();
+  pipeline_->interrupt_handlers_at(now() + grace);
+  while (may_block(wait) && !wait_for_handlers(std::min(deadline, now() + executor_poll))) {
+    if (!token.stop_requested() && now() < deadline) continue;
+    pipeline_->interrupt_handlers_at(now());
+    return {token.stop_requested() ? errc::cancelled : errc::timeout,
+            "the queue was empty and the consumer has stopped, but a handler is still running"};
+  }
+  stop(now());
+  return status().error();
 }
 
 void ConsumerState::end_handlers(SteadyTime until) {

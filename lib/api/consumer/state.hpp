@@ -19,6 +19,7 @@ class ConsumerState : public std::enable_shared_from_this<ConsumerState> {
   void stop(SteadyTime until);
   Result<void> stop_within(SteadyTime interrupt_at, SteadyTime deadline);
   void stop_async(SteadyTime until, UniqueFunction<void(Result<void>)> answer);
+  Result<Drained> drain(const DrainOptions& options);
   /// After `begin_stop`, for a node that is closing: waits until `until`, then releases the messages of the
   /// handlers still running and waits for neither.
   void end_handlers(SteadyTime until);
@@ -37,6 +38,8 @@ class ConsumerState : public std::enable_shared_from_this<ConsumerState> {
   void watch_for_failure();
   void end_failure_watch();
   void shut_down();
+  Result<bool> is_running() const;
+  Error stop_after_drain(SteadyTime deadline, const std::stop_token& token);
   bool can_resume() const { return host_ == nullptr || host_->can_resume(); }
   bool may_block(const ConsumerWait& wait) const;
   SteadyTime short_deadline() const;

@@ -92,7 +92,7 @@ struct CallHandle : HandleOf<peerq_call, Tag::call> {
 
   const SharedService service;
   const SharedCall state;
-  /// Only a backup has one.
+  /// Only a backup and the wait for an empty queue have one.
   std::thread thread;
 };
 

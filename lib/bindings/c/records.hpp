@@ -66,6 +66,7 @@ void describe(const RecordWriter& out, const TopicStatistics& statistics);
 void describe(const RecordWriter& out, const Readiness& readiness);
 void describe(const RecordWriter& out, const Metrics& metrics);
 void describe(const RecordWriter& out, const BackupSummary& summary);
+void describe(const RecordWriter& out, const Drained& drained);
 
 template <class... Values>
 std::unique_ptr<RecordHandle> make_record(const Values&... values) {

@@ -30,8 +30,8 @@ if TYPE_CHECKING:
                               UserMetrics)
     from ._statistics import Statistics
     from ._topics import Published, Topic
-    from ._views import (Explanation, Failure, GroupSummary, Hold, Listing, MessageSummary, PastFailure,
-                         RedriveStatus, RequestOutcome, Retried, ScheduleSummary, Subscription,
+    from ._views import (Drained, Explanation, Failure, GroupSummary, Hold, Listing, MessageSummary,
+                         PastFailure, RedriveStatus, RequestOutcome, Retried, ScheduleSummary, Subscription,
                          TopicDescription, TopicStatistics)
 else:
     def __getattr__(name: str) -> object:
@@ -49,7 +49,7 @@ __version__: str = _library.peerq_version().decode()
 __all__ = [
     "connect", "create_key", "open", "open_peer", "temporary",
     "Batch", "Body", "Consumer", "Duration", "Message", "Outgoing", "Published", "Queue", "Sent", "Service",
-    "Statistics", "Topic", "Transaction",
+    "Statistics", "Topic", "Transaction", "Drained",
     "BackupSummary", "DiskMetrics", "Explanation", "Failure", "GroupSummary", "Hold", "LatencyHistogram",
     "LinkMetrics", "Listing", "MemoryMetrics", "MessageSummary", "Metrics", "PastFailure", "QueueMetrics",
     "QueueTotals", "Readiness", "RedriveStatus", "RequestOutcome", "Retried", "ScheduleSummary",

@@ -93,6 +93,10 @@ def _read_outcome(results: Handle) -> peerq.RequestOutcome:
     return views.read_outcome(only_record(results))
 
 
+def _read_drained(results: Handle) -> peerq.Drained:
+    return only_record(results).build(views.Drained)
+
+
 def encode_messages(method: str,
                     messages: Iterable[Body | Outgoing]) -> tuple[list[bytes], list[Handle | None]]:
     """Returns the body and the options of each message."""
@@ -243,6 +247,15 @@ class Queue(QueueManagement):
         return Call.start(_read_outcome, library.peerq_outcome_start, self._handle.get(), message_id(id),
                           make_options({"timeout": timeout}))
 
+    def _wait_until_empty(self, *, timeout: Duration | None = None) -> Call[peerq.Drained]:
+        """Waits until the queue has no ready, delayed, leased or moving message, and reports parked ones.
+
+        A message that the caller holds counts too, so do not call it while handling one. Without a `timeout`
+        there is no limit. Timeout says what is left.
+        """
+        return Call.start(_read_drained, library.peerq_queue_wait_until_empty_start, self._handle.get(),
+                          make_options({"timeout": timeout}))
+
     def _start_receive(self, read: Callable[[Handle, object], T], **options: object) -> Call[T]:
         return Call.start(lambda results: read(results, self), library.peerq_receive_start,
                           self._handle.get(), make_options(options))
@@ -288,6 +301,8 @@ class Queue(QueueManagement):
     send_request_async = awaitable_send(_send_request)
     outcome = blocking(_outcome)
     outcome_async = awaitable(_outcome)
+    wait_until_empty = blocking(_wait_until_empty)
+    wait_until_empty_async = awaitable(_wait_until_empty)
     receive_async = awaitable(_receive)
     receive_batch = blocking(_receive_batch)
     receive_batch_async = awaitable(_receive_batch)

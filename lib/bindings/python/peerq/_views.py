@@ -277,6 +277,13 @@ class TopicDescription:
 
 
 @dataclass(frozen=True)
+class Drained:
+    """What remains in a queue without work: its parked messages, including those of parked FIFO groups."""
+
+    parked: int
+
+
+@dataclass(frozen=True)
 class TopicStatistics:
     """How many messages a topic has accepted, and how many of those matched no subscriber."""
 

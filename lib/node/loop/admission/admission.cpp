@@ -8,6 +8,7 @@
 #include <variant>
 #include <vector>
 
+#include "call/confirmed_read.hpp"
 #include "call/content_ids.hpp"
 #include "call/inline.hpp"
 #include "call/replies.hpp"
@@ -287,6 +288,13 @@ Result<std::vector<engine::ScheduleInfo>> find_schedules(port::QueueMachine& mac
   return found;
 }
 
+/// Whether a confirmed read must first pass through the log. A shard without replicas cannot be outdated, so
+/// there it only has to follow the changes that are pending.
+bool awaits_confirmation(const ShardRunner& shard, const QueryRequest& query) {
+  if (!is_confirmed_read(query.ask) || query.stale_ok || query.stage == Stage::proposed) return false;
+  return shard.replica.group != nullptr || !shard.intake.pending.empty() || !shard.replica.log.empty();
+}
+
 Error answer_from_state(const Replica& replica, QueryRequest& query) {
   port::QueueMachine& machine = *replica.queues;
   port::Ask& ask = query.ask;
@@ -553,7 +561,7 @@ std::optional<Error> Admission::admit_query(const RequestPointer& request) {
     shard_.outcomes.admit(pointer_as<QueryRequest>(request));
     return std::nullopt;
   }
-  if (!shard_.replica.may_read_for(query)) {
+  if (!shard_.replica.may_read_for(query) || awaits_confirmation(shard_, query)) {
     shard_.intake.push(request);
     return std::nullopt;
   }

@@ -1,0 +1,59 @@
+// The wait until a queue is empty, on the caller's thread or on one of its own.
+
+#include <system_error>
+
+#include "c/calls.hpp"
+#include "c/options.hpp"
+#include "os/threads.hpp"
+
+namespace peerq::c {
+
+namespace {
+
+DrainOptions read_drain_options(const peerq_options* options) {
+  OptionReader in(options);
+  DrainOptions draining{.timeout = read_timeout(in)};
+  in.finish("the wait for an empty queue");
+  return draining;
+}
+
+/// **Errors** throws limit_exceeded.
+std::thread start_drain_thread(const Queue& queue, DrainOptions options, const SharedCall& call) {
+  options.stop = call->stop_token();
+  auto run = [queue, options = std::move(options), answer = record_completion_of(call)] {
+    answer(detail::unless_out_of_memory<Drained>([&] { return queue.wait_until_empty(options); }));
+  };
+  try {
+    return os::start_thread("peerq-drain", std::move(run));
+  } catch (const std::system_error& failure) {
+    refuse(errc::limit_exceeded, "the thread of the wait cannot be started: " + failure.code().message());
+  }
+}
+
+}  // namespace
+
+}  // namespace peerq::c
+
+using namespace peerq;
+using namespace peerq::c;
+
+int peerq_queue_wait_until_empty(peerq_queue* queue, const peerq_options* options, uint64_t* parked,
+                                 peerq_error** error) {
+  if (parked != nullptr) *parked = 0;
+  return guarded(error, [&] {
+    const auto& of = use_handle<QueueHandle>(queue, "queue");
+    const Drained drained = of.queue.wait_until_empty(read_drain_options(options)).value();
+    if (parked != nullptr) *parked = drained.parked;
+  });
+}
+
+int peerq_queue_wait_until_empty_start(peerq_queue* queue, const peerq_options* options, peerq_call** call,
+                                       peerq_error** error) {
+  return guarded(error, [&] {
+    auto& out = output(call, "call");
+    const auto& of = use_handle<QueueHandle>(queue, "queue");
+    auto started = make_pollable_call(of.service, CallState::Kind::wait);
+    started->thread = start_drain_thread(of.queue, read_drain_options(options), started->state);
+    out = hand_over(std::move(started));
+  });
+}
