@@ -28,7 +28,7 @@
 namespace peerq {
 
 /// The options of `QueueService::declare_topic`. All are fixed at creation. One that is left out accepts
-/// whatever an existing topic has. A topic always has the durability `sync`.
+/// whatever an existing topic has. Its durability is `sync`, or `memory` after `Node::open_in_memory`.
 struct TopicOptions {
   /// In a `fifo` topic every message needs a group, and FIFO queues can subscribe. `standard` by default.
   std::optional<QueueType> type = {};

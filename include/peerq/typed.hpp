@@ -134,6 +134,11 @@ class TypedQueue : private detail::refused::TypedQueueCalls<T> {
     return out;
   }
 
+  /// See `Queue::wait_until_empty`.
+  Result<Drained> wait_until_empty(const DrainOptions& options = {}) const {
+    return queue_.wait_until_empty(options);
+  }
+
   /// Starts a consumer whose handler takes (const T&, const Delivery&, std::stop_token), (const T&) or
   /// (const T&, const Delivery&); the first form that fits is used. The handler may return anything that the
   /// handler of a `Consumer` may. Keep the result: destroying it stops the consumer.
