@@ -131,7 +131,7 @@ TEST_CASE("S114 what needs a directory is refused, and monitoring works", "[api]
 }
 
 TEST_CASE("S114 a node in memory runs on the application's executor", "[api]") {
-  const auto pool = runtime::make_thread_pool(std::make_shared<Observer>());
+  const std::shared_ptr<runtime::ThreadPool> pool = runtime::make_thread_pool(std::make_shared<Observer>());
   Node node = Node::open_in_memory({.executor = pool}).value();
   const Queue queue = node.declare_queue("jobs").value();
   queue.send("a", {.delay = 5ms}).value();
