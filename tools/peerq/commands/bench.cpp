@@ -7,6 +7,7 @@
 #include <condition_variable>
 #include <mutex>
 
+#include "peerq/declaration_support.hpp"
 #include "tools/peerq/tool.hpp"
 
 namespace peerq::tool {
@@ -116,7 +117,8 @@ void run_bench(const Common& common, const Bench& wanted) {
   Reached service = reach(common);
   const std::string name = fmt::format("bench.{}", ::getpid());
   const Queue queue =
-      need(service.create_queue(name, {.max_message_size = std::max<std::uint64_t>(wanted.bytes, 1)}));
+      need(service.create_queue(name, {.durability = detail::default_durability(service),
+                                       .max_message_size = std::max<std::uint64_t>(wanted.bytes, 1)}));
   Json result;
   try {
     result = measure_queue(queue, wanted);
