@@ -46,6 +46,9 @@ class GatedListener final : public port::Listener {
   ~GatedListener() override { gate_->decide(false); }
 
   const std::string& address() const noexcept override { return inner_->address(); }
+  std::optional<port::CertificateValidity> certificate_validity() const override {
+    return inner_->certificate_validity();
+  }
 
  private:
   const std::unique_ptr<port::Listener> inner_;
