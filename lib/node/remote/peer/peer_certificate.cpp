@@ -1,8 +1,10 @@
 #include "remote/peer/peer_certificate.hpp"
 
+#include <arpa/inet.h>
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <iterator>
 #include <vector>
 
@@ -25,6 +27,14 @@ std::string_view host_of(std::string_view address) {
   return address;
 }
 
+/// An IPv6 address has many spellings.
+bool same_ipv6_address(const std::string& a, const std::string& b) {
+  std::array<unsigned char, 16> a_bytes{};
+  std::array<unsigned char, 16> b_bytes{};
+  return a.find('\0') == std::string::npos && ::inet_pton(AF_INET6, a.c_str(), a_bytes.data()) == 1 &&
+         ::inet_pton(AF_INET6, b.c_str(), b_bytes.data()) == 1 && a_bytes == b_bytes;
+}
+
 bool same_host(std::string_view a, std::string_view b) {
   const auto lower = [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; };
   return std::ranges::equal(a, b, {}, lower, lower);
@@ -41,6 +51,7 @@ bool matches_wildcard(std::string_view name, std::string_view host) {
 
 bool names_host(const port::PeerIdentity& other, std::string_view host, PeerCertificates kind) {
   const auto matches = [&](const std::string& name) {
+    if (same_ipv6_address(name, std::string(host))) return true;
     return !name.empty() &&
            (same_host(name, host) || (kind == PeerCertificates::shared && matches_wildcard(name, host)));
   };
