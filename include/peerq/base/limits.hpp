@@ -240,6 +240,16 @@ inline constexpr std::uint64_t kept_log_bytes = 1024 * 1024 * 1024;
 inline constexpr std::uint64_t max_waiting_bytes_default = 256 * 1024 * 1024;
 inline constexpr std::uint64_t max_waiting_bytes_min = 1024 * 1024;
 
+/// The certificate in a cluster's credentials file; see `create_cluster_credentials`.
+inline constexpr std::size_t certificate_hosts_max = 256;
+inline constexpr std::chrono::milliseconds certificate_lifetime_min = 1s;
+inline constexpr std::chrono::milliseconds certificate_lifetime_default = 730 * 24h;
+inline constexpr std::chrono::milliseconds certificate_lifetime_max = 3'650 * 24h;
+inline constexpr std::chrono::milliseconds certificate_backdating = 24h;
+inline constexpr std::chrono::milliseconds authority_lifetime = std::chrono::years(30);
+/// Enough for `certificate_hosts_max` names of the greatest length.
+inline constexpr std::size_t credentials_file_size_max = 128 * 1024;
+
 /// While a lease is live, a timestamp is logged at least this often (S2).
 inline constexpr std::chrono::milliseconds stamp_interval = 10s;
 /// How far the wall clock may get ahead of the monotonic clock before `clock_suspect` is raised (S64).
