@@ -16,6 +16,7 @@
 #include "peerq/cluster_status.hpp"
 #include "peerq/metrics.hpp"
 #include "peerq/transports/all.hpp"
+#include "peerq/transports/credentials.hpp"
 
 namespace peerq {
 
@@ -28,7 +29,8 @@ struct ClusterOptions {
   /// The address at which other peers and clients reach this peer, such as `tls://a.example:7400`,
   /// `tcp://10.0.0.1:7400` or `shm:///run/app/a`. It has up to 255 B, and cannot be changed later.
   std::string address = {};
-  /// The address to listen on; defaults to `address`. Needed if `address` has a host name or is translated.
+  /// The address to listen on; defaults to `address`. Needed if `address` has a host name or is translated,
+  /// except with `credentials_file`.
   std::string listen = {};
   /// The initial or existing members. Used only until this peer's log records the membership.
   /// - To create a cluster, list all initial members, including this peer. Each lists the same addresses, in
@@ -80,8 +82,9 @@ struct ClusterOptions {
   ///   unavailable if that zone fails just then.
   std::string zone = {};
   /// Lets all instances use the same options, apart from `address`. Set it on every peer; it needs
-  /// `key_file`. An instance with an empty directory joins the cluster without `add_peer`, and replaces the
-  /// member that had its address. A new cluster is formed only if all of `peers` have empty directories.
+  /// `credentials_file` or `key_file`. An instance with an empty directory joins the cluster without
+  /// `add_peer`, and replaces the member that had its address. A new cluster is formed only if all of `peers`
+  /// have empty directories.
   bool auto_join = false;
   /// Called from within `Node::open`, at least every few seconds, while it waits to form or join a cluster.
   /// The argument is what health probes should answer meanwhile. It is `ready` only with `auto_join`, while
@@ -92,6 +95,14 @@ struct ClusterOptions {
   /// This peer still identifies itself with `key_file`, which must be set. Restart the peers in turn three
   /// times: with the new key here, with the two keys swapped, and without the old key.
   std::string second_key_file = {};
+  /// The private file from `peerq cluster credentials` or `create_cluster_credentials`, the same on every
+  /// peer. It takes the place of `key_file` and of the certificate in `tls`, and needs `auto_join` and
+  /// `tls://` addresses. A renewed file is used without a restart (S117).
+  /// - Without `listen`, the peer listens on the port of `address`: on all interfaces, unless the host is
+  ///   `localhost` or an IP address of this machine.
+  /// - Clients trust the public file and log in as users. The private file logs in as the owner.
+  /// - `tls.authority_file` may name further authorities, such as that of the clients' certificates.
+  std::string credentials_file = {};
 };
 
 /// Returns the peer id of `directory`. If it has no data yet, creates the directory and chooses a random id.

@@ -5,6 +5,7 @@
 #include "peerq/backup.hpp"
 #include "peerq/bridge.hpp"
 #include "peerq/client.hpp"
+#include "peerq/cluster_credentials.hpp"
 #include "peerq/consumer.hpp"
 #include "peerq/dead_letter_search.hpp"
 #include "peerq/node.hpp"

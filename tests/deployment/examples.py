@@ -1,5 +1,7 @@
 #!/usr/bin/env python3
-"""Plays an example of docs/deployment.md with real processes. Usage: examples.py PEERQ kubernetes|systemd
+"""Plays an example of docs/deployment.md or docs/cluster.md with real processes.
+
+Usage: examples.py PEERQ kubernetes|systemd|credentials
 
 Each instance has its own network namespace, and its own /etc, /run and /var/lib, so the command lines run
 unchanged. Host names resolve only through that /etc/hosts, and no route leads out of the test's network.
@@ -23,7 +25,9 @@ from pathlib import Path
 from typing import Any
 
 PAGE = (Path(__file__).resolve().parents[2] / "docs/deployment.md").read_text(encoding="utf-8")
+CLUSTER_PAGE = (Path(__file__).resolve().parents[2] / "docs/cluster.md").read_text(encoding="utf-8")
 INSTANCES = 5
+NAMES = [f"{letter}.example" for letter in "abcde"]
 DOMAINS = ("peerq.default.svc", "queue.example")
 PATIENCE_SECONDS = 120
 MOUNT_AND_RUN = 'mount -n --bind "$1" /etc && mount -n --bind "$2/lib" /var/lib && ' \
@@ -74,11 +78,12 @@ class Site:
         keys = self.work / "etc/peerq"
         keys.mkdir(parents=True)
         hosts = (f"10.0.0.{n + 1} peerq-{n}.{domain}\n" for n in range(INSTANCES) for domain in DOMAINS)
-        (self.work / "etc/hosts").write_text("".join(hosts))
+        names = (f"10.0.0.{n + 1} {name}\n" for n, name in enumerate(NAMES))
+        (self.work / "etc/hosts").write_text("".join([*hosts, *names]))
         (self.work / "etc/nsswitch.conf").write_text("hosts: files\n")
         if os.path.exists("/etc/ld.so.cache"):
             shutil.copy("/etc/ld.so.cache", self.work / "etc")
-        (commands,) = from_page(r"^```sh\n(peerq user key[^`]*)")
+        (commands,) = from_page(r"^```sh\n(peerq cluster credentials[^`]*)")
         script = f'peerq() {{ {shlex.quote(self.tool)} "$@"; }}\n{commands}'
         subprocess.run(["sh", "-ec", script], cwd=keys, check=True, capture_output=True)
         (mode,) = from_page(r"defaultMode: (\d+)")
@@ -227,8 +232,8 @@ def start_load(site: Site) -> list[Load]:
     site.execute(0, "queue", "create", "orders")
     site.execute(0, "queue", "create", "events", "--placement", "spread", "--partitions", "64")
     servers = ",".join(re.findall(r"- --peer=(.*)", PAGE))
-    login = ["--server", servers, "--ca-file", "/etc/peerq/ca.crt", "--user", "shop", "--key-file",
-             "/etc/shop.key"]
+    login = ["--server", servers, "--ca-file", "/etc/peerq/cluster.public.pem", "--user", "shop",
+             "--key-file", "/etc/shop.key"]
     return [Load(site, login, queue) for queue in ("orders", "events")]
 
 
@@ -308,6 +313,82 @@ def play_systemd(site: Site) -> None:
     require(len(status.communicate()[0].splitlines()) == 3 and status.returncode == 0, "there is no cluster")
 
 
+def cluster_command(beginning: str) -> list[str]:
+    """The arguments of the first such command in docs/cluster.md, with its files on the machine's disk."""
+    lines = CLUSTER_PAGE.replace("\\\n", "").splitlines()
+    line = next(line for line in lines if line.startswith(f"peerq {beginning}"))
+    return [f"/var/lib/peerq/{word}" if word in ("data", "cluster.pem") else word
+            for word in shlex.split(line, comments=True)[1:]]
+
+
+def credentials_arguments(number: int) -> list[str]:
+    arguments = cluster_command("serve")
+    arguments[arguments.index("--address") + 1] = f"tls://{NAMES[number]}:7400"
+    return arguments
+
+
+def play_credentials(site: Site) -> None:
+    def tool(*arguments: str, machine: int | str = "client", status: int = 0) -> str:
+        child = site.spawn(machine, arguments, stdout=subprocess.PIPE)
+        output = child.communicate(timeout=PATIENCE_SECONDS)[0]
+        require(child.returncode == status, f"peerq {' '.join(arguments)} ended with {child.returncode}")
+        return output
+
+    def copy_to(number: int) -> None:
+        shutil.copy(site.work / "disk-client/lib/peerq/cluster.pem", site.work / f"disk-{number}/lib/peerq")
+
+    def is_foreign_peer_refused() -> bool:
+        tool(*site.arguments(4), "--forming-timeout", "2s", machine=4, status=3)
+        return "belongs to another cluster" in (site.work / "4.log").read_text()
+
+    def has_members(count: int) -> bool:
+        child = site.spawn("client", ["--json", *status], stdout=subprocess.PIPE)
+        states = [json.loads(line)["state"] for line in child.communicate()[0].splitlines()]
+        return child.returncode == 0 and states == ["member"] * count
+
+    tool(*cluster_command("cluster credentials"))
+    for number in range(3):
+        copy_to(number)
+        site.start(number)
+    status = cluster_command("--server tls://a.example:7400 --credentials-file")
+    wait_until(lambda: has_members(3), "the cluster has formed")
+
+    servers = ",".join(f"tls://{name}:7400" for name in NAMES[:3])
+    public = ["--server", servers, "--ca-file", "/var/lib/peerq/cluster.public.pem"]
+    owner = status[:-2]
+    tool(*owner, "queue", "create", "orders")
+    tool(*public, "cluster", "status", status=4)
+    tool(*public, "send", "orders", "refused", status=4)
+    tool(*cluster_command("cluster credentials"), NAMES[4], machine=4)
+    wait_until(is_foreign_peer_refused, "a peer with another cluster's file is told so")
+    tool(*status, machine=4, status=4)
+
+    tool(*owner, "user", "add", "shop", "--key=" + tool("user", "key", "/run/shop.key").strip())
+    tool(*owner, "user", "grant", "shop", "orders", "send", "receive")
+    user = [*public, "--user", "shop", "--key-file", "/run/shop.key"]
+    load = Load(site, user, "orders")
+    load.await_progress()
+    tool("cluster", "credentials", "--renew", "/var/lib/peerq/cluster.pem", NAMES[3])
+    trust = ssl.create_default_context(cafile=site.work / "disk-client/lib/peerq/cluster.public.pem")
+
+    def presents_new_host(number: int) -> bool:
+        with (socket.create_connection((f"10.0.0.{number + 1}", 7400), PATIENCE_SECONDS) as plain,
+              trust.wrap_socket(plain, server_hostname=NAMES[number]) as secure):
+            return NAMES[3] in str(secure.getpeercert())
+
+    for number in range(3):
+        require(not presents_new_host(number), "the peers share one file")
+        copy_to(number)
+        wait_until(lambda: presents_new_host(number), f"instance {number} uses the renewed file")
+        tool(*user, "queue", "list")
+        load.await_progress()
+    copy_to(3)
+    site.start(3)
+    wait_until(lambda: has_members(4), "the added host has joined")
+    load.await_progress()
+    load.finish()
+
+
 def enter_sandbox() -> None:
     """Restarts this script in new network and mount namespaces, by way of a user namespace if necessary."""
     command = ["unshare", "--net", "--mount"]
@@ -323,7 +404,8 @@ def main() -> None:
     if sys.argv[-1] != "--inside":
         enter_sandbox()
     examples = {"kubernetes": (kubernetes_arguments, play_kubernetes),
-                "systemd": (systemd_arguments, play_systemd)}
+                "systemd": (systemd_arguments, play_systemd),
+                "credentials": (credentials_arguments, play_credentials)}
     arguments, play = examples[sys.argv[2]]
     with tempfile.TemporaryDirectory() as work:
         site = Site(os.path.abspath(sys.argv[1]), Path(work), arguments)

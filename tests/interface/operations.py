@@ -170,7 +170,8 @@ def check_detection(binding: Binding, operations: set[str]) -> None:
 
 
 def main(include: Path, tool: str) -> None:
-    headers = [path.read_text(encoding="utf-8") for path in include.glob("peerq/*.hpp")]
+    paths = [*include.glob("peerq/*.hpp"), *include.glob("peerq/transports/*.hpp")]
+    headers = [path.read_text(encoding="utf-8") for path in paths]
     operations = {operation for header in headers for operation in cpp_operations(header)}
     assert {operation.split("::")[0] for operation in operations} == set(PREFIXES)
     table = configparser.ConfigParser()

@@ -17,8 +17,8 @@ class Manual(Case):
 
     def test_the_cluster_example_delivers_the_greeting_of_each_peer(self):
         _, code = manual_examples()
-        peerq.create_key(self.directory / "cluster.key")
-        addresses = free_addresses(3)
+        addresses = [address.replace("tcp", "tls") for address in free_addresses(3)]
+        peerq.create_cluster_credentials(self.directory / "cluster.pem", addresses)
         peers = [self.python(code, f"{name}.peerq", address, *addresses)
                  for name, address in zip("abc", addresses)]
 

@@ -111,7 +111,7 @@ list_as_ann() {
     --ca-file trusted --client-cert-file ann.crt --client-cert-key-file ann.key queue list
 }
 
-# docs/cluster.md, "Rotating certificates". Both sides of a connection show a certificate, as peers do.
+# docs/certificates.md, changing the authority. Both sides of a connection show a certificate, as peers do.
 new_authority() {
   for authority in old new; do
     openssl req -x509 -newkey ed25519 -nodes -days 2 -subj /CN=$authority \

@@ -9,7 +9,7 @@ server=
 other=
 trap 'for one in $server $other; do kill "$one" 2>/dev/null || true; done; rm -rf "$work"' EXIT
 cd "$work"
-unset PEERQ_SERVER PEERQ_USER NOTIFY_SOCKET JOURNAL_STREAM
+unset PEERQ_CREDENTIALS_FILE PEERQ_SERVER PEERQ_USER NOTIFY_SOCKET JOURNAL_STREAM
 
 fail() {
   echo "$step: $*" >&2

@@ -46,7 +46,7 @@ mistakes() {
   expect 2 'did you mean "peerq queue list"?' "$tool" queue ls
   expect 2 'did you mean "peerq receive"?' "$tool" help recieve
   expect 2 'unknown command "xyzzy"; see peerq help$' "$tool" xyzzy
-  expect 2 'peerq cluster needs a command: status, id, add' "$tool" cluster
+  expect 2 'peerq cluster needs a command: status, credentials, id' "$tool" cluster
   expect 2 'unknown option --lisen; did you mean --listen?' "$tool" serve data --lisen x
   expect 2 'unknown option --password; did you mean --password-file?$' "$tool" stats --password=secret
   expect 2 'unknown option -json; did you mean --json?' "$tool" -json stats

@@ -9,6 +9,7 @@
 #include <filesystem>
 #include <thread>
 
+#include "peerq/cluster_credentials.hpp"
 #include "peerq/tool_support.hpp"
 #include "tool.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
@@ -93,7 +94,7 @@ Secret login_password(const Common& common) {
   if (has_password && has_key) refuse_usage("use either --password-file or --key-file, not both");
   if (common.user.empty() && (has_password || has_key))
     refuse_usage(fmt::format("{} needs --user or PEERQ_USER", has_key ? "--key-file" : "--password-file"));
-  if (common.user.empty() || has_key) return {};
+  if (common.user.empty() || has_key || !common.credentials_file.empty()) return {};
   if (!has_password && ::isatty(STDIN_FILENO) != 1)
     refuse_usage(fmt::format("user {} needs --password-file or --key-file to log in", common.user));
   return need(read_secret(has_password ? common.password_file : "-"));
@@ -149,7 +150,14 @@ Client connect_to_server(const Common& common, std::shared_ptr<Observer> observe
   options.observer = std::move(observer);
   options.shm.allowed_uids = common.server_uids;
   if (common.timeout) options.connect_timeout = options.call_timeout = *common.timeout;
+  if (!common.credentials_file.empty())
+    options = need(with_cluster_credentials(common.credentials_file, options));
   auto client = connect_with_retries(common, options);
+  if (client.error() == errc::auth_failed && !common.credentials_file.empty()) {
+    throw Failure{{errc::auth_failed,
+                   "the server refused the credentials file, which works only at the own address of a peer "
+                   "that has the same --credentials-file"}};
+  }
   if (!client && client.error() == errc::auth_failed && password.verbatim != password.text) {
     options.credentials.password = password.verbatim;
     client = connect_with_retries(common, options);

@@ -79,6 +79,8 @@ struct Common {
   bool yes = false;
   /// Limits connecting and each call. If unset, the client's defaults apply.
   std::optional<std::chrono::milliseconds> timeout;
+  /// With serve, the peer's own; otherwise it logs in as the owner.
+  std::string credentials_file;
 };
 
 /// The queues that a command works on, at a server or in a data directory.

@@ -15,6 +15,8 @@
 #include "os/descriptors.hpp"
 #include "os/net/tls_validity.hpp"
 #include "os/resource_limits.hpp"
+#include "peerq/base/credentials_file.hpp"
+#include "tls_credentials.hpp"
 #include "tls_stream.hpp"
 
 namespace peerq::tcp {
@@ -115,6 +117,25 @@ OptionError use_authority(SSL_CTX* context, const std::string& file) {
                 "cannot load the system's certificate authorities: " + os::error_text(error_number))};
 }
 
+OptionError use_tls_files(SSL_CTX* context, const TlsOptions& options) {
+  const std::string& certificate = options.certificate_file;
+  const std::string& authority = options.authority_file;
+  if (certificate == options.key_file && peerq::detail::is_credentials_file(certificate)) {
+    if (const auto used = use_credentials_file(context, certificate); !used)
+      return {used.error(), "credentials_file"};
+    if (authority == certificate) return {};
+  } else if (!certificate.empty()) {
+    if (auto failure = use_certificate(context, options); failure.error != errc::ok) return failure;
+  }
+  if (peerq::detail::is_credentials_file(authority)) {
+    return unusable(
+        "authority_file", authority,
+        "this is a cluster's private file, which clients must not have; use its public file here, "
+        "or give this one as credentials_file to administer the cluster");
+  }
+  return use_authority(context, authority);
+}
+
 /// If the certificate's file has no chain, OpenSSL would build and verify one in every handshake, and send
 /// the root, which the remote side must have anyway. If building it here fails, OpenSSL falls back to that.
 void build_chain_once(SSL_CTX* context) {
@@ -141,11 +162,7 @@ os::LoadedTls load_tls_context(const TlsOptions& options) {
   // A busy connection reads several records at once.
   SSL_CTX_set_read_ahead(context.get(), 1);
   SSL_CTX_set_default_read_buffer_len(context.get(), std::size_t{64} * 1024);
-  if (!options.certificate_file.empty()) {
-    if (auto failure = use_certificate(context.get(), options); failure.error != errc::ok)
-      return {.failure = failure};
-  }
-  if (auto failure = use_authority(context.get(), options.authority_file); failure.error != errc::ok)
+  if (auto failure = use_tls_files(context.get(), options); failure.error != errc::ok)
     return {.failure = failure};
   build_chain_once(context.get());
   return {std::move(context)};

@@ -2,6 +2,7 @@
 #include <openssl/err.h>
 #include <openssl/x509_vfy.h>
 
+#include "os/net/tls_cluster_certificate.hpp"
 #include "tls_stream.hpp"
 
 namespace peerq::tcp {
@@ -19,12 +20,32 @@ bool was_open(const SSL* ssl) {
   return SSL_get_peer_finished(ssl, &first, sizeof first) != 0;
 }
 
+/// Explains a rejected certificate that is from a credentials file. Only a client still has it at this point.
+const char* credentials_advice(const SSL* ssl) {
+  if (!os::is_cluster_certificate(sk_X509_value(SSL_get_peer_cert_chain(ssl), 0))) return "";
+  switch (SSL_get_verify_result(ssl)) {
+    case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
+    case X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
+      if (os::is_cluster_certificate(SSL_get_certificate(ssl)))
+        return "; its credentials file belongs to another cluster than the one used here";
+      return "; authority_file must be the public file of that cluster's credentials";
+    case X509_V_ERR_HOSTNAME_MISMATCH:
+    case X509_V_ERR_IP_ADDRESS_MISMATCH:
+      return "; its credentials file does not cover this host, "
+             "which `peerq cluster credentials --renew` adds";
+    case X509_V_ERR_CERT_HAS_EXPIRED: return "; renew its file with `peerq cluster credentials --renew`";
+    case X509_V_ERR_CERT_NOT_YET_VALID: return "; check this machine's clock";
+    default: return "";
+  }
+}
+
 /// Converts an error that this side detected, as opposed to an alert from the remote side.
 Error local_tls_error(const SSL* ssl, unsigned long error) {
   switch (ERR_GET_REASON(error)) {
     case SSL_R_CERTIFICATE_VERIFY_FAILED:
-      return {errc::peer_rejected, fmt::format("the other side's certificate is not accepted: {}",
-                                               X509_verify_cert_error_string(SSL_get_verify_result(ssl)))};
+      return {errc::peer_rejected, fmt::format("the other side's certificate is not accepted: {}{}",
+                                               X509_verify_cert_error_string(SSL_get_verify_result(ssl)),
+                                               credentials_advice(ssl))};
     case SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE:
       return {errc::peer_rejected, "the other side presented no certificate, but one is required"};
     case SSL_R_UNSUPPORTED_PROTOCOL:

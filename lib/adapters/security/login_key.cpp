@@ -14,6 +14,7 @@
 #include "os/descriptors.hpp"
 #include "os/resource_limits.hpp"
 #include "peerq/base/assert.hpp"
+#include "peerq/base/credentials_file.hpp"
 #include "peerq/base/input.hpp"
 #include "peerq/base/secret_file.hpp"
 
@@ -84,30 +85,6 @@ Error system_error(const std::string& path, std::string_view what) {
           fmt::format("{}: {}: {}", path, what, os::error_text(code))};
 }
 
-/// Other users must be able neither to read the key nor to replace it.
-Error check_owner(const std::string& path, int file) {
-  struct stat status {};
-  if (fstat(file, &status) != 0) return system_error(path, "cannot be read");
-  if (!S_ISREG(status.st_mode)) return {errc::invalid_argument, path + " is not a regular file"};
-  const bool own = status.st_uid == geteuid();
-  if (!own && status.st_uid != 0) {
-    return {errc::config_insecure, fmt::format("{} belongs to user {}; it must belong to user {} or to root",
-                                               path, status.st_uid, geteuid())};
-  }
-  if (detail::input::is_private_mode(status.st_mode, own) || detail::input::is_mounted_secret(path))
-    return {};
-  if (!own) {  // Mode 600 would make the file unreadable for this process.
-    return {errc::config_insecure,
-            fmt::format("{} belongs to root and has mode {:04o}, so other users have access; "
-                        "run chgrp {} and chmod 440 on it",
-                        path, status.st_mode & 07777, getegid())};
-  }
-  return {errc::config_insecure,
-          fmt::format("{} has mode {:04o}, so other users have access; run chmod 600 on it, or chmod 440 to "
-                      "let its group read it",
-                      path, status.st_mode & 07777)};
-}
-
 std::string_view without_blanks(std::string_view text) {
   constexpr std::string_view blanks = " \t\r\n";
   text.remove_prefix(std::min(text.find_first_not_of(blanks), text.size()));
@@ -125,6 +102,48 @@ bool decode_key_file(std::string_view text, Seed& seed) {
 
 }  // namespace
 
+Error check_key_file_access(const std::string& path, int file, uid_t user) {
+  struct stat status {};
+  if (fstat(file, &status) != 0) return system_error(path, "cannot be read");
+  if (!S_ISREG(status.st_mode)) return {errc::invalid_argument, path + " is not a regular file"};
+  const bool own = status.st_uid == user;
+  if (!own && status.st_uid != 0) {
+    return {errc::config_insecure, fmt::format("{} belongs to user {}; it must belong to user {} or to root",
+                                               path, status.st_uid, user)};
+  }
+  if (detail::input::is_private_mode(status.st_mode, own) || detail::input::is_mounted_secret(path))
+    return {};
+  if (!own) {  // Mode 600 would make the file unreadable for this process.
+    return {errc::config_insecure,
+            fmt::format("{} belongs to root and has mode {:04o}, so other users have access; "
+                        "run chgrp {} and chmod 440 on it",
+                        path, status.st_mode & 07777, getegid())};
+  }
+  return {errc::config_insecure,
+          fmt::format("{} has mode {:04o}, so other users have access; run chmod 600 on it, or chmod 440 to "
+                      "let its group read it",
+                      path, status.st_mode & 07777)};
+}
+
+port::Secret new_key_text() {
+  Seed seed = new_seed();
+  std::array<char, file_size> text{};
+  std::memcpy(text.data(), first_line.data(), first_line.size());
+  sodium_bin2base64(text.data() + first_line.size(), key_text_size + 1, seed.data(), seed.size(),
+                    key_variant);
+  text.back() = '\n';
+  port::Secret secret(std::string_view(text.data(), text.size()));
+  port::wipe(text);
+  sodium_memzero(seed.data(), seed.size());
+  return secret;
+}
+
+std::unique_ptr<port::LoginKey> parse_key_text(std::string_view text) {
+  Seed seed{};
+  if (!decode_key_file(text, seed)) return nullptr;
+  return std::make_unique<SodiumKey>(seed);
+}
+
 std::unique_ptr<port::LoginKey> generate_login_key() {
   Seed seed = new_seed();
   return std::make_unique<SodiumKey>(seed);
@@ -135,41 +154,38 @@ Result<PublicKey> create_key_file(const std::string& path) {
                                        // owner
   const KeyFile file{::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600)};
   if (file.number < 0) return system_error(path, "cannot be created");
-  Seed seed = new_seed();
-  std::array<char, file_size + 1> text{};
-  std::memcpy(text.data(), first_line.data(), first_line.size());
-  sodium_bin2base64(text.data() + first_line.size(), key_text_size + 1, seed.data(), seed.size(),
-                    key_variant);
-  text[file_size - 1] = '\n';
-  const ssize_t size = write(file.number, text.data(), file_size);
+  const port::Secret text = new_key_text();
+  const ssize_t size = write(file.number, text.reveal().data(), file_size);
   if (size >= 0 && size != static_cast<ssize_t>(file_size)) errno = ENOSPC;  // a part of it
   const bool written = size == static_cast<ssize_t>(file_size) && fsync(file.number) == 0;
-  Error error = written ? Error() : system_error(path, "cannot be written");
-  port::wipe(text);
-  const PublicKey key = SodiumKey(seed).public_key();
-  if (written) return key;
+  if (written) return parse_key_text(text.reveal())->public_key();
+  Error error = system_error(path, "cannot be written");
   unlink(path.c_str());
   return error;
 }
 
 Result<std::unique_ptr<port::LoginKey>> read_key_file(const std::string& path) {
+  if (detail::is_credentials_file(path)) {
+    const auto credentials = detail::read_credentials_file(path);
+    if (!credentials) return credentials.error();
+    return parse_key_text(credentials->cluster_key);
+  }
   const KeyFile file{os::open_file(path, O_RDONLY)};
   if (file.number < 0) return system_error(path, "cannot be read");
-  if (Error error = check_owner(path, file.number); error.code != errc::ok) return error;
+  if (Error error = check_key_file_access(path, file.number, geteuid()); error.code != errc::ok) return error;
   std::array<char, 1'024> text{};
   const ssize_t size = read(file.number, text.data(), text.size());
   if (size < 0) return system_error(path, "cannot be read");
   const std::string_view all(text.data(), static_cast<std::size_t>(size));
-  Seed seed{};
-  const bool good = all.size() < text.size() && decode_key_file(all, seed);
+  auto key = all.size() < text.size() ? parse_key_text(all) : nullptr;
   port::wipe(text);
-  if (!good) {
+  if (key == nullptr) {
     return Error(errc::invalid_argument,
                  path +
                      " is not a peerq key file, which is UTF-8 text with the line \"peerq key 1\" and a line "
                      "of 43 characters; `peerq user key FILE` creates one");
   }
-  return std::unique_ptr<port::LoginKey>(std::make_unique<SodiumKey>(seed));
+  return key;
 }
 
 std::string to_string(const PublicKey& key) {

@@ -8,7 +8,9 @@
 #include <string>
 #include <utility>
 
+#include "api/open/cluster_credentials.hpp"
 #include "api/open/identification.hpp"
+#include "peerq/base/credentials_file.hpp"
 #include "peerq/base/limits.hpp"
 #include "security/authenticator.hpp"
 #include "security/credentials.hpp"
@@ -66,7 +68,7 @@ class PasswordAdmission {
 };
 
 /// Denies by default: only this process and this system user need no login, unless the server is insecure. A
-/// client certificate counts as a login.
+/// client certificate counts as a login, except the one that the peers share in a credentials file.
 class ClientAuthenticator final : public remote::ClientAuthenticator {
  public:
   ClientAuthenticator(std::shared_ptr<node::Service> service, bool insecure,
@@ -102,7 +104,7 @@ class ClientAuthenticator final : public remote::ClientAuthenticator {
  private:
   Result<PrincipalId> by_transport(const port::PeerIdentity& client) const {
     if (client.same_process || client.uid == ::geteuid()) return owner;
-    if (!client.certificate_name.empty()) {
+    if (!client.certificate_name.empty() && !has_credentials_certificate(client)) {
       const auto users = service_->permissions();
       if (!users->are_known()) return users_unknown();
       const auto user = users->find(client.certificate_name);
@@ -119,7 +121,42 @@ class ClientAuthenticator final : public remote::ClientAuthenticator {
   PasswordAdmission admission_;
 };
 
+/// Requires both the file's certificate and its cluster key, so a key that has been copied out of the file
+/// gives no right. It needs no users, and therefore works without a quorum.
+class CredentialsAuthenticator final : public remote::ClientAuthenticator {
+ public:
+  CredentialsAuthenticator(std::shared_ptr<remote::ClientAuthenticator> others, const PublicKey& cluster_key,
+                           std::shared_ptr<Observer> observer)
+      : others_(std::move(others)), cluster_key_(cluster_key), observer_(std::move(observer)) {}
+
+  void identify(const remote::Handshake& handshake, const port::Login& login,
+                const port::PeerIdentity& client, Answer answer) override {
+    if (login.method != LoginMethod::key || login.user != credentials_login)
+      return others_->identify(handshake, login, client, std::move(answer));
+    if (!client.channel_binding || !has_credentials_certificate(client))
+      return answer(Error(errc::auth_failed, "the client did not present a credentials file over tls://"));
+    const std::string text = port::login_text(login_context_of(handshake, login.user, client));
+    if (!signatures_->is_signed(text, login.proof, std::span(&cluster_key_, 1)))
+      return answer(Error(errc::auth_failed, "the client's credentials file has another cluster key"));
+    observer_->log(LogLevel::info,
+                   "audit: the owner: log in with the credentials file from " + client.address + ": ok");
+    answer(owner);
+  }
+
+ private:
+  const std::shared_ptr<remote::ClientAuthenticator> others_;
+  const PublicKey cluster_key_;
+  const std::shared_ptr<Observer> observer_;
+  const std::shared_ptr<const port::Credentials> signatures_ = security::make_credentials();
+};
+
 }  // namespace
+
+std::shared_ptr<remote::ClientAuthenticator> with_credentials_login(
+    std::shared_ptr<remote::ClientAuthenticator> others, const PublicKey& cluster_key,
+    std::shared_ptr<Observer> observer) {
+  return std::make_shared<CredentialsAuthenticator>(std::move(others), cluster_key, std::move(observer));
+}
 
 std::shared_ptr<remote::ClientAuthenticator> make_client_authenticator(
     std::shared_ptr<node::Service> node, bool insecure, std::unique_ptr<port::Authenticator> authenticator) {

@@ -15,4 +15,9 @@ std::shared_ptr<remote::ClientAuthenticator> make_client_authenticator(
     std::shared_ptr<node::Service> node, bool insecure,
     std::unique_ptr<port::Authenticator> authenticator = nullptr);
 
+/// Admits the holder of this peer's credentials file as the owner, and passes other logins to `others`.
+std::shared_ptr<remote::ClientAuthenticator> with_credentials_login(
+    std::shared_ptr<remote::ClientAuthenticator> others, const PublicKey& cluster_key,
+    std::shared_ptr<Observer> observer);
+
 }  // namespace peerq::detail

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "peerq/base/credentials_file.hpp"
 #include "security/login_key.hpp"
 
 namespace peerq::detail {
@@ -46,6 +47,9 @@ class ByKey final : public Identification {
       : user_(std::move(user)), key_(std::move(key)) {}
 
   Result<port::Login> login(const Handshake& handshake, const port::PeerIdentity& server) const override {
+    if (user_ == credentials_login && !server.channel_binding)
+      return Error(errc::config_insecure,
+                   "credentials_file logs in only over tls://; use the peer's own address");
     const port::Signature proof = key_->sign(port::login_text(login_context_of(handshake, user_, server)));
     return port::Login{.method = LoginMethod::key, .user = user_, .proof = std::string(as_text(proof))};
   }

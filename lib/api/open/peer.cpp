@@ -15,6 +15,7 @@
 #include "api/node_state.hpp"
 #include "api/open/authenticator.hpp"
 #include "api/open/bootstrap.hpp"
+#include "api/open/cluster_credentials.hpp"
 #include "api/open/peer_checks.hpp"
 #include "call/guard/exception_guard.hpp"
 #include "peerq/engine/catalog/members.hpp"
@@ -105,15 +106,16 @@ Error check_cluster_address(const PeerSetup& setup, const std::string& address) 
   if (address.starts_with("tls://") && options.transports.empty() && options.tls.authority_file.empty())
     return invalid(
         "tls:// needs tls.authority_file (--client-ca-file), "
-        "the authority that signs the peers' certificates");
+        "the authority that signs the peers' certificates, or else a credentials_file");
   return {};
 }
 
 Error check_auto_join(const ClusterOptions& options) {
   if (!options.auto_join) return {};
   if (options.key_file.empty())
-    return {errc::config_insecure,
-            "cluster: auto_join needs a key_file, which proves that an instance is a peer"};
+    return {
+        errc::config_insecure,
+        "cluster: auto_join needs a key_file or a credentials_file, which proves that an instance is a peer"};
   if (options.peers.size() >= auto_join_peers_min) return {};
   return invalid(fmt::format(
       "auto_join needs at least {} addresses in peers, not {}, so that a lost directory cannot start a "
@@ -163,6 +165,7 @@ OptionError PeerOpening::check_options(const ClusterOptions& options) {
 }
 
 OptionError PeerOpening::set_up() {
+  if (OptionError found = apply_credentials_file(setup_.options); found.error != errc::ok) return found;
   const ClusterOptions& options = setup_.options;
   setup_.transports = options.transports;
   if (setup_.transports.empty()) {
@@ -170,6 +173,11 @@ OptionError PeerOpening::set_up() {
     setup_.transports = options.make_transports({.tls = options.tls, .insecure = plain}, options.shm);
   }
   if (OptionError found = check(); found.error != errc::ok) return found;
+  if (!options.credentials_file.empty()) {
+    const auto transport = remote::transport_for(setup_.transports, options.address);
+    if (Error error = check_credentials_certificate(options, *transport); error != errc::ok)
+      return {error, "cluster.credentials_file"};
+  }
   if (!options.local_addresses.empty()) {
     setup_.transports = {
         std::make_shared<LocalTransport>(std::move(setup_.transports), options.local_addresses)};
@@ -393,18 +401,22 @@ Result<void> PeerOpening::serve(const Node& node, std::unique_ptr<port::Authenti
   const Joined& joined = *joined_;
   const port::Identity& identity = joined.identity;
   const bool trusts_all = setup_.options.insecure && setup_.key == nullptr;
-  auto server = std::make_shared<remote::Server>(remote::ServerConfig{
-      .service = service,
-      .protocol = setup_.protocol,
-      .sealer = security::make_receipt_sealer(identity.receipt_key),
-      .entropy = joined.entropy,
-      .authenticator = make_client_authenticator(service, trusts_all, std::move(authenticator)),
-      .cluster = identity.cluster,
-      .peer = identity.peer,
-      .peers = joined.authenticator,
-      .peer_listener = std::dynamic_pointer_cast<port::PeerListener>(service),
-      .bootstrap = joined.bootstrap,
-      .joining = joined.joining});
+  auto clients = make_client_authenticator(service, trusts_all, std::move(authenticator));
+  if (!setup_.options.credentials_file.empty())
+    clients =
+        with_credentials_login(std::move(clients), setup_.key->public_key(), service->environment().observer);
+  auto server = std::make_shared<remote::Server>(
+      remote::ServerConfig{.service = service,
+                           .protocol = setup_.protocol,
+                           .sealer = security::make_receipt_sealer(identity.receipt_key),
+                           .entropy = joined.entropy,
+                           .authenticator = std::move(clients),
+                           .cluster = identity.cluster,
+                           .peer = identity.peer,
+                           .peers = joined.authenticator,
+                           .peer_listener = std::dynamic_pointer_cast<port::PeerListener>(service),
+                           .bootstrap = joined.bootstrap,
+                           .joining = joined.joining});
   joined.connections->attach(server);
   return setup_.listen(*server);
 }

@@ -12,6 +12,7 @@
 #include "c/options.hpp"
 #include "c/receive_ahead.hpp"
 #include "peerq/client.hpp"
+#include "peerq/cluster_credentials.hpp"
 #include "peerq/node.hpp"
 
 namespace peerq::c {
@@ -91,6 +92,7 @@ void read_cluster_options(OptionReader& in, ClusterOptions& cluster) {
   for (const std::string_view list : in.all("peers")) append_list(list, cluster.peers);
   in.text("key_file", cluster.key_file);
   in.text("second_key_file", cluster.second_key_file);
+  in.text("credentials_file", cluster.credentials_file);
   in.text("zone", cluster.zone);
   in.flag("auto_join", cluster.auto_join);
   in.duration("election_timeout", cluster.election_timeout);
@@ -111,7 +113,18 @@ ClientOptions read_client_options(const peerq_options* given, const ServiceLog& 
   in.duration("call_timeout", options.call_timeout);
   options.observer = log.make_observer(in);
   read_tls_options(in, options.tls);
+  std::string credentials_file;
+  in.text("credentials_file", credentials_file);
   in.finish("a connection");
+  if (credentials_file.empty()) return options;
+  return with_cluster_credentials(credentials_file, std::move(options)).value();
+}
+
+CertificateOptions read_certificate_options(const peerq_options* given) {
+  OptionReader in(given);
+  CertificateOptions options;
+  in.duration("valid_for", options.valid_for);
+  in.finish("a certificate");
   return options;
 }
 
@@ -273,7 +286,9 @@ int peerq_open_peer(const char* directory, const peerq_options* options, peerq_s
     in.flag("shared", node.shared);
     read_cluster_options(in, node.cluster.emplace());
     in.finish("a peer");
-    out = service_handle(Node::open(node), std::move(log), !node.cluster->tls.certificate_file.empty());
+    const bool uses_tls =
+        !node.cluster->tls.certificate_file.empty() || !node.cluster->credentials_file.empty();
+    out = service_handle(Node::open(node), std::move(log), uses_tls);
   });
 }
 
@@ -293,6 +308,26 @@ int peerq_connect(const char* addresses, const peerq_options* options, peerq_ser
 
 int peerq_create_key(const char* path, peerq_error** error) {
   return guarded(error, [&] { create_login_key(std::string(text_argument(path, "path"))).value(); });
+}
+
+int peerq_create_cluster_credentials(const char* path, const char* hosts, const peerq_options* options,
+                                     peerq_error** error) {
+  return guarded(error, [&] {
+    const std::string file(text_argument(path, "path"));
+    std::vector<std::string> list;
+    append_list(text_argument(hosts, "hosts"), list);
+    create_cluster_credentials(file, list, read_certificate_options(options)).value();
+  });
+}
+
+int peerq_renew_cluster_credentials(const char* path, const char* added_hosts, const peerq_options* options,
+                                    peerq_error** error) {
+  return guarded(error, [&] {
+    const std::string file(text_argument(path, "path"));
+    std::vector<std::string> list;
+    if (added_hosts != nullptr) append_list(added_hosts, list);
+    renew_cluster_credentials(file, list, read_certificate_options(options)).value();
+  });
 }
 
 int peerq_close(peerq_service* service, peerq_error** error) {

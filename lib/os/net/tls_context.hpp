@@ -13,6 +13,7 @@
 #include <string>
 #include <utility>
 
+#include "os/net/tls_cluster_certificate.hpp"
 #include "os/net/tls_exit.hpp"
 #include "peerq/base/input.hpp"
 #include "peerq/base/option_error.hpp"
@@ -108,6 +109,11 @@ class TlsContext {
   Result<void> load(const Versions& versions) {
     LoadedTls loaded = profile_.load(options_);
     if (!loaded.context) return std::move(loaded.failure.error);
+    if (const OpenSslUse openssl; openssl && context_) {
+      const std::string_view obstacle = obstacle_to_reload(SSL_CTX_get0_certificate(context_.get()),
+                                                           SSL_CTX_get0_certificate(loaded.context.get()));
+      if (!obstacle.empty()) return peerq::detail::credentials_error(options_.certificate_file, obstacle);
+    }
     context_ = std::move(loaded.context);
     versions_ = versions;
     reload_error_.clear();

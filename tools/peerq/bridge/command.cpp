@@ -100,8 +100,9 @@ class BridgeConsole {
 
 /// A data directory needs no login, so with --dir the usual connection options can only mean the target.
 void use_login_for_target(const Common& common, const CLI::App& program, Common& target) {
-  for (const auto file : {&Common::password_file, &Common::key_file, &Common::authority_file,
-                          &Common::certificate_file, &Common::certificate_key_file}) {
+  for (const auto file :
+       {&Common::password_file, &Common::key_file, &Common::authority_file, &Common::certificate_file,
+        &Common::certificate_key_file, &Common::credentials_file}) {
     if ((target.*file).empty()) target.*file = common.*file;
   }
   // PEERQ_USER alone may be meant for other commands.

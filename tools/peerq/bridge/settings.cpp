@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "peerq/cluster_credentials.hpp"
 #include "tools/peerq/bridge/exec.hpp"
 #include "tools/peerq/cli/command_line.hpp"
 
@@ -119,6 +120,8 @@ BridgeOptions bridge_options_of(const BridgeSettings& settings, const CLI::App& 
   options.client.tls = {.certificate_file = target.certificate_file,
                         .key_file = target.certificate_key_file,
                         .authority_file = target.authority_file};
+  if (!target.credentials_file.empty())
+    options.client = need(with_cluster_credentials(target.credentials_file, options.client));
   options.client.shm.allowed_uids = target.server_uids;
   if (!settings.command.empty()) {
     options.send = exec_destination(settings.command);

@@ -118,7 +118,7 @@ std::map<std::string, CLI::Option*> options_by_key(CLI::App& command) {
   options.erase("help");
   options.erase("config");
   if (command.get_parent() == nullptr) return options;
-  for (const std::string name : {"dir", "insecure", "json"})
+  for (const std::string name : {"credentials-file", "dir", "insecure", "json"})
     options[name] = command.get_parent()->get_option("--" + name);
   return options;
 }

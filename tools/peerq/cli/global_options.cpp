@@ -20,9 +20,9 @@ bool prints_a_document(const std::string& path) {
 }
 
 bool works_on_local_files(const std::string& path) {
-  static const std::set<std::string> paths{"peerq backup",     "peerq restore",         "peerq inspect",
-                                           "peerq cluster id", "peerq cluster recover", "peerq user key",
-                                           "peerq salvage"};
+  static const std::set<std::string> paths{
+      "peerq backup",          "peerq restore",  "peerq inspect", "peerq cluster id",
+      "peerq cluster recover", "peerq user key", "peerq salvage", "peerq cluster credentials"};
   return paths.contains(path);
 }
 
@@ -35,7 +35,7 @@ std::string why_option_is_unused(const std::string& option, const CLI::App& comm
     return fmt::format("{}, which works on local files; usage: {}", path, usage_of(command));
   if (prints_a_document(path) || path == "peerq version") return path;
   if (path == "peerq serve") {
-    if (option == "--dir" || option == "--insecure") return {};
+    if (option == "--dir" || option == "--insecure" || option == "--credentials-file") return {};
     return fmt::format("{}; it is an option for clients, {}", path, see_help(command));
   }
   if (common.directory.empty() || option == "--dir" || option == "--timeout") return {};
@@ -47,7 +47,8 @@ std::string why_option_is_unused(const std::string& option, const CLI::App& comm
 /// Whether ignoring the option would make the command work on other data than its user meant. Other unused
 /// options get a warning, because a script may pass the same ones to every command.
 bool names_other_data(const std::string& option, const std::string& path) {
-  const bool uses_no_data = prints_a_document(path) || path == "peerq version" || path == "peerq user key";
+  const bool uses_no_data = prints_a_document(path) || path == "peerq version" || path == "peerq user key" ||
+                            path == "peerq cluster credentials";
   return (option == "--server" || option == "--dir") && !uses_no_data && path != "peerq serve";
 }
 
@@ -72,6 +73,18 @@ void warn_of_other_transports(const CLI::App& app, const Common& common) {
     warn(common, "--server-uid has no effect, because no server address is shm://");
 }
 
+/// The variable is ignored with any other login, and with an address at which the file would be refused.
+bool can_use_credentials_variable(const CLI::App& command, const Common& common) {
+  if (path_of(command) == "peerq serve" || !common.directory.empty()) return false;
+  for (const std::string* login : {&common.credentials_file, &common.user, &common.password_file,
+                                   &common.key_file, &common.certificate_file, &common.authority_file}) {
+    if (!login->empty()) return false;
+  }
+  return std::ranges::all_of(common.servers, [](const std::string& address) {
+    return standard_address(address, true).starts_with("tls://");
+  });
+}
+
 void add_connection_options(CLI::App& app, Common& common) {
   take_one_each(app.add_option("-s,--server", common.servers,
                                "The server: shm:///path, tcp://host:port or tls://host:port. Separate the "
@@ -93,6 +106,9 @@ void add_connection_options(CLI::App& app, Common& common) {
            "The certificate authority that signed the server's certificate");
   add_file("--client-cert-file", common.certificate_file, "Log in as the user named in this certificate");
   add_file("--client-cert-key-file", common.certificate_key_file, "The private key of --client-cert-file");
+  add_file("--credentials-file", common.credentials_file,
+           "Log in as the owner, with the private file from peerq cluster credentials. With serve: run an "
+           "encrypted peer with that file. Default: $PEERQ_CREDENTIALS_FILE");
   take_one_each(app.add_option("--server-uid", common.server_uids,
                                "Over shm://, also trust a server run by the system user with this id"));
   app.add_flag("--insecure", common.insecure,
@@ -131,12 +147,18 @@ void resolve_global_options(const CLI::App& app, Common& common) {
       refuse_usage(fmt::format("{} cannot be used with {}", option->get_name(), reason));
     warn(common, fmt::format("{} has no effect with {}", option->get_name(), reason));
   }
-  if (app.count("--user") == 0) common.user = environment_variable("PEERQ_USER");
+  if (app.count("--user") == 0 && common.credentials_file.empty())
+    common.user = environment_variable("PEERQ_USER");
   if (app.count("--server") == 0)
     common.servers = CLI::detail::split(environment_variable("PEERQ_SERVER"), ',');
   for (std::string& address : common.servers) CLI::detail::trim(address);
   std::erase(common.servers, "");
-  for (const std::string* file : {&common.password_file, &common.key_file, &common.certificate_key_file}) {
+  if (can_use_credentials_variable(command, common))
+    common.credentials_file = environment_variable("PEERQ_CREDENTIALS_FILE");
+  std::vector secret_files{&common.password_file, &common.key_file, &common.certificate_key_file};
+  if (path != "peerq serve")
+    secret_files.push_back(&common.credentials_file);  // a server logs its own warning
+  for (const std::string* file : secret_files) {
     if (const std::string text = secret_file_warning(*file); !text.empty()) warn(common, text);
   }
   // `cluster replace` also connects to the peer's own address.

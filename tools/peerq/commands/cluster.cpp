@@ -447,6 +447,50 @@ void add_id(CLI::App& cluster, const Common& common, const std::shared_ptr<PeerR
   });
 }
 
+struct CredentialsRequest {
+  std::string file;
+  std::vector<std::string> hosts;
+  std::int64_t valid_for_ms = CertificateOptions().valid_for.count();
+  bool renews = false;
+};
+
+void write_credentials(const Common& common, const CredentialsRequest& wanted) {
+  const auto write = wanted.renews ? renew_cluster_credentials : create_cluster_credentials;
+  const auto done = need(write(wanted.file, wanted.hosts, {.valid_for = Milliseconds(wanted.valid_for_ms)}));
+  const std::string until = text_of(done.expires_at);
+  Json result{{"file", wanted.file}, {"hosts", done.hosts}, {"expires_at", until}};
+  if (!wanted.renews) result["public_file"] = done.public_file;
+  say(common,
+      fmt::format("{} {} for {}, valid until {}", wanted.renews ? "renewed" : "created", wanted.file,
+                  fmt::join(done.hosts, ", "), until),
+      result);
+  if (wanted.renews) return say(common, "copy it to every peer; they need no restart, and clients no change");
+  say(common, "keep it private, and copy it to every peer, for --credentials-file");
+  say(common, fmt::format("give {} to clients, for --ca-file", done.public_file));
+}
+
+void add_credentials(CLI::App& cluster, const Common& common) {
+  const auto wanted = std::make_shared<CredentialsRequest>();
+  auto* command = cluster.add_subcommand(
+      "credentials",
+      "Create the private file for --credentials-file, with which peers form an encrypted cluster and this "
+      "tool administers it, and a public file for clients. It never overwrites a file");
+  command->add_option("file", wanted->file, "The private file, such as cluster.pem")
+      ->required()
+      ->type_name("FILE");
+  command->add_option("host", wanted->hosts, "The peers' host names or IP addresses, or a wildcard in quotes")
+      ->default_str("");
+  command->add_flag(
+      "--renew", wanted->renews,
+      "Replace only the certificate in an existing file. It keeps its hosts, and gains the given ones");
+  take_time(command->add_option("--valid-for", wanted->valid_for_ms, "The certificate's lifetime"))
+      ->default_str(duration_text(Milliseconds(wanted->valid_for_ms)));
+  examples(command, {"peerq cluster credentials cluster.pem a.example b.example 10.0.0.3",
+                     "peerq cluster credentials cluster.pem '*.queue.example'",
+                     "peerq cluster credentials --renew cluster.pem d.example"});
+  command->callback([wanted, &common] { write_credentials(common, *wanted); });
+}
+
 void recover(const Common& common, const PeerRequest& wanted) {
   confirm(common, fmt::format("Start a new cluster from {}, and lose what only the other peers have?",
                               wanted.directory));
@@ -535,6 +579,7 @@ void add_cluster_commands(CLI::App& app, const Common& common) {
       "or a shard has no leader");
   examples(status, {"peerq cluster status", "peerq --json cluster status"});
   status->callback([&common] { show_cluster_status(common); });
+  add_credentials(cluster, common);
   add_id(cluster, common, wanted);
   add_members(cluster, common, wanted);
   add_leave(cluster, common);

@@ -25,6 +25,7 @@
 #include <optional>
 #include <string_view>
 
+#include "peerq/base/credentials_file.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/base/secret_file.hpp"
 #include "peerq/tool_support.hpp"
@@ -151,7 +152,8 @@ std::optional<ClusterOptions> cluster_of(const Serve& wanted, const Common& comm
                         .forming_timeout = Milliseconds(wanted.forming_timeout_ms),
                         .zone = wanted.zone,
                         .auto_join = wanted.auto_join,
-                        .second_key_file = wanted.second_key_file};
+                        .second_key_file = wanted.second_key_file,
+                        .credentials_file = wanted.credentials_file};
 }
 
 NodeOptions node_options_of(const Serve& wanted, const Common& common, const Warn& warning) {
@@ -315,6 +317,39 @@ Failure prefer_listener_failure(const Failure& failure, const Serve& wanted, con
   return failure;
 }
 
+/// The variable counts only for a peer that could not start without it.
+std::string credentials_file_of(const Serve& wanted, const Common& common) {
+  const char* const variable = std::getenv("PEERQ_CREDENTIALS_FILE");
+  const bool needs_file =
+      wanted.auto_join && wanted.cluster_key_file.empty() && common.credentials_file.empty();
+  return needs_file && variable != nullptr ? CLI::detail::trim_copy(variable) : common.credentials_file;
+}
+
+/// Gives the certificate of the credentials file to all listeners, and makes the peer's listener the first.
+void add_credentials_file(Serve& wanted, const Common& common) {
+  wanted.credentials_file = credentials_file_of(wanted, common);
+  if (wanted.credentials_file.empty()) return;
+  if (wanted.peers.empty())
+    refuse_usage("--credentials-file applies only to a peer of a cluster; add --peer",
+                 {"--credentials-file"});
+  for (std::string* file : {&wanted.tls.certificate_file, &wanted.tls.key_file, &wanted.tls.authority_file}) {
+    if (file->empty()) *file = wanted.credentials_file;
+  }
+  std::vector<std::string>& listeners = wanted.addresses;
+  const auto own = std::ranges::find_if(listeners, [](const std::string& address) {
+    return standard_address(address, true).starts_with("tls://");
+  });
+  if (own != listeners.end()) {
+    std::rotate(listeners.begin(), own, own + 1);
+  } else if (!wanted.address.empty()) {
+    listeners.insert(listeners.begin(),
+                     detail::default_listen_address(standard_address(wanted.address, true)));
+  } else {
+    refuse_usage("--credentials-file needs this peer's address, as in --address tls://a.example:7400",
+                 {"--credentials-file"});
+  }
+}
+
 /// Checks what neither the command line nor the configuration file can require alone.
 void check_serve_options(const Serve& wanted, const StartConfig& config, const CLI::App& command,
                          const Warn& warning) {
@@ -382,6 +417,7 @@ Serve reread_config(StartConfig& config, const CLI::App& command, const Running&
   if (wanted.directory.empty()) wanted.directory = common.directory;
   const Warn warning = [&server](std::string_view text) { server.log.log(LogLevel::warning, text); };
   try {
+    add_credentials_file(wanted, common);
     check_serve_options(wanted, config, options, warning);
     check_writable_directory(wanted.directory);
     check_could_open(node_options_of(wanted, common, warning), wanted);
@@ -539,7 +575,8 @@ void add_cluster_options(CLI::App& command, Serve& wanted) {
   command.add_flag("--auto-join", wanted.auto_join,
                    "Let every instance use the same options: a new one joins by itself, one with an empty "
                    "directory replaces its former self, and all may share a certificate. Needs "
-                   "--cluster-key-file, and at least three initial members in --peer");
+                   "--credentials-file (see peerq help cluster credentials) or --cluster-key-file, and at "
+                   "least three initial members in --peer");
   take_time(command.add_option("--election-timeout", wanted.election_timeout_ms,
                                "Elect a new leader if the current one is silent for this long"))
       ->default_str(duration_text(Milliseconds(wanted.election_timeout_ms)));
@@ -551,7 +588,8 @@ void add_cluster_options(CLI::App& command, Serve& wanted) {
 void add_listener_options(CLI::App& command, Serve& wanted) {
   take_one_each(command.add_option("-l,--listen", wanted.addresses,
                                    "Listen at shm:///path, tcp://host:port or tls://host:port; repeat it "
-                                   "for several addresses. Required, except for a single server with --http"))
+                                   "for several addresses. Required, except with --credentials-file, "
+                                   "or for a single server with --http"))
       ->type_name("ADDRESS");
   const auto add_file = [&command](const char* name, std::string& path, const char* description) {
     command.add_option(name, path, description)->type_name("FILE");
@@ -589,7 +627,8 @@ void add_serve_options(CLI::App& command, Serve& wanted) {
   command
       .add_option("-c,--config", wanted.config_file,
                   "Read options from lines such as \"max-disk = 10GB\". The keys are the options below, and "
-                  "dir, insecure and json. The command line overrides the file. A section [queue NAME] "
+                  "credentials-file, dir, insecure and json. "
+                  "The command line overrides the file. A section [queue NAME] "
                   "declares a queue, with the options of peerq queue create. [topic NAME] declares a topic,\n"
                   "with lines subscribe = QUEUE or subscribe = QUEUE: PREFIX. [bridge NAME] runs a "
                   "bridge, with the key queue and the options of peerq bridge. SIGHUP reloads the file")
@@ -618,11 +657,14 @@ void add_serve(CLI::App& app, const Common& common) {
   examples(command,
            {"peerq serve data --listen shm:///tmp/peerq.sock", "peerq serve --config /etc/peerq/peerq.conf",
             "peerq serve data -l tls://0.0.0.0:7401 --cert-file a.crt --cert-key-file a.key",
+            "peerq serve data --auto-join --credentials-file cluster.pem --address a:7400 "
+            "--peer a:7400,b:7400,c:7400",
             "peerq serve data --http http://127.0.0.1:9324 --insecure",
             "peerq serve data.a -l shm:///tmp/a --peer shm:///tmp/a,shm:///tmp/b,shm:///tmp/c"});
   command->callback([wanted, &common, command] {
     const StartConfig config = read_start_config(*wanted, common, *command);
     try {
+      add_credentials_file(*wanted, common);
       check_serve_options(*wanted, config, *command, [&](std::string_view text) { warn(common, text); });
       serve(*wanted, config, common, *command);
     } catch (const Failure& failure) {

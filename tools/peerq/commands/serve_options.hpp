@@ -40,6 +40,7 @@ struct Serve {
   std::int64_t forming_timeout_ms = ClusterOptions().forming_timeout.count();
   std::string zone;
   bool auto_join = false;
+  std::string credentials_file;
 };
 
 }  // namespace peerq::tool

@@ -6,6 +6,7 @@
 #include <mutex>
 #include <utility>
 
+#include "peerq/transports/credentials.hpp"
 #include "peerq/transports/tcp.hpp"
 
 namespace peerq {
@@ -73,6 +74,17 @@ class DisabledTransport final : public port::Transport {
 
 std::shared_ptr<port::Transport> make_tcp_transport(const TcpOptions&) {
   return std::make_shared<DisabledTransport>();
+}
+
+Result<CredentialsSummary> create_cluster_credentials(const std::string& path,
+                                                      const std::vector<std::string>&,
+                                                      const CertificateOptions&) {
+  return built_without_tcp(path);
+}
+
+Result<CredentialsSummary> renew_cluster_credentials(const std::string& path, const std::vector<std::string>&,
+                                                     const CertificateOptions&) {
+  return built_without_tcp(path);
 }
 
 std::vector<detail::OptionError> detail::tls_option_errors(const TlsOptions&) { return {}; }

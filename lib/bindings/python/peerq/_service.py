@@ -24,7 +24,8 @@ from ._sends import WaitingSends, waiting_sends_of
 from ._transaction import Transaction
 
 _C_INT_MAX = 2 ** 31 - 1
-_FILE_OPTIONS = ("key_file", "second_key_file", "tls_authority", "tls_certificate", "tls_key")
+_FILE_OPTIONS = ("credentials_file", "key_file", "second_key_file", "tls_authority", "tls_certificate",
+                 "tls_key")
 # Default options of `open` in this process. The children of `python -m peerq work` set them.
 open_defaults: dict[str, Option] = {}
 
@@ -374,9 +375,9 @@ def open(directory: Path, **options: Option) -> Service:
 def open_peer(directory: Path, *, address: str, peers: Iterable[str], **options: Option) -> Service:
     """Opens a directory as a peer of a cluster, and waits until the cluster has formed or added it.
 
-    Options: key_file, listen, zone, auto_join, election_timeout, forming_timeout, plain_tcp, insecure,
-    tls_certificate, tls_key, tls_authority, second_key_file, shared, and those of `open` except
-    allow_memory_queues and yield_host.
+    Options: credentials_file, auto_join, listen, zone, election_timeout, forming_timeout, key_file,
+    plain_tcp, insecure, tls_certificate, tls_key, tls_authority, second_key_file, shared, and those of `open`
+    except allow_memory_queues and yield_host.
     """
     def refuse() -> Handle:
         raise Forked(f"the peer {address} runs in the parent process; use peerq.connect in a forked child")
@@ -394,17 +395,41 @@ def connect(addresses: str | Iterable[str], **options: Option) -> Service:
     """Connects to the first server that answers, such as "tls://a.example:7400", and reconnects as needed.
 
     Options: user, password, key_file, insecure, connect_timeout, call_timeout, log, tls_certificate, tls_key,
-    tls_authority.
+    tls_authority, and credentials_file, which logs in as a cluster's owner.
     """
     each = [addresses] if isinstance(addresses, str) else iterate(addresses, "addresses")
     joined = ",".join(decode(c_text(address, "the address")) for address in each)
-    if "tls://" in joined.lower() and not options.get("tls_authority") and not os.path.isdir("/usr/lib/ssl"):
+    has_authority = options.get("tls_authority") or options.get("credentials_file")
+    if "tls://" in joined.lower() and not has_authority and not os.path.isdir("/usr/lib/ssl"):
         import ssl
 
         # The wheel's OpenSSL is Debian's, and would look for the system's authorities only there.
         options["tls_authority"] = ssl.get_default_verify_paths().cafile
     opener = _opener("peerq_connect", c_text(joined, "the address"), options)
     return Service(joined, opener(), opener)
+
+
+def _write_credentials(function: Callable[..., int], path: Path, hosts: str | Iterable[str],
+                       valid_for: Duration | None) -> None:
+    each = [hosts] if isinstance(hosts, str) else iterate(hosts, "hosts")
+    invoke(function, c_text(os.fsencode(_absolute(path, "the credentials file")), "the path"),
+           b",".join(c_text(host, "the host") for host in each), make_options({"valid_for": valid_for}))
+
+
+def create_cluster_credentials(path: Path, hosts: str | Iterable[str], *,
+                               valid_for: Duration | None = None) -> None:
+    """Writes the private file for the option credentials_file of a new cluster. It never overwrites a file.
+
+    `hosts` are the peers' names, addresses or wildcards. The public file for the clients' tls_authority is
+    written beside it: cluster.public.pem for cluster.pem.
+    """
+    _write_credentials(library.peerq_create_cluster_credentials, path, hosts, valid_for)
+
+
+def renew_cluster_credentials(path: Path, added_hosts: str | Iterable[str] = (), *,
+                              valid_for: Duration | None = None) -> None:
+    """Replaces only the certificate in a credentials file, atomically. Peers need no restart."""
+    _write_credentials(library.peerq_renew_cluster_credentials, path, added_hosts, valid_for)
 
 
 def create_key(path: Path) -> None:

@@ -1,0 +1,57 @@
+#pragma once
+// The certificate of a cluster's credentials file, as tls:// and https:// both see it.
+// The caller of each function holds an `OpenSslUse`.
+
+#include <openssl/x509v3.h>
+
+#include <memory>
+#include <string_view>
+
+#include "os/net/tls_exit.hpp"
+#include "peerq/base/credentials_file.hpp"
+
+namespace peerq::os {
+
+using AlternativeNames = std::unique_ptr<GENERAL_NAMES, OpenSslDeleter<GENERAL_NAMES_free>>;
+
+inline AlternativeNames alternative_names_of(const X509* certificate) {
+  return AlternativeNames(
+      static_cast<GENERAL_NAMES*>(X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr)));
+}
+
+/// False for null.
+inline bool is_cluster_certificate(const X509* certificate) {
+  if (certificate == nullptr) return false;
+  const AlternativeNames names = alternative_names_of(certificate);
+  for (int i = 0; i < sk_GENERAL_NAME_num(names.get()); ++i) {
+    const GENERAL_NAME* const name = sk_GENERAL_NAME_value(names.get(), i);
+    if (name->type != GEN_URI) continue;
+    const ASN1_STRING* const uri = name->d.uniformResourceIdentifier;
+    const std::string_view text(reinterpret_cast<const char*>(ASN1_STRING_get0_data(uri)),
+                                static_cast<std::size_t>(ASN1_STRING_length(uri)));
+    if (text == peerq::detail::credentials_uri) return true;
+  }
+  return false;
+}
+
+/// Why a running peer would cut itself off by changing to the `next` certificate, as the problem of a
+/// `credentials_error`. Empty if it can change, or if it does not use a credentials file.
+inline std::string_view obstacle_to_reload(const X509* current, const X509* next) {
+  if (!is_cluster_certificate(current)) return {};
+  if (X509_issuer_name_cmp(current, next) != 0)
+    return "now belongs to another cluster; put the previous file back, and use --renew to renew it";
+  if (X509_cmp_current_time(X509_get0_notAfter(next)) < 0) return "has an expired certificate";
+  if (X509_cmp_current_time(X509_get0_notBefore(next)) > 0) return "has a certificate that is not valid yet";
+  const AlternativeNames needed = alternative_names_of(current);
+  const AlternativeNames offered = alternative_names_of(next);
+  for (int i = 0; i < sk_GENERAL_NAME_num(needed.get()); ++i) {
+    GENERAL_NAME* const name = sk_GENERAL_NAME_value(needed.get(), i);
+    bool is_offered = false;
+    for (int k = 0; k < sk_GENERAL_NAME_num(offered.get()) && !is_offered; ++k)
+      is_offered = GENERAL_NAME_cmp(name, sk_GENERAL_NAME_value(offered.get(), k)) == 0;
+    if (!is_offered) return "lacks a host that it had before; renew it with that host, or restart to drop it";
+  }
+  return {};
+}
+
+}  // namespace peerq::os

@@ -1,0 +1,367 @@
+// A cluster's credentials file, through the C++ interface. tests/tool/credentials.sh covers the tool, and
+// tests/deployment/examples.py peers on separate networks.
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <catch2/catch_test_macros.hpp>
+#include <catch2/matchers/catch_matchers_string.hpp>
+#include <filesystem>
+#include <fstream>
+#include <future>
+#include <iterator>
+#include <mutex>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include "integration/support/temporary_directory.hpp"
+#include "peerq/peerq.hpp"
+#include "support/certificates.hpp"
+#include "support/net/local_peers.hpp"
+
+namespace peerq::test::credentials {
+
+using Catch::Matchers::ContainsSubstring;
+using Hosts = std::vector<std::string>;
+namespace fs = std::filesystem;
+
+namespace {
+
+std::string contents(const std::string& path) {
+  std::ifstream file(path);
+  return {std::istreambuf_iterator<char>(file), {}};
+}
+
+void write_private(const std::string& path, const std::string& text) {
+  std::ofstream(path) << text;
+  fs::permissions(path, fs::perms::owner_read | fs::perms::owner_write);
+}
+
+/// The hosts that a transport presents at this moment.
+Result<Hosts> presented(port::Transport& transport) {
+  const auto identity = transport.own_identity("tls://localhost:1");
+  if (!identity) return identity.error();
+  return identity->certificate_hosts;
+}
+
+Result<Hosts> hosts_in(const std::string& path) {
+  return presented(*make_tcp_transport({.tls = credentials_tls(path)}));
+}
+
+template <class Condition>
+bool becomes_true(Condition condition) {
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::minutes(1);
+  while (!condition()) {
+    if (std::chrono::steady_clock::now() > deadline) return false;
+    std::this_thread::sleep_for(Milliseconds(20));
+  }
+  return true;
+}
+
+class Lines final : public Observer {
+ public:
+  void log(LogLevel, std::string_view line) noexcept override {
+    const std::lock_guard lock(mutex_);
+    text_.append(line).append("\n");
+  }
+  std::string text() {
+    const std::lock_guard lock(mutex_);
+    return text_;
+  }
+
+ private:
+  std::mutex mutex_;
+  std::string text_;
+};
+
+struct Site {
+  Site() {
+    const Hosts addresses{"tls://localhost:" + free_port(), "tls://127.0.0.1:" + free_port(),
+                          "127.0.0.1:" + free_port()};
+    public_file = create_cluster_credentials(file, addresses).value().public_file;
+    for (const std::string& address : addresses) {
+      peers.push_back(
+          {.data_dir = directory.inside(std::to_string(peers.size())),
+           .observer = log,
+           .cluster = ClusterOptions{
+               .address = address, .peers = addresses, .auto_join = true, .credentials_file = file}});
+    }
+  }
+
+  void start() {
+    std::vector<std::future<Result<Node>>> openings;
+    openings.reserve(peers.size());
+    for (const NodeOptions& one : peers) openings.push_back(std::async(std::launch::async, &Node::open, one));
+    for (auto& opening : openings) nodes.push_back(opening.get().value());
+  }
+
+  /// A peer answers `unreachable` until it is sure of its users.
+  Result<Client> connect(std::size_t peer, const ClientOptions& options) const {
+    Result<Client> client = Error(errc::unreachable);
+    becomes_true([&] {
+      client = Client::connect({peers[peer].cluster->address}, options);
+      return client.error() != errc::unreachable;
+    });
+    return client;
+  }
+
+  /// Copies the cluster key out of a credentials file.
+  static std::string key_file_of(const std::string& path) {
+    const std::string text = contents(path);
+    write_private(path + ".key", text.substr(text.find("peerq key 1")));
+    return path + ".key";
+  }
+
+  std::string other_clusters_file() const {
+    REQUIRE(create_cluster_credentials(directory.inside("other.pem"), {"localhost", "127.0.0.1"}));
+    return directory.inside("other.pem");
+  }
+
+  TemporaryDirectory directory;
+  std::string file = directory.inside("cluster.pem");
+  std::string public_file;
+  std::shared_ptr<Lines> log = std::make_shared<Lines>();
+  std::vector<NodeOptions> peers;
+  std::vector<Node> nodes;
+};
+
+}  // namespace
+
+TEST_CASE("credentials file: S117 it forms a cluster and administers it, and nothing less gives a right") {
+  Site site;
+  site.start();
+  const ClientOptions owner = with_cluster_credentials(site.file).value();
+  for (std::size_t peer = 0; peer < 3; ++peer) {  // two are followers
+    const std::string name = "queue" + std::to_string(peer);
+    Client client = site.connect(peer, owner).value();
+    Queue queue = client.declare_queue(name, {}).value();
+    REQUIRE(queue.send("one"));
+    CHECK(client.cluster_status().value().peers.size() == 3);
+    CHECK_THAT(site.log->text(), ContainsSubstring("audit: the owner: create queue \"" + name));
+  }
+  CHECK_THAT(site.log->text(),
+             ContainsSubstring("audit: the owner: log in with the credentials file from tls://127."));
+
+  // This user has the name that is in the certificate.
+  REQUIRE(site.nodes[0].add_user("localhost", {.password = "a password"}));
+  const TlsOptions trusting{.authority_file = site.public_file};
+  Client user = site.connect(0, {.credentials = {"localhost", "a password"}, .tls = trusting}).value();
+  CHECK(user.cluster_status().error() == errc::permission_denied);
+  CHECK(site.connect(0, {.tls = trusting}).error() == errc::auth_required);
+  CHECK(site.connect(0, {.tls = owner.tls}).error() == errc::auth_required);
+  CHECK(site.connect(0, {.credentials = owner.credentials, .tls = trusting}).error() == errc::auth_failed);
+  CHECK(site.nodes[0].add_user(owner.credentials.user, {}).error() == errc::invalid_name);
+  CHECK_THAT(site.connect(0, {.tls = {.authority_file = site.file}}).error().detail,
+             ContainsSubstring("use its public file"));
+  CHECK_THAT(site.connect(0, with_cluster_credentials(site.other_clusters_file()).value()).error().detail,
+             ContainsSubstring("belongs to another cluster"));
+
+  std::ifstream secrets(site.file);
+  for (std::string line; std::getline(secrets, line);) {
+    if (line.size() > 20) CHECK_THAT(site.log->text(), !ContainsSubstring(line));
+  }
+  site.nodes.erase(site.nodes.begin() + 1, site.nodes.end());
+  CHECK(site.connect(0, owner).value().cluster_status());  // without a quorum
+}
+
+TEST_CASE("credentials file: S117 it works beside a peer with separate files, whose key gains no right") {
+  Site site;
+  const Authority authority(site.directory.path(), "authority");
+  const CertificateFiles own = authority.issue("peer", {"peer", "IP:127.0.0.1"});
+  const std::string old_key = site.directory.inside("old.key");
+  REQUIRE(create_login_key(old_key));
+  const std::string both = site.directory.inside("both.crt");
+  write_private(both, contents(authority.file()) + contents(site.public_file));
+  for (NodeOptions& peer : site.peers) {
+    peer.cluster->second_key_file = old_key;
+    peer.cluster->tls.authority_file = authority.file();
+  }
+  ClusterOptions& separate = *site.peers[2].cluster;
+  separate.credentials_file.clear();
+  separate.key_file = old_key;
+  separate.second_key_file = site.file;
+  separate.tls = {own.certificate, own.key, both};
+  site.start();
+
+  ClientOptions owner = with_cluster_credentials(site.file, {.tls = {.authority_file = both}}).value();
+  REQUIRE(site.connect(0, owner).value().add_user("ann", {}));
+  CHECK(site.connect(2, owner).error() == errc::auth_failed);
+  owner.credentials.key_file = old_key;
+  CHECK(site.connect(0, owner).error() == errc::auth_failed);
+  CHECK(site.connect(2, owner).error() == errc::auth_failed);
+  const CertificateFiles ann = authority.issue("ann", {"ann", "DNS:ann"});
+  CHECK(site.connect(0, {.tls = {ann.certificate, ann.key, site.public_file}}));
+}
+
+TEST_CASE("credentials file: a wrong file or option is named before the data directory is made") {
+  Site site;
+  const ClusterOptions good = *site.peers[0].cluster;
+  ClusterOptions& options = *site.peers[0].cluster;
+  const auto refused = [&](const std::string& cause) {
+    options.forming_timeout = Milliseconds(1);
+    CHECK_THAT(Node::open(site.peers[0]).error().detail, ContainsSubstring(cause));
+    CHECK_FALSE(fs::exists(site.peers[0].data_dir));
+    options = good;
+  };
+  options.credentials_file += ".missing";
+  refused("cluster.pem.missing does not exist");
+  options.credentials_file = site.public_file;
+  refused("like the public file");
+  options.credentials_file = Site::key_file_of(site.file);
+  refused("another kind of file");
+  options.credentials_file = contents(site.file);
+  refused("not its contents");
+  options.address = "tls://127.0.0.2:7400";
+  refused("does not cover this peer's address tls://127.0.0.2:7400, only localhost, 127.0.0.1");
+  options.peers[1] = "tcp://127.0.0.1:7400";
+  refused("must be tls://");
+  options.key_file = Site::key_file_of(site.file);
+  refused("leave out key_file");
+  options.tls.certificate_file = site.public_file;
+  refused("leave out certificate_file");
+  options.auto_join = false;
+  refused("needs auto_join");
+  options.transports = all_transports();
+  refused("credentials_tls");
+
+  REQUIRE(renew_cluster_credentials(site.file, {}, {.valid_for = limits::certificate_lifetime_min}));
+  REQUIRE(becomes_true([&] { return !hosts_in(site.file); }));
+  refused("cluster.pem expired at 2");
+  REQUIRE(renew_cluster_credentials(site.file));
+  CHECK(hosts_in(site.file));
+  fs::permissions(site.file, fs::perms::others_read, fs::perm_options::add);
+  refused("chmod 600");
+  CHECK(renew_cluster_credentials(site.file).error() == errc::config_insecure);
+  std::string altered = contents(site.file);
+  char& in_signature = altered.at(altered.rfind('\n', altered.find("-----END") - 2) - 10);
+  in_signature = in_signature == 'A' ? 'B' : 'A';
+  write_private(site.file, altered);
+  refused("corrupt certificate or key");
+}
+
+TEST_CASE("credentials file: hosts are read as people type them, and within limits") {
+  const TemporaryDirectory directory;
+  const std::string file = directory.inside("cluster.pem");
+  for (const char* host :
+       {"", ",", "*", "*.example", "a*.b.example", "a..example", "a.example.", "0.0.0.0", "[::]:1",
+        "10.0.0.0/8", "10.0.0.256", "7400", "shm:///run/a", "ann@a.example", "a%2cURI:b", "fe80::1%eth0"}) {
+    CAPTURE(host);
+    CHECK(create_cluster_credentials(file, {host}).error() == errc::invalid_argument);
+  }
+  CHECK_FALSE(create_cluster_credentials(file, {"a"}, {limits::certificate_lifetime_min - Milliseconds(1)}));
+  CHECK_FALSE(create_cluster_credentials(file, {"a"}, {limits::certificate_lifetime_max + Milliseconds(1)}));
+  CHECK(fs::is_empty(directory.path()));
+
+  const Hosts typed{"A.Example",       "TLS://a.example:7400/, b:7400\r\n",
+                    "*.queue.example", "10.0.0.1:1",
+                    "FD00:0::1",       "tls://[fd00::2]:7400",
+                    "[::1]",           "app_peer_1"};
+  const Hosts read{"a.example", "b",   "*.queue.example", "10.0.0.1", "fd00::1",
+                   "fd00::2",   "::1", "app_peer_1"};
+  CHECK(create_cluster_credentials(file, typed, {limits::certificate_lifetime_max}).value().hosts == read);
+  CHECK(hosts_in(file).value() == read);
+  Hosts longest;
+  const std::string label = "." + std::string(61, 'x');
+  while (longest.size() + read.size() < limits::certificate_hosts_max) {
+    longest.push_back(std::to_string(10'000 + longest.size()));
+    for (int i = 0; i < 4; ++i) longest.back() += label;
+  }
+  REQUIRE(renew_cluster_credentials(file, longest));
+  CHECK_THAT(renew_cluster_credentials(file, {"more"}).error().detail, ContainsSubstring("at most 256"));
+  CHECK(hosts_in(file).value().size() == limits::certificate_hosts_max);
+}
+
+TEST_CASE("credentials file: creating overwrites nothing, and renewing changes only the certificate") {
+  const Site site;
+  const std::string before = contents(site.file);
+  const std::string public_text = contents(site.public_file);
+  CHECK(site.public_file == site.directory.inside("cluster.public.pem"));
+  CHECK_THAT(public_text, !ContainsSubstring("PRIVATE KEY") && !ContainsSubstring("peerq key"));
+  CHECK(fs::status(site.file).permissions() == fs::perms(0600));
+  CHECK_THAT(create_cluster_credentials(site.file, {"a"}).error().detail, ContainsSubstring("--renew"));
+  CHECK_FALSE(create_cluster_credentials(site.directory.inside("cluster"), {"a"}));  // the same public file
+  CHECK(contents(site.file) == before);
+
+  const std::string link = site.directory.inside("link");
+  fs::create_symlink("cluster.pem", link);
+  fs::permissions(site.file, fs::perms(0440));
+  const uid_t owner = ::geteuid() == 0 && ::chown(site.file.c_str(), 4321, 4321) == 0 ? 4321 : ::geteuid();
+  std::vector<std::future<Result<CredentialsSummary>>> renewals;
+  for (const char* host : {"a", "b", "c", "d"})
+    renewals.push_back(
+        std::async(std::launch::async, [&link, host] { return renew_cluster_credentials(link, {host}); }));
+  for (auto& renewal : renewals) CHECK(renewal.get());
+  CHECK(renew_cluster_credentials(link).value().hosts.size() == 6);
+
+  struct stat status {};
+  REQUIRE(::stat(site.file.c_str(), &status) == 0);
+  CHECK(status.st_uid == owner);
+  CHECK((status.st_mode & 0777) == 0440);
+  CHECK(fs::is_symlink(link));
+  CHECK(contents(site.file).ends_with(before.substr(before.find("-----END"))));
+  CHECK(contents(site.public_file) == public_text);
+  CHECK(std::distance(fs::directory_iterator(site.directory.path()), {}) == 3);
+}
+
+TEST_CASE("credentials file: line ends, blanks and a byte-order mark do not matter, but a missing end does") {
+  const Site site;
+  const std::string text = contents(site.file);
+  for (const std::string line_end : {"\r\n", "\r", " \n\n  "}) {
+    std::string saved = "\xEF\xBB\xBF";
+    for (const char c : text) saved += c == '\n' ? line_end : std::string(1, c);
+    write_private(site.file, saved);
+    CHECK(hosts_in(site.file).value() == Hosts{"localhost", "127.0.0.1"});
+    REQUIRE(renew_cluster_credentials(site.file));
+    CHECK(contents(site.file).ends_with(text.substr(text.find("-----END"))));
+  }
+  write_private(site.file, text.substr(0, text.size() - 1));
+  CHECK(hosts_in(site.file));
+  for (std::size_t size = text.size() - 2; size > 50; size -= 23) {
+    fs::resize_file(site.file, size);
+    CHECK_THAT(hosts_in(site.file).error().detail, ContainsSubstring("is incomplete"));
+  }
+}
+
+TEST_CASE("credentials file: S117 a listener takes a renewed file, and none that would cut it off") {
+  const Site site;
+  const std::string first = contents(site.file);
+  const Hosts hosts = renew_cluster_credentials(site.file, {"second"}).value().hosts;
+  const std::string second = contents(site.file);
+  // Kubernetes updates a secret by renaming a link to its directory.
+  const fs::path root = site.directory.path();
+  int version = 0;
+  const auto mount = [&](const std::string& text) {
+    const fs::path folder = root / ("version" + std::to_string(++version));
+    fs::create_directory(folder);
+    write_private(folder / "secret", text);
+    fs::create_symlink(folder, root / "next");
+    fs::rename(root / "next", root / "..data");
+  };
+  mount(first);
+  fs::create_symlink("..data/secret", root / "secret");
+  const auto transport = make_tcp_transport({.tls = credentials_tls(root / "secret")});
+  const auto refuse = [](const auto&) { return std::shared_ptr<port::ConnectionHandler>(); };
+  const auto listener = transport->listen("tls://127.0.0.1:0", {.observer = site.log}, refuse).value();
+  mount(second);
+  const auto is_ignored = [&](const std::string& text, const char* cause) {
+    REQUIRE(presented(*transport).value() == hosts);
+    mount(text);
+    return becomes_true([&] {
+      REQUIRE(presented(*transport).value() == hosts);
+      return site.log->text().find(cause) != std::string::npos;
+    });
+  };
+  CHECK(is_ignored(first.substr(0, first.size() - 10), "is incomplete"));
+  CHECK(is_ignored(contents(site.other_clusters_file()), "now belongs to another cluster"));
+  CHECK(is_ignored(first, "lacks a host"));
+
+  const auto third = renew_cluster_credentials(site.file, {"third"}, {std::chrono::hours(1)}).value();
+  mount(contents(site.file));
+  CHECK(becomes_true([&] { return presented(*transport).value() == third.hosts; }));
+  const port::CertificateValidity validity = listener->certificate_validity().value();
+  CHECK(validity.until - WallTime() == third.expires_at.time_since_epoch());
+  CHECK(validity.until - validity.from >= std::chrono::hours(25));
+}
+
+}  // namespace peerq::test::credentials

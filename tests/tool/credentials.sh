@@ -1,0 +1,100 @@
+#!/bin/sh
+# Tests peerq cluster credentials and --credentials-file, on a network that has only a loopback device.
+# Usage: credentials.sh PEERQ STEP
+# steps: files refusals cluster single_server_expiry
+if [ -z "${PEERQ_OWN_NETWORK:-}" ]; then
+  export PEERQ_OWN_NETWORK=1
+  if unshare --net true 2>/dev/null; then exec unshare --net "$0" "$@"; fi
+  exec unshare --map-root-user --net "$0" "$@"
+fi
+. "$(dirname "$0")/common.sh"
+PATH=$PATH:/usr/sbin:/sbin
+ip link set lo up
+
+# The certificate spells this IPv6 address differently.
+third='[0:0::1]:7403'
+ip -6 address show lo | grep -q ::1 || third=127.0.0.3:7403
+peers="localhost:7401,tls://127.0.0.2:7402,$third"
+"$tool" cluster credentials cluster.pem "$peers" >created
+
+files() {
+  expect 0 'give cluster.public.pem to clients' cat created
+  for purpose in sslserver sslclient; do
+    expect 0 OK openssl verify -x509_strict -purpose $purpose -CAfile cluster.public.pem cluster.pem
+  done
+  expect 0 OK openssl verify -attime $(($(date +%s) - 23 * 3600)) -CAfile cluster.public.pem cluster.pem
+  expect 2 'exists already.*--renew' "$tool" cluster credentials cluster.pem a.example
+  expect 2 'needs the hosts' "$tool" cluster credentials new.pem
+  expect 2 'new.pem does not exist' "$tool" cluster credentials --renew new.pem
+  expect 2 '--valid-for is' "$tool" cluster credentials new.pem a --valid-for 4000d
+  expect 0 '"hosts":\["a","::1"\],"expires_at":"2.*"public_file":"new.public.pem"' \
+    "$tool" --json cluster credentials new.pem a '[::1]'
+  expect 0 'renewed new.pem for a, ::1, \*.b.example,' \
+    "$tool" cluster credentials --renew new.pem '*.b.example'
+  # As root, for a service that reads the file through its group. A user namespace has no other group.
+  if [ "$(id -u)" = 0 ] && chgrp 4321 new.pem 2>/dev/null; then
+    chmod 640 new.pem
+    expect 0 renewed "$tool" cluster credentials --renew new.pem
+    expect 0 '^4321 640$' stat -c '%g %a' new.pem
+  fi
+}
+
+refusals() {
+  set -- "$tool" serve data --credentials-file cluster.pem
+  expect 2 'applies only to a peer' "$@" --listen localhost:7401
+  expect 2 "needs this peer's address" "$@" --peer "$peers"
+  set -- "$@" --peer "$peers" --address localhost:7401
+  expect 2 '--credentials-file needs --auto-join' "$@"
+  expect 2 'leave out --cluster-key-file' "$@" --auto-join --cluster-key-file key
+  expect 2 'leave out --cert-file and its --cert-key-file' "$@" --auto-join --cert-file certificate
+  echo 'credentials-file = cluster.public.pem' >conf
+  expect 2 'conf:1: .*public file' "$tool" serve data -c conf --peer "$peers" --address localhost:7401
+
+  serve "shm://$work/alone" tcp://127.0.0.1:7400
+  set -- "$tool" --credentials-file cluster.pem queue list
+  expect 4 'only over tls://' "$@" --server tcp://127.0.0.1:7400
+  expect 2 'logs in as the owner' "$@" --user ann
+  expect 0 orders env PEERQ_CREDENTIALS_FILE=cluster.pem "$tool" queue create orders
+}
+
+start_with() {
+  name=$1
+  shift
+  "$tool" serve "$name" --auto-join --peer "$peers" "$@" >/dev/null 2>>"$name.log" &
+  other="$other $!"
+}
+
+cluster() {
+  "$tool" cluster credentials --renew cluster.pem --valid-for 2h >/dev/null
+  start_with a --credentials-file cluster.pem --address localhost:7401 --listen "shm://$work/socket"
+  printf 'credentials_file = cluster.pem\r\nlisten = 127.0.0.2:7402, 127.0.0.2:7404\r\n' >conf
+  start_with b --config conf
+  configured=$!
+  export PEERQ_CREDENTIALS_FILE=cluster.pem PEERQ_SERVER="$peers"
+  start_with c --address "$third"
+  soon 0 orders "$tool" queue create orders
+  expect 0 '' "$tool" send orders one
+  soon 0 one "$tool" --server "$third" receive orders --wait 30s
+  soon 0 127.0.0.2 at socket cluster status
+  soon 0 'expires within 2 h' cat a.log
+  expect 0 'audit: the owner: log in with the credentials file' cat c.log
+  kill -HUP $configured
+  soon 0 'reloaded conf' cat b.log
+
+  soon 4 'only at the own address of a peer' "$tool" --server 127.0.0.2:7404 queue list
+  expect 4 'does not cover this host' "$tool" --server 127.0.0.1:7401 queue list
+  expect 4 auth_required "$tool" --ca-file cluster.public.pem queue list
+  expect 2 'use its public file.*--credentials-file' "$tool" --ca-file cluster.pem queue list
+  expect 0 orders env PEERQ_USER=ann "$tool" --credentials-file cluster.pem queue list
+  unset PEERQ_CREDENTIALS_FILE
+  expect 4 '--ca-file must be the public file' "$tool" --server tls://localhost:7401 queue list
+}
+
+single_server_expiry() {
+  "$tool" cluster credentials --renew cluster.pem --valid-for 2h >/dev/null
+  options='--cert-file cluster.pem --cert-key-file cluster.pem'
+  serve tls://127.0.0.1:7400
+  soon 0 'expires within 2 h' cat log
+}
+
+"$step"
