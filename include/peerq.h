@@ -153,6 +153,14 @@ int peerq_connect(const char* addresses, const peerq_options* options, peerq_ser
                   peerq_error** error);
 /** Writes a new key for the option `key_file` of a cluster. It never overwrites a file. */
 int peerq_create_key(const char* path, peerq_error** error);
+/** Writes the private file for the option `credentials_file` of a new cluster, and beside it the public file
+ * for the clients' `tls_authority`: cluster.public.pem for cluster.pem. It never overwrites a file. `hosts`
+ * are the peers' names, addresses or wildcards, separated by commas. Option: valid_for. */
+int peerq_create_cluster_credentials(const char* path, const char* hosts, const peerq_options* options,
+                                     peerq_error** error);
+/** Replaces only the certificate in that file, atomically. `added_hosts` may be NULL. Option: valid_for. */
+int peerq_renew_cluster_credentials(const char* path, const char* added_hosts, const peerq_options* options,
+                                    peerq_error** error);
 /** Closes the service now; waiting and later calls get PEERQ_CLOSED. It may be repeated. Otherwise a service
  * closes when it and all handles obtained from it are freed, or when the process exits. */
 int peerq_close(peerq_service* service, peerq_error** error);

@@ -40,7 +40,7 @@ file(GLOB_RECURSE node CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}"
 peerq_take_sources(cold node
   "api/(admin|dead_letters|monitoring|parameters)/"
   "api/open/(authenticator|bootstrap|client|directory_|discovery|host_|identification|moved_from)"
-  "api/open/(peer|server|shards)"
+  "api/open/(cluster_credentials|peer|server|shards)"
   "api/queue/(dead_letter|drain|explain|groups|queries|redrive|schedules)"
   "node/(catalog|placement)/"
   "node/cluster/(cluster_|feature_|membership_|replica_manager|shard_re|snapshots/|voter_)"

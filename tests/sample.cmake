@@ -10,7 +10,7 @@ set(peerq_sample_paths
   "conformance/transport_"
   "integration/api/(all_shards|asio|async|blocked|closing|ending|requests|stopped_sends)"
   "integration/api/consumer/(basics|coroutines|groups|stop)"
-  "integration/(bridge/(lifetime|outages)|cluster/basics|faults/(failover|network))"
+  "integration/(bridge/(lifetime|outages)|cluster/(basics|credentials)|faults/(failover|network))"
   "integration/spread/(consumer|spreading)"
   "integration/api/(drain|in_memory)"
   "integration/process/(exceptions|own_host|thread_cancellation)"

@@ -258,6 +258,10 @@ static void check_null_values(void) {
   INVALID("'addresses' is null", peerq_connect(NULL, NULL, &other, E));
   INVALID("", peerq_connect(" , ", NULL, &other, E));
   INVALID("'path' is null", peerq_create_key(NULL, E));
+  INVALID("'path' is null", peerq_create_cluster_credentials(NULL, "a.example", NULL, E));
+  INVALID("'hosts' is null", peerq_create_cluster_credentials("cluster.pem", NULL, NULL, E));
+  INVALID("'path' is null", peerq_renew_cluster_credentials(NULL, NULL, NULL, E));
+  INVALID("does not exist", peerq_renew_cluster_credentials("cluster.pem", NULL, NULL, E));
   INVALID("'name' is null", peerq_declare_queue(service, NULL, NULL, &opened, E));
   INVALID("'name' is null", peerq_open_queue(service, NULL, &opened, E));
   INVALID("'name' is null", peerq_delete_queue(service, NULL, NULL, E));

@@ -167,7 +167,8 @@ Result<void> open_directory(const port::StoreOptions& options, detail::NodeDepen
 }
 
 ClusterOptions with_standard_addresses(ClusterOptions options) {
-  const auto standard = [uses_tls = !options.tls.certificate_file.empty()](const std::string& address) {
+  const bool uses_tls = !options.tls.certificate_file.empty() || !options.credentials_file.empty();
+  const auto standard = [uses_tls](const std::string& address) {
     return detail::input::standard_address(address, uses_tls);
   };
   options.address = standard(options.address);

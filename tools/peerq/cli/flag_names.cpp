@@ -42,6 +42,7 @@ struct RenamedField {
 };
 
 constexpr RenamedField renamed_fields[] = {{"data_dir", "--dir"},
+                                           {"credentials_file", "--credentials-file"},
                                            {"max_disk_bytes", "--max-disk"},
                                            {"memory_budget", "--memory"},
                                            {"max_waiting_bytes", "--max-waiting"},

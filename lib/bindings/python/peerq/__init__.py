@@ -20,7 +20,8 @@ from ._message import Batch, Message
 from ._native import library as _library
 from ._options import Body, Duration
 from ._queue import Outgoing, Queue, Sent
-from ._service import Service, connect, create_key, open, open_peer
+from ._service import (Service, connect, create_cluster_credentials, create_key, open, open_peer,
+                       renew_cluster_credentials)
 from ._temporary import temporary
 from ._transaction import Transaction
 
@@ -47,7 +48,8 @@ else:
 __version__: str = _library.peerq_version().decode()
 
 __all__ = [
-    "connect", "create_key", "open", "open_peer", "temporary",
+    "connect", "create_cluster_credentials", "create_key", "open", "open_peer", "renew_cluster_credentials",
+    "temporary",
     "Batch", "Body", "Consumer", "Duration", "Message", "Outgoing", "Published", "Queue", "Sent", "Service",
     "Statistics", "Topic", "Transaction", "Drained",
     "BackupSummary", "DiskMetrics", "Explanation", "Failure", "GroupSummary", "Hold", "LatencyHistogram",

@@ -26,6 +26,7 @@ PROTOTYPES = {
     "record_count": "z:p", "record_name": "s:pz", "record_value": "p:pzp", "record_get": "p:psp",
     "record_free": "v:p",
     "open": "i:sppp", "open_peer": "i:sppp", "connect": "i:sppp", "create_key": "i:sp", "close": "i:pp",
+    "create_cluster_credentials": "i:sspp", "renew_cluster_credentials": "i:sspp",
     "close_within": "i:pip", "service_free": "v:p",
     "declare_queue": "i:psppp", "open_queue": "i:pspp", "delete_queue": "i:pspp", "list_queues": "i:pppp",
     "queue_options": "i:ppp", "queue_statistics": "i:ppp", "queue_purge": "i:ppp", "queue_pause": "i:pp",
