@@ -1,0 +1,37 @@
+// A pipeline of three stages between threads. Its queues are small, so a fast stage waits for a slow one.
+// Usage: example_pipeline
+
+#include <atomic>
+#include <iostream>
+#include <peerq/peerq.hpp>
+#include <sstream>
+
+int main() try {
+  auto node = peerq::Node::open_in_memory({.observer = peerq::stderr_observer()}).value();
+  const peerq::QueueDeclaration small{.max_messages = 16, .overflow = peerq::Overflow::block};
+  auto lines = node.declare_queue("lines", small).value();
+  auto words = node.declare_queue("words", small).value();
+  auto lengths = node.declare_queue("lengths", small).value();
+
+  peerq::Consumer split(lines, [&](const peerq::Delivery& line, const std::stop_token& stop) {
+    auto step = peerq::Transaction().erase(line);
+    std::istringstream text{std::string(line.body())};
+    for (std::string word; text >> word;) step.send(words, word);
+    node.transact(step, {.wait_for_room = true, .stop = stop}).value();
+  });
+  peerq::Consumer measure(
+      words, {.concurrency = 4}, [&](const peerq::Delivery& word, const std::stop_token& stop) {
+        const auto step = peerq::Transaction().erase(word).send(lengths, std::to_string(word.body().size()));
+        node.transact(step, {.wait_for_room = true, .stop = stop}).value();
+      });
+  std::atomic<int> letters = 0;
+  peerq::Consumer add(
+      lengths, [&](const peerq::Delivery& length) { letters += std::stoi(std::string(length.body())); });
+
+  for (int i = 0; i < 200; ++i) lines.send("the quick brown fox").value();  // waits while the queue is full
+  for (auto* stage : {&split, &measure, &add}) stage->drain().value();
+  std::cout << letters << " letters\n";
+} catch (const std::exception& error) {
+  std::cerr << error.what() << '\n';
+  return 1;
+}

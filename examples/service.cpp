@@ -1,0 +1,167 @@
+// A Boost.Beast service that embeds a peer. `POST /jobs` stores a job, which any instance may process.
+// `GET /readyz` and `GET /healthz` answer health probes, also while the cluster forms.
+// Usage: example_service [HTTP_PORT DIRECTORY [CREDENTIALS_FILE OWN_ADDRESS ALL_ADDRESSES...]]
+// Without addresses it is a single node. It runs until SIGINT or SIGTERM.
+
+#include <fmt/format.h>
+
+#include <boost/asio/co_spawn.hpp>
+#include <boost/asio/detached.hpp>
+#include <boost/asio/ip/tcp.hpp>
+#include <boost/asio/signal_set.hpp>
+#include <boost/asio/thread_pool.hpp>
+#include <boost/asio/use_awaitable.hpp>
+#include <boost/beast/core.hpp>
+#include <boost/beast/http.hpp>
+#include <charconv>
+#include <cstdio>
+#include <latch>
+#include <peerq/asio.hpp>
+#include <peerq/peerq.hpp>
+
+namespace {
+
+using namespace std::chrono_literals;
+namespace asio = boost::asio;
+namespace beast = boost::beast;
+namespace http = beast::http;
+using asio::use_awaitable;
+using asio::ip::tcp;
+
+using Request = http::request<http::string_body>;
+using Response = http::response<http::string_body>;
+
+Response respond(http::status status, const std::string& text) {
+  Response response(status, 11, text + '\n');
+  response.set(http::field::content_type, "text/plain; charset=utf-8");
+  response.keep_alive(false);
+  response.prepare_payload();
+  return response;
+}
+
+/// The HTTP side of the service, on loopback. Only its own thread uses its fields.
+class Frontend {
+ public:
+  Frontend(std::uint16_t port, std::stop_source stopping)
+      : acceptor_(thread_, {asio::ip::address_v4::loopback(), port}) {
+    fmt::print("listening on http://127.0.0.1:{}\n", acceptor_.local_endpoint().port());
+    signals_.async_wait([stopping = std::move(stopping)](auto, int) mutable { stopping.request_stop(); });
+    accept();
+  }
+  ~Frontend() { finish(); }
+
+  void report_waiting(const peerq::Readiness& health) {
+    asio::post(thread_, [this, health] { waiting_ = health; });
+  }
+
+  void start_serving(const std::shared_ptr<const peerq::Node>& node, const peerq::Queue& jobs) {
+    asio::post(thread_, [this, node, jobs] {
+      node_ = node;
+      jobs_ = jobs;
+    });
+  }
+
+  /// Stops accepting, and waits for the requests that have begun.
+  void finish() {
+    asio::post(thread_, [this] {
+      acceptor_.close();
+      signals_.cancel();
+    });
+    thread_.join();
+  }
+
+ private:
+  void accept() {
+    acceptor_.async_accept([this](beast::error_code error, tcp::socket socket) {
+      if (!error) asio::co_spawn(thread_, serve(beast::tcp_stream(std::move(socket))), asio::detached);
+      if (acceptor_.is_open()) accept();
+    });
+  }
+
+  asio::awaitable<void> serve(beast::tcp_stream stream) {
+    stream.expires_after(10s);
+    beast::flat_buffer buffer;
+    Request request;
+    co_await http::async_read(stream, buffer, request, use_awaitable);
+    const Response response = co_await answer(request);
+    stream.expires_after(10s);
+    co_await http::async_write(stream, response, use_awaitable);
+  }
+
+  asio::awaitable<Response> answer(const Request& request) {
+    constexpr auto unavailable = http::status::service_unavailable;
+    if (request.target() == "/readyz" || request.target() == "/healthz") {
+      const peerq::Readiness health = node_ ? node_->readiness() : waiting_;
+      const bool is_ok = request.target() == "/readyz" ? health.ready : health.alive;
+      co_return respond(is_ok ? http::status::ok : unavailable, health.reason);
+    }
+    if (request.target() != "/jobs" || request.method() != http::verb::post)
+      co_return respond(http::status::not_found, "use POST /jobs, GET /readyz or GET /healthz");
+    if (!jobs_) co_return respond(unavailable, "the service is starting");
+
+    // After a 503 the job may be stored or not. With a key, the caller can safely post it again.
+    const peerq::SendOptions options{.deduplication_id = std::string(request["Idempotency-Key"]),
+                                     .timeout = 5s};
+    const auto sent = co_await peerq::async_send(*jobs_, request.body(), options, use_awaitable);
+    if (sent) co_return respond(http::status::accepted, "stored");
+    const bool is_bad =
+        sent.error() == peerq::errc::invalid_argument || sent.error() == peerq::errc::message_too_large;
+    co_return respond(is_bad ? http::status::bad_request : unavailable, sent.error().text());
+  }
+
+  asio::thread_pool thread_{1};
+  asio::signal_set signals_{thread_, SIGINT, SIGTERM};
+  tcp::acceptor acceptor_;
+  peerq::Readiness waiting_{.alive = true, .reason = "starting"};
+  std::shared_ptr<const peerq::Node> node_;
+  std::optional<peerq::Queue> jobs_;
+};
+
+void run(std::uint16_t port, peerq::NodeOptions options) {
+  const std::stop_source stopping;
+  std::latch stopped(1);
+  const std::stop_callback on_stop(stopping.get_token(), [&] { stopped.count_down(); });
+  Frontend frontend(port, stopping);
+
+  options.stop = stopping.get_token();
+  if (options.cluster) options.cluster->on_waiting = std::bind_front(&Frontend::report_waiting, &frontend);
+  const auto node = std::make_shared<peerq::Node>(peerq::Node::open(options).value());
+  frontend.report_waiting({.alive = true, .reason = "waiting for a quorum"});
+  const auto jobs = node->declare_queue_when_ready("jobs", {}, options.stop).value();
+  peerq::Consumer worker(jobs,
+                         [](const peerq::Delivery& job) { fmt::print("processed {:?}\n", job.body()); });
+  frontend.start_serving(node, jobs);
+
+  stopped.wait();
+  frontend.finish();
+  worker.stop(10s);
+  node->close().value();
+}
+
+}  // namespace
+
+int main(int argc, char** argv) try {
+  std::setvbuf(stdout, nullptr, _IOLBF, 0);
+  const std::string_view port_text = argc > 1 ? argv[1] : "8080";
+  std::uint16_t port = 0;
+  const auto [end, problem] = std::from_chars(port_text.data(), port_text.data() + port_text.size(), port);
+  if (problem != std::errc() || *end != '\0' || argc == 4 || argc == 5) {
+    std::fputs(
+        "usage: example_service [HTTP_PORT DIRECTORY [CREDENTIALS_FILE OWN_ADDRESS ALL_ADDRESSES...]]\n",
+        stderr);
+    return 2;
+  }
+  peerq::NodeOptions options{.data_dir = argc > 2 ? argv[2] : "service.peerq",
+                             .observer = peerq::stderr_observer()};
+  if (argc > 3) {
+    options.cluster = {
+        .address = argv[4], .peers = {argv + 5, argv + argc}, .auto_join = true, .credentials_file = argv[3]};
+  }
+  run(port, options);
+} catch (const peerq::BadResult& failure) {
+  fmt::print(stderr, "{}\n", failure.what());
+  return failure.error() == peerq::errc::cancelled ? 0 : 1;  // a signal during the start is a clean stop
+} catch (const std::exception& failure) {
+  fmt::print(stderr, "{}\n", failure.what());
+  return 1;
+}
