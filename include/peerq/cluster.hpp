@@ -39,7 +39,8 @@ struct ClusterOptions {
   ///   waits until it is added with `QueueService::add_peer`.
   /// - To make a single node the first peer of a cluster, keeping its data, list only its own address. Then
   ///   add the other peers. A node with `interval` or `memory` queues is refused with `invalid_argument`.
-  /// - With `auto_join`, list the initial members, at least three, on every instance.
+  /// - With `auto_join`, list the initial members, at least three, on every instance. Only a single node that
+  ///   is converted with a `credentials_file` may list just itself.
   std::vector<std::string> peers = {};
   /// Maps the `address` of each peer on this machine, including this one, to an additional address that it
   /// listens on: `{{"tcp://10.0.0.1:7401", "shm:///run/app/a"}, ...}`. Only these peers use the additional

@@ -110,17 +110,28 @@ Error check_cluster_address(const PeerSetup& setup, const std::string& address) 
   return {};
 }
 
+/// A credentials file always needs `auto_join`, so a single node must be able to become the first peer with
+/// it. These options never start a cluster from an empty directory.
+bool converts_with_credentials(const ClusterOptions& options) {
+  return !options.credentials_file.empty() && options.peers.size() == 1 &&
+         options.peers.front() == options.address;
+}
+
+Error too_few_auto_join_peers(const ClusterOptions& options) {
+  return invalid(fmt::format(
+      "auto_join needs at least {} addresses in peers, not {}, so that a lost directory cannot start a "
+      "second cluster",
+      auto_join_peers_min, options.peers.size()));
+}
+
 Error check_auto_join(const ClusterOptions& options) {
   if (!options.auto_join) return {};
   if (options.key_file.empty())
     return {
         errc::config_insecure,
         "cluster: auto_join needs a key_file or a credentials_file, which proves that an instance is a peer"};
-  if (options.peers.size() >= auto_join_peers_min) return {};
-  return invalid(fmt::format(
-      "auto_join needs at least {} addresses in peers, not {}, so that a lost directory cannot start a "
-      "second cluster",
-      auto_join_peers_min, options.peers.size()));
+  if (options.peers.size() >= auto_join_peers_min || converts_with_credentials(options)) return {};
+  return too_few_auto_join_peers(options);
 }
 
 }  // namespace
@@ -260,6 +271,7 @@ Result<void> PeerOpening::bootstrap(const NodeDependencies& parts, port::StoreOp
   if (auto certified = check_certificate(*id); !certified) return certified;
   if (auto usable = check_new_peer(setup_, parts, wrong_field_); !usable) return usable;
   if (setup_.is_listed()) {
+    if (converts_with_credentials(setup_.options)) return too_few_auto_join_peers(setup_.options);
     const auto formed = discover_initial_members(setup_, parts, *id);
     if (formed) {
       if (!replication::is_valid_configuration(formed->members))
