@@ -91,10 +91,15 @@ Reached open_data_directory(const Common& common) {
 Secret login_password(const Common& common) {
   const bool has_password = !common.password_file.empty();
   const bool has_key = !common.key_file.empty();
+  if (!common.credentials_file.empty() && (has_password || has_key || !common.user.empty())) {
+    refuse_usage(
+        "--credentials-file logs in as the owner; to log in as a user, give the public file as "
+        "--ca-file instead");
+  }
   if (has_password && has_key) refuse_usage("use either --password-file or --key-file, not both");
   if (common.user.empty() && (has_password || has_key))
     refuse_usage(fmt::format("{} needs --user or PEERQ_USER", has_key ? "--key-file" : "--password-file"));
-  if (common.user.empty() || has_key || !common.credentials_file.empty()) return {};
+  if (common.user.empty() || has_key) return {};
   if (!has_password && ::isatty(STDIN_FILENO) != 1)
     refuse_usage(fmt::format("user {} needs --password-file or --key-file to log in", common.user));
   return need(read_secret(has_password ? common.password_file : "-"));

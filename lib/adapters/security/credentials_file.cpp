@@ -38,11 +38,18 @@ Error credentials_io_error(const std::string& path, std::string_view what) {
   return error;
 }
 
-Result<os::Descriptor> open_credentials(const std::string& path) {
+/// Any later error quotes the path, so it must not be the secret itself, as a secret store provides it.
+Result<void> check_credentials_path(const std::string& path) {
+  constexpr std::string_view heading_in_base64 = "cGVlcnEgY2x1c3RlciBjcmVkZW50aWFscyAx";
   if (path.empty() || path.find('\0') != std::string::npos)
     return Error(errc::invalid_argument, "the path of the credentials file is empty or has a NUL character");
-  if (path.find("-----BEGIN ") != std::string::npos)  // any other error would quote the secrets
+  if (path.find("-----BEGIN ") != std::string::npos || path.find(heading_in_base64) != std::string::npos)
     return Error(errc::invalid_argument, "give the path of the credentials file, not its contents");
+  return {};
+}
+
+Result<os::Descriptor> open_credentials(const std::string& path) {
+  if (const auto checked = check_credentials_path(path); !checked) return checked.error();
   os::Descriptor file(os::open_file(path, O_RDONLY | O_NONBLOCK));
   if (file) return file;
   if (errno != ENOENT) return credentials_io_error(path, "cannot be read");
@@ -228,7 +235,7 @@ Result<CredentialsFile> read_credentials_file(const std::string& path) {
 }
 
 Result<std::string> create_credentials_files(const std::string& path, CredentialsFile parts) {
-  if (path.empty() || path.find('\0') != std::string::npos) return open_credentials(path).error();
+  if (const auto checked = check_credentials_path(path); !checked) return checked.error();
   parts.cluster_key = security::new_key_text().reveal();
   const os::Descriptor file = create_exclusively(path, 0600);
   if (!file && errno != EEXIST) return credentials_io_error(path, "cannot be created");

@@ -108,7 +108,8 @@ void Server::poll() {
   if (!context_.is_outsider.exchange(is_outsider) && is_outsider) {
     service().observer().log(
         LogLevel::warning,
-        "the other peers no longer count this peer as a member of the cluster; disconnecting its clients");
+        "the other peers reject this peer, because it has been removed from the cluster, or its key or "
+        "certificate does not match theirs; disconnecting its clients");
     disconnect_clients();
   }
   schedule_poll();
