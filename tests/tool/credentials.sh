@@ -1,7 +1,7 @@
 #!/bin/sh
 # Tests peerq cluster credentials and --credentials-file, on a network that has only a loopback device.
 # Usage: credentials.sh PEERQ STEP
-# steps: files refusals cluster single_server_expiry
+# steps: files refusals cluster conversion single_server_expiry
 if [ -z "${PEERQ_OWN_NETWORK:-}" ]; then
   export PEERQ_OWN_NETWORK=1
   if unshare --net true 2>/dev/null; then exec unshare --net "$0" "$@"; fi
@@ -31,6 +31,10 @@ files() {
     "$tool" --json cluster credentials new.pem a '[::1]'
   expect 0 'renewed new.pem for a, ::1, \*.b.example,' \
     "$tool" cluster credentials --renew new.pem '*.b.example'
+  for contents in "$(cat new.pem)" "$(base64 new.pem)" "$(base64 -w 0 new.pem)"; do
+    expect 2 'not its contents$' "$tool" --credentials-file "$contents" --server localhost:7401 stats
+    expect 2 'not its contents$' "$tool" cluster credentials "$contents" a
+  done
   # As root, for a service that reads the file through its group. A user namespace has no other group.
   if [ "$(id -u)" = 0 ] && chgrp 4321 new.pem 2>/dev/null; then
     chmod 640 new.pem
@@ -54,6 +58,7 @@ refusals() {
   set -- "$tool" --credentials-file cluster.pem queue list
   expect 4 'only over tls://' "$@" --server tcp://127.0.0.1:7400
   expect 2 'logs in as the owner' "$@" --user ann
+  expect 2 'logs in as the owner' env PEERQ_USER=ann "$@" --password-file password
   expect 0 orders env PEERQ_CREDENTIALS_FILE=cluster.pem "$tool" queue create orders
 }
 
@@ -88,7 +93,37 @@ cluster() {
   expect 0 orders env PEERQ_USER=ann "$tool" --credentials-file cluster.pem queue list
   unset PEERQ_CREDENTIALS_FILE
   expect 4 '--ca-file must be the public file' "$tool" --server tls://localhost:7401 queue list
+
+  # A member that restarts with another cluster's file has not been removed.
+  kill $configured
+  wait $configured
+  "$tool" cluster credentials foreign.pem "$peers" >/dev/null
+  start_with b --credentials-file foreign.pem --address 127.0.0.2:7402
+  soon 0 'belongs to another cluster' cat b.log
+  soon 0 'or its key or certificate does not match' cat b.log
 }
+
+# A single node becomes the first peer, and keeps its messages.
+conversion() {
+  expect 0 orders "$tool" --dir a queue create orders
+  expect 0 '' "$tool" --dir a send orders kept
+  export PEERQ_CREDENTIALS_FILE=cluster.pem
+  set -- --auto-join --address localhost:7401
+  expect 2 'list only its own address' "$tool" serve a "$@" --log-level error --peer "$peers"
+  expect 2 'needs at least 3 addresses' "$tool" serve lost "$@" --peer localhost:7401
+  "$tool" serve a "$@" --peer localhost:7401 >/dev/null 2>a.log &
+  server=$!
+  soon 0 'is serving' cat a.log
+  start_with b --address 127.0.0.2:7402
+  start_with c --address "$third"
+  soon 0 '^3$' count_voters
+  stop TERM
+  start_with a --address localhost:7401
+  soon 0 orders "$tool" --server localhost:7401 queue list
+  soon 0 kept "$tool" --server "$third" receive orders --wait 30s
+}
+
+count_voters() { "$tool" --server localhost:7401 cluster status | grep -cE ' (leader|voter) +member '; }
 
 single_server_expiry() {
   "$tool" cluster credentials --renew cluster.pem --valid-for 2h >/dev/null
