@@ -261,7 +261,8 @@ peerq_message* peerq_results_take_message(peerq_results* results, size_t index);
 void peerq_results_read(const peerq_results* results, size_t count, const peerq_error** errors,
                         const char** ids, int* deduplicated, size_t* queues);
 /** Stores the received messages that were not taken, and their bodies. The messages belong to the results,
- * and can no longer be taken. The caller must settle them: freeing the results does not release them. */
+ * and the caller must settle them: freeing the results does not release them. For a borrowed message, each
+ * call of peerq_results_take_message returns a copy, which can outlive the results but has no keep_alive. */
 int peerq_results_borrow_messages(peerq_results* results, size_t count, peerq_message** messages,
                                   const void** bodies, size_t* sizes, peerq_error** error);
 /** Stores the value with this name among the peerq_message_fields of each borrowed message. */

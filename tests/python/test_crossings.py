@@ -76,6 +76,19 @@ class Batches(Case):
         del message
         self.assertIsNone(self.jobs.receive())
 
+    def test_kept_messages_do_not_keep_their_batches_in_memory(self):
+        self.jobs.send_batch([str(number) for number in range(200)], attributes={"key": "value"})
+        whole = self.jobs.receive_batch(10)
+        with counting() as counts:
+            kept = [self.jobs.receive_batch(10)[3] for _ in range(19)]
+        self.assertEqual(counts["peerq_results_free"], 18)  # The last batch waits for the next receive.
+        self.assertEqual(counts["peerq_results_take_message"], 18)
+        self.assertEqual([(message.text, message.receive_count, message.attributes) for message in kept],
+                         [(str(number), 1, {"key": "value"}) for number in range(13, 200, 10)])
+        peerq.Batch([*whole, *kept]).ack()
+        statistics = self.jobs.statistics()
+        self.assertEqual((statistics.deleted, statistics.in_flight), (29, 171))
+
     def test_a_dropped_message_is_no_longer_kept_alive_by_the_rest_of_its_batch(self):
         self.jobs.send_batch(["dropped", "kept"])
         kept = self.jobs.receive_batch(2, visibility_timeout=0.5, keep_alive=True)[1]

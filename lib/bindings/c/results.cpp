@@ -220,8 +220,14 @@ peerq_message* peerq_results_take_message(peerq_results* results, size_t index) 
   std::optional<Lease>& lease = found->items.list[index].lease;
   peerq_message* message = nullptr;
   guarded(nullptr, [&] {
-    if (lease) message = hand_over(std::make_unique<MessageHandle>(found->service, std::move(*lease)));
-    lease.reset();
+    if (const auto& borrowed = found->shown[index].message) {
+      // It is copied, because other threads may be using it.
+      Lease copy(borrowed->lease.delivery(), nullptr);
+      message = hand_over(std::make_unique<MessageHandle>(found->service, std::move(copy)));
+    } else if (lease) {
+      message = hand_over(std::make_unique<MessageHandle>(found->service, std::move(*lease)));
+      lease.reset();
+    }
   });
   return message;
 }

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import abc
+import collections
 import contextlib
 import weakref
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -85,8 +86,9 @@ class Leased(abc.ABC):
                     message._settled_by = action
             self._report(errors)
 
+        handles = [message._handle for message in messages]
         pointers = (c_void_p * len(messages))()
-        pointers[:] = [message._handle.address for message in messages]
+        pointers[:] = [handle.address for handle in handles]
         return Call.start(read, library.peerq_settle_start, pointers, len(messages), ACTIONS[action],
                           make_options(options))
 
@@ -179,6 +181,7 @@ class Message(Leased):
     _is_handed_over = False
 
     def __init__(self, handle: Handle | BorrowedMessage, body: bytes) -> None:
+        # Another thread can replace a borrowed one, so hold a reference while using a pointer from it.
         self._handle = handle
         self._settled = False
         self._consumer_shutdown = _NO_SHUTDOWN
@@ -292,9 +295,10 @@ class Message(Leased):
             raise errors[0]
 
     def _field(self, name: bytes) -> str:
-        if isinstance(self._handle, BorrowedMessage):
-            return decode(self._handle.field(name))
-        return decode(read_bytes(library.peerq_record_get, library.peerq_message_fields(self._handle), name))
+        handle = self._handle
+        if isinstance(handle, BorrowedMessage):
+            return decode(handle.field(name))
+        return decode(read_bytes(library.peerq_record_get, library.peerq_message_fields(handle), name))
 
     def __repr__(self) -> str:
         return f"<peerq.Message {self.id} of {self.queue_name!r}, {len(self.body)} bytes>"
@@ -315,7 +319,8 @@ class Message(Leased):
 
     @property
     def attribute_bytes(self) -> dict[str, bytes]:
-        return dict(record_items(library.peerq_message_attributes(self._handle)))
+        handle = self._handle
+        return dict(record_items(library.peerq_message_attributes(handle)))
 
     @property
     def id(self) -> str:
@@ -396,7 +401,8 @@ class Message(Leased):
     @property
     def failure(self) -> peerq.Failure:
         """All that is known of the message's failures, including their history."""
-        return views.read_failure(Record(library.peerq_message_fields(self._handle), self._handle))
+        handle = self._handle
+        return views.read_failure(Record(library.peerq_message_fields(handle), handle))
 
     @property
     def lease_left(self) -> timedelta:
@@ -461,11 +467,37 @@ def _take_one(results: Handle, index: int) -> Message:
     return Message(handle, read_bytes(library.peerq_message_body, handle))
 
 
+# The messages of each receive that may still share their memory.
+_borrowed_batches: collections.deque[list[weakref.ref[Message]]] = collections.deque()
+# Each receive adds one batch, so it must check more than one.
+_BATCHES_CHECKED_PER_RECEIVE = 3
+
+
+def _free_sparse_batches() -> None:
+    """Once most messages of a batch are gone, gives the others handles of their own, which frees the rest."""
+    for _ in range(min(len(_borrowed_batches), _BATCHES_CHECKED_PER_RECEIVE)):
+        try:
+            batch = _borrowed_batches.popleft()
+        except IndexError:  # Another thread has taken the last one.
+            return
+        kept = [message for reference in batch if (message := reference()) is not None]
+        if 2 * len(kept) > len(batch):
+            _borrowed_batches.append(batch)
+            continue
+        for message in kept:
+            assert isinstance(message._handle, BorrowedMessage)
+            if own := message._handle.copy():
+                message._handle = own
+
+
 def _borrow_all(results: Handle, count: int) -> list[Message]:
     received = ReceivedMessages(results, count)
     try:
         bodies = received.borrow()
-        return [Message(BorrowedMessage(received, index), body) for index, body in enumerate(bodies)]
+        messages = [Message(BorrowedMessage(received, index), body) for index, body in enumerate(bodies)]
+        _free_sparse_batches()
+        _borrowed_batches.append([weakref.ref(message) for message in messages])
+        return messages
     except BaseException:
         for index in range(count):
             release_unseen(BorrowedMessage(received, index))

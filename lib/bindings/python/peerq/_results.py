@@ -88,5 +88,11 @@ class BorrowedMessage(NotCopyable):
     def _as_parameter_(self) -> c_void_p:
         return c_void_p(self.address)
 
+    def copy(self) -> Handle:
+        """Returns a handle that does not depend on the batch. It is null after a fork, or without memory."""
+        handle = Handle(library.peerq_message_free)
+        handle.adopt(library.peerq_results_take_message(self._owner.results, self._index))
+        return handle
+
     def field(self, name: bytes) -> bytes:
         return self._owner.field(name)[self._index]
