@@ -17,6 +17,12 @@ enum class Coalescing : std::uint8_t {
   freely,
 };
 
+/// Each part has only a share of these limits, so the sends must be divided evenly at all times (S84).
+inline bool has_divided_limits(const QueueOptions& options) noexcept {
+  return options.max_messages || options.max_bytes || options.max_in_flight != 0 ||
+         options.rate.per_second_thousandths != 0;
+}
+
 /// A queue that can be full treats a batch as a unit in three cases: a blocked batch waits until all of it
 /// fits (S15), a FIFO group fails together (S14), and an undivided batch must fit one part's share (S84).
 inline Coalescing coalescing_of(const engine::QueueConfig& queue) noexcept {
@@ -28,7 +34,8 @@ inline Coalescing coalescing_of(const engine::QueueConfig& queue) noexcept {
   const bool has_parts =
       queue.spreading.is_used() || (options.placement == QueuePlacement::spread && options.partitions > 1);
   if (!has_parts) return Coalescing::freely;
-  return may_be_full || options.content_based_deduplication ? Coalescing::never : Coalescing::undivided;
+  if (queue.topic.is_topic || has_divided_limits(options)) return Coalescing::never;
+  return options.content_based_deduplication ? Coalescing::never : Coalescing::undivided;
 }
 
 inline bool has_any_key(const engine::SendItem& item) noexcept {

@@ -4,6 +4,7 @@
 #include <catch2/generators/catch_generators.hpp>
 #include <chrono>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -92,6 +93,21 @@ TEST_CASE("S120 a follower lets no coalesced send reach a queue that has begun t
   scene.cluster.scheduler().run_for(1s);
   CHECK(scene.codes == std::vector(4, errc::ok));
   CHECK(scene.drain() == scene.sent);
+}
+
+TEST_CASE("S120 a burst of sends is divided among parts that share a limit on deliveries (S84)") {
+  QueueOptions options = GENERATE(QueueOptions{.max_in_flight = 8},
+                                  QueueOptions{.rate = {.per_second_thousandths = 8'000, .burst = 8}});
+  options.placement = QueuePlacement::spread;
+  options.partitions = 4;
+  BurstScene scene(options, true);
+  std::set<QueueId> parts;
+  const auto note_part = [&parts](const Result<Sent>& sent) { parts.insert(sent.value().id.incarnation); };
+  node::SubmitBatch batch;
+  for (int i = 0; i < 16; ++i) scene.orders->send_async("x", {}, note_part);
+  batch.end();
+  scene.cluster.scheduler().run_for(1s);
+  CHECK(parts.size() > 1);
 }
 
 TEST_CASE("S120 after a queue was spread, a message that it refuses fails alone") {

@@ -1,5 +1,6 @@
 #include "routing/parts/sticky_parts.hpp"
 
+#include "call/coalescing.hpp"
 #include "peerq/engine/commands/partition.hpp"
 #include "routing/parts/assignment.hpp"
 #include "routing/shard_monitor.hpp"
@@ -10,17 +11,11 @@ namespace {
 /// Turns of deleted queues are not removed one by one.
 constexpr std::size_t sticky_queues_max = 16'384;
 
-/// Each part has only a share of these limits, so the sends must be divided evenly at all times.
-bool has_divided_limits(const QueueOptions& options) {
-  return options.max_messages || options.max_bytes || options.max_in_flight != 0 ||
-         options.rate.per_second_thousandths != 0;
-}
-
 }  // namespace
 
 engine::PartSet StickyParts::others(const engine::QueueConfig& queue, std::size_t generation,
                                     const node::SendRequest& send) {
-  if (send.items.size() > node::undivided_batch_max || has_divided_limits(queue.options)) return 0;
+  if (send.items.size() > node::undivided_batch_max || node::has_divided_limits(queue.options)) return 0;
   if (queue.topic.is_topic) return 0;  // a subscriber may have divided limits
   const engine::PartSet active = active_parts(queue, generation);
   const engine::PartSet usable = active & ~router_.monitor().suspect_parts(queue);
