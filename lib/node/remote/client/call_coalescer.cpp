@@ -10,6 +10,9 @@ namespace peerq::remote {
 
 namespace {
 
+// Otherwise a topic could refuse coalesced publishes that it would take one by one.
+static_assert(CallCoalescer::payload_bytes_max * limits::subscribers_max <= limits::publish_bytes_max);
+
 /// A request with a session number, from its caller or from an earlier attempt, must keep it to itself.
 bool is_coalescible(const PendingCall& call) noexcept {
   const node::Request& request = *call.request;

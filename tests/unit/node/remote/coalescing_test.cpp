@@ -206,6 +206,28 @@ TEST_CASE("S120 a coalesced send whose answer is lost is applied once, also by a
   CHECK(test.drain() == test.bodies);
 }
 
+TEST_CASE("S120 coalesced sends that find their session expired are stored once and in order") {
+  CountedClient test;
+  test.served.run_for(limits::session_idle_default + 1min);
+  if (GENERATE(false, true))  // The server then skips them first.
+    REQUIRE(test.served.node.update_queue("orders", {.max_messages = 100, .overflow = Overflow::block}));
+  test.together([&] { test.send_numbers(70); }, 1s);
+  CHECK(test.frames.size() > 2);
+  CHECK(test.ended_with("ok") == 70);
+  CHECK(test.drain() == test.bodies);
+}
+
+TEST_CASE("S120 closing stores the skipped sends that fit, and ends the others") {
+  CountedClient test;
+  REQUIRE(test.served.node.update_queue("orders", {.max_messages = 3, .overflow = Overflow::block}));
+  test.together([&] { test.send_numbers(5); }, 0s);
+  CHECK(test.served.client.close());
+  test.served.run_for(100ms);
+  CHECK(test.ended_with("ok") == 3);
+  CHECK(test.ended_with("closed") == 2);
+  CHECK(test.drain() == std::vector<std::string>{"0", "1", "2"});
+}
+
 TEST_CASE("S120 each send keeps its timeout and its stop token") {
   CountedClient test;
   test.served.wire->frozen.insert(first_address);
