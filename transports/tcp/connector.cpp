@@ -21,6 +21,18 @@ bool is_self_connected(const Connector::Socket& socket) {
   return socket.local_endpoint(error) == socket.remote_endpoint(error);
 }
 
+/// After a connect, Asio keeps asking epoll whether the socket is writable, so every wait for input would
+/// wake the loop once for nothing. Registering the socket again ends that.
+Result<Connector::Socket> registered_again(Connector::Socket socket) {
+  boost::system::error_code error;
+  const auto protocol = socket.local_endpoint(error).protocol();
+  if (error) return Error(errc::unreachable, os::error_text(error.value()));
+  os::Descriptor descriptor(socket.release());
+  if (const int code = os::adopt_socket(socket, protocol, std::move(descriptor)))
+    return Error(errc::unreachable, os::error_text(code));
+  return socket;
+}
+
 }  // namespace
 
 Connector::Endpoints Connector::interleave_families(const std::vector<boost::asio::ip::address>& addresses,
@@ -87,7 +99,7 @@ void Connector::retry() {
   if (os::open_socket(*retry_, endpoint.protocol()) != 0) return;
   retry_->async_connect(endpoint, [self = shared_from_this(), socket = retry_](const auto& error) {
     if (!error && self->done_ && socket->is_open() && !is_self_connected(*socket))
-      self->finish(std::move(*socket));
+      self->finish(registered_again(std::move(*socket)));
   });
 }
 
@@ -96,7 +108,7 @@ void Connector::on_connect(Socket& socket, const os::TcpEndpoint& endpoint,
   if (!done_) return;
   if (error) return on_failure(endpoint, os::error_text(error.value()));
   if (is_self_connected(socket)) return on_failure(endpoint, "no server is listening there");
-  finish(std::move(socket));
+  finish(registered_again(std::move(socket)));
 }
 
 void Connector::on_failure(const os::TcpEndpoint& endpoint, const std::string& why) {

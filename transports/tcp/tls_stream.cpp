@@ -11,6 +11,7 @@
 #include <cstring>
 #include <mutex>
 #include <new>
+#include <utility>
 #include <vector>
 
 #include "peerq/base/assert.hpp"
@@ -219,10 +220,16 @@ class TlsStream final : public Stream {
 
   int receive(BIO* bio, char* data, std::size_t size, std::size_t& count) noexcept {
     BIO_clear_retry_flags(bio);
+    if (std::exchange(is_drained_, false)) {
+      BIO_set_retry_read(bio);
+      return 0;
+    }
     const ssize_t received = ::recv(socket_, data, size, MSG_DONTWAIT);
     ended_ = received == 0;
     if (received > 0) {
       count = static_cast<std::size_t>(received);
+      // Not during the handshake, where each further step has to queue for the handshake thread.
+      is_drained_ = count < size && SSL_is_init_finished(ssl_.get()) == 1;
       return 1;
     }
     if (received < 0 && (errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR)) BIO_set_retry_read(bio);
@@ -300,6 +307,8 @@ class TlsStream final : public Stream {
   /// The number of control messages since the last application data.
   int control_messages_count_ = 0;
   int send_error_ = 0;
+  /// The last read emptied the socket, so the next one would only fail with EAGAIN.
+  bool is_drained_ = false;
   bool ended_ = false;
   bool is_stopped_ = false;
 };
