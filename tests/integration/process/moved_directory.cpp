@@ -61,6 +61,19 @@ TEST_CASE("moved directory: no send is acknowledged once a copy stands in for a 
   CHECK(jobs.send("after").error() == errc::node_failed);
 }
 
+// Every data file is still at its path, but the locks have stayed with the old directory.
+TEST_CASE("moved directory: no send is acknowledged once the data is in another directory at the path (S89)",
+          "[process]") {
+  const Scene scene;
+  Node node = Node::open({.data_dir = scene.path}).value();
+  const Queue jobs = node.create_queue("jobs").value();
+  const std::string old = scene.parent.inside("old");
+  std::filesystem::rename(scene.path, old);
+  std::filesystem::create_directory(scene.path);
+  for (const char* folder : {"/log", "/state"}) std::filesystem::rename(old + folder, scene.path + folder);
+  CHECK(jobs.send("after").error() == errc::node_failed);
+}
+
 TEST_CASE("moved directory: an idle node is not ready once another directory is at the path (S89)",
           "[process]") {
   const Scene scene;
