@@ -21,3 +21,20 @@ peerq_cost_test("a memory queue" 19400 3 node memory)
 peerq_cost_test("a memory queue beside idle queues" 19400 3 node memory --idle-queues 1000)
 peerq_cost_test("a durable queue" 82200 14.5 node sync)
 peerq_cost_test("a durable queue through Client::open" 131000 71 client sync)
+
+add_executable(peerq_lone_sends "${programs}/lone_sends.cpp")
+peerq_target(peerq_lone_sends)
+target_link_libraries(peerq_lone_sends PRIVATE peerq::peerq)
+
+# A lone send must make no more system calls than recorded here, apart from futex. These tests need strace.
+function(peerq_system_calls_test way calls)
+  set(name "cost: the system calls of a lone send (${way})")
+  add_test(NAME "${name}" COMMAND "${programs}/count_system_calls.py" $<TARGET_FILE:peerq_lone_sends>
+    ${way} --recorded ${calls})
+  set_tests_properties("${name}" PROPERTIES LABELS clients TIMEOUT 600)
+endfunction()
+
+peerq_system_calls_test(node 6)
+peerq_system_calls_test(host 8)
+peerq_system_calls_test(tcp 14)
+peerq_system_calls_test(tls 14)
