@@ -13,6 +13,18 @@ add_executable(peerq_bench_message_cost programs/message_cost.cpp)
 peerq_target(peerq_bench_message_cost)
 target_link_libraries(peerq_bench_message_cost PRIVATE peerq::peerq)
 
+# A lone send, its floor, and the library that prints their timelines.
+foreach(program lone_sends bare_sends)
+  add_executable(peerq_bench_${program} programs/${program}.cpp)
+  peerq_target(peerq_bench_${program})
+endforeach()
+target_link_libraries(peerq_bench_lone_sends PRIVATE peerq::peerq)
+target_link_libraries(peerq_bench_bare_sends PRIVATE Threads::Threads)
+add_library(peerq_bench_timeline MODULE programs/timeline.cpp)
+peerq_target(peerq_bench_timeline)
+set_target_properties(peerq_bench_timeline PROPERTIES LIBRARY_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/bin")
+target_link_libraries(peerq_bench_timeline PRIVATE ${CMAKE_DL_LIBS})
+
 # The library that the scale suite preloads into its peers. It must be in the folder of peerq_bench.
 add_library(peerq_bench_meter MODULE programs/meter.cpp)
 peerq_target(peerq_bench_meter)
@@ -61,7 +73,7 @@ if(sources)
     PEERQ_BINARY_DIR="${PROJECT_BINARY_DIR}"
     PEERQ_C_LIBRARY="$<TARGET_FILE:peerq_c>")
   add_dependencies(peerq_bench peerq_bench_send_one peerq_bench_idle_node peerq_bench_life_cycles
-    peerq_bench_meter)
+    peerq_bench_meter peerq_bench_lone_sends peerq_bench_bare_sends peerq_bench_timeline)
   if(PEERQ_BUILD_TOOLS) # the servers of the everyday suite
     add_dependencies(peerq_bench peerq_peerq)
   endif()

@@ -23,6 +23,8 @@ void run_coalescing_cases(Session& session);
 void run_thread_cases(Session& session);
 /// One Python process, against a `sqlite3` table.
 void run_python_cases(Session& session);
+/// The latency of a lone send against a bare program, and its system calls. It needs strace.
+void run_lone_cases(Session& session);
 
 /// Creates queues that the case never uses.
 void add_idle_queues(QueueService& service, std::size_t count, Durability durability);

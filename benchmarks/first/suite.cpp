@@ -71,6 +71,7 @@ void run_first_suite(Session& session) {
                                  {"count", run_count_cases},
                                  {"thread", run_thread_cases},
                                  {"Python", run_python_cases},
+                                 {"lone send", run_lone_cases},
                                  {"directory", run_directory_cases},
                                  {"group commit", run_group_commit_case}});
 }

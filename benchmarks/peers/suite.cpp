@@ -45,6 +45,13 @@ std::vector<Pairing> pairings() {
            "SQLite (WAL, FULL)",
            start_sqlite,
            {{latency_workload, 1.4}, {sends_workload, 3}, {lifecycle_workload, 5}}},
+          // This target is for Redis 8.8, which `PEERQ_BENCH_REDIS` can select.
+          {"lone",
+           start_peerq_server,
+           "redis",
+           "Redis Streams (appendfsync always)",
+           start_redis,
+           {{latency_workload, 0.9}}},
           {"tcp",
            start_peerq_server,
            "redis",
