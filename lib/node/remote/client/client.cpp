@@ -151,6 +151,7 @@ void Client::call(const std::shared_ptr<Request>& request) {
   } else {
     // This thread may hold the connection, for at most `own_read_time`. A signal handler that interrupted it
     // would stall every other call, and a close by its `exit` would get no answer.
+    // The host borrows no connection, but that close would wait forever for the locks that `submit` holds.
     const port::SignalsBlocked blocked;
     submit(request);
     read_own_answer(*request);
