@@ -174,6 +174,11 @@ void NodeState::add(const std::shared_ptr<ConsumerState>& consumer) {
   root_.consumers_.push_back(consumer);
 }
 
+std::vector<std::weak_ptr<ConsumerState>> NodeState::consumers() const {
+  const std::lock_guard lock(root_.mutex_);
+  return root_.consumers_;
+}
+
 void NodeState::add_dependent(std::weak_ptr<NodeDependent> dependent) {
   const std::lock_guard lock(root_.mutex_);
   std::erase_if(root_.dependents_, [](const auto& weak) { return weak.expired(); });

@@ -195,6 +195,7 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   void abandon() noexcept;
 
   void add(const std::shared_ptr<ConsumerState>& consumer);
+  std::vector<std::weak_ptr<ConsumerState>> consumers() const;
   void add_dependent(std::weak_ptr<NodeDependent> dependent);
   const std::shared_ptr<ThreadRegistry>& consumer_threads() const noexcept { return root_.consumer_threads_; }
   /// Whether the node runs in the test kit, where time passes only inside the executor's `wait`.
