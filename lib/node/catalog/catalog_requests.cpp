@@ -84,11 +84,12 @@ Error admit_durability(Request& request, const ClusterId& cluster) {
     create->options.durability = Durability::memory;
   const QueueOptions* const options = options_of(request);
   if (options == nullptr || options->durability == Durability::memory) return {};
-  return {
-      errc::not_supported,
-      "queue " + engine::in_quotes(subject_of(request)) + " cannot have durability " +
-          peerq::detail::shown_option("durability", *options) +
-          ", because this node has no data directory; set its durability to memory, or use a node with one"};
+  std::string text = "queue " + engine::in_quotes(subject_of(request)) + " cannot have durability " +
+                     peerq::detail::shown_option("durability", *options);
+  if (options->durability == Durability::sync) text += " (the default of create_queue and QueueOptions)";
+  return {errc::not_supported, text +
+                                   ", because this node has no data directory; set its durability to memory, "
+                                   "or use declare_queue without a durability"};
 }
 
 }  // namespace

@@ -57,6 +57,7 @@ TEST_CASE("S114 a queue is in memory by default, and a durable one is refused", 
       CHECK(error.detail.find("has no data directory") != std::string::npos);
     }
   }
+  CHECK(service.create_queue("new").error().detail.find("the default of create_queue") != std::string::npos);
   CHECK(service.spread_queue("jobs").error() == errc::not_supported);
   CHECK(service.declare_topic("wide", {.placement = QueuePlacement::spread}).error() == errc::not_supported);
   CHECK(service.list_queues().value().size() == 2);
