@@ -196,10 +196,10 @@ void ConsumerState::stop_async(SteadyTime until, UniqueFunction<void(Result<void
 Result<Drained> ConsumerState::drain(const DrainOptions& options) {
   if (auto healthy = status(); !healthy) return std::move(healthy).error();
   const ConsumerWait wait(key_);
-  if (!may_block(wait) && !pipeline_->is_stopping()) {
+  if (wait.is_circular() && !pipeline_->is_stopping()) {
     return Error(errc::invalid_argument,
-                 "drain() would wait for itself: it cannot be called from the consumer's own handler, from a "
-                 "callback, or where the executor of its coroutines cannot run");
+                 "drain() would wait for itself: it cannot be called from the consumer's own handlers or "
+                 "callbacks, or from a handler that they are waiting for");
   }
   const SteadyTime deadline = deadline_after(now(), options.timeout.value_or(Milliseconds::max()));
   auto drained = wait_until_empty(pipeline_->queue(), options, [this] { return is_running(); });
@@ -208,9 +208,15 @@ Result<Drained> ConsumerState::drain(const DrainOptions& options) {
   return drained;
 }
 
+bool ConsumerState::needs_caller_to_drain(QueueId queue) const {
+  if (Access::handle(pipeline_->queue())->id != queue || resumes_during_drain()) return false;
+  const auto is_idle = [](const ConsumerActivity& activity) { return activity.handlers == 0; };
+  return !pipeline_->is_stopping() || !pipeline_->wait(now(), is_idle);
+}
+
 /// Coroutines whose executor has stopped handle nothing more.
 Result<bool> ConsumerState::is_running() const {
-  const bool is_stopped = pipeline_->is_stopping() || !can_resume();
+  const bool is_stopped = pipeline_->is_stopping() || !resumes_during_drain();
   if (auto healthy = status(); !healthy) return std::move(healthy).error();
   return !is_stopped;
 }

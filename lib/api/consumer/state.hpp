@@ -32,6 +32,8 @@ class ConsumerState : public std::enable_shared_from_this<ConsumerState> {
   Result<void> status() const;
   /// Whether the consumer's thread cannot end before a coroutine that needs the calling thread has ended.
   bool thread_needs_caller() const;
+  /// Whether it handles this queue with coroutines that cannot run while the calling thread waits.
+  bool needs_caller_to_drain(QueueId queue) const;
   SteadyTime now() const noexcept { return node_->core().clock().steady(); }
 
  private:
@@ -41,6 +43,8 @@ class ConsumerState : public std::enable_shared_from_this<ConsumerState> {
   Result<bool> is_running() const;
   Error stop_after_drain(SteadyTime deadline, const std::stop_token& token);
   bool can_resume() const { return host_ == nullptr || host_->can_resume(); }
+  /// A simulation has only one thread, but runs the coroutines inside its waits.
+  bool resumes_during_drain() const { return node_->is_simulated() || can_resume(); }
   bool may_block(const ConsumerWait& wait) const;
   SteadyTime short_deadline() const;
   bool wait_for_handlers(SteadyTime until);

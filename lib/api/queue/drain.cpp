@@ -18,6 +18,7 @@
 
 #include "api/arguments.hpp"
 #include "api/calls.hpp"
+#include "api/consumer/state.hpp"
 #include "api/deadline.hpp"
 #include "call/completion.hpp"
 #include "call/confirmed_read.hpp"
@@ -49,6 +50,19 @@ std::string describe_remaining_work(const engine::QueueStats& facts) {
   if (facts.window_closed) text += ", and its delivery window is closed";
   if (row.paused_groups != 0) text += fmt::format("; paused groups: {}", row.paused_groups);
   return text;
+}
+
+bool is_drain_outage(const NodeState& state, const Error& error) {
+  // A server can outlive its node while it restarts.
+  if (error == errc::closed) return state.identity() == nullptr && !state.ended();
+  return node::is_unanswered(error) || error == errc::unreachable;
+}
+
+bool coroutines_of_queue_need_caller(const QueueHandle& queue) {
+  return std::ranges::any_of(queue.node->consumers(), [&queue](const auto& weak) {
+    const auto consumer = weak.lock();
+    return consumer != nullptr && consumer->needs_caller_to_drain(queue.id);
+  });
 }
 
 /// Wakes the waiting thread. It is shared with the queries, which can outlive the wait. **Thread** any.
@@ -132,8 +146,11 @@ class DrainWait {
     const engine::QueueRow& row = facts.counters;
     const bool is_idle = row.ready != 0 && row.in_flight == 0;
     const bool is_paused = facts.paused || (row.paused_groups != 0 && row.held == row.ready);
-    if (is_idle && is_paused && !std::exchange(has_warned_, true))
-      queue_.node->warn(fmt::format("waiting for queue \"{}\" to be empty, but {}", queue_.name, obstacle_));
+    if (is_idle && is_paused && !std::exchange(has_warned_of_pause_, true)) warn_of_obstacle();
+  }
+
+  void warn_of_obstacle() const {
+    queue_.node->warn(fmt::format("waiting for queue \"{}\" to be empty, but {}", queue_.name, obstacle_));
   }
 
   /// Returns nothing if there is no answer. It does not use a blocking call, which could not be left while
@@ -150,8 +167,9 @@ class DrainWait {
       return std::nullopt;
     }
     if (request->error == errc::ok) return std::move(request->answer);
-    if (node::is_unanswered(request->error) || request->error == errc::unreachable) {
+    if (is_drain_outage(*queue_.node, request->error)) {
       obstacle_ = "it could not be read: " + request->error.text();
+      if (!std::exchange(has_warned_of_outage_, true)) warn_of_obstacle();
     } else {
       error_ = request->error;
     }
@@ -207,7 +225,8 @@ class DrainWait {
   std::string obstacle_ = no_answer;
   /// Once it is set, no further query is made.
   Error error_;
-  bool has_warned_ = false;
+  bool has_warned_of_pause_ = false;
+  bool has_warned_of_outage_ = false;
 };
 
 }  // namespace
@@ -226,6 +245,12 @@ Result<Drained> wait_until_empty(const Queue& queue, const DrainOptions& options
         errc::invalid_argument,
         fmt::format("a handler of queue \"{}\" cannot wait until it is empty: it would wait for itself",
                     handle.name));
+  }
+  if (coroutines_of_queue_need_caller(handle)) {
+    return Error(errc::invalid_argument,
+                 fmt::format("cannot wait until queue \"{}\" is empty: the executor of its consumer's "
+                             "coroutines needs the calling thread, or has stopped",
+                             handle.name));
   }
   const port::Executor& executor = handle.node->core().executor();
   if (executor.runs_caller() || node::completes_here(executor)) {

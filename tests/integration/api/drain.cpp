@@ -1,15 +1,20 @@
 // Queue::wait_until_empty and Consumer::drain (S113).
 
 #include <atomic>
+#include <boost/asio/use_awaitable.hpp>
 #include <catch2/catch_test_macros.hpp>
 #include <future>
+#include <optional>
 #include <string>
 #include <thread>
 
 #include "integration/support/acting_user.hpp"
 #include "integration/support/opened.hpp"
 #include "integration/support/warning_log.hpp"
+#include "peerq/asio.hpp"
 #include "peerq/peerq.hpp"
+#include "peerq/server.hpp"
+#include "peerq/testkit/node.hpp"
 
 namespace peerq::test::draining {
 namespace {
@@ -161,6 +166,65 @@ TEST_CASE("S113 the wait needs the right to look, and warns of a paused queue", 
   queue.send("a").value();
   CHECK(keeps_waiting(queue, "is paused"));
   CHECK(log->warnings().find("is paused") != std::string::npos);
+}
+
+TEST_CASE("S113 a coroutine handler cannot wait for its own queue either", "[api][asio]") {
+  Node node = Node::open_in_memory().value();
+  const Queue queue = node.declare_queue("jobs").value();
+  const Queue other = node.declare_queue("other").value();
+  ItemCodes codes;
+  Consumer consumer(queue, [&](const Delivery&) -> boost::asio::awaitable<void> {
+    co_await boost::asio::post(boost::asio::use_awaitable);
+    codes.push_back(queue.wait_until_empty({.timeout = 1s}).error().code);
+    codes.push_back(other.wait_until_empty().error().code);
+  });
+  queue.send("a").value();
+  CHECK(consumer.drain());
+  CHECK(codes == ItemCodes{errc::invalid_argument, errc::ok});
+}
+
+TEST_CASE("S113 the test kit drains a consumer of coroutines", "[api][asio]") {
+  testkit::Simulation sim;
+  Node node = testkit::open_node(sim).value();
+  const Queue queue = node.declare_queue("jobs").value();
+  Consumer consumer(queue, [](const Delivery&) -> boost::asio::awaitable<void> { co_return; });
+  queue.send("a").value();
+  CHECK(queue.wait_until_empty());
+  queue.send("b", {.delay = 5s}).value();
+  CHECK(consumer.drain().error().code == errc::ok);
+  CHECK(consumer.statistics().handled == 2);
+}
+
+TEST_CASE("S113 a client waits through a restart of its server, and logs why", "[api]") {
+  const TemporaryDirectory directory;
+  const NodeOptions options{.data_dir = directory.inside("data")};
+  const std::string address = "shm://" + directory.inside("socket");
+  Node node = Node::open(options).value();
+  std::optional<Server> server = Server::start(node, {address}).value();
+  const auto log = std::make_shared<WarningLog>();
+  Client client = Client::connect({address}, {.observer = log}).value();
+  const Queue queue = client.declare_queue("jobs").value();
+  node.close().value();
+  auto drained = std::async(std::launch::async, [&] { return queue.wait_until_empty({.timeout = 60s}); });
+  while (log->warnings().find("waiting for queue \"jobs\" to be empty") == std::string::npos) {
+    if (drained.wait_for(10ms) == std::future_status::ready) FAIL(drained.get().error().text());
+  }
+  server.reset();
+  node = Node::open(options).value();
+  server.emplace(Server::start(node, {address}).value());
+  CHECK(drained.get());
+}
+
+TEST_CASE("S113 a queue can be drained while the disk is full", "[api][disk]") {
+  const TemporaryDirectory directory;
+  Node node = Node::open({.data_dir = directory.path(), .max_disk_bytes = 3 << 20}).value();
+  const Queue queue = node.declare_queue("jobs").value();
+  const Queue filler = node.declare_queue("filler").value();
+  queue.send("a").value();
+  Error error;
+  while (error == errc::ok) error = filler.send(std::string(50'000, 'x')).error();
+  REQUIRE(error == errc::storage_full);
+  CHECK(Consumer(queue, [](const Delivery&) {}).drain({.timeout = 60s}));
 }
 
 }  // namespace
