@@ -125,12 +125,15 @@ void run(std::uint16_t port, peerq::NodeOptions options) {
 
   options.stop = stopping.get_token();
   if (options.cluster) options.cluster->on_waiting = std::bind_front(&Frontend::report_waiting, &frontend);
-  const auto node = std::make_shared<peerq::Node>(peerq::Node::open(options).value());
+  auto opened = peerq::Node::open(options);
+  if (stopping.stop_requested()) return;
+  const auto node = std::make_shared<peerq::Node>(std::move(opened).value());
   frontend.report_waiting({.alive = true, .reason = "waiting for a quorum"});
-  const auto jobs = node->declare_queue_when_ready("jobs", {}, options.stop).value();
-  peerq::Consumer worker(jobs,
+  const auto jobs = node->declare_queue_when_ready("jobs", {}, options.stop);
+  if (stopping.stop_requested()) return;
+  peerq::Consumer worker(jobs.value(),
                          [](const peerq::Delivery& job) { fmt::print("processed {:?}\n", job.body()); });
-  frontend.start_serving(node, jobs);
+  frontend.start_serving(node, *jobs);
 
   stopped.wait();
   frontend.finish();
@@ -158,9 +161,6 @@ int main(int argc, char** argv) try {
         .address = argv[4], .peers = {argv + 5, argv + argc}, .auto_join = true, .credentials_file = argv[3]};
   }
   run(port, options);
-} catch (const peerq::BadResult& failure) {
-  fmt::print(stderr, "{}\n", failure.what());
-  return failure.error() == peerq::errc::cancelled ? 0 : 1;  // a signal during the start is a clean stop
 } catch (const std::exception& failure) {
   fmt::print(stderr, "{}\n", failure.what());
   return 1;
