@@ -1,6 +1,7 @@
 """Checks the project's Markdown files. Usage: check_docs.py TOOL BUILD_DIRECTORY STEP
 
-  check      links and anchors exist; so does everything named in a command; the README leads to every page
+  check      links and anchors exist; so does everything named in a command; excerpts match their programs;
+             the README leads to every page
   api        the generated API reference describes every option, and has every exported class and function
   run        the shell blocks below a line "<!-- run -->" succeed, and print what "# prints: TEXT" says
   mistakes   each kind of mistake is reported, on a page made for the purpose
@@ -14,10 +15,11 @@ from pathlib import Path
 
 from api_reference import check_api_reference, unreported_option
 from commands import CommandChecker
-from pages import ROOT, Page, all_pages, check_links, unlisted_pages
+from pages import ROOT, Page, all_pages, check_excerpts, check_links, unlisted_pages
 from scripts import run_script
 
 RUN = "<!-- run -->\n```sh\n{}\n```"
+EXCERPT = "<!-- excerpt: {} -->\n```cpp\n{}\n```"
 MISTAKES = {
     "[a](absent.md)": "there is no file absent.md",
     "[a](page.md#titel)": "page.md has no heading #titel",
@@ -40,6 +42,9 @@ MISTAKES = {
     "`cmake --preset fast`": "there is no preset fast",
     "`c++ a.cpp $(pkg-config --libs peerq-udp)`": "pkg-config failed",
     "`build/asan/bin/soak_model --nope 1`": "soak_model has no option --nope",
+    EXCERPT.format("absent.md", "return 1;"): "there is no file absent.md",
+    EXCERPT.format("README.md", "int main() try {\n// ...\nreturn 7;"): "does not continue with: return 7;",
+    EXCERPT.format("README.md", "return 1;\nint main() try {"): "does not continue with: int main",
     RUN.format("peerq send"): "the block exited with 2",
     RUN.format("echo one # prints: two"): 'did not print "two"',
     RUN.format("echo tcp://a.example:7400"): "cannot run a block that uses tcp://a.example:7400",
@@ -52,7 +57,8 @@ def unreported_mistakes(checker, tool):
         for text, expected in MISTAKES.items():
             path.write_text(f"# Title\n\n[Correct](#title): `peerq send q --group g`.\n\n{text}\n")
             page = Page(path)
-            found = [*check_links(page), *checker.check(page), *run_script(page, tool, directory)]
+            found = [*check_links(page), *check_excerpts(page), *checker.check(page),
+                     *run_script(page, tool, directory)]
             if len(found) != 1 or found[0][0] < 5 or expected not in found[0][1]:
                 yield f"{text!r} should be reported once, as {expected!r}, but gave {found}"
     yield from unreported_option()
@@ -74,7 +80,7 @@ def findings(tool, build_directory, step):
     for page in pages:
         name = page.path.relative_to(ROOT)
         found = (run_script(page, tool, build_directory / "tests/docs/programs") if step == "run"
-                 else [*check_links(page), *checker.check(page)])
+                 else [*check_links(page), *check_excerpts(page), *checker.check(page)])
         yield from (f"{name}:{line}: {message}" for line, message in found)
 
 

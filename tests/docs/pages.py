@@ -97,6 +97,27 @@ def check_links(page):
             yield line, f"link to {link}: {target.name} has no heading #{anchor}"
 
 
+def check_excerpts(page):
+    """Yields a line number and a message for each C++ excerpt that differs from its program.
+
+    Below "<!-- excerpt: PAGE -->", the lines must occur in the same order in the blocks of PAGE that are
+    built as files. Indentation does not count, and a line that begins with "// ..." marks an omission.
+    """
+    for first_line, marker, block in page.cpp_blocks:
+        if not marker.startswith("excerpt: "):
+            continue
+        name = marker.removeprefix("excerpt: ")
+        if not (ROOT / name).is_file():
+            yield first_line, f"excerpt: there is no file {name}"
+            continue
+        programs = [code for _, kind, code in Page(ROOT / name).cpp_blocks if kind.startswith("file: ")]
+        remaining = map(str.strip, "\n".join(programs).split("\n"))  # a search consumes it up to the match
+        for line, text in enumerate(map(str.strip, block.split("\n")), first_line):
+            if text and not text.startswith("// ...") and text not in remaining:
+                yield line, f"the program of {name} does not continue with: {text}"
+                break
+
+
 def unlisted_pages(pages):
     """Returns the pages below docs/ to which the README has no link."""
     linked = {ROOT / link.partition("#")[0] for _, link in Page(ROOT / "README.md").links()}
