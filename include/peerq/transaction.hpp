@@ -3,6 +3,7 @@
 #include "peerq/base/header_begin.ipp"
 
 #include <optional>
+#include <stop_token>
 #include <string>
 #include <string_view>
 #include <type_traits>
@@ -10,6 +11,7 @@
 #include <vector>
 
 #include "peerq/call_forms.ipp"
+#include "peerq/message_codec.hpp"
 #include "peerq/queue.hpp"
 #include "peerq/topic.hpp"
 
@@ -30,7 +32,7 @@ class Transaction {
     erases_.push_back({std::move(delivery), WorkResult{std::move(result), std::move(attributes)}});
     return *this;
   }
-  /// Adds a send. `options.timeout` is ignored.
+  /// Adds a send. `options.timeout` and `options.stop` are ignored; see `TransactOptions`.
   Transaction& send(Queue queue, std::string body, SendOptions options = {}) {
     sends_.push_back({std::move(queue), {std::move(body), std::move(options)}});
     return *this;
@@ -40,6 +42,13 @@ class Transaction {
   Transaction& send(Queue queue, detail::BodyBytes body, SendOptions options = {}) {
     std::string copy(body.text);
     return send(std::move(queue), std::move(copy), std::move(options));
+  }
+  /// The same, with a value that the queue's codec encodes.
+  template <class T, class Codec>
+  Transaction& send(const TypedQueue<T, Codec>& queue, const std::type_identity_t<T>& value,
+                    SendOptions options = {}) {
+    std::string body = Codec::encode(value);
+    return send(queue.queue(), std::move(body), std::move(options));
   }
   /// Adds a publish, which counts as one send. Its `Sent` has the id of the first copy, or `MessageId{}` if
   /// no subscriber matched. The copies are stored after the messages that are sent directly.
@@ -51,11 +60,24 @@ class Transaction {
   Transaction& publish(Topic topic, detail::BodyBytes body, SendOptions options = {}) {
     return send(std::move(topic.target_), body, std::move(options));
   }
+  /// The same, with a value that the topic's codec encodes.
+  template <class T, class Codec>
+  Transaction& publish(const TypedTopic<T, Codec>& topic, const std::type_identity_t<T>& value,
+                       SendOptions options = {}) {
+    std::string body = Codec::encode(value);
+    return publish(topic.topic(), std::move(body), std::move(options));
+  }
   std::size_t size() const noexcept { return erases_.size() + sends_.size(); }
 
   void done(Delivery, detail::PointerPair, Attributes = {}) = delete;
   void send(Queue, detail::PointerPair, SendOptions = {}) = delete;
   void publish(Topic, detail::PointerPair, SendOptions = {}) = delete;
+  template <class T, class Codec>
+    requires std::same_as<T, std::string> || std::same_as<T, std::string_view>
+  void send(const TypedQueue<T, Codec>&, detail::PointerPair, SendOptions = {}) = delete;
+  template <class T, class Codec>
+    requires std::same_as<T, std::string> || std::same_as<T, std::string_view>
+  void publish(const TypedTopic<T, Codec>&, detail::PointerPair, SendOptions = {}) = delete;
 
  private:
   friend struct detail::Access;
@@ -81,6 +103,13 @@ struct TransactOptions {
   RequestId request = {};
   /// Timeout of the call, at least 1 ms. Defaults to `call_timeout` of the node or client.
   std::optional<Milliseconds> timeout = {};
+  /// Waits for room in full queues with `Overflow::block`, in order with their blocked senders (S112). The
+  /// wait ends with queue_full at the timeout, and with the error of the receipt when one of the
+  /// transaction's leases ends. It ends with cancelled after `stop`, and when the `Consumer` of one of its
+  /// deliveries is stopped.
+  bool wait_for_room = false;
+  /// Ends the call with cancelled, unless it is already being applied. Nothing has then changed.
+  std::stop_token stop = {};
 };
 
 }  // namespace peerq

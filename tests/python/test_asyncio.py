@@ -53,6 +53,22 @@ class Asyncio(Case, unittest.IsolatedAsyncioTestCase):
         message = self.jobs.receive()
         self.assertEqual((message.receive_count, message.last_error), (2, "KeyError"))
 
+    async def test_many_commits_that_wait_for_room_do_not_hold_up_the_next_stage(self):
+        narrow = self.service.queue("narrow", max_messages=1, overflow="block")
+
+        async def produce():
+            async with self.service.transaction(wait_for_room=True) as transaction:
+                transaction.send(narrow, "job")
+
+        async def pass_on():
+            for _ in range(140):
+                async with self.service.transaction() as transaction:
+                    transaction.ack(await narrow.receive_async(wait=20))
+                    transaction.send(self.jobs, "result")
+
+        await asyncio.gather(*(produce() for _ in range(140)), pass_on())
+        self.assertEqual(self.jobs.statistics().ready, 140)
+
     async def test_tasks_share_a_consumer_and_commit_transactions(self):
         results = self.service.queue("results")
         consumer, handled = self.jobs.consume(), []

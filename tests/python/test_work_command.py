@@ -84,6 +84,20 @@ def run(message):
     assert not message.stop_requested
 """
 
+STAGE = """
+import peerq
+
+service = peerq.open("data")
+following = service.open_queue("following")
+
+def run(message):
+    print("passing on", message.text, flush=True)
+    transaction = service.transaction()
+    transaction.ack(message)
+    transaction.send(following, message.body)
+    transaction.commit(timeout="1h", wait_for_room=message.text == "patient")
+"""
+
 CANCELLATIONS = """
 import asyncio, contextlib, peerq
 
@@ -164,6 +178,19 @@ class Command(Case):
         self.check_transactions(worker)
         self.assertNotIn("was not settled", worker.output())
         self.assertEqual(worker.output().count("failed on attempt"), 2)
+
+    def test_a_full_queue_costs_no_attempt_and_does_not_delay_a_stop(self):
+        (self.directory / "stage.py").write_text(STAGE)
+        self.service.queue("following", max_messages=0, overflow="block")
+        self.jobs.send_batch(["patient", "hasty"])
+        worker = self.work("--concurrency", "2", "--grace", "1h", handler="stage:run")
+        worker.wait_for("patient")
+        worker.wait_for("has returned 8 times without using an attempt")
+        os.kill(worker.pid, signal.SIGTERM)
+        worker.finish()
+        self.assertEqual([job.receive_count for job in self.jobs.list()], [0, 0])
+        self.assertEqual(worker.output().count("patient"), 1)
+        self.assertNotIn("failed on attempt", worker.output())
 
     def test_a_job_that_crashes_its_process_costs_its_neighbours_no_attempt(self):
         poison, *_ = self.jobs.send_batch(["poison", "wait", "wait"])

@@ -14,6 +14,9 @@ Commands:
   consume  Prints "job BODY" for each job, and any error. The job "bad" fails with the reason "broken".
            The job "endless" cancels itself by its id, and runs until it is told so.
   stop     Prints one job, which lasts until a line of input arrives. Then it stops consuming and closes.
+  stage    Prints "job BODY" for each job, and moves it to the queue "next" in a transaction, which waits for
+           room if the job is "patient". If the transaction of "bad" fails, that job fails with the reason
+           "broken". A line of input stops it. The tool has no transactions.
   send     Starts 2,000 sends, closes without waiting for them, and prints "sent" and how many succeeded.
   publish  Subscribes queues to the new topic "pages": "jobs" for everything, and the new "keep_first" and
            "keep_last", which have these modes, for "edit.". It publishes "edit.1", "edit.2" and "view.3" as
@@ -295,6 +298,41 @@ class Busy(EveryWay):
         with Way("C", "host") as way:
             way.prepare([])
             self.assertIn("cancelled", way.start("repeat").finish(status=1))
+
+
+class Stages(EveryWay):
+    def ways(self) -> list[tuple[str, str]]:
+        return [way for way in WAYS if way[0] != "tool"]
+
+    def start_stage(self, way: Way, bodies: list[str]) -> Process:
+        with way.connect() as service:
+            service.queue("jobs", max_receives=1, visibility_timeout="1h").send_batch(bodies)
+            service.queue("next", max_messages=1, overflow="block").send("old")
+        return way.start("stage")
+
+    @in_every_way
+    def test_a_full_queue_costs_no_attempt_and_excuses_no_other_failure(self, way: Way) -> None:
+        worker = self.start_stage(way, ["bad", "good"])
+        worker.wait_for("job good", times=3)
+        following = way.open().open_queue("next")
+        for body in ("old", "good"):
+            with following.receive(wait=PATIENCE) as message:
+                self.assertEqual(message.text, body)
+        self.assertEqual(worker.output().count("job bad"), 1)
+        self.assertNotIn("failed on attempt", worker.output().split("job good", 2)[2])
+
+    @in_every_way
+    def test_a_transaction_waits_for_room_until_a_stop_which_costs_no_attempt(self, way: Way) -> None:
+        worker = self.start_stage(way, ["patient"] * 2)
+        worker.wait_for("job patient")
+        service = way.open()
+        service.open_queue("next").receive().ack()
+        worker.wait_for("job patient", times=2)
+        worker.tell("stop")
+        worker.finish(timeout=STOP_SECONDS)
+        self.assertEqual(worker.output().count("job patient"), 2)
+        jobs = service.open_queue("jobs").statistics()
+        self.assertEqual((jobs.deleted, jobs.ready), (1, 1))
 
 
 class BusyCluster(Busy):

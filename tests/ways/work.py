@@ -22,7 +22,14 @@ def stop_during_job(jobs: peerq.Queue) -> None:
     jobs.work(handle, stop=stop)
 
 
+def run_stage(service: peerq.Service, jobs: peerq.Queue) -> None:
+    stop = threading.Event()
+    worker.call_after_input(stop.set)
+    jobs.work(lambda job: worker.pass_on(service, job), stop=stop)
+
+
 if __name__ == "__main__":
+    worker.run_stage = run_stage
     worker.consume_jobs = consume_jobs
     worker.stop_during_job = stop_during_job
     worker.main(*sys.argv[1:])

@@ -73,6 +73,33 @@ static void stop_during_job(peerq_queue* jobs) {
   if (code != PEERQ_OUTCOME_UNKNOWN) need(code);
 }
 
+static void run_stage(peerq_service* service, peerq_queue* jobs) {
+  peerq_queue* next = NULL;
+  need(peerq_open_queue(service, "next", &next, &error));
+  peerq_consumer* const consumer = consumer_of(jobs);
+  for (int is_stopping = 0; !is_stopping;) {
+    peerq_message* const job = next_job(consumer);
+    size_t size = 0;
+    const void* const body = peerq_message_body(job, &size);
+    const int is_bad = size == 3 && memcmp(body, "bad", size) == 0;
+    const int waits = size == 7 && memcmp(body, "patient", size) == 0;
+    peerq_transaction* step = NULL;
+    peerq_call* commit = NULL;
+    need(peerq_transaction_new(service, &step, &error));
+    need(peerq_transaction_ack(step, job, &error));
+    need(peerq_transaction_send(step, next, body, size, NULL, &error));
+    need(peerq_transaction_start(step, waits ? option("wait_for_room", "true") : NULL, &commit, &error));
+    struct pollfd events[] = {{.fd = 0, .events = POLLIN}, {.fd = peerq_call_fd(commit), .events = POLLIN}};
+    is_stopping = poll(events, 2, -1) > 0 && events[0].revents != 0;
+    if (is_stopping) peerq_call_stop(commit);
+    if (peerq_call_finish(commit, NULL, NULL) != PEERQ_OK)
+      need(peerq_settle(job, PEERQ_FAIL, is_bad ? option("reason", "broken") : NULL, &error));
+    peerq_call_free(commit);
+    peerq_transaction_free(step);
+    peerq_message_free(job);
+  }
+}
+
 static void send_and_close(peerq_service* service, peerq_queue* jobs) {
   static peerq_call* calls[send_count];
   const void* const body = "good";
@@ -164,6 +191,7 @@ int main(int count, char** arguments) {
   if (strcmp(command, "consume") == 0 || strcmp(command, "idle") == 0) consume_jobs(jobs);
   if (strcmp(command, "repeat") == 0) repeat_receive(jobs);
   if (strcmp(command, "signal") == 0) exit_during_send(jobs);
+  if (strcmp(command, "stage") == 0) run_stage(service, jobs);
   if (strcmp(command, "stop") == 0) stop_during_job(jobs);
   need(peerq_close(service, &error));
   return 0;

@@ -50,6 +50,20 @@ void stop_during_job(const peerq::Queue& jobs) {
   consumer.stop();
 }
 
+void run_stage(peerq::QueueService& service, const peerq::Queue& jobs) {
+  const peerq::Queue next = service.open_queue("next").value();
+  peerq::Consumer consumer(jobs, [&](const peerq::Delivery& job) {
+    const std::string body(job.body());
+    print_line("job " + body);
+    const auto step = peerq::Transaction().erase(job).send(next, body);
+    const auto sent = service.transact(step, {.wait_for_room = body == "patient"});
+    if (!sent && body == "bad") throw std::runtime_error("broken");
+    sent.value();
+  });
+  std::cin.get();
+  consumer.stop();
+}
+
 void send_and_close(peerq::QueueService& service, const peerq::Queue& jobs) {
   std::atomic<int> sent = 0;
   for (int i = 0; i < 2'000; ++i)
@@ -79,6 +93,7 @@ void run_command(peerq::QueueService&& service, std::string_view command) {
   if (command == "host") std::cin.get();
   if (command == "idle") jobs.send("good").value();
   if (command == "consume" || command == "idle") consume_jobs(jobs);
+  if (command == "stage") run_stage(service, jobs);
   if (command == "stop") stop_during_job(jobs);
   service.close().value();
 }

@@ -6,6 +6,7 @@ import os
 import sys
 import threading
 import time
+from collections.abc import Callable
 
 import peerq
 
@@ -33,6 +34,31 @@ def stop_during_job(jobs: peerq.Queue) -> None:
             print("job", job.text)
             sys.stdin.readline()
             consumer.stop()
+
+
+def pass_on(service: peerq.Service, job: peerq.Message) -> None:
+    print(f"job {job.text}")
+    step = service.transaction(wait_for_room=True) if job.text == "patient" else service.transaction()
+    try:
+        with step:
+            step.ack(job)
+            step.send(service.open_queue("next"), job.body)
+    except peerq.QueueFull:
+        if job.text == "bad":
+            raise RuntimeError("broken")
+        raise
+
+
+def call_after_input(stop: Callable[[], None]) -> None:
+    threading.Thread(target=lambda: sys.stdin.readline() and stop(), daemon=True).start()
+
+
+def run_stage(service: peerq.Service, jobs: peerq.Queue) -> None:
+    consumer = jobs.consume()
+    call_after_input(consumer.stop)
+    for job in consumer:
+        with contextlib.suppress(RuntimeError, peerq.QueueFull, peerq.Cancelled), job:
+            pass_on(service, job)
 
 
 async def send_and_close(service: peerq.Service, jobs: peerq.Queue) -> None:
@@ -81,6 +107,8 @@ def main(command: str, role: str, target: str, max_disk_bytes: str) -> None:
             jobs.send("good")
         if command in ("consume", "idle"):
             consume_jobs(jobs)
+        if command == "stage":
+            run_stage(service, jobs)
         if command == "stop":
             stop_during_job(jobs)
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 #include <atomic>
+#include <bit>
 #include <chrono>
 #include <csignal>
 #include <memory>
@@ -15,6 +16,7 @@
 #include "api/deadline.hpp"
 #include "api/node_state.hpp"
 #include "api/queue/settle.hpp"
+#include "call/tasks.hpp"
 #include "os/process_id.hpp"
 #include "peerq/engine/queue/retry.hpp"
 #include "peerq/tool_support.hpp"
@@ -28,6 +30,26 @@ namespace {
 constexpr Milliseconds backoff_base{100};
 constexpr std::size_t logged_reason_max = 256;
 constexpr std::size_t remembered_cancellations = 16'384;
+
+// A job that is held back by a full queue first pauses in its worker, which keeps the worker from running
+// through the backlog. If that lasts, it also waits in its queue, because the jobs behind it may need
+// no room, or may make some.
+constexpr Milliseconds held_back_pause_base{20};
+constexpr std::uint32_t held_back_pause_doublings = 4;
+constexpr Milliseconds held_back_delay_step{250};
+constexpr Milliseconds held_back_delay_max{10'000};
+/// This retry is logged, and then each whose number is a power of two.
+constexpr std::uint32_t first_logged_free_retry = 8;
+constexpr std::size_t remembered_free_retries = 16'384;
+
+Milliseconds held_back_pause(std::uint32_t retry) {
+  return held_back_pause_base * (1 << std::min(retry - 1, held_back_pause_doublings));
+}
+
+Milliseconds held_back_delay(std::uint32_t retry) {
+  const std::uint32_t steps = retry - std::min(retry, held_back_pause_doublings + 1);
+  return std::min<Milliseconds>(held_back_delay_step * steps, held_back_delay_max);
+}
 
 /// Returns nothing if the queue's own policy applies, or cannot be read.
 std::optional<RetryPolicy> backoff_policy(const Result<QueueOptions>& options) {
@@ -59,9 +81,9 @@ bool note_job_cancellation(const Delivery& delivery) {
   return true;
 }
 
-bool counts_as_attempt(JobEnd end, const Delivery& delivery) {
-  if (end == JobEnd::cancelled) return !note_job_cancellation(delivery);
-  return end == JobEnd::failed;
+bool counts_as_attempt(const FailedJob& job, const Delivery& delivery) {
+  if (job.end == JobEnd::cancelled) return !note_job_cancellation(delivery);
+  return job.end == JobEnd::failed && !is_held_back_job(delivery, job.reason);
 }
 
 /// Divides the timeout of a queue among the requests that return its messages.
@@ -126,8 +148,7 @@ struct JobReturn {
   }
 };
 
-void release_free_jobs(std::unique_ptr<JobReturn> work) {
-  if (work->to_release.empty()) return work->answer(std::move(work->results));
+void release_free_jobs(std::unique_ptr<JobReturn> work, std::span<const Milliseconds> delays = {}) {
   const Queue queue = work->time.for_settling();
   const std::vector<Delivery> deliveries = work->deliveries_at(work->to_release);
   const bool is_unseen = work->job.end == JobEnd::unstarted;
@@ -137,12 +158,45 @@ void release_free_jobs(std::unique_ptr<JobReturn> work) {
     ended->answer(std::move(ended->results));
   };
   if (is_unseen) return release_unseen(queue, deliveries, std::move(released));
-  queue.release_async(deliveries, std::move(released), RunOn::any_thread);
+  release_with_delays(queue, deliveries, delays, std::move(released));
+}
+
+void log_held_back_job(const Queue& queue, const Delivery& delivery, std::uint32_t retry,
+                       std::string_view reason) {
+  if (retry < first_logged_free_retry || !std::has_single_bit(retry)) return;
+  std::string_view cause = "its transaction finds a queue full";
+  if (names_back_pressure(reason)) cause = reason.substr(0, reason.find(back_pressure_mark));
+  Access::handle(queue)->node->warn(
+      fmt::format("queue {}: message {} has returned {} times without using an attempt: {}", queue.name(),
+                  to_string(delivery.id()), retry, cause.substr(0, logged_reason_max)));
+}
+
+void return_free_jobs(std::unique_ptr<JobReturn> work) {
+  if (work->to_release.empty()) return work->answer(std::move(work->results));
+  if (work->job.end != JobEnd::failed) return release_free_jobs(std::move(work));
+  const Queue queue = work->time.for_settling();
+  const QueueHandle& handle = *Access::handle(queue);
+  std::vector<Milliseconds> delays;
+  // Nobody extends the leases during the pause, and their expiry would count.
+  Milliseconds pause = handle.timeout / 4;
+  for (const std::size_t position : work->to_release) {
+    const Delivery& delivery = work->deliveries[position];
+    FreeRetries* const retries = Access::state(delivery)->queue->free_retries.get();
+    const std::uint32_t retry = retries != nullptr ? retries->count(delivery.id()) : 1;
+    if (delays.empty()) log_held_back_job(queue, delivery, retry, work->job.reason);
+    delays.push_back(work->job.delay.value_or(held_back_delay(retry)));
+    pause = std::min({pause, held_back_pause(retry), delivery.lease_left() / 4});
+  }
+  auto after_pause = [owned = std::move(work), delays = std::move(delays)](bool /*is_stopped*/) mutable {
+    release_free_jobs(std::move(owned), delays);
+  };
+  handle.node->call_at(handle.node->core().clock().steady() + pause,
+                       node::CertainTask(std::move(after_pause)));
 }
 
 /// Each message gets its own delay, so that good messages drift out of a batch that keeps failing.
 void nack_counted_jobs(std::unique_ptr<JobReturn> work) {
-  if (work->to_nack.empty()) return release_free_jobs(std::move(work));
+  if (work->to_nack.empty()) return return_free_jobs(std::move(work));
   const Queue queue = work->time.for_settling();
   const std::string_view receipt = work->receipt;
   std::vector<Delivery> deliveries;
@@ -180,6 +234,28 @@ void log_failed_job(const Queue& queue, const Delivery& delivery, std::string_vi
 
 }  // namespace
 
+std::uint32_t FreeRetries::count(MessageId id) {
+  const std::lock_guard lock(mutex_);
+  // Finished jobs are not removed. Forgetting the others only restarts their backoff.
+  if (counts_.size() == remembered_free_retries) counts_.clear();
+  return ++counts_[id];
+}
+
+bool is_held_back_job(const Delivery& delivery, std::string_view reason) {
+  if (names_back_pressure(reason)) return true;
+  if (!Access::state(delivery)->met_back_pressure) return false;
+  // The last of these is how handler.ipp describes `false` and other failures without a text.
+  return reason.empty() || reason == name_of(errc::queue_full) ||
+         reason.ends_with(text_of(errc::queue_full)) || reason.starts_with("the handler returned ");
+}
+
+bool names_interrupted_call(std::string_view reason) {
+  return std::ranges::any_of(
+      std::array{errc::cancelled, errc::closed, errc::outcome_unknown}, [reason](errc code) {
+        return reason.starts_with(std::string(name_of(code)) + ": ") || reason.ends_with(text_of(code));
+      });
+}
+
 JobEnd job_end_of_exit(std::uint8_t status) {
   const bool names_signal = status > 128 && status < 128 + NSIG;
   return status == 0 || names_signal ? JobEnd::stopped : JobEnd::failed;
@@ -193,7 +269,7 @@ void return_failed_jobs(const Queue& queue, std::span<const Delivery> deliveries
                                                     .answer = std::move(answer),
                                                     .results = ReturnedJobs(deliveries.size(), Returned())});
   for (std::size_t i = 0; i < deliveries.size(); ++i) {
-    auto& positions = counts_as_attempt(work->job.end, deliveries[i]) ? work->to_nack : work->to_release;
+    auto& positions = counts_as_attempt(work->job, deliveries[i]) ? work->to_nack : work->to_release;
     positions.push_back(i);
     work->attempts.push_back({deliveries[i].id(), deliveries[i].receive_count(), deliveries[i].attempt(),
                               !may_be_settled(deliveries[i])});
@@ -215,6 +291,9 @@ Result<Returned> return_failed_job(const Queue& queue, std::string_view receipt,
   const auto parts = Access::handle(queue)->node->sealer().open(receipt);
   if (!parts) return errc::invalid_receipt;
   const engine::LeaseRef lease = parts->lease;
+  if (names_back_pressure(reason))
+    return release_with_delay(queue, receipt,
+                              held_back_pause(lease.attempt) + held_back_delay(lease.attempt));
   const JobAttempt attempt{{parts->queue, lease.sequence}, lease.attempt, lease.attempt};
   ReturnedJobs returned;
   const auto keep = [&returned](ReturnedJobs results) { returned = std::move(results); };

@@ -22,10 +22,12 @@ bool is_failure(const Outcome& outcome) {
 bool is_removal(OwnSettlement own) { return own >= OwnSettlement::erase && own <= OwnSettlement::reject; }
 
 /// For a handler that did not say whether it succeeded.
-Outcome implied_outcome(OwnSettlement own, Interruption interruption) {
+Outcome implied_outcome(const Delivery& delivery, OwnSettlement own, Interruption interruption) {
   if (interruption == Interruption::consumer_stopped) return release;
   if (interruption == Interruption::lease_lost) return retry("the lease was lost while the handler ran");
-  return own == OwnSettlement::transaction ? retry("the handler's transaction did not take effect") : done;
+  if (own != OwnSettlement::transaction) return done;
+  if (Access::state(delivery)->met_back_pressure) return retry();
+  return retry("the handler's transaction did not take effect");
 }
 
 /// Another receiver may have taken the group after the lease lapsed, and deleted the message.
@@ -94,11 +96,18 @@ Decision decide(const Delivery& delivery, const Verdict& verdict, Interruption i
   if (verdict.exception && !was_stopped) {
     decision.outcome = retry(text_of_exception(verdict.exception));
   } else {
-    decision.outcome = verdict.outcome ? *verdict.outcome : implied_outcome(decision.own, interruption);
+    decision.outcome =
+        verdict.outcome ? *verdict.outcome : implied_outcome(delivery, decision.own, interruption);
   }
+  const bool is_retry = decision.outcome.kind == Outcome::Kind::retry;
+  const bool is_held_back = is_retry && is_held_back_job(delivery, decision.outcome.reason);
+  const bool is_stopping = interruption == Interruption::consumer_stopped ||
+                           Access::state(delivery)->queue->consumer_stop.stop_requested();
+  if (is_stopping && is_retry && (is_held_back || names_interrupted_call(decision.outcome.reason)))
+    decision.outcome = release;
   const bool is_reported = verdict.outcome || verdict.exception || decision.own <= OwnSettlement::receipt;
-  decision.failed = (is_reported && is_failure(decision.outcome)) || decision.own == OwnSettlement::nack ||
-                    decision.own == OwnSettlement::reject;
+  decision.failed = (is_reported && is_failure(decision.outcome) && !is_held_back) ||
+                    decision.own == OwnSettlement::nack || decision.own == OwnSettlement::reject;
   if (decision.outcome.kind == Outcome::Kind::done && decision.own >= OwnSettlement::reject) {
     decision.outcome = retry("the handler's nack, release or reject did not take effect");
   }
@@ -145,7 +154,16 @@ void read_queue_options(const Queue& queue, UniqueFunction<void(const Result<Que
 Queue with_consumer_role(const Queue& queue, bool is_of_consumer) {
   auto handle = std::make_shared<QueueHandle>(*Access::handle(queue));
   handle->is_of_consumer = is_of_consumer;
+  if (is_of_consumer) {
+    handle->consumer_stop = std::stop_source();
+    handle->free_retries = std::make_shared<FreeRetries>();
+  }
   return Access::queue(std::move(handle));
+}
+
+void announce_stop(const Queue& queue) {
+  std::stop_source source = Access::handle(queue)->consumer_stop;
+  source.request_stop();
 }
 
 bool has_lease_ended(errc code) {

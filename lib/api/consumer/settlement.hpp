@@ -47,6 +47,10 @@ void apply_decision(const Queue& queue, const Delivery& delivery, const Decision
 /// `Queue::options` without blocking. Calls `answer` once, on any thread.
 void read_queue_options(const Queue& queue, UniqueFunction<void(const Result<QueueOptions>&)> answer);
 
+/// Tells the deliveries of a consumer's queue that it is stopping, which ends their transactions' waits
+/// (S112).
+void announce_stop(const Queue& queue);
+
 /// The error says that the lease no longer exists.
 bool has_lease_ended(errc code);
 /// A consumer cannot continue after this error.

@@ -1,11 +1,17 @@
 // QueueService: atomic transactions of deletes and sends (S76).
+//
+// A transaction waits for room at the leader (S112). It is submitted again if it comes back early: from a
+// leader before 0.4.0, or because something that does not wait, such as a redrive, has taken its room.
 
 #include <fmt/format.h>
 
 #include "api/arguments.hpp"
+#include "api/consumer/failed_jobs.hpp"
 #include "api/handles.hpp"
 #include "api/node_state.hpp"
 #include "api/queue/outgoing.hpp"
+#include "api/queue/stoppable.hpp"
+#include "call/tasks.hpp"
 #include "peerq/engine/wording.hpp"
 
 namespace peerq {
@@ -19,11 +25,18 @@ using detail::QueueHandle;
 using node::TransactRequest;
 using Sents = std::vector<Sent>;
 
-/// The request, and the queue handles that are needed to interpret its reply.
+constexpr Milliseconds resubmission_pause{100};
+/// A submission needs this much of the timeout, or its outcome could remain unknown.
+constexpr Milliseconds resubmission_time_min{400};
+
+/// The request, and what is needed to interpret its reply.
 struct BuiltTransaction {
   std::shared_ptr<TransactRequest> request;
   /// One for each part of the request.
   std::vector<HandlePointer> queues;
+  std::vector<Delivery> deliveries = {};
+  /// The stops of its consumers cancel the request as long as these exist.
+  std::vector<std::shared_ptr<void>> stop_watches = {};
 };
 
 Error check_size(const Transaction& transaction) {
@@ -82,6 +95,7 @@ Error add_erases(const NodeState& node, const Transaction& transaction, BuiltTra
     if (!index) return index.error();
     auto& part = made.request->parts[*index];
     part.erases.push_back({.lease = state.lease, .value_ms = -1, .reason = {}, .result = {}});
+    made.deliveries.push_back(delivery);
     part.epochs.push_back(state.epoch);
     part.seals.push_back(state.seal);
     if (!result) continue;
@@ -117,10 +131,25 @@ Error add_sends(const NodeState& node, const Transaction& transaction, BuiltTran
   return {};
 }
 
-Result<BuiltTransaction> make(const NodeState& node, const Transaction& transaction,
+/// A consumer's stop must not wait for the next stage, which may have stopped already.
+void wait_unless_stopping(NodeState& node, BuiltTransaction& made) {
+  std::vector<std::stop_token> stops;
+  for (const Delivery& delivery : made.deliveries) {
+    std::stop_token stop = Access::state(delivery)->queue->consumer_stop.get_token();
+    if (stop.stop_requested()) return;
+    if (stop.stop_possible() && std::ranges::count(stops, stop) == 0) stops.push_back(std::move(stop));
+  }
+  made.request->waits_for_room = true;
+  if (node.forked()) return;  // another thread may have held a token's lock
+  for (const std::stop_token& stop : stops)
+    made.stop_watches.push_back(detail::cancel_on_stop(node.shared_from_this(), made.request, stop));
+}
+
+Result<BuiltTransaction> make(NodeState& node, const Transaction& transaction,
                               const TransactOptions& options) {
   for (const auto& erase : Access::erases(transaction)) {
     Access::state(erase.delivery)->note(detail::OwnSettlement::transaction);
+    Access::state(erase.delivery)->met_back_pressure = false;
   }
   if (Error error = detail::check_timeout(options.timeout); error.code != errc::ok) return error;
   if (Error error = check_size(transaction); error.code != errc::ok) return error;
@@ -135,11 +164,51 @@ Result<BuiltTransaction> make(const NodeState& node, const Transaction& transact
   if (Error error = add_sends(node, transaction, made); error.code != errc::ok) return error;
   detail::address(*made.request, *made.queues.front());
   made.request->origin = detail::origin_of(options.request);
+  if (options.wait_for_room) wait_unless_stopping(node, made);
   return made;
 }
 
+/// A leader before 0.4.0 does not say which queue is full. Returns whether, by the options that the handles
+/// know, only back-pressure can be the cause.
+bool can_only_be_back_pressure(const TransactRequest& request, const std::vector<HandlePointer>& queues) {
+  bool has_limit = false;
+  for (std::size_t i = 0; i < queues.size(); ++i) {
+    const QueueHandle& queue = *queues[i];
+    const auto& items = request.parts[i].sends.items;
+    if (queue.is_topic) return false;
+    if (items.empty() || (!queue.max_messages && !queue.max_bytes)) continue;
+    std::uint64_t bytes = 0;
+    for (const engine::SendItem& item : items) bytes += item.counted_bytes;
+    const std::uint64_t max_messages = queue.max_messages.value_or(0);
+    const bool has_too_many = max_messages != 0 && items.size() > max_messages;
+    if (!queue.blocks || has_too_many || bytes > queue.max_bytes.value_or(bytes)) return false;
+    has_limit = true;
+  }
+  return has_limit;
+}
+
+bool is_back_pressure(const TransactRequest& request, const std::vector<HandlePointer>& queues) {
+  if (request.error == errc::cancelled) return request.waits_for_room;
+  if (request.error != errc::queue_full) return false;
+  if (request.full_cause == node::FullCause::unknown) return can_only_be_back_pressure(request, queues);
+  return request.full_cause == node::FullCause::back_pressure;
+}
+
+/// Records back-pressure in the error and in the deliveries, for the rules of failed jobs (S94).
+Error transaction_error(const TransactRequest& request, const BuiltTransaction& made) {
+  Error error = request.error;
+  if (error == errc::queue_full && made.queues.front()->divides_limits)
+    error.detail += " in this part, which is its share of the queue's limit";
+  if (!is_back_pressure(request, made.queues)) return error;
+  if (error == errc::cancelled) error.detail = "the wait for room was stopped";
+  error.detail += detail::back_pressure_mark;
+  for (const Delivery& delivery : made.deliveries) Access::state(delivery)->met_back_pressure = true;
+  return error;
+}
+
 /// The reply has the deletes of all parts, then the sends of all parts.
-Result<Sents> result_of(const TransactRequest& request, const std::vector<HandlePointer>& queues) {
+Result<Sents> result_of(const TransactRequest& request, const BuiltTransaction& made) {
+  const std::vector<HandlePointer>& queues = made.queues;
   std::size_t sends = 0;
   std::size_t next = 0;
   for (std::size_t i = 0; i < request.parts.size(); ++i) {
@@ -150,7 +219,7 @@ Result<Sents> result_of(const TransactRequest& request, const std::vector<Handle
   if (request.error == errc::queue_deleted && request.deleted_part) {
     return detail::deleted_error(*queues[*request.deleted_part]);
   }
-  if (request.error.code != errc::ok) return request.error;
+  if (request.error.code != errc::ok) return transaction_error(request, made);
   PEERQ_ASSERT(request.reply.items.size() == next + sends);
   Sents out(sends);
   for (std::size_t i = 0; i < request.parts.size(); ++i) {
@@ -164,24 +233,66 @@ Result<Sents> result_of(const TransactRequest& request, const std::vector<Handle
   return out;
 }
 
+/// Returns the timeout of the next submission, which begins after the pause, or nothing if the result is
+/// final. A session would only repeat its result for the caller's request number.
+std::optional<Milliseconds> resubmission_timeout(const NodeState& node, const TransactRequest& request,
+                                                 const BuiltTransaction& made,
+                                                 const TransactOptions& options) {
+  if (!request.waits_for_room || request.error != errc::queue_full ||
+      !is_back_pressure(request, made.queues) || options.request.session != SessionId())
+    return std::nullopt;
+  const SteadyTime start = node.core().clock().steady() + resubmission_pause;
+  if (request.deadline < start + resubmission_time_min) return std::nullopt;
+  if (request.deadline == SteadyTime::never()) return Milliseconds::max();
+  return std::chrono::duration_cast<Milliseconds>(request.deadline - start);
+}
+
+/// An asynchronous call.
+struct TransactionCall {
+  std::shared_ptr<NodeState> node;
+  /// A copy for further submissions; empty unless it waits for room.
+  Transaction transaction;
+  TransactOptions options;
+  UniqueFunction<void(Result<Sents>)> answer;
+  RunOn where;
+};
+
+void submit_transaction(const std::shared_ptr<TransactionCall>& call, const Transaction& transaction) {
+  auto made = make(*call->node, transaction, call->options);
+  if (!made) return call->node->respond(std::move(call->answer), std::move(made).error(), call->where);
+  auto request = std::move(made->request);
+  auto ended = [call, built = std::move(*made)](const TransactRequest& finished) {
+    NodeState& state = *call->node;
+    const auto timeout = resubmission_timeout(state, finished, built, call->options);
+    if (!timeout) return detail::answer_with(call->answer, [&] { return result_of(finished, built); });
+    call->options.timeout = timeout;
+    auto again = [call](bool /*is_stopped*/) { submit_transaction(call, call->transaction); };
+    state.call_at(state.core().clock().steady() + resubmission_pause, node::CertainTask(std::move(again)));
+  };
+  const Milliseconds timeout = call->options.timeout.value_or(call->node->call_timeout());
+  detail::submit(call->node, std::move(request), timeout, call->options.stop, call->where, std::move(ended));
+}
+
 }  // namespace
 
 Result<Sents> QueueService::transact(const Transaction& transaction, const TransactOptions& options) {
-  auto made = make(*state_, transaction, options);
-  if (!made) return std::move(made).error();
-  state_->call(made->request, options.timeout.value_or(state_->call_timeout()));
-  return result_of(*made->request, made->queues);
+  std::optional<Milliseconds> timeout = options.timeout.value_or(state_->call_timeout());
+  for (;;) {
+    auto made = make(*state_, transaction, options);
+    if (!made) return std::move(made).error();
+    detail::call(*state_, made->request, *timeout, options.stop);
+    timeout = resubmission_timeout(*state_, *made->request, *made, options);
+    if (!timeout) return result_of(*made->request, *made);
+    std::atomic<std::uint32_t> never_set{0};
+    state_->core().executor().wait(never_set, 0, state_->core().clock().steady() + resubmission_pause);
+  }
 }
 
 void QueueService::transact_async(const Transaction& transaction, const TransactOptions& options,
                                   UniqueFunction<void(Result<Sents>)> answer, RunOn where) {
-  auto made = make(*state_, transaction, options);
-  if (!made) return state_->respond(std::move(answer), std::move(made).error(), where);
-  made->request->on_done = [queues = std::move(made->queues),
-                            answer = std::move(answer)](node::Request& r) mutable {
-    detail::answer_with(answer, [&] { return result_of(r.get<TransactRequest>(), queues); });
-  };
-  state_->submit(std::move(made->request), options.timeout.value_or(state_->call_timeout()), where);
+  TransactionCall call{state_, {}, options, std::move(answer), where};
+  if (options.wait_for_room) call.transaction = transaction;
+  submit_transaction(std::make_shared<TransactionCall>(std::move(call)), transaction);
 }
 
 }  // namespace peerq

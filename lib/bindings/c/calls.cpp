@@ -126,6 +126,7 @@ CallHandle::~CallHandle() {
 
 void CallHandle::stop() const {
   state->limit_wait();
+  if (state->kind() == CallState::Kind::waiting_commit) state->request_stop();
   detail::NodeState& node = *detail::Access::state(service->queues());
   const auto cancel = [weak = std::weak_ptr<CallState>(state)] {
     const SharedCall call = weak.lock();

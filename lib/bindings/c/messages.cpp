@@ -361,7 +361,8 @@ struct TransactionHandle : HandleOf<peerq_transaction, Tag::transaction> {
 
 TransactOptions read_commit_options(const peerq_options* options) {
   OptionReader in(options);
-  const TransactOptions commit{.timeout = read_timeout(in)};
+  TransactOptions commit{.timeout = read_timeout(in)};
+  in.flag("wait_for_room", commit.wait_for_room);
   in.finish("a commit");
   return commit;
 }
@@ -708,12 +709,18 @@ int peerq_transaction_start(peerq_transaction* transaction, const peerq_options*
   return guarded(error, [&] {
     auto& out = output(call, "call");
     const auto& of = use_handle<TransactionHandle>(transaction, "transaction");
-    const TransactOptions commit = read_commit_options(options);
-    auto started = make_pollable_call(of.service, CallState::Kind::change);
+    TransactOptions commit = read_commit_options(options);
+    const auto kind = commit.wait_for_room ? CallState::Kind::waiting_commit : CallState::Kind::change;
+    auto started = make_pollable_call(of.service, kind);
+    commit.stop = started->state->stop_token();
     of.note_commit();
     of.service->queues().transact_async(of.steps, commit, completion_of(started->state), RunOn::any_thread);
     out = hand_over(std::move(started));
   });
+}
+
+int peerq_is_back_pressure(const char* reason) {
+  return reason != nullptr && detail::names_back_pressure(reason) ? 1 : 0;
 }
 
 void peerq_transaction_free(peerq_transaction* transaction) { free_handle<TransactionHandle>(transaction); }

@@ -45,6 +45,9 @@ PEERQ_INLINE std::uint16_t rules_version_of(const Request& request, const Replic
   if (request.kind != Kind::settle) return engine::entry_version_base;
   const auto& settle = request.get<SettleRequest>();
   if (may_return_unseen(settle, *replica.queues)) return engine::entry_version_unseen_returns;
+  const auto has_delay = [](const engine::SettleItem& item) { return item.value_ms > 0; };
+  if (settle.verb == engine::Verb::release && std::ranges::any_of(settle.items, has_delay))
+    return engine::entry_version_delayed_releases;
   return settle.is_paced ? engine::entry_version_paced_settles : engine::entry_version_base;
 }
 

@@ -403,6 +403,8 @@ engine::SettleItem LogMaker::settle_item(Dice& dice, Verb verb, QueueId queue) {
   // Derived from the lease, so that a seed decides the same as without it.
   if (verb == Verb::release && (item.lease.sequence.number() + item.lease.attempt) % 4 != 0)
     item.value_ms = engine::released_unseen;
+  if (verb == Verb::release && (item.lease.sequence.number() + item.lease.attempt) % 8 == 4)
+    item.value_ms = 5;
   if (verb == Verb::nack && dice.chance(2)) {
     item.value_ms = dice.pick<std::int64_t>({-2, limits::delay_max.count(), limits::delay_max.count() + 1});
   }

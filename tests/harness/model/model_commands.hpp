@@ -489,7 +489,7 @@ struct ModelCommands : ModelShard {
     else if (verb == Verb::nack && i.value_ms < 0)
       retry(queue.options.retry, m);
     else if (verb == Verb::release)
-      end_lease(m, false, {}, i.value_ms == released_unseen);
+      end_lease(m, false, Milliseconds(i.value_ms), i.value_ms == released_unseen);
     else
       end_lease(m, true, Milliseconds(i.value_ms));
     return {};

@@ -138,7 +138,7 @@ struct ModelShard {
     if (counts) {
       end_attempt(m, true, delay);
     } else {
-      release(m, unseen);
+      release(m, unseen, delay);
     }
     for (auto* other : later) release(*other, follows_unseen(*other));
   }
@@ -151,12 +151,12 @@ struct ModelShard {
   }
 
   /// S20, S110.
-  void release(ModelMessage& m, bool unseen) {
+  void release(ModelMessage& m, bool unseen, Milliseconds delay = {}) {
     auto& queue = queues.at(m.queue);
     const Sequence at = m.sequence;
     m.unseen = unseen && version >= 9;
     const std::string id = m.unseen ? m.leased_id : "";
-    end_attempt(m, false, {});
+    end_attempt(m, false, version >= 9 ? std::min<Milliseconds>(delay, limits::delay_max) : Milliseconds());
     if (id.empty() || !queue.messages.contains(at)) return;
     const bool by_group = queue.options.deduplication_scope == DeduplicationScope::group;
     ModelMessage* loser = queue.first([&](const ModelMessage& other) {

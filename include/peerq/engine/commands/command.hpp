@@ -230,7 +230,7 @@ inline constexpr std::int64_t released_unseen = -2;
 struct SettleItem {
   LeaseRef lease;
   /// extend: duration in ms from now; nack: delay in ms, -1 = the queue's retry policy;
-  /// release: `released_unseen`, or any other value for a plain release.
+  /// release: `released_unseen`, a positive delay in ms, or any other value for a plain release.
   std::int64_t value_ms = -1;
   /// nack, reject: the reason, truncated to 1 KiB.
   Bytes reason = {};

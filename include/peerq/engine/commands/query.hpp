@@ -51,6 +51,18 @@ struct Depth {
   std::uint64_t bytes = 0;
 };
 
+/// What a transaction would add to the depth of one queue, and what it would take from it.
+struct DepthChange {
+  Depth added;
+  Depth freed;
+};
+
+/// What stays in a queue until an operator acts (S37, S45).
+struct ParkedCounts {
+  std::uint64_t messages = 0;
+  std::uint64_t groups = 0;
+};
+
 /// A queue's exact counters at one point of its log.
 struct QueueStats {
   QueueRow counters;

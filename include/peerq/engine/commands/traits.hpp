@@ -59,6 +59,8 @@ inline constexpr std::uint16_t entry_version_send_rules = 9;
 inline constexpr std::uint16_t entry_version_unique_keys = 9;
 /// From this version on, a message that no user has seen can return as if it had not been leased (S110).
 inline constexpr std::uint16_t entry_version_unseen_returns = 9;
+/// From this version on, a release can delay its message (S94).
+inline constexpr std::uint16_t entry_version_delayed_releases = 9;
 /// From this version on, a bulk retry limits its moving messages for each destination separately (S108).
 inline constexpr std::uint16_t entry_version_separate_retries = 9;
 

@@ -90,6 +90,10 @@ class QueueEngine {
   Result<void> lease_state(QueueId queue, const LeaseRef& lease, Stamps now) const;
   /// The messages and bytes that count against the queue's limits; zero for an unknown queue.
   Depth depth(QueueId queue) const;
+  /// What this part of a transaction would do to the depth of its queue (S112).
+  DepthChange depth_change(const Transact::Part& part) const;
+  /// Zero for an unknown queue.
+  ParkedCounts parked(QueueId queue) const;
   /// Whether a receive with this attempt id may still have live leases (S21).
   bool remembers(QueueId queue, std::string_view attempt_id) const;
   /// Whether a reply is stored for this request of a session (S18).
@@ -295,6 +299,18 @@ Depth QueueEngine<T>::depth(QueueId queue) const {
   const detail::QueueContext* found = state_.queues.find(queue);
   if (found == nullptr) return {};
   return {found->row.live(), found->row.bytes + found->row.moving_bytes};
+}
+
+template <Tables T>
+DepthChange QueueEngine<T>::depth_change(const Transact::Part& part) const {
+  return transactions_.depth_change(part);
+}
+
+template <Tables T>
+ParkedCounts QueueEngine<T>::parked(QueueId queue) const {
+  const detail::QueueContext* found = state_.queues.find(queue);
+  if (found == nullptr) return {};
+  return {found->row.parked, found->row.parked_groups};
 }
 
 template <Tables T>

@@ -191,9 +191,14 @@ class Settler {
       case Verb::reject: return reject(queue, item, key, row);
       case Verb::release: break;
     }
-    lifecycle_.release(queue, key, row, item.value_ms == released_unseen);
+    lifecycle_.release(queue, key, row, item.value_ms == released_unseen, release_delay_ms(item));
     if (queue.is_fifo()) requeue_followers(queue, row.group, key.sequence);
     return {};
+  }
+
+  std::int64_t release_delay_ms(const SettleItem& item) const {
+    if (entry_.header.version < entry_version_delayed_releases) return 0;
+    return std::clamp<std::int64_t>(item.value_ms, 0, limits::delay_max.count());
   }
 
   /// Handles a receipt whose lease has ended while the message has not been leased again (S32, S35, S36).

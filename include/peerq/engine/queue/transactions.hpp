@@ -14,6 +14,7 @@
 #include "peerq/base/plant.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/engine/commands/command.hpp"
+#include "peerq/engine/commands/query.hpp"
 #include "peerq/engine/commands/reply.hpp"
 #include "peerq/engine/queue/publisher.hpp"
 #include "peerq/engine/queue/sender.hpp"
@@ -81,6 +82,22 @@ class Transactions {
     if (lapsed) row->state = MessageState::ready;
     const errc code = check_lease(*queue, lease, row ? &*row : nullptr);
     return code == errc::ok ? Result<void>() : Result<void>(code);
+  }
+
+  /// As of the last entry. Duplicates add nothing, and a message that is gone frees nothing.
+  DepthChange depth_change(const Transact::Part& part) const {
+    const QueueContext* queue = queues_.find(part.queue);
+    if (queue == nullptr) return {};
+    Demand demand;
+    for (const SettleItem& item : part.erases) {
+      if (!queue->contains(item.lease.sequence)) continue;
+      const auto row = tables_.template find<MessageRow>({part.queue, item.lease.sequence});
+      if (!row) continue;
+      ++demand.freed;
+      demand.freed_bytes += row->counted_bytes;
+    }
+    for (const SendItem& item : part.sends) sender_.add_to_demand(*queue, item, demand);
+    return {.added = {demand.count, demand.bytes}, .freed = {demand.freed, demand.freed_bytes}};
   }
 
  private:

@@ -116,7 +116,7 @@ class Shutdown:
 
     def __init__(self) -> None:
         self.has_begun = False
-        self._calls: set[Call[None]] = set()
+        self._calls: set[Call[typing.Any]] = set()
 
     def begin(self) -> None:
         self.has_begun = True
@@ -124,7 +124,7 @@ class Shutdown:
             call.stop()
 
     @contextlib.contextmanager
-    def limiting(self, call: Call[None]) -> Iterator[Call[None]]:
+    def limiting(self, call: Call[T]) -> Iterator[Call[T]]:
         self._calls.add(call)
         try:
             if self.has_begun:  # `begin` did not see this call
@@ -158,7 +158,9 @@ def awaitable(start: Callable[P, Call[T]]) -> Callable[P, Coroutine[typing.Any, 
     async def method(*arguments: P.args, **keywords: P.kwargs) -> T:
         # A Queue or Topic has a service and a name, and a Service is its own.
         service = getattr(arguments[0], "_service", None)
-        turns = turns_of(service, start, getattr(arguments[0], "name", None))
+        # A commit that waits for room must not take the turn of the next stage's commit, which makes room.
+        target = getattr(arguments[0], "name", None) or getattr(arguments[0], "_queue_names", None)
+        turns = turns_of(service, start, target)
         await turns.acquire_for_call(keywords, service)
         try:
             return await turns.await_answer(start(*arguments, **keywords))

@@ -29,7 +29,7 @@ from multiprocessing.connection import Connection
 from typing import Any, NamedTuple, cast
 
 from . import _service
-from ._call import Call
+from ._call import Call, Shutdown
 from ._errors import Forked, LeaseExpired, printable
 from ._job import Handler, Job, JobRunner, StopCause, check_handler, counted_failure
 from ._lazy import peerq
@@ -39,6 +39,8 @@ from ._stop_signals import stop_signals
 
 # The number of a job, and a StopCause.
 STOP_REQUEST = struct.Struct("QB")
+# It names no job: the worker has begun to stop, and its jobs have their grace period.
+SHUTDOWN_NOTICE = STOP_REQUEST.pack(0, 0)
 _PR_SET_PDEATHSIG = 1
 
 
@@ -158,6 +160,7 @@ class _Slots:
     def __init__(self, handler: Handler) -> None:
         self._runner = JobRunner(handler)
         self._jobs: dict[int, Job] = {}  # by number
+        self._shutdown = Shutdown()
 
     def serve(self, connection: Connection) -> None:
         with connection, contextlib.suppress(EOFError, ConnectionError):
@@ -166,6 +169,7 @@ class _Slots:
 
     def _process(self, assignment: Assignment, connection: Connection) -> None:
         message = ForwardedMessage(assignment, connection)
+        message._consumer_shutdown = self._shutdown
         job = Job(message, assignment.number, assignment.timeout)
         self._jobs[job.number] = job
         connection.send(("started",))
@@ -183,6 +187,9 @@ class _Slots:
     def obey(self, control: socket.socket) -> None:
         with contextlib.suppress(ConnectionError):
             while request := control.recv(STOP_REQUEST.size):
+                if request == SHUTDOWN_NOTICE:
+                    self._shutdown.begin()
+                    continue
                 number, cause = STOP_REQUEST.unpack(request)
                 job = self._jobs.get(number)
                 if job is None:

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING
 
 from ._errors import printable
 from ._message import Message, _describe, _job_end
+from ._native import library
 
 if TYPE_CHECKING:
     import asyncio
@@ -29,6 +30,11 @@ INTERRUPTED: FailOptions = {"cause": "stopped"}
 
 def counted_failure(reason: str) -> FailOptions:
     return {"cause": "failed", "reason": reason}
+
+
+def is_held_back(failure: FailOptions) -> bool:
+    """Whether the job's transaction only found a full queue, so that the library will count no attempt."""
+    return bool(library.peerq_is_back_pressure(str(failure.get("reason", "")).encode()))
 
 
 def _escape_traceback(record: logging.LogRecord) -> bool:
@@ -172,6 +178,8 @@ class Job:
             return None
         if failure.get("cause") == INTERRUPTED["cause"]:
             self.log(logging.WARNING, "was interrupted, which does not count as an attempt")
+        elif is_held_back(failure):  # The library warns if it lasts.
+            self.log(logging.DEBUG, f"will be retried without using an attempt: {failure['reason']}")
         else:
             text = f"failed on attempt {self.message.receive_count}: {failure['reason']}"
             self.log(logging.ERROR, text, self.exception)

@@ -20,7 +20,7 @@ from collections import OrderedDict
 from multiprocessing.connection import Connection
 from queue import SimpleQueue
 
-from ._child import STOP_REQUEST, Assignment, Reply
+from ._child import SHUTDOWN_NOTICE, STOP_REQUEST, Assignment, Reply
 from ._errors import Error, QueueNotFound
 from ._job import INTERRUPTED, FailOptions, Job, StopCause, counted_failure, logger
 from ._message import UNSTARTED, Message
@@ -148,6 +148,13 @@ class ChildWorker(ThreadWorker):
         finally:
             self._child.end()
             listener.join()
+
+    def stop(self) -> None:
+        was_stopping = self._is_stopping()
+        super().stop()
+        if not was_stopping:
+            with contextlib.suppress(OSError):
+                self._child.control.send(SHUTDOWN_NOTICE, socket.MSG_DONTWAIT)
 
     def _stop_with_child(self) -> None:
         with contextlib.suppress(OSError):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import functools
+import contextlib
 from collections.abc import Callable, Mapping
 
 from ._call import Call, awaitable, blocking
@@ -27,6 +27,9 @@ class Transaction:
     """
 
     _open_queue: Callable[[str], Queue]
+    _waits_for_room = False
+    # The queues that it sends to.
+    _queue_names: frozenset[str] = frozenset()
 
     def __init__(self, handle: Handle) -> None:
         self._handle = handle
@@ -74,6 +77,7 @@ class Transaction:
         if not isinstance(queue, Queue):
             raise TypeError(f"send takes a Queue, not {type(queue).__name__}")
         self._add(library.peerq_transaction_send, queue._handle.get(), body, options)
+        self._queue_names |= {queue.name}
 
     def send_json(self, queue: Queue, value: object, **options: Option) -> None:
         """Adds a send of a value, encoded as by `Queue.send_json`."""
@@ -96,16 +100,30 @@ class Transaction:
         invoke(function, self._handle, target, data, len(data), make_options(options))
         self._is_empty = False
 
-    def _commit(self, *, timeout: Duration | None = None) -> Call[list[Sent]]:
-        """Applies the transaction durably, and returns a result for each send. It can be called once."""
+    def _commit(self, *, timeout: Duration | None = None,
+                wait_for_room: bool | None = None) -> Call[list[Sent]]:
+        """Applies the transaction durably, and returns a result for each send. It can be called once.
+
+        `wait_for_room` overrides that of `Service.transaction`. The wait ends with QueueFull at the timeout,
+        and with Cancelled when the loop or worker of an acked message is stopped.
+        """
         def read(results: Handle) -> list[Sent]:
+            watches.close()
             sent = read_all_sent(results)
             for message in acked:
                 message._settled = True
             return sent
 
+        def fail(exception: BaseException) -> None:
+            watches.close()
+            _give_back(acked, exception)
+
         self._check_open()
-        options = make_options({"timeout": timeout})
+        waits = self._waits_for_room if wait_for_room is None else wait_for_room
+        shutdowns = {message._consumer_shutdown for message in self._acked}
+        if any(shutdown.has_begun for shutdown in shutdowns):
+            waits = False
+        options = make_options({"timeout": timeout, "wait_for_room": waits or None})
         handle, acked = self._end()
         if self._is_empty:
             return Call.finished([])
@@ -114,7 +132,11 @@ class Transaction:
         except Error as error:
             _give_back(acked, error)
             raise
-        call.on_failure = functools.partial(_give_back, acked)
+        watches = contextlib.ExitStack()
+        if waits:
+            for shutdown in shutdowns:
+                watches.enter_context(shutdown.limiting(call))
+        call.on_failure = fail
         return call
 
     commit = blocking(_commit)

@@ -19,7 +19,7 @@ from queue import Empty, SimpleQueue
 
 from ._call import Call
 from ._errors import Error, InvalidArgument, MessageNotFound
-from ._job import FailOptions, Handler, Job, JobRunner, StopCause, check_handler, logger
+from ._job import FailOptions, Handler, Job, JobRunner, StopCause, check_handler, is_held_back, logger
 from ._message import Message
 from ._options import Duration, duration_seconds
 from ._queue import Queue
@@ -192,7 +192,8 @@ class Worker(abc.ABC):
     def _may_be_given_up(job: Job, failure: FailOptions | None) -> bool:
         action = job.message._settled_by
         if action == "fail":
-            return failure is None or failure.get("cause") not in ("stopped", "unstarted")
+            return failure is None or not (failure.get("cause") in ("stopped", "unstarted")
+                                           or is_held_back(failure))
         return action in ("nack", "reject")
 
     def _ask_to_stop(self, job: Job, cause: StopCause) -> None:

@@ -120,7 +120,7 @@ std::vector<OpenCalls::Pointer> OpenCalls::to_cancel_on_disconnect() const {
     // The client repeats a numbered send elsewhere. If this copy stayed, it could expire before the new one
     // while later sends of this connection went ahead (S61).
     const bool is_repeated =
-        call.request->kind == node::Kind::send && call.request->origin.session.value != 0;
+        node::may_wait_for_room(*call.request) && call.request->origin.session.value != 0;
     if (is_receive || is_repeated || (call.waits && !call.outlives_connection)) out.push_back(call.request);
   }
   return out;

@@ -76,7 +76,8 @@ void TimerConverter::replace_copies(std::span<engine::Command> commands, const C
       for (engine::Transact::Part& part : parts) part.sends = converted(part.sends, offset);
       transact->parts = parts;
     } else if (auto* settle = std::get_if<engine::Settle>(&command.body);
-               settle != nullptr && settle->verb == engine::Verb::nack) {
+               settle != nullptr &&
+               (settle->verb == engine::Verb::nack || settle->verb == engine::Verb::release)) {
       auto& items = nacks_.emplace_back(settle->items.begin(), settle->items.end());
       for (engine::SettleItem& item : items) {
         if (item.value_ms > 0 && item.value_ms <= limits::delay_max.count())

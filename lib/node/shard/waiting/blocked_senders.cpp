@@ -5,8 +5,10 @@
 #include <string>
 #include <string_view>
 
+#include "call/reorder_buffer.hpp"
 #include "peerq/engine/rows/deduplication_rows.hpp"
 #include "peerq/engine/wording.hpp"
+#include "shard/full_queues.hpp"
 
 namespace peerq::node {
 namespace {
@@ -43,6 +45,12 @@ void shorten_outcome_wait(SendRequest& send, SteadyTime now) {
   }
 }
 
+/// Its key in `by_deadline_`.
+std::pair<SteadyTime, std::uint64_t> blocked_until(const Request& request) {
+  const auto* transact = request.as<TransactRequest>();
+  return {transact != nullptr ? transact->wait.review_at : request.deadline, request.wait_position};
+}
+
 }  // namespace
 
 void BlockedSenders::admit(const RequestPointer& request, const QueueOptions& options) {
@@ -51,7 +59,7 @@ void BlockedSenders::admit(const RequestPointer& request, const QueueOptions& op
   admit_blocking(pointer_as<SendRequest>(request));
 }
 
-void BlockedSenders::admit_blocking(Send send) {
+void BlockedSenders::admit_blocking(const Send& send) {
   count_needs(*send);
   if (send->needs.messages == 0) {
     send->in_order = false;  // it stores nothing, so it may pass earlier sends that wait
@@ -65,7 +73,7 @@ void BlockedSenders::admit_blocking(Send send) {
   if (queue.waiting.empty() && fits(queue, *send)) return reserve_and_propose(queue, send);
   if (by_deadline_.size() >= limits::waiters_max)
     return context_.results.finish(send, engine::limit_reached(limits::waiters_max, "blocked sends"));
-  wait(std::move(send));
+  wait(send);
 }
 
 bool BlockedSenders::blocks(QueueId queue) const {
@@ -171,30 +179,37 @@ void BlockedSenders::reserve_and_propose(WaitQueue& queue, const Send& send) {
   propose(send);
 }
 
-void BlockedSenders::wait(Send send) {
-  send->move_to(Stage::waiting);
-  bytes_ += send->payload_bytes;
-  by_deadline_.emplace(std::pair(send->deadline, send->wait_position), send.get());
-  if (send->wait_observer != nullptr) {
-    // The observer must be called off the strand, like a completion handler.
-    const auto note = std::make_shared<Notification>();
-    note->inline_done = true;
-    note->on_done = [observer = std::exchange(send->wait_observer, nullptr),
-                     number = send->call_number](Request&) { observer->waits(number, false); };
-    context_.results.finish(note);
+void BlockedSenders::wait(const Send& send) {
+  begin_wait(send);
+  queues_[send->queue].waiting.emplace(send->wait_position, send);
+}
+
+void BlockedSenders::begin_wait(const RequestPointer& request) {
+  request->move_to(Stage::waiting);
+  bytes_ += sent_bytes_of(*request);
+  by_deadline_.emplace(blocked_until(*request), request);
+  if (request->wait_observer == nullptr) return;
+  // The observer must be called off the strand, like a completion handler.
+  const auto note = std::make_shared<Notification>();
+  note->inline_done = true;
+  note->on_done = [observer = std::exchange(request->wait_observer, nullptr),
+                   number = request->call_number](Request&) { observer->waits(number, false); };
+  context_.results.finish(note);
+}
+
+RequestPointer BlockedSenders::take(Request& request) {
+  auto listed = by_deadline_.extract(blocked_until(request));
+  PEERQ_ASSERT(!listed.empty());
+  bytes_ -= sent_bytes_of(request);
+  if (auto* transact = request.as<TransactRequest>()) {
+    drop_claims(*transact);
+  } else {
+    queues_.at(request.queue).waiting.erase(request.wait_position);
   }
-  WaitQueue& queue = queues_[send->queue];
-  queue.waiting.emplace(send->wait_position, std::move(send));
+  return std::move(listed.mapped());
 }
 
-BlockedSenders::Send BlockedSenders::take(WaitQueue& queue, std::uint64_t position) {
-  Send send = std::move(queue.waiting.extract(position).mapped());
-  bytes_ -= send->payload_bytes;
-  by_deadline_.erase({send->deadline, position});
-  return send;
-}
-
-void BlockedSenders::release(SendRequest& send) {
+void BlockedSenders::release_send(SendRequest& send) {
   const auto found = send.reserved.messages == 0 ? queues_.end() : queues_.find(send.queue);
   if (found == queues_.end()) return;
   const engine::Depth reserved = std::exchange(send.reserved, {});
@@ -210,7 +225,13 @@ void BlockedSenders::propose_woken() {
     if (found == queues_.end()) continue;
     WaitQueue& queue = found->second;
     while (!queue.waiting.empty() && replica_.queues->config(id) != nullptr) {
-      SendRequest& first = *queue.waiting.begin()->second;
+      const RequestPointer request = queue.waiting.begin()->second;
+      if (request->kind == Kind::transact) {
+        advance_transaction(request);
+        if (queue.waiting.contains(request->wait_position)) break;
+        continue;
+      }
+      auto& first = request->get<SendRequest>();
       const bool goes = may_go(queue, first);
       if (replica_.queues->config(id) == nullptr) break;  // it has found corruption
       // The disk may have filled up since it was admitted (S54).
@@ -218,12 +239,13 @@ void BlockedSenders::propose_woken() {
           error != errc::ok) {
         end(first, std::move(error));
       } else if (goes) {
-        reserve_and_propose(queue, take_first(queue));
+        reserve_and_propose(queue, pointer_as<SendRequest>(take(first)));
       } else {
         break;
       }
     }
-    if (queue.waiting.empty() && queue.reserved.messages == 0) queues_.erase(found);
+    if (queue.waiting.empty() && queue.reserved.messages == 0 && queue.reserved.bytes == 0)
+      queues_.erase(found);
   }
 }
 
@@ -263,36 +285,62 @@ void BlockedSenders::keep_duplicates(SendRequest& send) const {
   if (has_any) send.parts.keep(send.items, send.reply.items, found_queue_full);
 }
 
-void BlockedSenders::end(const SendRequest& send, Error error) {
-  const Send taken = take(queues_.at(send.queue), send.wait_position);
-  wake(taken->queue);
-  if (error == errc::queue_full) keep_duplicates(*taken);
+void BlockedSenders::end(Request& request, Error error) {
+  const RequestPointer taken = take(request);
+  if (auto* send = request.as<SendRequest>()) {
+    wake(send->queue);
+    if (error == errc::queue_full) keep_duplicates(*send);
+  }
   context_.results.finish(taken, std::move(error));
 }
 
-void BlockedSenders::end_wait(SendRequest& send) {
-  send.has_waited_for_capacity = true;
-  end(send, errc::queue_full);
+void BlockedSenders::end_wait(Request& request) {
+  if (auto* transact = request.as<TransactRequest>()) return end_transaction_wait(*transact);
+  request.has_waited_for_capacity = true;
+  end(request, errc::queue_full);
+  mention_parked(*replica_.queues, request);
 }
 
 void BlockedSenders::expire() {
-  while (!by_deadline_.empty() && next_deadline() <= context_.now) end_wait(*by_deadline_.begin()->second);
+  while (!by_deadline_.empty() && next_deadline() <= context_.now) {
+    const RequestPointer request = by_deadline_.begin()->second;
+    if (request->deadline <= context_.now) {
+      end_wait(*request);
+    } else {
+      advance_transaction(request);
+    }
+  }
 }
 
 void BlockedSenders::queue_deleted(QueueId queue) {
   if (queues_.contains(queue)) wake(queue);
-  while (has_waiting(queue)) end(*queues_.at(queue).waiting.begin()->second, errc::queue_deleted);
+  while (has_waiting(queue)) {
+    const RequestPointer first = queues_.at(queue).waiting.begin()->second;
+    if (auto* transact = first->as<TransactRequest>()) {
+      const auto part = std::ranges::find(transact->parts, queue, &TransactRequest::Part::queue);
+      transact->deleted_part = static_cast<std::size_t>(part - transact->parts.begin());
+    }
+    end(*first, errc::queue_deleted);
+  }
 }
 
 void BlockedSenders::close(QueueId queue) {
   closed_.insert(queue);
   while (has_waiting(queue)) end_wait(*queues_.at(queue).waiting.begin()->second);
+  // A transaction can use this queue and wait for another.
+  std::vector<RequestPointer> users;
+  for (const auto& [key, request] : by_deadline_) {
+    const auto* transact = request->as<TransactRequest>();
+    if (transact != nullptr && std::ranges::count(transact->parts, queue, &TransactRequest::Part::queue) != 0)
+      users.push_back(request);
+  }
+  for (const RequestPointer& request : users) end_wait(*request);
 }
 
-std::vector<BlockedSenders::Send> BlockedSenders::take_all() {
-  std::vector<Send> all;
+std::vector<RequestPointer> BlockedSenders::take_all() {
+  std::vector<RequestPointer> all;
   for (auto& [id, queue] : queues_) {
-    while (!queue.waiting.empty()) all.push_back(take_first(queue));
+    while (!queue.waiting.empty()) all.push_back(take(*queue.waiting.begin()->second));
   }
   return all;
 }

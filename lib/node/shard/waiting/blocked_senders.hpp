@@ -8,10 +8,13 @@
 //
 // A replacement (S97) keeps its position, because an earlier send with its id must not be applied after it.
 // For the same reason it reserves capacity like a new message: its holder may be received meanwhile.
+//
+// Transactions wait in the same wait queues (S112); blocked_transactions.cpp has their rules.
 
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <utility>
 #include <vector>
@@ -30,19 +33,27 @@ class BlockedSenders {
 
   /// Proposes the send or lets it wait. `options` are those of its queue.
   void admit(const RequestPointer& request, const QueueOptions& options);
+  /// The same for a transaction whose sizes are set in `TransactRequest::wait`. Returns its result if it ends
+  /// here.
+  std::optional<Error> admit_transaction(const RequestPointer& request);
   /// The queue may have more capacity.
   void wake(QueueId queue) { woken_.insert(queue); }
   /// Proposes the sends that now fit.
   void poll() {
     if (!woken_.empty()) propose_woken();
   }
-  /// The send is no longer pending or proposed: releases the capacity that was reserved for it.
-  void release(SendRequest& send);
+  /// The request is no longer pending or proposed: releases the capacity that was reserved for it.
+  void release(Request& request) {
+    if (auto* send = request.as<SendRequest>()) return release_send(*send);
+    if (auto* transact = request.as<TransactRequest>()) drop_claims(*transact);
+  }
   /// The engine refused some or all of the send for lack of capacity. Returns whether that part waits again.
   bool wait_again(const Send& send);
+  /// The engine refused the transaction for lack of capacity. It waits again, or ends.
+  void transaction_refused(const RequestPointer& request);
 
-  /// Ends a waiting send.
-  void end(const SendRequest& send, Error error);
+  /// Ends a waiting send or transaction.
+  void end(Request& request, Error error);
   void expire();
   SteadyTime next_deadline() const noexcept {
     return by_deadline_.empty() ? SteadyTime::never() : by_deadline_.begin()->first.first;
@@ -52,7 +63,7 @@ class BlockedSenders {
   void close(QueueId queue);
   void reopen(QueueId queue) { closed_.erase(closed_.find(queue)); }
   /// Removes all waiting sends.
-  std::vector<Send> take_all();
+  std::vector<RequestPointer> take_all();
   /// Forgets what was reserved. No send may be waiting.
   void reset();
 
@@ -64,8 +75,8 @@ class BlockedSenders {
  private:
   struct WaitQueue {
     /// By `wait_position`.
-    std::map<std::uint64_t, Send> waiting;
-    /// For the sends that are pending or proposed.
+    std::map<std::uint64_t, RequestPointer> waiting;
+    /// For the requests that are pending or proposed, and for transactions that still wait for another queue.
     engine::Depth reserved;
   };
 
@@ -76,14 +87,28 @@ class BlockedSenders {
   bool fits_by_replacing(const SendRequest& send) const;
   bool may_go(const WaitQueue& queue, SendRequest& send) const;
   void keep_duplicates(SendRequest& send) const;
-  void admit_blocking(Send send);
+  void admit_blocking(const Send& send);
   void propose_woken();
   void propose(const RequestPointer& request);
   void reserve_and_propose(WaitQueue& queue, const Send& send);
-  void wait(Send send);
-  void end_wait(SendRequest& send);
-  Send take_first(WaitQueue& queue) { return take(queue, queue.waiting.begin()->first); }
-  Send take(WaitQueue& queue, std::uint64_t position);
+  void release_send(SendRequest& send);
+  void wait(const Send& send);
+  void begin_wait(const RequestPointer& request);
+  void end_wait(Request& request);
+  RequestPointer take(Request& request);
+
+  using Rooms = std::vector<TransactionWait::Room>;
+  bool has_earlier(QueueId queue, const Request& request) const;
+  engine::Depth reserved_for_others(const TransactRequest& transact, std::size_t part) const;
+  Rooms find_rooms(const TransactRequest& transact) const;
+  bool may_hold_rooms(const TransactRequest& transact, const Rooms& rooms) const;
+  std::optional<Error> admit_without_wait(const RequestPointer& request);
+  void advance_transaction(const RequestPointer& request);
+  void propose_transaction(const RequestPointer& request, const Rooms& rooms);
+  void end_transaction_wait(TransactRequest& transact);
+  void set_claims(const RequestPointer& request, const Rooms& rooms);
+  void drop_claim(TransactRequest& transact, std::size_t part);
+  void drop_claims(TransactRequest& transact);
 
   Context& context_;
   Replica& replica_;
@@ -92,8 +117,8 @@ class BlockedSenders {
   /// Queues that `poll` examines.
   std::set<QueueId> woken_;
   std::multiset<QueueId> closed_;
-  /// Every waiting send, by deadline and position.
-  std::map<std::pair<SteadyTime, std::uint64_t>, SendRequest*> by_deadline_;
+  /// Every waiting send, by deadline and position. A transaction is listed by the time of its next review.
+  std::map<std::pair<SteadyTime, std::uint64_t>, RequestPointer> by_deadline_;
   Gauge bytes_;
   std::uint64_t last_position_ = 0;
 };

@@ -108,13 +108,14 @@ class Lifecycle {
   }
 
   /// Ends a lease without counting the attempt (S20). An unseen message also takes its id back (S110).
-  void release(QueueContext& queue, const MessageKey& key, MessageRow row, bool is_unseen) {
+  void release(QueueContext& queue, const MessageKey& key, MessageRow row, bool is_unseen,
+               std::int64_t delay_ms = 0) {
     row.returned_unseen = is_unseen && entry_.returns_unseen();
     std::optional<MessageDeduplicationRow> id;
     if (row.returned_unseen && row.remembers_id) id = messages_.deduplication_of(key);
     messages_.take_out(queue, key, row);
     if (!PEERQ_PLANTED(release_counts) && row.receive_count > 0) --row.receive_count;
-    if (requeue(queue, key, row, 0) && id) holders_.restore(queue, key, row, *id);
+    if (requeue(queue, key, row, delay_ms) && id) holders_.restore(queue, key, row, *id);
   }
 
   /// Whether the group's leases end and are extended together (S44, S87).
