@@ -286,9 +286,13 @@ int peerq_transaction_send(peerq_transaction* transaction, peerq_queue* queue, c
 /** It counts as a send. Its result has the id of the first copy, or an empty id if no subscriber matched. */
 int peerq_transaction_publish(peerq_transaction* transaction, peerq_topic* topic, const void* body,
                               size_t size, const peerq_options* options, peerq_error** error);
+/** Options: timeout; wait_for_room, to wait for full queues whose overflow is "block". */
 int peerq_transaction_commit(peerq_transaction* transaction, const peerq_options* options,
                              peerq_results** results, peerq_error** error);
 void peerq_transaction_free(peerq_transaction* transaction);
+/** 1 if `reason` contains the text of a commit's error that was only back-pressure: a queue whose overflow is
+ * "block" had no room yet. PEERQ_FAIL with such a reason uses no attempt. */
+int peerq_is_back_pressure(const char* reason);
 
 /** These start the batch calls above, or a commit, without blocking. */
 int peerq_send_start(peerq_queue* queue, const void* const* bodies, const size_t* sizes,
@@ -315,7 +319,8 @@ int peerq_call_finish(peerq_call* call, peerq_results** results, peerq_error** e
  * outcome also ends with PEERQ_CANCELLED, and so does a backup, once it has removed its partial copy. Any
  * other call that was still running may yet take effect, and ends with PEERQ_OUTCOME_UNKNOWN. */
 void peerq_call_cancel(peerq_call* call);
-/** For a program that is shutting down: cancels the call unless it ends within 2 s. It does not block. */
+/** For a program that is shutting down: cancels the call unless it ends within 2 s. It does not block.
+ * A commit that waits for room ends at once, with PEERQ_CANCELLED. */
 void peerq_call_stop(peerq_call* call);
 /** Cancels the call unless it was finished. */
 void peerq_call_free(peerq_call* call);

@@ -124,12 +124,12 @@ class PEERQ_API QueueService {
   Result<void> delete_topic(std::string_view name);
 
   /// Applies all deletes and sends, or none (S76). Returns a result per send, in order; a duplicate is a
-  /// success. It never waits for space: a full queue fails the transaction. If a receipt fails it, the detail
+  /// success. A full queue fails it, unless it waits (`wait_for_room`). If a receipt fails it, the detail
   /// gives the delete's index among those of the same queue: "delete 0 of queue orders" is the first.
   /// **Errors** invalid_argument, batch_too_large (1,000 deletes and sends, 16 MiB), cross_shard (queues of
   /// different durability or placement, or sends to several partitions of one queue), invalid_receipt,
   /// stale_receipt, lease_expired, message_not_found, queue_deleted, message_too_large, queue_full,
-  /// storage_full, timeout, outcome_unknown; limit_exceeded (`transact_async`). **Durable** on return.
+  /// storage_full, timeout, cancelled, outcome_unknown, limit_exceeded. **Durable** on return.
   Result<std::vector<Sent>> transact(const Transaction& transaction, const TransactOptions& options = {});
   /// Non-blocking `transact`; calls back like the `*_async` members of `Queue`.
   void transact_async(const Transaction& transaction, const TransactOptions& options,

@@ -13,18 +13,11 @@
 #include <vector>
 
 #include "peerq/consumer.hpp"
+#include "peerq/message_codec.hpp"
 #include "peerq/queue.hpp"
 #include "peerq/topic.hpp"
 
 namespace peerq {
-
-/// Converts a `T` to a message body and back. For bytes that are not a `T`, `decode` returns `std::nullopt`
-/// or throws.
-template <class Codec, class T>
-concept MessageCodec = requires(const T& value, std::string_view body) {
-  { Codec::encode(value) } -> std::convertible_to<std::string>;
-  { Codec::decode(body) } -> std::same_as<std::optional<T>>;
-};
 
 /// Passes strings through unchanged.
 struct StringCodec {

@@ -13,6 +13,7 @@
 #include <new>
 #include <optional>
 #include <set>
+#include <stop_token>
 #include <string>
 #include <string_view>
 #include <type_traits>
@@ -69,6 +70,7 @@ class IssuedReceipts {
 
 class DirectoryHost;
 class DirectoryServer;
+class FreeRetries;
 class NodeMonitor;
 class PendingDeclarations;
 class ThreadRegistry;
@@ -302,7 +304,7 @@ struct QueueHandle {
   /// The last known value of `content_based_deduplication`. If set, the sender computes the digests, which
   /// saves the node that work; the node's value is authoritative. Shared by all copies of this handle.
   std::shared_ptr<std::atomic<bool>> content_based = std::make_shared<std::atomic<bool>>(false);
-  /// The limits when the handle was created; used only in error messages.
+  /// The limits when the handle was created; used only to explain errors.
   std::uint64_t max_message_size = 0;
   std::optional<std::uint64_t> max_messages;
   std::optional<std::uint64_t> max_bytes;
@@ -316,12 +318,18 @@ struct QueueHandle {
   bool is_of_consumer = false;
   /// For single sends, as of the creation of the handle.
   node::Coalescing coalescing = node::Coalescing::never;
+  /// Whether `overflow` was `block` when the handle was created.
+  bool blocks = false;
   /// The timeout of calls that specify none.
   Milliseconds timeout = limits::timeout_default;
   /// The session request under which this handle's calls run (`Queue::in`); none by default.
   engine::Origin origin;
   /// The same handle without `origin`, which deliveries use. Null if this handle is already plain.
   std::shared_ptr<const QueueHandle> plain_handle;
+  /// In the copy of a consumer: stopped when that begins to stop.
+  std::stop_source consumer_stop{std::nostopstate};
+  /// Null except in the copy of a consumer.
+  std::shared_ptr<FreeRetries> free_retries;
 };
 
 using HandlePointer = std::shared_ptr<const QueueHandle>;
@@ -389,6 +397,8 @@ struct DeliveryState {
   std::atomic<OwnSettlement> own_settlement{OwnSettlement::none};
   /// See `detail::was_cancelled`.
   std::atomic<bool> is_cancelled{false};
+  /// The last transaction that was to delete it failed only because of back-pressure (S94).
+  std::atomic<bool> met_back_pressure{false};
 
   void note(OwnSettlement attempt) noexcept {
     OwnSettlement seen = own_settlement.load();

@@ -164,6 +164,10 @@ class QueueMachine : public StateMachine {
   virtual engine::ClockLag clock_lag() { return {}; }
   /// Every queue of the shard with its version. Recovery compares them with the catalog.
   virtual std::vector<std::pair<QueueId, std::uint64_t>> queues() = 0;
+  /// What this part of a transaction would do to the depth of its queue (S112).
+  virtual engine::DepthChange depth_change(const engine::Transact::Part&) { return {}; }
+  /// Unlike `facts`, it reads no message.
+  virtual engine::ParkedCounts parked(QueueId) { return {}; }
 };
 
 /// The catalog shard.

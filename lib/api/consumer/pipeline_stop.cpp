@@ -32,6 +32,7 @@ void ConsumerPipeline::stop(const Error& cause) {
     if (was_running && cause.code != errc::ok) with_.errors->note_end(cause);
     with_.threads->stop();
     cancellation.request_stop();
+    announce_stop(with_.queue);
     release_all(unwanted);
     advance();
   });

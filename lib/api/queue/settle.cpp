@@ -291,6 +291,16 @@ void settle_async(const QueueHandle& queue, std::span<const Delivery> deliveries
                 deliveries);
 }
 
+void return_with_delays(const QueueHandle& queue, std::span<const Delivery> deliveries,
+                        const SettleAction& action, std::span<const Milliseconds> delays,
+                        UniqueFunction<void(Result<Results<Returned>>)> answer) {
+  PEERQ_ASSERT(delays.empty() || delays.size() == deliveries.size());
+  auto request = batch_request(queue, deliveries, action);
+  for (std::size_t i = 0; request && i < delays.size(); ++i)
+    (*request)->items[i].value_ms = delays[i].count();
+  submit_settle(queue, std::move(request), lease_results<Returned>, std::move(answer), RunOn::any_thread);
+}
+
 /// Settles the valid receipts of a batch with one request, and fails the others one by one.
 template <class T>
 class ReceiptBatch {
@@ -348,12 +358,18 @@ bool detail::was_cancelled(const Delivery& delivery) { return Access::state(deli
 void detail::nack_with_delays(const Queue& queue, std::span<const Delivery> deliveries,
                               const NackOptions& options, std::span<const Milliseconds> delays,
                               UniqueFunction<void(Result<std::vector<Result<Returned>>>)> answer) {
-  PEERQ_ASSERT(delays.empty() || delays.size() == deliveries.size());
-  const QueueHandle& handle = *Access::handle(queue);
-  auto request = batch_request(handle, deliveries, nack_action(options));
-  for (std::size_t i = 0; request && i < delays.size(); ++i)
-    (*request)->items[i].value_ms = delays[i].count();
-  submit_settle(handle, std::move(request), lease_results<Returned>, std::move(answer), RunOn::any_thread);
+  return_with_delays(*Access::handle(queue), deliveries, nack_action(options), delays, std::move(answer));
+}
+
+void detail::release_with_delays(const Queue& queue, std::span<const Delivery> deliveries,
+                                 std::span<const Milliseconds> delays,
+                                 UniqueFunction<void(Result<std::vector<Result<Returned>>>)> answer) {
+  return_with_delays(*Access::handle(queue), deliveries, {engine::Verb::release}, delays, std::move(answer));
+}
+
+Result<Returned> detail::release_with_delay(const Queue& queue, std::string_view receipt,
+                                            Milliseconds delay) {
+  return settle<Returned>(*Access::handle(queue), receipt, {engine::Verb::release, delay.count()});
 }
 
 void detail::release_unseen(const Queue& queue, std::span<const Delivery> deliveries,

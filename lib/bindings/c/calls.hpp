@@ -23,9 +23,10 @@ class CallState {
     receive,
     settlement,
     change,
-    long_change,  ///< A change that waits or has further steps, which `cancel` prevents.
-    wait,         ///< It changes nothing.
-    backup,       ///< After `cancel`, it ends when it has removed its partial copy.
+    long_change,     ///< A change that waits or has further steps, which `cancel` prevents.
+    wait,            ///< It changes nothing.
+    backup,          ///< After `cancel`, it ends when it has removed its partial copy.
+    waiting_commit,  ///< A transaction that waits for room. A stop ends that wait at once.
   };
   using Clock = std::chrono::steady_clock;
 

@@ -210,6 +210,34 @@ struct SettleRequest final : Request {
   bool is_continued = false;
 };
 
+/// Why a transaction got `queue_full`. The values are part of the protocol.
+enum class FullCause : std::uint8_t {
+  unknown,        ///< The leader is older than 0.4.0.
+  lasting,        ///< The transaction can never fit, or the full queue does not block.
+  back_pressure,  ///< It only has to wait for a queue with `Overflow::block`.
+};
+
+/// What `BlockedSenders` knows of an admitted transaction.
+struct TransactionWait {
+  enum class Claim : std::uint8_t { none, waiting, reserved };
+  struct Room {
+    Claim claim = Claim::none;
+    /// The net growth of the queue.
+    engine::Depth needs;
+  };
+
+  /// One for each part; empty if no queue of the transaction blocks.
+  std::vector<Room> rooms;
+  /// Its size in an entry, and what the disk budget is charged.
+  std::size_t entry_bytes = 0;
+  std::size_t disk_bytes = 0;
+  /// The sum of the versions that its topics had at admission.
+  std::uint64_t topic_versions = 0;
+  SteadyTime began_at;
+  /// While it waits: when it is examined next, at the latest.
+  SteadyTime review_at;
+};
+
 struct TransactRequest final : Request {
   /// The deletes and sends of one queue; the fields are those of `SettleRequest` and `SendRequest`.
   struct Part {
@@ -230,10 +258,19 @@ struct TransactRequest final : Request {
 
   /// Valid until the next call.
   engine::CommandBody command() const override;
+  void renew() override {
+    Request::renew();
+    wait = {};
+  }
 
   std::vector<Part> parts;
   /// With the error `queue_deleted`: the part whose queue it is, if that is known.
   std::optional<std::size_t> deleted_part;
+  /// See `TransactOptions::wait_for_room`.
+  bool waits_for_room = false;
+  /// Valid with the error `queue_full`.
+  FullCause full_cause = FullCause::unknown;
+  TransactionWait wait;
 
  private:
   mutable std::vector<engine::Transact::Part> views_;
@@ -376,6 +413,11 @@ inline bool asks(const Request& request, port::Question question) noexcept {
   return query != nullptr && query->ask.question == question;
 }
 
+/// Whether a full queue with `Overflow::block` would make it wait.
+inline bool may_wait_for_room(const Request& request) noexcept {
+  const auto* transact = request.as<TransactRequest>();
+  return request.kind == Kind::send || (transact != nullptr && transact->waits_for_room);
+}
 /// Whether it is a query whose answer may take long although nothing is wrong.
 inline bool is_waiting_query(const Request& request) noexcept {
   return asks(request, port::Question::outcome) || asks(request, port::Question::available);

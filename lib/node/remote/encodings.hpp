@@ -30,6 +30,10 @@ inline bool is_skip(const port::Answer& answer) noexcept {
   return answer.error.code == errc::cancelled && answer.reply.count == skipped_call_count;
 }
 
+/// The `Call::wait_ms` of a transaction that waits for room until its timeout. Servers before 0.4.0 ignore
+/// it.
+inline constexpr std::int64_t transaction_waits = 1;
+
 /// `ask` then points into `question`.
 inline void encode_question(const node::Availability& question, port::Ask& ask) {
   ask.max = static_cast<std::uint32_t>(question.wait.count());
@@ -53,6 +57,8 @@ inline void encode_result(const node::Request& request, port::Answer& answer) {
   const auto* transact = request.as<node::TransactRequest>();
   if (transact != nullptr && answer.error == errc::queue_deleted)
     answer.reply.count = transact->deleted_part.value_or(0);
+  if (transact != nullptr && answer.error == errc::queue_full)
+    answer.reply.count = static_cast<std::uint64_t>(transact->full_cause);
   for (const std::string& detail : request.item_details) {
     for (const char letter : detail) answer.error.detail += letter == '\n' ? ' ' : letter;
     answer.error.detail += '\n';
@@ -70,6 +76,9 @@ inline void decode_result(node::Request& request) {
   if (transact != nullptr && request.error == errc::queue_deleted &&
       request.reply.count < transact->parts.size())
     transact->deleted_part = request.reply.count;
+  if (transact != nullptr && request.error == errc::queue_full &&
+      request.reply.count <= static_cast<std::uint64_t>(node::FullCause::back_pressure))
+    transact->full_cause = static_cast<node::FullCause>(request.reply.count);
   request.has_waited_for_capacity = request.error == errc::queue_full && request.error.detail.empty();
   // The protocol has one code for a corrupt message and for a stopped shard.
   request.is_message_corrupt = request.error == errc::corrupt && request.error.detail.starts_with("message ");

@@ -9,6 +9,7 @@
 #include "call/replies.hpp"
 #include "call/tasks.hpp"
 #include "shard/cold_payloads.hpp"
+#include "shard/full_queues.hpp"
 #include "shard/publishes.hpp"
 
 namespace peerq::node {
@@ -222,7 +223,7 @@ PEERQ_INLINE void ShardRunner::wake_after_entry() {
 
 PEERQ_INLINE void ShardRunner::deliver(const RequestPointer& request, engine::Reply& reply) {
   operations.add(context_.now, reply.items.size() + reply.grants.size());
-  if (auto* send = request->as<SendRequest>()) senders.release(*send);
+  senders.release(*request);
   // Its deadline has passed, and another thread may be reading it. Nobody reads the reply of a failed
   // receive.
   if (request->stage == Stage::finished && request->kind != Kind::receive) return;
@@ -236,6 +237,9 @@ PEERQ_INLINE void ShardRunner::deliver(const RequestPointer& request, engine::Re
     case Kind::send: return deliver_send(request);
     case Kind::receive: return deliver_receive(request);
     case Kind::settle: return deliver_settle(request);
+    case Kind::transact:
+      if (request->reply.code == errc::queue_full) return senders.transaction_refused(request);
+      break;
     case Kind::session:
     case Kind::query: return context_.results.hand_back(Results::Next::applied, request);
     default: break;
@@ -247,12 +251,14 @@ PEERQ_INLINE void ShardRunner::deliver(const RequestPointer& request, engine::Re
 
 PEERQ_INLINE void ShardRunner::deliver_send(const RequestPointer& request) {
   const engine::Reply& reply = request->reply;
-  if (reply.code == errc::queue_full || std::ranges::any_of(reply.items, found_queue_full)) {
+  const bool is_full = reply.code == errc::queue_full || std::ranges::any_of(reply.items, found_queue_full);
+  if (is_full) {
     batcher.fence.withdraw(*request);
     if (senders.wait_again(pointer_as<SendRequest>(request))) return;
   }
   if (!reply.detail.empty()) name_refusing_subscribers(*replica.queues, *request);
   finish_by_reply(context_.results, request);
+  if (is_full) mention_parked(*replica.queues, *request);
 }
 
 /// Items that were deferred because the entry had enough to do go into the next one (S44). A session keeps
@@ -372,7 +378,7 @@ Error ShardRunner::fetch(Request& request, const std::map<QueueId, std::string>&
 void ShardRunner::cancel(const RequestPointer& request) {
   if (request->stage == Stage::pending) return remove_pending(request, errc::cancelled);
   if (const auto* receive = request->as<ReceiveRequest>()) return receivers.cancel(*receive);
-  if (const auto* send = request->as<SendRequest>()) return senders.end(*send, errc::cancelled);
+  if (may_wait_for_room(*request)) return senders.end(*request, errc::cancelled);
   const auto& query = request->get<QueryRequest>();
   if (asks(query, port::Question::outcome)) {
     outcomes.end(query, errc::cancelled);
@@ -383,7 +389,7 @@ void ShardRunner::cancel(const RequestPointer& request) {
 
 void ShardRunner::remove_pending(const RequestPointer& request, errc code) {
   intake.pending.remove(*request);
-  if (auto* send = request->as<SendRequest>()) senders.release(*send);
+  senders.release(*request);
   context_.results.finish(request, code);
 }
 

@@ -158,6 +158,12 @@ class QueueMachineOver final
   engine::Depth depth(QueueId queue) override {
     return this->guarded_or(engine::Depth{}, [&] { return this->engine_.depth(queue); });
   }
+  engine::DepthChange depth_change(const engine::Transact::Part& part) override {
+    return this->guarded_or(engine::DepthChange{}, [&] { return this->engine_.depth_change(part); });
+  }
+  engine::ParkedCounts parked(QueueId queue) override {
+    return this->guarded_or(engine::ParkedCounts{}, [&] { return this->engine_.parked(queue); });
+  }
   bool remembers(const engine::Origin& origin) override {
     return this->guarded_or(false, [&] { return this->engine_.remembers(origin); });
   }

@@ -11,7 +11,8 @@ from ctypes import byref, c_size_t, c_void_p, create_string_buffer, string_at
 from datetime import datetime, timedelta, timezone
 
 from ._call import Call, Shutdown, awaitable, blocking, interruptibly, item_error, quick_wait_ms
-from ._errors import Error, Forked, NotSupported, OutcomeUnknown, check_batch, not_hiding, warn
+from ._errors import (Cancelled, Closed, Error, Forked, NotSupported, OutcomeUnknown, check_batch, not_hiding,
+                      warn)
 from ._lazy import TYPE_CHECKING, json, peerq, typing, views
 from ._native import ID_SIZE, Handle, decode, invoke, invoke_quick, library, read_bytes, record_items
 from ._options import Body, Duration, Option, make_options, to_bytes
@@ -43,6 +44,8 @@ def _describe(exception: BaseException) -> str:
 
 def _job_end(exception: BaseException, is_stopping: bool) -> dict[str, object]:
     """Returns the options that tell the library how a job ended. The library decides what follows."""
+    if is_stopping and isinstance(exception, (Cancelled, Closed, OutcomeUnknown)):
+        return {"cause": "stopped"}
     if isinstance(exception, Exception):
         return {"cause": "failed"}
     if is_stopping or isinstance(exception, KeyboardInterrupt):

@@ -170,10 +170,12 @@ class Service:
         """Deletes the topic and its subscriptions. The queues and their messages stay."""
         interruptibly(invoke, library.peerq_delete_topic, self._handle.get(), c_text(name, "the topic name"))
 
-    def transaction(self) -> Transaction:
+    def transaction(self, *, wait_for_room: bool = False) -> Transaction:
+        """With `wait_for_room`, its commit waits for room in full queues whose overflow is "block"."""
         handle = create(library.peerq_transaction_new, library.peerq_transaction_free, self._handle.get())
         transaction = Transaction(handle)
         transaction._open_queue = self.open_queue
+        transaction._waits_for_room = wait_for_room
         return transaction
 
     def _start_receive(self, read: Callable[[Handle], T], queues: Queues, **options: object) -> Call[T]:

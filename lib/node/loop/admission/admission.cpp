@@ -256,28 +256,6 @@ Error check_leases(ShardRunner& shard, const ReceiveRequest& receive) {
   return shard.replica.check_budget(Growth::leases, most);
 }
 
-/// A transaction does not wait for capacity and overtakes no blocked send. A bad receipt is reported first
-/// (S60).
-Error check_overtaking(ShardRunner& shard, const TransactRequest& transact) {
-  port::QueueMachine& machine = *shard.replica.queues;
-  const std::string* full = nullptr;
-  for (const auto& part : transact.parts) {
-    const auto is_new = [&](const engine::SendItem& item) {
-      return !machine.sent_as(part.queue, item, shard.replica.stamper->peek().wall);
-    };
-    if (shard.senders.has_waiting(part.queue) && std::ranges::any_of(part.sends.items, is_new))
-      full = &part.name;
-  }
-  if (full == nullptr) return {};
-  for (const auto& part : transact.parts) {
-    for (std::size_t i = 0; i < part.erases.size(); ++i) {
-      const auto live = machine.lease_state(part.queue, part.erases[i].lease, shard.replica.stamper->peek());
-      if (!live) return explain_reply(live.error().code, engine::Transact::name_of_erase(i, part.name));
-    }
-  }
-  return {errc::queue_full, "queue \"" + *full + "\" is full, and earlier sends are waiting for room"};
-}
-
 Result<std::vector<engine::ScheduleInfo>> find_schedules(port::QueueMachine& machine,
                                                          const QueryRequest& query) {
   if (query.ask.name.empty()) return machine.schedules(query.queue, query.ask.after, limits::page_max);
@@ -511,10 +489,10 @@ std::optional<Error> Admission::admit_transact(const RequestPointer& request) {
     if (Error error = check_partitions(queue, part.sends.items); error != errc::ok) return error;
     mark_outdated(machine.receipt_epoch(part.queue), part.epochs, part.erases);
   }
+  transact.wait.entry_bytes = stored + overhead + transact.copy_bytes;
+  transact.wait.disk_bytes = charged + transact.copy_bytes;
   // Last, because it reads rows: a shard that finds corruption has no configurations any more.
-  if (Error error = check_overtaking(shard_, transact); error != errc::ok) return error;
-  shard_.intake.push(request, stored + overhead + transact.copy_bytes);
-  return std::nullopt;
+  return shard_.senders.admit_transaction(request);
 }
 
 std::optional<Error> Admission::admit_command(const RequestPointer& request) {

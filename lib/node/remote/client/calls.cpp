@@ -123,6 +123,7 @@ port::Call call_of(const Request& request, std::uint64_t number, SteadyTime now,
     add_proofs(settle->epochs, settle->seals, proofs);
   } else if (const auto* transact = request.as<node::TransactRequest>()) {
     for (const auto& part : transact->parts) add_proofs(part.epochs, part.seals, proofs);
+    if (transact->waits_for_room) call.wait_ms = transaction_waits;
   }
   call.body = engine::Command{node::origin_of(request), request.command()};
   call.proofs = proofs;

@@ -631,7 +631,7 @@ void Client::end_waiting_calls(bool includes_sends) {
   {
     const std::lock_guard lock(mutex_);
     dispatcher_.calls().for_each([&](const PendingCall& call) {
-      const bool waits = call.is_long_poll() || (includes_sends && call.request->kind == Kind::send);
+      const bool waits = call.is_long_poll() || (includes_sends && node::may_wait_for_room(*call.request));
       if (call.is_abandoned || !waits) return;
       // The clients of a peer that closes repeat their receives at another one.
       waiting.emplace_back(call.request,

@@ -106,7 +106,7 @@ node::RequestPointer CallHandler::admit(const port::Call& call, const SharedByte
     request->is_forwarded = false;
   request->inline_done = true;
   request->on_done = [self = shared_from_this()](node::Request& ended) { self->on_finished(ended); };
-  if (request->kind == node::Kind::send) request->wait_observer = shared_from_this();
+  if (node::may_wait_for_room(*request)) request->wait_observer = shared_from_this();
   const bool is_long_poll =
       (request->kind == node::Kind::receive && call.wait_ms > 0) || node::is_waiting_query(*request);
   if (is_long_poll) request->source = {};  // It does not point into the frame, and there may be many.

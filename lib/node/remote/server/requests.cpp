@@ -241,10 +241,15 @@ class RequestMaker {
 
   RequestPointer of(const engine::Transact& command) {
     auto request = std::make_shared<node::TransactRequest>();
+    request->waits_for_room = call_.wait_ms == transaction_waits;
     require(check_count(command.parts.size(), "queues"));
     if (error_.code != errc::ok) return request;
     std::size_t count = 0;
     for (const auto& part : command.parts) {
+      // It has only one place among the blocked senders of each queue.
+      if (request->waits_for_room &&
+          std::ranges::count(request->parts, part.queue, &node::TransactRequest::Part::queue) != 0)
+        require(invalid("a transaction that waits for room has two parts for one queue"));
       node::TransactRequest::Part& to = request->parts.emplace_back();
       to.queue = part.queue;
       take(part.queue, part.erases, to.erases, to.epochs, to.seals);
