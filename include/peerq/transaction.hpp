@@ -98,6 +98,39 @@ class Transaction {
   std::vector<Send> sends_;
 };
 
+namespace detail {
+
+/// Converts from and to `std::stop_token`. Unlike that, it can be a field of `constexpr` options.
+class LiteralStopToken {
+ public:
+  constexpr LiteralStopToken() noexcept = default;
+  LiteralStopToken(std::stop_token token)  // NOLINT(google-explicit-constructor)
+      : token_(token.stop_possible() ? new std::stop_token(std::move(token)) : nullptr) {}
+  constexpr LiteralStopToken(const LiteralStopToken& other) {
+    if (other.token_ != nullptr) token_ = new std::stop_token(*other.token_);
+  }
+  constexpr LiteralStopToken(LiteralStopToken&& other) noexcept
+      : token_(std::exchange(other.token_, nullptr)) {}
+  constexpr LiteralStopToken& operator=(LiteralStopToken other) noexcept {
+    std::swap(token_, other.token_);
+    return *this;
+  }
+  constexpr ~LiteralStopToken() {
+    if (!std::is_constant_evaluated()) delete token_;
+  }
+
+  operator std::stop_token() const noexcept {  // NOLINT(google-explicit-constructor)
+    return token_ != nullptr ? *token_ : std::stop_token();
+  }
+  bool stop_possible() const noexcept { return token_ != nullptr && token_->stop_possible(); }
+  bool stop_requested() const noexcept { return token_ != nullptr && token_->stop_requested(); }
+
+ private:
+  std::stop_token* token_ = nullptr;
+};
+
+}  // namespace detail
+
 struct TransactOptions {
   /// Makes the transaction a session request, which is applied once however often it is repeated (S18).
   RequestId request = {};
@@ -108,8 +141,9 @@ struct TransactOptions {
   /// transaction's leases ends. It ends with cancelled after `stop`, and when the `Consumer` of one of its
   /// deliveries is stopped.
   bool wait_for_room = false;
-  /// Ends the call with cancelled, unless it is already being applied. Nothing has then changed.
-  std::stop_token stop = {};
+  /// Takes a `std::stop_token`. It ends the call with cancelled, unless it is already being applied. Nothing
+  /// has then changed.
+  detail::LiteralStopToken stop = {};
 };
 
 }  // namespace peerq

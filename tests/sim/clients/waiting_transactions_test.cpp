@@ -17,6 +17,8 @@ namespace {
 using namespace std::chrono_literals;
 using Catch::Matchers::ContainsSubstring;
 
+constexpr TransactOptions long_transaction_wait{.timeout = 1h};
+
 enum class WaitRoute : std::uint8_t { leader, follower, client };
 
 WaitRoute each_wait_route() { return GENERATE(WaitRoute::leader, WaitRoute::follower, WaitRoute::client); }
@@ -50,7 +52,7 @@ struct WaitingCluster {
     jobs.send("job").value();
     return jobs.receive({.visibility_timeout = lease}).value().at(0);
   }
-  TransactionEnd start(const Transaction& transaction, TransactOptions options = {.timeout = 1h}) {
+  TransactionEnd start(const Transaction& transaction, TransactOptions options = long_transaction_wait) {
     options.wait_for_room = true;
     auto end = std::make_shared<std::optional<Error>>();
     service->transact_async(transaction, options,
