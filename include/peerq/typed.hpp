@@ -77,11 +77,14 @@ struct TypedForm {
   }
 };
 
+template <class T>
+concept TextValue = std::same_as<T, std::string> || std::same_as<T, std::string_view>;
+
 namespace refused {
 
 /// The deleted overload of `TypedQueue::send`; see pointer_pair.hpp. Unless `T` is text, the real function
 /// has the same parameters and hides it, so that its address can be taken.
-template <class T, bool IsText = std::same_as<T, std::string> || std::same_as<T, std::string_view>>
+template <class T, bool IsText = TextValue<T>>
 struct TypedQueueCalls {
   void send(std::conditional_t<IsText, PointerPair, const T&>, const SendOptions& = {}) const = delete;
 };
@@ -107,6 +110,25 @@ class TypedQueue : private detail::refused::TypedQueueCalls<T> {
     return queue_.send(Codec::encode(value), options);
   }
   using detail::refused::TypedQueueCalls<T>::send;
+
+  /// Non-blocking `send`. The value is encoded before the call returns.
+  template <class = void>
+  void send_async(const T& value, const SendOptions& options, UniqueFunction<void(Result<Sent>)> answer,
+                  RunOn where = RunOn::callback_lane) const {
+    queue_.send_async(Codec::encode(value), options, std::move(answer), where);
+  }
+  /// With the default options.
+  template <class = void>
+  void send_async(const T& value, UniqueFunction<void(Result<Sent>)> answer,
+                  RunOn where = RunOn::callback_lane) const {
+    send_async(value, SendOptions(), std::move(answer), where);
+  }
+  template <class Answer>
+    requires detail::TextValue<T>
+  void send_async(detail::PointerPair, const SendOptions&, Answer, RunOn = {}) const = delete;
+  template <class Answer>
+    requires detail::TextValue<T>
+  void send_async(detail::PointerPair, Answer, RunOn = {}) const = delete;
 
   /// Receives and decodes messages. Undecodable ones are rejected and left out of the result.
   /// **Errors** as `Queue::receive`.
@@ -167,8 +189,28 @@ class TypedTopic {
     return topic_.publish(Codec::encode(value), options);
   }
   void publish(detail::PointerPair, const SendOptions& = {}) const
-    requires std::same_as<T, std::string> || std::same_as<T, std::string_view>
+    requires detail::TextValue<T>
   = delete;
+
+  /// Non-blocking `publish`. The value is encoded before the call returns.
+  template <class = void>
+  void publish_async(const T& value, const SendOptions& options,
+                     UniqueFunction<void(Result<Published>)> answer,
+                     RunOn where = RunOn::callback_lane) const {
+    topic_.publish_async(Codec::encode(value), options, std::move(answer), where);
+  }
+  /// With the default options.
+  template <class = void>
+  void publish_async(const T& value, UniqueFunction<void(Result<Published>)> answer,
+                     RunOn where = RunOn::callback_lane) const {
+    publish_async(value, SendOptions(), std::move(answer), where);
+  }
+  template <class Answer>
+    requires detail::TextValue<T>
+  void publish_async(detail::PointerPair, const SendOptions&, Answer, RunOn = {}) const = delete;
+  template <class Answer>
+    requires detail::TextValue<T>
+  void publish_async(detail::PointerPair, Answer, RunOn = {}) const = delete;
 
   /// Subscribes a queue of the same values. **Errors** as `Topic::subscribe`.
   Result<TypedQueue<T, Codec>> subscribe(std::string_view queue, const SubscribeOptions& options = {}) const {
