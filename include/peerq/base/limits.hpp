@@ -151,6 +151,8 @@ inline constexpr std::size_t kept_reason_size_max = 256;
 inline constexpr std::size_t receipt_size_max = 128;
 inline constexpr std::chrono::milliseconds timeout_default = 30s;
 inline constexpr std::chrono::milliseconds timeout_min = 1ms;
+/// How long a cancelled Asio operation still waits for the result of its call (S115).
+inline constexpr std::chrono::milliseconds cancellation_grace = 500ms;
 
 inline constexpr std::size_t queues_max = 100'000;
 inline constexpr std::size_t waiters_max = 65'536;
