@@ -11,7 +11,7 @@ function layer_of(path) {
   if (path ~ /^lib\/(os|adapters)\//) return 3
   if (path ~ /^transports\//) return 3
   if (folder(path) in rank) return 4
-  if (path ~ /^include\/peerq\/(asio|fmt|typed|peerq)\.[hi]pp$/) return 6
+  if (path ~ /^include\/peerq\/(asio|asio_operation|fmt|typed|peerq)\.[hi]pp$/) return 6
   if (path ~ /^(include\/peerq|lib)\/testkit\//) return 6
   if (path ~ /^(include\/peerq\/http\.hpp$|lib\/http\/)/) return 6
   if (path ~ /^(include\/peerq\.h$|lib\/bindings\/)/) return 6
@@ -112,7 +112,8 @@ function foreign_include(name) {
   if (name ~ /^lmdb\.h$/) only_in(name, "^lib/adapters/storage/")
   else if (name ~ /^raft(\.h$|\/)/) only_in(name, "^lib/adapters/replication/")
   else if (name ~ /^(capnp|kj)\// || name ~ /\.capnp\.h$/) only_in(name, "^lib/adapters/wire/")
-  else if (name ~ /^boost\//) only_in(name, "^(lib/os/net/|transports/tcp/|include/peerq/asio\\.[hi]pp$)")
+  else if (name ~ /^boost\//)
+    only_in(name, "^(lib/os/net/|transports/tcp/|include/peerq/asio(_operation)?\\.[hi]pp$)")
   else if (name ~ /^(openssl\/|sodium)/)
     only_in(name, "^(lib/adapters/security/|(lib/os/net|transports/tcp)/[^/]*tls[^/]*$)")
   else if (name ~ /^prometheus\//) only_in(name, "^lib/http/monitoring/")
