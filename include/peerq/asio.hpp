@@ -2,11 +2,20 @@
 // Queue operations for Asio completion tokens: callbacks, `use_future`, `use_awaitable` and `deferred`.
 // Header only; needs Boost.
 //
-//   auto sent = co_await peerq::async_send(queue, "hello", {}, boost::asio::use_awaitable);
+//   auto sent = (co_await peerq::async_send(queue, "hello")).value();
+//   auto received = (co_await peerq::async_receive(queue, boost::asio::use_awaitable)).value();
 //
-// With g++ 12, pass named variables as options in a `co_await` expression, because it destroys temporaries
-// twice (GCC bug 99576). Each operation completes with one `Result<...>` on the handler's associated
-// executor. Waiting receives and requests treat the handler's cancellation slot like a stop token.
+// The options and the token may be left out; the default token is `deferred`. Each operation completes with
+// one `Result<...>` on the handler's associated executor. With g++ 12, pass options and other structs as
+// named variables in a `co_await` expression, because it corrupts braced temporaries (GCC bug 99576).
+//
+// The handler's cancellation slot, which `||` and `cancel_after` use, ends an operation (S115):
+// - A send, publish, request or transaction that gets `cancelled` was not stored. If it is too late for that,
+//   the operation gets its result, or `outcome_unknown` if none arrives within `limits::cancellation_grace`.
+// - A `total` cancellation of such a write waits for the result. A batch that is not atomic ignores it.
+// - A receive or a query gets its result or `cancelled` within the same time.
+// - `async_receive_and_delete` stops waiting for messages, but always waits for its result (S69).
+// - A settlement and `async_stop` complete regardless.
 //
 // A `Consumer`'s handler may return `boost::asio::awaitable<T>`. Up to `concurrency` such coroutines run at
 // once, each on its own strand. They use the executor bound with `boost::asio::bind_executor`, else
@@ -16,87 +25,111 @@
 
 #include <memory>
 #include <string>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
 #include "peerq/asio.ipp"
+#include "peerq/asio_operation.ipp"
 #include "peerq/host_executor.hpp"
 #include "peerq/node.hpp"
 #include "peerq/queue.hpp"
 #include "peerq/topic.hpp"
+#include "peerq/typed.hpp"
 
 namespace peerq {
 
 /// `Queue::send`. **Thread** any.
-template <class Token>
-auto async_send(const Queue& queue, std::string body, SendOptions options, Token&& token) {
+template <class Token = detail::DefaultToken>
+auto async_send(const Queue& queue, std::string body, SendOptions options, Token&& token = {}) {
   return detail::initiate<Sent>(
-      [queue, body = std::move(body), options = std::move(options)](auto answer) {
-        queue.send_async(body, options, std::move(answer), RunOn::any_thread);
+      detail::CancellationPolicy::for_write(), std::move(options),
+      [queue, body = std::move(body)](const SendOptions& all, auto answer) {
+        queue.send_async(body, all, std::move(answer), RunOn::any_thread);
       },
       std::forward<Token>(token));
 }
 
 /// `Queue::send` for a batch.
-template <class Token>
-auto async_send(const Queue& queue, std::vector<Message> messages, BatchOptions options, Token&& token) {
+template <class Token = detail::DefaultToken>
+auto async_send(const Queue& queue, std::vector<Message> messages, BatchOptions options, Token&& token = {}) {
   return detail::initiate<std::vector<Result<Sent>>>(
-      [queue, messages = std::move(messages), options](auto answer) {
-        queue.send_async(messages, options, std::move(answer), RunOn::any_thread);
+      detail::CancellationPolicy::for_write(options.atomic), std::move(messages),
+      [queue, options](const std::vector<Message>& all, auto answer) {
+        queue.send_async(all, options, std::move(answer), RunOn::any_thread);
       },
       std::forward<Token>(token));
+}
+
+/// `TypedQueue::send`. The value is encoded before this function returns.
+template <class T, class Codec, class Token = detail::DefaultToken>
+auto async_send(const TypedQueue<T, Codec>& queue, const std::type_identity_t<T>& value, SendOptions options,
+                Token&& token = {}) {
+  return peerq::async_send(queue.queue(), Codec::encode(value), std::move(options),
+                           std::forward<Token>(token));
 }
 
 /// `Topic::publish`.
-template <class Token>
-auto async_publish(const Topic& topic, std::string body, SendOptions options, Token&& token) {
+template <class Token = detail::DefaultToken>
+auto async_publish(const Topic& topic, std::string body, SendOptions options, Token&& token = {}) {
   return detail::initiate<Published>(
-      [topic, body = std::move(body), options = std::move(options)](auto answer) {
-        topic.publish_async(body, options, std::move(answer), RunOn::any_thread);
+      detail::CancellationPolicy::for_write(), std::move(options),
+      [topic, body = std::move(body)](const SendOptions& all, auto answer) {
+        topic.publish_async(body, all, std::move(answer), RunOn::any_thread);
       },
       std::forward<Token>(token));
+}
+
+/// `TypedTopic::publish`. The value is encoded before this function returns.
+template <class T, class Codec, class Token = detail::DefaultToken>
+auto async_publish(const TypedTopic<T, Codec>& topic, const std::type_identity_t<T>& value,
+                   SendOptions options, Token&& token = {}) {
+  return peerq::async_publish(topic.topic(), Codec::encode(value), std::move(options),
+                              std::forward<Token>(token));
 }
 
 /// `Topic::publish_batch`.
-template <class Token>
+template <class Token = detail::DefaultToken>
 auto async_publish_batch(const Topic& topic, std::vector<Message> messages, BatchOptions options,
-                         Token&& token) {
+                         Token&& token = {}) {
   return detail::initiate<std::vector<Result<Published>>>(
-      [topic, messages = std::move(messages), options](auto answer) {
-        topic.publish_batch_async(messages, options, std::move(answer), RunOn::any_thread);
+      detail::CancellationPolicy::for_write(options.atomic), std::move(messages),
+      [topic, options](const std::vector<Message>& all, auto answer) {
+        topic.publish_batch_async(all, options, std::move(answer), RunOn::any_thread);
       },
       std::forward<Token>(token));
 }
 
-/// `Queue::receive`. The handler's cancellation slot ends it with `cancelled`, like `options.stop`.
-template <class Token>
-auto async_receive(const Queue& queue, ReceiveOptions options, Token&& token) {
-  return detail::initiate_stoppable<std::vector<Delivery>>(
-      std::move(options),
+/// `Queue::receive`.
+template <class Token = detail::DefaultToken>
+auto async_receive(const Queue& queue, ReceiveOptions options, Token&& token = {}) {
+  return detail::initiate<std::vector<Delivery>>(
+      detail::CancellationPolicy::for_receive(queue), std::move(options),
       [queue](const ReceiveOptions& all, auto answer) {
         queue.receive_async(all, std::move(answer), RunOn::any_thread);
       },
       std::forward<Token>(token));
 }
 
-/// `Queue::receive_and_delete`; cancellable like `async_receive`.
-template <class Token>
-auto async_receive_and_delete(const Queue& queue, ReceiveOptions options, Token&& token) {
-  return detail::initiate_stoppable<std::vector<Delivery>>(
-      std::move(options),
+/// `Queue::receive_and_delete`.
+template <class Token = detail::DefaultToken>
+auto async_receive_and_delete(const Queue& queue, ReceiveOptions options, Token&& token = {}) {
+  return detail::initiate<std::vector<Delivery>>(
+      detail::CancellationPolicy::for_deleting_receive(), std::move(options),
       [queue](const ReceiveOptions& all, auto answer) {
         queue.receive_and_delete_async(all, std::move(answer), RunOn::any_thread);
       },
       std::forward<Token>(token));
 }
 
-/// `QueueService::receive_from`; cancellable like `async_receive`. The node or client must exist until the
-/// operation has started.
-template <class Token>
+/// `QueueService::receive_from`. The node or client must exist until the operation has started.
+template <class Token = detail::DefaultToken>
 auto async_receive_from(QueueService& node, std::vector<WeightedQueue> queues, ReceiveOptions options,
-                        Token&& token) {
-  return detail::initiate_stoppable<std::vector<Delivery>>(
-      std::move(options),
+                        Token&& token = {}) {
+  detail::CancellationPolicy policy;
+  if (!queues.empty()) policy = detail::CancellationPolicy::for_receive(queues.front().queue);
+  return detail::initiate<std::vector<Delivery>>(
+      std::move(policy), std::move(options),
       [&node, queues = std::move(queues)](const ReceiveOptions& all, auto answer) {
         node.receive_from_async(queues, all, std::move(answer), RunOn::any_thread);
       },
@@ -104,42 +137,44 @@ auto async_receive_from(QueueService& node, std::vector<WeightedQueue> queues, R
 }
 
 /// `QueueService::transact`. The node or client must exist until the operation has started.
-template <class Token>
-auto async_transact(QueueService& node, Transaction transaction, TransactOptions options, Token&& token) {
+template <class Token = detail::DefaultToken>
+auto async_transact(QueueService& node, Transaction transaction, TransactOptions options,
+                    Token&& token = {}) {
   return detail::initiate<std::vector<Sent>>(
-      [&node, transaction = std::move(transaction), options](auto answer) {
-        node.transact_async(transaction, options, std::move(answer), RunOn::any_thread);
+      detail::CancellationPolicy::for_write(), std::move(options),
+      [&node, transaction = std::move(transaction)](const TransactOptions& all, auto answer) {
+        node.transact_async(transaction, all, std::move(answer), RunOn::any_thread);
       },
       std::forward<Token>(token));
 }
 
-/// `Queue::request`. The handler's cancellation slot ends it like `options.stop`.
-template <class Token>
-auto async_request(const Queue& queue, std::string body, RequestOptions options, Token&& token) {
-  return detail::initiate_stoppable<RequestOutcome>(
-      std::move(options),
+/// `Queue::request`.
+template <class Token = detail::DefaultToken>
+auto async_request(const Queue& queue, std::string body, RequestOptions options, Token&& token = {}) {
+  return detail::initiate<RequestOutcome>(
+      detail::CancellationPolicy::for_write(), std::move(options),
       [queue, body = std::move(body)](const RequestOptions& all, auto answer) {
         queue.request_async(body, all, std::move(answer), RunOn::any_thread);
       },
       std::forward<Token>(token));
 }
 
-/// `Queue::send_request`; cancellable like `async_request`.
-template <class Token>
-auto async_send_request(const Queue& queue, std::string body, RequestOptions options, Token&& token) {
-  return detail::initiate_stoppable<Sent>(
-      std::move(options),
+/// `Queue::send_request`.
+template <class Token = detail::DefaultToken>
+auto async_send_request(const Queue& queue, std::string body, RequestOptions options, Token&& token = {}) {
+  return detail::initiate<Sent>(
+      detail::CancellationPolicy::for_write(), std::move(options),
       [queue, body = std::move(body)](const RequestOptions& all, auto answer) {
         queue.send_request_async(body, all, std::move(answer), RunOn::any_thread);
       },
       std::forward<Token>(token));
 }
 
-/// `Queue::outcome`; the handler's cancellation slot ends it with `cancelled`.
-template <class Token>
-auto async_outcome(const Queue& queue, MessageId id, OutcomeOptions options, Token&& token) {
-  return detail::initiate_stoppable<RequestOutcome>(
-      std::move(options),
+/// `Queue::outcome`.
+template <class Token = detail::DefaultToken>
+auto async_outcome(const Queue& queue, MessageId id, OutcomeOptions options, Token&& token = {}) {
+  return detail::initiate<RequestOutcome>(
+      detail::CancellationPolicy::for_read(), std::move(options),
       [queue, id](const OutcomeOptions& all, auto answer) {
         queue.outcome_async(id, all, std::move(answer), RunOn::any_thread);
       },
@@ -147,9 +182,9 @@ auto async_outcome(const Queue& queue, MessageId id, OutcomeOptions options, Tok
 }
 
 /// `Delivery::done`.
-template <class Token>
+template <class Token = detail::DefaultToken>
 auto async_done(const Queue& queue, Delivery delivery, std::string result, Attributes attributes,
-                Token&& token) {
+                Token&& token = {}) {
   return detail::initiate<Deleted>(
       [queue, delivery = std::move(delivery), result = std::move(result),
        attributes = std::move(attributes)](auto answer) {
@@ -159,9 +194,9 @@ auto async_done(const Queue& queue, Delivery delivery, std::string result, Attri
 }
 
 /// `Queue::done` by receipt.
-template <class Token>
+template <class Token = detail::DefaultToken>
 auto async_done(const Queue& queue, std::string receipt, std::string result, Attributes attributes,
-                Token&& token) {
+                Token&& token = {}) {
   return detail::initiate<Deleted>(
       [queue, receipt = std::move(receipt), result = std::move(result),
        attributes = std::move(attributes)](auto answer) {
@@ -171,24 +206,24 @@ auto async_done(const Queue& queue, std::string receipt, std::string result, Att
 }
 
 /// `Queue::statistics`.
-template <class Token>
-auto async_statistics(const Queue& queue, Token&& token) {
+template <class Token = detail::DefaultToken>
+auto async_statistics(const Queue& queue, Token&& token = {}) {
   return detail::initiate<QueueStatistics>(
       [queue](auto answer) { queue.statistics_async(std::move(answer), RunOn::any_thread); },
-      std::forward<Token>(token));
+      std::forward<Token>(token), detail::CancellationPolicy::for_read());
 }
 
 /// `QueueService::statistics`. The node or client must exist until the operation has started.
-template <class Token>
-auto async_statistics(QueueService& node, Token&& token) {
+template <class Token = detail::DefaultToken>
+auto async_statistics(QueueService& node, Token&& token = {}) {
   return detail::initiate<NodeStatistics>(
       [&node](auto answer) { node.statistics_async(std::move(answer), RunOn::any_thread); },
-      std::forward<Token>(token));
+      std::forward<Token>(token), detail::CancellationPolicy::for_read());
 }
 
 /// `Consumer::stop_async`. The consumer must exist until the operation has started.
-template <class Token>
-auto async_stop(Consumer& consumer, Milliseconds grace, Token&& token) {
+template <class Token = detail::DefaultToken>
+auto async_stop(Consumer& consumer, Milliseconds grace, Token&& token = {}) {
   return detail::initiate<void>(
       [&consumer, grace](auto answer) { consumer.stop_async(grace, std::move(answer)); },
       std::forward<Token>(token));
@@ -197,8 +232,8 @@ auto async_stop(Consumer& consumer, Milliseconds grace, Token&& token) {
 // Settling. `which` is a Delivery, or a std::vector<Delivery>, which gives one result per element.
 
 /// `Delivery::erase`, `Queue::erase`.
-template <detail::Deliveries Which, class Token>
-auto async_erase(const Queue& queue, Which which, Token&& token) {
+template <detail::Deliveries Which, class Token = detail::DefaultToken>
+auto async_erase(const Queue& queue, Which which, Token&& token = {}) {
   return detail::initiate<detail::Settled<Deleted, Which>>(
       [queue, which = std::move(which)](auto answer) {
         queue.erase_async(which, std::move(answer), RunOn::any_thread);
@@ -207,8 +242,8 @@ auto async_erase(const Queue& queue, Which which, Token&& token) {
 }
 
 /// `Delivery::nack`, `Queue::nack`.
-template <detail::Deliveries Which, class Token>
-auto async_nack(const Queue& queue, Which which, NackOptions options, Token&& token) {
+template <detail::Deliveries Which, class Token = detail::DefaultToken>
+auto async_nack(const Queue& queue, Which which, NackOptions options, Token&& token = {}) {
   return detail::initiate<detail::Settled<Returned, Which>>(
       [queue, which = std::move(which), options = std::move(options)](auto answer) {
         queue.nack_async(which, options, std::move(answer), RunOn::any_thread);
@@ -217,8 +252,8 @@ auto async_nack(const Queue& queue, Which which, NackOptions options, Token&& to
 }
 
 /// `Delivery::release`, `Queue::release`.
-template <detail::Deliveries Which, class Token>
-auto async_release(const Queue& queue, Which which, Token&& token) {
+template <detail::Deliveries Which, class Token = detail::DefaultToken>
+auto async_release(const Queue& queue, Which which, Token&& token = {}) {
   return detail::initiate<detail::Settled<Returned, Which>>(
       [queue, which = std::move(which)](auto answer) {
         queue.release_async(which, std::move(answer), RunOn::any_thread);
@@ -227,8 +262,8 @@ auto async_release(const Queue& queue, Which which, Token&& token) {
 }
 
 /// `Delivery::reject`, `Queue::reject`.
-template <detail::Deliveries Which, class Token>
-auto async_reject(const Queue& queue, Which which, std::string reason, Token&& token) {
+template <detail::Deliveries Which, class Token = detail::DefaultToken>
+auto async_reject(const Queue& queue, Which which, std::string reason, Token&& token = {}) {
   return detail::initiate<detail::Settled<Deleted, Which>>(
       [queue, which = std::move(which), reason = std::move(reason)](auto answer) {
         queue.reject_async(which, reason, std::move(answer), RunOn::any_thread);
@@ -237,8 +272,8 @@ auto async_reject(const Queue& queue, Which which, std::string reason, Token&& t
 }
 
 /// `Delivery::extend`, `Queue::extend`.
-template <detail::Deliveries Which, class Token>
-auto async_extend(const Queue& queue, Which which, Milliseconds duration, Token&& token) {
+template <detail::Deliveries Which, class Token = detail::DefaultToken>
+auto async_extend(const Queue& queue, Which which, Milliseconds duration, Token&& token = {}) {
   return detail::initiate<detail::Settled<Extended, Which>>(
       [queue, which = std::move(which), duration](auto answer) {
         queue.extend_async(which, duration, std::move(answer), RunOn::any_thread);
@@ -246,18 +281,174 @@ auto async_extend(const Queue& queue, Which which, Milliseconds duration, Token&
       std::forward<Token>(token));
 }
 
-template <class Token>
-void async_send(const Queue&, detail::PointerPair, SendOptions, Token&&) = delete;
-template <class Token>
-void async_publish(const Topic&, detail::PointerPair, SendOptions, Token&&) = delete;
-template <class Token>
-void async_request(const Queue&, detail::PointerPair, RequestOptions, Token&&) = delete;
-template <class Token>
-void async_send_request(const Queue&, detail::PointerPair, RequestOptions, Token&&) = delete;
-template <class Which, class Token>
-void async_done(const Queue&, Which, detail::PointerPair, Attributes, Token&&) = delete;
-template <class Which, class Token>
-void async_reject(const Queue&, Which, detail::PointerPair, Token&&) = delete;
+// The same operations with the default options. The last arguments are `{}`, a token, both or neither.
+
+template <class Next = detail::NoOptions, class... Rest>
+  requires detail::OmitsOptions<SendOptions, Next, Rest...>
+auto async_send(const Queue& queue, std::string body, Next&& next = {}, Rest&&... rest) {
+  return peerq::async_send(queue, std::move(body), SendOptions(),
+                           detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
+}
+
+template <class Next = detail::NoOptions, class... Rest>
+  requires detail::OmitsOptions<BatchOptions, Next, Rest...>
+auto async_send(const Queue& queue, std::vector<Message> messages, Next&& next = {}, Rest&&... rest) {
+  return peerq::async_send(queue, std::move(messages), BatchOptions(),
+                           detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
+}
+
+template <class T, class Codec, class Next = detail::NoOptions, class... Rest>
+  requires detail::OmitsOptions<SendOptions, Next, Rest...>
+auto async_send(const TypedQueue<T, Codec>& queue, const std::type_identity_t<T>& value, Next&& next = {},
+                Rest&&... rest) {
+  return peerq::async_send(queue, value, SendOptions(),
+                           detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
+}
+
+template <class Next = detail::NoOptions, class... Rest>
+  requires detail::OmitsOptions<SendOptions, Next, Rest...>
+auto async_publish(const Topic& topic, std::string body, Next&& next = {}, Rest&&... rest) {
+  return peerq::async_publish(topic, std::move(body), SendOptions(),
+                              detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
+}
+
+template <class T, class Codec, class Next = detail::NoOptions, class... Rest>
+  requires detail::OmitsOptions<SendOptions, Next, Rest...>
+auto async_publish(const TypedTopic<T, Codec>& topic, const std::type_identity_t<T>& value, Next&& next = {},
+                   Rest&&... rest) {
+  return peerq::async_publish(topic, value, SendOptions(),
+                              detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
+}
+
+template <class Next = detail::NoOptions, class... Rest>
+  requires detail::OmitsOptions<BatchOptions, Next, Rest...>
+auto async_publish_batch(const Topic& topic, std::vector<Message> messages, Next&& next = {},
+                         Rest&&... rest) {
+  return peerq::async_publish_batch(
+      topic, std::move(messages), BatchOptions(),
+      detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
+}
+
+template <class Next = detail::NoOptions, class... Rest>
+  requires detail::OmitsOptions<ReceiveOptions, Next, Rest...>
+auto async_receive(const Queue& queue, Next&& next = {}, Rest&&... rest) {
+  return peerq::async_receive(queue, ReceiveOptions(),
+                              detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
+}
+
+template <class Next = detail::NoOptions, class... Rest>
+  requires detail::OmitsOptions<ReceiveOptions, Next, Rest...>
+auto async_receive_and_delete(const Queue& queue, Next&& next = {}, Rest&&... rest) {
+  return peerq::async_receive_and_delete(
+      queue, ReceiveOptions(), detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
+}
+
+template <class Next = detail::NoOptions, class... Rest>
+  requires detail::OmitsOptions<ReceiveOptions, Next, Rest...>
+auto async_receive_from(QueueService& node, std::vector<WeightedQueue> queues, Next&& next = {},
+                        Rest&&... rest) {
+  return peerq::async_receive_from(
+      node, std::move(queues), ReceiveOptions(),
+      detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
+}
+
+template <class Next = detail::NoOptions, class... Rest>
+  requires detail::OmitsOptions<TransactOptions, Next, Rest...>
+auto async_transact(QueueService& node, Transaction transaction, Next&& next = {}, Rest&&... rest) {
+  return peerq::async_transact(node, std::move(transaction), TransactOptions(),
+                               detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
+}
+
+template <class Next = detail::NoOptions, class... Rest>
+  requires detail::OmitsOptions<RequestOptions, Next, Rest...>
+auto async_request(const Queue& queue, std::string body, Next&& next = {}, Rest&&... rest) {
+  return peerq::async_request(queue, std::move(body), RequestOptions(),
+                              detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
+}
+
+template <class Next = detail::NoOptions, class... Rest>
+  requires detail::OmitsOptions<RequestOptions, Next, Rest...>
+auto async_send_request(const Queue& queue, std::string body, Next&& next = {}, Rest&&... rest) {
+  return peerq::async_send_request(
+      queue, std::move(body), RequestOptions(),
+      detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
+}
+
+template <class Next = detail::NoOptions, class... Rest>
+  requires detail::OmitsOptions<OutcomeOptions, Next, Rest...>
+auto async_outcome(const Queue& queue, MessageId id, Next&& next = {}, Rest&&... rest) {
+  return peerq::async_outcome(queue, id, OutcomeOptions(),
+                              detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
+}
+
+template <class Next = detail::NoOptions, class... Rest>
+  requires detail::OmitsOptions<Attributes, Next, Rest...>
+auto async_done(const Queue& queue, Delivery delivery, std::string result, Next&& next = {}, Rest&&... rest) {
+  return peerq::async_done(queue, std::move(delivery), std::move(result), Attributes(),
+                           detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
+}
+
+template <class Next = detail::NoOptions, class... Rest>
+  requires detail::OmitsOptions<Attributes, Next, Rest...>
+auto async_done(const Queue& queue, std::string receipt, std::string result, Next&& next = {},
+                Rest&&... rest) {
+  return peerq::async_done(queue, std::move(receipt), std::move(result), Attributes(),
+                           detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
+}
+
+template <detail::Deliveries Which, class Next = detail::NoOptions, class... Rest>
+  requires detail::OmitsOptions<NackOptions, Next, Rest...>
+auto async_nack(const Queue& queue, Which which, Next&& next = {}, Rest&&... rest) {
+  return peerq::async_nack(queue, std::move(which), NackOptions(),
+                           detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
+}
+
+template <detail::Deliveries Which, class Next = detail::NoOptions, class... Rest>
+  requires detail::OmitsOptions<std::string, Next, Rest...>
+auto async_reject(const Queue& queue, Which which, Next&& next = {}, Rest&&... rest) {
+  return peerq::async_reject(queue, std::move(which), std::string(),
+                             detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
+}
+
+// pointer_pair.hpp explains these.
+
+template <class Next = detail::NoOptions, class... Rest>
+  requires detail::OmitsOptions<SendOptions, Next, Rest...>
+void async_send(const Queue&, detail::PointerPair, Next&& = {}, Rest&&...) = delete;
+template <class Next = detail::NoOptions, class... Rest>
+  requires detail::OmitsOptions<SendOptions, Next, Rest...>
+void async_publish(const Topic&, detail::PointerPair, Next&& = {}, Rest&&...) = delete;
+template <class Next = detail::NoOptions, class... Rest>
+  requires detail::OmitsOptions<RequestOptions, Next, Rest...>
+void async_request(const Queue&, detail::PointerPair, Next&& = {}, Rest&&...) = delete;
+template <class Next = detail::NoOptions, class... Rest>
+  requires detail::OmitsOptions<RequestOptions, Next, Rest...>
+void async_send_request(const Queue&, detail::PointerPair, Next&& = {}, Rest&&...) = delete;
+template <detail::TextValue T, class Codec, class Next = detail::NoOptions, class... Rest>
+  requires detail::OmitsOptions<SendOptions, Next, Rest...>
+void async_send(const TypedQueue<T, Codec>&, detail::PointerPair, Next&& = {}, Rest&&...) = delete;
+template <detail::TextValue T, class Codec, class Next = detail::NoOptions, class... Rest>
+  requires detail::OmitsOptions<SendOptions, Next, Rest...>
+void async_publish(const TypedTopic<T, Codec>&, detail::PointerPair, Next&& = {}, Rest&&...) = delete;
+template <class Which, class Next = detail::NoOptions, class... Rest>
+  requires detail::OmitsOptions<Attributes, Next, Rest...>
+void async_done(const Queue&, Which, detail::PointerPair, Next&& = {}, Rest&&...) = delete;
+template <class Token = detail::DefaultToken>
+void async_send(const Queue&, detail::PointerPair, SendOptions, Token&& = {}) = delete;
+template <class Token = detail::DefaultToken>
+void async_publish(const Topic&, detail::PointerPair, SendOptions, Token&& = {}) = delete;
+template <class Token = detail::DefaultToken>
+void async_request(const Queue&, detail::PointerPair, RequestOptions, Token&& = {}) = delete;
+template <class Token = detail::DefaultToken>
+void async_send_request(const Queue&, detail::PointerPair, RequestOptions, Token&& = {}) = delete;
+template <detail::TextValue T, class Codec, class Token = detail::DefaultToken>
+void async_send(const TypedQueue<T, Codec>&, detail::PointerPair, SendOptions, Token&& = {}) = delete;
+template <detail::TextValue T, class Codec, class Token = detail::DefaultToken>
+void async_publish(const TypedTopic<T, Codec>&, detail::PointerPair, SendOptions, Token&& = {}) = delete;
+template <class Which, class Token = detail::DefaultToken>
+void async_done(const Queue&, Which, detail::PointerPair, Attributes, Token&& = {}) = delete;
+template <class Which, class Token = detail::DefaultToken>
+void async_reject(const Queue&, Which, detail::PointerPair, Token&& = {}) = delete;
 
 /// Returns an executor that runs a node's work on Asio: `quick` (such as an io_context) for tasks that never
 /// block, `blocking` (a thread_pool) for disk I/O. Both must outlive the node. **Thread** any.

@@ -1,11 +1,9 @@
 #pragma once
-// The implementation of peerq/asio.hpp: asynchronous calls as Asio operations, coroutines as handlers.
+// The implementation of peerq/asio.hpp: coroutines as handlers, and Asio as the executor of a node.
 #include "peerq/base/header_begin.ipp"
 
 #include <boost/asio/any_io_executor.hpp>
-#include <boost/asio/associated_cancellation_slot.hpp>
 #include <boost/asio/associated_executor.hpp>
-#include <boost/asio/async_result.hpp>
 #include <boost/asio/awaitable.hpp>
 #include <boost/asio/bind_cancellation_slot.hpp>
 #include <boost/asio/cancellation_signal.hpp>
@@ -17,7 +15,6 @@
 #include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <boost/asio/strand.hpp>
-#include <boost/asio/system_executor.hpp>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -27,7 +24,6 @@
 #include <thread>
 #include <type_traits>
 #include <utility>
-#include <vector>
 
 #include "peerq/consumer.hpp"
 #include "peerq/host_executor.hpp"
@@ -36,78 +32,6 @@
 namespace peerq {
 
 namespace detail {
-
-/// Returns a callback that posts the result to the handler's executor, and keeps that executor running until
-/// then. `before` runs there before the handler.
-template <class T, class Handler, class Before>
-auto complete_on_executor(Handler handler, Before before) {
-  // The default of newer versions of Asio is an inline executor, to which nothing can be posted.
-  auto executor = boost::asio::get_associated_executor(handler, boost::asio::system_executor());
-  auto work = boost::asio::make_work_guard(executor);
-  return [handler = std::move(handler), before = std::move(before), executor,
-          work = std::move(work)](Result<T> result) mutable {
-    boost::asio::post(executor, [handler = std::move(handler), before = std::move(before),
-                                 result = std::move(result)]() mutable {
-      before();
-      std::move(handler)(std::move(result));
-    });
-    work.reset();
-  };
-}
-
-/// Calls `start` with a callback that completes the token's operation with a `Result<T>`.
-template <class T, class Start, class Token>
-auto initiate(Start start, Token&& token) {
-  return boost::asio::async_initiate<Token, void(Result<T>)>(
-      [start = std::move(start)](auto handler) mutable {
-        start(complete_on_executor<T>(std::move(handler), [] {}));
-      },
-      token);
-}
-
-/// Stopped by the caller's token or by a cancellation slot, whichever comes first.
-class EitherStop {
- public:
-  explicit EitherStop(std::stop_token callers) : forward_(std::move(callers), Forward{source_}) {}
-  std::stop_token token() const { return source_.get_token(); }
-  void stop() { source_.request_stop(); }
-
- private:
-  struct Forward {
-    std::stop_source source;
-    void operator()() { source.request_stop(); }
-  };
-  std::stop_source source_;
-  std::stop_callback<Forward> forward_;
-};
-
-/// Like `initiate`, but also passes `start` the options, whose stop token now follows the handler's
-/// cancellation slot too.
-template <class T, class Options, class Start, class Token>
-auto initiate_stoppable(Options options, Start start, Token&& token) {
-  return boost::asio::async_initiate<Token, void(Result<T>)>(
-      [options = std::move(options), start = std::move(start)](auto handler) mutable {
-        auto slot = boost::asio::get_associated_cancellation_slot(handler);
-        std::shared_ptr<EitherStop> stop;
-        if (slot.is_connected()) {
-          stop = std::make_shared<EitherStop>(options.stop);
-          options.stop = stop->token();
-          slot.assign([stop](boost::asio::cancellation_type) { stop->stop(); });
-        }
-        auto before = [slot, stop]() mutable {
-          if (stop != nullptr) slot.clear();
-          stop.reset();
-        };
-        start(options, complete_on_executor<T>(std::move(handler), std::move(before)));
-      },
-      token);
-}
-
-template <class T, class Which>
-using Settled = std::conditional_t<std::is_same_v<Which, Delivery>, T, std::vector<Result<T>>>;
-
-template <class Which>
-concept Deliveries = std::is_same_v<Which, Delivery> || std::is_same_v<Which, std::vector<Delivery>>;
 
 #ifdef BOOST_ASIO_HAS_CO_AWAIT
 

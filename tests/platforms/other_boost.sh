@@ -1,6 +1,7 @@
 #!/bin/sh
 # An application with another Boost's Asio and its own LMDB serves over tcp and HTTP through a static peerq
-# that was built with the system's Boost. Usage: other_boost.sh SOURCE_DIR WORK_DIR
+# that was built with the system's Boost. The tests of completion tokens run with that Asio too.
+# Usage: other_boost.sh SOURCE_DIR WORK_DIR
 # Needs micromamba, which gets the other Boost from conda-forge.
 set -eu
 [ $# -eq 2 ] || { echo "usage: other_boost.sh SOURCE_DIR WORK_DIR" >&2; exit 2; }
@@ -49,4 +50,6 @@ for run in 1 2 3 4 5; do
   timeout 60 host/host "$work/run" >output || fail "run $run ended with status $? (124 is a timeout)"
   grep -q "^Boost $other, " output && grep -qx 'received: hello' output || fail "run $run: $(cat output)"
 done
+timeout 300 host/asio_tokens || fail "the tests of completion tokens failed"
+host/asio_tokens --list-tests | grep -q cancel_after || fail "Boost $other is too old to test cancel_after"
 echo "peerq has Boost $own; the application has $(head -n 1 output)"

@@ -89,6 +89,16 @@ TEST_CASE("no other call that stores bytes takes two strings as one", "[api]") {
   CHECK_FALSE(sends_with_empty_options("body"));
 }
 
+TEST_CASE("no Asio call without options, and no typed asynchronous call, takes two strings as one", "[api]") {
+  using Texts = TypedQueue<std::string, StringCodec>;
+  PEERQ_CHECK_REFUSES_PAIR(async_publish(some<Topic>(), {a, b}));
+  PEERQ_CHECK_REFUSES_PAIR(async_request(some<Queue>(), {a, b}, IgnoresAnswer()));
+  PEERQ_CHECK_REFUSES_PAIR(async_send(some<Texts>(), {a, b}));
+  PEERQ_CHECK_REFUSES_PAIR(async_send(some<Texts>(), {a, b}, SendOptions()));
+  PEERQ_CHECK_REFUSES_PAIR(some<Texts>().send_async({a, b}, IgnoresAnswer()));
+  PEERQ_CHECK_REFUSES_PAIR(some<Texts>().send_async({a, b}, {}, IgnoresAnswer()));
+}
+
 TEST_CASE("real ranges in braces are sent, and a name that spans two strings is refused", "[api]") {
   OpenedNode opened;
   const Queue queue = opened.node.declare_queue("jobs").value();

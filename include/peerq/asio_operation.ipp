@@ -1,0 +1,391 @@
+#pragma once
+// Runs an asynchronous call as an Asio operation: its initiation, cancellation and completion (S115).
+// Not part of the API.
+#include "peerq/base/header_begin.ipp"
+
+#include <boost/asio/any_io_executor.hpp>
+#include <boost/asio/associated_cancellation_slot.hpp>
+#include <boost/asio/associated_executor.hpp>
+#include <boost/asio/async_result.hpp>
+#include <boost/asio/bind_cancellation_slot.hpp>
+#include <boost/asio/bind_executor.hpp>
+#include <boost/asio/cancellation_type.hpp>
+#include <boost/asio/deferred.hpp>
+#include <boost/asio/dispatch.hpp>
+#include <boost/asio/executor_work_guard.hpp>
+#include <boost/asio/post.hpp>
+#include <boost/asio/steady_timer.hpp>
+#include <boost/asio/strand.hpp>
+#include <boost/asio/system_executor.hpp>
+#include <boost/asio/thread_pool.hpp>
+#include <boost/asio/use_future.hpp>
+#include <boost/version.hpp>
+#if BOOST_VERSION >= 108600
+#include <boost/asio/cancel_after.hpp>
+#include <boost/asio/cancel_at.hpp>
+#endif
+#include <concepts>
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <stop_token>
+#include <type_traits>
+#include <utility>
+#include <vector>
+
+#include "peerq/base/limits.hpp"
+#include "peerq/queue.hpp"
+
+namespace peerq::detail {
+
+/// How an operation reacts to its cancellation slot. By default, it ignores the slot.
+struct CancellationPolicy {
+  using Type = boost::asio::cancellation_type;
+
+  /// The types of cancellation that act like the call's stop token.
+  Type stops = Type::none;
+  /// The types after which the operation waits at most `limits::cancellation_grace` for the call's result.
+  Type abandons = Type::none;
+  /// Whether the outcome of an abandoned call is unknown. Otherwise it counts as cancelled.
+  bool writes = false;
+  /// Releases the messages that an abandoned receive gets later.
+  std::optional<Queue> releaser = {};
+
+  /// A `total` cancellation must leave no effect. So it abandons no write, and stops only an atomic one.
+  static CancellationPolicy for_write(bool is_atomic = true) {
+    constexpr Type allow_effects = Type::terminal | Type::partial;
+    return {.stops = is_atomic ? Type::all : allow_effects, .abandons = allow_effects, .writes = true};
+  }
+  static CancellationPolicy for_read() { return {.stops = Type::all, .abandons = Type::all}; }
+  static CancellationPolicy for_receive(const Queue& queue) {
+    return {.stops = Type::all, .abandons = Type::all, .releaser = queue};
+  }
+  /// It is never abandoned, because its result has the only copy of the messages (S69).
+  static CancellationPolicy for_deleting_receive() { return {.stops = Type::all}; }
+};
+
+/// Stopped by the caller's token or by a cancellation slot, whichever comes first.
+class EitherStop {
+ public:
+  explicit EitherStop(std::stop_token callers) : forward_(std::move(callers), Forward{source_}) {}
+  const std::stop_source& source() const noexcept { return source_; }
+
+ private:
+  struct Forward {
+    std::stop_source source;
+    void operator()() { source.request_stop(); }
+  };
+  std::stop_source source_;
+  std::stop_callback<Forward> forward_;
+};
+
+/// The default of newer versions of Asio is an inline executor, to which nothing can be posted.
+template <class Handler>
+using ExecutorOf = boost::asio::associated_executor_t<Handler, boost::asio::system_executor>;
+
+/// True for the executors of a plain callback and of `use_future`, which run several tasks at once.
+template <class Executor>
+inline constexpr bool uses_system_threads = std::is_same_v<Executor, boost::asio::system_executor>;
+template <class... Parameters>
+inline constexpr bool uses_system_threads<boost::asio::detail::promise_executor<Parameters...>> = true;
+
+/// Whether the application has given the handler an executor that can run timers.
+template <class Handler>
+concept HasIoExecutor = !uses_system_threads<ExecutorOf<Handler>> &&
+                        std::constructible_from<boost::asio::any_io_executor, ExecutorOf<Handler>>;
+
+/// Returns the executor for the timers of the handler's operation.
+template <class Handler>
+boost::asio::any_io_executor timer_executor_for([[maybe_unused]] const Handler& handler) {
+  if constexpr (HasIoExecutor<Handler>) {
+    return boost::asio::get_associated_executor(handler, boost::asio::system_executor());
+  } else {
+    return boost::asio::system_executor();
+  }
+}
+
+/// Runs a timer that Asio creates before the handler is known. It has one thread, because the timer of a
+/// `use_future` operation would bypass a strand.
+inline boost::asio::any_io_executor fallback_timer_executor() {
+  static boost::asio::thread_pool thread(1);
+  return thread.get_executor();
+}
+
+/// A callback that posts the result to the handler's executor, and keeps that executor running until then.
+template <class T, class Handler>
+class PostedHandler {
+ public:
+  PostedHandler(Handler handler, boost::asio::any_io_executor time_limit_executor,
+                std::unique_ptr<EitherStop> stop)
+      : handler_(std::move(handler)),
+        work_(boost::asio::get_associated_executor(handler_, boost::asio::system_executor())),
+        time_limit_executor_(std::move(time_limit_executor)),
+        stop_(std::move(stop)) {}
+
+  const Handler& handler() const noexcept { return handler_; }
+
+  void operator()(Result<T> result) {
+    auto run = [handler = std::move(handler_), stop = std::move(stop_),
+                result = std::move(result)]() mutable {
+      // Without an executor, the application has no way to keep its signal from racing with this.
+      if (HasIoExecutor<Handler> && stop != nullptr)
+        boost::asio::get_associated_cancellation_slot(handler).clear();
+      stop.reset();
+      std::move(handler)(std::move(result));
+    };
+    post(std::move(run));
+    work_.reset();
+  }
+
+ private:
+  template <class Run>
+  void post(Run run) {
+    if constexpr (!HasIoExecutor<Handler>) {
+      if (time_limit_executor_) {
+        auto dispatch = [work = work_, run = std::move(run)]() mutable {
+          boost::asio::dispatch(work.get_executor(), std::move(run));
+        };
+        return boost::asio::post(time_limit_executor_, std::move(dispatch));
+      }
+    }
+    boost::asio::post(work_.get_executor(), std::move(run));
+  }
+
+  Handler handler_;
+  boost::asio::executor_work_guard<ExecutorOf<Handler>> work_;
+  /// Runs the timer of `cancel_after`, which must not fire while the handler runs. Empty if there is none.
+  boost::asio::any_io_executor time_limit_executor_;
+  /// Null if the slot is unused. It is destroyed on the handler's executor, because the result may arrive
+  /// from inside its stop callback.
+  std::unique_ptr<EitherStop> stop_;
+};
+
+/// A call whose handler has a cancellation slot. The handler gets the call's result, unless the grace period
+/// after a cancellation ends first. An abandoned call can outlive the handler's executor, so this object then
+/// holds nothing of Asio's. **Thread** any.
+template <class T, class Handler>
+class CancellableCall : public std::enable_shared_from_this<CancellableCall<T, Handler>> {
+ public:
+  CancellableCall(PostedHandler<T, Handler> handler, CancellationPolicy policy, std::stop_source stop)
+      : policy_(std::move(policy)), stop_(std::move(stop)), handler_(std::move(handler)) {}
+
+  void cancel(boost::asio::cancellation_type type) {
+    if ((type & policy_.stops) != boost::asio::cancellation_type::none) stop_.request_stop();
+    if ((type & policy_.abandons) != boost::asio::cancellation_type::none) start_grace_period();
+  }
+
+  void on_result(Result<T> result) {
+    if (auto handler = take_handler()) return (*handler)(std::move(result));
+    if constexpr (std::is_same_v<T, std::vector<Delivery>>) {
+      if (!result) return;
+      PEERQ_ASSERT(policy_.releaser.has_value());
+      for (const Delivery& delivery : *result)
+        policy_.releaser->release_async(delivery, {}, RunOn::any_thread);
+    }
+  }
+
+ private:
+  void start_grace_period() {
+    const std::lock_guard lock(mutex_);
+    if (!handler_ || timer_ != nullptr) return;
+    timer_ = std::make_unique<boost::asio::steady_timer>(detail::timer_executor_for(handler_->handler()),
+                                                         limits::cancellation_grace);
+    timer_->async_wait([weak = this->weak_from_this()](const boost::system::error_code&) {
+      if (const auto call = weak.lock()) call->abandon();
+    });
+  }
+
+  void abandon() {
+    auto handler = take_handler();
+    if (!handler) return;
+    if (!policy_.writes) return (*handler)(errc::cancelled);
+    (*handler)(Error(errc::outcome_unknown,
+                     "the call was cancelled, but got no answer in time; it may still take effect"));
+  }
+
+  /// Only the first caller gets it.
+  std::optional<PostedHandler<T, Handler>> take_handler() {
+    const std::lock_guard lock(mutex_);
+    auto taken = std::move(handler_);
+    handler_.reset();
+    timer_.reset();
+    return taken;
+  }
+
+  const CancellationPolicy policy_;
+  std::stop_source stop_;
+  /// Guards the fields below.
+  std::mutex mutex_;
+  std::optional<PostedHandler<T, Handler>> handler_;
+  std::unique_ptr<boost::asio::steady_timer> timer_;
+};
+
+/// The arguments of a call that has no stop token.
+struct NoArguments {
+  std::stop_token stop;
+};
+
+template <class Options>
+std::stop_token* stop_token_in(Options& options) {
+  return &options.stop;
+}
+/// The token of any message stops its whole batch.
+inline std::stop_token* stop_token_in(std::vector<Message>& batch) {
+  return batch.empty() ? nullptr : &batch.front().options.stop;
+}
+
+/// Calls `start(arguments, callback)`. The stop token in the arguments then follows the handler's slot too.
+template <class T, class Arguments, class Start>
+class Initiation {
+ public:
+  using executor_type = boost::asio::any_io_executor;
+
+  Initiation(CancellationPolicy policy, Arguments arguments, Start start)
+      : policy_(std::move(policy)), arguments_(std::move(arguments)), start_(std::move(start)) {}
+
+  /// Tells `cancel_after` where to run its timer. The default is made on demand, because it starts a thread.
+  executor_type get_executor() const {
+    if (!executor_) executor_ = fallback_timer_executor();
+    return executor_;
+  }
+  void set_executor(executor_type executor) { executor_ = std::move(executor); }
+
+  /// A deferred operation can be started several times.
+  template <class Handler>
+  void operator()(Handler handler) const& {
+    Initiation copy = *this;
+    std::move(copy)(std::move(handler));
+  }
+
+  template <class Handler>
+  void operator()(Handler handler) && {
+    using Posted = PostedHandler<T, Handler>;
+    auto slot = boost::asio::get_associated_cancellation_slot(handler);
+    std::stop_token* const token = detail::stop_token_in(arguments_);
+    if (!slot.is_connected() || policy_.stops == boost::asio::cancellation_type::none || token == nullptr)
+      return start_(arguments_, Posted(std::move(handler), std::move(executor_), nullptr));
+
+    auto stop = std::make_unique<EitherStop>(*token);
+    const std::stop_source source = stop->source();
+    *token = source.get_token();
+    Posted posted(std::move(handler), std::move(executor_), std::move(stop));
+    auto call = std::make_shared<CancellableCall<T, Handler>>(std::move(posted), std::move(policy_), source);
+    slot.assign([weak = std::weak_ptr(call)](boost::asio::cancellation_type type) {
+      if (const auto alive = weak.lock()) alive->cancel(type);
+    });
+    start_(arguments_, [call = std::move(call)](Result<T> result) { call->on_result(std::move(result)); });
+  }
+
+ private:
+  CancellationPolicy policy_;
+  Arguments arguments_;
+  Start start_;
+  mutable executor_type executor_;
+};
+
+using DefaultToken = boost::asio::deferred_t;
+
+// `cancel_after` and `cancel_at` run their timer on the executor of the I/O object, and a queue has none. So
+// such a token is split into its time limit and its inner token, and the limit is applied once the handler
+// is known. The timer then needs no other thread, and cannot outlive the handler's context.
+
+/// Other tokens have no time limit.
+template <class Token>
+void split_time_limit(Token) = delete;
+
+#if BOOST_VERSION >= 108600
+template <class Inner, class Clock, class Traits>
+auto split_time_limit(boost::asio::cancel_after_t<Inner, Clock, Traits> token) {
+  return std::pair(boost::asio::partial_cancel_after<Clock, Traits>(token.timeout_, token.cancel_type_),
+                   std::move(token.token_));
+}
+template <class Inner, class Clock, class Traits>
+auto split_time_limit(boost::asio::cancel_at_t<Inner, Clock, Traits> token) {
+  return std::pair(boost::asio::partial_cancel_at<Clock, Traits>(token.expiry_, token.cancel_type_),
+                   std::move(token.token_));
+}
+template <class Clock, class Traits>
+auto split_time_limit(boost::asio::partial_cancel_after<Clock, Traits> limit) {
+  return std::pair(limit, DefaultToken());
+}
+template <class Clock, class Traits>
+auto split_time_limit(boost::asio::partial_cancel_at<Clock, Traits> limit) {
+  return std::pair(limit, DefaultToken());
+}
+#endif
+
+template <class Token>
+concept HasTimeLimit = requires { detail::split_time_limit(std::declval<Token>()); };
+
+template <class T>
+struct InitiateWithTimeLimit {
+  template <class Handler, class Inner, class Limit>
+  void operator()(Handler handler, Inner initiation, Limit limit) const {
+    if constexpr (HasIoExecutor<Handler>) {
+      initiation.set_executor(detail::timer_executor_for(handler));
+      auto token = limit(std::move(handler));
+      boost::asio::async_initiate<decltype(token), void(Result<T>)>(std::move(initiation), token);
+    } else {
+      // The start, the timer and the result must not run concurrently. A new strand runs the start at once.
+      const auto strand = boost::asio::make_strand(boost::asio::system_executor());
+      const auto slot = boost::asio::get_associated_cancellation_slot(handler);
+      PostedHandler<T, Handler> posted(std::move(handler), {}, nullptr);
+      auto bound =
+          boost::asio::bind_executor(strand, boost::asio::bind_cancellation_slot(slot, std::move(posted)));
+      boost::asio::dispatch(strand,
+                            [bound = std::move(bound), inner = std::move(initiation), limit]() mutable {
+                              InitiateWithTimeLimit()(std::move(bound), std::move(inner), limit);
+                            });
+    }
+  }
+};
+
+/// Calls `start` with the arguments and a callback that completes the token's operation with a `Result<T>`.
+template <class T, class Arguments, class Start, class Token>
+auto initiate(CancellationPolicy policy, Arguments arguments, Start start, Token&& token) {
+  Initiation<T, Arguments, Start> initiation(std::move(policy), std::move(arguments), std::move(start));
+  if constexpr (HasTimeLimit<Token>) {
+    auto [limit, inner] = detail::split_time_limit(std::forward<Token>(token));
+    return boost::asio::async_initiate<decltype(inner), void(Result<T>)>(InitiateWithTimeLimit<T>(), inner,
+                                                                         std::move(initiation), limit);
+  } else {
+    return boost::asio::async_initiate<Token, void(Result<T>)>(std::move(initiation), token);
+  }
+}
+
+/// The same for a call that has no stop token: `start` gets only the callback.
+template <class T, class Start, class Token>
+auto initiate(Start start, Token&& token, CancellationPolicy policy = {}) {
+  auto call = [start = std::move(start)](const NoArguments&, auto answer) { start(std::move(answer)); };
+  return detail::initiate<T>(std::move(policy), NoArguments(), std::move(call), std::forward<Token>(token));
+}
+
+template <class T, class Which>
+using Settled = std::conditional_t<std::is_same_v<Which, Delivery>, T, std::vector<Result<T>>>;
+
+template <class Which>
+concept Deliveries = std::is_same_v<Which, Delivery> || std::is_same_v<Which, std::vector<Delivery>>;
+
+/// Matches `{}` better than an options struct does, which g++ 12 would corrupt inside a `co_await`.
+enum class NoOptions : std::uint8_t {};
+
+/// The last arguments of a call that gives no options: `{}`, a token, both or neither.
+template <class Options, class Next, class... Rest>
+concept OmitsOptions = (std::same_as<Next, NoOptions> && sizeof...(Rest) <= 1) ||
+                       (!std::convertible_to<Next, Options> && sizeof...(Rest) == 0);
+
+/// Returns the token among such arguments.
+inline DefaultToken token_among(NoOptions) { return {}; }
+template <class Token>
+Token&& token_among(Token&& token) {
+  return std::forward<Token>(token);
+}
+template <class Token>
+Token&& token_among(NoOptions, Token&& token) {
+  return std::forward<Token>(token);
+}
+
+}  // namespace peerq::detail
+
+#include "peerq/base/header_end.ipp"
