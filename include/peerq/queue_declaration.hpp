@@ -56,7 +56,7 @@ class Named {
 /// its value is the default, so `{.max_messages = std::nullopt, .windows = {}}` removes the limit and the
 /// windows. `weights` needs double braces.
 ///
-///   node.declare_queue("jobs", {.max_receives = 5, .retry = {.base = 1s}});
+///   node.declare_queue("jobs", {.max_receives = 5, .retry = {.base = 1s}}).value();
 struct QueueDeclaration {
   struct Retry {
     Named<Milliseconds> base = detail::Unnamed();

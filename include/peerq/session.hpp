@@ -41,8 +41,8 @@ struct RequestId {
 /// not know the outcome of a request repeats it under the same number and gets the original result, even
 /// after a crash and restart.
 ///
-///   auto session = node.open_session().value();    // save to_string(session.id()) and the numbers
-///   queue.in(session.request(7)).send("order 7");  // safe to repeat
+///   auto session = node.open_session().value();            // save to_string(session.id()) and the numbers
+///   queue.in(session.request(7)).send("order 7").value();  // safe to repeat
 ///
 /// Only the number identifies a request. A different call under a used number gets the first call's result,
 /// or invalid_argument if that result does not fit the call. Sends of one session to one queue are applied in

@@ -1,4 +1,4 @@
-"""Writes a CMake project with the C++ examples of the manual. Usage: guide.py DIRECTORY
+"""Writes a CMake project with the C++ examples of the manual and the headers. Usage: guide.py DIRECTORY
 
 Each block of docs/guide is the body of a function that gets an open `node`. A page's blocks run in order, on
 a node without queues or users. A line above a block changes that:
@@ -6,8 +6,12 @@ a node without queues or users. A line above a block changes that:
   <!-- declarations -->   the block is at namespace scope
   <!-- compile -->        the block is compiled but not run; this also works on the other pages
   <!-- file: NAME -->     the block is a program of its own, and is left out; see CMakeLists.txt
+
+In a public header, an example is an indented block after an empty comment line. It runs in a coroutine, with
+the variables of HEADER_EXAMPLE.
 """
 
+import re
 import sys
 from pathlib import Path
 
@@ -30,6 +34,7 @@ PRELUDE = """#undef NDEBUG
 
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/detached.hpp>
+#include <boost/asio/experimental/awaitable_operators.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/use_awaitable.hpp>
 #include <peerq/asio.hpp>
@@ -47,6 +52,24 @@ void reset(peerq::Node& node) {
 }
 """
 
+HEADER_EXAMPLE = """void %s(peerq::Node& node) {
+  const std::string body = "body";
+  const auto queue = node.declare_queue("example").value();
+  queue.send(body).value();
+  const auto deliveries = queue.receive().value();
+  const auto example = [&]() -> boost::asio::awaitable<void> {
+%s
+    co_return;
+  };
+  boost::asio::io_context io;
+  boost::asio::co_spawn(io, example(), [](std::exception_ptr failure) {
+    if (failure) std::rethrow_exception(failure);
+  });
+  io.run();
+}"""
+
+INDENTED_BLOCK = re.compile(r"^ *///?\n((?: *///?   .*\n)+)", re.MULTILINE)
+
 MAIN = """int main() {
   auto node = peerq::Node::open({.data_dir = "guide.peerq"}).value();
   %s
@@ -54,6 +77,17 @@ MAIN = """int main() {
   std::cout << "guide: every example ran\\n";
 }
 """
+
+
+def header_examples():
+    """Yields the code of each example. A block in which no statement ends is a table or a diagram."""
+    for header in sorted((ROOT / "include").rglob("*.hpp")):
+        text = header.read_text(encoding="utf-8")
+        for block in INDENTED_BLOCK.finditer(text):
+            code = re.sub(r"^ *///?", "", block[1], flags=re.MULTILINE)
+            if re.search(r"; *(//.*)?$", code, re.MULTILINE):
+                line = text.count("\n", 0, block.start(1)) + 1
+                yield f'#line {line} "{header.relative_to(ROOT)}"\n{code}'
 
 
 def program():
@@ -72,8 +106,13 @@ def program():
             parts.append(f"inline void {name}(peerq::Node& node) {{{{\n{code}\n}}}}" if is_body else code)
             if is_body and marker != "compile":
                 calls.append(f"{name}(node);")
-    if not any(call.startswith("example_") for call in calls):
-        sys.exit("guide.py: docs/guide has no examples")
+    for code in header_examples():
+        name = f"header_{len(parts)}"
+        parts.append(HEADER_EXAMPLE % (name, code))
+        calls += ["reset(node);", f"{name}(node);"]
+    for prefix, place in ("example_", "docs/guide"), ("header_", "include"):
+        if not any(call.startswith(prefix) for call in calls):
+            sys.exit(f"guide.py: {place} has no examples")
     return "\n".join([*parts, MAIN % "\n  ".join(calls)])
 
 

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Builds and runs the programs in the documentation. Usage: page.sh SOURCE_DIR BUILD_DIR STEP
-#   guide        the examples of docs/guide, built against the installed library and run twice
+#   guide        the examples of docs/guide and the headers, built against the installed library and run twice
 #   standalone   examples/standalone, a separate project, built against the installed library
 #   same_hello   the first program of README.md is examples/hello.cpp
 #   installed    the installed manual page and completion, and the compiler command in README.md
