@@ -121,9 +121,11 @@ struct Writer {
   void check_stored() const {
     REQUIRE(eventually([&] { return queue.send("after all others").has_value(); }));
     std::set<std::string> stored;
+    // Unlike a deleting receive, this one is repeated if the leader changes.
     while (!stored.contains("after all others") || queue.statistics().value().ready != 0) {
-      for (const Delivery& one : queue.receive_and_delete({.max_messages = 1'000}).value())
-        stored.emplace(one.body());
+      const auto deliveries = queue.receive({.max_messages = 1'000}).value();
+      for (const Delivery& one : deliveries) stored.emplace(one.body());
+      if (!deliveries.empty()) REQUIRE(queue.erase(deliveries));
     }
     for (std::size_t i = 0; i < operations.all().size(); ++i) {
       const errc code = operations.all()[i].code.value();
