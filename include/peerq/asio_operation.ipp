@@ -227,7 +227,7 @@ struct NoArguments {
 };
 
 template <class Options>
-std::stop_token* stop_token_in(Options& options) {
+auto* stop_token_in(Options& options) {
   return &options.stop;
 }
 /// The token of any message stops its whole batch.
@@ -262,7 +262,7 @@ class Initiation {
   void operator()(Handler handler) && {
     using Posted = PostedHandler<T, Handler>;
     auto slot = boost::asio::get_associated_cancellation_slot(handler);
-    std::stop_token* const token = detail::stop_token_in(arguments_);
+    auto* const token = detail::stop_token_in(arguments_);
     if (!slot.is_connected() || policy_.stops == boost::asio::cancellation_type::none || token == nullptr)
       return start_(arguments_, Posted(std::move(handler), std::move(executor_), nullptr));
 
