@@ -40,7 +40,17 @@ struct SimDisk::State {
   /// For those who come without a process.
   std::unique_ptr<port::Log> bare_log;
   std::uint64_t bare_life = 0;
+  SimRowReads reads;
+  /// When the last row was read, and how many were read at that instant.
+  SteadyTime read_at;
+  std::uint64_t reads_at_once = 0;
 
+  void count_read() {
+    if (std::exchange(read_at, scheduler.now()) != scheduler.now()) reads_at_once = 0;
+    ++reads_at_once;
+    ++reads.total;
+    reads.peak = std::max(reads.peak, reads_at_once);
+  }
   void pause(port::Lane lane, Duration duration) { scheduler.pause(lane, scheduler.draw(duration)); }
   void end_life(const SimLogLosses& losses) {
     ++life;
@@ -131,7 +141,8 @@ class SimStore final : public port::Store {
         log_(*disk_),
         budget_(storage::DeltaLimits::of(memory_budget, 0), [] { return std::uint64_t{1} << 40; }),
         tables_(
-            disk_->tables, [this] { return sync_checkpoint(); }, sets_in_use(*disk_)) {}
+            disk_->tables, [this] { return sync_checkpoint(); }, sets_in_use(*disk_),
+            [state = disk_] { state->count_read(); }) {}
   ~SimStore() override {
     if (disk_->life == life_) disk_->open = false;
   }
@@ -299,5 +310,10 @@ port::HardState SimDisk::synced_hard_state(ShardId shard) const {
 }
 
 const SimDiskStats& SimDisk::facts() const noexcept { return state_->facts; }
+
+SimRowReads SimDisk::take_row_reads() noexcept {
+  state_->reads_at_once = 0;
+  return std::exchange(state_->reads, {});
+}
 
 }  // namespace peerq::testkit

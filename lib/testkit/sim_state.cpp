@@ -11,7 +11,8 @@ namespace {
 
 class SimSnapshot final : public storage::Snapshot {
  public:
-  SimSnapshot(const SimTables& tables, const storage::SetsInUse& in_use) : tables_(tables), in_use_(in_use) {}
+  SimSnapshot(const SimTables& tables, const storage::SetsInUse& in_use, std::function<void()> on_read = {})
+      : tables_(tables), in_use_(in_use), on_read_(std::move(on_read)) {}
 
   bool empty(ShardId shard, engine::TableId table) const noexcept override {
     const auto* rows = find(shard, table);
@@ -19,6 +20,7 @@ class SimSnapshot final : public storage::Snapshot {
   }
 
   std::optional<Bytes> get(ShardId shard, engine::TableId table, Bytes key) override {
+    if (on_read_) on_read_();
     const auto* rows = find(shard, table);
     if (rows == nullptr) return std::nullopt;
     const auto* row = rows->find(as_text(key));
@@ -55,6 +57,7 @@ class SimSnapshot final : public storage::Snapshot {
 
   SimTables tables_;
   storage::SetsInUse in_use_;
+  std::function<void()> on_read_;
 };
 
 /// Collects a checkpoint's rows as changed copies of tables. What callers promise is checked: the order of
@@ -189,8 +192,8 @@ void SimTable::erase(std::string_view key) {
   if (rows.empty() && part != parts_.begin()) parts_.erase(part);
 }
 
-SimState::SimState(SimTables& durable, Sync sync, storage::SetsInUse in_use)
-    : durable_(durable), sync_(std::move(sync)), in_use_(in_use) {}
+SimState::SimState(SimTables& durable, Sync sync, storage::SetsInUse in_use, std::function<void()> on_read)
+    : durable_(durable), sync_(std::move(sync)), in_use_(in_use), on_read_(std::move(on_read)) {}
 
 Result<void> SimState::write(ShardId shard, const storage::RowSource& rows) {
   return write_set(shard, in_use_[shard.value], rows);
@@ -205,7 +208,7 @@ Result<void> SimState::write_set(ShardId shard, storage::TableSet set, const sto
 }
 
 Result<void> SimState::refresh(ShardId shard) {
-  snapshots_[shard.value] = std::make_shared<SimSnapshot>(durable_, in_use_);
+  snapshots_[shard.value] = std::make_shared<SimSnapshot>(durable_, in_use_, on_read_);
   return {};
 }
 

@@ -62,8 +62,8 @@ class SimState final : public storage::StagingStateStore {
   /// like.
   using Sync = std::function<Result<void>()>;
 
-  /// `in_use`: the sets that the log names.
-  SimState(SimTables& durable, Sync sync, storage::SetsInUse in_use = {});
+  /// `in_use`: the sets that the log names. `on_read`, if set, is called for each row that a shard looks up.
+  SimState(SimTables& durable, Sync sync, storage::SetsInUse in_use = {}, std::function<void()> on_read = {});
 
   Result<void> write(ShardId shard, const storage::RowSource& rows) override;
   const std::shared_ptr<storage::Snapshot>& snapshot(ShardId shard) const noexcept override {
@@ -86,6 +86,7 @@ class SimState final : public storage::StagingStateStore {
   SimTables& durable_;
   Sync sync_;
   storage::SetsInUse in_use_;
+  std::function<void()> on_read_;
   /// By shard; null until its first refresh.
   std::array<std::shared_ptr<storage::Snapshot>, storage::durable_shards> snapshots_;
 };

@@ -37,6 +37,13 @@ struct SimDiskStats {
 /// Its name in earlier releases.
 using SimDiskFacts = SimDiskStats;
 
+/// The rows that a process's shards have read from the tables of their last checkpoints.
+struct SimRowReads {
+  std::uint64_t total = 0;
+  /// The most at one instant. Virtual time stands still during a step, so no step has read more.
+  std::uint64_t peak = 0;
+};
+
 /// One simulated data directory. After a power cut, stores opened earlier are disconnected from it: their
 /// operations fail with `node_failed` and change nothing.
 ///
@@ -87,6 +94,9 @@ class SimDisk {
   /// Returns the durable term and vote.
   port::HardState synced_hard_state(ShardId shard) const;
   const SimDiskStats& facts() const noexcept;
+  /// Returns the reads since the last call. Rows that have changed since the last checkpoint are in memory
+  /// and do not count, so close and reopen a node before measuring it.
+  SimRowReads take_row_reads() noexcept;
 
   struct State;
 
