@@ -134,8 +134,8 @@ class QueueMachine : public StateMachine {
   }
   /// The session, if it is open or has not been cleaned up yet.
   virtual std::optional<engine::SessionRow> session(SessionId id) = 0;
-  /// All sessions for which `session` returns a row, in ascending order.
-  virtual std::vector<SessionId> sessions() { return {}; }
+  /// Up to `max` of the sessions for which `session` returns a row, whose ids follow `after`.
+  virtual std::vector<SessionId> sessions(SessionId after, std::size_t max) = 0;
   /// The epoch of the receipts that the queue issues now (S58).
   virtual std::uint32_t receipt_epoch(QueueId queue) = 0;
   virtual Result<engine::QueueStats> facts(QueueId queue, Stamps now) = 0;
@@ -162,12 +162,17 @@ class QueueMachine : public StateMachine {
   virtual std::uint64_t schedule_count() = 0;
   /// By how much the stored times are behind the clock (S64).
   virtual engine::ClockLag clock_lag() { return {}; }
-  /// Every queue of the shard with its version. Recovery compares them with the catalog.
+  /// Every queue of the shard with its version. A running node uses `queues_after` instead.
   virtual std::vector<std::pair<QueueId, std::uint64_t>> queues() = 0;
   /// What this part of a transaction would do to the depth of its queue (S112).
   virtual engine::DepthChange depth_change(const engine::Transact::Part&) { return {}; }
   /// Unlike `facts`, it reads no message.
   virtual engine::ParkedCounts parked(QueueId) { return {}; }
+  /// Up to `max` queues whose ids follow `after`, including deleted ones that still have rows.
+  virtual std::vector<engine::Configure> queues_after(QueueId after, std::size_t max) = 0;
+  /// Up to `max` schedules of any queue whose keys follow `after`.
+  virtual std::vector<std::pair<engine::ScheduleKey, engine::ScheduleRow>> schedules_after(
+      const engine::ScheduleKey& after, std::size_t max) = 0;
 };
 
 /// The catalog shard.
@@ -180,7 +185,7 @@ class CatalogMachine : public StateMachine {
                                                 std::size_t max) = 0;
   /// The counter of queue ids; see `engine::is_assigned`.
   virtual QueueId next_queue() = 0;
-  /// The configurations that queue shards have not confirmed yet. They are proposed again after a crash.
+  /// The configurations that queue shards have not confirmed yet. This reads every queue.
   virtual std::vector<engine::Configure> unconfirmed() = 0;
   virtual std::optional<engine::UserInfo> user(std::string_view name) = 0;
   virtual std::vector<engine::UserInfo> users() = 0;
@@ -189,6 +194,12 @@ class CatalogMachine : public StateMachine {
   virtual engine::ShardMap shards() { return {}; }
   /// When the queue of this name was created; 0 if there is none.
   virtual WallTime created(std::string_view) { return {}; }
+  /// Whether there is a queue of this name whose shards have not confirmed its configuration.
+  virtual bool is_unconfirmed(std::string_view name) = 0;
+  /// Up to `max` unconfirmed deletions of queues whose ids follow `after`.
+  virtual std::vector<engine::Configure> deletions_after(QueueId after, std::size_t max) = 0;
+  /// The users whose names follow `after`, until they and their patterns are at least `rows` together.
+  virtual std::vector<engine::UserInfo> users_after(std::string_view after, std::size_t rows) = 0;
 };
 
 }  // namespace peerq::port

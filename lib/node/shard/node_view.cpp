@@ -84,7 +84,7 @@ void NodeView::load_queues() {
   }
   if (replica_.id != data_shard) return;
   context_.store->set_sessions(0);
-  for (const SessionId session : machine.sessions()) update_session(session);
+  for (const SessionId session : machine.sessions({}, ~std::size_t{0})) update_session(session);
 }
 
 void NodeView::note_applied(std::span<const engine::Command> commands) {

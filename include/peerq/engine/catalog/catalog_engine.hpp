@@ -59,9 +59,17 @@ class CatalogEngine {
   std::vector<QueueConfig> list(std::string_view prefix, std::string_view after, std::size_t max) const;
   /// The configurations that data shards have not confirmed: live queues by name, then deleted ones by id.
   std::vector<Configure> unconfirmed() const;
+  /// Whether there is a queue of this name whose shards have not confirmed its configuration.
+  bool is_unconfirmed(std::string_view name) const;
+  /// Up to `max` unconfirmed deletions of queues whose ids follow `after`.
+  std::vector<Configure> deletions_after(QueueId after, std::size_t max) const;
   std::optional<UserInfo> user(std::string_view name) const { return users_.find(name); }
   /// All users, ordered by name.
-  std::vector<UserInfo> users() const { return users_.list(); }
+  std::vector<UserInfo> users() const { return users_.list({}, ~std::size_t{0}); }
+  /// The users whose names follow `after`, until they and their patterns are at least `rows` together.
+  std::vector<UserInfo> users_after(std::string_view after, std::size_t rows) const {
+    return users_.list(after, rows);
+  }
   /// The desired membership, ordered by address. Empty until the first membership change.
   std::vector<MemberInfo> members() const;
   ShardMap shards() const { return counters_.load().shards; }

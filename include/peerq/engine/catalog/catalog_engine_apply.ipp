@@ -285,10 +285,24 @@ std::vector<Configure> CatalogEngine<T>::unconfirmed() const {
     if (found->row.confirmed < found->row.config.version)
       out.push_back({std::move(found->row.config), false});
   }
+  for (Configure& deletion : deletions_after({}, ~std::size_t{0})) out.push_back(std::move(deletion));
+  return out;
+}
+
+template <Tables T>
+bool CatalogEngine<T>::is_unconfirmed(std::string_view name) const {
+  const auto row = tables_->template find<CatalogQueueRow>(TextKey{std::string(name)});
+  return row && row->confirmed < row->config.version;
+}
+
+template <Tables T>
+std::vector<Configure> CatalogEngine<T>::deletions_after(QueueId after, std::size_t max) const {
+  std::vector<Configure> out;
   const QueueKey end{QueueId{~std::uint64_t{0}}};
-  QueueKey from;
-  while (auto found = tables_->template first<CatalogRemovedRow>(from, end)) {
-    from.queue.value = found->key.queue.value + 1;
+  while (out.size() < max) {
+    auto found = tables_->template first<CatalogRemovedRow>(QueueKey{QueueId{after.value + 1}}, end);
+    if (!found) break;
+    after = found->key.queue;
     out.push_back({std::move(found->row.config), true});
   }
   return out;

@@ -134,14 +134,17 @@ class CatalogUsers {
     return UserInfo{std::string(name), std::move(*row), std::move(rights)};
   }
 
-  /// All users, ordered by name.
-  std::vector<UserInfo> list() const {
+  /// The users whose names follow `after`, until they and their patterns are at least `rows` together.
+  std::vector<UserInfo> list(std::string_view after, std::size_t rows) const {
     std::vector<UserInfo> out;
     const TextKey end{"\x7f"};
-    TextKey from;
-    while (auto found = tables_->template first<UserRow>(from, end)) {
+    TextKey from{std::string(after) + '\0'};
+    for (std::size_t read = 0; read < rows;) {
+      auto found = tables_->template first<UserRow>(from, end);
+      if (!found) break;
       from.text = found->key.text + '\0';
       auto rights = rights_of(found->row.principal);
+      read += 1 + rights.size();
       out.push_back({std::move(found->key.text), std::move(found->row), std::move(rights)});
     }
     return out;

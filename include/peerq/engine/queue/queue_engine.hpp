@@ -105,8 +105,10 @@ class QueueEngine {
   Result<HandoverReport> handover(QueueId queue, std::string_view after, std::size_t max, WallTime now) const;
   /// The session, if it is open or has not been cleaned up yet.
   std::optional<SessionRow> session(SessionId id) const;
-  /// All sessions that `session` finds, in ascending order.
-  std::vector<SessionId> sessions() const { return sessions_.list(); }
+  /// Up to `max` of the sessions that `session` finds, whose ids follow `after`.
+  std::vector<SessionId> sessions(SessionId after, std::size_t max) const {
+    return sessions_.list(after, max);
+  }
   /// The epoch of the receipts that the queue issues now (S58).
   std::uint32_t receipt_epoch(QueueId queue) const;
   /// The queue's exact counters. **Errors** queue_not_found, queue_deleted.
@@ -143,6 +145,15 @@ class QueueEngine {
   std::optional<WindowRow> window(QueueId queue) const;
   /// The id and configuration version of every live queue, ordered by id.
   std::vector<std::pair<QueueId, std::uint64_t>> queues() const;
+  /// Up to `max` queues whose ids follow `after`, including deleted ones that still have rows.
+  std::vector<Configure> queues_after(QueueId after, std::size_t max) const {
+    return state_.queues.list_after(after, max);
+  }
+  /// Up to `max` schedules of any queue whose keys follow `after`.
+  std::vector<std::pair<ScheduleKey, ScheduleRow>> schedules_after(const ScheduleKey& after,
+                                                                   std::size_t max) const {
+    return schedules_.list_after(after, max);
+  }
 
  private:
   /// Passes a command to the part that handles it.

@@ -188,6 +188,20 @@ class Schedules {
     return out;
   }
 
+  /// Returns up to `max` schedules of any queue whose keys follow `after`.
+  std::vector<std::pair<ScheduleKey, ScheduleRow>> list_after(ScheduleKey after, std::size_t max) const {
+    std::vector<std::pair<ScheduleKey, ScheduleRow>> out;
+    const ScheduleKey end{QueueId{~std::uint64_t{0}}, {}};
+    while (out.size() < max) {
+      after.name.push_back('\0');
+      auto found = tables_.template first<ScheduleRow>(after, end);
+      if (!found) break;
+      after = found->key;
+      out.emplace_back(std::move(found->key), std::move(found->row));
+    }
+    return out;
+  }
+
   Result<std::optional<ScheduleInfo>> read_with_message(const ScheduleKey& key) const {
     if (Error error = check_live(queues_.inspect(key.queue)); error.code != errc::ok) return error;
     std::optional<ScheduleInfo> out;

@@ -88,7 +88,9 @@ class SessionRequests {
   }
 
   std::optional<SessionRow> find(SessionId session) const { return table_.find(session); }
-  std::vector<SessionId> list() const { return table_.list(); }
+  std::vector<SessionId> list(SessionId after = {}, std::size_t max = ~std::size_t{0}) const {
+    return table_.list(after, max);
+  }
 
   bool has_reply(const Origin& origin) const {
     return tables_.template find<SessionReplyRow>({origin.session, origin.sequence}).has_value();

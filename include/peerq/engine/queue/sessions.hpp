@@ -99,16 +99,15 @@ class Sessions {
     return tables_->template find<SessionRow>({session});
   }
 
-  /// All sessions in ascending order.
-  std::vector<SessionId> list() const {
+  /// Up to `max` sessions whose ids follow `after`, in ascending order.
+  std::vector<SessionId> list(SessionId after, std::size_t max) const {
     constexpr SessionId greatest(std::numeric_limits<std::uint64_t>::max());
     std::vector<SessionId> ids;
-    SessionKey from;
-    while (const auto row = tables_->template first<SessionRow>(from, {greatest})) {
-      ids.push_back(row->key.session);
-      from.session = SessionId(ids.back().value + 1);
+    while (ids.size() < max && after != greatest) {
+      const auto row = tables_->template first<SessionRow>({SessionId(after.value + 1)}, {greatest});
+      after = row ? row->key.session : greatest;
+      if (row || find(greatest)) ids.push_back(after);  // the range excludes its end
     }
-    if (find(greatest)) ids.push_back(greatest);  // the range excludes its end
     return ids;
   }
 

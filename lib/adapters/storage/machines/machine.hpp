@@ -177,8 +177,8 @@ class QueueMachineOver final
   std::optional<engine::SessionRow> session(SessionId id) override {
     return this->guarded_or(std::optional<engine::SessionRow>{}, [&] { return this->engine_.session(id); });
   }
-  std::vector<SessionId> sessions() override {
-    return this->guarded_or(std::vector<SessionId>{}, [&] { return this->engine_.sessions(); });
+  std::vector<SessionId> sessions(SessionId after, std::size_t max) override {
+    return this->guarded_or(std::vector<SessionId>{}, [&] { return this->engine_.sessions(after, max); });
   }
   std::uint64_t deliverable(QueueId queue) override {
     return this->guarded_or(std::uint64_t{0}, [&] { return this->engine_.deliverable(queue); });
@@ -242,6 +242,15 @@ class QueueMachineOver final
     return this->guarded_or(std::vector<std::pair<QueueId, std::uint64_t>>{},
                             [&] { return this->engine_.queues(); });
   }
+  std::vector<engine::Configure> queues_after(QueueId after, std::size_t max) override {
+    return this->guarded_or(std::vector<engine::Configure>{},
+                            [&] { return this->engine_.queues_after(after, max); });
+  }
+  std::vector<std::pair<engine::ScheduleKey, engine::ScheduleRow>> schedules_after(
+      const engine::ScheduleKey& after, std::size_t max) override {
+    return this->guarded_or(std::vector<std::pair<engine::ScheduleKey, engine::ScheduleRow>>{},
+                            [&] { return this->engine_.schedules_after(after, max); });
+  }
 };
 
 /// The state machine of the catalog.
@@ -278,6 +287,17 @@ class CatalogMachineOver final
   }
   std::vector<engine::UserInfo> users() override {
     return this->guarded_or(std::vector<engine::UserInfo>{}, [&] { return this->engine_.users(); });
+  }
+  std::vector<engine::UserInfo> users_after(std::string_view after, std::size_t rows) override {
+    return this->guarded_or(std::vector<engine::UserInfo>{},
+                            [&] { return this->engine_.users_after(after, rows); });
+  }
+  bool is_unconfirmed(std::string_view name) override {
+    return this->guarded_or(false, [&] { return this->engine_.is_unconfirmed(name); });
+  }
+  std::vector<engine::Configure> deletions_after(QueueId after, std::size_t max) override {
+    return this->guarded_or(std::vector<engine::Configure>{},
+                            [&] { return this->engine_.deletions_after(after, max); });
   }
   std::vector<engine::MemberInfo> members() override {
     return this->guarded_or(std::vector<engine::MemberInfo>{}, [&] { return this->engine_.members(); });

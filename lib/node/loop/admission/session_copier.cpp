@@ -194,7 +194,7 @@ void SessionCopier::release(const RequestPointer& request, const Error& answer) 
 
 void SessionCopier::resume() {
   if (shard_.replica.is_stopped()) return;
-  for (const SessionId session : shard_.replica.queues->sessions()) {
+  for (const SessionId session : shard_.replica.queues->sessions({}, ~std::size_t{0})) {
     if (const auto row = shard_.replica.queues->session(session))
       open_.emplace(session, Use{.principal = row->principal, .kept_at = {}, .refreshed_at = {}});
   }

@@ -208,10 +208,12 @@ TEST_CASE("a machine lists its sessions from the delta and from disk") {
   SharedStore shared;
   ShardWorker worker = shared.worker(data_shard);
   port::QueueMachine& machine = shared.driver.machine();
-  CHECK(machine.sessions().empty());
+  CHECK(machine.sessions({}, 10).empty());
   for (const SessionId id : {SessionId(8), greatest, SessionId(7)}) worker.run({{}, engine::OpenSession{id}});
   worker.checkpoint();
   worker.run({{}, engine::OpenSession{SessionId(1)}});
   worker.run({{}, engine::CloseSession{SessionId(8)}});
-  CHECK(machine.sessions() == std::vector{SessionId(1), SessionId(7), greatest});
+  CHECK(machine.sessions({}, 10) == std::vector{SessionId(1), SessionId(7), greatest});
+  CHECK(machine.sessions(SessionId(1), 1) == std::vector{SessionId(7)});
+  CHECK(machine.sessions(greatest, 1).empty());
 }

@@ -92,6 +92,20 @@ class QueueCache {
     return out;
   }
 
+  /// Returns up to `max` queues whose ids follow `after`, including deleted ones that still have rows.
+  std::vector<Configure> list_after(QueueId after, std::size_t max) const {
+    std::vector<Configure> out;
+    const QueueKey end{QueueId{~std::uint64_t{0}}};
+    while (out.size() < max) {
+      auto found = first_between<ConfigRow>(tables_, QueueKey{QueueId{after.value + 1}}, end);
+      if (!found) break;
+      after = found->key.queue;
+      const auto reclaim = tables_.template find<ReclaimRow>(found->key);
+      out.push_back({std::move(found->row.config), reclaim && reclaim->removed});
+    }
+    return out;
+  }
+
   /// A queue with delivery windows is closed until the proposer has resolved them (S78).
   bool is_window_closed(const QueueContext& queue) const {
     if (queue.config.options.windows.empty()) return false;
