@@ -15,9 +15,9 @@
 #include <variant>
 #include <vector>
 
-#include "call/coalescing.hpp"
 #include "peerq/port/peer_network.hpp"
 #include "peerq/port/permissions.hpp"
+#include "shard/queue_places.hpp"
 #include "shard/shared_map.hpp"
 
 namespace peerq::node {
@@ -95,23 +95,6 @@ struct RaftStatus {
   SteadyTime led_at;
 };
 
-/// Where a queue is stored.
-struct QueuePlace {
-  std::string name;
-  ShardId shard;
-  /// 0 = all peers.
-  PeerId home;
-  /// Of a spread queue: some version of its configuration. Only what decides the routing is up to date. New
-  /// parts appear in it once they exist.
-  std::shared_ptr<const engine::QueueConfig> spread = nullptr;
-  bool is_topic = false;
-  /// What a server checks a coalesced send against. Both follow updates of the queue.
-  Coalescing coalescing = Coalescing::never;
-  std::uint32_t max_message_size = 0;
-
-  std::size_t parts() const noexcept { return spread != nullptr ? spread->shards.size() : 1; }
-};
-
 /// The queues, users and desired members, as of one entry of the catalog.
 struct CatalogView {
   /// The queue that has this id, or a part with it.
@@ -119,13 +102,15 @@ struct CatalogView {
     const QueueId* const queue = engine::is_spread(part) ? part_blocks.find(engine::queue_of(part)) : nullptr;
     return queue != nullptr ? *queue : engine::queue_of(part);
   }
-  const QueuePlace* find_part(QueueId part) const noexcept { return queues.find(queue_of(part)); }
+  const QueuePlace* find_part(QueueId part) const { return queues.find(queue_of(part)); }
   /// Whether the queue, or that of which it is a part, has been created and deleted.
-  bool has_deleted(QueueId queue) const noexcept {
-    return engine::is_assigned(queue, next_queue) && find_part(queue) == nullptr;
+  bool has_deleted(QueueId queue) const {
+    return engine::is_assigned(queue, next_queue) && find_part(queue) == nullptr && !queues.has_failed();
   }
 
-  SharedMap<QueueId, QueuePlace> queues;
+  QueuePlaces queues;
+  /// Those of `queues` that are topics; see `ShardStatus::has_all_queues`.
+  SharedMap<QueueId, std::monostate> topics;
   /// The queues that were created shared and spread later, by `engine::Spreading::part_block`.
   SharedMap<QueueId, QueueId> part_blocks;
   /// Set with the first of those, and never reset.
@@ -176,6 +161,11 @@ struct ShardStatus {
   std::uint64_t schedules = 0;
   /// Of the data shard, which decides how long a session lives.
   SharedMap<SessionId, SessionInfo> sessions;
+  /// False until a scan has read all queues into `queues`, or into `catalog`.
+  bool has_all_queues = true;
+  /// Of a replicated shard: `catalog` or `sessions` is older than the tables, which a scan is reading. The
+  /// shard applies no entry meanwhile, so to the others it looks like one that has not caught up.
+  bool is_loading = false;
 };
 
 /// The newest status of every shard. **Thread** any.
