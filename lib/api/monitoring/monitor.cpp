@@ -135,9 +135,18 @@ Result<Metrics> NodeMonitor::collect(const MetricsOptions& options, PrincipalId 
   for (const ShardId shard : {catalog_shard, data_shard}) {
     if (auto added = add_shard_metrics({root, shard, deadline}, out); !added) return added.error();
   }
+  for (const ShardId shard : {catalog_shard, data_shard, interval_shard}) {
+    if (auto loaded = ShardProbe{root, shard, deadline}.load_queues(); !loaded) return loaded.error();
+  }
+  if (!parts_.node->is_clustered()) {  // a peer does not defer this
+    const auto restored = ShardProbe{root, catalog_shard, deadline}.restore_queues();
+    if (!restored) return restored.error();
+  }
   std::vector<ShardId> queue_shards{data_shard, interval_shard, memory_shard};
   for (const node::RunningReplica& replica : parts_.node->replicas()) {
-    const auto added = add_shard_metrics({replica.runner, data_shard, deadline}, out);
+    const ShardProbe probe{replica.runner, data_shard, deadline};
+    auto added = probe.load_queues();
+    if (added) added = add_shard_metrics(probe, out);
     if (added.error() == errc::closed) continue;  // it has moved to another peer
     if (!added) return added.error();
     queue_shards.push_back(replica.name.shard);

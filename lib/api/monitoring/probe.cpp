@@ -138,6 +138,37 @@ Result<std::vector<std::optional<QueueReading>>> read_in_one_step(const ShardPro
 
 Result<ShardReading> ShardProbe::read_shard() const { return read_on_strand(*this, &reading_of); }
 
+Result<void> ShardProbe::load_queues() const {
+  const auto advance = [](node::ShardRunner& own) {
+    own.scans.advance(node::Scan::queues);
+    return true;
+  };
+  for (;;) {
+    const auto status = runner->board()->get(shard);
+    if (status->has_all_queues || status->role.is_stopped()) return {};
+    if (may_never_visit(*runner)) return errc::closed;
+    if (runner->environment().clock->steady() >= deadline) return errc::timeout;
+    if (auto advanced = read_on_strand(*this, advance); !advanced) return std::move(advanced).error();
+  }
+}
+
+Result<void> ShardProbe::restore_queues() const {
+  const auto advance = [](node::ShardRunner& catalog) {
+    const bool was_running = catalog.scans.is_running(node::Scan::configurations);
+    catalog.scans.advance(node::Scan::configurations);
+    return was_running;
+  };
+  const ShardProbe memory{runner, memory_shard, deadline};
+  for (;;) {
+    const auto was_running = read_on_strand(*this, advance);
+    if (!was_running) return was_running.error();
+    if (!*was_running) return {};
+    if (runner->environment().clock->steady() >= deadline) return errc::timeout;
+    // The memory shard takes this slice before the next one is read.
+    if (auto read = memory.read_shard(); !read) return std::move(read).error();
+  }
+}
+
 Result<std::vector<engine::QueueConfig>> ShardProbe::list_queues(std::string after, std::size_t max) const {
   using Listed = std::pair<Error, std::vector<engine::QueueConfig>>;
   auto listed = read_on_strand(*this, [after = std::move(after), max](node::ShardRunner& catalog) -> Listed {

@@ -42,6 +42,10 @@ struct QueueReading {
 /// **Errors** of each method: closed; timeout. **Thread** any; the methods block.
 struct ShardProbe {
   Result<ShardReading> read_shard() const;
+  /// Makes the shard read the queues that its status lacks, one slice in each step.
+  Result<void> load_queues() const;
+  /// For the catalog, after `load_queues` of all shards: waits until it has restored the memory queues.
+  Result<void> restore_queues() const;
   /// For the catalog: returns up to `max` queues and topics whose names follow `after`. **Errors** also the
   /// reason why the catalog has stopped.
   Result<std::vector<engine::QueueConfig>> list_queues(std::string after, std::size_t max) const;

@@ -18,9 +18,8 @@ namespace {
 /// The topics whose figures the viewer may see, by name.
 std::map<std::string_view, QueueId> monitored_topics(const node::CatalogView& catalog, PrincipalId viewer) {
   std::map<std::string_view, QueueId> topics;
-  catalog.queues.visit_keys([&](QueueId id) {
+  catalog.topics.visit_keys([&](QueueId id) {
     const node::QueuePlace& place = *catalog.queues.find(id);
-    if (!place.is_topic) return;
     const Rights rights = catalog.permissions->rights(viewer, place.name);
     if (rights.has(Right::monitor) || rights.has(Right::look)) topics.emplace(place.name, id);
   });
@@ -53,8 +52,10 @@ Result<TopicReport> read_topic_figures(const NodeAccess& access, const UserIdent
   if (state.forked()) return errc::forked;
   if (state.ended()) return errc::closed;
   const node::LocalNode& local = state.monitor()->local_node();
-  const auto catalog = local.catalog();
   const SteadyTime deadline = deadline_after(state.core().clock().steady(), state.call_timeout());
+  if (auto loaded = ShardProbe{local.root(), catalog_shard, deadline}.load_queues(); !loaded)
+    return std::move(loaded).error();
+  const auto catalog = local.catalog();
   QueueReader reader(local, [deadline] { return deadline; });
   TopicReport report;
   std::size_t seen = 0;

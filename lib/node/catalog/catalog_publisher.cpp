@@ -33,6 +33,7 @@ bool has_outdated_place(const CatalogView& view, const engine::QueueConfig& queu
 
 void set_queue(CatalogView& view, const engine::QueueConfig& queue) {
   view.queues.set(queue.id, place_of(queue));
+  if (queue.topic.is_topic) view.topics.set(queue.id, {});
   view.has_topics = view.has_topics || queue.topic.is_topic;
   const engine::Spreading& spreading = queue.spreading;
   if (!spreading.is_used()) return;
@@ -45,8 +46,16 @@ void set_queue(CatalogView& view, const engine::QueueConfig& queue) {
 
 void erase_queue(CatalogView& view, const engine::QueueConfig& queue) {
   view.queues.erase(queue.id);
+  view.topics.erase(queue.id);
   view.part_blocks.erase(queue.spreading.part_block);
   view.spreading.erase(queue.id);
+}
+
+ScanProgress add_queue_slice(port::CatalogMachine& catalog, std::string& after, CatalogView& view) {
+  const auto page = catalog.list("", after, scan_slice);
+  for (const auto& queue : page) set_queue(view, queue);
+  if (!page.empty()) after = page.back().name;
+  return progress_after(page.size());
 }
 
 void set_permissions(CatalogView& view, port::Permissions permissions, port::Freshness freshness) {
@@ -62,24 +71,99 @@ CatalogView& CatalogPublisher::replace() {
   return *next;
 }
 
-void CatalogPublisher::load(port::Freshness freshness) {
+void CatalogPublisher::load(port::Freshness freshness, Scans& scans) {
   port::CatalogMachine& catalog = context_.catalog();
+  view_.edit().has_all_queues = false;
   CatalogView& next = replace();
-  port::Permissions permissions(catalog.users());
-  // A corrupt catalog must not look like one without users.
-  if (catalog.damage() == errc::ok) set_permissions(next, std::move(permissions), freshness);
-  ++next.users_version;
-  next.next_queue = catalog.next_queue();
   next.shards = std::make_shared<const engine::ShardMap>(catalog.shards());
-  next.queues = {};
-  next.part_blocks = {};
-  next.spreading.clear();
-  for (std::string after;;) {
-    const auto page = catalog.list("", after, limits::page_max);
-    if (page.empty()) return;
-    after = page.back().name;
-    for (const auto& queue : page) set_queue(next, queue);
+  if (!context_.is_clustered() && !next.shards->is_used()) {
+    publish_users(catalog.users(), freshness);
+    load_on_demand(scans);
+  } else {
+    next.next_queue = {};  // no queue counts as deleted, and the calls that need a place wait
+    view_.edit().is_loading = true;
+    scans.start(Scan::queues,
+                [this, freshness, loaded = Loaded()]() mutable { return load_slice(loaded, freshness); });
+    // A single node routes calls at once, and the parts of spread queues cannot be looked up by their ids.
+    if (!context_.is_clustered()) scans.finish(Scan::queues);
   }
+}
+
+/// The users come first, so that a right that the snapshot revokes ends soon.
+ScanProgress CatalogPublisher::load_slice(Loaded& loaded, port::Freshness freshness) {
+  PEERQ_ASSERT(view_.is_loading());
+  port::CatalogMachine& catalog = context_.catalog();
+  if (!loaded.has_users) {
+    const std::string after = loaded.users.empty() ? "" : loaded.users.back().name;
+    std::size_t rows = 0;
+    for (engine::UserInfo& user : catalog.users_after(after, scan_slice)) {
+      rows += 1 + user.rights.size();
+      loaded.users.push_back(std::move(user));
+    }
+    if (rows >= scan_slice) return ScanProgress::unfinished;
+    loaded.has_users = true;
+    publish_users(std::move(loaded.users), freshness);
+  }
+  CatalogView& read = loaded.view;
+  if (add_queue_slice(catalog, loaded.last_queue, read) == ScanProgress::unfinished)
+    return ScanProgress::unfinished;
+  CatalogView& next = replace();
+  next.next_queue = catalog.next_queue();
+  next.queues = read.queues;
+  next.topics = read.topics;
+  next.part_blocks = read.part_blocks;
+  next.spreading = std::move(read.spreading);
+  next.has_topics = next.has_topics || read.has_topics;
+  next.has_part_blocks = next.has_part_blocks || read.has_part_blocks;
+  next.parts_version += read.parts_version;
+  view_.edit().has_all_queues = true;
+  view_.edit().is_loading = false;
+  return ScanProgress::finished;
+}
+
+void CatalogPublisher::publish_users(std::vector<engine::UserInfo> users, port::Freshness freshness) {
+  CatalogView& next = replace();
+  // A corrupt catalog must not look like one without users.
+  if (context_.catalog().damage() == errc::ok)
+    set_permissions(next, port::Permissions(std::move(users)), freshness);
+  ++next.users_version;
+}
+
+void CatalogPublisher::load_on_demand(Scans& scans) {
+  PEERQ_ASSERT(stored_ == nullptr);
+  port::CatalogMachine& catalog = context_.catalog();
+  const auto read = [&catalog](QueueId id) -> Result<std::optional<QueuePlace>> {
+    const auto queue = catalog.find(id);
+    if (catalog.damage() != errc::ok) return catalog.damage();
+    return queue ? std::optional(place_of(*queue)) : std::nullopt;
+  };
+  CatalogView& next = replace();
+  next.next_queue = catalog.next_queue();
+  stored_ = std::make_shared<StoredPlaces>(next.next_queue, read);
+  next.queues.set_stored(stored_);
+  scans.start(Scan::queues, [this, after = std::string()]() mutable { return load_stored_slice(after); });
+}
+
+ScanProgress CatalogPublisher::load_stored_slice(std::string& after) {
+  CatalogView& next = replace();
+  if (add_queue_slice(context_.catalog(), after, next) == ScanProgress::unfinished)
+    return ScanProgress::unfinished;
+  view_.edit().has_all_queues = true;
+  // The queues that could not be read must not look deleted.
+  if (context_.catalog().damage() != errc::ok) return ScanProgress::finished;
+  next.queues.set_stored(nullptr);
+  // Other threads may still have earlier views.
+  stored_->read_from([all = next.queues](QueueId id) -> Result<std::optional<QueuePlace>> {
+    const QueuePlace* const place = all.find(id);
+    return place != nullptr ? std::optional(*place) : std::nullopt;
+  });
+  stored_.reset();
+  return ScanProgress::finished;
+}
+
+void CatalogPublisher::release_store() noexcept {
+  if (stored_ == nullptr) return;
+  stored_->read_from([](QueueId) -> Result<std::optional<QueuePlace>> { return errc::closed; });
 }
 
 /// Every new or deleted queue is passed to its shard. The place of another changes only if it is spread
@@ -91,6 +175,7 @@ void CatalogPublisher::note_applied(const engine::Effects& effects) {
     if (reply.config && has_outdated_place(view_.catalog(), *reply.config))
       set_queue(edited(), *reply.config);
     for (const auto& [queue, removed] : reply.to_configure) {
+      if (removed && stored_ != nullptr) stored_->keep(queue.id, place_of(queue));
       if (view_.catalog().queues.contains(queue.id) != removed) continue;
       if (removed) {
         erase_queue(edited(), queue);

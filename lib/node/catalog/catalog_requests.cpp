@@ -61,6 +61,22 @@ void add_to_answer(engine::QueueConfig config, port::CatalogMachine& catalog, po
   }
 }
 
+/// Reads only the topics that it lists, however many queues lie between them.
+void list_topics(const CatalogView& view, port::CatalogMachine& catalog, QueryRequest& query) {
+  std::vector<std::string_view> names;
+  view.topics.visit_keys([&](QueueId id) {
+    const std::string_view name = view.queues.find(id)->name;
+    if (!name.starts_with(query.ask.name) || name <= query.ask.after) return;
+    if (!view.permissions->rights(query.origin.principal, name).empty()) names.push_back(name);
+  });
+  std::ranges::sort(names);
+  for (const std::string_view name : names) {
+    // Subscribers count too, which bounds the answer's size.
+    if (query.answer.configs.size() >= query.ask.max) return;
+    if (auto topic = catalog.find(name)) add_to_answer(std::move(*topic), catalog, query.answer);
+  }
+}
+
 /// A repeated subscription needs no space, so a program that drains a full disk gets its handle.
 bool adds_subscriber(const Request& request, port::CatalogMachine& catalog) {
   if (holds<engine::CreateSubscribedTopic>(request)) return true;
@@ -121,7 +137,10 @@ void CatalogRequests::admit_queues(const RequestPointer& request) {
   if (no_room == errc::ok) return catalog_.intake.push(request, change_bytes);
   // An existing queue needs no space, so a program that drains a full disk gets its handle (S6).
   request->reply.config = find_equal(*create);
-  results.finish(request, request->reply.config ? Error() : std::move(no_room));
+  const auto& existing = request->reply.config;
+  if (existing && !configurator_.is_usable(*existing))
+    return configurator_.finish_when_usable(request, *existing);
+  results.finish(request, existing ? Error() : std::move(no_room));
 }
 
 /// Each new shard of a spread queue needs a store with reserves of its own, which is created only after the
@@ -166,7 +185,9 @@ std::optional<engine::QueueConfig> CatalogRequests::find_equal(const engine::Cre
   auto found = context_.catalog().find(command.name);
   if (!found || found->topic.is_topic != command.is_topic) return std::nullopt;
   const QueueOptions wanted = engine::as_placed(*found, command.options, command.any_home);
-  if (!engine::first_difference(found->options, wanted).empty() || !configurator_.is_usable(*found))
+  const bool may_be_unread = configurator_.is_resuming() && found->shards.empty();
+  if (!engine::first_difference(found->options, wanted).empty() ||
+      !(may_be_unread || configurator_.is_usable(*found)))
     found.reset();
   return found;
 }
@@ -184,7 +205,11 @@ void CatalogRequests::find_queue(const RequestPointer& request) {
   const Error& stopped = catalog_.view[shard_of(*found)].stopped;
   if (found->shards.empty() && !placement_.is_remote(home_of(*found)) && stopped != errc::ok)
     return catalog_.finish_read(request, stopped);
-  const bool is_usable = query.accepts_unconfirmed || configurator_.is_usable(*found);
+  configurator_.resume_queue(*found);
+  // A follower cannot ask the queue's shard, so it trusts the catalog until the scan has compared the two.
+  const bool is_trusted = !catalog_.view.serves_both() &&
+                          (configurator_.is_resuming() || !catalog_.view[shard_of(*found)].has_all_queues);
+  const bool is_usable = query.accepts_unconfirmed || is_trusted || configurator_.is_usable(*found);
   if (!is_usable && !catalog_.view.serves_both())
     return catalog_.finish_read(request, missing(query.ask.name));
   add_to_answer(std::move(*found), context_.catalog(), query.answer);
@@ -203,7 +228,7 @@ void CatalogRequests::list_queues(QueryRequest& query) const {
   const bool is_administrator = access_.current().administrator(query.origin.principal);
   const auto user = access_.current().find(query.origin.principal);
   const bool shows_own = is_administrator && query.ask.name.starts_with(own);
-  if (query.ask.of_topics && !catalog_.view.catalog().has_topics) return;
+  if (query.ask.of_topics) return list_topics(catalog_.view.catalog(), context_.catalog(), query);
   const auto& listed = query.answer.configs;
   for (std::string after(query.ask.after); listed.size() < query.ask.max;) {
     const std::size_t step = is_administrator ? limits::page_max : 16;
@@ -214,9 +239,9 @@ void CatalogRequests::list_queues(QueryRequest& query) const {
     for (auto& config : page) {
       if (!shows_own && config.name.starts_with(own)) continue;
       if (!is_administrator && user->rights(config.name).empty()) continue;
-      if (config.topic.is_topic != query.ask.of_topics) continue;
+      if (config.topic.is_topic) continue;
       add_to_answer(std::move(config), context_.catalog(), query.answer);
-      if (listed.size() >= query.ask.max) return;  // subscribers count too, which bounds the answer's size
+      if (listed.size() >= query.ask.max) return;
     }
     if (is_administrator || !user->rights(after).empty()) continue;
     const auto next = user->next(after);

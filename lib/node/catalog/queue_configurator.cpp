@@ -1,7 +1,6 @@
 #include "catalog/queue_configurator.hpp"
 
 #include <algorithm>
-#include <functional>
 #include <string>
 
 #include "call/reply_queues.hpp"
@@ -15,14 +14,17 @@ void note_configured(ShardRunner& catalog, QueueId queue, std::uint64_t version)
 }
 
 /// Runs on the strand of the queue's shard. `done` runs on the catalog's, and is empty if nobody waits.
-void configure_for_catalog(ShardRunner& shard, const engine::Configure& command, const OnConfigured& done) {
+void configure_for_catalog(ShardRunner& shard, const engine::Configure& command, bool is_confirmed,
+                           const OnConfigured& done) {
   const auto applied = [&shard, id = command.config.id, version = command.config.version] {
     shard.tell(catalog_shard, [id, version](ShardRunner& catalog) { note_configured(catalog, id, version); });
   };
   const auto answer = [&shard, done](const Error& error) {
     shard.tell(catalog_shard, [done, error](ShardRunner&) { done(error); });
   };
-  configure_shard(shard, command, applied, done ? answer : OnConfigured());
+  const OnConfigured then = done ? answer : OnConfigured();
+  if (is_confirmed && load_if_configured(shard, command.config, then)) return;
+  configure_shard(shard, command, applied, then);
 }
 
 }  // namespace
@@ -104,6 +106,7 @@ void QueueConfigurator::withdraw(const engine::QueueConfig& queue, const Error& 
 
 /// A remote home learns of the change from its own catalog, even if it is down now.
 void QueueConfigurator::configure(const engine::Configure& command, std::uint64_t change) {
+  if (is_resuming() && !command.removed) configure_targets(command.config);
   if (placement_.is_remote(home_of(command.config))) {
     note_configured(catalog_, command.config.id, command.config.version);
     return confirm(change);
@@ -113,8 +116,10 @@ void QueueConfigurator::configure(const engine::Configure& command, std::uint64_
     if (catalog_.replica.serves || done) parts_.configure(command, std::move(done));
     return;
   }
-  catalog_.tell(shard_of(command.config),
-                [command, done](ShardRunner& shard) { configure_for_catalog(shard, command, done); });
+  const bool is_confirmed = !command.removed && !context_.catalog().is_unconfirmed(command.config.name);
+  catalog_.tell(shard_of(command.config), [command, is_confirmed, done](ShardRunner& shard) {
+    configure_for_catalog(shard, command, is_confirmed, done);
+  });
 }
 
 void QueueConfigurator::confirm(std::uint64_t change) {
@@ -168,29 +173,57 @@ void QueueConfigurator::configure_local(const engine::Effects& effects) {
 
 void QueueConfigurator::resume() {
   first_new_queue_ = context_.catalog().next_queue();
-  std::map<QueueId, engine::Configure> targets;
-  for (auto& target : context_.catalog().unconfirmed()) targets.emplace(target.config.id, std::move(target));
-  for (std::string after;;) {
-    auto page = context_.catalog().list("", after, limits::page_max);
-    if (page.empty()) break;
-    after = page.back().name;
-    for (auto& config : page) {
-      const QueueId id = config.id;
-      if (!placement_.is_configured(config))
-        targets.try_emplace(id, engine::Configure{std::move(config), false});
-    }
+  resumed_.clear();
+  catalog_.scans.start(Scan::configurations,
+                       [this, after = Position()]() mutable { return resume_slice(after); });
+  if (!is_resuming()) return;
+  for (const ShardId shard : {interval_shard, memory_shard})
+    catalog_.tell(shard, [](ShardRunner& runner) { runner.may_await_queues = true; });
+}
+
+bool QueueConfigurator::knows_stored_queues() const {
+  const NodeView& view = catalog_.view;
+  return !view.is_loading() && view[data_shard].has_all_queues && view[interval_shard].has_all_queues;
+}
+
+ScanProgress QueueConfigurator::resume_slice(Position& after) {
+  const auto deletions = context_.catalog().deletions_after(after.deleted, scan_slice);
+  for (const engine::Configure& deletion : deletions) {
+    after.deleted = deletion.config.id;
+    configure(deletion, 0);
   }
-  // A queue is configured after its dead-letter queue, or its dead letters would find no queue. A topic
-  // follows its subscribers for the same reason.
-  const std::function<void(QueueId)> configure_with_target = [&](QueueId id) {
-    const auto target = targets.extract(id);
-    if (target.empty()) return;
-    configure_with_target(target.mapped().config.dead_letter);
-    for (const engine::Subscriber& subscriber : target.mapped().config.topic.subscribers)
-      configure_with_target(subscriber.queue);
-    configure(target.mapped(), 0);
+  if (deletions.size() == scan_slice || !knows_stored_queues()) return ScanProgress::unfinished;
+  resumed_.clear();
+  auto page = context_.catalog().list("", after.name, scan_slice);
+  if (!page.empty()) after.name = page.back().name;
+  for (engine::QueueConfig& queue : page) {
+    if (needs_configuration(queue)) configure({std::move(queue), false}, 0);
+  }
+  return progress_after(page.size());
+}
+
+/// A follower's catalog may be old, and must not bring back a queue that the data shard has deleted.
+bool QueueConfigurator::needs_configuration(const engine::QueueConfig& queue) const {
+  if (resumed_.contains(queue.id) || (shard_of(queue) == data_shard && !catalog_.replica.serves))
+    return false;
+  return !placement_.is_configured(queue) || context_.catalog().is_unconfirmed(queue.name);
+}
+
+/// A queue is configured after its dead-letter queue, or its dead letters would find no queue. A topic
+/// follows its subscribers for the same reason.
+void QueueConfigurator::configure_targets(const engine::QueueConfig& queue) {
+  resumed_.insert(queue.id);
+  const auto configure_target = [this](QueueId id) {
+    auto target = context_.catalog().find(id);
+    if (target && needs_configuration(*target)) configure({std::move(*target), false}, 0);
   };
-  while (!targets.empty()) configure_with_target(targets.begin()->first);
+  if (queue.dead_letter != QueueId()) configure_target(queue.dead_letter);
+  for (const engine::Subscriber& subscriber : queue.topic.subscribers) configure_target(subscriber.queue);
+}
+
+void QueueConfigurator::resume_queue(const engine::QueueConfig& queue) {
+  if (!is_resuming() || !catalog_.view.serves_both() || parts_.is_pending(queue.id)) return;
+  if (context_.catalog().is_unconfirmed(queue.name)) configure({queue, false}, 0);
 }
 
 void QueueConfigurator::drop_deleted() {
@@ -206,16 +239,20 @@ void delete_reply_queue(ShardRunner& catalog, SessionId session) {
 }
 
 void QueueConfigurator::resume_reply_queues() {
+  catalog_.scans.start(Scan::reply_queues,
+                       [this, after = std::string()]() mutable { return resume_reply_slice(after); });
+}
+
+ScanProgress QueueConfigurator::resume_reply_slice(std::string& after) {
   const ShardStatus& data = catalog_.view[data_shard];
-  for (std::string after; !data.role.is_stopped();) {
-    const auto page = context_.catalog().list(reply_queue_prefix, after, limits::page_max);
-    if (page.empty()) return;
-    after = page.back().name;
-    for (const auto& queue : page) {
-      const auto session = session_of_reply_queue(queue.name);
-      if (session && !data.sessions.contains(*session)) delete_reply_queue(catalog_, *session);
-    }
+  if (data.role.is_stopped() || !catalog_.view.serves_both()) return ScanProgress::finished;
+  const auto page = context_.catalog().list(reply_queue_prefix, after, scan_slice);
+  for (const auto& queue : page) {
+    after = queue.name;
+    const auto session = session_of_reply_queue(queue.name);
+    if (session && !data.sessions.contains(*session)) delete_reply_queue(catalog_, *session);
   }
+  return progress_after(page.size());
 }
 
 }  // namespace peerq::node

@@ -11,6 +11,7 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <string>
 #include <vector>
 
 #include "catalog/part_configurator.hpp"
@@ -42,15 +43,19 @@ class QueueConfigurator {
   /// Finishes a lookup of the queue once it `is_usable`.
   void finish_when_usable(const RequestPointer& lookup, const engine::QueueConfig& queue);
   /// Whether a part of the spread queue may lack its configuration. Only the leader can tell.
-  bool is_pending(QueueId queue) const { return parts_.is_pending(queue); }
+  bool is_pending(QueueId queue) const { return is_resuming() || parts_.is_pending(queue); }
   /// Passes on the configuration with which a spread queue begins a stage (S86). Lookups do not wait for it.
   void continue_with(const engine::Configure& command) {
     parts_.configure(command, [](const Error&) {});
   }
   /// On every peer, after an entry of the catalog: configures the queues whose home is here.
   void configure_local(const engine::Effects& effects);
-  /// Configures what the catalog has decided and a shard does not know. The memory shard starts empty.
+  /// Starts to configure what the catalog has decided and a shard does not know. The memory shard starts
+  /// empty.
   void resume();
+  bool is_resuming() const { return catalog_.scans.is_running(Scan::configurations); }
+  /// For a lookup: continues an unfinished change of this queue, if the scan of `resume` may not have yet.
+  void resume_queue(const engine::QueueConfig& queue);
   /// Removes the local queues that were deleted while this peer was away.
   void drop_deleted();
 
@@ -72,6 +77,17 @@ class QueueConfigurator {
     QueueId opens = {};
   };
 
+  /// How far `resume` has come: the last deleted queue, and the name of the last live one.
+  struct Position {
+    QueueId deleted;
+    std::string name;
+  };
+
+  bool knows_stored_queues() const;
+  ScanProgress resume_slice(Position& after);
+  ScanProgress resume_reply_slice(std::string& after);
+  bool needs_configuration(const engine::QueueConfig& queue) const;
+  void configure_targets(const engine::QueueConfig& queue);
   /// `change` is a key of `changes_`, or 0 if nobody waits.
   void configure(const engine::Configure& command, std::uint64_t change);
   OnConfigured callback_for(std::uint64_t change, QueueId queue);
@@ -90,6 +106,8 @@ class QueueConfigurator {
   /// The catalog's `next_queue` at `resume`. Older queues may have been used, and are never withdrawn.
   std::optional<QueueId> first_new_queue_;
   std::set<QueueId> withdrawing_;
+  /// The queues that were passed to their shards since the last slice of `resume` began.
+  std::set<QueueId> resumed_;
 };
 
 /// Proposes to delete the reply queue of a session that has ended, if it has one (S77).

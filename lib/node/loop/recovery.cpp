@@ -115,10 +115,6 @@ void begin_epoch(ShardRunner& shard, const LastRecord& last, std::int64_t now_ms
   shard.batcher.propose();
   replica.opening = {replica.log.entries().back().index, last.close_mark.has_value()};
   shard.services.writer.hurry();
-  for (const auto& [queue, version] : replica.queues->queues()) {
-    replica.sync_intervals.update(queue, replica.queues->config(queue));
-    replica.queues->trim();
-  }
 }
 
 }  // namespace

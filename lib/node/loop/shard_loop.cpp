@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <mutex>
 
 #include "call/inline.hpp"
 #include "peerq/base/plant.hpp"
@@ -14,6 +15,11 @@ namespace {
 /// overloaded shard would search in every step.
 constexpr std::size_t examined_max = 4'096;
 constexpr auto expiry_pause = std::chrono::milliseconds(10);
+/// A single node reads all its queues only once it has been open this long, or a call needs them. A process
+/// that makes a few calls and ends never does.
+constexpr auto single_node_scan_delay = std::chrono::seconds(1);
+/// A peer that catches up with a long log continues in its next step after so many commands.
+constexpr std::size_t replayed_commands_max = 1'024;
 
 void publish_freshness(ShardComponents& parts) {
   parts.catalog->publisher.set_freshness(parts.raft->status.freshness());
@@ -29,12 +35,12 @@ void connect_members(ShardComponents& parts) {
 
 void load_catalog_state(ShardComponents& parts, port::Freshness freshness) {
   parts.guard->note_gap();
-  parts.catalog->publisher.load(freshness);
+  parts.catalog->publisher.load(freshness, parts.runner.scans);
   connect_members(parts);
 }
 
 void load_queue_state(ShardComponents& parts, port::Freshness /*freshness*/) {
-  parts.runner.view.load_queues();
+  parts.runner.view.load_queues(parts.runner.scans);
 }
 
 void forget_ended_session(ShardComponents& parts, SessionId session) { parts.runner.sessions.erase(session); }
@@ -105,6 +111,7 @@ void add_catalog_hooks(ShardHooks& hooks) {
     parts.catalog->barrier.end_all();
     parts.catalog->cluster.feature_admission().end_all();
   });
+  hooks.release_store.push_back([](ShardComponents& parts) { parts.catalog->publisher.release_store(); });
 }
 
 void add_replica_manager_hooks(ShardHooks& hooks) {
@@ -213,6 +220,8 @@ void ShardLoop::open() {
 
 void ShardLoop::start() {
   runner_.view.refresh();
+  if (!context_.is_clustered() && !runner_.view.catalog().shards->is_used())
+    runner_.scans.defer_until(context_.clock->steady() + single_node_scan_delay);
   resume();
   run_hooks(hooks_.start);
   parts.dispatcher.drain();
@@ -226,6 +235,13 @@ void ShardLoop::resume() {
 }
 
 void ShardLoop::step(Round& round) {
+  if (parts.catalog == nullptr || parts.catalog->publisher.stored() == nullptr) return run_step(round);
+  const std::shared_ptr<StoredPlaces> stored = parts.catalog->publisher.stored();  // the step may drop it
+  const std::lock_guard lock(stored->mutex());
+  run_step(round);
+}
+
+void ShardLoop::run_step(Round& round) {
   Mailbox::Taken mail = parts.strand.mailbox().take();
   if (context_.store == nullptr) {
     Mailbox::handle(
@@ -237,11 +253,13 @@ void ShardLoop::step(Round& round) {
   const SteadyTime previous = std::exchange(context_.now, context_.clock->steady());
   RaftDriver* const raft = parts.raft.get();
   if (raft != nullptr) raft->note_step(previous);
+  replayed_commands_ = 0;
   see_others();
   if (runner_.services.writer.has_written(replica_.id)) take_written();
   take_mail(std::move(mail));
   expire();
   if (raft != nullptr && raft->poll()) snapshot_installed();
+  if (runner_.scans.next_deadline() <= context_.now) run_scans();
   run_hooks(hooks_.before_entries);
   poll_clock();
   make_progress();
@@ -264,6 +282,15 @@ void ShardLoop::step(Round& round) {
   pass_on_finished(round);
 }
 
+/// A leader closes only when it has applied its log, for which it must finish loading.
+void ShardLoop::run_scans() {
+  if (context_.life.is_running() || runner_.view.is_loading()) {
+    runner_.scans.run();
+  } else {
+    runner_.scans.cancel_all();
+  }
+}
+
 PEERQ_INLINE void ShardLoop::pass_on_finished(Round& round) {
   round.now = context_.now;
   SendPacer& pacer = runner_.pacer;
@@ -282,7 +309,7 @@ PEERQ_INLINE void ShardLoop::see_others() {
   const std::uint64_t users_version = runner_.view.catalog().users_version;
   if (std::exchange(users_version_, users_version) != users_version && replica_.queues != nullptr &&
       !PEERQ_PLANTED(removed_right_still_waits))
-    runner_.receivers.check_rights();
+    runner_.receivers.check_rights(*std::exchange(checked_users_, runner_.view.catalog().permissions));
   if (parts.raft != nullptr) update_role();
 }
 
@@ -356,9 +383,15 @@ PEERQ_INLINE void ShardLoop::make_progress() {
 bool ShardLoop::apply() {
   if (parts.raft != nullptr && !context_.is_spread() && runner_.view[interval_shard].role.keeps_close_mark)
     return false;
+  if (runner_.view.is_loading()) return false;
   bool has_applied = false;
   for (; replica_.can_apply(); has_applied = true) {
+    if (replayed_commands_ >= replayed_commands_max && !context_.life.is_closing()) {
+      parts.strand.run_again();
+      break;
+    }
     const port::EntryType type = runner_.apply_next();
+    if (!replica_.serves) replayed_commands_ += replica_.effects.replies.size();
     if (!replica_.is_stopped()) entry_applied(type);
     parts.dispatcher.drain();
   }
@@ -394,7 +427,7 @@ void ShardLoop::update_role() {
     parts.dispatcher.drain();
     parts.mover.reset();
     resumed_in_ = {};
-  } else if (!replica_.serves && leads && replica_.log.empty() &&
+  } else if (!replica_.serves && leads && !view.is_loading() && replica_.log.empty() &&
              replica_.machine->applied() == group.last() &&
              !parts.raft->status.awaits_versions(parts.raft->members)) {
     runner_.begin_serving();
@@ -425,12 +458,15 @@ PEERQ_INLINE void ShardLoop::arm_timer() {
   SteadyTime at = std::min(context_.next_deadline, runner_.next_deadline());
   at = std::min(at, parts.checkpointer.next_deadline());
   at = std::min(at, parts.end_recorder.next_deadline());
+  at = std::min(at, runner_.scans.next_deadline());
   at = std::min(at, parts.mover.next_deadline());
   for (const auto deadline_of : hooks_.deadlines) at = std::min(at, deadline_of(parts));
   parts.strand.arm(at);
 }
 
 void ShardLoop::shut_down() {
+  if (parts.catalog != nullptr)
+    parts.catalog->publisher.release_store();  // this is not a step, and has no lock
   runner_.end_all(errc::closed);
   parts.sequencer.end_all(errc::closed);
   parts.handover.end_all();

@@ -115,6 +115,8 @@ class ShardLoop final : Stepper {
 
  private:
   void step(Round& round) override;
+  void run_step(Round& round);
+  void run_scans();
   void run_hooks(const ShardHooks::Calls& calls) {
     for (const auto call : calls) call(parts);
   }
@@ -139,8 +141,11 @@ class ShardLoop final : Stepper {
   Replica& replica_ = parts.runner.replica;
   ForwardQueue& forwards_;
   const ShardHooks hooks_{parts};
-  /// The `CatalogView::users_version` against which the waiting receives were checked.
+  /// The `CatalogView::users_version` and the users against which the waiting receives were checked.
   std::uint64_t users_version_ = 0;
+  std::shared_ptr<const port::Permissions> checked_users_ = std::make_shared<port::Permissions>();
+  /// The commands that this step has applied without serving the shard.
+  std::size_t replayed_commands_ = 0;
   /// The terms of the catalog and the data shard in which this peer last became the active leader.
   std::pair<Term, Term> resumed_in_;
 };

@@ -20,6 +20,20 @@ void after_configure(ShardRunner& shard, QueueId queue, const OnConfigured& done
   shard.intake.push(windows, 256);
 }
 
+/// A corrupt catalog proves nothing.
+ScanProgress drop_deleted_slice(ShardRunner& shard, QueueId& after) {
+  if (shard.stop_if_damaged() || !shard.replica.serves || shard.view.is_stopped(catalog_shard))
+    return ScanProgress::finished;
+  if (shard.view[catalog_shard].is_loading) return ScanProgress::unfinished;
+  const auto page = shard.replica.queues->queues_after(after, scan_slice);
+  for (const auto& [config, removed] : page) {
+    after = config.id;
+    if (!removed && shard.view.catalog().has_deleted(config.id))
+      configure_shard(shard, {config, true}, {}, {});
+  }
+  return progress_after(page.size());
+}
+
 }  // namespace
 
 void configure_shard(ShardRunner& shard, const engine::Configure& command,
@@ -38,15 +52,19 @@ void configure_shard(ShardRunner& shard, const engine::Configure& command,
   shard.intake.push(request, 1024);
 }
 
-/// A corrupt catalog proves nothing.
+bool load_if_configured(ShardRunner& shard, const engine::QueueConfig& queue, const OnConfigured& done) {
+  if (shard.view[shard.replica.id].has_all_queues || shard.replica.is_stopped()) return false;
+  const engine::QueueConfig* const stored = shard.replica.queues->config(queue.id);
+  if (stored == nullptr || stored->version < queue.version) return false;
+  shard.resolver.note_windows(*stored);
+  shard.view.edit().queues.set(queue.id, {});
+  after_configure(shard, queue.id, done);
+  return true;
+}
+
 void drop_deleted_queues(ShardRunner& shard) {
-  if (shard.stop_if_damaged() || shard.view.is_stopped(catalog_shard)) return;
-  const CatalogView& catalog = shard.view.catalog();
-  for (const auto& [queue, version] : shard.replica.queues->queues()) {
-    if (!catalog.has_deleted(queue)) continue;
-    if (const auto* config = shard.replica.queues->config(queue))
-      configure_shard(shard, {*config, true}, {}, {});
-  }
+  shard.scans.start(Scan::deleted_queues,
+                    [&shard, after = QueueId()]() mutable { return drop_deleted_slice(shard, after); });
 }
 
 }  // namespace peerq::node

@@ -155,7 +155,8 @@ void MessageMover::prepare(Batch& batch, MoveChain chain) {
   const Placement placement(context_, shard_.view);
   const QueuePlace* const place = shard_.view.catalog().find_part(chain.target);
   // A catalog that is corrupt or behind does not prove that the target was deleted.
-  const bool is_unknown = shard_.view.is_stopped(catalog_shard) || !placement.has_heard_of(chain.target);
+  const bool is_unknown = shard_.view.is_stopped(catalog_shard) || !placement.has_heard_of(chain.target) ||
+                          shard_.view.catalog().queues.has_failed();
   chains_.put_off(chain, is_unknown ? context_.now + limits::redrive_pause : context_.now);
   if (is_unknown) return;
   if (place == nullptr) return refuse(batch, messages, errc::queue_deleted);

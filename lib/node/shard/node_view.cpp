@@ -37,8 +37,8 @@ Role NodeView::own_role() const {
   const RaftState& raft = replica_.raft;
   const LogIndex applied = replica_.machine->applied();
   role.serves_both = serves_both();
-  role.covers_state = raft.horizon.covers_state(applied);
-  role.covers_access = raft.horizon.covers_access(applied);
+  role.covers_state = raft.horizon.covers_state(applied) && !own_.is_loading;
+  role.covers_access = raft.horizon.covers_access(applied) && !own_.is_loading;
   role.leader = group->leader();
   role.term = group->term();
   role.is_raft_leader = replica_.is_raft_leader();
@@ -73,18 +73,50 @@ PeerId NodeView::active_leader() const {
   return informed.is_stopped() || informed.leader == context_.self ? PeerId() : informed.leader;
 }
 
-void NodeView::load_queues() {
-  port::QueueMachine& machine = *replica_.queues;
+void NodeView::load_queues(Scans& scans) {
   edit().queues = {};
-  own_.sessions = {};
-  own_.schedules = machine.schedule_count();
-  for (const auto& [queue, version] : machine.queues()) {
-    update_queue(queue);
-    machine.trim();
-  }
+  own_.has_all_queues = false;
+  own_.schedules = replica_.queues->schedule_count();
+  // This stands for the queues that are not read yet, any of which may have the shortest interval.
+  if (replica_.persistence == Persistence::interval)
+    replica_.sync_intervals.set(QueueId(), limits::sync_interval_min);
+  scans.start(Scan::queues, [this, after = QueueId()]() mutable { return load_queue_slice(after); });
   if (replica_.id != data_shard) return;
-  context_.store->set_sessions(0);
-  for (const SessionId session : machine.sessions({}, ~std::size_t{0})) update_session(session);
+  own_.is_loading = true;
+  scans.start(Scan::sessions,
+              [this, after = SessionId(), loaded = SharedMap<SessionId, SessionInfo>()]() mutable {
+                return load_session_slice(after, loaded);
+              });
+  if (replica_.group == nullptr) scans.finish(Scan::sessions);  // a single node serves from its first step
+}
+
+ScanProgress NodeView::load_queue_slice(QueueId& after) {
+  const auto page = replica_.queues->queues_after(after, scan_slice);
+  for (const auto& [config, removed] : page) {
+    after = config.id;
+    if (removed) continue;
+    own_.queues.set(config.id, {});  // not worth waking the other shards
+    if (replica_.persistence == Persistence::interval) replica_.sync_intervals.update(config.id, &config);
+  }
+  if (page.size() == scan_slice) return ScanProgress::unfinished;
+  replica_.sync_intervals.erase(QueueId());
+  edit().has_all_queues = true;
+  return ScanProgress::finished;
+}
+
+ScanProgress NodeView::load_session_slice(SessionId& after, SharedMap<SessionId, SessionInfo>& loaded) {
+  PEERQ_ASSERT(own_.is_loading);
+  const auto page = replica_.queues->sessions(after, scan_slice);
+  for (const SessionId session : page) {
+    after = session;
+    if (const auto row = replica_.queues->session(session))
+      loaded.set(session, {row->principal, Milliseconds(row->idle_ms)});
+  }
+  if (page.size() == scan_slice) return ScanProgress::unfinished;
+  edit().sessions = loaded;
+  own_.is_loading = false;
+  context_.store->set_sessions(loaded.size());
+  return ScanProgress::finished;
 }
 
 void NodeView::note_applied(std::span<const engine::Command> commands) {

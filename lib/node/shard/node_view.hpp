@@ -13,6 +13,7 @@
 
 #include "call/inline.hpp"
 #include "shard/replica.hpp"
+#include "shard/scans.hpp"
 
 namespace peerq::node {
 
@@ -46,11 +47,13 @@ class NodeView {
   }
   /// Brings this shard's `RaftStatus` up to date. Earlier results of `raft` become invalid.
   void update_raft();
-  /// For a shard of queues: reads all its queues and sessions.
-  void load_queues();
-  /// The same for those that the last entry has changed.
+  /// For a shard of queues: starts to read all its queues and sessions.
+  void load_queues(Scans& scans);
+  /// Reads the queues and sessions that the last entry has changed.
   void note_applied(std::span<const engine::Command> commands);
 
+  /// See `ShardStatus::is_loading`.
+  bool is_loading() const noexcept { return own_.is_loading; }
   std::size_t shards() const noexcept { return others_.size(); }
   /// `role` and `stopped` of this shard's own status are those of its last step.
   const ShardStatus& operator[](ShardId shard) const noexcept {
@@ -100,6 +103,8 @@ class NodeView {
            role.clock_suspect != context_.clock_suspect || role.keeps_close_mark != keeps_close_mark();
   }
   Role own_role() const;
+  ScanProgress load_queue_slice(QueueId& after);
+  ScanProgress load_session_slice(SessionId& after, SharedMap<SessionId, SessionInfo>& loaded);
   void update_queue(QueueId queue);
   void update_session(SessionId session);
 

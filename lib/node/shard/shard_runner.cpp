@@ -95,7 +95,7 @@ ShardRunner::ShardRunner(ShardId id, ShardParts&& parts, const ShardServices& sh
       outcomes(services.context, replica),
       watchers(services.context, replica, receivers),
       batcher(services, replica, intake, ticker, receivers, guard),
-      resolver(services.context, replica, intake),
+      resolver(services.context, replica, intake, scans),
       clock(services.context, replica, ticker, resolver),
       context_(services.context),
       runners_(runners),

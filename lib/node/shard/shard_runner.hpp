@@ -108,6 +108,7 @@ class ShardRunner {
 
   const ShardServices services;
   Replica replica;
+  Scans scans{services.context};
   NodeView view;
   AccessControl access;
   Intake intake;
@@ -125,6 +126,9 @@ class ShardRunner {
   RateWindow operations{.length = std::chrono::seconds(2)};
   /// A corrupt payload was found since the open, and the shard has continued.
   bool has_corrupt_message = false;
+  /// Of the interval and the memory shard: the catalog restores their lost queues in slices, so a call can
+  /// arrive before its queue. It is never reset.
+  bool may_await_queues = false;
 
  private:
   Result<void> apply(const InFlightEntry& entry);

@@ -21,6 +21,41 @@ Error check_changed_windows(Context& context, const Request& request) {
   return context.calendar->check(options->windows).error();
 }
 
+/// Whether the request names a queue that the catalog has yet to restore in this shard.
+bool names_unrestored_queue(ShardRunner& shard, const Request& request) {
+  if (shard.replica.is_stopped() || shard.view.is_stopped(catalog_shard)) return false;
+  const Placement placement(shard.services.context, shard.view);
+  bool found = false;
+  const auto visit = [&](QueueId queue) {
+    if (found || queue == QueueId() || shard.replica.queues->config(queue) != nullptr) return;
+    const QueuePlace* const place = shard.view.catalog().queues.find(queue);
+    found = place != nullptr && place->shard == shard.replica.id && !placement.is_remote(place->home);
+  };
+  visit(request.queue);
+  visit(redrive_target(request));
+  if (const auto* receive = request.as<ReceiveRequest>()) receive->visit_queues(visit);
+  if (const auto* transact = request.as<TransactRequest>()) {
+    for (const auto& part : transact->parts) visit(part.queue);
+  }
+  return found;
+}
+
+bool lists_unread_topics(const ShardRunner& catalog, const Request& request) {
+  const bool lists_topics =
+      asks(request, port::Question::list_queues) && request.get<QueryRequest>().ask.of_topics;
+  return lists_topics && catalog.replica.group == nullptr && !catalog.view[catalog_shard].has_all_queues &&
+         !catalog.replica.is_stopped();
+}
+
+/// The request is dispatched again whenever a shard has made progress.
+void hold_for_scans(ShardRunner& shard, SendSequencer& sequencer, const RequestPointer& request) {
+  if (request->arrival == 0) {
+    for (const ShardId id : {catalog_shard, data_shard, interval_shard})
+      shard.tell(id, [](ShardRunner& runner) { runner.scans.end_deferral(); });
+  }
+  sequencer.hold(request);
+}
+
 }  // namespace
 
 void Dispatcher::dispatch(const RequestPointer& request) {
@@ -66,6 +101,8 @@ PEERQ_INLINE void Dispatcher::admit_to_queues(const RequestPointer& request) {
         request, {errc::no_quorum, fmt::format("shard {} has not been given its part of the queue yet",
                                                request->shard.load().value)});
   }
+  if (shard_.may_await_queues && names_unrestored_queue(shard_, *request))
+    return hold_for_scans(shard_, to_.sequencer, request);
   if (to_.spread != nullptr) note_removal(*request);
   if (to_.copier == nullptr || to_.copier->admit(request)) to_.admission.admit(request);
 }
@@ -100,6 +137,7 @@ void Dispatcher::admit_to_catalog(const RequestPointer& request) {
     return;
   if (request->scope == Scope::users) return to_.catalog->requests.admit_users(request);
   if (context_.results.refuse(request, check_changed_windows(context_, *request))) return;
+  if (lists_unread_topics(shard_, *request)) return hold_for_scans(shard_, to_.sequencer, request);
   to_.catalog->requests.admit_queues(request);
 }
 

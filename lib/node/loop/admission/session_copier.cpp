@@ -16,6 +16,7 @@ constexpr auto root_call_timeout = std::chrono::seconds(5);
 constexpr auto session_patience = std::chrono::seconds(1);
 /// The least time between two sweeps, each of which visits every session.
 constexpr auto sweep_spacing = std::chrono::milliseconds(50);
+constexpr std::size_t sweep_commands_max = 1'000;
 /// How often the root is asked about a session that this peer's copy has never had.
 constexpr auto doubt_interval = std::chrono::seconds(2);
 /// A session's timer in this shard only limits how long a forgotten row stays.
@@ -95,6 +96,7 @@ void SessionCopier::open(Key key, bool is_in_root) {
 /// and after a restart that is certain again once the root has applied what it had applied before.
 bool SessionCopier::has_ended(SessionId session, const Use& use) const {
   const Role& root = shard_.view.root_data().role;
+  if (shard_.view.root_data().is_loading) return false;
   const bool was_in_root = use.was_in_root || (!asks_leader_ && root.covers_state);
   return was_in_root && !root.is_stopped() && !shard_.view.sessions().contains(session);
 }
@@ -194,15 +196,22 @@ void SessionCopier::release(const RequestPointer& request, const Error& answer) 
 
 void SessionCopier::resume() {
   if (shard_.replica.is_stopped()) return;
-  for (const SessionId session : shard_.replica.queues->sessions({}, ~std::size_t{0})) {
-    if (const auto row = shard_.replica.queues->session(session))
-      open_.emplace(session, Use{.principal = row->principal, .kept_at = {}, .refreshed_at = {}});
-  }
-  if (!open_.empty()) sweep_at_ = context_.now;
+  shard_.scans.start(Scan::session_copies, [this, after = SessionId()]() mutable {
+    const auto page = shard_.replica.queues->sessions(after, scan_slice);
+    for (const SessionId session : page) {
+      after = session;
+      if (const auto row = shard_.replica.queues->session(session))
+        open_.emplace(session, Use{.principal = row->principal, .kept_at = {}, .refreshed_at = {}});
+    }
+    if (page.size() == scan_slice) return ScanProgress::unfinished;
+    if (!open_.empty()) sweep_at_ = context_.now;
+    return ScanProgress::finished;
+  });
 }
 
 void SessionCopier::reset() {
   ++resets_;
+  shard_.scans.cancel(Scan::session_copies);
   open_.clear();
   sweep_at_ = SteadyTime::never();
   for (const Key& key : std::exchange(waiting_order_, {})) {
@@ -239,7 +248,13 @@ void SessionCopier::poll() {
 void SessionCopier::sweep() {
   swept_ = shard_.view.sessions();
   swept_at_ = context_.now;
+  const std::size_t pending_before = shard_.intake.pending.size();
   for (auto at = open_.begin(); at != open_.end();) {
+    // Each command reads its session's rows when it is applied.
+    if (shard_.intake.pending.size() >= pending_before + sweep_commands_max) {
+      sweep_at_ = context_.now + sweep_spacing;
+      return;
+    }
     auto& [session, use] = *at;
     const bool is_in_root = swept_.contains(session);
     if (has_ended(session, use)) {

@@ -10,7 +10,9 @@ namespace {
 constexpr auto resolver_retry = std::chrono::seconds(60);
 /// The pause after a failure or after many missed runs, in which the strand serves requests.
 constexpr auto resolver_pause = std::chrono::milliseconds(10);
-constexpr std::size_t schedules_page = 100;
+/// After so many windows and schedules, the next ones wait for a later step.
+constexpr std::size_t resolved_per_step = 32;
+constexpr auto resolver_step_interval = std::chrono::microseconds(100);
 /// A known run was converted with an earlier reading of the wall time's lead. This margin keeps it from being
 /// listed again, and skips no other, because cron runs are a minute apart.
 constexpr Milliseconds lead_variation_max = std::chrono::seconds(30);
@@ -41,25 +43,44 @@ void ScheduleResolver::note_applied() {
 void ScheduleResolver::resume() {
   if (replica_.queues == nullptr || !replica_.serves) return;
   planned_lead_ = replica_.stamper->offset().lasting();
-  for (const auto& [queue, version] : replica_.queues->queues()) {
-    due_.windows.insert(queue);
-    find_schedules(queue);
-  }
-  if (replica_.group == nullptr || due_.plans.empty()) return;
-  postponed_.plans.merge(std::exchange(due_.plans, {}));
-  retry_at_ = std::min(retry_at_, context_.now + replicated_plan_delay);
+  scans_.start(Scan::windows, [this, after = QueueId()]() mutable { return find_windows(after); });
+  scans_.start(Scan::schedules,
+               [this, after = engine::ScheduleKey()]() mutable { return find_schedules(after); });
 }
 
-void ScheduleResolver::find_schedules(QueueId queue) {
-  for (std::string after;;) {
-    const auto page = replica_.queues->schedules(queue, after, schedules_page);
-    if (!page || page->empty()) return;
-    for (const engine::ScheduleInfo& schedule : *page) {
-      if (schedule.row.runs.size() < limits::schedule_runs_low) due_.schedules.insert({queue, schedule.name});
-      if (!is_interval_schedule(schedule.row.specification)) due_.plans.insert({queue, schedule.name});
-    }
-    after = page->back().name;
+void ScheduleResolver::reset() {
+  due_ = postponed_ = {};
+  scans_.cancel(Scan::windows);
+  scans_.cancel(Scan::schedules);
+}
+
+void ScheduleResolver::note_windows(const engine::QueueConfig& queue) {
+  if (replica_.serves && !queue.options.windows.empty()) due_.windows.insert(queue.id);
+}
+
+ScanProgress ScheduleResolver::find_windows(QueueId& after) {
+  const auto page = replica_.queues->queues_after(after, scan_slice);
+  for (const auto& [config, removed] : page) {
+    after = config.id;
+    if (!removed) note_windows(config);
   }
+  return progress_after(page.size());
+}
+
+ScanProgress ScheduleResolver::find_schedules(engine::ScheduleKey& after) {
+  const auto page = replica_.queues->schedules_after(after, scan_slice);
+  for (const auto& [key, row] : page) {
+    after = key;
+    if (row.runs.size() < limits::schedule_runs_low) due_.schedules.insert(key);
+    if (is_interval_schedule(row.specification)) continue;
+    if (replica_.group == nullptr) {
+      due_.plans.insert(key);
+    } else {
+      postponed_.plans.insert(key);
+      retry_at_ = std::min(retry_at_, context_.now + replicated_plan_delay);
+    }
+  }
+  return progress_after(page.size());
 }
 
 void ScheduleResolver::follow_offset(Milliseconds lead) {
@@ -96,16 +117,25 @@ void ScheduleResolver::resolve() {
     const auto command = resolve_windows(queue.value());
     if (!command) postponed_.windows.insert(std::move(queue));
     if (command && *command != nullptr) intake_.push(*command, 256);
-    replica_.queues->trim();  // after an open, this loop reads every queue
+    count_resolved();
   }
   while (!due_.schedules.empty() && context_.now >= resume_at_) {
     auto key = due_.schedules.extract(due_.schedules.begin());
     if (extend_schedule(key.value()) != errc::ok) postponed_.schedules.insert(std::move(key));
+    count_resolved();
   }
   while (!due_.plans.empty() && context_.now >= resume_at_) {
     auto key = due_.plans.extract(due_.plans.begin());
     if (!check_plan(key.value())) postponed_.plans.insert(std::move(key));
+    count_resolved();
   }
+  if (due_.empty()) resolved_ = 0;
+}
+
+void ScheduleResolver::count_resolved() {
+  if (++resolved_ < resolved_per_step) return;
+  resolved_ = 0;
+  resume_at_ = std::max(resume_at_, context_.now + resolver_step_interval);
 }
 
 std::shared_ptr<CommandRequest> ScheduleResolver::take_windows(QueueId queue) {

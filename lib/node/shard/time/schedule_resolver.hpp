@@ -11,6 +11,7 @@
 
 #include "call/inline.hpp"
 #include "shard/intake/intake.hpp"
+#include "shard/scans.hpp"
 
 namespace peerq::node {
 
@@ -20,18 +21,20 @@ std::vector<std::int64_t> milliseconds_of(const std::vector<WallTime>& times);
 /// **Thread** the strand.
 class ScheduleResolver {
  public:
-  ScheduleResolver(Context& context, const Replica& replica, Intake& intake) noexcept
-      : context_(context), replica_(replica), intake_(intake) {}
+  ScheduleResolver(Context& context, const Replica& replica, Intake& intake, Scans& scans) noexcept
+      : context_(context), replica_(replica), intake_(intake), scans_(scans) {}
 
   /// Takes what the shard's last entry reported.
   void note_applied();
   /// Resolves all windows again and checks all schedules, because the zones' rules or the clock may have
   /// changed.
   void resume();
+  /// Resolves the queue's windows again, without waiting for the scan of `resume` to reach it.
+  void note_windows(const engine::QueueConfig& queue);
   /// Takes the current `ClockOffset::lasting`, and plans again if it has changed (S91).
   void follow_offset(Milliseconds lead);
   /// This peer no longer serves the shard.
-  void reset() { due_ = postponed_ = {}; }
+  void reset();
   PEERQ_INLINE void poll() {
     if (context_.now >= retry_at_) retry_postponed();
     if (!due_.empty()) resolve();
@@ -55,7 +58,9 @@ class ScheduleResolver {
     bool empty() const noexcept { return windows.empty() && schedules.empty() && plans.empty(); }
   };
 
-  void find_schedules(QueueId queue);
+  ScanProgress find_windows(QueueId& after);
+  ScanProgress find_schedules(engine::ScheduleKey& after);
+  void count_resolved();
   void retry_postponed();
   void resolve();
   Result<std::shared_ptr<CommandRequest>> resolve_windows(QueueId queue);
@@ -68,6 +73,7 @@ class ScheduleResolver {
   Context& context_;
   const Replica& replica_;
   Intake& intake_;
+  Scans& scans_;
   Items due_;
   /// They could not be resolved yet, and wait for `retry_at_`, so that they hold up no others.
   Items postponed_;
@@ -80,6 +86,8 @@ class ScheduleResolver {
   WallTime repeats_until_;
   /// Runs computed since the last pause.
   std::size_t runs_examined_ = 0;
+  /// Windows and schedules resolved since the last pause, or since nothing was due.
+  std::size_t resolved_ = 0;
 };
 
 }  // namespace peerq::node

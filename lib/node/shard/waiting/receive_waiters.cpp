@@ -277,11 +277,15 @@ void ReceiveWaiters::queue_deleted(QueueId queue) {
   for (const auto& waiter : waiters_.take_all(queue)) context_.results.finish(waiter, errc::queue_deleted);
 }
 
-void ReceiveWaiters::check_rights() {
+void ReceiveWaiters::check_rights(const port::Permissions& checked) {
   const auto refusal = [this](const ReceiveRequest& waiter) {
     return access_.check(*replica_.queues, waiter);
   };
-  const auto is_refused = [&](const ReceiveRequest& waiter) { return refusal(waiter) != errc::ok; };
+  const auto is_refused = [&](const ReceiveRequest& waiter) {
+    const auto user = access_.current().find(waiter.origin.principal);
+    const bool is_unchanged = user != nullptr && user == checked.find(waiter.origin.principal);
+    return !is_unchanged && refusal(waiter) != errc::ok;
+  };
   for (const auto& waiter : waiters_.take_if(is_refused)) context_.results.finish(waiter, refusal(*waiter));
 }
 

@@ -64,8 +64,9 @@ class ReceiveWaiters {
   void expire();
   SteadyTime next_deadline() const noexcept { return waiters_.next_deadline(); }
   void queue_deleted(QueueId queue);
-  /// Ends the waiters whose users have lost their right.
-  void check_rights();
+  /// Ends the waiters whose users have lost their right. It skips the users who have not changed since
+  /// `checked`, the permissions of the last call.
+  void check_rights(const port::Permissions& checked = {});
   /// Has the waiters routed again that do not know of a queue's new parts (S86).
   void hand_back_outdated();
   /// Removes all waiters.

@@ -19,7 +19,7 @@ namespace {
 /// Shards whose catalog is published after each change.
 struct PublishedCatalog : test::BareShards {
   explicit PublishedCatalog(Mode mode = Mode::clustered) : BareShards(mode) {
-    publisher.load(port::Freshness::current);
+    publisher.load(port::Freshness::current, catalog.runner.scans);
     settle();
   }
 
@@ -93,7 +93,11 @@ TEST_CASE("loading the catalog reads every page of queues, and forgets those tha
   test.catalog.apply(make_command(engine::PutUser{"ann", true}));
   for (std::size_t i = 0; i <= limits::page_max; ++i)
     test.catalog.apply(make_command(engine::CreateQueue{"q" + std::to_string(i), {}}));
-  test.publisher.load(port::Freshness::stale);
+  test.publisher.load(port::Freshness::stale, test.catalog.runner.scans);
+  test.settle();
+  CHECK_FALSE(test.data.view.knows_access());
+  CHECK_FALSE(test.view().has_deleted(QueueId(gone.value + 1)));
+  test.catalog.runner.scans.finish(Scan::queues);
   test.settle();
   const CatalogView& view = test.view();
   std::size_t found = 0;

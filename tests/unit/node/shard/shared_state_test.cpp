@@ -150,7 +150,7 @@ TEST_CASE("the data shard's status follows its queues and sessions") {
   SECTION("as read from the state") {
     shards.data.view.edit().queues = {};
     shards.data.view.edit().sessions.set(SessionId(6), {});
-    shards.data.view.load_queues();
+    shards.data.view.load_queues(shards.data.runner.scans);
   }
   CHECK(status().queues.contains(config.id));
   CHECK_FALSE(status().sessions.contains(SessionId(6)));

@@ -1,0 +1,263 @@
+// The work of a step does not depend on the size of the catalog, and calls are right while it is being read.
+
+#include <fmt/format.h>
+
+#include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
+#include <chrono>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "api/calls.hpp"
+#include "harness/sim/one_peer.hpp"
+#include "peerq/node_access.hpp"
+#include "peerq/peerq.hpp"
+#include "peerq/tool_support.hpp"
+
+namespace peerq::test::large_catalog {
+namespace {
+
+using namespace std::chrono_literals;
+
+/// One slice of each scan of all shards, which can fall on the same instant.
+constexpr std::uint64_t rows_per_step_max = 1'500;
+/// A little more than a slice.
+constexpr std::size_t small_count = 150;
+
+std::string name_at(std::size_t i) { return fmt::format("n{:04}", i); }
+
+detail::NodeService& service_in(const Node& node) {
+  return static_cast<detail::NodeService&>(*detail::Access::state(node)->service());
+}
+
+/// Submits `make(0)` to `make(count - 1)` together, so that they share entries, and waits for their success.
+template <class Make>
+void submit_together(const Node& node, testkit::SimScheduler& scheduler, std::size_t count, Make make) {
+  const auto succeeded = std::make_shared<std::size_t>(0);
+  for (std::size_t i = 0; i < count; ++i) {
+    const node::RequestPointer request = make(i);
+    request->deadline = SteadyTime::never();
+    request->on_done = [succeeded](node::Request& ended) { *succeeded += ended.error == errc::ok ? 1 : 0; };
+    service_in(node).submit(request);
+  }
+  scheduler.run_until([&] { return *succeeded == count; }, scheduler.now() + 10s);
+  REQUIRE(*succeeded == count);
+}
+
+void add_queues(const Node& node, testkit::SimScheduler& scheduler, std::size_t count) {
+  submit_together(node, scheduler, count, [](std::size_t i) {
+    return node::make_command(engine::CreateQueue{name_at(i), {}});
+  });
+}
+
+/// Three peers with `count` queues, schedules, users and sessions, which peer 2 has missed.
+struct FilledCluster {
+  explicit FilledCluster(std::size_t count) {
+    for (std::size_t peer = 0; peer < 3; ++peer) REQUIRE(cluster.start(peer));
+    REQUIRE(leader().create_queue("first"));
+    REQUIRE(cluster.close(2));
+    Node& filled = leader();
+    add_queues(filled, cluster.scheduler(), count);
+    submit_together(filled, cluster.scheduler(), count, [](std::size_t i) {
+      return node::make_command(engine::PutUser{name_at(i), true, true});
+    });
+    submit_together(filled, cluster.scheduler(), count, [](std::size_t i) {
+      auto request = std::make_shared<node::SessionRequest>();
+      request->shard = data_shard;
+      request->verb = node::SessionRequest::Verb::open;
+      request->session = SessionId(i + 1);
+      request->idle_ms = limits::session_idle_default.count();
+      return request;
+    });
+    const Queue queue = filled.open_queue("first").value();
+    for (std::size_t i = 0; i < count; ++i)
+      REQUIRE(queue.put_schedule(name_at(i), {.specification = i % 50 == 0 ? "0 3 * * *" : "every 24h"}));
+    cluster.scheduler().run_for(200ms);
+    for (std::size_t peer = 0; peer < 2; ++peer) REQUIRE(cluster.close(peer));
+    for (std::size_t peer = 0; peer < 3; ++peer) cluster.disk(peer).take_row_reads();
+  }
+
+  Node& leader() { return cluster.node(cluster.leader().value()); }
+  /// Lets all scans end. Returns the most rows that a peer has read at once since the last call.
+  std::uint64_t peak() {
+    cluster.scheduler().run_for(3s);
+    std::uint64_t most = 0;
+    for (std::size_t peer = 0; peer < 3; ++peer)
+      most = std::max(most, cluster.disk(peer).take_row_reads().peak);
+    return most;
+  }
+
+  testkit::SimCluster cluster{{.log_cache_bytes = 1024}};
+};
+
+TEST_CASE("no step reads more rows with ten times the queues, schedules, users, sessions and waiters (S118)",
+          "[heavy]") {
+  const std::size_t count = GENERATE(std::size_t{small_count}, 10 * small_count);
+  CAPTURE(count);
+  std::size_t ended_receives = 0;
+  FilledCluster filled(count);
+  testkit::SimCluster& cluster = filled.cluster;
+
+  for (std::size_t peer = 0; peer < 2; ++peer) REQUIRE(cluster.start(peer));
+  const std::uint64_t opening = filled.peak();
+  CHECK(opening <= rows_per_step_max);
+
+  REQUIRE(cluster.start(2));
+  const std::uint64_t installing = filled.peak();
+  CHECK(installing <= rows_per_step_max);
+  REQUIRE(cluster.observer(2).times(NodeEvent::state_received) == 2);
+  const auto statuses = root_of(cluster, 2)->board()->all();
+  CHECK(statuses[catalog_shard.value]->catalog->permissions->users().size() == count);
+  CHECK(statuses[data_shard.value]->sessions.size() == count);
+  CHECK(cluster.node(2).metrics().value().totals.queues == count + 1);
+
+  cluster.kill(cluster.leader().value());
+  const std::uint64_t taking_over = filled.peak();
+  CHECK(taking_over <= rows_per_step_max);
+
+  Node& leader = filled.leader();
+  UserHandle user = NodeAccess(leader).as({.id = 1});
+  for (std::size_t i = 0; i < count; ++i) {
+    const Queue queue = user.open_queue(name_at(i)).value();
+    queue.receive_async({.wait = 20s}, [&ended_receives](const auto&) { ++ended_receives; });
+  }
+  REQUIRE(leader.delete_queue(name_at(0)));
+  REQUIRE(leader.remove_user(name_at(1)));
+  const std::uint64_t deleting = filled.peak();
+  CHECK(deleting <= rows_per_step_max);
+  CHECK(ended_receives == 1);
+}
+
+/// A single node with many queues. Those that a test adds come later, by id and by name.
+struct FilledNode {
+  explicit FilledNode(std::size_t count = 2 * small_count) {
+    add_queues(*node, simulation.scheduler(), count);
+  }
+
+  void reopen() {
+    REQUIRE(node->close());
+    open_next_process();
+  }
+  void open_next_process() {
+    node.reset();
+    simulation.boot();
+    simulation.disk().take_row_reads();
+    node = testkit::open_node(simulation).value();
+  }
+  Queue open(std::string_view name) { return node->open_queue(name).value(); }
+  QueueId id_of(std::string_view name) const {
+    return detail::find_queue(*detail::Access::state(*node), name, 1s).value().id;
+  }
+
+  testkit::Simulation simulation;
+  std::optional<Node> node = testkit::open_node(simulation).value();
+};
+
+TEST_CASE("a process that only sends does not read the other queues (S118)") {
+  const std::size_t count = GENERATE(std::size_t{small_count}, 10 * small_count);
+  FilledNode filled(count);
+  filled.reopen();
+  REQUIRE(filled.open(name_at(count - 1)).send("one"));
+  REQUIRE(filled.node->close());
+  CHECK(filled.simulation.disk().take_row_reads().total <= rows_per_step_max);
+
+  filled.open_next_process();
+  filled.simulation.run_for(3s);
+  CHECK(filled.simulation.disk().take_row_reads().peak <= rows_per_step_max);
+  CHECK(service_in(*filled.node).local_node().root()->board()->get(data_shard)->queues.size() == count);
+  filled.simulation.run_for(10s);
+  CHECK(filled.simulation.disk().take_row_reads().total == 0);
+}
+
+TEST_CASE("dead letters reach a queue that the node has not read yet") {
+  FilledNode filled;
+  const std::vector<Durability> kinds{Durability::sync, Durability::interval, Durability::memory};
+  for (std::size_t i = 0; i < kinds.size(); ++i) {
+    CAPTURE(i);
+    const std::string source = fmt::format("source{}", i);
+    const std::string target = fmt::format("target{}", i);
+    REQUIRE(filled.node->create_queue(target, {.durability = kinds[i]}));
+    REQUIRE(
+        filled.node->create_queue(source, {.durability = Durability::memory, .dead_letter_queue = target}));
+    filled.reopen();
+    const Queue queue = filled.open(source);
+    REQUIRE(queue.send("one"));
+    REQUIRE(queue.reject(queue.receive().value().at(0).receipt()));
+    filled.simulation.run_for(300ms);
+    CHECK(filled.open(target).statistics().value().ready == 1);
+  }
+}
+
+TEST_CASE("a node that has not read all its queues yet answers as if it had") {
+  FilledNode filled;
+  REQUIRE(filled.node->create_queue("stored"));
+  REQUIRE(filled.node->create_queue("volatile", {.durability = Durability::memory}));
+  REQUIRE(filled.node->declare_topic("topic"));
+  const QueueId stored = filled.id_of("stored");
+  const QueueId in_memory = filled.id_of("volatile");
+  filled.reopen();
+  const SteadyTime opened_at = filled.simulation.scheduler().now();
+
+  SECTION("to a client that still has the handle of a memory queue") {
+    submit_together(*filled.node, filled.simulation.scheduler(), 1, [in_memory](std::size_t) {
+      auto query = node::make_query({.question = port::Question::facts});
+      query->queue = in_memory;
+      query->shard = memory_shard;
+      return query;
+    });
+  }
+  SECTION("about topics") { CHECK(filled.node->list_topics().value().size() == 1); }
+  SECTION("about the figures of topics") {
+    CHECK(detail::read_topic_figures(NodeAccess(*filled.node), {}, 10).value().parts.size() == 1);
+  }
+  SECTION("about the figures of queues") {
+    CHECK(filled.node->metrics().value().totals.queues == 2 * small_count + 2);
+  }
+  SECTION("on a full disk") {
+    filled.simulation.disk().set_room(0);
+    CHECK(filled.node->create_queue("stored"));
+    CHECK(filled.node->create_queue("volatile", {.durability = Durability::memory}));
+  }
+  SECTION("about a deleted queue, in the views before and after the deletion") {
+    const node::LocalNode& local = service_in(*filled.node).local_node();
+    const auto before = local.catalog();
+    REQUIRE(filled.node->delete_queue("stored"));
+    CHECK(local.catalog()->has_deleted(stored));
+    CHECK_FALSE(before->has_deleted(stored));
+    REQUIRE(filled.node->close());
+    CHECK_FALSE(before->has_deleted(in_memory));
+  }
+  CHECK(filled.simulation.scheduler().now() < opened_at + 500ms);
+}
+
+TEST_CASE("a change that a crash has interrupted reaches its queue in a large catalog") {
+  FilledNode filled;
+  REQUIRE(filled.node->create_queue("stored"));
+  const QueueId id = filled.id_of("stored");
+  const auto store = [&filled]() -> port::Store& {
+    return service_in(*filled.node).local_node().root()->store();
+  };
+  filled.simulation.run_for(1s);
+  const auto pause = node::make_command(engine::PauseQueue{"stored", id, true});
+  pause->deadline = SteadyTime::never();
+  service_in(*filled.node).submit(pause);
+  testkit::SimScheduler& scheduler = filled.simulation.scheduler();
+  // The process dies while the catalog's entry is being synced, which keeps that entry.
+  filled.simulation.disk().set_log_sync({10ms, 10ms});
+  scheduler.after(5ms, [&filled] { filled.simulation.kill(); });
+  filled.simulation.run_for(100ms);
+  filled.open_next_process();
+  REQUIRE(store().catalog().find(id)->paused);
+  REQUIRE_FALSE(store().queues(data_shard).config(id)->paused);
+
+  SECTION("when the queue is opened") { filled.open("stored"); }
+  SECTION("by itself") { filled.simulation.run_for(2s); }
+  filled.simulation.run_for(50ms);
+  CHECK(store().queues(data_shard).config(id)->paused);
+  CHECK(store().catalog().unconfirmed().empty());
+}
+
+}  // namespace
+}  // namespace peerq::test::large_catalog
