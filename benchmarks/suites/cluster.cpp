@@ -79,31 +79,6 @@ void run_rate(Session& session, const Case& of, const char* load) {
   session.report(of, rounds, {{"messages_per_commit", median(messages_per_commit)}});
 }
 
-/// Single sends of this process, which is no leader, while the one that leads is killed. The longest time
-/// without an acknowledgement.
-double gap_ms(ClusterMembers& members, std::size_t victim) {
-  using namespace std::chrono_literals;
-  members.let_lead(victim);
-  std::atomic<bool> stopping{false};
-  auto longest = std::async(std::launch::async, [&] {
-    Clock::duration out{0};
-    for (auto last = Clock::now(); !stopping;) {
-      members.queue().send(std::string(confirm_bytes, 'b')).value();
-      const auto now = Clock::now();
-      out = std::max(out, now - last);
-      last = now;
-    }
-    return out;
-  });
-  std::this_thread::sleep_for(500ms);
-  members.kill(victim);
-  std::this_thread::sleep_for(2s);
-  stopping = true;
-  const std::chrono::duration<double, std::milli> gap = longest.get();
-  members.start(victim);
-  return gap.count();
-}
-
 /// The median of ten kills. The first limit is three default election timeouts.
 void run_kills(Session& session) {
   const Case of{.suite = "cluster",
@@ -119,7 +94,7 @@ void run_kills(Session& session) {
   Rounds against_second(Kind::latency);
   double worst = 0;
   for (std::size_t kill = 0; kill < kills; ++kill) {
-    const double gap = gap_ms(members, 1);
+    const double gap = members.gap_after_kill_ms(1);
     against_timeouts.add(gap, timeouts_ms);
     against_second.add(gap, 1'000);
     worst = std::max(worst, gap);

@@ -3,8 +3,10 @@
 #include <sys/prctl.h>
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <csignal>
+#include <future>
 #include <thread>
 
 #include "benchmarks/support/session.hpp"
@@ -15,12 +17,24 @@ namespace {
 
 /// For the peers to agree on a leader.
 constexpr auto leading_time = std::chrono::seconds(60);
+constexpr std::size_t gap_body_bytes = 1024;
 
 }  // namespace
 
 ClusterMembers::ClusterMembers(const std::filesystem::path& parent)
     : folder_(parent, "cluster"),
       peers_(test::LocalPeers::choose(folder_.path().string(), {.peers = 3, .over_shm = 0})) {
+  start_all();
+}
+
+void ClusterMembers::stop_all() {
+  kill(1);
+  kill(2);
+  queue_.reset();
+  node_.reset();
+}
+
+void ClusterMembers::start_all() {
   start(1);
   start(2);
   NodeOptions options = peers_.options(0);
@@ -46,6 +60,29 @@ void ClusterMembers::let_lead(std::size_t peer) {
     (void)node_->transfer_leadership(wanted->id);
   }
   throw CannotMeasure("peer " + std::to_string(peer) + " does not come to lead");
+}
+
+double ClusterMembers::gap_after_kill_ms(std::size_t victim) {
+  using namespace std::chrono_literals;
+  let_lead(victim);
+  std::atomic<bool> stopping{false};
+  auto longest = std::async(std::launch::async, [&] {
+    Clock::duration out{0};
+    for (auto last = Clock::now(); !stopping;) {
+      queue().send(std::string(gap_body_bytes, 'b')).value();
+      const auto now = Clock::now();
+      out = std::max(out, now - last);
+      last = now;
+    }
+    return out;
+  });
+  std::this_thread::sleep_for(500ms);
+  kill(victim);
+  std::this_thread::sleep_for(2s);
+  stopping = true;
+  const std::chrono::duration<double, std::milli> gap = longest.get();
+  start(victim);
+  return gap.count();
 }
 
 int run_cluster_member(const std::vector<std::string>& arguments) {

@@ -21,6 +21,7 @@ class ClusterMembers {
  public:
   explicit ClusterMembers(const std::filesystem::path& parent);
 
+  Node& node() noexcept { return *node_; }
   const Queue& queue() const noexcept { return *queue_; }
   /// Of this process's log.
   LogCounters& log() noexcept { return *log_; }
@@ -30,6 +31,12 @@ class ClusterMembers {
   /// As `kill -9` does. Not this one.
   void kill(std::size_t peer) { others_.at(peer - 1).reset(); }
   void start(std::size_t peer);
+  /// Kills the other two, and closes this one.
+  void stop_all();
+  void start_all();
+  /// Makes another peer the leader, kills it while this process makes single sends, and starts it again.
+  /// Returns the longest time without an acknowledgement.
+  double gap_after_kill_ms(std::size_t victim);
 
  private:
   ScratchFolder folder_;

@@ -103,6 +103,7 @@ void run_engine_suite(Session& session);
 void run_local_suite(Session& session);
 void run_backlog_suite(Session& session);
 void run_transport_suite(Session& session);
+void run_catalog_suite(Session& session);
 void run_cluster_suite(Session& session);
 void run_embed_suite(Session& session);
 void run_http_suite(Session& session);
