@@ -79,9 +79,9 @@ int run(int count, char** words) {
       ->required()
       ->check(CLI::IsMember({"engine", "local", "backlog", "transport", "cluster", "embed", "http", "peers",
                              "everyday", "first", "scale", "catalog", "topics", "bridge", "all"}));
-  app.add_flag(
-      "--quick", settings.quick,
-      "within 60 s a suite, backlog, cluster, peers, everyday, first, scale, catalog, topics and bridge some minutes");
+  app.add_flag("--quick", settings.quick,
+               "within 60 s a suite, backlog, cluster, peers, everyday, first, scale, "
+               "catalog, topics and bridge some minutes");
   app.add_option("--json", settings.json_file, "write a JSON line per case to this file");
   app.add_option(
       "--only", settings.only,
