@@ -90,6 +90,7 @@ class Observer {
   }
   /// Reports that a counter increased by `by`. The ratio of `log.bytes` and `log.commits` shows how well
   /// writes are batched, and `disk.shrinks` counts how often the node has returned disk space.
+  /// `memory_queues.configured` counts how often it has created, restored, changed or deleted a memory queue.
   virtual void counter(std::string_view name, std::uint64_t by) noexcept {
     (void)name;
     (void)by;

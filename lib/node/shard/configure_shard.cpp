@@ -9,6 +9,8 @@ void after_configure(ShardRunner& shard, QueueId queue, const OnConfigured& done
   Replica& replica = shard.replica;
   if (replica.persistence == Persistence::interval)
     replica.sync_intervals.update(queue, replica.queues->config(queue));
+  if (replica.persistence == Persistence::memory)
+    shard.services.context.observer->counter("memory_queues.configured", 1);
   shard.senders.wake(queue);  // its limits may have changed
   if (!done) return;
   // Options take effect at once (S9), so the caller also waits for the delivery windows.
