@@ -25,7 +25,12 @@ struct HostObserver final : Observer {
     if (event == NodeEvent::opened) is_host = true;
     if (event == NodeEvent::closed) is_host = false;
   }
+  void counter(std::string_view name, std::uint64_t) noexcept override {
+    if (name == "memory_queues.configured") has_memory_queues = true;
+  }
   std::atomic<bool> is_host = false;
+  /// Without any, the command need not list the queues when it ends.
+  std::atomic<bool> has_memory_queues = false;
 };
 
 /// What the queue holds, such as "2 messages and 1 schedule"; empty if nothing.
@@ -71,7 +76,7 @@ Reached open_data_directory(const Common& common) {
   }
   const auto observer = std::make_shared<HostObserver>();
   const auto before_close = [&common, observer](QueueService& service) {
-    if (observer->is_host) warn_of_memory_queues(common, service);
+    if (observer->is_host && observer->has_memory_queues) warn_of_memory_queues(common, service);
   };
   // The queue may be meant for a server, which keeps its messages.
   NodeOptions options{.data_dir = common.directory,
