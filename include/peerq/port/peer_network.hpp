@@ -107,6 +107,9 @@ struct StatusReport {
   std::optional<DiskReport> disk = {};
   /// Only for the catalog, from any peer that `may_lead`: its configured zone.
   std::string zone = {};
+  /// From a leader that wants to confirm its leadership: a number that a follower in the same term returns.
+  /// 0 = none, as from all versions before 0.4.0.
+  std::uint64_t round = 0;
 };
 
 /// One message between peers about a shard.

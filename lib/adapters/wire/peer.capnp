@@ -180,5 +180,7 @@ struct Word {
     roomMib @19 :UInt16;
     # The last pointer. A report without a zone is written without it.
     zone @20 :Text;
+    # The last data word. A report without a round is written without it.
+    round @21 :UInt64;
   }
 }

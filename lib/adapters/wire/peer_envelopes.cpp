@@ -27,15 +27,16 @@ std::uint32_t payload_size(const SharedBytes& bytes) {
   return static_cast<std::uint32_t>(bytes.size());
 }
 
-/// Without a zone the report lacks its last pointer, as in versions that have no zones.
-Word::Standing::Builder init_report(Word::Builder word, const std::string& zone) {
-  constexpr std::uint16_t data_words = schema_words<Word::Standing> - 2;
+/// Without a zone the report lacks its last pointer, and without a round its last word, as in older versions.
+Word::Standing::Builder init_report(Word::Builder word, const std::string& zone, std::uint64_t round) {
+  const auto data_words = static_cast<std::uint16_t>(schema_words<Word::Standing> - (round == 0 ? 3 : 2));
   word.adoptStanding({});  // selects the member of the union
   auto out = capnp::toAny(word)
                  .getPointerSection()[0]
                  .initAsAnyStruct(data_words, zone.empty() ? 1 : 2)
                  .as<Word::Standing>();
   if (!zone.empty()) out.setZone(to_text(zone));
+  if (round != 0) out.setRound(round);
   return out;
 }
 
@@ -109,7 +110,7 @@ struct WordWriter {
     out.setBytes(payload_size(chunk.bytes));
   }
   void operator()(const port::StatusReport& standing) {
-    auto out = init_report(to, standing.zone);
+    auto out = init_report(to, standing.zone, standing.round);
     out.setMayLead(standing.may_lead);
     out.setEntryVersion(standing.entry_version);
     out.setComparedAt(standing.compared_at.value);
@@ -191,6 +192,7 @@ port::StatusReport read_status_report(Word::Standing::Reader from, std::size_t w
                               .is_idle = from.getIdle(),
                               .is_replicated = from.getReplicated(),
                               .zone = std::string(from_text(from.getZone()))};
+  standing.round = from.getRound();
   if (from.hasView()) read_cluster(from.getView(), words, standing.view.emplace());
   if (from.getHasDisk())
     standing.disk = {from.getWriteMs(), from.getRoomMib(), from.getDiskSlow(), from.getDiskLow()};

@@ -52,7 +52,8 @@ RaftDriver::RaftDriver(ShardRunner& shard, PeerContacts& contacts, SnapshotLimit
       receiver(shard),
       health(shard, members),
       status(shard, contacts, health),
-      idle(shard.services.context, shard.replica, heartbeat),
+      reads(shard),
+      idle(shard.services.context, shard.replica, heartbeat, reads),
       shard_(shard),
       replica_(shard.replica),
       context_(shard.services.context),
@@ -153,11 +154,9 @@ bool RaftDriver::waits_for_preferred(PeerId candidate) {
   return context_.now < replica_.raft.led_at + 2 * context_.election_timeout + start_skew;
 }
 
-/// A leader has a step with each heartbeat. After a longer pause the others may have elected another one, so
-/// reads wait for an entry, which commits only if this peer still leads.
+/// A leader has a step with each heartbeat. After a longer pause the others may have elected another one.
 void RaftDriver::note_step(SteadyTime previous) {
-  if (context_.now - previous >= context_.election_timeout / 2)
-    replica_.raft.read_barrier = next(replica_.group->last());
+  if (context_.now - previous >= context_.election_timeout / 2) reads.raise();
 }
 
 /// A follower that is down needs no heartbeats. When it returns, its vote request wakes the others.
@@ -176,7 +175,7 @@ void RaftDriver::send_heartbeats() {
   replica_.drive([&](port::ReplicatorUpdate& update) { group.send_heartbeats(context_.now, update); });
   if (!group.leading()) return;
   if (has_nothing_to_do()) idle.set_idle(true);
-  status.send_reports();
+  status.send_reports(reads.round());
   for (const PeerId learner : skipped) context_.outgoing.erase(learner);
 }
 
@@ -198,7 +197,8 @@ std::vector<PeerId> RaftDriver::take_skipped_learners() {
 bool RaftDriver::poll() {
   if (!replica_.takes_part() || context_.life.is_closing() || replica_.group->leader() == PeerId())
     idle.wake();
-  const bool is_due = heartbeat.take_due(context_.now);
+  const bool begins_round = reads.poll();
+  const bool is_due = heartbeat.take_due(context_.now) || begins_round;
   if (replica_.takes_part()) {
     port::Consensus& group = *replica_.group;
     replica_.drive([&](port::ReplicatorUpdate& update) {
@@ -265,6 +265,7 @@ void RaftDriver::read_records(const port::RecordsWanted& wanted) {
 
 SteadyTime RaftDriver::next_deadline() const {
   SteadyTime at = context_.life.is_running() ? sender.next_deadline() : SteadyTime::never();
+  at = std::min(at, reads.next_deadline());
   // The other shards learn from the next status that there may be space again.
   if (const SteadyTime until = replica_.raft.repair.lacks_space_until; until > context_.now)
     at = std::min(at, until);

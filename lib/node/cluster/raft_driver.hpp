@@ -14,6 +14,7 @@
 #include "cluster/heartbeat_timer.hpp"
 #include "cluster/leader_contact.hpp"
 #include "cluster/peer_outbox.hpp"
+#include "cluster/read_barrier.hpp"
 #include "cluster/snapshots/shard_repair.hpp"
 #include "cluster/snapshots/snapshot_sender.hpp"
 #include "cluster/status_exchange.hpp"
@@ -26,10 +27,11 @@ namespace peerq::node {
 /// **Thread** the shard's strand.
 class IdleTimers {
  public:
-  IdleTimers(Context& context, Replica& replica, HeartbeatTimer& heartbeat) noexcept
+  IdleTimers(Context& context, Replica& replica, HeartbeatTimer& heartbeat, ReadBarrier& reads) noexcept
       : context_(context),
         replica_(replica),
         heartbeat_(heartbeat),
+        reads_(reads),
         election_timeout_(context.election_timeout) {}
 
   /// Something has happened that needs the normal timers.
@@ -48,7 +50,7 @@ class IdleTimers {
     replica_.group->slow_down(context_.now, factor);
     heartbeat_.slow_down(context_.now, factor);
     // A follower that a request has woken may have been elected long before this peer would notice.
-    replica_.raft.read_barrier = next(replica_.group->last());
+    reads_.raise();
   }
 
  private:
@@ -58,6 +60,7 @@ class IdleTimers {
   Context& context_;
   Replica& replica_;
   HeartbeatTimer& heartbeat_;
+  ReadBarrier& reads_;
   const Milliseconds election_timeout_;
   SteadyTime active_at_;
 };
@@ -142,6 +145,7 @@ class RaftDriver {
   SnapshotReceiver receiver;
   PeerHealth health;
   StatusExchange status;
+  ReadBarrier reads;
   IdleTimers idle;
 
  private:

@@ -105,7 +105,7 @@ std::optional<StateDigest> StatusExchange::agreed_digest() const {
   return found == digests.end() ? std::nullopt : std::optional(*found);
 }
 
-void StatusExchange::send_reports() {
+void StatusExchange::send_reports(std::uint64_t round) {
   compare_clocks();
   replica_.raft.has_news = true;
   DigestCheck& check = replica_.raft.digest_check;
@@ -118,6 +118,7 @@ void StatusExchange::send_reports() {
   own.is_agreed = agreed.has_value();
   own.term = replica_.group->term();
   own.last = replica_.group->last();
+  own.round = round;
   own.is_idle = replica_.raft.is_idle;
   const auto servers = replica_.group->members();
   own.is_replicated = std::ranges::all_of(servers, [&](const port::Server& server) {
@@ -187,6 +188,7 @@ void StatusExchange::on_report(PeerId from, const port::StatusReport& report) {
       report.disk && (report.disk->is_low || is_short_of_room(storage.report(context_.now), *report.disk));
   if (is_room_compared && context_.life.is_running() && !storage.is_retrying()) storage.refresh();
   port::StatusReport own = own_report();
+  if (report.term == replica_.group->term()) own.round = report.round;
   if (own.view) health_.view_for_leader(*own.view);
   context_.send(from, {replica_.id, std::move(own)});
 }

@@ -10,6 +10,7 @@
 // two entries: the leader's last one at its first report in the term, and the one that the leader had applied
 // at most a second ago. Readiness waits for this once in each run.
 
+#include <cstdint>
 #include <optional>
 
 #include "cluster/cluster_members.hpp"
@@ -29,8 +30,8 @@ class StatusExchange {
 
   port::StatusReport own_report() const;
   /// On the leader. Raises the entry version once all followers read it, and stops the shard if its state
-  /// differs from the majority's.
-  void send_reports();
+  /// differs from the majority's. `round` is that of the `ReadBarrier`.
+  void send_reports(std::uint64_t round = 0);
   /// Whether a new leader should wait before it serves, because a live peer has not reported its entry
   /// version. Its first calls would follow older rules, or get `not_supported`. The first call of a term asks
   /// for the reports, and the wait ends after a quarter of the election timeout at the latest.

@@ -123,8 +123,8 @@ struct OpeningEntry {
 struct RaftState {
   /// When the group was last known to have a leader.
   SteadyTime led_at;
-  /// Until this entry is applied, reads need an entry: another peer may have become the leader, or timers
-  /// fell due during an outage. For the second reason, a shard that is not replicated has it too.
+  /// Until this entry is applied, reads wait: another peer may have become the leader (`ReadBarrier`), or
+  /// timers fell due during an outage. For the second reason, a shard that is not replicated has it too.
   LogIndex read_barrier;
   RestartHorizon horizon;
   RepairState repair;

@@ -59,7 +59,7 @@ PEERQ_FIELDS(port::SnapshotOffer, a, b, c, d)
 PEERQ_FIELDS(port::SnapshotRequest, a, b)
 PEERQ_FIELDS(port::SnapshotChunk, a, b, c)
 PEERQ_FIELDS(StateDigest, a, b)
-PEERQ_FIELDS(port::StatusReport, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p)
+PEERQ_FIELDS(port::StatusReport, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q)
 PEERQ_FIELDS(port::DiskReport, a, b, c, d)
 PEERQ_FIELDS(port::PeerProgress, a, b, c)
 PEERQ_FIELDS(port::DiskUsage, a, b, c)
@@ -186,13 +186,13 @@ class Filler {
     LogIndex index = value.previous;
     for (auto& record : value.records) record.index = index = next(index);
   }
-  /// The golden frames have no `is_idle`, `is_replicated`, disk or zone.
+  /// The golden frames have no `is_idle`, `is_replicated`, disk, zone or round.
   void fill(port::StatusReport& value) {
     const auto fill_all = [&](auto&... field) { (fill(field), ...); };
     fill_all(value.may_lead, value.entry_version, value.compared_at, value.digest, value.is_agreed,
              value.is_full, value.wall, value.view, value.problem, value.term, value.last,
              value.acknowledged);
-    if (!full_) fill_all(value.is_idle, value.is_replicated, value.disk, value.zone);
+    if (!full_) fill_all(value.is_idle, value.is_replicated, value.disk, value.zone, value.round);
   }
   /// The golden frames have no condition of a disk, no cut links and no zones.
   void fill(port::PeerView& peer) {

@@ -113,7 +113,7 @@ TEST_CASE("a peer that has lost a shard campaigns only after five election timeo
   CHECK(campaign_after(1ms) == MessageNames{"2: vote request"});
 }
 
-TEST_CASE("after a pause of half an election timeout, a leader's reads wait for a new entry") {
+TEST_CASE("after a pause of half an election timeout, a leader's reads wait at a barrier") {
   HostedCatalog test;
   const SteadyTime previous = test.now();
   test.advance(150ms - 1ns);
