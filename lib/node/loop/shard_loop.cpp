@@ -158,6 +158,7 @@ void add_raft_hooks(ShardHooks& hooks, bool is_catalog) {
     hooks.after_entries.push_back([](ShardComponents& parts) { parts.raft->health.poll(); });
   }
   hooks.deadlines.push_back([](const ShardComponents& parts) { return parts.raft->next_deadline(); });
+  hooks.end_waiting.push_back([](ShardComponents& parts) { parts.raft->reads.release(); });
   hooks.release_store.push_back([](ShardComponents& parts) { parts.raft->shut_down(); });
 }
 

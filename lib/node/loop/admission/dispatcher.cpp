@@ -72,6 +72,7 @@ void Dispatcher::dispatch(const RequestPointer& request) {
     if (route_to_home(request) || to_.sequencer.intercept(request)) return;
     if (!is_served_here(*request)) return forward_to_leader(request);
     if (results.refuse(request, check_caught_up(*request))) return;
+    if (to_.raft != nullptr && to_.raft->reads.hold(request)) return;
   } else if (to_.sequencer.intercept(request)) {
     return;
   }
