@@ -15,8 +15,9 @@ constexpr auto wall_clock_poll = std::chrono::seconds(1);
 
 SteadyTime Ticker::due_at() {
   if (context_.life.is_closing()) return SteadyTime::never();  // it is still due at the next open
-  if (due_at_) return *due_at_;
   const SteadyTime now = context_.now;
+  // A time that has come may only have been the time to read the wall clock.
+  if (due_at_ && *due_at_ > now) return *due_at_;
   const engine::NextDue due = replica_.machine->next_due();
   SteadyTime at = replica_.stamper->steady_at(due.lease);
   if (due.needs_stamps) at = std::min(at, stamped_at + limits::stamp_interval);
@@ -31,9 +32,7 @@ SteadyTime Ticker::due_at() {
 }
 
 void Ticker::request_if_due() {
-  if (!replica_.serves || replica_.is_stopped() || due_at() > context_.now) return;
-  invalidate();  // it may only have been time to read the wall clock
-  if (due_at() <= context_.now) wants_tick = true;
+  if (replica_.serves && !replica_.is_stopped() && due_at() <= context_.now) wants_tick = true;
 }
 
 }  // namespace peerq::node

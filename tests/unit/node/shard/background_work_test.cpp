@@ -126,6 +126,18 @@ TEST_CASE("the ticker requests no tick for an idle shard, and an immediate one i
   CHECK(ticker.next_deadline() == SteadyTime::never());
 }
 
+TEST_CASE("S119 a receive takes no entry when it is only time to read the wall clock") {
+  WorkingShards test;
+  test.configure_jobs({.delay = 10min});
+  test.send();
+  ShardRunner& shard = test.memory.runner;
+  test.advance(shard.ticker.due_at() - test.now());
+  const auto receive = std::make_shared<ReceiveRequest>();
+  receive->queue = WorkingShards::jobs;
+  CHECK(shard.receivers.admit(receive).has_value());
+  CHECK(shard.intake.pending.empty());
+}
+
 TEST_CASE("while a lease is live, the ticker requests an entry every stamp interval (S2)") {
   WorkingShards test;
   Ticker& ticker = test.memory.runner.ticker;
