@@ -397,7 +397,8 @@ class RequestMaker {
 RequestPointer query_of(port::Ask ask) {
   using port::Question;
   if (ask.question == Question::available) {
-    auto query = node::make_query({.question = ask.question, .queue = ask.queue, .stale_ok = ask.stale_ok});
+    auto query = node::make_query(
+        {.question = ask.question, .queue = ask.queue, .after = ask.after, .stale_ok = ask.stale_ok});
     query->availability = decode_question(ask);
     return query;
   }
@@ -462,7 +463,8 @@ Result<RequestPointer> request_of(const port::Call& call, const SharedBytes& fra
     return invalid("a queue operation was sent to the catalog shard");
   if (!names_spread && call.shard > data_shard && node::involves_spread(request))
     return invalid(fmt::format("shard {} does not exist", call.shard.value));
-  if (!frame.empty()) request.source = frame;
+  // A query that may wait has copied what it needs, and would keep a whole receive buffer in memory.
+  if (!frame.empty() && !node::is_waiting_query(request)) request.source = frame;
   // The client of a spread shard opens its sessions at the peer that it has dialled, which need not lead the
   // root.
   const bool is_for_root = names_spread && request.kind == Kind::session;

@@ -4,6 +4,8 @@
 #include <chrono>
 #include <utility>
 
+#include "call/joint_watch.hpp"
+
 namespace peerq::node {
 namespace {
 
@@ -20,67 +22,107 @@ std::optional<Error> AvailabilityWatchers::admit(const Query& query) {
   if (asked.is_remembered) return Error();
   asked.count = receivers_.unclaimed(query->queue, !is_watch);
   if (asked.count != 0 || !is_watch) return Error();
-  const SteadyTime until = std::min(query->deadline, context_.now + asked.wait);
-  query->move_to(Stage::waiting);
-  queues_[query->queue].watches.push_back({query, until});
-  next_deadline_ = std::min(next_deadline_, until);
+  add(query, {query->queue});
   return std::nullopt;
 }
 
+void AvailabilityWatchers::admit_joint(const Query& query) {
+  std::vector<QueueId> queues = parse_watched_queues(query->ask.after);
+  if (queues.empty())
+    return context_.results.finish(query, {errc::invalid_argument, "the list of watched queues is invalid"});
+  std::uint64_t found = 0;
+  for (std::size_t i = 0; i < queues.size(); ++i) {
+    if (replica_.queues->config(queues[i]) == nullptr || receivers_.unclaimed(queues[i], false) != 0)
+      found |= std::uint64_t{1} << i;
+  }
+  query->availability.count = found;
+  if (found != 0) return context_.results.finish(query);
+  add(query, std::move(queues));
+}
+
+void AvailabilityWatchers::add(const Query& query, std::vector<QueueId> queues) {
+  const SteadyTime until = std::min(query->deadline, context_.now + query->availability.wait);
+  const std::uint64_t position = ++last_position_;
+  query->move_to(Stage::waiting);
+  query->wait_position = position;
+  const Watch& watch = watches_.emplace(position, Watch{query, until, std::move(queues)}).first->second;
+  for (const QueueId queue : watch.queues) by_queue_.emplace(queue, position);
+  by_deadline_.emplace(until, position);
+  next_deadline_ = std::min(next_deadline_, until);
+}
+
+AvailabilityWatchers::Watch AvailabilityWatchers::remove(std::uint64_t position) {
+  auto removed = watches_.extract(position);
+  PEERQ_ASSERT(!removed.empty());
+  for (const QueueId queue : removed.mapped().queues) by_queue_.erase({queue, position});
+  by_deadline_.erase({removed.mapped().until, position});
+  return std::move(removed.mapped());
+}
+
+/// The positions of up to `max` watches of the queue. It has about one for each peer at most.
+std::vector<std::uint64_t> AvailabilityWatchers::oldest_of(QueueId queue, std::uint64_t max) const {
+  std::vector<std::uint64_t> positions;
+  auto at = by_queue_.lower_bound({queue, 0});
+  for (; at != by_queue_.end() && at->first == queue && positions.size() < max; ++at)
+    positions.push_back(at->second);
+  return positions;
+}
+
 void AvailabilityWatchers::wake(QueueId queue) {
-  if (const auto found = queues_.find(queue); found != queues_.end())
-    next_deadline_ = found->second.check_at = context_.now;
+  const auto first = by_queue_.lower_bound({queue, 0});
+  if (first != by_queue_.end() && first->first == queue) next_deadline_ = checks_[queue] = context_.now;
 }
 
 void AvailabilityWatchers::poll() {
   if (next_deadline_ > context_.now) return;
-  next_deadline_ = SteadyTime::never();
-  for (auto at = queues_.begin(); at != queues_.end();) {
-    Watched& watched = at->second;
-    if (watched.check_at <= context_.now) answer(at->first, watched);
-    std::erase_if(watched.watches, [this](const Watch& watch) {
-      if (watch.until <= context_.now) {
-        context_.results.finish(watch.query);
-        return true;
-      }
-      next_deadline_ = std::min(next_deadline_, watch.until);
-      return false;
-    });
-    if (!watched.watches.empty()) next_deadline_ = std::min(next_deadline_, watched.check_at);
-    at = watched.watches.empty() ? queues_.erase(at) : std::next(at);
+  for (auto next = checks_.begin(); next != checks_.end();) {
+    const auto [queue, at] = *next++;
+    if (at <= context_.now) answer(queue);
+  }
+  while (!by_deadline_.empty() && by_deadline_.begin()->first <= context_.now)
+    context_.results.finish(remove(by_deadline_.begin()->second).query);
+  next_deadline_ = by_deadline_.empty() ? SteadyTime::never() : by_deadline_.begin()->first;
+  for (const auto& [queue, at] : checks_) next_deadline_ = std::min(next_deadline_, at);
+}
+
+/// Also postpones or removes the queue's check.
+void AvailabilityWatchers::answer(QueueId queue) {
+  const std::uint64_t available = receivers_.unclaimed(queue, false);
+  const std::vector<std::uint64_t> answered = oldest_of(queue, available);
+  for (const std::uint64_t position : answered)
+    report(position, queue, available / answered.size(), errc::ok);
+  if (available == 0 || oldest_of(queue, 1).empty()) {
+    checks_.erase(queue);
+  } else {
+    checks_.at(queue) = context_.now + recheck_pause;
   }
 }
 
-void AvailabilityWatchers::answer(QueueId queue, Watched& watched) {
-  const std::uint64_t available = receivers_.unclaimed(queue, false);
-  watched.check_at = available == 0 ? SteadyTime::never() : context_.now + recheck_pause;
-  const std::uint64_t answered = std::min<std::uint64_t>(available, watched.watches.size());
-  for (std::uint64_t i = 0; i < answered; ++i) {
-    watched.watches.front().query->availability.count = available / answered;
-    context_.results.finish(watched.watches.front().query);
-    watched.watches.pop_front();
+/// Ends a watch because of one of its queues. A joint watch learns only which queue that is.
+void AvailabilityWatchers::report(std::uint64_t position, QueueId queue, std::uint64_t count, errc code) {
+  const Watch watch = remove(position);
+  if (is_joint_watch(*watch.query)) {
+    count = std::uint64_t{1} << (std::ranges::find(watch.queues, queue) - watch.queues.begin());
+    code = errc::ok;
   }
+  watch.query->availability.count = count;
+  context_.results.finish(watch.query, code);
 }
 
 void AvailabilityWatchers::cancel(const QueryRequest& query) {
-  auto& watches = queues_.at(query.queue).watches;
-  const auto found = std::ranges::find(watches, &query, [](const Watch& watch) { return watch.query.get(); });
-  context_.results.finish(found->query, errc::cancelled);
-  watches.erase(found);
+  context_.results.finish(remove(query.wait_position).query, errc::cancelled);
 }
 
 void AvailabilityWatchers::queue_deleted(QueueId queue) {
-  const auto watched = queues_.extract(queue);
-  if (watched.empty()) return;
-  for (const Watch& watch : watched.mapped().watches)
-    context_.results.finish(watch.query, errc::queue_deleted);
+  checks_.erase(queue);
+  for (const std::uint64_t position : oldest_of(queue, watches_.size()))
+    report(position, queue, 0, errc::queue_deleted);
 }
 
 std::vector<AvailabilityWatchers::Query> AvailabilityWatchers::take_all() {
   std::vector<Query> all;
-  for (auto& [queue, watched] : std::exchange(queues_, {})) {
-    for (Watch& watch : watched.watches) all.push_back(std::move(watch.query));
-  }
+  while (!watches_.empty()) all.push_back(remove(watches_.begin()->first).query);
+  checks_.clear();
   next_deadline_ = SteadyTime::never();
   return all;
 }
