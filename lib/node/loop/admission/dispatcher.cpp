@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "call/inline.hpp"
+#include "call/joint_watch.hpp"
 #include "call/replies.hpp"
 #include "loop/disk/backup_source.hpp"
 
@@ -97,6 +98,8 @@ PEERQ_INLINE void Dispatcher::admit_to_queues(const RequestPointer& request) {
   }
   if (to_.spread != nullptr && asks(*request, port::Question::shard))
     return to_.spread->reporter.answer(request);
+  if (to_.spread != nullptr && is_joint_watch(*request))
+    return shard_.watchers.admit_joint(pointer_as<QueryRequest>(request));
   if (to_.spread != nullptr && awaits_configuration(*request)) {
     return context_.results.finish(
         request, {errc::no_quorum, fmt::format("shard {} has not been given its part of the queue yet",
