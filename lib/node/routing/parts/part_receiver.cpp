@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <chrono>
+#include <string>
 #include <utility>
 
+#include "call/joint_watch.hpp"
 #include "call/reply_queues.hpp"
 #include "call/retries.hpp"
 #include "call/tasks.hpp"
@@ -26,6 +28,25 @@ constexpr auto miss_pause = std::chrono::milliseconds(10);
 constexpr auto probe_reuse_time = std::chrono::milliseconds(250);
 /// How much longer a receive waits for another one's probe before it asks the parts itself.
 constexpr auto probe_join_time = std::chrono::milliseconds(250);
+/// While so many parts are being probed, a wait that ends is extended, by `probe_defer_time` at most.
+constexpr std::size_t probed_parts_max = 512;
+constexpr auto probe_defer_time = std::chrono::seconds(2);
+/// Beyond this number of watched parts, the quiet ones get joint watches.
+constexpr std::size_t separate_watches_max = 256;
+/// How long a quiet part waits for others to share its watch.
+constexpr auto watch_gather_time = std::chrono::milliseconds(5);
+/// Joint watches that are less than half full all end at the next multiple of this time, and then merge.
+constexpr Milliseconds watch_merge_period{2'000};
+
+std::shared_ptr<QueryRequest> make_watch(const port::Ask& ask, ShardId shard, SteadyTime now,
+                                         Milliseconds wait) {
+  auto query = node::make_query(ask);
+  query->availability.wait = wait;
+  query->shard = shard;
+  query->deadline = now + wait + part_patience;
+  query->inline_done = query->is_background = true;
+  return query;
+}
 
 /// Whether the error concerns only the part, so that the others can still serve the receive.
 bool is_of_part(const Error& error) {
@@ -96,21 +117,27 @@ void PartReceiver::receive(const RequestPointer& request, const node::CatalogVie
 
 PartReceiver::QueuePointer PartReceiver::queue_for(QueueId id, const node::QueuePlace& place,
                                                    Actions& actions) {
-  const SteadyTime now = router_.now();
-  if (queues_.size() >= sweep_at_size_) {
-    std::erase_if(queues_, [now](const auto& one) {
-      return one.second.use_count() == 1 && one.second->used_at + watch_time < now;
-    });
-    sweep_at_size_ = 2 * queues_.size() + 16;
-  }
+  if (queues_.empty()) schedule_sweep();
   QueuePointer& queue = queues_[id];
   if (queue == nullptr) {
     queue = std::make_shared<Queue>(
         Queue{.id = id, .is_fifo = place.spread != nullptr && place.spread->options.type == QueueType::fifo});
   }
   add_parts(queue, place, actions);
-  queue->used_at = now;
+  queue->used_at = router_.now();
   return queue;
+}
+
+/// While there are queues, forgets those that no receive or watch refers to any more.
+void PartReceiver::schedule_sweep() {
+  Task sweep = node::while_alive(*this, [](PartReceiver& self) {
+    const std::lock_guard lock(self.mutex_);
+    std::erase_if(self.queues_, [now = self.router_.now()](const auto& one) {
+      return one.second.use_count() == 1 && one.second->used_at + watch_time < now;
+    });
+    if (!self.queues_.empty()) self.schedule_sweep();
+  });
+  router_.environment().executor->set_timer(&queues_, router_.now() + watch_time, std::move(sweep));
 }
 
 void PartReceiver::add_parts(const QueuePointer& queue, const node::QueuePlace& place, Actions& actions) {
@@ -171,7 +198,7 @@ Error PartReceiver::result_if_empty(const Receive& receive) const {
 std::optional<PartReceiver::Source> PartReceiver::pick(Receive& receive) const {
   if (!receive.first.empty()) {
     Source source = std::move(receive.first.front());
-    receive.first.pop_front();
+    receive.first.erase(receive.first.begin());
     return source;
   }
   for (const QueuePointer& queue : receive.queues) {
@@ -220,6 +247,7 @@ void PartReceiver::tried(const ReceivePointer& receive, const Source& source, Re
       ended.erase ? ended.error == errc::outcome_unknown : node::is_unanswered(ended.error);
   const bool is_binding = may_be_applied && binds_part(ended);
   const bool is_passed = !has_grants && !is_binding && (ended.error == errc::ok || is_of_part(ended.error));
+  if (has_grants) part.needs_own_watch = true;
   if (has_grants || is_passed) {
     part.may_have = has_grants;
     part.misses = has_grants ? 0 : part.misses + 1;
@@ -269,6 +297,7 @@ void PartReceiver::probe(const ReceivePointer& receive, bool finds_attempt, Acti
       if (!finds_attempt) queue->prober = receive;
     }
   }
+  probed_parts_ += sources.size();
   actions.emplace_back([self = shared_from_this(), receive, sources = std::move(sources),
                         questions = std::move(questions)]() mutable {
     self->router_.fan_out(receive->request, std::move(questions),
@@ -283,6 +312,9 @@ void PartReceiver::probe(const ReceivePointer& receive, bool finds_attempt, Acti
 
 void PartReceiver::probed(const ReceivePointer& receive, const std::vector<Source>& sources,
                           const Requests& ended, Actions& actions) {
+  PEERQ_ASSERT(probed_parts_ >= sources.size());
+  probed_parts_ -= sources.size();
+  if (!deferred_.empty()) resume_deferred();
   const bool needs_all = !receive->has_probed && receive->request->origin.session != SessionId();
   for (std::size_t i = 0; i < sources.size(); ++i) {
     const Error& error = ended[i]->error;
@@ -325,7 +357,8 @@ void PartReceiver::set_timer(const ReceivePointer& receive, SteadyTime until) {
   Task expire = node::while_alive(*this, [weak = std::weak_ptr(receive)](PartReceiver& self) {
     const ReceivePointer late = weak.lock();
     self.update([&](Actions& next) {
-      if (late != nullptr && late->is_waiting && !self.join_probe(late)) self.end_wait(late, next);
+      if (late == nullptr || !late->is_waiting) return;
+      if (!self.join_probe(late) && !self.defer_probe(late)) self.end_wait(late, next);
     });
   });
   receive->is_waiting = true;
@@ -344,6 +377,33 @@ bool PartReceiver::join_probe(const ReceivePointer& receive) {
   prober->joiners.emplace_back(receive);
   set_timer(receive, until);
   return true;
+}
+
+/// Extends an expired wait, once, if too many parts are being probed and time remains for its own probe.
+bool PartReceiver::defer_probe(const ReceivePointer& receive) {
+  const SteadyTime until = router_.now() + probe_defer_time;
+  if (probed_parts_ < probed_parts_max || receive->was_deferred ||
+      receive->request->deadline < until + part_patience)
+    return false;
+  receive->was_deferred = true;
+  deferred_.emplace_back(receive);
+  set_timer(receive, until);
+  return true;
+}
+
+/// It uses a timer, because a probe that ends at once would otherwise start the next one recursively.
+void PartReceiver::resume_deferred() {
+  Task resume = node::while_alive(*this, [](PartReceiver& self) {
+    self.update([&self](Actions& actions) {
+      while (!self.deferred_.empty() && self.probed_parts_ < probed_parts_max) {
+        const ReceivePointer receive = self.deferred_.front().lock();
+        self.deferred_.pop_front();
+        if (receive != nullptr && receive->is_waiting && !self.join_probe(receive))
+          self.end_wait(receive, actions);
+      }
+    });
+  });
+  router_.environment().executor->set_timer(&deferred_, router_.now(), std::move(resume));
 }
 
 void PartReceiver::release_joiners(const ReceivePointer& prober, Actions& actions) {
@@ -390,6 +450,9 @@ void PartReceiver::maybe_watch(const Source& source, Actions& actions) {
   if (part.is_watched || part.tries != 0 || is_closed_ || (part.may_have && source.queue->waiters.empty()))
     return;
   part.is_watched = true;
+  ++watched_parts_;
+  if (watched_parts_ > separate_watches_max && !part.needs_own_watch && engine::is_spread(part.shard))
+    return gather(source);
   Task start = node::while_alive(*this, [source, address = static_cast<const Address&>(part)](
                                             PartReceiver& self) { self.watch(source, address); });
   if (part.misses <= 2) return actions.push_back(std::move(start));
@@ -399,30 +462,86 @@ void PartReceiver::maybe_watch(const Source& source, Actions& actions) {
 
 /// Without the lock.
 void PartReceiver::watch(const Source& source, const Address& address) {
-  const auto query = node::make_query({.question = port::Question::available, .queue = address.id});
-  query->availability.wait = watch_time;
-  query->shard = address.shard;
+  const auto query = make_watch({.question = port::Question::available, .queue = address.id}, address.shard,
+                                router_.now(), watch_time);
   query->generation = address.generation;
-  query->deadline = router_.now() + watch_time + part_patience;
-  query->inline_done = query->is_background = true;
   query->on_done = [self = shared_from_this(), source](node::Request& ended) {
-    self->update([&](Actions& actions) { self->watched(source, ended, actions); });
+    const std::uint64_t count = ended.get<QueryRequest>().availability.count;
+    self->update([&](Actions& actions) {
+      source.part().needs_own_watch =
+          count != 0 || (ended.error != errc::ok && !node::is_unanswered(ended.error));
+      self->watched(source, ended.error.code, count, actions);
+    });
   };
   router_.send(query);
 }
 
+/// The joint watches of a shard that fails are delayed like any other.
+void PartReceiver::gather(const Source& source) {
+  const Part& part = source.part();
+  std::vector<Source>& gathered = gathered_[part.shard];
+  gathered.push_back(source);
+  if (gathered.size() > 1) return;
+  Task start = node::while_alive(*this, [shard = part.shard](PartReceiver& self) {
+    self.update([&](Actions& actions) { self.watch_gathered(shard, actions); });
+  });
+  const Milliseconds delay = part.is_unreachable ? 10 * miss_pause : watch_gather_time;
+  router_.environment().executor->set_timer(nullptr, router_.now() + delay, std::move(start));
+}
+
+void PartReceiver::watch_gathered(ShardId shard, Actions& actions) {
+  const std::vector<Source> sources = std::move(gathered_.extract(shard).mapped());
+  for (auto first = sources.begin(); first != sources.end();) {
+    const auto end = first + std::min<std::ptrdiff_t>(sources.end() - first, node::joint_watch_queues_max);
+    watch_jointly({first, end}, actions);
+    first = end;
+  }
+}
+
+void PartReceiver::watch_jointly(std::vector<Source> sources, Actions& actions) {
+  std::string list;
+  for (const Source& source : sources) node::append_watched_queue(list, source.id());
+  const SteadyTime now = router_.now();
+  Milliseconds wait = watch_time;
+  if (sources.size() <= node::joint_watch_queues_max / 2)
+    wait = watch_merge_period - std::chrono::floor<Milliseconds>(now - SteadyTime()) % watch_merge_period;
+  const auto query = make_watch({.question = port::Question::available, .after = list},
+                                sources.front().part().shard, now, wait);
+  query->on_done = [self = shared_from_this(), sources = std::move(sources)](node::Request& ended) {
+    self->update([&](Actions& next) { self->watched_jointly(sources, ended.get<QueryRequest>(), next); });
+  };
+  actions.emplace_back([this, query] { router_.send(query); });
+}
+
+/// The parts that the answer names are watched separately next. So are all of them if the leader is too old
+/// for joint watches, and those whose queue was deleted, since their shard may be gone too.
+void PartReceiver::watched_jointly(const std::vector<Source>& sources, const QueryRequest& ended,
+                                   Actions& actions) {
+  const bool is_unanswered = node::is_unanswered(ended.error);
+  const auto catalog = router_.catalog();
+  for (std::size_t i = 0; i < sources.size(); ++i) {
+    Part& part = sources[i].part();
+    if (is_unanswered) {
+      part.needs_own_watch = catalog->has_deleted(part.id);
+    } else if (ended.error != errc::ok || ((ended.availability.count >> i) & 1U) != 0) {
+      part.needs_own_watch = true;
+      part.misses = 0;  // so that nothing delays that watch
+    }
+    watched(sources[i], is_unanswered ? ended.error.code : errc::ok, 0, actions);
+  }
+}
+
 /// Wakes as many receives as the part can serve. All of them learn by trying that the queue was deleted.
-void PartReceiver::watched(const Source& source, const node::Request& ended, Actions& actions) {
+void PartReceiver::watched(const Source& source, errc code, std::uint64_t count, Actions& actions) {
   Queue& queue = *source.queue;
   Part& part = source.part();
-  PEERQ_ASSERT(part.is_watched);
+  PEERQ_ASSERT(part.is_watched && watched_parts_ > 0);
   part.is_watched = false;
-  part.is_unreachable = ended.error != errc::ok;
-  const bool is_final = ended.error == errc::queue_deleted || ended.error == errc::closed;
-  std::uint64_t left = is_final                  ? ~std::uint64_t{0}
-                       : ended.error == errc::ok ? ended.get<QueryRequest>().availability.count
-                                                 : 0;
-  if (ended.error != errc::ok) part.misses += 3;
+  --watched_parts_;
+  part.is_unreachable = code != errc::ok;
+  std::uint64_t left = code == errc::ok ? count : 0;
+  if (code == errc::queue_deleted || code == errc::closed) left = ~std::uint64_t{0};
+  if (code != errc::ok) part.misses += 3;
   const bool is_used = !queue.waiters.empty() || queue.used_at + watch_time > router_.now();
   part.may_have = left != 0 || !is_used;
   while (left != 0 && !queue.waiters.empty()) {

@@ -6,6 +6,9 @@
 // answered empty, every part must have said during that receive that it has nothing. Only a long poll does
 // without the parts that are unavailable (S85).
 //
+// Each question takes kilobytes, so their number is limited. When many parts are watched, the quiet ones of a
+// shard share joint watches, and receives whose waits end together take turns to ask the parts.
+//
 // A retry first asks all parts which one remembers the earlier attempt. Only its caller knows whether a
 // session's receive is a retry, so each of those needs all parts.
 
@@ -65,6 +68,8 @@ class PartReceiver {
     bool may_have = true;
     /// A watch is scheduled or in flight. A part has at most one.
     bool is_watched = false;
+    /// It has had messages since its last watch expired, or a joint watch has named it.
+    bool needs_own_watch = false;
     /// Its last call was not answered.
     bool is_unreachable = false;
     /// The receives that it is being asked for.
@@ -106,7 +111,7 @@ class PartReceiver {
     std::vector<QueuePointer> queues = {};
     /// Tried before the rotation: they remember an earlier attempt, or a watch has woken the receive for
     /// them.
-    std::deque<Source> first = {};
+    std::vector<Source> first = {};
     /// The parts that have had nothing or have failed since the receive last waited, and the last such
     /// failure.
     std::vector<QueueId> passed = {};
@@ -120,6 +125,8 @@ class PartReceiver {
     /// The receives whose waits were extended to the end of its probe.
     std::vector<std::weak_ptr<Receive>> joiners = {};
     bool has_joined = false;
+    /// Its wait was extended, because too many parts were being probed.
+    bool was_deferred = false;
     /// The receive that a part is working on. There is one at a time, so that all messages come from one
     /// part. It is null while the receive waits or probes, and when it finishes.
     RequestPointer trying = nullptr;
@@ -133,6 +140,7 @@ class PartReceiver {
   template <class Change>
   void update(Change change);
   QueuePointer queue_for(QueueId id, const node::QueuePlace& place, Actions& actions);
+  void schedule_sweep();
   void add_parts(const QueuePointer& queue, const node::QueuePlace& place, Actions& actions);
   void advance(const ReceivePointer& receive, Actions& actions);
   std::optional<Source> pick(Receive& receive) const;
@@ -147,20 +155,31 @@ class PartReceiver {
   void wait(const ReceivePointer& receive, Actions& actions);
   void set_timer(const ReceivePointer& receive, SteadyTime until);
   bool join_probe(const ReceivePointer& receive);
+  bool defer_probe(const ReceivePointer& receive);
+  void resume_deferred();
   void release_joiners(const ReceivePointer& prober, Actions& actions);
   void end_wait(const ReceivePointer& receive, Actions& actions);
   void stop_waiting(Receive& receive);
   void finish(const ReceivePointer& receive, Error error, Actions& actions);
   void maybe_watch(const Source& source, Actions& actions);
   void watch(const Source& source, const Address& address);
-  void watched(const Source& source, const node::Request& ended, Actions& actions);
+  void gather(const Source& source);
+  void watch_gathered(ShardId shard, Actions& actions);
+  void watch_jointly(std::vector<Source> sources, Actions& actions);
+  void watched_jointly(const std::vector<Source>& sources, const node::QueryRequest& ended, Actions& actions);
+  void watched(const Source& source, errc code, std::uint64_t count, Actions& actions);
 
   Router& router_;
   /// Guards the fields below, and every `Queue`, `Part` and `Receive`.
   std::mutex mutex_;
   std::map<QueueId, QueuePointer> queues_;
-  /// Unused queues are forgotten when there are this many.
-  std::size_t sweep_at_size_ = 0;
+  /// The number of parts with `is_watched`.
+  std::size_t watched_parts_ = 0;
+  /// The parts that wait for the next joint watches of their shards. Each shard here has a timer.
+  std::map<ShardId, std::vector<Source>> gathered_;
+  /// The number of questions in all pending probes, and the receives that wait for it to fall.
+  std::size_t probed_parts_ = 0;
+  std::deque<std::weak_ptr<Receive>> deferred_;
   std::unordered_map<const node::Request*, ReceivePointer> receives_;
   std::uint64_t last_ticket_ = 0;
   bool is_closed_ = false;

@@ -2,23 +2,17 @@
 
 #include "storage/lmdb/page_buffers.hpp"
 
-#include <dlfcn.h>
-#include <malloc.h>
-
 #include <catch2/catch_test_macros.hpp>
 #include <string>
 
 #include "harness/storage/scratch_directory.hpp"
 #include "harness/storage/whole_file.hpp"
+#include "support/heap_in_use.hpp"
 
 namespace peerq::storage {
 namespace {
 
-/// The sanitizers replace the allocator, and have their own count.
-std::size_t heap_in_use() {
-  void* const count = ::dlsym(RTLD_DEFAULT, "__sanitizer_get_current_allocated_bytes");
-  return count != nullptr ? reinterpret_cast<std::size_t (*)()>(count)() : ::mallinfo2().uordblks;
-}
+using test::heap_in_use;
 
 TEST_CASE("the page buffers of a large transaction are freed without a change to the file") {
   constexpr std::size_t pages = 1'000;
