@@ -16,6 +16,8 @@ namespace {
 
 /// The timeout that `Connection::close` documents.
 constexpr auto close_timeout = std::chrono::seconds(5);
+/// The pages of a ring are released after it has been nearly unused for this long.
+constexpr auto trim_period = std::chrono::seconds(1);
 /// A connection yields to the others after it has read this much.
 constexpr std::uint64_t turn_bytes_max = 1024 * 1024;
 
@@ -211,7 +213,14 @@ void Link::handle_outbox_events() {
   const unsigned events = outbox_.take_events();
   if (events & Outbox::failed) return end(outbox_.failure());
   if (events & Outbox::drained) return end(errc::closed);
-  if ((events & Outbox::writable) && !is_closing_) handler_->on_writable();
+  if (is_closing_) return;
+  if (events & Outbox::needs_trim) loop_->set_timer(shared_from_this(), Clock::now() + trim_period);
+  if (events & Outbox::writable) handler_->on_writable();
+}
+
+void Link::on_timer() {
+  if (is_closing_) return end(errc::closed);
+  if (!outbox_.trim()) loop_->set_timer(shared_from_this(), Clock::now() + trim_period);
 }
 
 bool Link::read() {

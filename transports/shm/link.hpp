@@ -55,7 +55,7 @@ class Link final : public port::Connection, public Source, public std::enable_sh
   void end(const Error& why);
 
   void on_event(int descriptor, std::uint32_t events) override;
-  void on_timer() override { end(errc::closed); }
+  void on_timer() override;
   bool poll() override;
   bool try_sleep() override;
   void on_stop() override { end(errc::closed); }

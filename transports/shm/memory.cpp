@@ -5,8 +5,10 @@
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/vfs.h>
+#include <unistd.h>
 
 #include <cerrno>
+#include <memory>
 
 #include "os/descriptors.hpp"
 #include "system_error.hpp"
@@ -49,6 +51,15 @@ const char* validate_file(const os::Descriptor& file, std::size_t ring_bytes) {
 Result<void> check_shared_memory() {
   if (make_file()) return {};
   return system_error(errc::not_supported, "cannot create shared memory with memfd_create");
+}
+
+/// Pages larger than 4 KiB can be shared with the header or the other ring, and those stay.
+void release_pages(const Ring& ring) noexcept {
+  const auto page_size = static_cast<std::size_t>(::sysconf(_SC_PAGESIZE));
+  void* first = ring.bytes;
+  std::size_t size = ring.size;
+  if (std::align(page_size, page_size, first, size) == nullptr) return;
+  ::madvise(first, size - size % page_size, MADV_REMOVE);  // after a failure, the pages only stay in use
 }
 
 Memory::~Memory() {

@@ -38,6 +38,9 @@ class Memory {
   std::size_t ring_bytes_;
 };
 
+/// Returns the ring's pages to the system, in both processes. Only its writer may call it, while it is empty.
+void release_pages(const Ring& ring) noexcept;
+
 /// Whether this process may create shared memory, which a sandbox can forbid.
 /// **Errors** not_supported, limit_exceeded.
 Result<void> check_shared_memory();

@@ -16,6 +16,8 @@ namespace {
 constexpr std::size_t piece_bytes_max = 32 * 1024;
 /// The writer copies this many bytes of queued frames, and leaves the rest to the loop's thread.
 constexpr std::size_t flush_bytes_max = 256 * 1024;
+/// An idle ring keeps the pages of fewer bytes than this.
+constexpr std::uint64_t trim_bytes_min = 32 * 1024;
 
 constexpr std::array<std::byte, port::frame_alignment> zeros{};
 
@@ -201,6 +203,10 @@ void Outbox::unlock_and_notify(Lock& lock) {
       was_above_low_ = false;
       new_events_ |= writable;
     }
+    if (!awaits_trim_ && !has_writer_ && ring_ && ring_->written() - written_at_trim_ >= trim_bytes_min) {
+      awaits_trim_ = true;
+      new_events_ |= needs_trim;
+    }
   }
   const unsigned events = std::exchange(new_events_, none);
   lock.unlock();
@@ -237,6 +243,20 @@ bool Outbox::flush() {
   const bool has_written = unsent_bytes() != before;
   unlock_and_notify(lock);
   return has_written;
+}
+
+/// The lock keeps senders out of the ring while its pages are released.
+bool Outbox::trim() {
+  const Lock lock(mutex_);
+  PEERQ_ASSERT(awaits_trim_);
+  if (is_closed_) return true;
+  if (has_writer_) return false;
+  const std::uint64_t recent = ring_->written() - std::exchange(written_at_trim_, ring_->written());
+  const Ring& ring = channel_->outgoing;
+  if (recent >= trim_bytes_min || ring_->free_space(ring.size) != ring.size) return false;
+  release_pages(ring);
+  awaits_trim_ = false;
+  return true;
 }
 
 Error Outbox::failure() {

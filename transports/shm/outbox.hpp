@@ -6,6 +6,7 @@
 // writer copies those too.
 
 #include <atomic>
+#include <cstdint>
 #include <deque>
 #include <memory>
 #include <mutex>
@@ -27,6 +28,7 @@ class Outbox {
     writable = 2,     ///< The unsent bytes have fallen back to `unsent_bytes_low`.
     drained = 4,      ///< The queues are empty after `close`.
     needs_flush = 8,  ///< The writer has left queued frames for `flush`.
+    needs_trim = 16,  ///< The ring uses enough pages for `trim` to be worth it.
   };
 
   /// `notify` is called when events become pending, on any thread and without the lock.
@@ -49,6 +51,9 @@ class Outbox {
   void open(std::shared_ptr<const Channel> channel);
   /// Writes as much queued data as fits. Returns whether it made progress.
   bool flush();
+  /// After `needs_trim`, call it periodically until it returns true. It releases the ring's pages once the
+  /// reader has read everything, and little was written since the last call.
+  bool trim();
   /// Returns and clears the pending events.
   unsigned take_events() noexcept { return pending_events_.exchange(none); }
   Error failure();
@@ -106,6 +111,10 @@ class Outbox {
   /// Implies `is_closed_`.
   bool is_ended_ = false;
   bool was_above_low_ = false;
+  /// `needs_trim` was reported, and `trim` has not succeeded since.
+  bool awaits_trim_ = false;
+  /// The ring's position at the last call of `trim`.
+  std::uint64_t written_at_trim_ = 0;
   /// A thread is the writer. Only it may change the fields below, which it does without the lock.
   bool has_writer_ = false;
   /// The frames being written. They precede `waiting_`, and only the first can be partly written.

@@ -73,6 +73,9 @@ class RingWriter {
     return false;
   }
 
+  /// The total number of bytes written.
+  std::uint64_t written() const noexcept { return written_; }
+
   /// Marks an orderly end of the stream.
   void close() noexcept { ring_.head->closed.store(1); }
 

@@ -14,7 +14,8 @@ namespace peerq {
 
 struct ShmOptions {
   /// Buffer size per direction of a connection: a power of two from 4 KiB to 1 GiB. The listener's value
-  /// applies. Memory is committed as it is used, and a frame may be larger than the buffer.
+  /// applies. Memory is committed as it is used, and released two seconds after a burst. A frame may be
+  /// larger than the buffer.
   std::size_t ring_bytes = 1024 * 1024;
   /// Numeric ids of the system users allowed at the other end, besides this process's user. If a listener has
   /// any, the directory's permissions control access to its socket; otherwise only its own user has access.

@@ -22,6 +22,7 @@ class BurstTrace final : public port::ConnectionHandler {
     const std::lock_guard lock(mutex_);
     connection_ = transport.dial(address, {}, {std::shared_ptr<void>(), this});
   }
+  void allow_frames(std::size_t bytes) { connection_->allow_frames(bytes); }
   void resume() { connection_->resume_reading(); }
   bool becomes(std::string_view expected) {
     return eventually([&] {
