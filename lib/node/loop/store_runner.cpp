@@ -36,10 +36,10 @@ struct StoreRunner::Parts {
   }
   bool is_root() const noexcept { return first == catalog_shard; }
   ShardComponents& shard(ShardId id) const { return loops[id.value - first.value]->parts; }
-  /// One thread serves all connections, so it must not do the work of every spread shard.
+  /// One thread serves all connections, so it must not do the work of busy spread shards.
   void poke_from_network(std::span<Strand* const> strands) {
     if (is_root()) return shared.strands.scheduler.poke(strands);
-    for (Strand* strand : strands) shared.strands.scheduler.poke_on_lane(*strand);
+    for (Strand* strand : strands) shared.strands.scheduler.poke_if_light(*strand);
   }
   Runners own_runners() const { return Runners(runners).subspan(first.value); }
 

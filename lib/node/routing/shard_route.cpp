@@ -110,14 +110,14 @@ void ShardRoute::deliver(RequestPointer request, Caller caller) {
   submit_to(*replica, std::move(request), caller);
 }
 
-/// One thread serves all connections, so it must not do the work of every spread shard.
+/// One thread serves all connections, so it must not do the work of busy spread shards.
 void ShardRoute::submit_to(node::StoreRunner& replica, RequestPointer request, Caller caller) const {
   node::Scheduler& scheduler = replica.strands().scheduler;
   node::Strand& strand = replica.strand_of(*request);
   if (caller == Caller::blocking) return scheduler.begin_call(strand, request);
   if (caller == Caller::asynchronous || is_root()) return scheduler.submit(strand, std::move(request));
   strand.mailbox().push(std::move(request));
-  scheduler.poke_on_lane(strand);
+  scheduler.poke_if_light(strand);
 }
 
 std::shared_ptr<node::StoreRunner> ShardRoute::running_replica() const {

@@ -1,6 +1,7 @@
 #include "scheduler/scheduler.hpp"
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 
 #include "call/batches.hpp"
@@ -18,6 +19,11 @@ constexpr int caller_commits_max = 4;
 /// While a shard waits for a commit, only one in `sends_per_step` sends of up to this size causes a step.
 constexpr std::size_t deferred_send_bytes_max = std::size_t{16} << 10;
 constexpr std::uint32_t sends_per_step = 16;
+/// `poke_if_light` may spend a quarter of the time in steps, and be ahead of that share by `light_credit`.
+/// After that it leaves the steps to the lanes for `heavy_pause`, so that busy shards run in parallel.
+constexpr int light_share_divisor = 4;
+constexpr auto light_credit = std::chrono::milliseconds(20);
+constexpr auto heavy_pause = std::chrono::milliseconds(200);
 
 }  // namespace
 
@@ -62,6 +68,17 @@ void Scheduler::poke(std::span<Strand* const> strands) {
     take_turn(Runner::submitter, round, {strand});
   }
   if (finish(group, Runner::submitter, round)) post_commit(group);
+}
+
+void Scheduler::poke_if_light(Strand& strand) {
+  const SteadyTime began = clock_->steady();
+  SteadyTime paid_at = std::max(light_steps_paid_at_.load(std::memory_order_relaxed), began);
+  if (began < heavy_until_.load(std::memory_order_relaxed)) return poke_on_lane(strand);
+  poke(strand);
+  const SteadyTime ended = clock_->steady();
+  paid_at = paid_at + light_share_divisor * (ended - began);
+  light_steps_paid_at_.store(paid_at, std::memory_order_relaxed);
+  if (paid_at > ended + light_credit) heavy_until_.store(paid_at + heavy_pause, std::memory_order_relaxed);
 }
 
 void Scheduler::poke_groups(const StrandGroup* except) {

@@ -101,6 +101,9 @@ class Scheduler {
   void poke(std::span<Strand* const> strands);
   /// Causes a step on the core lane of the strand's group.
   void poke_on_lane(Strand& strand) { run(Runner::poster, {&strand}, nullptr); }
+  /// For a thread that serves many stores, such as that of the network. It runs the step itself while such
+  /// steps take little of its time, which saves a thread switch. Otherwise it is like `poke_on_lane`.
+  void poke_if_light(Strand& strand);
   /// Causes a step of the first strand of every group but `except`.
   void poke_groups(const StrandGroup* except = nullptr);
 
@@ -156,6 +159,12 @@ class Scheduler {
   /// Callers wait on it, and it completes the requests of all groups.
   const std::shared_ptr<port::Executor> executor_;
   const std::shared_ptr<const port::Clock> clock_;
+
+  /// When the time that `poke_if_light` has spent in steps will be within its share again. A lost update only
+  /// makes that share a little larger.
+  std::atomic<SteadyTime> light_steps_paid_at_{SteadyTime()};
+  /// Until then it runs no step.
+  std::atomic<SteadyTime> heavy_until_{SteadyTime()};
 
   std::mutex mutex_;
   /// In the order in which they joined. Each pointer shares the ownership of its group's owner.

@@ -132,6 +132,27 @@ class HeldStep {
   std::thread thread_;
 };
 
+TEST_CASE("a network thread runs the steps of spread shards only while they take little of its time") {
+  testkit::Simulation simulation(callers_run);
+  Strands test(simulation);
+  test.first.after_tasks = [&](Round&) { simulation.run_for(1ms); };
+  const auto own_steps_of_50 = [&](Milliseconds pause) {
+    int own = 0;
+    for (int i = 0; i < 50; ++i) {
+      const int before = test.first.steps;
+      test.scheduler.poke_if_light(test.first.strand);
+      own += test.first.steps - before;
+      simulation.run_for(pause);
+    }
+    return own;
+  };
+  CHECK(own_steps_of_50(3ms) == 50);
+  CHECK(own_steps_of_50(1ms) == 10);
+  CHECK(test.first.steps > 60);
+  simulation.run_for(1s);
+  CHECK(own_steps_of_50(3ms) == 50);
+}
+
 TEST_CASE("tasks that a strand sends run after its step, in order, on the thread that ran the step") {
   const testkit::Simulation simulation(callers_run);
   Strands test(simulation);
