@@ -76,8 +76,12 @@ PeerUsage PeerProcess::usage() const {
           .network_bytes = static_cast<double>(meter_->network_bytes)};
 }
 
-double PeerProcess::status(const std::string& field) const {
-  std::ifstream file(fmt::format("/proc/{}/status", program_.process()));
+double PeerProcess::status(const std::string& field) const { return proc_field("status", field); }
+
+double PeerProcess::written_bytes() const { return proc_field("io", "write_bytes"); }
+
+double PeerProcess::proc_field(const char* name, const std::string& field) const {
+  std::ifstream file(fmt::format("/proc/{}/{}", program_.process(), name));
   for (std::string line; std::getline(file, line);) {
     if (line.starts_with(field + ":")) return std::stod(line.substr(field.size() + 1));
   }

@@ -39,8 +39,12 @@ class PeerProcess {
   PeerUsage usage() const;
   /// A number from /proc/PID/status, such as "Threads", or "VmRSS" in KiB.
   double status(const std::string& field) const;
+  /// The bytes that the process has caused to be written to storage. Files in memory do not count.
+  double written_bytes() const;
 
  private:
+  double proc_field(const char* name, const std::string& field) const;
+
   std::filesystem::path directory_;
   std::shared_ptr<Meter> meter_;
   ProgramBeside program_;
