@@ -43,7 +43,7 @@ if(sources)
     "${PROJECT_SOURCE_DIR}/tests/support/net/drip.cpp"
     "${PROJECT_SOURCE_DIR}/tests/support/net/local_peers.cpp")
   file(GLOB peers_sources CONFIGURE_DEPENDS peers/*.cpp everyday/*.cpp first/*.cpp topics/*.cpp)
-  file(GLOB scale_sources CONFIGURE_DEPENDS scale/*.cpp)
+  file(GLOB scale_sources CONFIGURE_DEPENDS scale/*.cpp idle/*.cpp)
   file(GLOB http_sources CONFIGURE_DEPENDS http/*.cpp)
   add_executable(peerq_bench ${sources} ${peers_sources} ${scale_sources} ${http_sources})
   peerq_target(peerq_bench)
