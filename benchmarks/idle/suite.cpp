@@ -102,6 +102,7 @@ void run_idle_memory(Session& session) {
   PeerGroup group(session.settings().data, scale::voters);
   const auto names = group.create_queues("q", queues, scale::spread_queue(idle_partitions));
   const auto handles = group.open_at(0, names);
+  std::this_thread::sleep_for(std::chrono::seconds(14));  // for the work that creating them has left
   std::vector<double> before_kib(group.size());
   for (std::size_t peer = 0; peer < group.size(); ++peer)
     before_kib[peer] = group.process(peer).status("RssAnon");
