@@ -290,9 +290,9 @@ int peerq_transaction_publish(peerq_transaction* transaction, peerq_topic* topic
 int peerq_transaction_commit(peerq_transaction* transaction, const peerq_options* options,
                              peerq_results** results, peerq_error** error);
 void peerq_transaction_free(peerq_transaction* transaction);
-/** 1 if `reason` contains the text of a commit's error that was only back-pressure: a queue whose overflow is
- * "block" had no room yet. PEERQ_FAIL with such a reason uses no attempt. */
-int peerq_is_back_pressure(const char* reason);
+/** 1 if its last commit failed only because a queue whose overflow is "block" had no room yet. A job that
+ * ends for this reason uses no attempt if it is settled with PEERQ_FAIL and the cause "held_back". */
+int peerq_transaction_held_back(const peerq_transaction* transaction);
 
 /** These start the batch calls above, or a commit, without blocking. */
 int peerq_send_start(peerq_queue* queue, const void* const* bodies, const size_t* sizes,

@@ -28,7 +28,21 @@ struct Verdict {
   std::exception_ptr exception = {};
   /// The number or enumerator that it returned. It has no effect on the message.
   double ignored_number = 0;
+  /// The error that it returned, if that is one of peerq's.
+  Error error = {};
+  /// It failed without saying why, so the outcome's reason only describes the returned value.
+  bool is_unexplained = false;
 };
+
+inline Verdict unexplained_failure(std::string description) {
+  return {.outcome = retry(std::move(description)), .is_unexplained = true};
+}
+
+/// `ok` for a code of another category. Each shared library may have its own copy of peerq's category.
+inline errc own_code_of(const std::error_code& code) noexcept {
+  const bool is_own = std::string_view(code.category().name()) == category().name();
+  return is_own ? static_cast<errc>(code.value()) : errc::ok;
+}
 
 // Return types; see the table at `Outcome`.
 
@@ -90,17 +104,19 @@ constexpr bool is_eager() {
 }
 
 template <class E>
-std::string describe_error(const E& error) {
+Verdict verdict_of_failure(const E& error) {
   if constexpr (std::is_convertible_v<E, Error>) {
-    return Error(error).text();
+    const Error own(error);
+    return {.outcome = retry(own.text()), .error = own};
   } else if constexpr (std::is_convertible_v<E, std::error_code>) {
-    return static_cast<std::error_code>(error).message();
+    const auto code = static_cast<std::error_code>(error);
+    return {.outcome = retry(code.message()), .error = own_code_of(code)};
   } else if constexpr (std::is_convertible_v<E, std::error_condition>) {
-    return static_cast<std::error_condition>(error).message();
+    return {retry(static_cast<std::error_condition>(error).message())};
   } else if constexpr (std::is_convertible_v<E, std::string_view>) {
-    return std::string(std::string_view(error));
+    return {retry(std::string(std::string_view(error)))};
   } else {
-    return "the handler returned an error";
+    return unexplained_failure("the handler returned an error");
   }
 }
 
@@ -116,7 +132,8 @@ Verdict verdict_of_error(const E& error) {
   } else {
     failed = static_cast<bool>(error);
   }
-  return {failed ? retry(describe_error(error)) : done};
+  if (failed) return verdict_of_failure(error);
+  return {done};
 }
 
 template <class Call>
@@ -130,11 +147,11 @@ Verdict verdict_of_maybe(M& maybe) {
     return verdict;
   }
   if constexpr (ResultValue<M>) {
-    return {retry(describe_error(maybe.error()))};
+    return verdict_of_failure(maybe.error());
   } else if constexpr (ErrorValue<std::remove_cvref_t<decltype(maybe.value())>>) {
     return {done};
   } else {
-    return {retry("the handler returned no value")};
+    return unexplained_failure("the handler returned no value");
   }
 }
 
@@ -147,7 +164,8 @@ Verdict verdict_of([[maybe_unused]] Returned&& value) {
   } else if constexpr (std::is_same_v<R, Outcome::Kind>) {
     return {Outcome{.kind = value}};
   } else if constexpr (std::is_same_v<R, bool>) {
-    return {value ? done : retry("the handler returned false")};
+    if (value) return {done};
+    return unexplained_failure("the handler returned false");
   } else if constexpr (ErrorValue<R>) {
     return verdict_of_error(value);
   } else if constexpr (FutureValue<R>) {
@@ -157,11 +175,12 @@ Verdict verdict_of([[maybe_unused]] Returned&& value) {
     return verdict_of_maybe(value);
   } else if constexpr (ResultList<R>) {
     for (const auto& result : value) {
-      if (!result.has_value()) return {retry(describe_error(result.error()))};
+      if (!result.has_value()) return verdict_of_failure(result.error());
     }
     return {done};
   } else if constexpr (StatusValue<R>) {
-    return {value.ok() ? done : retry("the handler returned a status that is not ok")};
+    if (value.ok()) return {done};
+    return unexplained_failure("the handler returned a status that is not ok");
   } else if constexpr (std::is_arithmetic_v<R> || std::is_enum_v<R>) {
     return {.ignored_number = static_cast<double>(value)};
   } else {

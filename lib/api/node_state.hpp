@@ -20,6 +20,7 @@
 #include <utility>
 #include <vector>
 
+#include "api/back_pressure.hpp"
 #include "api/queue/receive_shares.hpp"
 #include "api/queue/silent_shards.hpp"
 #include "call/request.hpp"
@@ -397,8 +398,8 @@ struct DeliveryState {
   std::atomic<OwnSettlement> own_settlement{OwnSettlement::none};
   /// See `detail::was_cancelled`.
   std::atomic<bool> is_cancelled{false};
-  /// The last transaction that was to delete it failed only because of back-pressure (S94).
-  std::atomic<bool> met_back_pressure{false};
+  /// Written by the transactions of its job.
+  BackPressureRecord back_pressure;
 
   void note(OwnSettlement attempt) noexcept {
     OwnSettlement seen = own_settlement.load();

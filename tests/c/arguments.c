@@ -219,7 +219,7 @@ static void check_accessors(void* bad) {
   CHECK(peerq_call_fd(bad) == -1 && peerq_call_wait(bad, 0) == -1);
   CHECK(peerq_record_item(bad, "a", 0) == NULL && peerq_results_record(bad, 0) == NULL);
   CHECK(peerq_log_fd(bad) == -1);
-  CHECK(peerq_is_back_pressure(NULL) == 0 && peerq_is_back_pressure("queue_full") == 0);
+  CHECK(peerq_transaction_held_back(NULL) == 0);
   CHECK(peerq_message_cancelled(bad) == 0 && peerq_results_queues(bad, 0) == 0);
   peerq_topic_free(bad);
   peerq_log_free(bad);

@@ -7,6 +7,7 @@ import sys
 import unittest
 from pathlib import Path
 
+import peerq
 from support import IS_LONG, PATIENCE, Case, bodies_in, wait_until
 
 TASKS = """
@@ -96,6 +97,25 @@ def run(message):
     transaction.ack(message)
     transaction.send(following, message.body)
     transaction.commit(timeout="1h", wait_for_room=message.text == "patient")
+"""
+
+WRAPPING_STAGE = """
+import peerq
+
+service = peerq.open("data")
+following = service.open_queue("following")
+
+def run(message):
+    if message.text not in ("chained", "quoted"):
+        raise peerq.QueueFull(message.text)
+    try:
+        with service.transaction() as transaction:
+            transaction.send(following, message.body)
+    except peerq.QueueFull as error:
+        print("wrapping", message.text, flush=True)
+        if message.text == "quoted":
+            raise RuntimeError(f"the stage failed: {error}")
+        raise RuntimeError("the stage failed") from error
 """
 
 CANCELLATIONS = """
@@ -191,6 +211,20 @@ class Command(Case):
         self.assertEqual([job.receive_count for job in self.jobs.list()], [0, 0])
         self.assertEqual(worker.output().count("patient"), 1)
         self.assertNotIn("failed on attempt", worker.output())
+
+    def test_only_the_full_queue_that_a_job_has_met_itself_costs_no_attempt(self):
+        (self.directory / "stage.py").write_text(WRAPPING_STAGE)
+        following = self.service.queue("following", max_messages=0, overflow="block")
+        with self.assertRaises(peerq.QueueFull) as full, self.service.transaction() as transaction:
+            transaction.send(following, "job")
+        sent = self.jobs.send_batch([str(full.exception), "chained", "quoted"])
+        worker = self.work("--concurrency", "3", handler="stage:run")
+        for text in ("wrapping chained", "wrapping quoted", "failed on attempt"):
+            worker.wait_for(text)
+        os.kill(worker.pid, signal.SIGTERM)
+        worker.finish()
+        counts = {job.id: job.receive_count for job in self.jobs.list()}
+        self.assertEqual([counts.get(job.id) == 0 for job in sent], [False, True, True])
 
     def test_a_job_that_crashes_its_process_costs_its_neighbours_no_attempt(self):
         poison, *_ = self.jobs.send_batch(["poison", "wait", "wait"])

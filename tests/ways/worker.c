@@ -92,8 +92,11 @@ static void run_stage(peerq_service* service, peerq_queue* jobs) {
     struct pollfd events[] = {{.fd = 0, .events = POLLIN}, {.fd = peerq_call_fd(commit), .events = POLLIN}};
     is_stopping = poll(events, 2, -1) > 0 && events[0].revents != 0;
     if (is_stopping) peerq_call_stop(commit);
-    if (peerq_call_finish(commit, NULL, NULL) != PEERQ_OK)
-      need(peerq_settle(job, PEERQ_FAIL, is_bad ? option("reason", "broken") : NULL, &error));
+    if (peerq_call_finish(commit, NULL, NULL) != PEERQ_OK) {
+      const char* const cause = peerq_transaction_held_back(step) ? "held_back" : "failed";
+      need(peerq_settle(job, PEERQ_FAIL, is_bad ? option("reason", "broken") : option("cause", cause),
+                        &error));
+    }
     peerq_call_free(commit);
     peerq_transaction_free(step);
     peerq_message_free(job);

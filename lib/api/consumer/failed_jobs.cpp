@@ -164,8 +164,8 @@ void release_free_jobs(std::unique_ptr<JobReturn> work, std::span<const Millisec
 void log_held_back_job(const Queue& queue, const Delivery& delivery, std::uint32_t retry,
                        std::string_view reason) {
   if (retry < first_logged_free_retry || !std::has_single_bit(retry)) return;
-  std::string_view cause = "its transaction finds a queue full";
-  if (names_back_pressure(reason)) cause = reason.substr(0, reason.find(back_pressure_mark));
+  std::string cause = Access::state(delivery)->back_pressure.get().detail;
+  if (cause.empty()) cause = reason.empty() ? "its transaction finds a queue full" : reason;
   Access::handle(queue)->node->warn(
       fmt::format("queue {}: message {} has returned {} times without using an attempt: {}", queue.name(),
                   to_string(delivery.id()), retry, cause.substr(0, logged_reason_max)));
@@ -173,7 +173,8 @@ void log_held_back_job(const Queue& queue, const Delivery& delivery, std::uint32
 
 void return_free_jobs(std::unique_ptr<JobReturn> work) {
   if (work->to_release.empty()) return work->answer(std::move(work->results));
-  if (work->job.end != JobEnd::failed) return release_free_jobs(std::move(work));
+  const bool is_held_back = work->job.end == JobEnd::failed || work->job.end == JobEnd::held_back;
+  if (!is_held_back) return release_free_jobs(std::move(work));
   const Queue queue = work->time.for_settling();
   const QueueHandle& handle = *Access::handle(queue);
   std::vector<Milliseconds> delays;
@@ -241,19 +242,14 @@ std::uint32_t FreeRetries::count(MessageId id) {
   return ++counts_[id];
 }
 
-bool is_held_back_job(const Delivery& delivery, std::string_view reason) {
-  if (names_back_pressure(reason)) return true;
-  if (!Access::state(delivery)->met_back_pressure) return false;
-  // The last of these is how handler.ipp describes `false` and other failures without a text.
-  return reason.empty() || reason == name_of(errc::queue_full) ||
-         reason.ends_with(text_of(errc::queue_full)) || reason.starts_with("the handler returned ");
-}
-
-bool names_interrupted_call(std::string_view reason) {
-  return std::ranges::any_of(
-      std::array{errc::cancelled, errc::closed, errc::outcome_unknown}, [reason](errc code) {
-        return reason.starts_with(std::string(name_of(code)) + ": ") || reason.ends_with(text_of(code));
-      });
+bool is_held_back_job(const Delivery& delivery, std::string_view reason, const Error& error) {
+  const Error recorded = Access::state(delivery)->back_pressure.get();
+  if (recorded == errc::ok) return false;
+  // Another call of the job may have failed with the same code.
+  if (error == recorded.code && (error.detail.empty() || error.detail == recorded.detail)) return true;
+  if (reason.empty() || reason == name_of(recorded.code) || reason.ends_with(text_of(recorded.code)))
+    return true;
+  return !recorded.detail.empty() && reason.find(recorded.detail) != std::string_view::npos;
 }
 
 JobEnd job_end_of_exit(std::uint8_t status) {
@@ -291,9 +287,6 @@ Result<Returned> return_failed_job(const Queue& queue, std::string_view receipt,
   const auto parts = Access::handle(queue)->node->sealer().open(receipt);
   if (!parts) return errc::invalid_receipt;
   const engine::LeaseRef lease = parts->lease;
-  if (names_back_pressure(reason))
-    return release_with_delay(queue, receipt,
-                              held_back_pause(lease.attempt) + held_back_delay(lease.attempt));
   const JobAttempt attempt{{parts->queue, lease.sequence}, lease.attempt, lease.attempt};
   ReturnedJobs returned;
   const auto keep = [&returned](ReturnedJobs results) { returned = std::move(results); };

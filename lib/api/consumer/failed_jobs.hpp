@@ -26,25 +26,16 @@ enum class JobEnd : std::uint8_t {
   stopped,
   /// No handler has seen the message, so it returns as if it had not been leased (S110).
   unstarted,
+  /// The job failed only because of back-pressure, so it is retried after a pause, and the attempt is free.
+  held_back,
 };
 
 /// For a job that ended its process: 0, and 128 plus the number of a signal, mean a shutdown.
 JobEnd job_end_of_exit(std::uint8_t status);
 
-// A job's reason is all that is left of an error once it has passed through a handler's exceptions and return
-// values, another language or another process. So these functions recognize the library's own errors in it.
-
-/// Ends the detail of each error of a transaction that only had to wait for a queue with `Overflow::block`.
-inline constexpr std::string_view back_pressure_mark =
-    " (back-pressure: the transaction can be repeated later)";
-
-inline bool names_back_pressure(std::string_view reason) noexcept {
-  return reason.find(back_pressure_mark) != std::string_view::npos;
-}
-
-/// Whether the job has failed only because of back-pressure, which uses no attempt: its reason is such an
-/// error, or it has no reason of its own and the last transaction of its message ended with one.
-bool is_held_back_job(const Delivery& delivery, std::string_view reason);
+/// Whether the job has failed only because of back-pressure: its last transaction met back-pressure, and
+/// the job passes on that very error or gives no reason. `error` is what the handler returned or threw.
+bool is_held_back_job(const Delivery& delivery, std::string_view reason, const Error& error = {});
 
 /// How often a consumer's jobs were held back. The attempt number would also count the returns of a message
 /// that was only prefetched. **Thread** any.
@@ -57,9 +48,6 @@ class FreeRetries {
   std::mutex mutex_;
   std::map<MessageId, std::uint32_t> counts_;
 };
-
-/// Whether the reason is an error with which a shutdown ends a call.
-bool names_interrupted_call(std::string_view reason);
 
 struct FailedJob {
   JobEnd end = JobEnd::failed;

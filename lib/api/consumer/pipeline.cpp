@@ -352,6 +352,8 @@ void ConsumerPipeline::run_function(std::shared_ptr<HandlerRunner> runner, const
   const HandledQueue handled(with_.queue);
   Verdict verdict;
   try {
+    const auto& job = Access::state(held->delivery);
+    const BackPressureScope recording(std::shared_ptr<BackPressureRecord>(job, &job->back_pressure));
     runner->run(held->delivery, held->stop.get_token(),
                 [&verdict](Verdict&& given) { verdict = std::move(given); });
   } catch (...) {

@@ -4,6 +4,7 @@
 #include <exception>
 #include <memory>
 #include <string>
+#include <system_error>
 #include <utility>
 
 #include "api/consumer/failed_jobs.hpp"
@@ -26,8 +27,33 @@ Outcome implied_outcome(const Delivery& delivery, OwnSettlement own, Interruptio
   if (interruption == Interruption::consumer_stopped) return release;
   if (interruption == Interruption::lease_lost) return retry("the lease was lost while the handler ran");
   if (own != OwnSettlement::transaction) return done;
-  if (Access::state(delivery)->met_back_pressure) return retry();
+  if (Access::state(delivery)->back_pressure.is_set()) return retry();
   return retry("the handler's transaction did not take effect");
+}
+
+/// The outermost of peerq's errors in an exception and those nested in it, or `ok`.
+Error error_in_exception(std::exception_ptr exception) {
+  while (exception) {
+    try {
+      std::rethrow_exception(std::exchange(exception, nullptr));
+    } catch (const BadResult& bad) {
+      return bad.error();
+    } catch (const Error& error) {
+      return error;
+    } catch (const std::system_error& error) {
+      return own_code_of(error.code());
+    } catch (const std::nested_exception& outer) {
+      exception = outer.nested_ptr();
+    } catch (...) {
+      break;
+    }
+  }
+  return {};
+}
+
+/// Whether a shutdown ends calls with this error.
+bool is_interrupted_call(errc code) {
+  return code == errc::cancelled || code == errc::closed || code == errc::outcome_unknown;
 }
 
 /// Another receiver may have taken the group after the lease lapsed, and deleted the message.
@@ -63,8 +89,9 @@ auto on_rejected(const Delivery& delivery, const std::string& reason, Settlement
   };
 }
 
-void apply_outcome(const Queue& queue, const Delivery& delivery, const Outcome& outcome,
+void apply_outcome(const Queue& queue, const Delivery& delivery, const Decision& decision,
                    SettlementAnswer answer) {
+  const Outcome& outcome = decision.outcome;
   constexpr RunOn where = RunOn::any_thread;
   switch (outcome.kind) {
     case Outcome::Kind::done:
@@ -77,7 +104,7 @@ void apply_outcome(const Queue& queue, const Delivery& delivery, const Outcome& 
     case Outcome::Kind::release: return return_message(delivery, {JobEnd::stopped}, std::move(answer));
     case Outcome::Kind::retry: break;
   }
-  FailedJob job{.reason = outcome.reason};
+  FailedJob job{.end = decision.is_held_back ? JobEnd::held_back : JobEnd::failed, .reason = outcome.reason};
   if (outcome.delay >= Milliseconds(0)) job.delay = outcome.delay;
   return_message(delivery, std::move(job), std::move(answer));
 }
@@ -99,14 +126,17 @@ Decision decide(const Delivery& delivery, const Verdict& verdict, Interruption i
     decision.outcome =
         verdict.outcome ? *verdict.outcome : implied_outcome(delivery, decision.own, interruption);
   }
-  const bool is_retry = decision.outcome.kind == Outcome::Kind::retry;
-  const bool is_held_back = is_retry && is_held_back_job(delivery, decision.outcome.reason);
-  const bool is_stopping = interruption == Interruption::consumer_stopped ||
-                           Access::state(delivery)->queue->consumer_stop.stop_requested();
-  if (is_stopping && is_retry && (is_held_back || names_interrupted_call(decision.outcome.reason)))
-    decision.outcome = release;
+  if (decision.outcome.kind == Outcome::Kind::retry) {
+    const Error error = verdict.exception ? error_in_exception(verdict.exception) : verdict.error;
+    std::string_view reason;
+    if (!verdict.is_unexplained) reason = decision.outcome.reason;
+    decision.is_held_back = is_held_back_job(delivery, reason, error);
+    const bool is_stopping = interruption == Interruption::consumer_stopped ||
+                             Access::state(delivery)->queue->consumer_stop.stop_requested();
+    if (is_stopping && (decision.is_held_back || is_interrupted_call(error.code))) decision.outcome = release;
+  }
   const bool is_reported = verdict.outcome || verdict.exception || decision.own <= OwnSettlement::receipt;
-  decision.failed = (is_reported && is_failure(decision.outcome) && !is_held_back) ||
+  decision.failed = (is_reported && is_failure(decision.outcome) && !decision.is_held_back) ||
                     decision.own == OwnSettlement::nack || decision.own == OwnSettlement::reject;
   if (decision.outcome.kind == Outcome::Kind::done && decision.own >= OwnSettlement::reject) {
     decision.outcome = retry("the handler's nack, release or reject did not take effect");
@@ -116,8 +146,7 @@ Decision decide(const Delivery& delivery, const Verdict& verdict, Interruption i
 
 void apply_decision(const Queue& queue, const Delivery& delivery, const Decision& decision,
                     SettlementAnswer answer) {
-  if (decision.own == OwnSettlement::none)
-    return apply_outcome(queue, delivery, decision.outcome, std::move(answer));
+  if (decision.own == OwnSettlement::none) return apply_outcome(queue, delivery, decision, std::move(answer));
   // A delete succeeds even after a nack (S32), but an extension succeeds only while the lease is live. So an
   // extension tells whether the handler's own settlement took effect, wherever it was made.
   auto probed = [queue, delivery, decision,
@@ -126,7 +155,7 @@ void apply_decision(const Queue& queue, const Delivery& delivery, const Decision
     // The handler only read the receipt, and the lease ran out by itself.
     const bool has_lapsed = code == errc::lease_expired && decision.own == OwnSettlement::receipt &&
                             delivery.lease_left() <= Milliseconds(0);
-    if (live || has_lapsed) return apply_outcome(queue, delivery, decision.outcome, std::move(answer));
+    if (live || has_lapsed) return apply_outcome(queue, delivery, decision, std::move(answer));
     if (code == errc::message_not_found && is_removal(decision.own))
       return answer({fate_of_missing(delivery)});
     answer({.error = has_lease_ended(code) ? Error() : live.error()});

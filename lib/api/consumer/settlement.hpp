@@ -15,6 +15,8 @@ struct Decision {
   OwnSettlement own = OwnSettlement::none;
   /// Counts in `ConsumerStatistics::failed`.
   bool failed = false;
+  /// The outcome is a retry that uses no attempt; see `is_held_back_job`.
+  bool is_held_back = false;
 };
 
 /// The outcome is `done` only if the handler succeeded and did not try to keep the message, or if the

@@ -367,11 +367,6 @@ void detail::release_with_delays(const Queue& queue, std::span<const Delivery> d
   return_with_delays(*Access::handle(queue), deliveries, {engine::Verb::release}, delays, std::move(answer));
 }
 
-Result<Returned> detail::release_with_delay(const Queue& queue, std::string_view receipt,
-                                            Milliseconds delay) {
-  return settle<Returned>(*Access::handle(queue), receipt, {engine::Verb::release, delay.count()});
-}
-
 void detail::release_unseen(const Queue& queue, std::span<const Delivery> deliveries,
                             UniqueFunction<void(Result<std::vector<Result<Returned>>>)> answer,
                             std::span<const std::size_t> seen) {

@@ -19,7 +19,6 @@ void nack_with_delays(const Queue& queue, std::span<const Delivery> deliveries, 
 void release_with_delays(const Queue& queue, std::span<const Delivery> deliveries,
                          std::span<const Milliseconds> delays,
                          UniqueFunction<void(Result<std::vector<Result<Returned>>>)> answer);
-Result<Returned> release_with_delay(const Queue& queue, std::string_view receipt, Milliseconds delay);
 
 /// Verifies a receipt, and returns a delivery that a transaction can delete. It has a lease but no message.
 Result<Delivery> delivery_of_receipt(const Queue& queue, std::string_view receipt);

@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "api/arguments.hpp"
-#include "api/consumer/failed_jobs.hpp"
+#include "api/back_pressure.hpp"
 #include "api/handles.hpp"
 #include "api/node_state.hpp"
 #include "api/queue/outgoing.hpp"
@@ -24,6 +24,9 @@ using detail::NodeState;
 using detail::QueueHandle;
 using node::TransactRequest;
 using Sents = std::vector<Sent>;
+using SharedBackPressure = std::shared_ptr<detail::BackPressureRecord>;
+
+thread_local const detail::BackPressureScope* innermost_back_pressure_scope = nullptr;
 
 constexpr Milliseconds resubmission_pause{100};
 /// A submission needs this much of the timeout, or its outcome could remain unknown.
@@ -35,6 +38,8 @@ struct BuiltTransaction {
   /// One for each part of the request.
   std::vector<HandlePointer> queues;
   std::vector<Delivery> deliveries = {};
+  /// Null unless the call began in a `BackPressureScope`.
+  SharedBackPressure callers_record = {};
   /// The stops of its consumers cancel the request as long as these exist.
   std::vector<std::shared_ptr<void>> stop_watches = {};
 };
@@ -145,11 +150,12 @@ void wait_unless_stopping(NodeState& node, BuiltTransaction& made) {
     made.stop_watches.push_back(detail::cancel_on_stop(node.shared_from_this(), made.request, stop));
 }
 
-Result<BuiltTransaction> make(NodeState& node, const Transaction& transaction,
-                              const TransactOptions& options) {
+Result<BuiltTransaction> make(NodeState& node, const Transaction& transaction, const TransactOptions& options,
+                              const SharedBackPressure& callers_record) {
+  if (callers_record != nullptr) callers_record->set({});
   for (const auto& erase : Access::erases(transaction)) {
     Access::state(erase.delivery)->note(detail::OwnSettlement::transaction);
-    Access::state(erase.delivery)->met_back_pressure = false;
+    Access::state(erase.delivery)->back_pressure.set({});
   }
   if (Error error = detail::check_timeout(options.timeout); error.code != errc::ok) return error;
   if (Error error = check_size(transaction); error.code != errc::ok) return error;
@@ -160,6 +166,7 @@ Result<BuiltTransaction> make(NodeState& node, const Transaction& transaction,
                  "session request in the transaction's options instead");
   }
   BuiltTransaction made{.request = std::make_shared<TransactRequest>(), .queues = {}};
+  made.callers_record = callers_record;
   if (Error error = add_erases(node, transaction, made); error.code != errc::ok) return error;
   if (Error error = add_sends(node, transaction, made); error.code != errc::ok) return error;
   detail::address(*made.request, *made.queues.front());
@@ -194,15 +201,15 @@ bool is_back_pressure(const TransactRequest& request, const std::vector<HandlePo
   return request.full_cause == node::FullCause::back_pressure;
 }
 
-/// Records back-pressure in the error and in the deliveries, for the rules of failed jobs (S94).
+/// Also records back-pressure, for the rules of failed jobs (S94).
 Error transaction_error(const TransactRequest& request, const BuiltTransaction& made) {
   Error error = request.error;
   if (error == errc::queue_full && made.queues.front()->divides_limits)
     error.detail += " in this part, which is its share of the queue's limit";
   if (!is_back_pressure(request, made.queues)) return error;
   if (error == errc::cancelled) error.detail = "the wait for room was stopped";
-  error.detail += detail::back_pressure_mark;
-  for (const Delivery& delivery : made.deliveries) Access::state(delivery)->met_back_pressure = true;
+  if (made.callers_record != nullptr) made.callers_record->set(error);
+  for (const Delivery& delivery : made.deliveries) Access::state(delivery)->back_pressure.set(error);
   return error;
 }
 
@@ -255,10 +262,11 @@ struct TransactionCall {
   TransactOptions options;
   UniqueFunction<void(Result<Sents>)> answer;
   RunOn where;
+  SharedBackPressure callers_record;
 };
 
 void submit_transaction(const std::shared_ptr<TransactionCall>& call, const Transaction& transaction) {
-  auto made = make(*call->node, transaction, call->options);
+  auto made = make(*call->node, transaction, call->options, call->callers_record);
   if (!made) return call->node->respond(std::move(call->answer), std::move(made).error(), call->where);
   auto request = std::move(made->request);
   auto ended = [call, built = std::move(*made)](const TransactRequest& finished) {
@@ -275,10 +283,22 @@ void submit_transaction(const std::shared_ptr<TransactionCall>& call, const Tran
 
 }  // namespace
 
+detail::BackPressureScope::BackPressureScope(SharedBackPressure record) noexcept
+    : record_(std::move(record)), outer_(std::exchange(innermost_back_pressure_scope, this)) {}
+
+detail::BackPressureScope::~BackPressureScope() {
+  PEERQ_ASSERT(innermost_back_pressure_scope == this);
+  innermost_back_pressure_scope = outer_;
+}
+
+SharedBackPressure detail::BackPressureScope::current() noexcept {
+  return innermost_back_pressure_scope != nullptr ? innermost_back_pressure_scope->record_ : nullptr;
+}
+
 Result<Sents> QueueService::transact(const Transaction& transaction, const TransactOptions& options) {
   std::optional<Milliseconds> timeout = options.timeout.value_or(state_->call_timeout());
   for (;;) {
-    auto made = make(*state_, transaction, options);
+    auto made = make(*state_, transaction, options, detail::BackPressureScope::current());
     if (!made) return std::move(made).error();
     detail::call(*state_, made->request, *timeout, options.stop);
     timeout = resubmission_timeout(*state_, *made->request, *made, options);
@@ -290,7 +310,7 @@ Result<Sents> QueueService::transact(const Transaction& transaction, const Trans
 
 void QueueService::transact_async(const Transaction& transaction, const TransactOptions& options,
                                   UniqueFunction<void(Result<Sents>)> answer, RunOn where) {
-  TransactionCall call{state_, {}, options, std::move(answer), where};
+  TransactionCall call{state_, {}, options, std::move(answer), where, detail::BackPressureScope::current()};
   if (options.wait_for_room) call.transaction = transaction;
   submit_transaction(std::make_shared<TransactionCall>(std::move(call)), transaction);
 }

@@ -233,7 +233,7 @@ class Settlement {
     }
     if (action_ != PEERQ_FAIL)
       return settle<void>(queue, receipt, [](const auto& result) { result.value(); });
-    if (is_interrupted_)
+    if (is_interrupted_ || end_ == detail::JobEnd::held_back)
       refuse(errc::invalid_argument, "cause and exit_status need a message, not a receipt");
     detail::return_failed_job(with_timeout(queue), receipt, nack_.reason).value();
   }
@@ -274,9 +274,10 @@ class Settlement {
     if (status) end_ = detail::job_end_of_exit(static_cast<std::uint8_t>(*status));
     if (cause != nullptr) {
       end_ = static_cast<detail::JobEnd>(OptionReader::named(
-          "cause", detail::input::read_word(*cause, {"failed", "cancelled", "stopped", "unstarted"})));
+          "cause",
+          detail::input::read_word(*cause, {"failed", "cancelled", "stopped", "unstarted", "held_back"})));
     }
-    is_interrupted_ = status || end_ != detail::JobEnd::failed;
+    is_interrupted_ = status || (end_ != detail::JobEnd::failed && end_ != detail::JobEnd::held_back);
   }
 
   Queue with_timeout(const Queue& queue) const { return timeout_ ? queue.within(*timeout_) : queue; }
@@ -355,6 +356,8 @@ struct TransactionHandle : HandleOf<peerq_transaction, Tag::transaction> {
 
   SharedService service;
   Transaction steps;
+  /// Shared with a commit in flight, which may outlive the handle.
+  std::shared_ptr<detail::BackPressureRecord> back_pressure = std::make_shared<detail::BackPressureRecord>();
   /// Of its sends and publishes, if it has any.
   std::optional<std::uint8_t> highest_priority;
 };
@@ -699,6 +702,7 @@ int peerq_transaction_commit(peerq_transaction* transaction, const peerq_options
   return guarded(error, [&] {
     const auto& of = use_handle<TransactionHandle>(transaction, "transaction");
     of.note_commit();
+    const detail::BackPressureScope recording(of.back_pressure);
     const auto sent = of.service->queues().transact(of.steps, read_commit_options(options));
     deliver(of.service, items_of(sent), results);
   });
@@ -714,13 +718,15 @@ int peerq_transaction_start(peerq_transaction* transaction, const peerq_options*
     auto started = make_pollable_call(of.service, kind);
     commit.stop = started->state->stop_token();
     of.note_commit();
+    const detail::BackPressureScope recording(of.back_pressure);
     of.service->queues().transact_async(of.steps, commit, completion_of(started->state), RunOn::any_thread);
     out = hand_over(std::move(started));
   });
 }
 
-int peerq_is_back_pressure(const char* reason) {
-  return reason != nullptr && detail::names_back_pressure(reason) ? 1 : 0;
+int peerq_transaction_held_back(const peerq_transaction* transaction) {
+  const auto* const of = find_handle<TransactionHandle>(transaction);
+  return of != nullptr && of->back_pressure->is_set() ? 1 : 0;
 }
 
 void peerq_transaction_free(peerq_transaction* transaction) { free_handle<TransactionHandle>(transaction); }

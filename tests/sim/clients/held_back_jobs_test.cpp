@@ -3,9 +3,11 @@
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 #include <catch2/matchers/catch_matchers_string.hpp>
+#include <exception>
 #include <optional>
 #include <stdexcept>
 #include <string>
+#include <system_error>
 #include <vector>
 
 #include "peerq/peerq.hpp"
@@ -39,12 +41,31 @@ struct HeldBackStage {
   void run_for(Milliseconds time) { cluster.scheduler().run_for(time); }
 };
 
+template <class T>
+void throw_with_own_text(const Result<T>& result) {
+  try {
+    result.value();
+  } catch (const BadResult&) {
+    std::throw_with_nested(std::runtime_error("the stage failed"));
+  }
+}
+
 Consumer held_back_consumer(const HeldBackStage& stage, std::string_view form) {
   if (form == "exception") return {stage.jobs, [&](const Delivery& job) { stage.pass_on(job).value(); }};
   if (form == "result") return {stage.jobs, [&](const Delivery& job) { return stage.pass_on(job); }};
   if (form == "false")
     return {stage.jobs, [&](const Delivery& job) { return stage.pass_on(job).has_value(); }};
   if (form == "void") return {stage.jobs, [&](const Delivery& job) { (void)stage.pass_on(job); }};
+  if (form == "nested")
+    return {stage.jobs, [&](const Delivery& job) { throw_with_own_text(stage.pass_on(job)); }};
+  if (form == "code")
+    return {stage.jobs, [&](const Delivery& job) { return stage.pass_on(job).error().code; }};
+  if (form == "text") {
+    return {stage.jobs, [&](const Delivery& job) {
+              const auto sent = stage.pass_on(job);
+              return sent ? done : retry("cannot pass it on (" + sent.error().text() + ")");
+            }};
+  }
   if (form == "retry")
     return {stage.jobs, [&](const Delivery& job) { return stage.pass_on(job) ? done : retry(); }};
   return {stage.jobs,
@@ -52,7 +73,8 @@ Consumer held_back_consumer(const HeldBackStage& stage, std::string_view form) {
 }
 
 TEST_CASE("a job whose transaction finds a blocking queue full pauses and uses no attempt (S94)") {
-  const std::string form = GENERATE("exception", "result", "false", "void", "retry", "no delete");
+  const std::string form =
+      GENERATE("exception", "result", "false", "void", "retry", "nested", "code", "text", "no delete");
   CAPTURE(form);
   HeldBackStage stage;
   const Consumer consumer = held_back_consumer(stage, form);
@@ -102,6 +124,25 @@ TEST_CASE("a full queue excuses no other failure of a job (S94)") {
   CHECK(consumer.statistics().handled == 1);
 }
 
+TEST_CASE("a reason that only looks like back-pressure or a stop uses an attempt (S94)") {
+  const std::string form = GENERATE("echo", "wording", "stop");
+  CAPTURE(form);
+  HeldBackStage stage;
+  const Error of_another_job = stage.node.transact(Transaction().send(stage.next, "x")).error();
+  std::optional<Consumer> consumer;
+  consumer.emplace(stage.jobs, [&](const Delivery& job) {
+    if (form == "echo") return retry("cannot parse: " + of_another_job.text());
+    if (form == "stop") {
+      consumer->stop_async(1s, [](const Result<void>&) {});
+      return retry("closed: the customer has left");
+    }
+    (void)stage.pass_on(job);
+    return retry("the handler returned status 500");
+  });
+  stage.run_for(2s);
+  CHECK(stage.jobs.statistics().value().parked == 1);
+}
+
 TEST_CASE("a job that needs room in its own queue lets the jobs behind it make some (S94)") {
   HeldBackStage stage;
   QueueOptions options{.max_messages = 3, .overflow = Overflow::block};
@@ -131,7 +172,7 @@ TEST_CASE("a transaction that makes its own room passes the blocked senders (S76
 }
 
 TEST_CASE("a job whose send is cancelled by a stop is released, unless it fails otherwise (S94)") {
-  const std::string form = GENERATE("exception", "result", "broken");
+  const std::string form = GENERATE("exception", "result", "nested", "system_error", "broken");
   CAPTURE(form);
   HeldBackStage stage;
   std::optional<Consumer> consumer;
@@ -141,6 +182,8 @@ TEST_CASE("a job whose send is cancelled by a stop is released, unless it fails 
     CHECK(sent.error() == errc::cancelled);
     if (form == "broken") throw std::runtime_error(form);
     if (form == "exception") sent.value();
+    if (form == "nested") throw_with_own_text(sent);
+    if (form == "system_error") throw std::system_error(sent.error().error_code());
     return sent;
   });
   stage.run_for(5s);

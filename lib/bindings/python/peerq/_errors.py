@@ -20,6 +20,8 @@ class Error(Exception):
     """The name of the error code, such as "queue_full"."""
     may_have_happened: bool = False
     """Whether the operation may have taken effect despite the error."""
+    # It ended a commit that only had to wait for room.
+    _is_back_pressure = False
 
     def __init_subclass__(cls, code: str = "") -> None:
         if cls.__module__ == __name__:

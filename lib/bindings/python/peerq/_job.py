@@ -16,7 +16,6 @@ from typing import TYPE_CHECKING
 
 from ._errors import printable
 from ._message import Message, _describe, _job_end
-from ._native import library
 
 if TYPE_CHECKING:
     import asyncio
@@ -34,7 +33,7 @@ def counted_failure(reason: str) -> FailOptions:
 
 def is_held_back(failure: FailOptions) -> bool:
     """Whether the job's transaction only found a full queue, so that the library will count no attempt."""
-    return bool(library.peerq_is_back_pressure(str(failure.get("reason", "")).encode()))
+    return failure.get("cause") == "held_back"
 
 
 def _escape_traceback(record: logging.LogRecord) -> bool:

@@ -42,11 +42,28 @@ def _describe(exception: BaseException) -> str:
     return text.encode(errors="backslashreplace").decode()
 
 
+def _underlying_error(exception: BaseException) -> Error | None:
+    """Returns the Error that an exception is, was raised from, or quotes while that Error is handled."""
+    seen: set[int] = set()  # A chain can be a cycle.
+    while not isinstance(exception, Error):
+        seen.add(id(exception))
+        cause, context = exception.__cause__, exception.__context__
+        if cause is None and isinstance(context, Error) and str(context) in _describe(exception):
+            cause = context
+        if cause is None or id(cause) in seen:
+            return None
+        exception = cause
+    return exception
+
+
 def _job_end(exception: BaseException, is_stopping: bool) -> dict[str, object]:
     """Returns the options that tell the library how a job ended. The library decides what follows."""
-    if is_stopping and isinstance(exception, (Cancelled, Closed, OutcomeUnknown)):
-        return {"cause": "stopped"}
     if isinstance(exception, Exception):
+        error = _underlying_error(exception)
+        if is_stopping and isinstance(error, (Cancelled, Closed, OutcomeUnknown)):
+            return {"cause": "stopped"}
+        if error is not None and error._is_back_pressure:
+            return {"cause": "stopped" if is_stopping else "held_back"}
         return {"cause": "failed"}
     if is_stopping or isinstance(exception, KeyboardInterrupt):
         return {"cause": "stopped"}

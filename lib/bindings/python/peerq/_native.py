@@ -55,7 +55,7 @@ PROTOTYPES = {
     "readiness": "i:ppp", "metrics": "i:pppp", "confirm_clock": "i:pp", "backup_start": "i:psppp",
     "log_new": "i:ppp", "options_set_log": "i:ppp", "log_fd": "i:p", "log_read": "i:ppp", "log_free": "v:p",
     "queue_cancel_by_key": "i:ppzppp", "queue_duplicates": "i:pppp", "queue_wait_until_empty_start": "i:pppp",
-    "queue_cancel_running": "i:psppp", "message_cancelled": "i:p", "is_back_pressure": "i:s",
+    "queue_cancel_running": "i:psppp", "message_cancelled": "i:p", "transaction_held_back": "i:p",
     "declare_topic": "i:psppp", "open_topic": "i:pspp", "describe_topic": "i:pspp", "list_topics": "i:pppp",
     "delete_topic": "i:psp", "topic_subscribe": "i:psppp", "topic_unsubscribe": "i:pspp",
     "topic_statistics": "i:ppp", "topic_free": "v:p", "publish_start": "i:ppppzppp", "results_queues": "z:pz",

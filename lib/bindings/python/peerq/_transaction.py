@@ -116,6 +116,8 @@ class Transaction:
 
         def fail(exception: BaseException) -> None:
             watches.close()
+            if isinstance(exception, Error):
+                exception._is_back_pressure = bool(library.peerq_transaction_held_back(handle))
             _give_back(acked, exception)
 
         self._check_open()
