@@ -25,6 +25,14 @@ bool majority_reports(const Replica& replica, PeerId leader, Matches matches) {
   return 2 * matching > voters;
 }
 
+/// The last report of a peer does not show that it still runs, so any voter may be needed for the majority.
+bool has_voter_without_rounds(const Replica& replica) {
+  return std::ranges::any_of(replica.group->members(), [&](const port::Server& server) {
+    const PeerReport* const report = replica.raft.peers.report_of(server.id);
+    return is_voter(server) && report != nullptr && report->status.entry_version < entry_version_with_rounds;
+  });
+}
+
 }  // namespace
 
 void ReadBarrier::raise() {
@@ -60,9 +68,8 @@ bool ReadBarrier::can_use_round() const {
   if (has_failed_ || !replica_.serves || !replica_.takes_part() || !context_.life.is_running()) return false;
   if (!shard_.idle() || !replica_.group->takes_entries()) return false;
   if (shard_.ticker.wants_tick || shard_.ticker.due_at() <= context_.now) return false;
-  return majority_reports(replica_, context_.self, [](const port::StatusReport& report) {
-    return report.entry_version >= entry_version_with_rounds;
-  });
+  if (has_voter_without_rounds(replica_)) return false;
+  return majority_reports(replica_, context_.self, [](const port::StatusReport&) { return true; });
 }
 
 bool ReadBarrier::poll_round() {

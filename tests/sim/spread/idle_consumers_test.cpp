@@ -122,5 +122,24 @@ TEST_CASE("R32: a read of an idle shard takes an entry if the followers return n
   CHECK(test.commits() > before);
 }
 
+TEST_CASE("R32: a read of an idle shard waits for no round if only an older follower is running") {
+  IdleParts test;
+  const Queue queue = test.node().open_queue("q").value();
+  REQUIRE(queue.statistics());
+  test.cluster.kill((test.peer + 1) % 3);
+  test.run_for(15s);
+  REQUIRE(queue.statistics());
+  test.cluster.set_links({.alter = [](std::size_t /*to*/, port::PeerEnvelope& message) {
+    auto* report = std::get_if<port::StatusReport>(&message.what);
+    if (report == nullptr) return;
+    report->round = 0;
+    report->entry_version = engine::entry_version_numbered_options;
+  }});
+  test.run_for(5s);
+  const auto began = test.cluster.scheduler().now();
+  CHECK(queue.statistics());
+  CHECK(test.cluster.scheduler().now() - began < 100ms);
+}
+
 }  // namespace
 }  // namespace peerq::test
