@@ -91,6 +91,30 @@ TEST_CASE("a joint watch reports a message or a deletion at once, also after a f
   send_to(112, 170);
 }
 
+TEST_CASE("a short wait ends on time while the probes of other queues wait for a silent shard", "[heavy]") {
+  ManyPolls test(200);
+  REQUIRE(test.node().create_queue("two-parts", spread_over(2)));
+  test.run_for(1s);
+  const std::vector<ShardSummary> shards = test.node().cluster_status().value().shards;
+  REQUIRE(shards.size() == 3);
+  const std::size_t silent = std::ranges::min_element(shards, {}, &ShardSummary::queues)->leader - 1;
+  Node& caller = test.cluster.node((silent + 1) % 3);
+  for (std::size_t i = 0; i < test.queues.size(); ++i)
+    test.queues[i] = caller.open_queue("q" + std::to_string(i)).value();
+  const Queue unaffected = caller.open_queue("two-parts").value();
+
+  test.poll(0, 200, 1s);
+  test.run_for(990ms);
+  test.cluster.set_paused(silent, true);
+  test.run_for(15ms);
+  const auto began = test.cluster.scheduler().now();
+  CHECK(unaffected.receive({.wait = 20ms}).value().empty());
+  CHECK(test.cluster.scheduler().now() - began < 100ms);
+  test.cluster.set_paused(silent, false);
+  test.run_for(5s);
+  CHECK(test.answers->size() == 200);
+}
+
 TEST_CASE("the list of a joint watch is refused if it is malformed or too long") {
   std::string list;
   for (std::size_t i = 0; i < node::joint_watch_queues_max; ++i)

@@ -28,9 +28,10 @@ constexpr auto miss_pause = std::chrono::milliseconds(10);
 constexpr auto probe_reuse_time = std::chrono::milliseconds(250);
 /// How much longer a receive waits for another one's probe before it asks the parts itself.
 constexpr auto probe_join_time = std::chrono::milliseconds(250);
-/// While so many parts are being probed, a wait that ends is extended, by `probe_defer_time` at most.
+/// While so many parts are being probed, a wait that ends is extended: by up to a quarter of its length, and
+/// by `probe_defer_time` at most.
 constexpr std::size_t probed_parts_max = 512;
-constexpr auto probe_defer_time = std::chrono::seconds(2);
+constexpr Milliseconds probe_defer_time{2'000};
 /// Beyond this number of watched parts, the quiet ones get joint watches.
 constexpr std::size_t separate_watches_max = 256;
 /// How long a quiet part waits for others to share its watch.
@@ -96,7 +97,12 @@ void PartReceiver::update(Change change) {
 void PartReceiver::receive(const RequestPointer& request, const node::CatalogView& catalog) {
   const auto receive =
       std::make_shared<Receive>(Receive{.request = node::pointer_as<ReceiveRequest>(request)});
-  receive->is_long_poll = receive->request->wait_until > router_.now();
+  const SteadyTime now = router_.now();
+  receive->is_long_poll = receive->request->wait_until > now;
+  if (receive->is_long_poll) {
+    const auto wait_time = std::chrono::floor<Milliseconds>(receive->request->wait_until - now);
+    receive->defer_time = std::min(wait_time / 4, probe_defer_time);
+  }
   auto weighted = receive->request->several;
   if (weighted.empty()) weighted.push_back({request->queue});
   update([&](Actions& actions) {
@@ -381,11 +387,11 @@ bool PartReceiver::join_probe(const ReceivePointer& receive) {
 
 /// Extends an expired wait, once, if too many parts are being probed and time remains for its own probe.
 bool PartReceiver::defer_probe(const ReceivePointer& receive) {
-  const SteadyTime until = router_.now() + probe_defer_time;
-  if (probed_parts_ < probed_parts_max || receive->was_deferred ||
+  const SteadyTime until = router_.now() + receive->defer_time;
+  if (probed_parts_ < probed_parts_max || receive->defer_time == Milliseconds(0) ||
       receive->request->deadline < until + part_patience)
     return false;
-  receive->was_deferred = true;
+  receive->defer_time = Milliseconds(0);
   deferred_.emplace_back(receive);
   set_timer(receive, until);
   return true;

@@ -125,8 +125,8 @@ class PartReceiver {
     /// The receives whose waits were extended to the end of its probe.
     std::vector<std::weak_ptr<Receive>> joiners = {};
     bool has_joined = false;
-    /// Its wait was extended, because too many parts were being probed.
-    bool was_deferred = false;
+    /// By how much its wait may be extended if too many parts are being probed. It is 0 after that.
+    Milliseconds defer_time{0};
     /// The receive that a part is working on. There is one at a time, so that all messages come from one
     /// part. It is null while the receive waits or probes, and when it finishes.
     RequestPointer trying = nullptr;
