@@ -26,7 +26,7 @@ constexpr std::size_t groups_per_page = 10;
 constexpr std::size_t schedules_shown_max = 100;
 /// A page of messages that is larger than this is listed without previews.
 constexpr std::uint64_t previewed_bytes_max = 8 * 1'024 * 1'024;
-/// One search for dead-letter queues reads this many pages of the catalog.
+/// One search for dead-letter queues or subscriptions reads this many pages of the catalog.
 constexpr std::size_t searched_pages_max = 5;
 constexpr Milliseconds queue_timeout = std::chrono::seconds(10);
 constexpr Milliseconds topic_timeout = std::chrono::seconds(3);
@@ -123,26 +123,63 @@ class ApiCall {
   Json queue() {
     const Queue opened = open();
     Json reply = row_of(opened.name());
-    reply["options"] = view_of(opened.options().value());
+    const QueueOptions options = opened.options().value();
+    reply["options"] = view_of(options);
     if (!may_see_figures(node_.rights(user_, opened.name()))) return reply;
     const QueueStatistics counters = opened.allow_partial().statistics().value();
     reply["statistics"] = view_of(counters);
+    const SampledQueue current{.figures = {.ready = counters.ready,
+                                           .delayed = counters.delayed,
+                                           .in_flight = counters.in_flight,
+                                           .parked = counters.parked},
+                               .capacity = capacity_of(options, counters)};
+    reply["full"] = current.is_full();
+    reply["bridges"] = Json::array();
+    for (const BridgeStatus& bridge : list_bridges(node_, user_)) {
+      if (bridge.source == opened.name()) reply["bridges"].push_back(view_of(bridge));
+    }
     // The status of a redrive needs every part.
     if (!counters.missing_shards.empty() || !may(Right::look, opened.name())) return reply;
     if (const auto status = opened.redrive_status().value()) reply["redrive"] = view_of(*status);
     return reply;
   }
 
+  /// The topics that the user may see and the queue subscribes to, each with only that subscription.
+  Json subscriptions() {
+    const std::string name = open().name();
+    Json reply;
+    reply["topics"] = Json::array();
+    std::string after;
+    for (std::size_t page = 0; page < searched_pages_max; ++page) {
+      auto listed = service_.list_topics({.after = after}).value();
+      for (TopicDescription& topic : listed) {
+        std::erase_if(topic.subscriptions, [&](const Subscription& one) { return one.queue != name; });
+        if (!topic.subscriptions.empty()) reply["topics"].push_back(view_of(topic));
+      }
+      if (listed.size() < limits::page_max) break;
+      after = listed.back().name;
+    }
+    return reply;
+  }
+
   /// A page of the topics. If their shards do not answer in time, the later ones come without counters.
   Json topics() {
-    auto listed = service_.list_topics({.after = text("after"), .max_topics = topics_per_page + 1}).value();
+    auto listed =
+        service_
+            .list_topics(
+                {.prefix = text("prefix"), .after = text("after"), .max_topics = topics_per_page + 1})
+            .value();
     Json reply;
     reply["next"] = listed.size() > topics_per_page ? Json(listed[topics_per_page - 1].name) : Json();
     listed.resize(std::min(listed.size(), topics_per_page));
     reply["topics"] = Json::array();
+    if (listed.empty()) return reply;
+    const auto sample = sampler_.latest();
+    const QueueRights rights(node_, user_);
     const auto deadline = std::chrono::steady_clock::now() + queue_timeout;
     for (const TopicDescription& entry : listed) {
       Json& row = reply["topics"].emplace_back(view_of(entry));
+      if (sample && *sample != nullptr) add_topic_activity(row, **sample, rights);
       if (!may_see_figures(node_.rights(user_, entry.name)) || std::chrono::steady_clock::now() >= deadline)
         continue;
       const auto topic = service_.open_topic(entry.name);
@@ -345,6 +382,7 @@ constexpr std::array api_routes{ApiRoute{"overview", &ApiCall::overview, false},
                                 ApiRoute{"statistics", &ApiCall::statistics},
                                 ApiRoute{"dead_letter_queues", &ApiCall::dead_letter_queues},
                                 ApiRoute{"queue", &ApiCall::queue},
+                                ApiRoute{"subscriptions", &ApiCall::subscriptions},
                                 ApiRoute{"topics", &ApiCall::topics},
                                 ApiRoute{"messages", &ApiCall::messages},
                                 ApiRoute{"message", &ApiCall::message},

@@ -72,6 +72,7 @@ Json health_of(const NodeAccess& node, const UserIdentity& user) {
   const DiskMetrics disk = node.metrics({.max_queues = 0, .max_users = 0}).value().disk;
   Json reply;
   HealthProblems problems = problems_of(cluster, disk, node.readiness(), user.administrator);
+  reply["server_problems"] = problems.size();  // those of bridges follow them
   reply["bridges"] = Json::array();
   for (const BridgeStatus& bridge : list_bridges(node, user)) {
     reply["bridges"].push_back(view_of(bridge));

@@ -23,10 +23,16 @@ using Rank = std::pair<int, double>;
 
 Rank rank_by_count(std::uint64_t count) { return {0, static_cast<double>(count)}; }
 
+/// Dead letters are not counted in the column of any state.
+Rank rank_by_state(const SampledQueue& queue, std::uint64_t count) {
+  return rank_by_count(queue.holds_dead_letters ? 0 : count);
+}
+
 Rank rank_by_trouble(const SampledQueue& queue) {
   const QueueFigures& figures = queue.figures;
   const auto waiting = static_cast<double>(figures.ready + figures.parked);
-  if (figures.is_incomplete) return {3, waiting};
+  if (figures.is_incomplete) return {4, waiting};
+  if (queue.is_full()) return {3, waiting};
   if (has_backlog(queue) || figures.parked + figures.parked_groups != 0 ||
       (queue.holds_dead_letters && queue.depth() != 0))
     return {2, waiting};
@@ -41,12 +47,13 @@ struct QueueOrder {
 constexpr std::array queue_orders{
     QueueOrder{"", rank_by_trouble},
     QueueOrder{"name", [](const SampledQueue&) { return Rank(); }},
-    QueueOrder{"ready", [](const SampledQueue& one) { return rank_by_count(one.figures.ready); }},
-    QueueOrder{"in_flight", [](const SampledQueue& one) { return rank_by_count(one.figures.in_flight); }},
-    QueueOrder{"delayed", [](const SampledQueue& one) { return rank_by_count(one.figures.delayed); }},
+    QueueOrder{"ready", [](const SampledQueue& one) { return rank_by_state(one, one.figures.ready); }},
+    QueueOrder{"in_flight",
+               [](const SampledQueue& one) { return rank_by_state(one, one.figures.in_flight); }},
+    QueueOrder{"delayed", [](const SampledQueue& one) { return rank_by_state(one, one.figures.delayed); }},
     QueueOrder{"parked",
                [](const SampledQueue& one) {
-                 return rank_by_count(one.figures.parked + one.figures.parked_groups);
+                 return rank_by_state(one, one.figures.parked + one.figures.parked_groups);
                }},
     QueueOrder{
         "oldest",
@@ -77,11 +84,35 @@ struct FigureTotal {
   }
 };
 
+/// Counts the queues or topics that have one problem, and keeps the first few names for the banner.
+class AffectedNames {
+ public:
+  void add(std::string_view name) {
+    if (++count_ <= names_max) names_.push_back(name);
+  }
+
+  Json view() const { return {{"count", count_}, {"names", names_}}; }
+
+ private:
+  static constexpr std::size_t names_max = 3;
+  std::size_t count_ = 0;
+  Json names_ = Json::array();
+};
+
+Json unmatched_topics_of(const Sample& sample, const QueueRights& rights) {
+  AffectedNames unmatched;
+  for (const auto& [name, topic] : sample.topics) {
+    if (topic.matches_nobody && rights.sees_figures(name)) unmatched.add(name);
+  }
+  return unmatched.view();
+}
+
 class OverviewTotals {
  public:
   void add(const SampledQueue& queue) {
     const QueueFigures& figures = queue.figures;
     incomplete_ += figures.is_incomplete ? 1 : 0;
+    if (queue.is_full()) full_.add(figures.name);
     if (queue.holds_dead_letters) return dead_letters_.add(queue, queue.depth());
     ready_.add(queue, figures.ready);
     in_flight_.add(queue, figures.in_flight);
@@ -104,6 +135,7 @@ class OverviewTotals {
     out["backlog"] = Milliseconds(oldest_.most) >= backlog_age;
     if (oldest_.most != 0) out["most"]["oldest_age"] = oldest_.queue;
     out["incomplete"] = incomplete_;
+    out["full"] = full_.view();
     return out;
   }
 
@@ -117,6 +149,7 @@ class OverviewTotals {
   /// Only its maximum is used.
   FigureTotal oldest_;
   std::size_t incomplete_ = 0;
+  AffectedNames full_;
 };
 
 Json rates_of(const Traffic& traffic, double seconds) {
@@ -150,6 +183,7 @@ Json overview_row(const Sample& sample, const SampledQueue& queue, Rights rights
   statistics["at_rate_limit"] = figures.at_rate_limit;
   row["incomplete"] = figures.is_incomplete;
   row["backlog"] = has_backlog(queue);
+  row["full"] = queue.is_full();
   row["rates"] = rates_of(queue.traffic, sample.seconds);
   return row;
 }
@@ -224,6 +258,7 @@ Result<Json> overview_of(const Sample& sample, const QueueRights& rights, const 
   reply["visible"] = visible;
   reply["matching"] = ranked.size();
   reply["totals"] = totals.view();
+  reply["unmatched_topics"] = unmatched_topics_of(sample, rights);
   reply["age"] = milliseconds_since(sample.at);
   return reply;
 }
@@ -238,6 +273,18 @@ Json activity_of(const Sample& sample, const QueueRights& rights, std::string_vi
   if (queue->last_delivery) reply["last_delivery_age"] = milliseconds_since(*queue->last_delivery);
   reply["observed_for"] = milliseconds_since(sample.first_at);
   return reply;
+}
+
+void add_topic_activity(Json& topic, const Sample& sample, const QueueRights& rights) {
+  const auto sampled = sample.topics.find(topic["name"].get<std::string>());
+  if (sampled != sample.topics.end() && rights.sees_figures(sampled->first))
+    topic["matches_nobody"] = sampled->second.matches_nobody;
+  for (Json& subscription : topic["subscriptions"]) {
+    const std::string name = subscription["queue"].get<std::string>();
+    const SampledQueue* const queue = sample.find(name);
+    if (queue != nullptr && rights.sees_figures(name))
+      subscription["figures"] = overview_row(sample, *queue, rights.on(name));
+  }
 }
 
 Json view_of(const Timeline& timeline) {

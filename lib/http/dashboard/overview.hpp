@@ -28,6 +28,9 @@ struct OverviewQuery {
 Result<Json> overview_of(const Sample& sample, const QueueRights& rights, const OverviewQuery& query);
 /// What the sample knows of one queue beyond its statistics. The caller has checked the user's rights on it.
 Json activity_of(const Sample& sample, const QueueRights& rights, std::string_view name);
+/// Adds to the view of a topic what the sample knows of it and its subscribers, as far as the user may see
+/// it.
+void add_topic_activity(Json& topic, const Sample& sample, const QueueRights& rights);
 
 Json view_of(const Timeline& timeline);
 /// The start of a queue's row: its name, and what the user may do with it.

@@ -10,6 +10,8 @@ namespace {
 
 constexpr std::size_t inspected_messages = 10;
 constexpr Milliseconds inspection_timeout = std::chrono::seconds(1);
+/// How often a queue without limits is checked for new ones.
+constexpr std::chrono::seconds unlimited_queue_interval{30};
 
 std::string_view name_of_sampled(const SampledQueue& queue) { return queue.figures.name; }
 
@@ -20,6 +22,8 @@ float counter_growth(std::uint64_t before, std::uint64_t now) {
 
 void compare_with(SampledQueue& queue, const SampledQueue& before, Instant now) {
   queue.last_delivery = before.last_delivery;
+  queue.capacity = before.capacity;
+  queue.capacity_due_at = before.capacity_due_at;
   // The counters jump when a missing part returns.
   if (queue.figures.is_incomplete || before.figures.is_incomplete) return;
   queue.traffic = {.added = counter_growth(before.figures.added, queue.figures.added),
@@ -49,7 +53,45 @@ Result<bool> begins_with_dead_letters(UserHandle& owner, const std::string& name
   return std::ranges::any_of(page->messages, &MessageSummary::is_dead_letter);
 }
 
+Result<void> read_capacity(UserHandle& owner, SampledQueue& sampled) {
+  const auto opened = owner.open_queue(sampled.figures.name, {.stale_ok = true});
+  if (!opened) return opened.error();
+  const Queue queue = opened->within(inspection_timeout);
+  const auto options = queue.options();
+  if (!options) return options.error();
+  if (!options->max_bytes) {
+    sampled.capacity = options->max_messages;
+    return {};
+  }
+  const auto statistics = queue.statistics();
+  if (!statistics) return statistics.error();
+  sampled.capacity = capacity_of(*options, *statistics);
+  return {};
+}
+
 }  // namespace
+
+SampledTopics sample_topics(const std::vector<peerq::detail::TopicFigures>& parts,
+                            const SampledTopics& previous) {
+  SampledTopics topics;
+  for (const peerq::detail::TopicFigures& part : parts) {
+    TopicStatistics& sum = topics[part.name].statistics;
+    sum.published += part.statistics.published;
+    sum.unmatched += part.statistics.unmatched;
+  }
+  for (auto& [name, topic] : topics) {
+    const TopicStatistics& now = topic.statistics;
+    SampledTopic before;
+    if (const auto found = previous.find(name); found != previous.end()) before = found->second;
+    // The counters fall if the topic was created again, or if a part has moved to another peer.
+    if (now.published < before.statistics.published || now.unmatched < before.statistics.unmatched)
+      before = {};
+    const std::uint64_t published = now.published - before.statistics.published;
+    const std::uint64_t unmatched = now.unmatched - before.statistics.unmatched;
+    topic.matches_nobody = published == 0 ? before.matches_nobody : 2 * unmatched >= published;
+  }
+  return topics;
+}
 
 Sample::Sample(std::vector<QueueFigures> figures, const Sample* previous, Instant now)
     : at(now), first_at(previous != nullptr ? previous->first_at : now) {
@@ -102,6 +144,39 @@ void find_dead_letters(Sample& sample, const NodeAccess& node, Instant::duration
     if (!found) continue;
     queue->holds_dead_letters = *found;
     queue->has_changed = false;
+  }
+}
+
+std::optional<std::uint64_t> capacity_of(const QueueOptions& options, const QueueStatistics& statistics) {
+  if (!options.max_bytes) return options.max_messages;
+  const std::uint64_t depth =
+      statistics.ready + statistics.delayed + statistics.in_flight + statistics.parked;
+  const std::uint64_t average_size = std::max<std::uint64_t>(1, depth != 0 ? statistics.bytes / depth : 0);
+  const std::uint64_t free_bytes = *options.max_bytes - std::min(*options.max_bytes, statistics.bytes);
+  const std::uint64_t capacity = depth + free_bytes / average_size;
+  return std::min(capacity, options.max_messages.value_or(capacity));
+}
+
+void read_capacities(Sample& sample, const NodeAccess& node, Instant::duration budget) {
+  const Instant deadline = std::chrono::steady_clock::now() + budget;
+  std::vector<SampledQueue*> due;
+  for (SampledQueue& queue : sample.queues) {
+    if (queue.depth() != 0 && !queue.figures.is_incomplete && queue.capacity_due_at <= sample.at)
+      due.push_back(&queue);
+  }
+  if (due.empty() || !node.readiness().ready) return;
+  const auto comes_first = [](const SampledQueue* a, const SampledQueue* b) {
+    if (a->capacity_due_at != b->capacity_due_at) return a->capacity_due_at < b->capacity_due_at;
+    return a->depth() > b->depth();
+  };
+  std::vector<SampledQueue*> chosen(std::min(due.size(), capacity_reads_max));
+  std::partial_sort_copy(due.begin(), due.end(), chosen.begin(), chosen.end(), comes_first);
+  UserHandle owner = node.as({});
+  for (SampledQueue* const queue : chosen) {
+    if (std::chrono::steady_clock::now() >= deadline) return;
+    queue->capacity_due_at = sample.at;
+    if (read_capacity(owner, *queue) && !queue->capacity)
+      queue->capacity_due_at = sample.at + unlimited_queue_interval;
   }
 }
 

@@ -1,12 +1,15 @@
 #pragma once
-// The figures of all queues at one moment, and how they have changed since the sample before.
+// The figures of queues and topics at one moment, and how they have changed since the sample before.
 
 #include <chrono>
+#include <map>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 
 #include "peerq/queue_figures.hpp"
+#include "peerq/tool_support.hpp"
 
 namespace peerq::http::dashboard {
 
@@ -40,11 +43,29 @@ struct SampledQueue {
   std::optional<Instant> inspected_at = {};
   /// The time of the last sample that found a delivery.
   std::optional<Instant> last_delivery = {};
+  /// The result of `capacity_of` when `read_capacities` last read the queue.
+  std::optional<std::uint64_t> capacity = {};
+  /// When `read_capacities` should read it again. Empty if it has never tried.
+  std::optional<Instant> capacity_due_at = {};
 
   std::uint64_t depth() const noexcept {
     return figures.ready + figures.delayed + figures.in_flight + figures.parked;
   }
+  bool is_full() const noexcept { return capacity && depth() != 0 && depth() >= *capacity; }
 };
+
+struct SampledTopic {
+  /// The sums of the parts that this peer stores.
+  TopicStatistics statistics = {};
+  /// In the last sample that found new messages, at least half of them matched no subscriber.
+  bool matches_nobody = false;
+};
+
+using SampledTopics = std::map<std::string, SampledTopic, std::less<>>;
+
+/// Sums up the parts of each topic, and compares the sums with those of the previous sample.
+SampledTopics sample_topics(const std::vector<peerq::detail::TopicFigures>& parts,
+                            const SampledTopics& previous);
 
 struct Sample {
   /// `figures` is sorted by name. `previous` is null for the first sample.
@@ -55,6 +76,7 @@ struct Sample {
 
   /// Sorted by name.
   std::vector<SampledQueue> queues;
+  SampledTopics topics;
   Instant at;
   /// The time of the first sample.
   Instant first_at;
@@ -73,5 +95,16 @@ std::vector<SampledQueue*> queues_to_inspect(Sample& sample);
 /// `budget`; the queues that it has not read keep their value, and are due again in the next sample.
 /// **Thread** any; it blocks.
 void find_dead_letters(Sample& sample, const NodeAccess& node, Instant::duration budget);
+
+/// How many messages the queue can hold if further ones have the average size of those that it holds.
+/// Empty if no limit applies.
+std::optional<std::uint64_t> capacity_of(const QueueOptions& options, const QueueStatistics& statistics);
+
+/// One sample reads the limits of at most this many queues, however many there are.
+inline constexpr std::size_t capacity_reads_max = 50;
+
+/// Sets `capacity` of the queues with messages that have been due longest, the deepest first. It begins no
+/// further read after `budget`, and none while the node is not ready. **Thread** any; it blocks.
+void read_capacities(Sample& sample, const NodeAccess& node, Instant::duration budget);
 
 }  // namespace peerq::http::dashboard

@@ -14,6 +14,7 @@ using SampleClock = std::chrono::steady_clock;
 
 constexpr std::chrono::milliseconds sample_wait_max{500};
 constexpr std::chrono::milliseconds inspection_budget{250};
+constexpr std::size_t sampled_topics_max = 1'000;
 
 /// The pause after a sample that took this long, while a page is open.
 Instant::duration pause_if_watched(Instant::duration took) {
@@ -79,9 +80,10 @@ void Sampler::run() {
     changed_.wait_for(lock, pause_if_unwatched(took_),
                       [this] { return is_wanted_ || stop_.stop_requested(); });
     if (stop_.stop_requested()) return;
+    const bool is_watched = is_wanted_;
     lock.unlock();
     const Instant began = SampleClock::now();
-    Error error = take_sample();
+    Error error = take_sample(is_watched);
     lock.lock();
     error_ = std::move(error);
     ended_at_ = SampleClock::now();
@@ -92,11 +94,17 @@ void Sampler::run() {
 }
 
 /// Only this thread changes `sample_`, so it reads it without the lock.
-Error Sampler::take_sample() try {
+Error Sampler::take_sample(bool is_watched) try {
   auto figures = read_queue_figures(node_, stop_.get_token());
   if (!figures) return std::move(figures).error();
   auto taken = std::make_shared<Sample>(std::move(*figures), sample_.get(), SampleClock::now());
-  find_dead_letters(*taken, node_, inspection_budget);
+  // Limits are read through the leader, which an idle server should not disturb.
+  if (is_watched) read_capacities(*taken, node_, inspection_budget / 2);
+  const auto spent = std::min<Instant::duration>(SampleClock::now() - taken->at, inspection_budget / 2);
+  find_dead_letters(*taken, node_, inspection_budget - spent);
+  if (sample_ != nullptr) taken->topics = sample_->topics;
+  if (const auto report = peerq::detail::read_topic_figures(node_, {}, sampled_topics_max))
+    taken->topics = sample_topics(report->parts, taken->topics);
   std::shared_ptr<const Sample> sample = std::move(taken);
   const std::lock_guard lock(mutex_);
   history_.record(*sample);

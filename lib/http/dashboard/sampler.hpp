@@ -34,7 +34,7 @@ class Sampler {
   /// Called with `mutex_` held.
   Result<void> start_thread();
   void run();
-  Error take_sample();
+  Error take_sample(bool is_watched);
 
   const NodeAccess node_;
   std::stop_source stop_;

@@ -317,7 +317,7 @@ TEST_CASE("dashboard: the overview sums all queues, and puts the worst first") {
   CHECK(overview["history"]["points"].back()["ready"] == 18);
   CHECK(overview["next"] == "50");
   CHECK(browser.listed().starts_with("z-parked "));
-  CHECK(browser.listed({{"sort", "ready"}}).starts_with("z-parked y-spread x-Memory failed a100 "));
+  CHECK(browser.listed({{"sort", "ready"}}).starts_with("z-parked y-spread x-Memory a100 "));
   CHECK(browser.listed({{"sort", "name"}, {"offset", "59"}}) ==
         "a159 failed orders x-Memory y-spread z-parked");
   CHECK(browser.listed({{"sort", "name"}, {"reversed", "true"}, {"offset", "63"}}) == "a101 a100");

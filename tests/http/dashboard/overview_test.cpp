@@ -158,6 +158,23 @@ TEST_CASE("dashboard: an ordinary queue is inspected again only after a change, 
   CHECK(inspected_after(1s) == "new busy ");
 }
 
+TEST_CASE("dashboard: a sample reads the limits of a bounded number of queues, and the next continues") {
+  using http::dashboard::capacity_reads_max;
+  ServedNode served;
+  const NodeAccess node(served.node);
+  for (std::size_t i = 0; i <= capacity_reads_max; ++i)
+    served.node.create_queue("q" + std::to_string(i), {.max_messages = 1}).value().send("one").value();
+  Recorder recorder;
+  const UserIdentity owner;
+  for (const std::size_t expected : {capacity_reads_max, capacity_reads_max + 1}) {
+    recorder.record(read_queue_figures(node).value());
+    read_capacities(*recorder.last, node, 2min);
+    auto overview = http::dashboard::overview_of(*recorder.last, {node, owner}, {}).value();
+    CHECK(overview["totals"]["full"]["count"] == expected);
+    CHECK(overview["totals"]["full"]["names"].size() == 3);
+  }
+}
+
 TEST_CASE("dashboard banner: it names peers, shards and the disk, severe problems first") {
   constexpr std::uint64_t mib = 1'024 * 1'024;
   const Readiness ready{.alive = true, .ready = true};

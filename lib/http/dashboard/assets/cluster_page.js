@@ -3,7 +3,7 @@
 import { call, poll } from "./api.js";
 import { h, patch } from "./dom.js";
 import { NONE, count, duration, size, visible } from "./format.js";
-import { badge, card, empty, facts, heading, notice, status, table } from "./widgets.js";
+import { badge, card, empty, facts, heading, labeledTable, notice, status } from "./widgets.js";
 
 function health({ reachable, problem, silent_for }) {
   if (reachable === null) return badge("unknown");
@@ -24,12 +24,6 @@ function peerName(cluster, id) {
 }
 
 const note = (...content) => h("div", { class: "muted" }, content);
-
-/** On a narrow screen each row becomes a block, in which every cell shows the title of its column. */
-const labeledTable = (columns, rows, keyOf) => h("div", { class: "labeled", "data-key": "table" }, table(
-  columns.map(([title, content, kind]) =>
-    [title, (row) => h("div", { "data-label": title }, h("div", {}, content(row))), kind]),
-  rows, keyOf));
 
 function diskOf({ disk, disk_full }) {
   const full = disk_full && badge("full", "bad");

@@ -1,8 +1,9 @@
 // The parts of a queue's page that tell how it is consumed and configured.
 
+import { bridgeProblems } from "./bridges.js";
 import { h } from "./dom.js";
 import { NONE, count, depthOf, duration, plural, rounded, size, time, visible } from "./format.js";
-import { card, facts, heading, notice, queueLink, table } from "./widgets.js";
+import { card, facts, heading, notice, queueLink, subjectPrefixes, table, topicLink } from "./widgets.js";
 
 const IDLE_AGE = 60000;
 const DAYS = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
@@ -19,6 +20,20 @@ export function consumerWarning({ statistics, activity }) {
   return isNeglected &&
     notice("warn", `no consumer has received a message for at least ${duration(quietFor)}`);
 }
+
+export function bridgeWarning({ bridges }) {
+  const lines = bridgeProblems(bridges);
+  return lines.length > 0 &&
+    h("section", { class: "notice banner warn", role: "status", "data-key": "banner" }, lines);
+}
+
+/** Names the topics that feed the queue, and the bridges that forward its messages. */
+export const routes = ({ topics, bridges = [] }) => topics.length + bridges.length > 0 &&
+  h("div", { class: "routes muted", "data-key": "routes" },
+    topics.length > 0 && h("p", {}, topics.length === 1 ? "Subscribes to topic " : "Subscribes to topics ",
+      topics.map(({ name, subscriptions: [{ subjects }] }, index) =>
+        [index > 0 && ", ", topicLink(name), subjectPrefixes(subjects)])),
+    bridges.map(({ name, target }) => h("p", {}, visible(`Source of bridge ${name} to ${target}`))));
 
 function lastDelivery({ last_delivery_age, observed_for }, { received }) {
   if (received === "0") return "never";

@@ -1,6 +1,7 @@
 // One queue: its counts, history, redrive, groups and messages.
 
 import { call, poll } from "./api.js";
+import { bridgesCard } from "./bridges.js";
 import * as changes from "./changes.js";
 import { charts } from "./charts.js";
 import { h, patch } from "./dom.js";
@@ -8,13 +9,16 @@ import { STATES, bytes, count, depthOf, duration, parkedOf, size, time } from ".
 import { goToMessage } from "./location.js";
 import { findMessage } from "./message_dialog.js";
 import { COLUMN, hasFailed, messageRows, shortId } from "./message_rows.js";
-import { consumerWarning, consumersCard, limitsCard, schedulesCard, settingsCard } from "./queue_cards.js";
+import {
+  bridgeWarning, consumerWarning, consumersCard, limitsCard, routes, schedulesCard, settingsCard,
+} from "./queue_cards.js";
 import { queueBadges } from "./queues_page.js";
 import {
   Pager, badge, button, card, empty, facts, heading, notice, parkedSearchLink, searchLink, sourceLinks,
   status, table, tabs, tiles,
 } from "./widgets.js";
 
+const TOPICS_AGE_MAX = 60000;
 const REDRIVE_ERRORS = {
   queue_deleted: "the destination was deleted; redrive again and name another queue",
   not_supported: "a FIFO queue accepts only messages with a group",
@@ -112,6 +116,20 @@ class Listing {
 export function queuePage(root, signal, name) {
   const messages = new Listing();
   const groups = new Listing();
+  let subscriptions = null;
+
+  /** The server has to search all topics, so this is not repeated at each refresh. */
+  async function loadTopics() {
+    if (!subscriptions || performance.now() - subscriptions.at > TOPICS_AGE_MAX) {
+      const { topics } = await call("subscriptions", { queue: name }).catch((error) => {
+        // The leader may run a release that has no topics.
+        if (error.code !== "not_supported") throw error;
+        return { topics: [] };
+      });
+      subscriptions = { topics, at: performance.now() };
+    }
+    return subscriptions.topics;
+  }
 
   function loadMessages(statistics) {
     const state = messages.state ?? "";
@@ -122,6 +140,7 @@ export function queuePage(root, signal, name) {
 
   async function load() {
     const queue = await call("queue", { queue: name });
+    queue.topics = await loadTopics();
     const { statistics, may_look } = queue;
     if (!statistics) return queue;
     const [activity, messagePage, groupPage, schedules] = await Promise.all([
@@ -168,13 +187,16 @@ export function queuePage(root, signal, name) {
     patch(root,
       heading(h("h1", {}, name, queue && queueBadges(queue)), queue && actions(queue, refresh)),
       status(queue, error),
+      queue && routes(queue),
       queue?.statistics && [
+        bridgeWarning(queue),
         consumerWarning(queue),
         queueTiles(queue),
         queue.redrive && redriveCard(queue, refresh),
         queue.messagePage && messagesComeFirst && messagesCard(queue),
         queue.groupPage && groupsCard(queue),
         charts(queue.activity.history),
+        queue.bridges.length > 0 && bridgesCard(queue.bridges),
       ],
       queue && h("div", { class: "columns", "data-key": "columns" },
         queue.statistics && consumersCard(queue), limitsCard(queue), settingsCard(queue.options)),

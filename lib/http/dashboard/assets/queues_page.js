@@ -1,11 +1,12 @@
 // The first page: the cluster's health, the totals, and the queues, the worst first.
 
 import { call, poll } from "./api.js";
+import { bridgeProblems, bridgesCard } from "./bridges.js";
 import { charts } from "./charts.js";
 import { h, patch } from "./dom.js";
-import { NONE, count, depthOf, duration, parkedOf, plural, rounded, size, time, visible } from "./format.js";
+import { count, depthOf, duration, parkedOf, plural, rounded, size, visible } from "./format.js";
 import {
-  Pager, badge, card, empty, heading, notice, queueLink, sentence, status, table, tiles,
+  Pager, badge, card, empty, figure, heading, notice, queueLink, sentence, status, table, tiles, topicLink,
 } from "./widgets.js";
 
 const TYPING_PAUSE = 200;
@@ -13,10 +14,12 @@ const PROBLEMS_SHOWN = 4;
 const STALE_AGE = 5000;
 
 /** What is wrong with a queue, what holds up its deliveries, and what is special about it. */
-export const queueBadges = ({ options, statistics, incomplete, backlog, holds_dead_letters }) => [
+export const queueBadges = ({ options, statistics, incomplete, full, backlog, holds_dead_letters }) => [
   (incomplete || statistics?.missing_shards) &&
     badge("unavailable", "bad", "Some or all of its messages are on a shard or peer that does not answer"),
-  holds_dead_letters && badge("dead letters", statistics && depthOf(statistics) > 0n ? "bad" : ""),
+  full && badge("full", "bad", "It has reached its limit of messages or bytes"),
+  holds_dead_letters && (statistics && depthOf(statistics) > 0n
+    ? badge(plural(depthOf(statistics), "dead letter"), "bad") : badge("dead letters")),
   statistics?.parked_groups > 0 && badge(plural(statistics.parked_groups, "parked group"), "bad"),
   backlog && badge("backlog", "warn", "A ready message has waited for more than a minute"),
   statistics?.paused && badge("paused", "warn"),
@@ -29,51 +32,54 @@ export const queueBadges = ({ options, statistics, incomplete, backlog, holds_de
   !statistics && badge("no right to see figures"),
 ];
 
-/** Shows zeros faintly, so that the other figures stand out. */
-const figure = (text) => (text === "0" ? h("span", { class: "zero" }, text) : text);
+const NO_MESSAGES = { ready: "0", in_flight: "0", delayed: "0", parked: "0", parked_groups: "0" };
+
+/** A queue's messages by state. As in the totals, dead letters are not counted in any state. */
+export const statesOf = ({ statistics, holds_dead_letters }) =>
+  (statistics && holds_dead_letters ? NO_MESSAGES : statistics);
 
 const COLUMNS = [
   ["Name", (queue) => [queueLink(queue.name), queueBadges(queue)], "name", "name"],
-  ["Ready", (queue) => figure(count(queue.statistics?.ready)), "number", "ready"],
-  ["In flight", (queue) => figure(count(queue.statistics?.in_flight)), "number optional", "in_flight"],
-  ["Delayed", (queue) => figure(count(queue.statistics?.delayed)), "number optional", "delayed"],
-  ["Parked", (queue) => figure(parkedOf(queue.statistics)), "number optional", "parked"],
+  ["Ready", (queue) => figure(count(statesOf(queue)?.ready)), "number", "ready"],
+  ["In flight", (queue) => figure(count(statesOf(queue)?.in_flight)), "number optional", "in_flight"],
+  ["Delayed", (queue) => figure(count(statesOf(queue)?.delayed)), "number optional", "delayed"],
+  ["Parked", (queue) => figure(parkedOf(statesOf(queue))), "number optional", "parked"],
   ["Oldest", (queue) => duration(queue.statistics?.oldest_age), "number", "oldest"],
   ["Added/s", (queue) => figure(rounded(queue.rates?.added)), "number optional", "added"],
   ["Deleted/s", (queue) => figure(rounded(queue.rates?.deleted)), "number optional", "deleted"],
 ];
 
-const BRIDGE_COLUMNS = [
-  ["Bridge", (bridge) => [bridge.name, badge(bridge.state, bridge.healthy ? "good" : "bad")], "name"],
-  ["Route", (bridge) => [queueLink(bridge.source), " to ", visible(bridge.target)], "wrap"],
-  ["Backlog", (bridge) => figure(count(bridge.backlog)), "number"],
-  ["Oldest", (bridge) => duration(bridge.backlog > 0 ? bridge.oldest_age : null), "number"],
-  ["Forwarded", (bridge) => figure(count(bridge.forwarded)), "number optional"],
-  ["Rejected", (bridge) => figure(count(bridge.rejected)), "number optional"],
-  ["Possible repeats", (bridge) => figure(count(bridge.possible_repeats)), "number optional"],
-  ["Last success", (bridge) => (bridge.last_success_at ? time(bridge.last_success_at) : NONE), "optional"],
-  ["Last error", (bridge) => [
-    visible(bridge.last_error),
-    bridge.last_error_at && h("div", { class: "muted" }, time(bridge.last_error_at)),
-  ], "wrap"],
+const nameLinks = ({ names, count: total }, link) => [
+  names.map((name, index) => [index > 0 && ", ", link(name)]),
+  total > names.length && ` and ${count(total - names.length)} more`,
 ];
 
-const bridgesCard = (bridges) => card("bridges",
-  heading(h("h2", {}, plural(bridges.length, "bridge"))),
-  table(BRIDGE_COLUMNS, bridges, (bridge) => `${bridge.source} ${bridge.name}`));
+/** The lines of the banner for full queues and for topics that match nobody. */
+function routingProblems({ totals: { full }, unmatched_topics: topics }) {
+  return [
+    full.count === 1 && ["Queue ", nameLinks(full, queueLink), " is full."],
+    full.count > 1 && ["Queues ", nameLinks(full, queueLink), " are full."],
+    topics.count > 0 && [topics.count === 1 ? "Messages to topic " : "Messages to topics ",
+                         nameLinks(topics, topicLink), " matched no subscriber."],
+  ].filter(Boolean).map((line) => h("p", {}, h("b", {}, line)));
+}
 
-function banner(health, isAdministrator) {
-  const { problems, peers, shards } = health;
+/** Each kind of problem has its own few lines, so that many of one kind cannot hide another. */
+function banner(health, overview, isAdministrator) {
+  const { peers, shards } = health;
+  const problems = health.problems.slice(0, health.server_problems);
+  const others = [...(overview ? routingProblems(overview) : []), ...bridgeProblems(health.bridges)];
   const hidden = problems.length - PROBLEMS_SHOWN;
   const summary = [
     peers > 0 ? `${health.reachable_peers} of ${peers} peers reachable` : "Single node",
     shards > 0 && `${health.led_shards} of ${shards} shards available`,
     `${size(health.disk_used)} on disk, room for ${size(health.disk_room)}`,
   ].filter(Boolean).join(" · ");
-  const tone = problems.length === 0 ? "good" : problems[0].severe ? "bad" : "warn";
+  const tone = problems.length + others.length === 0 ? "good" : problems[0]?.severe ? "bad" : "warn";
   return h("section", { class: `notice banner ${tone}`, role: "status", "data-key": "banner" },
     problems.slice(0, PROBLEMS_SHOWN).map(({ text }) => h("p", {}, h("b", {}, visible(sentence(text))))),
     hidden > 0 && h("p", {}, `And ${plural(hidden, "more problem")}.`),
+    others,
     h("p", { class: "muted" }, summary,
       isAdministrator && problems.length > 0 && [" · ", h("a", { href: "#/cluster" }, "Cluster")]));
 }
@@ -151,7 +157,7 @@ export function queuesPage(root, signal, { administrator }) {
     patch(root,
       h("h1", { class: "unseen" }, "Queues"),
       healthError ? !error && notice("bad", `the health of this server is unknown: ${healthError.message}`)
-                  : health && banner(health, administrator),
+                  : health && banner(health, data, administrator),
       (error || !data) && status(data, error),
       data && [
         data.totals.incomplete > 0 &&

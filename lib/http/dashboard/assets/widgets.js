@@ -1,13 +1,16 @@
 // The parts that several pages use.
 
 import { h, patch } from "./dom.js";
-import { count, visible } from "./format.js";
+import { bytes, count, visible } from "./format.js";
 
 const TOAST_TIME = 6000;
 const SOURCES_SHOWN = 4;
 
 export const queueUrl = (name) => `#/queues/${encodeURIComponent(name)}`;
 export const queueLink = (name) => h("a", { href: queueUrl(name) }, name);
+export const topicLink = (name) => h("a", { href: `#/topics?prefix=${encodeURIComponent(name)}` }, name);
+export const subjectPrefixes = (subjects) =>
+  subjects.map((prefix) => [" ", h("code", { title: "Subjects that start with this" }, bytes(prefix), "…")]);
 export const searchLink = (name, tone = "") =>
   h("a", { class: `button ${tone}`, href: `#/dead-letters/${encodeURIComponent(name)}` }, "Group and search");
 export const parkedSearchLink = (name) =>
@@ -18,6 +21,9 @@ export const sourceLinks = (names) => [
   names.length > SOURCES_SHOWN && " and others",
 ];
 export const badge = (text, tone = "", title) => h("span", { class: `badge ${tone}`, title }, text);
+
+/** Shows zeros faintly, so that the other figures stand out. */
+export const figure = (text) => (text === "0" ? h("span", { class: "zero" }, text) : text);
 
 export const button = (text, onclick, tone) =>
   h("button", { type: "button", class: tone, onclick, "data-key": text }, text);
@@ -58,6 +64,13 @@ export function table(columns, rows, keyOf, sorting) {
   return h("div", { class: "scroll", "data-key": "table" },
     h("table", {}, h("thead", {}, h("tr", {}, head)), h("tbody", {}, body)));
 }
+
+/** On a narrow screen each row becomes a block, in which every cell shows the title of its column. */
+export const labeledTable = (columns, rows, keyOf) =>
+  h("div", { class: "labeled", "data-key": "table" }, table(
+    columns.map(([title, content, kind]) =>
+      [title, (row) => h("div", { "data-label": title }, h("div", {}, content(row))), kind]),
+    rows, keyOf));
 
 /** A list of [name, value] pairs; those without a value are left out. */
 export const facts = (pairs, kind = "facts") =>
