@@ -7,8 +7,9 @@ import sys
 import unittest
 from pathlib import Path
 
-import peerq
 from support import IS_LONG, PATIENCE, Case, bodies_in, wait_until
+
+import peerq
 
 TASKS = """
 import asyncio, ctypes, itertools, os, sys, time, peerq
