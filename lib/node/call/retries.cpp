@@ -1,5 +1,6 @@
 #include "call/retries.hpp"
 
+#include <algorithm>
 #include <string>
 
 #include "call/reorder_buffer.hpp"
@@ -77,6 +78,14 @@ Error result_of_both_attempts(const Request& request, Error error) {
     case errc::storage_full: {
       const bool is_session_change = request.origin.session.value != 0 && may_change(request);
       return sends_messages(request) || is_session_change ? unknown() : error;
+    }
+    // The caller would submit a waiting transaction under a new number, although the first attempt may be
+    // what took the room. Only a delete keeps both from being applied (S112).
+    case errc::queue_full: {
+      const auto* transact = request.as<TransactRequest>();
+      if (transact == nullptr || !transact->waits_for_room) return error;
+      const auto has_delete = [](const auto& part) { return !part.erases.empty(); };
+      return std::ranges::any_of(transact->parts, has_delete) ? error : unknown();
     }
     // The queue was spread, and the retry has met another part than the first attempt (S86).
     case errc::cross_shard: return request.kind == Kind::transact ? unknown() : error;

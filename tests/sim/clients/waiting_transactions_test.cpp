@@ -136,6 +136,22 @@ TEST_CASE("a waiting transaction outlives the leader, and is applied once (S81, 
   CHECK(queue.statistics().value().sent == 3);
 }
 
+TEST_CASE("after a lost connection, only a transaction with a delete is submitted again (S112)") {
+  WaitingCluster scene(GENERATE(WaitRoute::follower, WaitRoute::client));
+  const Queue queue = scene.full_queue("q");
+  const Topic topic = scene.service->declare_topic("news").value();
+  const Transaction sends = Transaction().send(queue, "x").publish(topic, "x");
+  const auto without_delete = scene.start(sends);
+  const auto with_delete = scene.start(Transaction(sends).erase(scene.job()));
+  scene.cluster.kill(scene.cluster.leader().value());
+  scene.run_for(10s);
+  topic.subscribe("reader").value();
+  scene.run_for(1s);
+  CHECK(*without_delete == errc::outcome_unknown);
+  scene.take(queue);
+  CHECK(*with_delete == errc::ok);
+}
+
 TEST_CASE("transactions that need several full queues neither deadlock nor starve (S112)") {
   WaitingCluster scene(each_wait_route());
   const Queue left = scene.full_queue("left");
