@@ -155,7 +155,8 @@ bool Dispatcher::route_to_home(const RequestPointer& request) {
   if (shard_.replica.group != nullptr || request->kind == Kind::session) return false;
   if (shard_.replica.queues->config(request->queue) != nullptr) {
     const bool can_check = request->origin.principal == PrincipalId() || view_.knows_access();
-    if (can_check) return false;
+    // Redrives and imports look other queues up, and later requests must not overtake them.
+    if (can_check && !view_[catalog_shard].is_loading) return false;
     to_.sequencer.hold(request);
     return true;
   }

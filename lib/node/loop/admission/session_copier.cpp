@@ -229,6 +229,9 @@ void SessionCopier::poll_waiting() {
     if (waiting.answer) continue;
     if (open_if_known(key.first)) {
       waiting.answer = Error();
+    } else if (shard_.view.root_data().is_loading) {
+      waiting.known_by = context_.now + session_patience;
+      context_.note_deadline(waiting.known_by);
     } else if (waiting.known_by <= context_.now) {
       waiting.answer = errc::session_expired;
     }

@@ -166,6 +166,21 @@ TEST_CASE("the dispatcher sends a request to its queue's home, and holds it whil
   CHECK(route(5)->stage == Stage::held);
 }
 
+TEST_CASE("a home holds requests while its peer is reading the catalog, which their checks need (S118)") {
+  RoutedShards test;
+  test.memory.apply(
+      make_command(engine::Configure{{.id = RoutedShards::queue, .version = 1, .name = "q", .options = {}}}));
+  test.catalog.view.edit().is_loading = true;
+  test.settle();
+  const auto send = test.at_home.route(RoutedShards::send());
+  REQUIRE(send->stage == Stage::held);
+  test.catalog.view.edit().is_loading = false;
+  test.settle();
+  test.at_home.sequencer.note_progress();
+  REQUIRE(test.at_home.sequencer.take_released().size() == 1);
+  CHECK(test.at_home.route(send)->stage == Stage::pending);
+}
+
 TEST_CASE("admission checks a send's queue, then its size, then the disk (S60)") {
   RoutedShards test(RoutedShards::Mode::single);
   test.configure({.max_message_size = 1'024});
@@ -357,6 +372,28 @@ TEST_CASE("a home waits one second to learn of a session, and does not open an u
     CHECK(RoutedShards::take_verbs(test.memory).empty());
   }
   CHECK(test.take_keeps() == 0);
+}
+
+TEST_CASE("a home does not call a session expired while its peer is still reading the sessions (S118)") {
+  HomeSessions test;
+  test.data.view.edit().is_loading = true;
+  test.settle();
+  CHECK_FALSE(test.copier.admit(test.request));
+  test.advance(2s);
+  test.copier.poll();
+  REQUIRE(test.request->stage == Stage::unopened);
+  test.data.view.edit().is_loading = false;
+  SECTION("the session is among them") {
+    test.open_session(test.data);
+    test.copier.poll();
+    CHECK(test.memory.context.results.take_handed_back().value().request == test.request);
+  }
+  SECTION("it is not") {
+    test.settle();
+    test.advance(1s);
+    test.copier.poll();
+    CHECK(test.request->error == errc::session_expired);
+  }
 }
 
 TEST_CASE("a session that a home never finds delays no other, and waiting sends count against the limit") {
