@@ -15,6 +15,7 @@
 #include "peerq/node_access.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/tool_support.hpp"
+#include "shard/shard_runner.hpp"
 
 namespace peerq::test::large_catalog {
 namespace {
@@ -169,6 +170,35 @@ TEST_CASE("a process that only sends does not read the other queues (S118)") {
   CHECK(service_in(*filled.node).local_node().root()->board()->get(data_shard)->queues.size() == count);
   filled.simulation.run_for(10s);
   CHECK(filled.simulation.disk().take_row_reads().total == 0);
+}
+
+TEST_CASE("the schedule of an opened queue goes on although no process lives to read all schedules (S118)") {
+  FilledNode filled(small_count);
+  const Queue first = filled.open(name_at(0));
+  for (std::size_t i = 0; i < 6 * small_count; ++i)
+    REQUIRE(first.put_schedule(name_at(i), {.specification = "every 2400h"}));
+  REQUIRE(filled.node->create_queue("timed").value().put_schedule("run", {.specification = "every 1m"}));
+  const QueueId id = filled.id_of("timed");
+  // The planned runs are used up, as after an outage, and the process ends before it has planned more.
+  filled.simulation.disk().set_log_sync({10ms, 10ms});
+  service_in(*filled.node).local_node().root()->visit(data_shard, [id](node::ShardRunner& shard) {
+    const auto version = shard.replica.queues->schedule({id, "run"}).value().value().version;
+    const engine::ExtendSchedule drop{
+        .queue = id, .name = "run", .version = version, .runs_ms = {}, .replaces = true};
+    shard.intake.push(node::make_command(drop), 64);
+  });
+  filled.simulation.scheduler().after(5ms, [&filled] { filled.simulation.kill(); });
+  filled.simulation.run_for(2h + 30s);
+  filled.simulation.disk().set_log_sync({50us, 50us});
+  filled.open_next_process();
+  port::Store& store = service_in(*filled.node).local_node().root()->store();
+  REQUIRE(store.queues(data_shard).schedule({id, "run"}).value().value().runs.empty());
+  std::uint64_t ready = 0;
+  for (int process = 0; process < 4; ++process) {
+    filled.reopen();
+    ready = filled.open("timed").statistics().value().ready;
+  }
+  CHECK(ready == 1);
 }
 
 TEST_CASE("dead letters reach a queue that the node has not read yet") {

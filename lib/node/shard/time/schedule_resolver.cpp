@@ -54,15 +54,26 @@ void ScheduleResolver::reset() {
   scans_.cancel(Scan::schedules);
 }
 
+/// A schedule without planned runs has no timer, and a short-lived process may end before the scan finds it.
+/// So the queue's first schedules are extended at once, ahead of those that are due.
 void ScheduleResolver::note_windows(const engine::QueueConfig& queue) {
-  if (replica_.serves && !queue.options.windows.empty()) due_.windows.insert(queue.id);
+  if (!replica_.serves) return;
+  if (!queue.options.windows.empty()) due_.windows.insert(queue.id);
+  if (!scans_.is_running(Scan::schedules) && due_.schedules.empty()) return;
+  const auto page = replica_.queues->schedules(queue.id, "", resolved_per_step);
+  if (!page || !context_.life.is_running()) return;
+  for (const engine::ScheduleInfo& schedule : *page) {
+    const engine::ScheduleKey key{queue.id, schedule.name};
+    if (extend_schedule(key) == errc::ok) due_.schedules.erase(key);
+    if (resume_at_ >= context_.now + resolver_pause) return;  // it has failed, or has taken long
+  }
 }
 
 ScanProgress ScheduleResolver::find_windows(QueueId& after) {
   const auto page = replica_.queues->queues_after(after, scan_slice);
   for (const auto& [config, removed] : page) {
     after = config.id;
-    if (!removed) note_windows(config);
+    if (!removed && !config.options.windows.empty()) due_.windows.insert(config.id);
   }
   return progress_after(page.size());
 }
