@@ -2,7 +2,7 @@
 # Tests of export and import. See common.sh.
 # steps: export_round_trip import_mistakes import_limits export_volume
 # steps: failures_kept redriven_stay_live spread_sources import_rights refused_first long_lines
-# steps: memory_queues check_agrees
+# steps: memory_queues memory_among_many check_agrees
 # To measure a large transfer: PEERQ_EXPORT_MESSAGES=1000000 tests/tool/export.sh "$PWD/PEERQ" export_volume
 . "$(dirname "$0")/common.sh"
 
@@ -330,6 +330,27 @@ memory_queues() {
   id=$(new export failed | sed -n 's/.*"id":"\([0-9a-f]*\)".*/\1/p' | head -n 1)
   expect 0 "$lost 1 message" new retry failed "$id" --to m
   expect 0 "$lost 1 message" new redrive failed --to m
+}
+
+# With this many queues, a command restores only the memory queues that it needs, and warns of those.
+memory_among_many() {
+  here() { "$tool" --dir data "$@"; }
+  {
+    echo "$header"
+    for i in $(seq 140); do echo "{\"type\":\"queue\",\"queue\":\"a$i\"}"; done
+    echo '{"type":"end"}'
+  } >many
+  expect 0 '140 queues' here import many
+  expect 0 '' here queue create m --durability memory
+  expect 0 '' here queue create jobs --max-receives 3 --dead-letter-queue failed
+  expect 0 'sent 1' here send jobs a
+  [ ! -s errors ] || fail "a warning about an unused queue: $(cat errors)"
+  lost='warning: queue m has durability memory.* loses'
+  expect 0 "$lost 2 messages" here send m b c
+  expect 0 "$lost 1 schedule" here schedule set m yearly @yearly x
+  here receive jobs --keep 2>receipt >/dev/null
+  expect 0 '' here reject jobs "$(sed 's/^receipt //' receipt)"
+  expect 0 "$lost 1 message" here redrive failed --to m
 }
 
 # --check refuses what the import would refuse, and the import refuses it before any change.
