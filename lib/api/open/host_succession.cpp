@@ -4,8 +4,11 @@
 #include <thread>
 #include <utility>
 
+#include "api/monitoring/monitor.hpp"
 #include "api/node_state.hpp"
 #include "api/open/directory_server.hpp"
+#include "call/reply_queues.hpp"
+#include "loop/local_node.hpp"
 #include "storage/directory_lock.hpp"
 
 namespace peerq::detail {
@@ -29,16 +32,20 @@ bool queue_has_contents(Node& node, const std::string& name) {
   return !schedules || !schedules->empty();
 }
 
+/// A memory queue that its shard has not restored yet is empty, so the catalog need not be listed.
 bool has_contents_in_memory(Node& node) {
-  for (std::string after;;) {
-    const auto page = node.list_queues({.after = after});
-    if (!page) return true;
-    if (page->empty()) return false;
-    for (const QueueDescription& queue : *page) {
-      if (queue.options.durability == Durability::memory && queue_has_contents(node, queue.name)) return true;
-    }
-    after = page->back().name;
-  }
+  const NodeState& state = *Access::state(node);
+  if (state.ended()) return true;
+  const auto statuses = state.monitor()->local_node().root()->board()->all();
+  const node::QueuePlaces& places = statuses[catalog_shard.value]->catalog->queues;
+  bool found = statuses[catalog_shard.value]->role.is_stopped();
+  statuses[memory_shard.value]->queues.visit_keys([&](QueueId id) {
+    if (found) return;
+    const node::QueuePlace* const place = places.find(id);
+    if (place == nullptr || place->is_topic || node::is_reply_queue(place->name)) return;
+    found = queue_has_contents(node, place->name);
+  });
+  return found || places.has_failed();
 }
 
 /// The first check spares the clients a disconnection. Only the second sees every acknowledged send.

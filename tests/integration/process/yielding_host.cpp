@@ -72,6 +72,29 @@ TEST_CASE("yielding host: it stays until its memory queues are empty (S88)", "[p
   CHECK(application.close(100s));
 }
 
+TEST_CASE("yielding host: among many queues, only the memory queues in use delay a handover (S88)",
+          "[process]") {
+  const Scene scene;
+  ForkedProcess script([&] {
+    Client earlier = open_as_script(scene);
+    for (int i = 0; i < 140; ++i)
+      (void)earlier.declare_queue("a" + std::to_string(i), {.durability = Durability::memory}).value();
+    earlier.close(100s).value();
+    run_script_until_step_2(scene);
+  });
+  scene.await_step(1);
+  Client sender = open_as_script(scene);
+  REQUIRE(sender.open_queue("a99").value().send("kept"));
+  Client application = scene.open();
+  const Queue last = application.open_queue("a99").value();
+  CHECK(last.statistics().value().ready == 1);
+  CHECK(scene.host() == script.id());
+  CHECK(sender.close());
+  (void)last.purge();  // the handover may come before the answer
+  await([&] { return scene.host() == ::getpid(); });
+  CHECK(application.close(100s));
+}
+
 TEST_CASE("yielding host: a handover loses no acknowledged send to a memory queue (S88)", "[process]") {
   const Scene scene;
   const SharedWithForks<std::atomic<int>> race;
