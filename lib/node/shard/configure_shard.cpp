@@ -58,7 +58,7 @@ bool load_if_configured(ShardRunner& shard, const engine::QueueConfig& queue, co
   if (shard.view[shard.replica.id].has_all_queues || shard.replica.is_stopped()) return false;
   const engine::QueueConfig* const stored = shard.replica.queues->config(queue.id);
   if (stored == nullptr || stored->version < queue.version) return false;
-  shard.resolver.note_windows(*stored);
+  shard.resolver.resume_queue(*stored);
   shard.view.edit().queues.set(queue.id, {});
   after_configure(shard, queue.id, done);
   return true;

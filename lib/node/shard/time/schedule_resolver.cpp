@@ -56,7 +56,7 @@ void ScheduleResolver::reset() {
 
 /// A schedule without planned runs has no timer, and a short-lived process may end before the scan finds it.
 /// So the queue's first schedules are extended at once, ahead of those that are due.
-void ScheduleResolver::note_windows(const engine::QueueConfig& queue) {
+void ScheduleResolver::resume_queue(const engine::QueueConfig& queue) {
   if (!replica_.serves) return;
   if (!queue.options.windows.empty()) due_.windows.insert(queue.id);
   if (!scans_.is_running(Scan::schedules) && due_.schedules.empty()) return;

@@ -29,8 +29,8 @@ class ScheduleResolver {
   /// Resolves all windows again and checks all schedules, because the zones' rules or the clock may have
   /// changed.
   void resume();
-  /// Resolves the queue's windows again, without waiting for the scan of `resume` to reach it.
-  void note_windows(const engine::QueueConfig& queue);
+  /// Resolves the queue's windows and extends its schedules, without waiting for the scans of `resume`.
+  void resume_queue(const engine::QueueConfig& queue);
   /// Takes the current `ClockOffset::lasting`, and plans again if it has changed (S91).
   void follow_offset(Milliseconds lead);
   /// This peer no longer serves the shard.
