@@ -233,6 +233,8 @@ class CommandChecker:
             sources = text_of(f"tests/soak/{name}.cpp", f"tests/soak/{name}/*.cpp", f"tests/{name}/*.cpp")
         elif program == "peerq_bench":
             sources = text_of("benchmarks/main.cpp")
+        elif name.startswith("bench_"):
+            sources = text_of(f"benchmarks/programs/{name.removeprefix('bench_')}.cpp")
         else:
             sources = text_of(f"tests/{name}/**/*.cpp", f"benchmarks/{name}/*.cpp")
         require(sources, f"there is no program {program}")
