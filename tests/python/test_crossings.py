@@ -6,7 +6,7 @@ import ctypes
 import unittest
 from unittest import mock
 
-from support import PATIENCE, Case, bodies_in
+from support import PATIENCE, Case
 
 import peerq
 from peerq import _message, _native
@@ -97,8 +97,11 @@ class Batches(Case):
     def test_an_interrupt_returns_the_messages_that_the_program_did_not_get(self):
         self.jobs.send_batch(["a", "b"])
         with mock.patch.object(_message, "Message", side_effect=KeyboardInterrupt):
-            self.assertRaises(KeyboardInterrupt, self.jobs.receive_batch, 2)
-        self.assertEqual(bodies_in(self.jobs), ["a", "b"])
+            self.assertRaises(KeyboardInterrupt, self.jobs.receive_batch, 2, visibility_timeout=3600)
+        # The interrupted call does not wait for its releases.
+        returned = [self.jobs.receive(wait=PATIENCE) for _ in range(2)]
+        self.assertEqual([(message.text, message.receive_count) for message in returned],
+                         [("a", 1), ("b", 1)])
 
     def test_finalizers_in_a_reference_cycle_find_no_freed_message(self):
         self.jobs.send_batch(["a", "b"])
