@@ -22,6 +22,8 @@ target_link_libraries(peerq_bench_lone_sends PRIVATE peerq::peerq)
 target_link_libraries(peerq_bench_bare_sends PRIVATE Threads::Threads)
 add_library(peerq_bench_timeline MODULE programs/timeline.cpp)
 peerq_target(peerq_bench_timeline)
+# The fortified headers define some of the functions that it wraps.
+target_compile_options(peerq_bench_timeline PRIVATE -U_FORTIFY_SOURCE)
 set_target_properties(peerq_bench_timeline PROPERTIES LIBRARY_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/bin")
 target_link_libraries(peerq_bench_timeline PRIVATE ${CMAKE_DL_LIBS})
 

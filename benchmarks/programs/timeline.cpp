@@ -4,9 +4,6 @@
 // It wraps functions of the C library, because strace would take longer than the send. It therefore misses
 // the calls that the C library makes itself, such as those of a contended mutex.
 
-// The fortified headers define some of the wrapped functions.
-#undef _FORTIFY_SOURCE
-
 #include <dlfcn.h>
 #include <linux/futex.h>
 #include <pthread.h>

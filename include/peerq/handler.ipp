@@ -106,7 +106,7 @@ constexpr bool is_eager() {
 template <class E>
 Verdict verdict_of_failure(const E& error) {
   if constexpr (std::is_convertible_v<E, Error>) {
-    const Error own(error);
+    const Error& own = error;
     return {.outcome = retry(own.text()), .error = own};
   } else if constexpr (std::is_convertible_v<E, std::error_code>) {
     const auto code = static_cast<std::error_code>(error);

@@ -19,7 +19,7 @@ bool StoredPlaces::has_failed() {
 
 void StoredPlaces::keep(QueueId queue, QueuePlace place) {
   const std::lock_guard lock(mutex_);
-  found_.try_emplace(queue, std::move(place));
+  found_.insert({queue, std::move(place)});
 }
 
 void StoredPlaces::read_from(Read read) {

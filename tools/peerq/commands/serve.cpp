@@ -654,11 +654,12 @@ void add_serve(CLI::App& app, const Common& common) {
       "Run a server or a peer of a cluster. It stops on SIGINT or SIGTERM, and logs to standard error");
   auto wanted = std::make_shared<Serve>();
   add_serve_options(*command, *wanted);
+  const char* const secure_peer =
+      "peerq serve data --auto-join --credentials-file cluster.pem --address a:7400 "
+      "--peer a:7400,b:7400,c:7400";
   examples(command,
            {"peerq serve data --listen shm:///tmp/peerq.sock", "peerq serve --config /etc/peerq/peerq.conf",
-            "peerq serve data -l tls://0.0.0.0:7401 --cert-file a.crt --cert-key-file a.key",
-            "peerq serve data --auto-join --credentials-file cluster.pem --address a:7400 "
-            "--peer a:7400,b:7400,c:7400",
+            "peerq serve data -l tls://0.0.0.0:7401 --cert-file a.crt --cert-key-file a.key", secure_peer,
             "peerq serve data --http http://127.0.0.1:9324 --insecure",
             "peerq serve data.a -l shm:///tmp/a --peer shm:///tmp/a,shm:///tmp/b,shm:///tmp/c"});
   command->callback([wanted, &common, command] {

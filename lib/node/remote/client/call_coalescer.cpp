@@ -87,7 +87,7 @@ void append_member(const node::SettleRequest& member, node::SettleRequest& batch
 /// The batch owns its members, because its items point into them and it may still be encoded when they end.
 /// It gets their earliest deadline, so that no member takes effect after its own (S61).
 template <class Batch>
-void join_members(CallTable& calls, PendingCall& first, std::vector<node::RequestPointer> members) {
+void join_members(CallTable& calls, PendingCall& first, std::vector<node::RequestPointer>&& members) {
   struct Owner {
     std::vector<node::RequestPointer> members;
     Batch batch;
