@@ -13,6 +13,7 @@
 // - A send, publish, request or transaction that gets `cancelled` was not stored. If it is too late for that,
 //   the operation gets its result, or `outcome_unknown` if none arrives within `limits::cancellation_grace`.
 // - A `total` cancellation of such a write waits for the result. A batch that is not atomic ignores it.
+// - Once its message is stored, `async_request` ends with `outcome_unknown` after any cancellation.
 // - A receive or a query gets its result or `cancelled` within the same time.
 // - `async_receive_and_delete` stops waiting for messages, but always waits for its result (S69).
 // - A settlement and `async_stop` complete regardless.

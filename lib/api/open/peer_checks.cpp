@@ -34,6 +34,7 @@ Result<void> check_peer_can_listen(const PeerSetup& setup) {
     return Error(errc::invalid_argument, "cluster: " + remote::no_transport_text(place));
   auto checked = transport->check_listen_address(place);
   if (checked.error() != errc::invalid_argument || !setup.options.listen.empty()) return checked;
+  if (!transport->check_peer_address(place)) return checked;  // such as a malformed address
   return Error(errc::invalid_argument,
                checked.error().detail + ". Set that as ClusterOptions::listen, and keep the name in address");
 }

@@ -101,6 +101,17 @@ TEST_CASE("options of a peer: a joining one checks its address before it asks fo
   CHECK(first_error_of_peer(options) == errc::timeout);
 }
 
+TEST_CASE("options of a peer: a restarted one with a malformed address gets no advice about listen") {
+  Clustered cluster(1, 1, "tcp");
+  cluster.open();
+  cluster.abandon(0);
+  NodeOptions options = cluster.options(0);
+  options.cluster->address = "tcp://127.0.0.1";
+  const Error error = first_error_of_peer(options);
+  CHECK_THAT(error.detail, ContainsSubstring("port"));
+  CHECK_THAT(error.detail, !ContainsSubstring("ClusterOptions::listen"));
+}
+
 TEST_CASE("options of a peer: an own transport needs a key only if it authenticates nobody") {
   const std::string scheme = GENERATE("tcp", "inproc");
   const Clustered cluster(2, 2, scheme);
