@@ -3,6 +3,7 @@
 import os
 import unittest
 from concurrent.futures import ThreadPoolExecutor
+from datetime import timedelta
 from unittest import mock
 
 from support import PATIENCE, Case, bodies_in, free_addresses, wait_until
@@ -70,7 +71,7 @@ class Cluster(Case):
     def test_a_credentials_file_is_all_that_encrypted_peers_and_their_owner_need(self):
         file = self.directory / "cluster.pem"
         addresses = [address.replace("tcp", "tls") for address in free_addresses(3)]
-        peerq.create_cluster_credentials(file, "a.example", valid_for="30d")
+        peerq.create_cluster_credentials(file, "a.example", valid_for=timedelta(days=30))
         self.assertRaisesRegex(peerq.InvalidArgument, "exists", peerq.create_cluster_credentials, file, "a")
 
         def start(index):

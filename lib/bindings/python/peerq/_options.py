@@ -28,7 +28,8 @@ else:
 QUEUE_OPTION_FORMS = dict(record_items(create(library.peerq_queue_option_forms, library.peerq_record_free)))
 # The options for which a number means seconds. Calls share some names with queues, such as `delay`.
 DURATIONS = frozenset(("call_timeout", "connect_timeout", "election_timeout", "forming_timeout", "timeout",
-                       "wait", *(name for name, form in QUEUE_OPTION_FORMS.items() if b"TIME" in form)))
+                       "valid_for", "wait",
+                       *(name for name, form in QUEUE_OPTION_FORMS.items() if b"TIME" in form)))
 # The options that take a mapping, and the prefix of its keys.
 _MAPPINGS = {"attributes": "attribute.", "tags": "tag."}
 _IDS = ("correlation_id", "deduplication_id", "group_id", "unique_key")
