@@ -9,6 +9,7 @@
 #include <boost/asio/detached.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/signal_set.hpp>
+#include <boost/asio/steady_timer.hpp>
 #include <boost/asio/thread_pool.hpp>
 #include <boost/asio/use_awaitable.hpp>
 #include <boost/beast/core.hpp>
@@ -74,7 +75,11 @@ class Frontend {
   void accept() {
     acceptor_.async_accept([this](beast::error_code error, tcp::socket socket) {
       if (!error) asio::co_spawn(thread_, serve(beast::tcp_stream(std::move(socket))), asio::detached);
-      if (acceptor_.is_open()) accept();
+      if (!acceptor_.is_open()) return;
+      if (!error) return accept();
+      fmt::print(stderr, "cannot accept a connection: {}\n", error.message());
+      pause_.expires_after(1s);
+      pause_.async_wait([this](beast::error_code) { accept(); });
     });
   }
 
@@ -112,6 +117,7 @@ class Frontend {
   asio::thread_pool thread_{1};
   asio::signal_set signals_{thread_, SIGINT, SIGTERM};
   tcp::acceptor acceptor_;
+  asio::steady_timer pause_{thread_};
   peerq::Readiness waiting_{.alive = true, .reason = "starting"};
   std::shared_ptr<const peerq::Node> node_;
   std::optional<peerq::Queue> jobs_;
