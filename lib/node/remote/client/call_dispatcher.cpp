@@ -180,8 +180,11 @@ void CallDispatcher::enqueue(PendingCall& call) {
   const bool has_session = config_.uses_session && request.origin.principal == PrincipalId();
   call.is_unrepeatable = lacks_sequence && !has_session;
   auto& queue = lacks_sequence && has_session ? unsequenced_ : sendable_;
-  const bool is_youngest = queue.empty() || queue.back() < call.number;
-  queue.insert(is_youngest ? queue.end() : std::ranges::lower_bound(queue, call.number), call.number);
+  if (queue.empty() || queue.back() < call.number) {
+    queue.push_back(call.number);  // `insert` would allocate a block whenever the queue is empty
+  } else {
+    queue.insert(std::ranges::lower_bound(queue, call.number), call.number);
+  }
   next_expiry_ = std::min(next_expiry_, expires_at(call));
   timer_.fire_by(next_expiry_);
 }

@@ -229,7 +229,7 @@ void Client::send(const Outgoing& outgoing) {
 Client::Outgoing Client::next_outgoing(node::Done& refused) {
   const std::lock_guard lock(mutex_);
   PEERQ_ASSERT(is_flushing_);
-  if (connections_.connector().is_ready()) {
+  if (dispatcher_.has_unsent() && connections_.connector().is_ready()) {
     const ClientLink& link = connections_.connector().link();
     add_session_calls(dispatcher_.maybe_open_session());
     // Held calls are flushed by `on_writable` or `on_direct_resume`, or when the move to the leader ends.

@@ -93,7 +93,7 @@ class RequestMaker {
   }
 
   void require(Error error) {
-    if (error_.code == errc::ok) error_ = std::move(error);
+    if (error.code != errc::ok && error_.code == errc::ok) error_ = std::move(error);
   }
 
   RequestPointer of(const engine::Send& command) {
