@@ -5,6 +5,8 @@
 
 #include <csignal>
 #include <functional>
+#include <optional>
+#include <sstream>
 #include <vector>
 
 #include "benchmarks/peers/own_cases.hpp"
@@ -25,6 +27,25 @@ constexpr Workload latency_workload{"latency", "us (p50)", Kind::latency, measur
 constexpr Workload sends_workload{"sends", "messages/s", Kind::rate, measure_sends};
 constexpr Workload lifecycle_workload{"lifecycle", "messages/s", Kind::rate, measure_lifecycle};
 
+/// The ratio that peerq should reach in a workload.
+struct Target {
+  Workload workload;
+  double ratio;
+  /// Replaces `ratio` against `Pairing::newer_release` and later ones.
+  double newer_ratio = ratio;
+};
+
+/// A major and a minor version number.
+using Release = std::pair<int, int>;
+
+Release release_of(const std::string& version) {
+  Release release;
+  char dot = 0;
+  if (!(std::istringstream(version) >> release.first >> dot >> release.second) || dot != '.')
+    throw CannotMeasure(fmt::format("cannot choose the targets for version '{}'", version));
+  return release;
+}
+
 /// A way to run peerq, and the system that it is compared with.
 struct Pairing {
   const char* deployment;
@@ -34,8 +55,9 @@ struct Pairing {
   /// The other system and its durability, for the output.
   const char* description;
   std::function<std::unique_ptr<Contender>(const Settings& settings)> start_other;
-  /// The workloads, each with the ratio that peerq should reach.
-  std::vector<std::pair<Workload, double>> targets;
+  std::vector<Target> targets;
+  /// The first release of the other system that has targets of its own, if any.
+  std::optional<Release> newer_release = {};
 };
 
 std::vector<Pairing> pairings() {
@@ -45,26 +67,13 @@ std::vector<Pairing> pairings() {
            "SQLite (WAL, FULL)",
            start_sqlite,
            {{latency_workload, 1.4}, {sends_workload, 3}, {lifecycle_workload, 5}}},
-          // This target is for Redis 8.8, which `PEERQ_BENCH_REDIS` can select.
-          {"lone",
-           start_peerq_server,
-           "redis",
-           "Redis Streams (appendfsync always)",
-           start_redis,
-           {{latency_workload, 0.9}}},
           {"tcp",
            start_peerq_server,
            "redis",
            "Redis Streams (appendfsync always)",
            start_redis,
-           {{latency_workload, 1}, {sends_workload, 3}, {lifecycle_workload, 2.5}}},
-          // These targets are for Redis 8.8, which `PEERQ_BENCH_REDIS` can select.
-          {"coalescing",
-           start_peerq_server,
-           "redis",
-           "Redis Streams (appendfsync always)",
-           start_redis,
-           {{sends_workload, 2.3}, {lifecycle_workload, 2}}},
+           {{latency_workload, 1, 0.9}, {sends_workload, 3, 2.3}, {lifecycle_workload, 2.5, 2}},
+           Release{8, 8}},
           {"cluster",
            start_peerq_cluster,
            "rabbitmq",
@@ -133,17 +142,19 @@ void run_pairing(Session& session, const Pairing& pairing) {
   const Settings& settings = session.settings();
   std::unique_ptr<Contender> ours;
   std::unique_ptr<Contender> theirs;
-  for (const auto& entry : pairing.targets) {
-    const Workload& workload = entry.first;
+  for (const Target& target : pairing.targets) {
+    const Workload& workload = target.workload;
     Case of{.suite = "peers",
             .name = fmt::format("{}/{}/{}", pairing.deployment, workload.name, pairing.other),
             .unit = workload.unit,
             .floor = pairing.description,
-            .target = entry.second};
+            .target = target.ratio};
     if (!session.begins(of.name)) continue;
     if (!theirs) theirs = pairing.start_other(settings);
     if (!ours) ours = pairing.start_peerq(settings);
     of.versions = {{"version", ours->version()}, {"floor_version", theirs->version()}};
+    if (pairing.newer_release && release_of(theirs->version()) >= *pairing.newer_release)
+      of.target = target.newer_ratio;
     std::vector<Measurement> own;
     const Rounds rounds = alternate(
         settings, workload.kind,
