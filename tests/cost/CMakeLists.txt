@@ -20,7 +20,7 @@ endfunction()
 peerq_cost_test("a memory queue" 19400 3 node memory)
 peerq_cost_test("a memory queue beside idle queues" 19400 3 node memory --idle-queues 1000)
 peerq_cost_test("a durable queue" 82200 14.5 node sync)
-peerq_cost_test("a durable queue through Client::open" 131000 71 client sync)
+peerq_cost_test("a durable queue through Client::open" 131000 68 client sync)
 
 add_executable(peerq_lone_sends "${programs}/lone_sends.cpp")
 peerq_target(peerq_lone_sends)
