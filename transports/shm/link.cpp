@@ -1,13 +1,10 @@
 #include "link.hpp"
 
-#include <sys/epoll.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 #include <array>
 #include <utility>
 
-#include "os/descriptors.hpp"
 #include "peerq/base/assert.hpp"
 
 namespace peerq::shm {
@@ -20,10 +17,6 @@ constexpr auto close_timeout = std::chrono::seconds(5);
 constexpr auto trim_period = std::chrono::seconds(1);
 /// A connection yields to the others after it has read this much.
 constexpr std::uint64_t turn_bytes_max = 1024 * 1024;
-
-Error watch_failure() {
-  return {errc::limit_exceeded, "cannot watch the connection: out of memory or epoll watches"};
-}
 
 }  // namespace
 
@@ -55,76 +48,8 @@ void Link::cancel() {
   loop_->post([self = shared_from_this()] { self->end(errc::closed); });
 }
 
-void Link::read_while(const std::atomic<std::uint32_t>& word, std::uint32_t old,
-                      std::chrono::milliseconds time) {
-  Holder expected = Holder::none;
-  if (!holder_.compare_exchange_strong(expected, Holder::caller)) return;
-  bool is_idle = false;
-  try {
-    is_idle = !open_caller_epoll() || read_as_caller(word, old, Clock::now() + time);
-  } catch (...) {
-    read_error_ = errc::closed;  // as after an exception in the loop
-  }
-  expected = Holder::caller;
-  if (is_idle && holder_.compare_exchange_strong(expected, Holder::none)) return;
-  holder_.store(Holder::loop);
-  holder_.notify_one();
-  request_turn();
-}
-
-/// Returns false if it cannot be opened. An event wakes the exclusive instances in the order in which they
-/// were added, up to the first that has a waiting thread. So the loop's is added again, behind this one.
-bool Link::open_caller_epoll() {
-  if (caller_epoll_) return true;
-  constexpr std::uint32_t events = EPOLLIN | EPOLLET | EPOLLEXCLUSIVE;
-  const int watched = channel_->local_event.number();
-  os::reserve_standard_descriptors();
-  os::Descriptor opened(::epoll_create1(EPOLL_CLOEXEC));
-  epoll_event event{events, {}};
-  if (!opened || ::epoll_ctl(opened.number(), EPOLL_CTL_ADD, watched, &event) != 0) return false;
-  caller_epoll_ = std::move(opened);
-  loop_->post([self = shared_from_this(), watched] {
-    self->reclaim();
-    if (self->is_ended_) return;
-    self->loop_->unwatch(watched);
-    if (!self->loop_->watch(self, watched, events)) return self->end(watch_failure());
-    self->wake_up();
-  });
-  return true;
-}
-
-/// Returns whether the link is idle again. If not, the loop must poll it, since it may have missed an event.
-bool Link::read_as_caller(const std::atomic<std::uint32_t>& word, std::uint32_t old,
-                          Clock::time_point until) {
-  while (word.load() == old && holder_.load() == Holder::caller) {
-    const auto left = std::chrono::ceil<std::chrono::milliseconds>(until - Clock::now());
-    if (left.count() <= 0) break;
-    epoll_event ignored{};
-    static_cast<void>(::epoll_wait(caller_epoll_.number(), &ignored, 1, static_cast<int>(left.count())));
-    Result<bool> is_drained = deliver_frames();
-    if (!is_drained) {
-      read_error_ = std::move(is_drained).error();
-      return false;
-    }
-    if (!*is_drained || outbox_.unsent_bytes() != 0 || !reader_->ring().sleep()) return false;
-  }
-  return true;
-}
-
-/// Takes the link back for the loop. A caller that has it is woken, and returns it after its current frames.
-void Link::reclaim() noexcept {
-  for (Holder seen = holder_.load(); seen != Holder::loop; seen = holder_.load()) {
-    const Holder next = seen == Holder::none ? Holder::loop : Holder::recalled;
-    if (!holder_.compare_exchange_strong(seen, next) || next == Holder::loop) continue;
-    const std::uint64_t one = 1;
-    static_cast<void>(::write(channel_->local_event.number(), &one, sizeof one));
-    holder_.wait(Holder::recalled);
-  }
-}
-
 void Link::request_turn() {
   loop_->post([self = shared_from_this()] {
-    self->reclaim();
     self->handle_outbox_events();
     if (self->channel_ != nullptr) self->wake_up();
   });
@@ -136,7 +61,6 @@ void Link::wake_up() {
 }
 
 void Link::begin_closing() {
-  reclaim();
   if (is_ended_ || is_closing_) return;
   is_closing_ = true;
   loop_->set_timer(shared_from_this(), Clock::now() + close_timeout);
@@ -153,7 +77,7 @@ void Link::open(Channel channel, port::PeerIdentity peer) {
   const auto self = shared_from_this();
   if (!loop_->watch(self, channel_->socket.number(), EPOLLIN | EPOLLRDHUP) ||
       (channel_->local_event && !loop_->watch(self, channel_->local_event.number(), EPOLLIN | EPOLLET))) {
-    return end(watch_failure());
+    return end(Error(errc::limit_exceeded, "cannot watch the connection: out of memory or epoll watches"));
   }
   handler_->on_open();
   outbox_.open(channel_);
@@ -161,7 +85,6 @@ void Link::open(Channel channel, port::PeerIdentity peer) {
 }
 
 void Link::end(const Error& why) {
-  reclaim();
   if (std::exchange(is_ended_, true)) return;
   const auto self = shared_from_this();
   outbox_.end();
@@ -173,7 +96,6 @@ void Link::end(const Error& why) {
     // Notify the remote side now, because a sending thread may keep the channel open a little longer.
     ::shutdown(channel_->socket.number(), SHUT_RDWR);
     reader_.reset();
-    caller_epoll_ = os::Descriptor();
     channel_.reset();
   }
   if (cleanup_) std::exchange(cleanup_, {})();  // before the handler, which may throw
@@ -182,7 +104,6 @@ void Link::end(const Error& why) {
 
 void Link::on_event(int descriptor, std::uint32_t events) {
   PEERQ_ASSERT(channel_ != nullptr);
-  reclaim();
   if (descriptor == channel_->socket.number()) {
     std::array<std::byte, 4096> wakeups;
     const ssize_t size = ::recv(descriptor, wakeups.data(), wakeups.size(), MSG_DONTWAIT);
@@ -192,7 +113,6 @@ void Link::on_event(int descriptor, std::uint32_t events) {
 }
 
 bool Link::poll() {
-  PEERQ_ASSERT(holder_.load(std::memory_order_relaxed) == Holder::loop);
   if (is_ended_) return false;
   const bool has_read = read();
   if (is_ended_) return true;
@@ -203,9 +123,7 @@ bool Link::poll() {
 bool Link::try_sleep() {
   // A paused reader is woken by `resume_reading`, not by new data.
   if (is_ended_ || is_disconnected_ || (is_paused_.load() && !is_closing_)) return true;
-  if (!reader_->ring().sleep()) return false;
-  if (!is_closing_ && channel_->local_event) holder_.store(Holder::none);
-  return true;
+  return reader_->ring().sleep();
 }
 
 void Link::handle_outbox_events() {
@@ -225,19 +143,6 @@ void Link::on_timer() {
 
 bool Link::read() {
   const std::uint64_t before = reader_->bytes_count();
-  const Result<bool> is_drained = deliver_frames();
-  if (!is_drained) {
-    end(is_drained.error());
-  } else if (*is_drained && is_disconnected_) {
-    end_after_disconnect();
-  }
-  return is_ended_ || reader_->bytes_count() != before;
-}
-
-/// Passes one turn's frames to the handler. Returns whether the ring has no more.
-Result<bool> Link::deliver_frames() {
-  if (read_error_.code != errc::ok) return read_error_;
-  const std::uint64_t before = reader_->bytes_count();
   Result<std::optional<SharedBytes>> frame = std::optional<SharedBytes>();
   bool has_burst = false;
   bool is_drained = false;
@@ -253,8 +158,9 @@ Result<bool> Link::deliver_frames() {
     if (reader_->bytes_count() - before > turn_bytes_max) break;
   }
   if (has_burst) handler_->on_burst_end();
-  if (!frame) return frame.error();
-  return is_drained;
+  if (!frame) end(frame.error());
+  if (is_drained && is_disconnected_) end_after_disconnect();
+  return is_ended_ || reader_->bytes_count() != before;
 }
 
 void Link::on_disconnect() {

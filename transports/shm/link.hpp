@@ -1,12 +1,7 @@
 #pragma once
 // One side of a connection, from the dial or accept until it ends.
-//
-// While the loop has no work for a link, a caller of `read_while` may borrow it. That thread waits for the
-// link's eventfd in an epoll instance of its own, and the kernel then wakes it instead of the loop.
 
 #include <atomic>
-#include <chrono>
-#include <cstdint>
 #include <memory>
 #include <optional>
 
@@ -40,8 +35,6 @@ class Link final : public port::Connection, public Source, public std::enable_sh
   const port::PeerIdentity& peer() const noexcept override { return peer_; }
   void close() override;
   void cancel() override;
-  void read_while(const std::atomic<std::uint32_t>& word, std::uint32_t old,
-                  std::chrono::milliseconds time) override;
 
   // Once the loop knows the link, only its thread may call the methods below.
 
@@ -61,24 +54,11 @@ class Link final : public port::Connection, public Source, public std::enable_sh
   void on_stop() override { end(errc::closed); }
 
  private:
-  enum class Holder : std::uint32_t {
-    loop,
-    /// The link is open and not closing, the loop does not poll it, and its ring asks for a wake-up.
-    none,
-    caller,
-    /// The caller still has it, and the loop waits for it.
-    recalled,
-  };
-
   void request_turn();
   void wake_up();
   void begin_closing();
   void handle_outbox_events();
   bool read();
-  Result<bool> deliver_frames();
-  void reclaim() noexcept;
-  bool open_caller_epoll();
-  bool read_as_caller(const std::atomic<std::uint32_t>& word, std::uint32_t old, Clock::time_point until);
   void on_disconnect();
   void end_after_disconnect();
 
@@ -90,18 +70,13 @@ class Link final : public port::Connection, public Source, public std::enable_sh
   Outbox outbox_;
   port::PeerIdentity peer_;
 
-  /// Who may use the fields below. The loop calls `reclaim` before it does, unless it is polling the link.
-  std::atomic<Holder> holder_{Holder::loop};
+  // Used only on the loop's thread.
   std::shared_ptr<port::ConnectionHandler> handler_;
   std::shared_ptr<Source> connector_;
   Task cleanup_;
   /// Both are set from `open` until `end`. The loop watches the channel's descriptors only during that time.
   std::shared_ptr<Channel> channel_;
   std::optional<FrameReader> reader_;
-  /// Opened by the first caller that borrows the link.
-  os::Descriptor caller_epoll_;
-  /// Set if reading has failed on a caller's thread. The loop then ends the link instead of reading on.
-  Error read_error_;
   bool is_closing_ = false;
   bool is_ended_ = false;
   /// The remote side has disconnected. The ring may still hold its last frames.

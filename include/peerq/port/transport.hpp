@@ -152,6 +152,7 @@ class Connection {
   /// Offers the calling thread for reading while `word == old`, for at most `time`. The handler may then get
   /// its frames on this thread, which saves a thread switch if it changes `word`. The call may return at any
   /// time, and need not notice a change by another thread. Hold no lock that the handler takes.
+  /// peerq does not call it, and its own transports return at once.
   virtual void read_while(const std::atomic<std::uint32_t>& /*word*/, std::uint32_t /*old*/,
                           std::chrono::milliseconds /*time*/) {}
 };

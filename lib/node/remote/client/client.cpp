@@ -27,8 +27,6 @@ using node::Request;
 
 /// A session that cannot be closed in this time expires 10 minutes later.
 constexpr auto session_close_time = std::chrono::seconds(1);
-/// A blocked caller reads the connection for at most this long. It sees no timeout meanwhile.
-constexpr auto own_read_time = std::chrono::milliseconds(10);
 /// Calls are held back while the connection has more than this unsent, so that its own limit is never
 /// reached.
 constexpr std::size_t calls_unsent_max = 16 * 1024 * 1024;
@@ -149,25 +147,11 @@ void Client::call(const std::shared_ptr<Request>& request) {
   if (config_.directory == nullptr) {
     submit(request);
   } else {
-    // This thread may hold the connection, for at most `own_read_time`. A signal handler that interrupted it
-    // would stall every other call, and a close by its `exit` would get no answer.
-    // The host borrows no connection, but that close would wait forever for the locks that `submit` holds.
+    // An `exit` in a signal handler closes the client, which would wait forever for the locks of `submit`.
     const port::SignalsBlocked blocked;
     submit(request);
-    read_own_answer(*request);
   }
   node::await_end(executor(), *request, [this] { abandon(); });
-}
-
-/// Saves the switch to the transport's thread. With several calls, that thread reads their answers together.
-void Client::read_own_answer(const Request& request) {
-  std::unique_lock lock(mutex_);
-  const Connector& connector = connections_.connector();
-  if (!connector.is_ready() || connector.link().route != nullptr || dispatcher_.calls().size() != 1) return;
-  const auto connection = connector.link().connection;
-  lock.unlock();
-  if (request.deadline > clock().steady() + own_read_time)
-    connection->read_while(request.done, Request::open, own_read_time);
 }
 
 void Client::await_word(std::atomic<std::uint32_t>& word) {

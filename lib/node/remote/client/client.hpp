@@ -109,7 +109,6 @@ class Client final : public node::Service,
   void end_answers(std::uint64_t link, node::Done& batch, ClientEffects& effects);
   std::shared_ptr<DirectRoute> find_route(std::uint64_t link);
   void on_timer();
-  void read_own_answer(const node::Request& request);
   void flush();
   void send(const Outgoing& outgoing);
   Outgoing next_outgoing(node::Done& refused);
