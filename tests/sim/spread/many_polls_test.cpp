@@ -66,6 +66,28 @@ TEST_CASE("S119 long polls on many spread queues take little memory, and return 
   CHECK(heap_in_use() < at_rest + 600 * kib);
 }
 
+TEST_CASE("a consumer that polls again does not ask the part whose only message it has taken") {
+  const auto bytes_of_trickle = [](bool polls_again) {
+    ManyPolls test(1);
+    const std::size_t other = (test.peer + 1) % 3;
+    const Queue at_other = test.cluster.node(other).open_queue("q0").value();
+    constexpr int messages = 40;
+    for (int i = 0; i <= messages; ++i) test.poll(0, 1, 20s);
+    test.run_for(1s);
+    const std::uint64_t before = test.cluster.received_bytes(other);
+    for (int i = 0; i < messages; ++i) {
+      REQUIRE(at_other.send(std::to_string(i)));
+      test.run_for(30ms);
+      REQUIRE(test.answers->at(0) == std::to_string(i));
+      if (polls_again) test.poll(0, 1, 20s);
+      test.run_for(5ms);
+    }
+    return (test.cluster.received_bytes(other) - before) / messages;
+  };
+  // A call takes over 100 bytes.
+  CHECK(bytes_of_trickle(true) < bytes_of_trickle(false) + 50);
+}
+
 TEST_CASE("a joint watch reports a message or a deletion at once, also after a failover (S22)", "[heavy]") {
   ManyPolls test(170);
   test.poll(0, 100, 20s);

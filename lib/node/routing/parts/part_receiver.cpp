@@ -255,7 +255,11 @@ void PartReceiver::tried(const ReceivePointer& receive, const Source& source, Re
   const bool is_passed = !has_grants && !is_binding && (ended.error == errc::ok || is_of_part(ended.error));
   if (has_grants) part.needs_own_watch = true;
   if (has_grants || is_passed) {
-    part.may_have = has_grants;
+    const std::size_t granted = has_grants ? ended.reply.grants.size() : 0;
+    // The waiters need a watch anyway, which tells whether more has arrived since the last one.
+    const bool is_emptied = granted == part.reported && !source.queue->waiters.empty();
+    part.reported -= std::min<std::uint64_t>(part.reported, granted);
+    part.may_have = has_grants && !is_emptied;
     part.misses = has_grants ? 0 : part.misses + 1;
     part.is_unreachable = ended.error != errc::ok;
   }
@@ -546,6 +550,7 @@ void PartReceiver::watched(const Source& source, errc code, std::uint64_t count,
   --watched_parts_;
   part.is_unreachable = code != errc::ok;
   std::uint64_t left = code == errc::ok ? count : 0;
+  part.reported = left;
   if (code == errc::queue_deleted || code == errc::closed) left = ~std::uint64_t{0};
   if (code != errc::ok) part.misses += 3;
   const bool is_used = !queue.waiters.empty() || queue.used_at + watch_time > router_.now();

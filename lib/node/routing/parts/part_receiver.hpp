@@ -64,7 +64,7 @@ class PartReceiver {
   struct Part : Address {
     /// It takes no more messages, so it has the oldest ones.
     bool is_draining = false;
-    /// False from an empty answer until a watch or a probe says otherwise.
+    /// False once it was found empty or was emptied, until a watch or a probe says otherwise.
     bool may_have = true;
     /// A watch is scheduled or in flight. A part has at most one.
     bool is_watched = false;
@@ -74,6 +74,8 @@ class PartReceiver {
     bool is_unreachable = false;
     /// The receives that it is being asked for.
     std::size_t tries = 0;
+    /// The messages that its last watch has reported and that no receive of this peer has taken since.
+    std::uint64_t reported = 0;
     /// How often in a row it has had nothing, or has failed.
     unsigned misses = 0;
     /// When its last probe ended. If that found it empty, this holds for the receives up to the ticket.
