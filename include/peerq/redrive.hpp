@@ -24,12 +24,16 @@ struct RedriveOptions {
   std::uint32_t rate = 0;
   /// Limit on the messages moved; 0 means all that are present now. Skipped and failed messages do not count.
   std::uint64_t max_messages = 0;
+  /// Also moves the ready messages that are no dead letters, such as those that a program has sent to this
+  /// queue itself (S73). It needs a `target`, and excludes `source` and `causes`. They are still skipped
+  /// while the server or a peer is older than 0.4.0.
+  bool all_messages = false;
 };
 
 /// The status of a queue's running or most recent redrive.
 struct RedriveStatus {
   std::uint64_t moved = 0;
-  /// Messages that did not match the filters, or were sent directly to this queue (S73).
+  /// Messages that did not match the filters, or were sent directly to this queue (see `all_messages`).
   std::uint64_t skipped = 0;
   /// Messages that stay because their destination was deleted or refused them.
   std::uint64_t failed = 0;

@@ -260,6 +260,18 @@ class DeadLetters(ActionTest):
             self.assertEqual(values["ApproximateReceiveCount"], "2" if has_destination else "1")
             self.assertEqual("DeadLetterQueueSourceArn" in values, has_destination)
 
+    def test_a_task_with_a_destination_also_moves_messages_that_were_sent_directly(self):
+        for kind in ({}, {"FifoQueue": "true", "ContentBasedDeduplication": "true"}):
+            dead = self.queue(**kind)
+            source = self.queue(RedrivePolicy=redrive_policy(dead, 1), **kind)
+            for body in "abc":
+                self.send(dead, body, **({"MessageGroupId": "g"} if kind else {}))
+            self.call("StartMessageMoveTask", SourceArn=arn_of(dead), DestinationArn=arn_of(source))
+            task = self.finished_task(dead)
+            self.assertEqual((task["Status"], task["ApproximateNumberOfMessagesMoved"]), ("COMPLETED", 3))
+            self.assertEqual(self.counts(dead), (0, 0, 0))
+            self.assertEqual([m["Body"] for m in self.receive(source, MaxNumberOfMessages=10)], list("abc"))
+
     def test_a_task_is_cancelled_by_its_handle(self):
         _, dead = self.dead_letters(150)
         start = {"SourceArn": arn_of(dead), "MaxNumberOfMessagesPerSecond": 1}

@@ -36,6 +36,15 @@ Result<engine::StartRedrive> command_of(const QueueHandle& queue, const RedriveO
     }
     command.causes |= 1U << static_cast<unsigned>(cause);
   }
+  if (options.all_messages) {
+    if (options.target.empty())
+      return Error(errc::invalid_argument,
+                   "moving all messages needs a target, because only dead letters have a source");
+    if (!options.source.empty() || !options.causes.empty())
+      return Error(errc::invalid_argument,
+                   "moving all messages cannot be combined with a filter by source or cause");
+    command.causes = engine::StartRedrive::all_messages;
+  }
   command.rate = options.rate;
   command.max_messages = options.max_messages;
   return command;

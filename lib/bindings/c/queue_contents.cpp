@@ -54,6 +54,7 @@ Options read_page_options(OptionReader& in) {
 RedriveOptions read_redrive_options(OptionReader& in) {
   RedriveOptions redrive;
   in.text("target", redrive.target);
+  in.flag("all_messages", redrive.all_messages);
   in.text("source", redrive.source);
   std::vector<std::string> causes;
   if (const std::string* const list = in.value("causes")) append_list(*list, causes);

@@ -17,8 +17,9 @@ inline port::Ask redrive_page(Sequence after) {
   return ask;
 }
 
-/// Whether the message is a dead letter that passes the redrive's filters.
+/// Whether the message passes the redrive's filters.
 inline bool is_selected(const engine::StartRedrive& command, const engine::MessageInfo& message) {
+  if (command.selects_all_messages()) return true;
   const engine::NoteRow& note = message.note;
   if (!message.dead_lettered || note.source.value == 0) return false;
   if (!command.source.empty() && command.source != note.source_name) return false;

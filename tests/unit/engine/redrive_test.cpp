@@ -239,6 +239,22 @@ TEST_CASE("S73 a message sent straight to a dead-letter queue is skipped and cou
   CHECK(shard.counters(failed).ready == 1);
 }
 
+TEST_CASE("S53 S73 the entry that starts a redrive decides whether it can move all messages") {
+  for (const bool is_upgraded : {false, true}) {
+    Redriven shard;
+    shard.send(failed, "straight");
+    shard.reject_one("a");
+    shard.send(failed, "straight");
+    shard.version = is_upgraded ? 9 : 8;
+    shard.redrive({.target = work, .causes = StartRedrive::all_messages});
+    shard.version = is_upgraded ? 3 : 9;
+    shard.tick();
+    CHECK(shard.task().skipped == (is_upgraded ? 0 : 2));
+    CHECK(shard.counters(work).ready == (is_upgraded ? 3 : 1));
+    if (!is_upgraded) CHECK(shard.task().causes == StartRedrive::all_messages);
+  }
+}
+
 TEST_CASE("S74 a redriven message that fails again is not moved a second time by the same redrive") {
   Redriven shard;
   for (int i = 0; i < 20; ++i) shard.reject_one("m");

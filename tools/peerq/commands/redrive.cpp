@@ -75,7 +75,7 @@ void warn_if_source_queue(const Common& common, const Queue& queue) {
                            queue.name(), options->dead_letter_queue));
 }
 
-void await_redrive(const Common& common, const Queue& queue) {
+void await_redrive(const Common& common, const Queue& queue, bool may_suggest_all) {
   constexpr std::chrono::milliseconds poll_interval{100};
   // Even the lowest rate moves a message every second.
   constexpr auto polls_until_warning = std::chrono::seconds(5) / poll_interval;
@@ -87,6 +87,8 @@ void await_redrive(const Common& common, const Queue& queue) {
       end_progress();
       const RedriveStatus counts = status.value_or(RedriveStatus());
       if (counts.moved + counts.failed == 0) warn_if_source_queue(common, queue);
+      if (may_suggest_all && counts.skipped != 0)
+        warn(common, "the skipped messages are no dead letters; add --all-messages to move them too");
       return print(common, redrive_counts(counts));
     }
     const std::uint64_t passed = status->moved + status->skipped + status->failed;
@@ -118,7 +120,10 @@ void run_redrive(const Common& common, const Queue& queue, const RedriveArgument
     return say(common, "would move " + count_with_noun(count, "message"), {{"would_move", count}});
   }
   need(queue.redrive(redrive_options_of(wanted)));
-  if (!wanted.no_wait) return await_redrive(common, queue);
+  const RedriveOptions& options = wanted.options;
+  const bool may_suggest_all =
+      !options.all_messages && !options.target.empty() && options.source.empty() && wanted.causes.empty();
+  if (!wanted.no_wait) return await_redrive(common, queue, may_suggest_all);
   if (const auto counters = queue.statistics(); counters && counters->arrived == 0)
     warn_if_source_queue(common, queue);
   const char* when = common.directory.empty() ? "" : "; it runs only while the directory is open";
@@ -167,6 +172,8 @@ void add_redrive(CLI::App& app, const Common& common) {
   command->get_option("queue")->description("Name of the dead-letter queue");
   wanted->start_options = {
       command->add_option("--to", options.target, "Move them to this queue instead"),
+      command->add_flag("--all-messages", options.all_messages,
+                        "With --to: also move the messages that were sent directly to this queue"),
       command->add_option("--from", options.source, "Move only the messages that this queue dead-lettered"),
       take_word(
           take_one_each(command->add_option("--cause", wanted->causes,

@@ -399,6 +399,10 @@ struct ChangeGroup {
 /// Moves the ready messages of a dead-letter queue back to their sources, or to `target` (S39). A queue runs
 /// one redrive at a time.
 struct StartRedrive {
+  /// With a target, this value of `causes` also selects the messages that are no dead letters. For older
+  /// releases and in older entries, it selects all dead letters.
+  static constexpr std::uint32_t all_messages = 0x7fff'ffff;
+
   QueueId queue = {};
   /// 0 = each message's own source.
   QueueId target = {};
@@ -416,6 +420,10 @@ struct StartRedrive {
                                         .right = Right::manage,
                                         .fanout = Fanout::custom,
                                         .audit = custom_audit};
+  bool selects_all_messages() const noexcept { return causes == all_messages && target != QueueId(); }
+  Feature feature() const noexcept {
+    return selects_all_messages() ? features::full_redrives : features::none;
+  }
   static void fields(auto& self, auto visit) {
     visit(self.queue, self.target, self.causes, self.source, self.rate, self.max_messages);
   }

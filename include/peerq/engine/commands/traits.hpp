@@ -63,6 +63,8 @@ inline constexpr std::uint16_t entry_version_unseen_returns = 9;
 inline constexpr std::uint16_t entry_version_delayed_releases = 9;
 /// From this version on, a bulk retry limits its moving messages for each destination separately (S108).
 inline constexpr std::uint16_t entry_version_separate_retries = 9;
+/// From this version on, a redrive can also move the messages that are no dead letters (S73).
+inline constexpr std::uint16_t entry_version_full_redrives = 9;
 
 /// Something that commands could not always do.
 struct Feature {
@@ -80,6 +82,8 @@ namespace features {
 
 inline constexpr Feature none{};
 inline constexpr Feature refunds{"refunds of redrives", entry_version_base, entry_version_refunds};
+inline constexpr Feature full_redrives{"redrives of all messages", entry_version_base,
+                                       entry_version_full_redrives};
 inline constexpr Feature shards{"spread queues", entry_version_shards};
 inline constexpr Feature live_shards{"spread queues", entry_version_shards, entry_version_live_shards};
 inline constexpr Feature access_keys{"access keys", entry_version_access_keys};

@@ -51,6 +51,8 @@ class Redrives {
     row.target = command.target;
     row.source = command.source;
     row.causes = command.causes;
+    if (command.selects_all_messages() && entry_.header.version >= entry_version_full_redrives)
+      row.causes = moves_all_messages;
     row.rate = command.rate;
     row.left = command.max_messages != 0 ? command.max_messages : ~std::uint64_t{0};
     if (is_empty_redrive(command)) row.left = 0;
@@ -147,6 +149,11 @@ class Redrives {
   }
 
  private:
+  /// The `RedriveRow::causes` of a redrive that skips nothing. It differs from the command's value, which
+  /// older entries store as it is. The first entry must decide, because the slices run in entries of any
+  /// version.
+  static constexpr std::uint32_t moves_all_messages = 0xffff'ffff;
+
   enum class Step : std::uint8_t {
     next,   ///< nothing moved; try the next message
     moved,  ///< one message moved
@@ -201,6 +208,13 @@ class Redrives {
     tables_.template update<RedriveRow>(QueueKey{queue.id}, *row);
   }
 
+  static bool selects(const RedriveRow& redrive, const MessageRow& row, const NoteRow& note) noexcept {
+    if (redrive.causes == moves_all_messages && redrive.target != QueueId()) return true;
+    return row.dead_lettered && note.source.value != 0 &&
+           (redrive.source.empty() || redrive.source == note.source_name) &&
+           (redrive.causes == 0 || (redrive.causes >> static_cast<unsigned>(note.cause) & 1U));
+  }
+
   /// Moves or skips the next message.
   Step move_next(QueueContext& queue, RedriveRow& redrive) {
     if (redrive.left == 0) return Step::end;
@@ -212,10 +226,7 @@ class Redrives {
                        (row.state == MessageState::fresh || row.state == MessageState::ready);
     if (!ready) return advance(redrive, found->key, nullptr);
     NoteRow note = read_note(tables_, found->key, row);
-    const bool wanted = row.dead_lettered && note.source.value != 0 &&
-                        (redrive.source.empty() || redrive.source == note.source_name) &&
-                        (redrive.causes == 0 || (redrive.causes >> static_cast<unsigned>(note.cause) & 1U));
-    if (!wanted) return advance(redrive, found->key, &redrive.skipped);
+    if (!selects(redrive, row, note)) return advance(redrive, found->key, &redrive.skipped);
     const errc refused = move_back(queue, found->key, row, std::move(note), redrive.target, redrive.id);
     if (refused == errc::queue_full) return Step::wait;
     if (refused != errc::ok) {
@@ -227,7 +238,7 @@ class Redrives {
     return Step::moved;
   }
 
-  /// Moves a dead letter to `named_target`, or if that is 0, to its source.
+  /// Moves a message to `named_target`, or if that is 0, to its source.
   /// **Errors** queue_full, also if too many messages are in transfer; not_supported: it needs a group.
   errc move_back(QueueContext& queue, const MessageKey& key, MessageRow& row, NoteRow note,
                  QueueId named_target, std::uint64_t redrive) {

@@ -124,6 +124,7 @@ Outcome start_message_move_task(ManagementCall& call) {
     auto target = queue_in_parameter(input, "DestinationArn");
     if (!target) return failure(target.error());
     options.target = std::move(*target);
+    options.all_messages = true;
   }
   const auto queue = call.service.open_queue(*source);
   if (!queue) return failure(move_error(queue.error()));

@@ -160,8 +160,7 @@ class Mover {
       return;
     }
     if (incoming.redriven) {
-      // Only a schedule's run that was passed on has no past. It is a new message, and gets the queue's
-      // delay.
+      // A message without a past, such as a schedule's run that was passed on, gets the queue's delay.
       const Milliseconds delay = queue.config.options.delay;
       if (delay.count() > 0 && incoming.note == NoteRow{}) row.due = row.arrived + delay;
       const auto& time_to_live = queue.config.options.time_to_live;
