@@ -16,6 +16,7 @@ namespace peerq {
 
 struct DeleteOptions {
   /// Deletes the queue even if it is a dead-letter queue; its source queues lose that setting (S11).
+  /// A warning names them, because a new queue of the same name does not restore it.
   bool force = false;
 };
 

@@ -1,6 +1,7 @@
 // QueueService: creating, opening, changing and deleting queues; node statistics; closing.
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 
@@ -148,6 +149,29 @@ Error check_delayed_messages(const std::shared_ptr<NodeState>& state, const engi
 /// Whether the catalog will take the call for a repeat, or refuse it because the queue is still being spread.
 bool adds_no_parts(const std::optional<SpreadStatus>& status, const SpreadOptions& options) {
   return status && (status->stage != SpreadStage::complete || status->shards == options.shards);
+}
+
+/// Names the first few queues that have this dead-letter queue, as far as the caller can list them.
+std::vector<std::string> some_sources_of(QueueService& service, std::string_view dead_letter_queue) {
+  constexpr std::size_t named_max = 10;
+  std::vector<std::string> names;
+  for (ListQueuesOptions options;;) {
+    const auto page = service.list_queues(options);
+    if (!page || page->empty()) return names;
+    options.after = page->back().name;
+    for (const QueueDescription& queue : *page) {
+      if (queue.options.dead_letter_queue != dead_letter_queue) continue;
+      names.push_back(names.size() < named_max ? engine::in_quotes(queue.name) : "and others");
+      if (names.size() > named_max) return names;
+    }
+  }
+}
+
+std::string lost_dead_letter_queue_warning(QueueService& service, std::string_view name) {
+  const auto sources = some_sources_of(service, name);
+  return fmt::format(
+      "queue \"{}\" was deleted, so its sources{} no longer have a dead-letter queue; a new queue of this name gets no dead letters until it is set on them again",
+      name, sources.empty() ? "" : fmt::format(" ({})", fmt::join(sources, ", ")));
 }
 
 Result<NodeStatistics> node_statistics_of(const Result<port::Answer>& answer) {
@@ -358,7 +382,13 @@ Result<void> QueueService::delete_queue(std::string_view name, const DeleteOptio
   // Delete by id: a retry after a lost reply must not delete a new queue of the same name.
   const auto id = id_of(*state_, name);
   if (!id) return id.error();
-  auto deleted = naming_queue(name, detail::execute(*state_, engine::DeleteQueue{name, *id, options.force}));
+  // Only the refusal tells whether the queue has sources, which the caller may have no right to see.
+  auto deleted = naming_queue(name, detail::execute(*state_, engine::DeleteQueue{name, *id, false}));
+  if (options.force && deleted.error() == errc::in_use) {
+    const std::string warning = lost_dead_letter_queue_warning(*this, name);
+    deleted = naming_queue(name, detail::execute(*state_, engine::DeleteQueue{name, *id, true}));
+    if (deleted) state_->warn(warning);
+  }
   if (!deleted && deleted.error() == errc::queue_deleted) return engine::no_such_queue(name);
   return detail::without_reply(std::move(deleted));
 }
