@@ -63,10 +63,11 @@ class ActionTest(harness.ServerTest):
                                            VisibilityTimeout=seconds)
 
     @contextlib.contextmanager
-    def refused(self, code):
+    def refused(self, code, text=""):
         with self.assertRaises(botocore.exceptions.ClientError) as caught:
             yield
         self.assertEqual(caught.exception.response["Error"]["Code"], code, caught.exception)
+        self.assertIn(text, caught.exception.response["Error"].get("Message") or "")
 
     def call(self, action, key=None, **parameters):
         """Calls an action in the JSON protocol, and returns its result."""

@@ -188,6 +188,48 @@ class Messages(ActionTest):
         with self.refused("ReceiptHandleIsInvalid"):
             self.sqs.delete_message(QueueUrl=url, ReceiptHandle="nonsense")
 
+    def check_lost_receipt(self, action, url, message, code, reason, **entry):
+        entry["ReceiptHandle"] = receipt = message["ReceiptHandle"]
+        with self.refused(code, f"Value {receipt} for parameter ReceiptHandle is invalid. Reason: {reason}."):
+            getattr(self.sqs, action)(QueueUrl=url, **entry)
+        failed, = getattr(self.sqs, action + "_batch")(QueueUrl=url, Entries=[entry | {"Id": "a"}])["Failed"]
+        self.assertEqual((failed["Code"], failed["Message"]), ("ReceiptHandleIsInvalid", reason))
+
+    def test_a_lost_receipt_has_the_texts_of_amazon(self):
+        expired = "The receipt handle has expired"
+        gone = "Message does not exist or is not available for visibility timeout change"
+        change = "change_message_visibility"
+        url = self.queue(FifoQueue="true")
+        self.send(url, MessageGroupId="g", MessageDeduplicationId="d")
+        old = self.take(url)
+        self.change(url, old, 0)
+        self.check_lost_receipt("delete_message", url, old, INVALID, expired)
+        self.check_lost_receipt(change, url, old, "AWS.SimpleQueueService.MessageNotInflight", gone,
+                                VisibilityTimeout=9)
+        new = self.take(url)
+        self.check_lost_receipt("delete_message", url, old, INVALID, expired)
+        self.check_lost_receipt(change, url, old, INVALID, expired, VisibilityTimeout=9)
+        self.sqs.delete_message(QueueUrl=url, ReceiptHandle=new["ReceiptHandle"])
+        self.check_lost_receipt(change, url, new, INVALID, gone, VisibilityTimeout=9)
+
+    def test_a_missing_queue_has_the_text_of_amazon(self):
+        url = self.queue()
+        self.send(url)
+        self.sqs.delete_queue(QueueUrl=url)
+        for action, parameters in [("GetQueueUrl", {"QueueName": "?"}), ("PurgeQueue", {"QueueUrl": url}),
+                                   ("ReceiveMessage", {"QueueUrl": url})]:
+            self.assertEqual(self.server.call(action, parameters).json()["message"],
+                             "The specified queue does not exist.")
+
+    def test_exceeded_limits_have_the_texts_of_amazon(self):
+        url = self.queue(MaximumMessageSize=1024)
+        with self.refused(INVALID, "Reason: Message must be shorter than 1024 bytes."):
+            self.send(url, "x" * 1025)
+        self.send(url)
+        message = self.take(url)
+        with self.refused(INVALID, "VisibilityTimeout for the message is beyond the limit [43200 seconds]"):
+            self.change(url, message, 43200)
+
     def test_batches_answer_for_each_entry(self):
         url = self.queue()
         sent = self.sqs.send_message_batch(QueueUrl=url, Entries=[

@@ -86,6 +86,13 @@ struct SqsError {
   ErrorCode code = ErrorCode::internal_failure;
   /// May quote the client's input, even if that is not valid UTF-8.
   std::string message = {};
+  /// If set, the client gets this instead of `message`, which is only logged. Programs recognize some errors
+  /// by the text that Amazon gives them.
+  std::string client_message = {};
+
+  const std::string& text_for_client() const noexcept {
+    return client_message.empty() ? message : client_message;
+  }
 };
 
 /// How the two protocols report an error.

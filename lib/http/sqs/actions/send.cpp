@@ -80,8 +80,9 @@ class OutgoingBatch {
     bytes_ += message->size();
     if (MaybeError error = check_send_parameters(queue_, entry)) return *error;
     if (message->size() > queue_.max_message_size) {
-      return invalid_parameter(fmt::format("the message has {} bytes, but the queue's limit is {}",
-                                           message->size(), queue_.max_message_size));
+      return invalid_parameter(fmt::format(
+          "One or more parameters are invalid. Reason: Message must be shorter than {} bytes. It has {}.",
+          queue_.max_message_size, message->size()));
     }
     nlohmann::json checksums = checksums_of(*message);
     if (message->trace_header.empty()) message->trace_header = trace_header_;

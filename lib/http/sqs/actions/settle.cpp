@@ -25,27 +25,52 @@ bool failed_or_retried(const MessageCallPointer& call, const Result<std::vector<
   return std::all_of(settled->begin(), settled->end(), is_foreign) && retry_with_new_handle(call);
 }
 
-SqsResult<nlohmann::json> delete_result(const Result<Deleted>& deleted, bool fifo) {
+// Amazon's words. Programs compare them to tell a lost lease from a failure, some letter for letter.
+constexpr std::string_view receipt_expired_reason = "The receipt handle has expired";
+constexpr std::string_view not_in_flight_reason =
+    "Message does not exist or is not available for visibility timeout change";
+
+/// Gives the error about the receipt of an entry the form that it has in SQS.
+SqsError with_amazon_reason(SqsError error, std::string_view reason, const MessageCall& call,
+                            std::size_t entry) {
+  if (call.is_batch) return {ErrorCode::receipt_handle_is_invalid, std::string(reason)};
+  error.client_message = fmt::format("Value {} for parameter ReceiptHandle is invalid. Reason: {}.",
+                                     string_of(call.entries()[entry], "ReceiptHandle"), reason);
+  return error;
+}
+
+SqsResult<nlohmann::json> delete_result(const Result<Deleted>& deleted, const MessageCall& call,
+                                        std::size_t entry) {
   // In a standard queue a receipt is stale only after a restore or during an upgrade. SQS too may answer an
   // old receipt with success and keep the message.
-  if (deleted || (!fifo && deleted.error() == errc::stale_receipt)) return nlohmann::json();
+  if (deleted || (!call.queue->fifo && deleted.error() == errc::stale_receipt)) return nlohmann::json();
   if (deleted.error() == errc::lease_expired || deleted.error() == errc::stale_receipt) {
-    return invalid_parameter(
+    SqsError expired = invalid_parameter(
         "the receipt handle has expired; in a FIFO queue, delete a message or change its visibility before "
         "the visibility timeout ends");
+    return with_amazon_reason(std::move(expired), receipt_expired_reason, call, entry);
   }
   return to_message_error(deleted.error());
 }
 
-SqsResult<nlohmann::json> visibility_result(const Result<Extended>& extended, Milliseconds wanted) {
+SqsError visibility_error(const Error& error, const MessageCall& call, std::size_t entry) {
+  if (error == errc::stale_receipt && call.queue->fifo)
+    return with_amazon_reason(to_message_error(error), receipt_expired_reason, call, entry);
+  if (error == errc::stale_receipt || error == errc::lease_expired || error == errc::message_not_found)
+    return with_amazon_reason(to_message_error(error), not_in_flight_reason, call, entry);
+  return to_message_error(error);
+}
+
+SqsResult<nlohmann::json> visibility_result(const Result<Extended>& extended, const MessageCall& call,
+                                            std::size_t entry) {
+  const std::chrono::seconds wanted(*integer_of(call.entries()[entry], "VisibilityTimeout"));
   // The lease of a FIFO message has already ended, which is what the caller wants.
-  if (wanted == Milliseconds(0) && extended.error() == errc::lease_expired) return nlohmann::json();
-  if (!extended) return to_message_error(extended.error());
+  if (wanted.count() == 0 && extended.error() == errc::lease_expired) return nlohmann::json();
+  if (!extended) return visibility_error(extended.error(), call, entry);
   if (extended->granted >= wanted) return nlohmann::json();
   return invalid_parameter(fmt::format(
-      "VisibilityTimeout exceeds the total time for which a message can be in flight; it becomes visible in "
-      "{} seconds",
-      extended->granted.count() / 1'000));
+      "Value {} for parameter VisibilityTimeout is invalid. Reason: Total VisibilityTimeout for the message is beyond the limit [{} seconds]. It becomes visible in {} seconds.",
+      wanted.count(), call.queue->max_lease_time.count() / 1'000, extended->granted.count() / 1'000));
 }
 
 }  // namespace
@@ -57,7 +82,8 @@ void delete_messages(const MessageCallPointer& call) {
   auto answer = [call = call](const Result<std::vector<Result<Deleted>>>& deleted) {
     if (failed_or_retried(call, deleted)) return;
     EntryResults results;
-    for (const Result<Deleted>& one : *deleted) results.push_back(delete_result(one, call->queue->fifo));
+    for (std::size_t i = 0; i < deleted->size(); ++i)
+      results.push_back(delete_result((*deleted)[i], *call, i));
     finish_entries(*call, std::move(results));
   };
   const auto queue = call->queue;
@@ -84,9 +110,7 @@ void change_visibility(const MessageCallPointer& call) {
     if (failed_or_retried(call, extended)) return;
     auto next = extended->begin();
     for (std::size_t i = 0; i < results.size(); ++i) {
-      if (!results[i]) continue;
-      const std::chrono::seconds wanted(*integer_of(call->entries()[i], "VisibilityTimeout"));
-      results[i] = visibility_result(*next++, wanted);
+      if (results[i]) results[i] = visibility_result(*next++, *call, i);
     }
     finish_entries(*call, std::move(results));
   };

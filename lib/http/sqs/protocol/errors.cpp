@@ -70,7 +70,7 @@ nlohmann::json failed_entry(std::string id, const SqsError& error) {
   entry["Id"] = std::move(id);
   entry["SenderFault"] = description.sender_fault;
   entry["Code"] = description.query_code;
-  entry["Message"] = error.message;
+  entry["Message"] = error.text_for_client();
   return entry;
 }
 

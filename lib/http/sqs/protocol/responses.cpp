@@ -213,6 +213,15 @@ const char* content_type_of(Protocol protocol) noexcept {
   return protocol == Protocol::json ? "application/x-amz-json-1.0" : "application/json";
 }
 
+/// Amazon's text for a missing queue depends on the protocol. A `client_message` follows it.
+std::string error_text_in(Protocol protocol, const SqsError& error) {
+  if (error.code != ErrorCode::queue_does_not_exist) return error.text_for_client();
+  std::string text = "The specified queue does not exist";
+  text += protocol == Protocol::json ? "." : " for this wsdl version.";
+  if (!error.client_message.empty()) text += " " + error.client_message;
+  return text;
+}
+
 Response response_without_body(Protocol protocol, const std::string& request_id) {
   Response response;
   response.content_type = content_type_of(protocol);
@@ -252,6 +261,7 @@ Response result_response(Protocol protocol, const ActionShape& action, const nlo
 
 Response error_response(Protocol protocol, const SqsError& error) {
   const ErrorDescription description = describe(error.code);
+  const std::string text = error_text_in(protocol, error);
   const std::string_view fault = description.sender_fault ? "Sender" : "Receiver";
   const std::string request_id = random_uuid();
   Response response = response_without_body(protocol, request_id);
@@ -259,7 +269,7 @@ Response error_response(Protocol protocol, const SqsError& error) {
   if (protocol == Protocol::json) {
     nlohmann::json body;
     body["__type"] = concatenate({"com.amazonaws.sqs#", description.json_type});
-    body["message"] = error.message;
+    body["message"] = text;
     response.body = json_text(body);
     response.headers.emplace_back("x-amzn-query-error", concatenate({description.query_code, ";", fault}));
     return response;
@@ -274,7 +284,7 @@ Response error_response(Protocol protocol, const SqsError& error) {
     nlohmann::json body;
     body["Error"]["Type"] = fault;
     body["Error"]["Code"] = description.query_code;
-    body["Error"]["Message"] = error.message;
+    body["Error"]["Message"] = text;
     body["RequestId"] = request_id;
     response.body = json_text(body);
     return response;
@@ -283,7 +293,7 @@ Response error_response(Protocol protocol, const SqsError& error) {
   xml.open("Error");
   xml.text_element("Type", fault);
   xml.text_element("Code", description.query_code);
-  xml.text_element("Message", error.message);
+  xml.text_element("Message", text);
   xml.element("Detail", nullptr);
   xml.close("Error");
   xml.text_element("RequestId", request_id);
