@@ -54,6 +54,9 @@ struct HttpOptions {
   /// Lets SQS clients set queue attributes that have no effect in peerq: access policies, encryption, and a
   /// new deduplication scope. They are stored, read back and logged. `insecure` implies it.
   bool sqs_accept_unenforced = false;
+  /// Lets SQS clients publish: GetQueueUrl, SendMessage and SendMessageBatch accept the name of a topic. The
+  /// subject is the message attribute `peerq.subject`, and the user needs the right `send` on the topic.
+  bool sqs_topics = false;
 };
 
 /// Serves HTTP until it is closed or destroyed. The node keeps running, and must be closed after the server.

@@ -9,6 +9,7 @@
 #include "peerq/base/export.hpp"
 #include "peerq/message.hpp"
 #include "peerq/queue.hpp"
+#include "peerq/topic.hpp"
 
 namespace peerq {
 
@@ -31,6 +32,15 @@ namespace detail {
 /// rises within a group, also after a redrive and when the queue is spread.
 PEERQ_API std::string sqs_sequence_number(const Sent& sent);
 PEERQ_API std::string sqs_sequence_number(const Delivery& delivery);
+
+/// A topic in the form of a queue that can only be sent to.
+struct SqsPublisher {
+  /// Its sends are publishes under the rules of SQS. `Sent::id` is the id of the first copy, or empty if no
+  /// subscriber matched.
+  Queue handle;
+  bool fifo = false;
+};
+PEERQ_API SqsPublisher sqs_publisher(const Topic& topic);
 
 /// The 1 MiB that SQS allows, and 16 KiB for the attribute in which a message's SQS metadata is stored.
 inline constexpr std::uint64_t sqs_max_message_size = 1'048'576 + 16'384;

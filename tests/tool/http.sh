@@ -53,6 +53,7 @@ refusals() {
   refused 'write http://host:port' --http 127.0.0.1:0
   refused '--http-public-url must be' --http http://127.0.0.1:0 --http-public-url queues
   refused 'add --http' --listen "shm://$work/a" --plain-http
+  refused 'add --http' --listen "shm://$work/a" --sqs-topics
   refused '--listen is required' --http http://127.0.0.1:0 --peer "shm://$work/a"
 }
 

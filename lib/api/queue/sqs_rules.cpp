@@ -28,6 +28,11 @@ std::string detail::sqs_sequence_number(const Delivery& delivery) {
   return sequence_number_in_part(node::part_in_epoch(state.epoch), state.lease.sequence);
 }
 
+detail::SqsPublisher detail::sqs_publisher(const Topic& topic) {
+  const Queue& target = Access::target(topic);
+  return {with_sqs_rules(target), Access::handle(target)->fifo};
+}
+
 void detail::apply_sqs_defaults(QueueOptions& options) {
   if (options.max_message_size == QueueOptions().max_message_size)
     options.max_message_size = sqs_max_message_size;

@@ -100,7 +100,8 @@ HttpOptions http_options_of(const Serve& wanted, const Common& common) {
           .plain_http = wanted.http.plain_http,
           .insecure = common.insecure,
           .public_url = wanted.http.public_url,
-          .sqs_accept_unenforced = wanted.http.sqs_accept_unenforced};
+          .sqs_accept_unenforced = wanted.http.sqs_accept_unenforced,
+          .sqs_topics = wanted.http.sqs_topics};
 }
 #endif
 

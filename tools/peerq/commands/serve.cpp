@@ -284,6 +284,8 @@ void check_http_options(const ServeHttp& http) {
   if (http.addresses.empty() && http.sqs_accept_unenforced)
     refuse_usage("--sqs-accept-unenforced applies only to an HTTP listener; add --http",
                  {"--sqs-accept-unenforced"});
+  if (http.addresses.empty() && http.sqs_topics)
+    refuse_usage("--sqs-topics applies only to an HTTP listener; add --http", {"--sqs-topics"});
 }
 
 bool is_about_setting(const Error& error) {
@@ -619,6 +621,8 @@ void add_http_options(CLI::App& command, ServeHttp& http) {
                    "Allow unencrypted http:// beyond this machine. Credentials are still checked");
   command.add_flag("--sqs-accept-unenforced", http.sqs_accept_unenforced,
                    "Let SQS clients set policies and encryption, which peerq stores but does not enforce");
+  command.add_flag("--sqs-topics", http.sqs_topics,
+                   "Let SQS clients publish by sending to the name of a topic");
 }
 
 void add_serve_options(CLI::App& command, Serve& wanted) {

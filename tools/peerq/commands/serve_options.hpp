@@ -15,6 +15,7 @@ struct ServeHttp {
   std::string public_url;
   bool plain_http = false;
   bool sqs_accept_unenforced = false;
+  bool sqs_topics = false;
 };
 
 struct Serve {

@@ -53,6 +53,15 @@ constexpr std::array<ManagementAction, 16> management_actions{{
     {"ListMessageMoveTasks", list_message_move_tasks},
 }};
 
+/// The node takes a topic for a missing queue, which would not tell the client what is wrong.
+Outcome run_management_action(const ManagementAction& action, ManagementCall& call) {
+  Outcome outcome = action.run(call);
+  const bool is_missing = outcome.error && outcome.error->code == ErrorCode::queue_does_not_exist;
+  if (is_missing && !call.queue_name.empty() && call.service.open_topic(call.queue_name))
+    outcome.error = topic_refusal(call.request, call.queue_name, call.serves_topics);
+  return outcome;
+}
+
 Outcome caller_identity(const Call& call) {
   const bool is_owner = call.user.name.empty();
   nlohmann::json output;
@@ -122,7 +131,8 @@ class NodeActions final : public Actions {
       ManagementCall management{call, std::move(queue_name), node.as(call.user),
                                 node, state_.queues,         move_destinations_};
       management.accepts_unenforced = options.insecure || options.sqs_accept_unenforced;
-      finish(action.run(management));
+      management.serves_topics = options.sqs_topics;
+      finish(run_management_action(action, management));
     });
   }
 

@@ -60,6 +60,8 @@ struct ManagementCall {
   MoveDestinations& move_destinations;
   /// See `HttpOptions::sqs_accept_unenforced`.
   bool accepts_unenforced = false;
+  /// See `HttpOptions::sqs_topics`.
+  bool serves_topics = false;
 };
 
 Outcome create_queue(ManagementCall& call);

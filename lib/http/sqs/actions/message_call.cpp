@@ -14,6 +14,11 @@ void start_message_call(const MessageCallPointer& call) {
     if (!found) return call->finish(failure(found.error()));
     if (call->request.is_abandoned()) return call->finish(failure(Error(errc::cancelled)));
     call->queue = *found;
+    const bool serves_topics = call->state.context.options.sqs_topics;
+    if (call->queue->is_topic && !(serves_topics && call->action == send_messages)) {
+      if (retry_with_new_handle(call)) return;  // a queue may have replaced the cached topic
+      return call->finish(failure(topic_refusal(call->request, call->queue_name, serves_topics)));
+    }
     call->action(call);
   });
 }

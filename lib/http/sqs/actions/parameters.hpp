@@ -40,6 +40,8 @@ MaybeError check_batch_entries(const nlohmann::json& entries);
 /// Whether SQS clients can use a queue of this name. The node's own queues are hidden from them.
 bool is_visible_queue(std::string_view name) noexcept;
 SqsError no_such_queue(std::string_view name);
+/// For a call that cannot be made on a topic. `serves_topics` is `HttpOptions::sqs_topics`.
+SqsError topic_refusal(const Call& call, std::string_view topic, bool serves_topics);
 /// Returns the last path segment of the call's `QueueUrl`.
 SqsResult<std::string> queue_name_of(const Call& call);
 /// Returns nothing unless this is the ARN of a visible queue.

@@ -1,5 +1,6 @@
 #include "http/sqs/actions/queue_cache.hpp"
 
+#include "http/sqs/actions/limits.hpp"
 #include "http/sqs/actions/queue_attributes.hpp"
 #include "peerq/sqs_rules.hpp"
 
@@ -11,6 +12,20 @@ constexpr std::size_t cached_queues_max = 10'000;
 /// A queue in constant use is refreshed in the background before it expires, so its calls never wait.
 constexpr std::chrono::seconds cache_refresh_age{1};
 constexpr std::chrono::seconds cache_expiry_age{2};
+
+/// For a name that no queue has. Returns `no_queue` if no topic has it either.
+QueueCache::Found open_topic_instead(UserHandle service, const std::string& name, const Error& no_queue) {
+  const auto topic = service.open_topic(name);
+  // A leader from before there were topics does not support the question.
+  if (topic.error() == errc::queue_not_found || topic.error() == errc::not_supported) return no_queue;
+  if (!topic) return topic.error();
+  auto publisher = detail::sqs_publisher(*topic);
+  return std::make_shared<const CachedQueue>(CachedQueue{.service = std::move(service),
+                                                         .handle = std::move(publisher.handle),
+                                                         .is_topic = true,
+                                                         .fifo = publisher.fifo,
+                                                         .max_message_size = message_size_bytes.max});
+}
 
 }  // namespace
 
@@ -47,6 +62,8 @@ std::shared_ptr<QueueCache::Slot> QueueCache::slot_for(Key key) {
 QueueCache::Found QueueCache::open(const UserIdentity& user, const std::string& name) const {
   UserHandle service = context_.node.as(user);
   auto handle = service.open_queue(name);
+  if (handle.error() == errc::queue_not_found)
+    return open_topic_instead(std::move(service), name, handle.error());
   if (!handle) return std::move(handle).error();
   const auto options = handle->options();
   if (!options) return options.error();

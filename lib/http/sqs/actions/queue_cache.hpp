@@ -14,12 +14,14 @@
 
 namespace peerq::http::sqs {
 
-/// A queue as one user has opened it, and the options that message actions need.
+/// A queue or topic as one user has opened it, and the options that message actions need.
 struct CachedQueue {
   UserHandle service;
   /// Follows the rules of SQS (S87). The node checks the user's rights on every call, so caching the handle
   /// does not prolong them.
   Queue handle;
+  /// If so, `handle` can only send.
+  bool is_topic = false;
   bool fifo = false;
   bool content_based_deduplication = false;
   bool zero_visibility = false;
@@ -38,6 +40,8 @@ class QueueCache {
 
   /// Calls `use` inline if the queue is cached, and otherwise on a worker. It never blocks.
   void find(const UserIdentity& user, const std::string& name, UniqueFunction<void(const Found&)> use);
+  /// Looks the queue or topic up without the cache. It blocks.
+  Found open(const UserIdentity& user, const std::string& name) const;
   /// Makes later calls of `find` look the queue up again.
   void invalidate(const std::string& name);
 
@@ -56,7 +60,6 @@ class QueueCache {
 
   /// Evicts another slot if the cache is full. The caller holds the mutex.
   std::shared_ptr<Slot> slot_for(Key key);
-  Found open(const UserIdentity& user, const std::string& name) const;
   void load(Slot& slot, const UserIdentity& user, const std::string& name);
 
   const Context& context_;

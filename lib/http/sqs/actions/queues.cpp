@@ -44,8 +44,10 @@ SqsError invalid_queue_name(std::string_view name) {
 MaybeError check_dead_letter_queue(ManagementCall& call, std::string_view source, const std::string& name) {
   if (name.empty()) return std::nullopt;
   const auto found = call.service.describe_queue(name);
-  if (found.error() == errc::queue_not_found)
-    return invalid_parameter(fmt::format("the dead-letter queue \"{}\" does not exist", name));
+  if (found.error() == errc::queue_not_found) {
+    const char* const problem = call.service.open_topic(name) ? "is a topic, not a queue" : "does not exist";
+    return invalid_parameter(fmt::format("the dead-letter queue \"{}\" {}", name, problem));
+  }
   if (!found) return to_sqs_error(found.error());
   if (allows_redrive_from(settings_of(found->options).allow_policy, source)) return std::nullopt;
   return invalid_parameter(
@@ -262,6 +264,8 @@ Outcome create_queue(ManagementCall& call) {
   // Looking first lets a user without the `manage` right "create" a queue that exists, as Celery does.
   auto existing = call.service.describe_queue(name);
   if (existing.error() == errc::queue_not_found) {
+    if (call.serves_topics && call.service.open_topic(name))
+      return failure(topic_refusal(call.request, name, true));
     const auto options = options_of_new_queue(call, name);
     if (!options) return failure(options.error());
     const auto created = call.service.create_queue(name, *options);
@@ -279,8 +283,10 @@ Outcome create_queue(ManagementCall& call) {
 Outcome get_queue_url(ManagementCall& call) {
   const std::string_view name = string_of(call.request.input, "QueueName");
   if (!is_visible_queue(name)) return failure(no_such_queue(name));
-  const auto queue = call.service.open_queue(name);
-  return queue ? url_outcome(call.request, name) : failure(queue.error());
+  const auto found = call.queues.open(call.request.user, std::string(name));
+  if (!found) return failure(found.error());
+  if ((*found)->is_topic && !call.serves_topics) return failure(topic_refusal(call.request, name, false));
+  return url_outcome(call.request, name);
 }
 
 Outcome list_queues(ManagementCall& call) { return list_queue_urls(call, "QueueUrls", ""); }

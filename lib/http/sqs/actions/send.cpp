@@ -1,4 +1,4 @@
-// SendMessage and SendMessageBatch.
+// SendMessage and SendMessageBatch, to a queue or to a topic.
 
 #include <fmt/format.h>
 
@@ -8,20 +8,24 @@
 #include "http/sqs/actions/message_call.hpp"
 #include "http/sqs/actions/message_format.hpp"
 #include "http/sqs/actions/parameters.hpp"
+#include "peerq/base/subject.hpp"
 #include "peerq/sqs_rules.hpp"
 
 namespace peerq::http::sqs {
 
 namespace {
 
-/// Checks that an entry has the ids that a FIFO queue needs.
+const char* destination_kind(const CachedQueue& queue) noexcept { return queue.is_topic ? "topic" : "queue"; }
+
+/// Checks that an entry has the ids that a FIFO queue or topic needs.
 MaybeError check_fifo_ids(const CachedQueue& queue, const nlohmann::json& entry, bool is_batch) {
   if (member_of(entry, "MessageGroupId").is_null()) {
     return SqsError{is_batch ? ErrorCode::invalid_parameter_value : ErrorCode::missing_parameter,
-                    "a message for a FIFO queue needs a MessageGroupId"};
+                    fmt::format("a message for a FIFO {} needs a MessageGroupId", destination_kind(queue))};
   }
   if (queue.content_based_deduplication || !member_of(entry, "MessageDeduplicationId").is_null())
     return std::nullopt;
+  if (queue.is_topic) return invalid_parameter("a message for a FIFO topic needs a MessageDeduplicationId");
   return invalid_parameter(
       "a message for a FIFO queue needs a MessageDeduplicationId, unless the queue has "
       "ContentBasedDeduplication");
@@ -32,10 +36,22 @@ MaybeError check_send_parameters(const CachedQueue& queue, const nlohmann::json&
   if (MaybeError error = check_integer(entry, "DelaySeconds", delay_seconds)) return error;
   if (MaybeError error = check_token(entry, "MessageGroupId")) return error;
   if (!queue.fifo && !string_of(entry, "MessageDeduplicationId").empty())
-    return invalid_parameter("MessageDeduplicationId applies only to FIFO queues");
+    return invalid_parameter(
+        fmt::format("MessageDeduplicationId applies only to FIFO {}s", destination_kind(queue)));
   if (queue.fifo && integer_of(entry, "DelaySeconds").value_or(0) != 0)
-    return invalid_parameter("a FIFO queue allows DelaySeconds only as an attribute of the queue");
+    return invalid_parameter(fmt::format("a FIFO {} allows DelaySeconds only as an attribute of the queue",
+                                         destination_kind(queue)));
   return std::nullopt;
+}
+
+/// The node reads the subject from its attribute, but does not check it there.
+MaybeError check_subject_attribute(const SqsMessage& message) {
+  const auto subject = message.attributes.find(subject_attribute);
+  if (subject == message.attributes.end() || subject->second.bytes.size() <= limits::subject_size_max)
+    return std::nullopt;
+  return invalid_parameter(fmt::format("the attribute {} has {} bytes, but the limit is {}",
+                                       subject_attribute, subject->second.bytes.size(),
+                                       limits::subject_size_max));
 }
 
 nlohmann::json checksums_of(const SqsMessage& message) {
@@ -79,6 +95,9 @@ class OutgoingBatch {
     if (!message) return message.error();
     bytes_ += message->size();
     if (MaybeError error = check_send_parameters(queue_, entry)) return *error;
+    if (queue_.is_topic) {
+      if (MaybeError error = check_subject_attribute(*message)) return *error;
+    }
     if (message->size() > queue_.max_message_size) {
       return invalid_parameter(fmt::format(
           "One or more parameters are invalid. Reason: Message must be shorter than {} bytes. It has {}.",
@@ -105,18 +124,23 @@ class OutgoingBatch {
 };
 
 /// Completes the result of each accepted entry with the node's answer.
-void add_send_results(const std::vector<Result<Sent>>& sent, bool fifo,
+void add_send_results(const std::vector<Result<Sent>>& sent, const CachedQueue& queue,
                       std::vector<SqsResult<nlohmann::json>>& results) {
   auto next = sent.begin();
   for (auto& result : results) {
     if (!result) continue;
     const Result<Sent>& one = *next++;
     if (!one) {
-      result = to_message_error(one.error());
+      SqsError error = to_message_error(one.error());
+      if (queue.is_topic && one.error() == errc::not_supported)
+        error.message += "; a MessageDeduplicationId needs subscribers with deduplication_mode window";
+      result = std::move(error);
       continue;
     }
-    (*result)["MessageId"] = to_uuid(one->id);
-    if (fifo) (*result)["SequenceNumber"] = detail::sqs_sequence_number(*one);
+    // A publish that matches no subscriber is stored nowhere, but clients expect both members.
+    const bool is_stored = one->id != MessageId();
+    (*result)["MessageId"] = is_stored ? to_uuid(one->id) : random_uuid();
+    if (queue.fifo) (*result)["SequenceNumber"] = is_stored ? detail::sqs_sequence_number(*one) : "0";
   }
 }
 
@@ -142,7 +166,7 @@ void send_messages(const MessageCallPointer& call) {
   if (batch.messages().empty()) return finish_entries(*call, std::move(results));
   auto answer = [call = call, results = std::move(results)](Result<std::vector<Result<Sent>>> sent) mutable {
     if (!sent) return fail_message_call(call, sent.error());
-    add_send_results(*sent, call->queue->fifo, results);
+    add_send_results(*sent, *call->queue, results);
     finish_entries(*call, std::move(results));
   };
   queue->handle.send_async(batch.messages(), BatchOptions(), on_io_thread(*call, std::move(answer)),
