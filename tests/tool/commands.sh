@@ -223,6 +223,10 @@ redrive() {
   expect 0 '"stopped":false' peerq --json redrive failed --stop
   expect 0 '"state":"finished"' peerq --json redrive failed --status
   same "$(peerq --json list q | wc -l)" $(($(field moved <output) + 1))
+  peerq send failed straight >/dev/null
+  expect 0 'add --all-messages' peerq redrive failed --to q
+  expect 0 '^{"moved":1,"skipped":0,"failed":0}$' peerq --json redrive failed --to q --all-messages
+  expect 0 'its sources ("q") no longer have a dead-letter queue' peerq queue delete failed --force --yes
 }
 
 # logs_in STATUS OPTION...: as ann. A directory has no logins.

@@ -377,20 +377,30 @@ Result<void> QueueService::spread_queue(std::string_view name, const SpreadOptio
   return detail::without_reply(std::move(spread));
 }
 
-Result<void> QueueService::delete_queue(std::string_view name, const DeleteOptions& options) {
+Result<std::string> detail::delete_queue_with_warning(QueueService& service, std::string_view name,
+                                                      bool force) {
   if (Error error = engine::validate_name(name); error.code != errc::ok) return error;
+  NodeState& state = *Access::state(service);
   // Delete by id: a retry after a lost reply must not delete a new queue of the same name.
-  const auto id = id_of(*state_, name);
+  const auto id = id_of(state, name);
   if (!id) return id.error();
   // Only the refusal tells whether the queue has sources, which the caller may have no right to see.
-  auto deleted = naming_queue(name, detail::execute(*state_, engine::DeleteQueue{name, *id, false}));
-  if (options.force && deleted.error() == errc::in_use) {
-    const std::string warning = lost_dead_letter_queue_warning(*this, name);
-    deleted = naming_queue(name, detail::execute(*state_, engine::DeleteQueue{name, *id, true}));
-    if (deleted) state_->warn(warning);
+  Error error = detail::execute(state, engine::DeleteQueue{name, *id, false}).error();
+  std::string warning;
+  if (force && error == errc::in_use) {
+    warning = lost_dead_letter_queue_warning(service, name);
+    error = detail::execute(state, engine::DeleteQueue{name, *id, true}).error();
   }
-  if (!deleted && deleted.error() == errc::queue_deleted) return engine::no_such_queue(name);
-  return detail::without_reply(std::move(deleted));
+  if (error == errc::queue_deleted) return engine::no_such_queue(name);
+  if (error != errc::ok) return engine::with_queue_name(name, error);
+  return warning;
+}
+
+Result<void> QueueService::delete_queue(std::string_view name, const DeleteOptions& options) {
+  const auto warning = detail::delete_queue_with_warning(*this, name, options.force);
+  if (!warning) return warning.error();
+  state_->warn(*warning);
+  return {};
 }
 
 Result<NodeStatistics> QueueService::statistics() {

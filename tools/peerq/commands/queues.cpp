@@ -125,7 +125,8 @@ void delete_queue(const Common& common, const std::string& name, bool force) {
     const Queue queue = need(service.open_queue(name));
     confirm(common, fmt::format("Delete queue {} and {}?", name, messages_at_stake(queue.statistics())));
   }
-  need(service.delete_queue(name, {.force = force}));
+  const std::string warning = need(detail::delete_queue_with_warning(service, name, force));
+  if (!warning.empty()) warn(common, warning);
   say(common, "deleted " + name, {{"deleted", name}});
 }
 

@@ -67,12 +67,14 @@ void stop_running_redrive(const Common& common, const Queue& queue) {
 }
 
 /// For a redrive that moves nothing: the user may have named a source instead of its dead-letter queue.
-void warn_if_source_queue(const Common& common, const Queue& queue) {
+/// Returns whether it has warned.
+bool warn_if_source_queue(const Common& common, const Queue& queue) {
   const auto options = queue.options();
-  if (!options || options->dead_letter_queue.empty()) return;
+  if (!options || options->dead_letter_queue.empty()) return false;
   warn(common, fmt::format("nothing to move; the dead letters of {0} are in queue {1}: "
                            "use `peerq redrive {1} --from {0}`",
                            queue.name(), options->dead_letter_queue));
+  return true;
 }
 
 void await_redrive(const Common& common, const Queue& queue, bool may_suggest_all) {
@@ -86,8 +88,8 @@ void await_redrive(const Common& common, const Queue& queue, bool may_suggest_al
     if (!status || status->finished) {
       end_progress();
       const RedriveStatus counts = status.value_or(RedriveStatus());
-      if (counts.moved + counts.failed == 0) warn_if_source_queue(common, queue);
-      if (may_suggest_all && counts.skipped != 0)
+      const bool is_source = counts.moved + counts.failed == 0 && warn_if_source_queue(common, queue);
+      if (may_suggest_all && !is_source && counts.skipped != 0)
         warn(common, "the skipped messages are no dead letters; add --all-messages to move them too");
       return print(common, redrive_counts(counts));
     }
