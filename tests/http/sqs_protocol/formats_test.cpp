@@ -340,9 +340,14 @@ TEST_CASE("an SQS error has its type, its Query code and its side", "[sqs]") {
   (void)fixture.json("ListQueues", "{}");
   CHECK(fixture.response.status == 400);
   CHECK(fixture.header("x-amzn-query-error") == "AWS.SimpleQueueService.NonExistentQueue;Sender");
-  CHECK(fixture.response.body ==
-        "{\"__type\":\"com.amazonaws.sqs#QueueDoesNotExist\",\"message\":\"no \xef\xbf\xbd\"}");
+  CHECK(
+      fixture.response.body ==
+      R"({"__type":"com.amazonaws.sqs#QueueDoesNotExist","message":"The specified queue does not exist."})");
+  (void)fixture.query("Action=ListQueues");
+  CHECK(body_has(fixture, "<Message>The specified queue does not exist for this wsdl version.</Message>"));
   fixture.outcome.error = {ErrorCode::service_unavailable, "<\xff"};
+  (void)fixture.json("ListQueues", "{}");
+  CHECK(body_has(fixture, "\"message\":\"<\xef\xbf\xbd\""));
   (void)fixture.query("Action=ListQueues");
   CHECK(fixture.response.status == 503);
   CHECK(body_has(

@@ -118,6 +118,29 @@ TEST_CASE("messages of a deleted queue are redriven to a target only, and can be
   CHECK(dead.redrive_status().value()->last_error == errc::ok);
 }
 
+TEST_CASE("a redrive of all messages also moves those that were sent directly (S73)", "[ways]") {
+  for (const Durability durability : {Durability::sync, Durability::memory}) {
+    Opened opened;
+    const Queue orders = make_source(opened);
+    const Queue dead = opened.node.open_queue("orders.dead").value();
+    const Queue other = opened.node.create_queue("other", {.durability = durability}).value();
+    const MessageId id = dead.send("straight", {.deduplication_id = "d"}).value().id;
+    REQUIRE(orders.send("a"));
+    reject_all(orders, "no");
+    CHECK(dead.redrive({.all_messages = true}).error() == errc::invalid_argument);
+    CHECK(dead.redrive({.target = "other", .source = "orders", .all_messages = true}).error() ==
+          errc::invalid_argument);
+    CHECK(dead.redrive_dry_run({.target = "other"}).value() == 1);
+    const RedriveOptions all{.target = "other", .max_messages = 2, .all_messages = true};
+    CHECK(dead.redrive_dry_run(all).value() == 2);
+    dead.redrive(all).value();
+    REQUIRE(eventually([&] { return is_finished(dead); }));
+    CHECK(other.statistics().value().ready == 2);
+    CHECK(dead.statistics().value().ready == 0);
+    CHECK_FALSE(other.get(id).value().is_dead_letter);
+  }
+}
+
 TEST_CASE("the counters of a queue add up after a redrive, on both sides (S39)", "[ways]") {
   Opened opened;
   const Queue orders = make_source(opened);
