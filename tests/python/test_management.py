@@ -121,6 +121,11 @@ class Retrying(JobsCase):
         status = failed.redrive_status()
         self.assertEqual((status.moved, status.last_error, status.started.tzinfo), (1, None, timezone.utc))
         self.assertEqual([past.queue for past in third.failure.history], ["jobs"])
+        failed.send("straight")
+        self.assertEqual(failed.redrive_dry_run(other, all_messages=True), 1)
+        failed.redrive(other, all_messages=True)
+        wait_until(lambda: failed.redrive_status().finished, "the redrive")
+        self.assertEqual(bodies_in(other), ["b", "straight"])
         self.assertEqual(self.jobs.receive().failure.history, third.failure.history)
 
     def test_a_redrive_is_stopped(self):

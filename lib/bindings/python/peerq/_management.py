@@ -198,22 +198,24 @@ class QueueManagement:
 
     def redrive(self, target: peerq.Queue | str | None = None, *, source: peerq.Queue | str | None = None,
                 causes: str | Iterable[str] | None = None, rate: int | None = None,
-                max_messages: int | None = None, timeout: Duration | None = None) -> None:
+                max_messages: int | None = None, all_messages: bool = False,
+                timeout: Duration | None = None) -> None:
         """Starts moving this queue's dead letters to `target`, or else back to their sources.
 
         The job is durable, and runs in the background; see `redrive_status`. `source` and `causes` select
         the messages, and `rate` limits them per second. Raises InUse if a redrive is already running.
+        With a target, `all_messages` also moves the messages that were sent directly to this queue.
         """
         self._run(library.peerq_queue_redrive, target=target, source=source, causes=causes, rate=rate,
-                  max_messages=max_messages, timeout=timeout)
+                  max_messages=max_messages, all_messages=all_messages, timeout=timeout)
 
     def redrive_dry_run(self, target: peerq.Queue | str | None = None, *,
                         source: peerq.Queue | str | None = None, causes: str | Iterable[str] | None = None,
                         rate: int | None = None, max_messages: int | None = None,
-                        timeout: Duration | None = None) -> int:
+                        all_messages: bool = False, timeout: Duration | None = None) -> int:
         """Counts what `redrive` would move now."""
         return self._count(library.peerq_queue_redrive_dry_run, target=target, source=source, causes=causes,
-                           rate=rate, max_messages=max_messages, timeout=timeout)
+                           rate=rate, max_messages=max_messages, all_messages=all_messages, timeout=timeout)
 
     def redrive_status(self, *, timeout: Duration | None = None) -> peerq.RedriveStatus | None:
         """Describes the running or last redrive, or returns None if there never was one."""
