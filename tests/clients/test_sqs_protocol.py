@@ -61,7 +61,7 @@ class QueryProtocol(ActionTest):
         self.assertEqual((response.status, response.headers["Content-Type"]), (400, "application/json"))
         error = response.json()["Error"]
         self.assertEqual((error["Type"], error["Code"]), ("Sender", NO_QUEUE))
-        self.assertIn("missing", error["Message"])
+        self.assertIn("The specified queue does not exist", error["Message"])
         response = self.query(None, path="/000000000000/missing")
         self.assertEqual((response.status, response.headers["Content-Type"], response.text),
                          (404, "text/xml", "<UnknownOperationException/>"))

@@ -170,7 +170,8 @@ std::vector<std::string> some_sources_of(QueueService& service, std::string_view
 std::string lost_dead_letter_queue_warning(QueueService& service, std::string_view name) {
   const auto sources = some_sources_of(service, name);
   return fmt::format(
-      "queue \"{}\" was deleted, so its sources{} no longer have a dead-letter queue; a new queue of this name gets no dead letters until it is set on them again",
+      "queue \"{}\" was deleted, so its sources{} no longer have a dead-letter queue; a new queue "
+      "of this name gets no dead letters until it is set on them again",
       name, sources.empty() ? "" : fmt::format(" ({})", fmt::join(sources, ", ")));
 }
 

@@ -101,14 +101,15 @@ SqsError no_such_queue(std::string_view name) {
 
 SqsError topic_refusal(const Call& call, std::string_view topic, bool serves_topics) {
   if (serves_topics) {
-    return {
-        ErrorCode::unsupported_operation,
-        fmt::format(
-            "{} needs a queue, but {} is a topic, which passes its messages to the queues that subscribe to it; a topic allows only GetQueueUrl, SendMessage and SendMessageBatch",
-            call.action, quoted_input(topic))};
+    return {ErrorCode::unsupported_operation,
+            fmt::format("{} needs a queue, but {} is a topic, which passes its "
+                        "messages to the queues that subscribe to it; a topic allows only "
+                        "GetQueueUrl, SendMessage and SendMessageBatch",
+                        call.action, quoted_input(topic))};
   }
   const std::string text = fmt::format(
-      "{} is a topic, not a queue. To let SQS clients publish to it, start the server with --sqs-topics (HttpOptions::sqs_topics)",
+      "{} is a topic, not a queue. To let SQS clients publish to it, start "
+      "the server with --sqs-topics (HttpOptions::sqs_topics)",
       quoted_input(topic));
   return {ErrorCode::queue_does_not_exist, text, text};
 }

@@ -69,7 +69,8 @@ SqsResult<nlohmann::json> visibility_result(const Result<Extended>& extended, co
   if (!extended) return visibility_error(extended.error(), call, entry);
   if (extended->granted >= wanted) return nlohmann::json();
   return invalid_parameter(fmt::format(
-      "Value {} for parameter VisibilityTimeout is invalid. Reason: Total VisibilityTimeout for the message is beyond the limit [{} seconds]. It becomes visible in {} seconds.",
+      "Value {} for parameter VisibilityTimeout is invalid. Reason: Total VisibilityTimeout for the "
+      "message is beyond the limit [{} seconds]. It becomes visible in {} seconds.",
       wanted.count(), call.queue->max_lease_time.count() / 1'000, extended->granted.count() / 1'000));
 }
 
