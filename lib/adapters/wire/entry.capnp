@@ -314,7 +314,7 @@ struct StartRedrive {
   unused @1 :UInt64;
   maxMessages @2 :UInt64;
   # Bit n selects cause n; 0: all. The causes are 0 none, 1 attempts, 2 rejected, 3 time-to-live, 4 retention
-  # and 5 overflow.
+  # and 5 overflow. From version 9 on, 0x7fffffff with a target also selects what is no dead letter (S73).
   causes @3 :UInt32;
   rate @4 :UInt32;
   # A queue's name; empty: all.
