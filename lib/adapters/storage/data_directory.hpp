@@ -8,6 +8,7 @@
 //   <directory>/COPYING        a backup or restore is in progress or was interrupted
 //   <directory>/log/data.mdb   log/lock.mdb      the log environment
 //   <directory>/log/journal                      the write-ahead journal in front of it
+//   <directory>/log/journal.end                  where the journal ends; may be missing
 //   <directory>/state/data.mdb state/lock.mdb    the state environment
 //
 // Nothing is written until the directory has passed the checks, and a newer format is refused before anything

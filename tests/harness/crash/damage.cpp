@@ -60,6 +60,7 @@ std::string Damage::inflict(DamagedFiles& files, std::uint64_t position, Random&
   for (const auto& [path, bytes] : files) {
     if (path.ends_with("data.mdb") && pages_of(bytes) >= 2) candidates.push_back(path);
     if (path.ends_with("log/journal") && pages_of(bytes) >= 1) candidates.push_back(path);
+    if (path.ends_with("log/journal.end") && pages_of(bytes) >= 2) candidates.push_back(path);
   }
   if (candidates.empty()) return "nothing";
   const std::string path = candidates[random.below(candidates.size())];

@@ -261,6 +261,16 @@ void create_queues(Worker& worker) {
   create("memory", {.durability = Durability::memory, .max_messages = 20});
 }
 
+/// Rests after each send, so that the node writes both records of the journal's end file. The first rest may
+/// be used for a move instead.
+void send_and_rest(Worker& worker) {
+  const Queue plain = worker.node().open_queue("plain").value();
+  for (int round = 0; round < 3; ++round) {
+    worker.send(plain);
+    std::this_thread::sleep_for(1200ms);
+  }
+}
+
 void run_session(Node& node, Journal& journal, const Task& task, std::uint64_t session,
                  std::atomic<std::int64_t>& backlog) {
   std::atomic<std::int64_t> calls_left(
@@ -269,6 +279,7 @@ void run_session(Node& node, Journal& journal, const Task& task, std::uint64_t s
   const auto first = static_cast<std::uint32_t>(session * 10);
   Worker setup(node, journal, calls_left, backlog, first, seed);
   create_queues(setup);
+  if (session == 2) send_and_rest(setup);  // it ends without a close, so the next open finds the file
   const std::vector<std::function<void(Worker&)>> roles = {produce, produce_others, consume, consume,
                                                            [&](Worker& worker) { operate(worker, session); }};
   std::vector<std::jthread> threads;

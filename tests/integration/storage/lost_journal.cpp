@@ -46,12 +46,16 @@ struct JournalledQueue {
 TEST_CASE("a node at rest records its durable end, so a journal that lost commits is corrupt (S55)") {
   const std::string damage = GENERATE("truncated", "zeroed", "older copy", "last commit");
   JournalledQueue rig(GENERATE(Durability::sync, Durability::interval));
-  CAPTURE(damage);
-  rig.send(10, std::chrono::milliseconds(20));
+  // The first record after an open goes to the mark, and the next to the end file.
+  const bool uses_end_file = GENERATE(false, true);
+  CAPTURE(damage, uses_end_file);
+  rig.send(1, std::chrono::seconds(uses_end_file ? 3 : 0));
+  rig.send(9, std::chrono::milliseconds(20));
   const std::string older = read_file(rig.temporary.inside("data/log/journal"));
   rig.send(10, std::chrono::milliseconds(20));
   rig.simulation.run_for(std::chrono::seconds(3));
   const std::string journal = rig.kill();
+  if (uses_end_file) CHECK(std::filesystem::exists(journal + ".end"));
   std::string bytes = read_file(journal);
   const std::size_t kept = bytes.size() / 4 / 4096 * 4096;
   if (damage == "truncated") write_file(journal, bytes.substr(0, kept));
@@ -67,6 +71,17 @@ TEST_CASE("a node at rest records its durable end, so a journal that lost commit
   CHECK((read_file(journal) == bytes));
 }
 
+TEST_CASE("salvage lists a lost commit that only the end file proves") {
+  JournalledQueue rig;
+  rig.send(2, std::chrono::seconds(3));
+  const std::string older = read_file(rig.temporary.inside("data/log/journal"));
+  rig.send(1, std::chrono::seconds(3));
+  write_file(rig.kill(), older);
+  const auto losses = salvage(rig.killed, rig.temporary.inside("salvaged")).value().losses;
+  REQUIRE(losses.size() == 2);  // the inspection's finding comes first
+  CHECK_THAT(losses.back().what, Catch::Matchers::EndsWith("is missing or damaged"));
+}
+
 TEST_CASE("a node that never rests records its durable end too") {
   JournalledQueue rig;
   rig.send(24, std::chrono::milliseconds(500));
@@ -77,11 +92,12 @@ TEST_CASE("a node that never rests records its durable end too") {
 
 TEST_CASE("a torn commit after the recorded end is discarded, and a node at rest writes nothing more") {
   JournalledQueue rig;
-  rig.send(5, std::chrono::milliseconds(0));
-  rig.simulation.run_for(std::chrono::seconds(3));
+  rig.send(5, std::chrono::seconds(3));
+  const std::string end = read_file(rig.temporary.inside("data/log/journal.end"));
   const std::string log = read_file(rig.temporary.inside("data/log/data.mdb"));
   rig.simulation.run_for(std::chrono::seconds(60));
   CHECK((read_file(rig.temporary.inside("data/log/data.mdb")) == log));
+  CHECK((read_file(rig.temporary.inside("data/log/journal.end")) == end));
   rig.send(1, std::chrono::milliseconds(0));
   flip_bit_in(rig.kill(), "order 5.");
   Node node = Node::open({.data_dir = rig.killed}).value();

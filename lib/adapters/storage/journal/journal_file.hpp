@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <memory>
 #include <new>
+#include <optional>
 #include <span>
 #include <string>
 
@@ -44,8 +45,8 @@ class BlockBuffer {
   std::size_t capacity_ = 0;
 };
 
-/// Offsets and sizes are multiples of `journal_block`, and bytes are aligned to it. A forked child loses
-/// the descriptor, so it cannot write. **Thread** any.
+/// Offsets and sizes are multiples of `journal_block`, and bytes are aligned to it. A shorter write may
+/// turn direct I/O off. A forked child loses the descriptor, so it cannot write. **Thread** any.
 class JournalFile {
  public:
   enum class Mode : std::uint8_t { read, write, replace };
@@ -70,6 +71,8 @@ class JournalFile {
   Result<void> check_not_removed() const { return place_.check_not_removed(); }
 
   const std::string& path() const noexcept { return path_; }
+  /// See FilePlace::current_path.
+  std::optional<std::string> current_path() const { return place_.current_path(); }
 
  private:
   bool may_retry(int code) const noexcept;

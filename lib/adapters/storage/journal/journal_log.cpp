@@ -8,6 +8,7 @@
 
 #include "peerq/base/assert.hpp"
 #include "peerq/base/plant.hpp"
+#include "storage/journal/end_file.hpp"
 
 namespace peerq::storage {
 
@@ -28,6 +29,9 @@ constexpr std::uint64_t shared_write_max = std::uint64_t{128} << 10;
 constexpr std::uint64_t move_bytes_max = std::uint64_t{1} << 20;
 /// Less padding and trimmed records than this are no reason for a move.
 constexpr std::uint64_t tolerated_waste = std::uint64_t{4} << 20;
+/// Under a light load the journal is emptied when its frames take this much. A move writes about ten pages,
+/// whereas a journal that keeps growing writes each block twice, first as zeros.
+constexpr std::uint64_t early_move_bytes_min = std::uint64_t{256} << 10;
 /// In an LMDB log with at most this many pages in use, trimmed records wait for its next commit.
 constexpr std::uint64_t tolerated_lmdb_pages = 32;
 /// Enough to empty the journal after the last checkpoints of a node. Without those it may take long.
@@ -132,7 +136,8 @@ JournalLog::JournalLog(LmdbLog& lmdb, DiskSpace& space, std::unique_ptr<JournalF
       file_(std::move(file)),
       identity_(identity),
       size_limit_(std::clamp(size_limit / journal_block * journal_block, scan.file_size, journal_size_max)),
-      recorded_end_(identity.journal->durable_end),
+      mark_(*identity.journal),
+      recorded_end_(mark_.durable_end),
       journal_(std::move(scan)),
       is_torn_(journal_.is_torn),
       mover_([this] { return move_if_due(); }) {
@@ -146,6 +151,7 @@ Result<void> JournalLog::start() {
   auto done = commit_exclusively({});
   // After a bypass the mark is up to date already.
   if (done && !journal_.ring.empty()) done = move_before(std::min(oldest_needed_sequence(), opening_frame));
+  if (done) remove_end_file();
   peak_bytes_ = 0;  // obsolete frames of the last run say nothing about this one
   return done.error() == errc::storage_full ? Result<void>() : done;
 }
@@ -160,6 +166,7 @@ Result<void> JournalLog::close(Closing closing) {
     if (auto moved = move_oldest(move_bytes_max); !moved) return moved;
   }
   if (auto emptied = move_all(); !emptied) return emptied;
+  remove_end_file();
   return file_->resize(journal_frames_begin);  // needs no sync: the mark makes all frames obsolete
 }
 
@@ -179,15 +186,32 @@ Result<void> JournalLog::commit(const std::vector<port::LogWrite>& writes) {
   return {};
 }
 
-/// Every move stores the end in its mark. This one copies no records.
+/// Every move stores the end in its mark. The end file is cheaper, unless a move has other work to do.
 Result<void> JournalLog::record_end() {
+  if (mover_.is_forked()) return errc::forked;
   const std::lock_guard moving(moving_);
   std::unique_lock lock(mutex_);
   if (failure_.code != errc::ok) return failure_;
-  if (journal_.ring.end_sequence() == recorded_end_) return {};
-  const std::uint64_t needed = oldest_needed_sequence();
+  const JournalEnd end{.durable_end = journal_.ring.end_sequence(), .file_size = journal_.file_size};
+  if (end.durable_end == recorded_end_) return {};
+  const std::uint64_t first_kept = prefers_early_move() ? end.durable_end : oldest_needed_sequence();
+  const bool frees_space = first_kept > mark_.sequence || is_trimming();
   lock.unlock();
-  return move_before(needed);
+  if (frees_space) return move_before(first_kept);
+
+  const auto path = file_->current_path();
+  if (!path) return move_before(first_kept);
+  const auto is_written = write_end_file(*path, mark_, end);
+  if (!is_written) return fail(is_written.error());
+  if (!*is_written) return move_before(first_kept);  // it needs neither a descriptor nor new blocks
+  recorded_end_ = end.durable_end;
+  return {};
+}
+
+/// It needs no sync, and a failure does no harm: a newer mark has invalidated the file's records.
+void JournalLog::remove_end_file() const {
+  PEERQ_ASSERT(recorded_end_ == mark_.durable_end);
+  if (const auto path = file_->current_path()) (void)::unlink(end_file_path(*path).c_str());
 }
 
 Result<port::ShrinkProgress> JournalLog::shrink(std::uint64_t end_sequence) {
@@ -334,6 +358,14 @@ bool JournalLog::prefers_growth(std::uint64_t size) const noexcept {
   const JournalRing& ring = journal_.ring;
   if (ring.is_wrapped() || ring.head() + size <= journal_.file_size) return false;
   return (std::max(peak_bytes_, ring.used_bytes()) + size) / 2 * 3 > journal_.file_size;
+}
+
+/// Whether one move can empty the journal, and writes less than further growth would. A heavy load passes
+/// this range between two calls of `record_end`, so its records stay until a checkpoint trims them.
+bool JournalLog::prefers_early_move() const noexcept {
+  const std::uint64_t used = journal_.ring.used_bytes();
+  if (used < early_move_bytes_min || used > move_bytes_max) return false;
+  return journal_.index.record_bytes() <= std::min(used / 2, move_size());
 }
 
 /// Whether the oldest frames should be freed. Those of trimmed records cost little to free. Padding is
@@ -490,6 +522,7 @@ Result<StoredStates> JournalLog::commit_to_lmdb(const std::vector<port::LogWrite
   auto committed = lmdb_->commit(writes, identity);  // durable: the frames before the mark may be overwritten
   secured_bytes_ = 0;
   if (!committed) return fail(std::move(committed).error());
+  mark_ = mark;
   recorded_end_ = mark.durable_end;
   auto stored = stored_states(*lmdb_);
   if (!stored) return fail(Error(errc::node_failed, stored.error().detail));

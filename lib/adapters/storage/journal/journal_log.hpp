@@ -188,9 +188,11 @@ class JournalLog final : public port::Log {
   Result<void> move_all();
   Result<void> restart_ring(const std::vector<port::LogWrite>& writes, std::uint64_t kept_size);
   Result<StoredStates> commit_to_lmdb(const std::vector<port::LogWrite>& writes, const JournalMark& mark);
+  void remove_end_file() const;
 
   // With `mutex_` held.
   bool prefers_growth(std::uint64_t size) const noexcept;
+  bool prefers_early_move() const noexcept;
   bool is_crowded() const noexcept;
   bool is_trimming() const noexcept {
     return journal_.index.has_pending_trim() || lmdb_->has_trimmed_records();
@@ -212,7 +214,9 @@ class JournalLog final : public port::Log {
   /// Held around every commit to the LMDB log and the update of `journal_` that follows. Taken before
   /// `mutex_`.
   std::mutex moving_;
-  /// The `durable_end` of the stored mark. Guarded by `moving_`.
+  /// The mark in the LMDB log. Guarded by `moving_`.
+  JournalMark mark_;
+  /// The `durable_end` of that mark, or the later one that was written to the end file. Guarded by `moving_`.
   std::uint64_t recorded_end_;
   /// Guards the next two fields. Never held during I/O.
   mutable std::mutex mutex_;

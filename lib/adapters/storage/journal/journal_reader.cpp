@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "peerq/base/plant.hpp"
+#include "storage/journal/end_file.hpp"
 #include "storage/journal/frame_buffer.hpp"
 #include "storage/log/little_endian.hpp"
 
@@ -23,8 +24,11 @@ class JournalScanner {
         scan_{.ring = JournalRing(mark.sequence, mark.offset), .index = std::move(stored)} {}
 
   Result<JournalScan> run() {
+    // It is read before any frame, because a running node may record a later end during the scan.
+    const auto recorded = read_end_file(file_->path(), mark_);
+    if (!recorded) return recorded.error();
     if (auto checked = check_first_block(); !checked) return std::move(checked).error();
-    std::uint64_t known_size = mark_.file_size;
+    std::uint64_t known_size = recorded->file_size;
     bool is_cut_short = false;
     for (;;) {
       const auto frame = find_next();
@@ -42,7 +46,7 @@ class JournalScanner {
     scan_.file_size = std::min(*size, journal_size_max);
     if (*size < known_size)
       return corrupt(fmt::format("is truncated from {} to {} bytes", known_size, *size));
-    if (scan_.ring.end_sequence() < mark_.durable_end) return lost_frame();
+    if (!is_cut_short && scan_.ring.end_sequence() < recorded->durable_end) return lost_frame();
     if (options_->checks_end && !is_cut_short && !PEERQ_PLANTED(journal_gap_ignored)) {
       if (auto checked = check_end(); !checked) return std::move(checked).error();
     }

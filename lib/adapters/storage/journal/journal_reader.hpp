@@ -36,10 +36,11 @@ struct JournalScanOptions {
 };
 
 /// Follows and verifies the frames from `mark`, which must belong to the same LMDB commit as `stored`.
+/// They must reach the end that the mark or the end file records.
 ///
 /// A node may append meanwhile. If it also moves its mark past the end of the result, it may have overwritten
 /// frames, and neither the result nor an error is meaningful.
-/// **Errors** corrupt, node_failed, and those of `options.visit`.
+/// **Errors** corrupt, node_failed, limit_exceeded, and those of `options.visit`.
 Result<JournalScan> scan_journal(const JournalFile& file, const JournalMark& mark, JournalIndex stored,
                                  const JournalScanOptions& options = {});
 

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "peerq/engine/rows/layout.hpp"
+#include "storage/journal/end_file.hpp"
 #include "storage/journal/journal_frame.hpp"
 
 namespace peerq::storage {
@@ -134,7 +135,13 @@ Result<IntactLog> read_intact_log(const DamagedFile& log, const IntactLogHead& h
   if (head.identity && !head.identity->journal) return out;
   const auto journal = DamagedFile::open(journal_name);
   if (!journal) return journal.error();
-  JournalSalvage(*journal, applied, out).run(head.identity ? head.identity->journal : std::nullopt);
+  std::optional<JournalMark> mark = head.identity ? head.identity->journal : std::nullopt;
+  if (mark) {
+    const auto recorded = read_end_file(journal_name, *mark);
+    if (!recorded) return recorded.error();
+    mark->durable_end = recorded->durable_end;
+  }
+  JournalSalvage(*journal, applied, out).run(mark);
   return out;
 }
 

@@ -7,7 +7,7 @@ namespace peerq::node {
 namespace {
 
 constexpr auto rest_before_end_record = std::chrono::seconds(1);
-/// A record costs two syncs, which compete with the commits.
+/// A record costs one or two syncs, which compete with the commits.
 constexpr auto end_record_interval_max = std::chrono::seconds(10);
 
 }  // namespace

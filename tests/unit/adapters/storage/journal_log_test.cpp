@@ -54,6 +54,14 @@ struct Journalled {
       commit(std::move(write));
     }
   }
+  /// A slow sender, after each of whose commits the end is recorded.
+  void append_slowly(std::size_t count) {
+    for (std::size_t i = 0; i < count; ++i) {
+      append(1);
+      rig.log().record_end().value();
+    }
+  }
+  std::string end_path() const { return rig.journal_path() + ".end"; }
   void trim(std::uint64_t index) {
     port::LogWrite write;
     write.snapshot = port::SnapshotMeta{LogIndex(index), Term(1), LogIndex(1), "configuration", 0};
@@ -100,14 +108,14 @@ TEST_CASE("journal: it starts small, grows up to its limit and shrinks at a clea
   CHECK(log.last_in_lmdb() == 750);
 }
 
-/// How many system calls for writing this thread has made.
-std::uint64_t write_calls() {
+/// This thread's system calls for writing ("syscw:"), or their bytes ("wchar:").
+std::uint64_t io_counter(const std::string& wanted) {
   std::ifstream counters("/proc/thread-self/io");
   std::string name;
   std::uint64_t value = 0;
-  while (counters >> name >> value && name != "syscw:") {
+  while (counters >> name >> value && name != wanted) {
   }
-  REQUIRE(name == "syscw:");
+  REQUIRE(name == wanted);
   return value;
 }
 
@@ -118,9 +126,9 @@ TEST_CASE("journal: beside another store, a large frame and a shrink write in sm
   const bool is_shared = GENERATE(false, true);
   const auto other = is_shared ? storage::DiskShare::Member::join(share, {}) : nullptr;
   log.append(32, 65'000);
-  const std::uint64_t calls = write_calls();
+  const std::uint64_t calls = io_counter("syscw:");
   log.append(1, 1'000'000);
-  CHECK((write_calls() - calls >= 8) == is_shared);
+  CHECK((io_counter("syscw:") - calls >= 8) == is_shared);
 
   const std::uint64_t end = log.rig.log().activity().end_sequence;
   while (log.last_in_lmdb() == 0) REQUIRE(log.rig.log().shrink(end));
@@ -371,6 +379,72 @@ TEST_CASE("journal: a truncated file or an older copy of it is corruption") {
   SECTION("truncated") { std::filesystem::resize_file(log.rig.journal_path(), log.frame_of(6)); }
   SECTION("older") { write_file(log.rig.journal_path(), older); }
   CHECK(log.rig.open().error() == errc::corrupt);
+}
+
+TEST_CASE("journal: a slow sender reuses a small file, and writes little more than its frames") {
+  Journalled log(storage::journal_size_max);
+  log.append_slowly(128);
+  const std::uint64_t size = log.file_size();
+  const std::uint64_t written = io_counter("wchar:");
+  log.append_slowly(128);
+  const std::uint64_t move_bytes = 24 * log.rig.lmdb().environment()->page_size();
+  CHECK(io_counter("wchar:") - written <= 128 * (block + 512) + 2 * move_bytes);
+  CHECK(log.file_size() == size);
+  REQUIRE(log.rig.open());
+  CHECK(log.verify(1, 256));
+}
+
+TEST_CASE("journal: recording the end does not move the records of a heavier load") {
+  Journalled log(storage::journal_size_max);
+  SECTION("many commits") { log.append(300); }
+  SECTION("full frames") { log.append(100, 3'500); }
+  REQUIRE(log.rig.log().record_end());
+  CHECK(log.last_in_lmdb() == 0);
+}
+
+TEST_CASE("journal: the last commit of a slow sender cannot pass as torn") {
+  Journalled log(storage::journal_size_max);
+  // A folder in its place keeps the end file from being opened.
+  const bool has_end_file = GENERATE(true, false);
+  if (!has_end_file) std::filesystem::create_directory(log.end_path());
+  log.append_slowly(GENERATE(1U, 2U, 3U, 4U, 65U, 120U));  // also after a move, and in a wrapped journal
+  const std::uint64_t last = log.last();
+  log.rig.crash();
+  if (!has_end_file) std::filesystem::remove(log.end_path());
+  log.overwrite(log.frame_of(last), std::string(block, '\0'));
+  CHECK(log.rig.open().error() == errc::corrupt);
+}
+
+TEST_CASE("journal: a torn write of the end file leaves the previous end in force") {
+  Journalled log(1 << 20);
+  const std::size_t last = GENERATE(4U, 5U);
+  log.append_slowly(last);
+  log.rig.crash();
+  const std::string ends = read_file(log.end_path());
+  REQUIRE(ends.size() == 2 * block);
+  write_file(log.end_path(), std::string(ends).replace(last % 2 * block, block, block, '\xff'));
+  SECTION("an intact journal opens") {
+    REQUIRE(log.rig.open());
+    CHECK(log.verify(1, last));
+  }
+  SECTION("an earlier loss is detected") {
+    log.overwrite(log.frame_of(last - 1), std::string(2 * block, '\0'));
+    CHECK(log.rig.open().error() == errc::corrupt);
+  }
+}
+
+TEST_CASE("journal: the end file has fixed bytes, and is ignored if an older release has left it behind") {
+  Journalled log(1 << 20);
+  log.append_slowly(3);
+  const std::string ends = read_file(log.end_path());
+  REQUIRE(ends.size() == 2 * block);
+  compare("journal_5/end.hex", hex(as_bytes(ends.substr(0, 32) + ends.substr(block, 32)), 32));
+  REQUIRE(log.rig.log().close());
+  CHECK_FALSE(std::filesystem::exists(log.end_path()));
+  write_file(log.end_path(), ends);  // it requires a larger journal than the close has left
+  REQUIRE(log.rig.open());
+  CHECK(log.verify(1, 3));
+  CHECK_FALSE(std::filesystem::exists(log.end_path()));
 }
 
 TEST_CASE("journal: a record that is corrupted while it is open is neither served nor moved") {
