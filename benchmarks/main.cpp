@@ -41,6 +41,7 @@ constexpr Suite suites[] = {{"engine", run_engine_suite},
                             {"catalog", run_catalog_suite, false},
                             {"topics", run_topics_suite, false},
                             {"bridge", peers::run_bridge_suite, false},
+                            {"flash", run_flash_suite, false},
                             {"scale", scale::run_scale_suite, false},
                             {"idle", run_idle_suite, false}};
 
@@ -76,13 +77,14 @@ int run(int count, char** words) {
   Settings settings;
   app.add_option("SUITE", chosen,
                  "engine, local, backlog, transport, cluster, embed, http, peers, everyday, first, scale, "
-                 "catalog, idle, topics, bridge or all (those before peers)")
+                 "catalog, idle, topics, bridge, flash or all (those before peers)")
       ->required()
       ->check(CLI::IsMember({"engine", "local", "backlog", "transport", "cluster", "embed", "http", "peers",
-                             "everyday", "first", "scale", "catalog", "idle", "topics", "bridge", "all"}));
+                             "everyday", "first", "scale", "catalog", "idle", "topics", "bridge", "flash",
+                             "all"}));
   app.add_flag("--quick", settings.quick,
                "within 60 s a suite, backlog, cluster, peers, everyday, first, scale, "
-               "catalog, idle, topics and bridge some minutes");
+               "catalog, idle, topics, bridge and flash some minutes");
   app.add_option("--json", settings.json_file, "write a JSON line per case to this file");
   app.add_option(
       "--only", settings.only,
