@@ -45,7 +45,9 @@ class OtherNode {
 
 std::uint64_t ready_in(const std::string& directory) {
   auto node = Node::open({.data_dir = directory}).value();
-  return node.open_queue("orders").value().statistics().value().ready;
+  const std::uint64_t ready = node.open_queue("orders").value().statistics().value().ready;
+  node.close().value();  // the destructor may return while the directory is still locked
+  return ready;
 }
 
 std::string first_damage(const Inspection& found) {
