@@ -427,6 +427,11 @@ void SimCluster::set_rate(std::size_t peer, std::uint64_t bytes_per_second) {
   network_->set_rate(peer, bytes_per_second);
 }
 
+void SimCluster::set_client_rate(std::size_t client, std::uint64_t bytes_per_second) {
+  if (!options_.full_stack) throw BadResult(needs_full_stack("set_client_rate"));
+  network_->set_rate(size() + client, bytes_per_second);
+}
+
 std::uint64_t SimCluster::received_bytes(std::size_t peer) const { return network_->received_bytes(peer); }
 
 std::uint64_t SimCluster::accepted_connections() const { return network_->accepted_connections(); }

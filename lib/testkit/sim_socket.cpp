@@ -7,8 +7,6 @@ namespace peerq::testkit {
 
 namespace {
 
-/// On a link with a rate, connections take turns with pieces of this size.
-constexpr std::size_t segment_bytes = 16 * 1024;
 /// So much of what was sent may still be delivered after the socket was closed, even after a cut.
 constexpr std::size_t send_buffer_bytes = 64 * 1024;
 /// The sender stops when the receiver has so much unread.
@@ -18,6 +16,12 @@ constexpr auto socket_closing_time = std::chrono::seconds(5);
 constexpr auto connect_retry = std::chrono::milliseconds(750);
 /// From the arrival of a packet until the process reads it.
 constexpr Duration wake_up_delay{Microseconds(1), Microseconds(30)};
+
+/// On a link with a rate, connections take turns with pieces of this size. Large pieces save events, but a
+/// slow link must show its progress several times a second, as it does with real packets.
+std::size_t segment_bytes(std::uint64_t bytes_per_second) {
+  return std::clamp<std::size_t>(bytes_per_second / 3, 1, 16'384);
+}
 
 SharedBytes concatenated(std::span<const SharedBytes> parts) {
   std::size_t size = 0;
@@ -94,8 +98,9 @@ bool SimSocket::may_transmit() {
 void SimSocket::transmit_segment() {
   SimScheduler& scheduler = network_.scheduler_;
   const std::size_t left = outgoing_.front().frame.size() - offset_;
-  const bool is_limited = network_.rate(from_, to_) != 0;
-  const std::size_t bytes = is_limited ? std::min(left, segment_bytes) : left;
+  const std::uint64_t rate = network_.rate(from_, to_);
+  const bool is_limited = rate != 0;
+  const std::size_t bytes = is_limited ? std::min(left, segment_bytes(rate)) : left;
   const SteadyTime sent = is_limited ? network_.occupy(from_, to_, bytes) : scheduler.now();
   if (is_limited) {
     is_blocked_ = true;

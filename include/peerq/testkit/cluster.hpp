@@ -91,7 +91,7 @@ struct SimPeerProgress {
 
 /// A simulated cluster. Peers are numbered from 0, and a peer's id is its number plus one.
 /// **Errors** invalid_argument, thrown as `BadResult` by a call without a `Result`: it needs a running peer
-/// and gets a stopped one or the reverse, or `spread` or `set_rate` is used without `full_stack`.
+/// and gets a stopped one or the reverse, or `spread` or a rate is used without `full_stack`.
 /// **Thread** one thread only.
 class SimCluster {
  public:
@@ -158,6 +158,9 @@ class SimCluster {
   Result<Client> connect(const std::string& user, const std::vector<std::size_t>& peers);
   /// Limits each link to and from the peer, per direction; 0 removes the limit.
   void set_rate(std::size_t peer, std::uint64_t bytes_per_second);
+  /// The same for the links of a client. Clients are numbered from 0 in the order of the calls of `connect`,
+  /// and the limit may be set before that call.
+  void set_client_rate(std::size_t client, std::uint64_t bytes_per_second);
   /// Returns the bytes that the peer's machine has received from peers and clients.
   std::uint64_t received_bytes(std::size_t peer) const;
   /// Returns how many connections all peers have accepted. Each would be a TLS handshake.

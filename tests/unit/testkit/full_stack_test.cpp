@@ -71,6 +71,19 @@ TEST_CASE("simulated network: a frame takes its size divided by the rate") {
   CHECK(hosts.network.received_bytes(1) == 2'000'000);
 }
 
+TEST_CASE("simulated network: a link of 20 kbit/s shows progress in every second") {
+  TwoHosts hosts;
+  hosts.network.set_rate(0, 2'500);
+  hosts.send(25'000);
+  for (std::uint64_t second = 1; second <= 10; ++second) {
+    hosts.scheduler.run_for(1s);
+    CHECK(hosts.accepted->received_bytes() > 2'500 * (second - 1));
+    CHECK(hosts.accepted->received_bytes() <= 2'500 * second);
+  }
+  hosts.scheduler.run_for(10ms);
+  CHECK(hosts.at_server->sizes == std::vector<std::size_t>{25'000});
+}
+
 TEST_CASE("simulated network: a cut delays frames and the close behind them") {
   TwoHosts hosts;
   hosts.network.cut(0, 1);
@@ -133,6 +146,24 @@ TEST_CASE("a simulated client has its user's rights, through a follower and afte
   cluster.kill(follower);
   CHECK(orders.send("two"));
   CHECK(cluster.node(leader).open_queue("orders").value().statistics().value().ready == 2);
+}
+
+TEST_CASE("the rate of a simulated client limits both of its directions, and no other client") {
+  testkit::SimCluster cluster({.peers = 1, .full_stack = true});
+  REQUIRE(cluster.start(0));
+  REQUIRE(cluster.leader());
+  REQUIRE(cluster.node(0).create_queue("photos"));
+  REQUIRE(cluster.node(0).add_user("alice"));
+  REQUIRE(cluster.node(0).grant("alice", "photos", Right::send | Right::receive));
+  cluster.set_client_rate(1, 6'250);
+  for (const auto expected : {0s, 4s, 0s}) {
+    Client client = cluster.connect("alice", {0}).value();
+    const Queue photos = client.open_queue("photos").value();
+    const SteadyTime began = cluster.scheduler().now();
+    REQUIRE(photos.send(std::string(12'500, 'x')));
+    REQUIRE(photos.receive());
+    CHECK(std::chrono::floor<std::chrono::seconds>(cluster.scheduler().now() - began) == expected);
+  }
 }
 
 TEST_CASE("the check of pipelined sends rejects reordered, repeated, lost and failed ones") {
