@@ -165,7 +165,7 @@ class Steps(unittest.TestCase):
 
     def test_each_soak_program_has_a_step_and_a_size(self):
         folder = ROOT / "tests/soak"
-        programs = {path.stem for path in folder.iterdir() if path.suffix in ("", ".cpp")} | {"fuzz"}
+        programs = {path.stem for path in folder.iterdir() if path.suffix in ("", ".cpp", ".py")} | {"fuzz"}
         self.assertEqual(set(re.findall(r"^soak (\w+)", self.commands, re.M)), programs)
         sized = re.findall(r"^(\w+) *\|[^|]*\| --", (folder / "programs.txt").read_text(), re.M)
         self.assertEqual(set(sized), programs)

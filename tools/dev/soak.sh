@@ -88,7 +88,7 @@ soak_only() {
   column=2
   [ -z "$quick" ] || column=4
   [ "$only" != fuzz ] || need clang
-  case $only in partition | bridge) need network ;; esac
+  case $only in partition | bridge | links) need network ;; esac
   build "$preset" "soak_$only" peerq_preloads
   [ "$only" != upgrade ] || build_all_versions
   options=$(soak_options "$options" "$(soak_amount "$only" $column)")
@@ -159,6 +159,8 @@ soak_quick() {
     echo "set_tests_properties(\"soak $name\" PROPERTIES LABELS soak TIMEOUT 900 PROCESSORS 2)"
     # The longest one starts first.
     [ "$name" != sim ] || echo 'set_tests_properties("soak sim" PROPERTIES COST 100)'
+    # It mostly waits, so it starts early and runs beside the others.
+    [ "$name" != links ] || echo 'set_tests_properties("soak links" PROPERTIES COST 50 PROCESSORS 1)'
     # It checks limits on real time.
     [ "$name" != partition ] || echo 'set_tests_properties("soak partition" PROPERTIES RUN_SERIAL TRUE)'
   done >"$directory/CTestTestfile.cmake"

@@ -1,0 +1,90 @@
+"""Runs cases side by side, each on a site of its own, because they mostly wait."""
+
+from __future__ import annotations
+
+import argparse
+import multiprocessing
+import os
+import random
+import select
+import shutil
+import signal
+import tempfile
+import time
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass
+from multiprocessing.connection import Connection
+from pathlib import Path
+
+from .network import Shape, check_call, libc
+from .site import Settings, Site
+
+Figures = dict[str, float]
+# Setting up a site takes processor time, so the cases start this many seconds apart.
+START_INTERVAL = 0.5
+PR_SET_PDEATHSIG = 1
+
+
+@dataclass(frozen=True)
+class Case:
+    shape: Shape
+    scenario: Callable[[Site], Figures]
+    peers: int = 1
+    congestion: str = ""
+
+
+@dataclass(frozen=True)
+class Outcome:
+    name: str
+    figures: Figures
+    failure: str = ""
+
+    def __str__(self) -> str:
+        if self.failure:
+            return f"{self.name}: FAILED: {self.failure}"
+        return f"{self.name}: " + " ".join(f"{key} {round(value, 2)}" for key, value in self.figures.items())
+
+
+def add_options(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--tool", required=True, help="the program peerq, of any build")
+    parser.add_argument("--seed", type=int, default=random.randrange(1 << 32),
+                        help="fixes the bodies, the losses and the outages, but not the timing of processes")
+    parser.add_argument("--congestion", default="", help="TCP's congestion control (default: the machine's)")
+
+
+def run_case(name: str, case: Case, settings: Settings, delay: float, results: Connection) -> None:
+    check_call(libc.prctl(PR_SET_PDEATHSIG, signal.SIGKILL), "tie a case to the program")
+    signal.signal(signal.SIGINT, signal.SIG_DFL)
+    time.sleep(delay)
+    try:
+        with Site(settings, case.shape, case.peers) as site:
+            outcome = Outcome(name, case.scenario(site))
+        shutil.rmtree(settings.directory)
+    except Exception as error:
+        outcome = Outcome(name, {}, f"{type(error).__name__}: {error} (logs and data: {settings.directory})")
+    results.send(outcome)
+
+
+def run_cases(cases: Mapping[str, Case], options: argparse.Namespace) -> Iterator[Outcome]:
+    """Yields the outcomes as the cases end. The directory of a failed case is kept."""
+    directory = Path(tempfile.mkdtemp(prefix="peerq-links-"))
+    # With threads, each relay would have to wait for the others to release the interpreter's lock.
+    processes = multiprocessing.get_context("fork")
+    tool = os.path.abspath(options.tool)
+    pending = {}
+    for position, (name, case) in enumerate(cases.items()):
+        settings = Settings(tool, directory / name, options.seed, case.congestion or options.congestion)
+        reader, writer = processes.Pipe(duplex=False)
+        with writer:
+            arguments = (name, case, settings, position * START_INTERVAL, writer)
+            processes.Process(target=run_case, args=arguments, daemon=True).start()
+        pending[reader] = name
+    while pending:
+        reader = select.select(list(pending), [], [])[0][0]
+        name = pending.pop(reader)
+        try:
+            yield reader.recv()
+        except EOFError:
+            yield Outcome(name, {}, "its process has died")
+    if not any(directory.iterdir()):
+        directory.rmdir()
