@@ -108,6 +108,7 @@ void run_cluster_suite(Session& session);
 void run_embed_suite(Session& session);
 void run_flash_suite(Session& session);
 void run_http_suite(Session& session);
+void run_links_suite(Session& session);
 void run_peers_suite(Session& session);
 void run_idle_suite(Session& session);
 void run_topics_suite(Session& session);
