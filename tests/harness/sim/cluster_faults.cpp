@@ -7,6 +7,7 @@
 #include <memory>
 #include <random>
 
+#include "harness/sim/cluster_clients.hpp"
 #include "harness/sim/one_peer.hpp"
 
 namespace peerq::test {
@@ -124,7 +125,12 @@ void ClusterFaults::strike(Fault fault, std::size_t peer) {
     case Fault::removed_peer: return members_.remove(peer);
     case Fault::damage: return damage(peer);
     case Fault::brief_cut: return cut_leader_briefly();
-    case Fault::slow_link: return cluster.set_rate(peer, 125'000U << world_.scheduler().below(6));
+    case Fault::slow_link: {
+      // The peer gets at least 1 Mbit/s, and one client at least 20 kbit/s.
+      const std::uint64_t doublings = world_.scheduler().below(6);
+      cluster.set_client_rate(peer % remote_users.size(), 2'500U << doublings);
+      return cluster.set_rate(peer, 125'000U << doublings);
+    }
     case Fault::slow_catch_up:
       if (make_healthy()) drills_.catch_up_slowly();
       return;
@@ -353,6 +359,7 @@ void ClusterFaults::heal() {
   testkit::SimCluster& cluster = world_.cluster();
   mend_links();
   cluster.set_links({});
+  for (std::size_t client = 0; client < remote_users.size(); ++client) cluster.set_client_rate(client, 0);
   for (const std::size_t peer : members_.here()) {
     free_disk(peer);
     cluster.set_paused(peer, false);
