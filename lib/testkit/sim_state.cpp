@@ -28,6 +28,7 @@ class SimSnapshot final : public storage::Snapshot {
   }
 
   std::optional<Bytes> next(ShardId shard, engine::TableId table, Bytes from, bool after) override {
+    if (on_read_) on_read_();
     const auto* rows = find(shard, table);
     if (rows == nullptr) return std::nullopt;
     const auto* row = rows->next(as_text(from), after);

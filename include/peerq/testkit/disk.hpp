@@ -37,7 +37,8 @@ struct SimDiskStats {
 /// Its name in earlier releases.
 using SimDiskFacts = SimDiskStats;
 
-/// The rows that a process's shards have read from the tables of their last checkpoints.
+/// The rows that a process's shards have read from the tables of their last checkpoints. A search for the
+/// next key counts as a read too.
 struct SimRowReads {
   std::uint64_t total = 0;
   /// The most at one instant. Virtual time stands still during a step, so no step has read more.
