@@ -215,6 +215,11 @@ inline constexpr std::size_t followers_per_paced_entry = 250;
 inline constexpr std::size_t receive_skip_budget = 256;
 /// Purged rows that one entry reclaims, and groups to which it applies changed options.
 inline constexpr std::size_t reclaim_rows_per_entry = 1'000;
+/// Schedules of a deleted queue that one command erases, and sources of a deleted dead-letter queue that one
+/// command updates (S118).
+inline constexpr std::size_t deletion_slice = 64;
+/// Sessions that a parent examines for one report of its handover (S86).
+inline constexpr std::size_t sessions_per_report = 32;
 
 /// Size at which the batcher closes an entry even though the writer is busy.
 inline constexpr std::size_t entry_size_aim = 64 * 1024;

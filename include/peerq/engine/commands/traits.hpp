@@ -65,6 +65,8 @@ inline constexpr std::uint16_t entry_version_delayed_releases = 9;
 inline constexpr std::uint16_t entry_version_separate_retries = 9;
 /// From this version on, a redrive can also move the messages that are no dead letters (S73).
 inline constexpr std::uint16_t entry_version_full_redrives = 9;
+/// From this version on, deleting a queue with many schedules or sources takes several entries (S118).
+inline constexpr std::uint16_t entry_version_sliced_deletions = 9;
 
 /// Something that commands could not always do.
 struct Feature {
