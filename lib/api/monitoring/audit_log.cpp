@@ -242,6 +242,8 @@ class AuditRecord {
     if (error != errc::ok && error != errc::permission_denied && error.happened() == Happened::no) return {};
     const auto* const cancel = std::get_if<engine::Cancel>(&request.body);
     if (cancel != nullptr && is_check_of_rights(*cancel) && error != errc::permission_denied) return {};
+    // The node continues a forced delete, which has its own line.
+    if (request.is_background && node::holds<engine::DeleteQueue>(request)) return {};
     // Programs create their queues at every start.
     if (node::holds<engine::CreateQueue>(request) && error == errc::ok && request.reply.config &&
         before_->queues.find(request.reply.config->id) != nullptr)

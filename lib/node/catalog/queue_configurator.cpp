@@ -1,12 +1,26 @@
 #include "catalog/queue_configurator.hpp"
 
 #include <algorithm>
+#include <chrono>
 #include <string>
 
 #include "call/reply_queues.hpp"
 
 namespace peerq::node {
 namespace {
+
+/// The rest of a forced delete gets at least this long, even if its caller does not wait for it.
+constexpr auto continued_deletion_timeout = std::chrono::seconds(30);
+
+/// Whether it is a forced delete whose entry has updated only some of the queue's sources.
+bool is_unfinished_deletion(const Request& request) {
+  return holds<engine::DeleteQueue>(request) && request.reply.count != 0;
+}
+
+Error interrupted_deletion() {
+  return {errc::outcome_unknown,
+          "some sources have lost this dead-letter queue, but it may still exist; delete it again"};
+}
 
 void note_configured(ShardRunner& catalog, QueueId queue, std::uint64_t version) {
   if (!catalog.replica.is_stopped())
@@ -44,7 +58,22 @@ void QueueConfigurator::changed(const RequestPointer& request) {
   if (targets.empty()) return context_.results.finish(request);
   const QueueId opens = holds<engine::CreateQueue>(*request) ? queue.id : QueueId();
   changes_[++last_change_] = {request, targets.size(), opens};
+  if (is_unfinished_deletion(*request)) continue_deletion(last_change_);
   for (const auto& target : targets) configure(target, last_change_);
+}
+
+/// The rest is a call of its own, so it follows a change of leader, and does not wait for a source whose
+/// shard is down. The change waits for it as for one more shard.
+void QueueConfigurator::continue_deletion(std::uint64_t change) {
+  Change& own = changes_.at(change);
+  ++own.unconfirmed;
+  const engine::QueueConfig& queue = *own.request->reply.config;
+  const auto rest = make_command(engine::DeleteQueue{queue.name, queue.id, true});
+  rest->deadline = std::max(own.request->deadline, context_.now + continued_deletion_timeout);
+  catalog_.call(rest, [this, change](const Request& ended) {
+    if (ended.error == errc::ok || ended.error == errc::queue_deleted) return confirm(change);
+    fail(change, ended.error, ended.is_shard_down);
+  });
 }
 
 void QueueConfigurator::finish_when_usable(const RequestPointer& lookup, const engine::QueueConfig& queue) {
@@ -135,6 +164,8 @@ void QueueConfigurator::fail(std::uint64_t change, const Error& error, bool is_s
   found.mapped().request->is_shard_down = is_shard_down;
   if (const RequestPointer& request = found.mapped().request; request->kind == Kind::query)
     return context_.results.finish(request, error.happened() == Happened::unknown ? errc::no_quorum : error);
+  if (is_unfinished_deletion(*found.mapped().request))
+    return context_.results.finish(found.mapped().request, interrupted_deletion());
   const Error unknown(errc::outcome_unknown,
                       "the change is stored, but has not reached the queue yet: " + error.text());
   context_.results.finish(found.mapped().request, error.happened() == Happened::unknown ? error : unknown);
@@ -148,6 +179,8 @@ void QueueConfigurator::expire() {
       context_.note_deadline(request->deadline);
     } else if (request->kind == Kind::query) {
       context_.results.finish(request, errc::timeout);
+    } else if (is_unfinished_deletion(*request)) {
+      context_.results.finish(request, interrupted_deletion());
     } else {
       context_.results.finish(request,
                               {errc::outcome_unknown, parts_.describe_pending(request->reply.config->id)});

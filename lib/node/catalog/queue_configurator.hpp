@@ -92,6 +92,7 @@ class QueueConfigurator {
   void configure(const engine::Configure& command, std::uint64_t change);
   OnConfigured callback_for(std::uint64_t change, QueueId queue);
   void configured(std::uint64_t change, QueueId queue, const Error& error);
+  void continue_deletion(std::uint64_t change);
   void refuse_creation(std::uint64_t change, QueueId queue, const Error& no_room);
   void withdraw(const engine::QueueConfig& queue, const Error& no_room);
   void confirm(std::uint64_t change);

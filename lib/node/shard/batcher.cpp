@@ -37,11 +37,21 @@ bool may_return_unseen(const SettleRequest& settle, port::QueueMachine& machine)
   return queue != nullptr && queue->options.type == QueueType::fifo;
 }
 
+/// Whether it deletes a queue that may have many schedules or sources (S118).
+bool may_delete_in_slices(const Request& request, const Replica& replica) {
+  if (const auto* deletion = command_if<engine::DeleteQueue>(request)) return deletion->force;
+  const auto* configure = command_if<engine::Configure>(request);
+  return configure != nullptr && configure->removed && replica.queues != nullptr &&
+         replica.queues->schedule_count() > limits::deletion_slice;
+}
+
 /// The entry version of the rules that depend on a request's queue, which its command does not show.
 PEERQ_INLINE std::uint16_t rules_version_of(const Request& request, const Replica& replica) {
   if (request.kind == Kind::receive && request.get<ReceiveRequest>().may_lease_holders)
     return engine::entry_version_unseen_returns;
   if (includes_publish(request)) return engine::entry_version_send_rules;
+  if (request.kind == Kind::command && may_delete_in_slices(request, replica))
+    return engine::entry_version_sliced_deletions;
   if (request.kind != Kind::settle) return engine::entry_version_base;
   const auto& settle = request.get<SettleRequest>();
   if (may_return_unseen(settle, *replica.queues)) return engine::entry_version_unseen_returns;

@@ -240,6 +240,11 @@ PEERQ_INLINE void ShardRunner::deliver(const RequestPointer& request, engine::Re
     case Kind::transact:
       if (request->reply.code == errc::queue_full) return senders.transaction_refused(request);
       break;
+    case Kind::command:
+      if (!holds<engine::Configure>(*request) || request->reply.count == 0) break;
+      // The deleted queue has schedules left (S118).
+      intake.yields = true;
+      return intake.push(request, request->pending_bytes);
     case Kind::session:
     case Kind::query: return context_.results.hand_back(Results::Next::applied, request);
     default: break;

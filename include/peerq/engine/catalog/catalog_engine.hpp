@@ -17,6 +17,7 @@
 #include "peerq/base/header_begin.ipp"
 
 #include <cstddef>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -136,7 +137,7 @@ class CatalogEngine {
   void link(QueueId source, QueueId target);
   void unlink(QueueId source, QueueId target);
   std::optional<QueueId> first_source(QueueId target, QueueId after) const;
-  void unlink_sources(QueueId target, Reply& reply);
+  bool unlink_sources(QueueId target, std::size_t max, Reply& reply);
 
   // Topics.
   void declare_subscriber(const Subscribe& command, const QueueConfig& topic, Reply& reply);
@@ -158,6 +159,9 @@ class CatalogEngine {
   T* tables_;
   detail::CatalogCounters<T> counters_;
   detail::CatalogUsers<T> users_{*tables_, counters_};
+  /// A cache for the dead-letter queues that are being deleted: they have no source up to this id. A search
+  /// from the start would pass over every row that was erased since the last checkpoint.
+  std::map<QueueId, QueueId> unlinked_through_;
   EntryHeader header_;
   /// The effects of the current entry; null between entries.
   Effects* effects_ = nullptr;

@@ -140,14 +140,20 @@ void CatalogEngine<T>::execute(const DeleteQueue& command, Reply& reply) {
   if (!row || row->config.name != command.name) row = find_queue(command.name, command.queue, reply);
   if (!row) return;
   QueueConfig& config = row->config;
-  if (const auto source = first_source(config.id, QueueId{0}); source && !command.force) {
+  if (const auto source = command.force ? std::nullopt : first_source(config.id, QueueId{0})) {
     const auto user = find_by_id(*source);
     return detail::fail(reply,
                         {errc::in_use, "queue " + in_quotes(config.name) + " is the dead-letter queue of " +
                                            in_quotes(user.value_or(CatalogQueueRow{}).config.name) +
                                            "; update that queue first, or delete with force"});
   }
-  unlink_sources(config.id, reply);
+  // A deletion by name is applied at most once (S57), so a retry could not finish it.
+  const bool is_sliced = header_.version >= entry_version_sliced_deletions && command.queue != QueueId();
+  if (!unlink_sources(config.id, is_sliced ? limits::deletion_slice : ~std::size_t{0}, reply)) {
+    reply.config = config;
+    reply.count = 1;
+    return;
+  }
   end_subscriptions(config, reply);
   if (config.dead_letter.value != 0) unlink(config.id, config.dead_letter);
   tables_->template erase<CatalogQueueRow>(TextKey{config.name});

@@ -108,6 +108,7 @@ QueueId CatalogEngine<T>::ensure_dead_letter(const DeadLetterTarget& target, con
 template <Tables T>
 void CatalogEngine<T>::link(QueueId source, QueueId target) {
   tables_->template insert<CatalogSourceRow>({target, source}, CatalogSourceRow{});
+  unlinked_through_.erase(target);
 }
 
 template <Tables T>
@@ -124,10 +125,14 @@ std::optional<QueueId> CatalogEngine<T>::first_source(QueueId target, QueueId af
   return found->key.source;
 }
 
-/// Removes the dead-letter queue from the options of its sources, for a forced delete.
+/// Removes the dead-letter queue from the options of up to `max` of its sources, for a forced delete. Returns
+/// whether no source is left.
 template <Tables T>
-void CatalogEngine<T>::unlink_sources(QueueId target, Reply& reply) {
-  while (const auto source = first_source(target, QueueId{0})) {
+bool CatalogEngine<T>::unlink_sources(QueueId target, std::size_t max, Reply& reply) {
+  QueueId& after = unlinked_through_[target];
+  for (std::size_t unlinked = 0; const auto source = first_source(target, after); ++unlinked) {
+    if (unlinked == max) return false;
+    after = *source;
     auto row = find_by_id(*source);
     if (!row)
       throw TablesFailure{
@@ -139,6 +144,8 @@ void CatalogEngine<T>::unlink_sources(QueueId target, Reply& reply) {
     unlink(*source, target);
     reply.to_configure.push_back({std::move(row->config), false});
   }
+  unlinked_through_.erase(target);
+  return true;
 }
 
 }  // namespace v1

@@ -89,6 +89,7 @@ struct Reply {
   /// A receive used up its skip budget: more may be deliverable in a later entry.
   bool skipped = false;
   /// Kick, purge: the messages affected. Removing a schedule: 1 if it existed.
+  /// Deleting a queue: 1 if only a slice was done, and the command must be repeated.
   std::uint64_t count = 0;
   /// Successful catalog commands: the queue's resulting configuration.
   std::optional<QueueConfig> config;

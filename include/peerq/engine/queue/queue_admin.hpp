@@ -40,8 +40,14 @@ class QueueAdmin {
     if (command.config.id.value == 0) return fail(reply, errc::invalid_argument, "a queue without an id");
     QueueContext* queue = queues_.find(command.config.id);
     if (command.removed) {
+      const bool is_live = queue != nullptr && !queue->removed;
+      if (is_live && entry_.header.version >= entry_version_sliced_deletions &&
+          schedules_.erase_slice(*queue)) {
+        reply.count = 1;
+        return;
+      }
       entry_.effects->deleted.push_back(command.config.id);
-      if (queue != nullptr && !queue->removed) remove(queues_.touch(*queue));
+      if (is_live) remove(queues_.touch(*queue));
     } else if (queue == nullptr) {
       create(command.config);
     } else if (queue->removed) {

@@ -11,6 +11,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <span>
 #include <string>
@@ -92,6 +93,7 @@ class Schedules {
       disarm(key, *before);
     } else {
       ++count.count;
+      erased_through_.erase(queue->id);
     }
     write_row<ScheduleCountRow>(tables_, !first, SingleKey{}, count);
     add_runs(row, command.runs_ms);
@@ -127,10 +129,23 @@ class Schedules {
     reply.count = 1;
   }
 
+  /// For a live queue that is being deleted: if it has more than one slice of schedules, erases the first
+  /// slice and returns true.
+  bool erase_slice(const QueueContext& queue) {
+    auto page = list_before({queue.id, last_erased(queue.id)}, QueueId{queue.id.value + 1},
+                            limits::deletion_slice + 1);
+    if (page.size() <= limits::deletion_slice) return false;
+    page.pop_back();
+    for (const auto& [key, row] : page) erase(key, row);
+    erased_through_[queue.id] = page.back().first.name;
+    return true;
+  }
+
   /// Erases the schedules of a deleted queue.
   void erase_all(const QueueContext& queue) {
     const ScheduleKey end{QueueId{queue.id.value + 1}, {}};
-    ScheduleKey from{queue.id, {}};
+    ScheduleKey from{queue.id, last_erased(queue.id)};
+    erased_through_.erase(queue.id);
     while (const auto found = tables_.template first<ScheduleRow>(from, end)) {
       from = found->key;
       erase(from, found->row);
@@ -190,16 +205,7 @@ class Schedules {
 
   /// Returns up to `max` schedules of any queue whose keys follow `after`.
   std::vector<std::pair<ScheduleKey, ScheduleRow>> list_after(ScheduleKey after, std::size_t max) const {
-    std::vector<std::pair<ScheduleKey, ScheduleRow>> out;
-    const ScheduleKey end{QueueId{~std::uint64_t{0}}, {}};
-    while (out.size() < max) {
-      after.name.push_back('\0');
-      auto found = tables_.template first<ScheduleRow>(after, end);
-      if (!found) break;
-      after = found->key;
-      out.emplace_back(std::move(found->key), std::move(found->row));
-    }
-    return out;
+    return list_before(std::move(after), QueueId{~std::uint64_t{0}}, max);
   }
 
   Result<std::optional<ScheduleInfo>> read_with_message(const ScheduleKey& key) const {
@@ -228,6 +234,26 @@ class Schedules {
     SharedBytes payload;
     std::string deduplication_id;
   };
+
+  /// As `list_after`, for the queues whose ids precede `end_queue`.
+  std::vector<std::pair<ScheduleKey, ScheduleRow>> list_before(ScheduleKey after, QueueId end_queue,
+                                                               std::size_t max) const {
+    std::vector<std::pair<ScheduleKey, ScheduleRow>> out;
+    const ScheduleKey end{end_queue, {}};
+    while (out.size() < max) {
+      after.name.push_back('\0');
+      auto found = tables_.template first<ScheduleRow>(after, end);
+      if (!found) break;
+      after = found->key;
+      out.emplace_back(std::move(found->key), std::move(found->row));
+    }
+    return out;
+  }
+
+  std::string last_erased(QueueId queue) const {
+    const auto found = erased_through_.find(queue);
+    return found != erased_through_.end() ? found->second : std::string();
+  }
 
   ScheduleBodyRow require_body(const ScheduleKey& key) const {
     auto body = tables_.template find<ScheduleBodyRow>(key);
@@ -403,6 +429,9 @@ class Schedules {
   Sender<T>& sender_;
 
   mutable TimerBound<ScheduleDueRow, &ScheduleDueRow::Key::at> due_;
+  /// A cache for the queues that are being deleted: they have no schedule up to this name. A search from the
+  /// start would pass over every row that was erased since the last checkpoint.
+  std::map<QueueId, std::string> erased_through_;
   /// Payload bytes that runs may still send in the current entry.
   std::size_t run_bytes_left_ = 0;
 };
