@@ -159,12 +159,13 @@ class SpreadDriver::Round : public std::enable_shared_from_this<Round> {
   void page_ended() {
     if (!last_group_.empty()) return read(limits::page_max, last_group_, &Round::pass_on_page);
     if (have_ids_expired && spreading().progress.stage == SpreadStage::forwarding)
-      return read(0, {}, &Round::take_marks);
+      return read(0, "0", &Round::take_marks);
     visit_next_parent();
   }
 
   void take_marks(const engine::HandoverReport& report) {
     for (const auto& [session, number] : report.marks) marks[session] = std::max(marks[session], number);
+    if (!report.groups.last.empty()) return read(0, report.groups.last, &Round::take_marks);
     visit_next_parent();
   }
 

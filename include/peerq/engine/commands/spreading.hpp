@@ -216,7 +216,9 @@ struct HandoverReport {
   std::uint64_t bytes = 0;
   /// One page of the groups that a successor must wait for.
   GroupRange groups = {};
-  /// Set instead of `groups` if no groups were asked for.
+  /// Set instead of `groups` if no groups were asked for. The ends of the range in `groups` are then session
+  /// ids in decimal, and the first page follows "0". Releases up to 0.3.0 ask with an empty start, which gets
+  /// all sessions, and answer with all of them and an open end.
   std::vector<SessionMark> marks = {};
 
   friend bool operator==(const HandoverReport&, const HandoverReport&) = default;

@@ -4,6 +4,7 @@
 #include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
+#include <charconv>
 #include <cstddef>
 #include <cstdint>
 #include <limits>
@@ -73,7 +74,8 @@ class Handovers {
     }
   }
 
-  /// Examines up to `max` groups after the given name. If `max` is 0, it lists the sessions instead.
+  /// Examines up to `max` groups after the given name. If `max` is 0, it lists sessions instead; see
+  /// `HandoverReport::marks`.
   Result<HandoverReport> report(QueueId id, std::string_view after, std::size_t max, WallTime now) const {
     const QueueContext* const queue = queues_.inspect(id);
     if (Error error = check_live(queue); error.code != errc::ok) return error;
@@ -88,7 +90,12 @@ class Handovers {
                        .bytes = row.bytes + row.moving_bytes,
                        .groups = {.after = std::string(after)}};
     if (max == 0) {
-      out.marks = session_marks();
+      SessionId last;
+      std::from_chars(after.data(), after.data() + after.size(), last.value);
+      const std::size_t count = after.empty() ? ~std::size_t{0} : limits::sessions_per_report;
+      const std::vector<SessionId> page = sessions_.list(last, count);
+      if (page.size() == count) out.groups.last = std::to_string(page.back().value);
+      out.marks = session_marks(page);
       return out;
     }
     auto page =
@@ -127,10 +134,10 @@ class Handovers {
     return WallTime{static_cast<std::int64_t>(greatest_where(ms_of(now), ms_of(end.until) - 1, has_id_from))};
   }
 
-  std::vector<SessionMark> session_marks() const {
+  std::vector<SessionMark> session_marks(const std::vector<SessionId>& sessions) const {
     constexpr std::uint64_t greatest = std::numeric_limits<std::uint64_t>::max();
     std::vector<SessionMark> marks;
-    for (const SessionId session : sessions_.list()) {
+    for (const SessionId session : sessions) {
       const auto has_reply_from = [&](std::uint64_t number) {
         return (number != greatest &&
                 tables_.template first<SessionReplyRow>({session, number}, {session, greatest})) ||
