@@ -279,6 +279,7 @@ void QueueConfigurator::resume_reply_queues() {
 ScanProgress QueueConfigurator::resume_reply_slice(std::string& after) {
   const ShardStatus& data = catalog_.view[data_shard];
   if (data.role.is_stopped() || !catalog_.view.serves_both()) return ScanProgress::finished;
+  if (data.is_loading) return ScanProgress::unfinished;
   const auto page = context_.catalog().list(reply_queue_prefix, after, scan_slice);
   for (const auto& queue : page) {
     after = queue.name;

@@ -243,7 +243,9 @@ void SpreadDriver::round_ended(const JobPointer& job, const Round& round) {
     }
     auto marks = round.marks;
     for (const auto& [session, number] : before.marks) {
-      if (catalog_.view.sessions().contains(session)) marks[session] = std::max(marks[session], number);
+      const bool may_be_open =
+          catalog_.view.root_data().is_loading || catalog_.view.sessions().contains(session);
+      if (may_be_open) marks[session] = std::max(marks[session], number);
     }
     for (const auto& [session, number] : marks) now.marks.push_back({session, number});
   }

@@ -285,7 +285,7 @@ void ShardLoop::run_step(Round& round) {
 
 /// A leader closes only when it has applied its log, for which it must finish loading.
 void ShardLoop::run_scans() {
-  if (context_.life.is_running() || runner_.view.is_loading()) {
+  if (context_.life.is_running() || (parts.raft != nullptr && runner_.view.is_loading())) {
     runner_.scans.run();
   } else {
     runner_.scans.cancel_all();
@@ -384,7 +384,7 @@ PEERQ_INLINE void ShardLoop::make_progress() {
 bool ShardLoop::apply() {
   if (parts.raft != nullptr && !context_.is_spread() && runner_.view[interval_shard].role.keeps_close_mark)
     return false;
-  if (runner_.view.is_loading()) return false;
+  if (parts.raft != nullptr && runner_.view.is_loading()) return false;
   bool has_applied = false;
   for (; replica_.can_apply(); has_applied = true) {
     if (replayed_commands_ >= replayed_commands_max && !context_.life.is_closing()) {

@@ -87,7 +87,6 @@ void NodeView::load_queues(Scans& scans) {
               [this, after = SessionId(), loaded = SharedMap<SessionId, SessionInfo>()]() mutable {
                 return load_session_slice(after, loaded);
               });
-  if (replica_.group == nullptr) scans.finish(Scan::sessions);  // a single node serves from its first step
 }
 
 ScanProgress NodeView::load_queue_slice(QueueId& after) {
@@ -106,17 +105,22 @@ ScanProgress NodeView::load_queue_slice(QueueId& after) {
 
 ScanProgress NodeView::load_session_slice(SessionId& after, SharedMap<SessionId, SessionInfo>& loaded) {
   PEERQ_ASSERT(own_.is_loading);
+  // A single node applies entries between the slices, so both must change the same map.
+  const bool is_single = replica_.group == nullptr;
+  auto& sessions = is_single ? edit().sessions : loaded;
   const auto page = replica_.queues->sessions(after, scan_slice);
   for (const SessionId session : page) {
     after = session;
     if (const auto row = replica_.queues->session(session))
-      loaded.set(session, {row->principal, Milliseconds(row->idle_ms)});
+      sessions.set(session, {row->principal, Milliseconds(row->idle_ms)});
   }
-  if (page.size() == scan_slice) return ScanProgress::unfinished;
-  edit().sessions = loaded;
-  own_.is_loading = false;
-  context_.store->set_sessions(loaded.size());
-  return ScanProgress::finished;
+  const ScanProgress progress = progress_after(page.size());
+  if (progress == ScanProgress::finished) {
+    if (!is_single) own_.sessions = loaded;
+    edit().is_loading = false;
+  }
+  context_.store->set_sessions(own_.sessions.size());
+  return progress;
 }
 
 void NodeView::note_applied(std::span<const engine::Command> commands) {

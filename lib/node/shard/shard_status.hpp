@@ -163,8 +163,9 @@ struct ShardStatus {
   SharedMap<SessionId, SessionInfo> sessions;
   /// False until a scan has read all queues into `queues`, or into `catalog`.
   bool has_all_queues = true;
-  /// Of a replicated shard: `catalog` or `sessions` is older than the tables, which a scan is reading. The
-  /// shard applies no entry meanwhile, so to the others it looks like one that has not caught up.
+  /// `catalog` or `sessions` does not match the tables yet, which a scan is reading. A replicated shard
+  /// applies no entry meanwhile, so to the others it looks like one that has not caught up. A single node
+  /// does, and its `sessions` only lacks those that the scan has not reached.
   bool is_loading = false;
 };
 

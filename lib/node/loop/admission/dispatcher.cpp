@@ -48,6 +48,17 @@ bool lists_unread_topics(const ShardRunner& catalog, const Request& request) {
          !catalog.replica.is_stopped();
 }
 
+/// For a single node that is still reading its sessions. A user's rights on a reply queue depend on them, and
+/// the memory shard takes a session's idle time from there. All calls of users wait, to keep their order.
+bool needs_unread_sessions(const ShardRunner& shard, const Request& request) {
+  if (shard.services.context.is_spread()) return false;
+  if (request.origin.principal != PrincipalId()) return true;
+  const auto* named = request.as<SessionRequest>();
+  const SessionId session = named != nullptr ? named->session : request.origin.session;
+  return shard.replica.id == memory_shard && session != SessionId() && !shard.sessions.contains(session) &&
+         !shard.view.sessions().contains(session);
+}
+
 /// The request is dispatched again whenever a shard has made progress.
 void hold_for_scans(ShardRunner& shard, SendSequencer& sequencer, const RequestPointer& request) {
   if (request->arrival == 0) {
@@ -76,6 +87,9 @@ void Dispatcher::dispatch(const RequestPointer& request) {
     if (to_.raft != nullptr && to_.raft->reads.hold(request)) return;
   } else if (to_.sequencer.intercept(request)) {
     return;
+  } else if (view_[data_shard].is_loading && !view_.is_stopped(data_shard) &&
+             needs_unread_sessions(shard_, *request)) {
+    return to_.sequencer.hold(request);
   }
   switch (request->scope) {
     case Scope::queue: return admit_to_queues(request);
