@@ -18,6 +18,9 @@ constexpr auto expiry_pause = std::chrono::milliseconds(10);
 /// A single node reads all its queues only once it has been open this long, or a call needs them. A process
 /// that makes a few calls and ends never does.
 constexpr auto single_node_scan_delay = std::chrono::seconds(1);
+/// Until a single node has been open this long, `close` lets its schedules catch up. That takes several
+/// entries, and a series of short-lived processes would otherwise never get to the last of them.
+constexpr auto schedule_catch_up_time = std::chrono::seconds(1);
 /// A peer that catches up with a long log continues in its next step after so many commands.
 constexpr std::size_t replayed_commands_max = 1'024;
 
@@ -223,6 +226,8 @@ void ShardLoop::start() {
   runner_.view.refresh();
   if (!context_.is_clustered() && !runner_.view.catalog().shards->is_used())
     runner_.scans.defer_until(context_.clock->steady() + single_node_scan_delay);
+  if (!context_.is_clustered() && runner_.view[replica_.id].schedules != 0)
+    catches_up_until_ = context_.clock->steady() + schedule_catch_up_time;
   resume();
   run_hooks(hooks_.start);
   parts.dispatcher.drain();
@@ -268,7 +273,10 @@ void ShardLoop::run_step(Round& round) {
   parts.checkpointer.poll();
   parts.end_recorder.poll();
   run_hooks(hooks_.after_entries);
-  if (context_.life.is_closing()) end_waiting();
+  if (context_.life.is_closing()) {
+    end_waiting();
+    catch_up_at_close();
+  }
   if (parts.dispatcher.drain() || (parts.sequencer.holds_any() && parts.sequencer.can_release()))
     parts.strand.run_again();
   if (raft != nullptr) raft->flush();
@@ -285,7 +293,8 @@ void ShardLoop::run_step(Round& round) {
 
 /// A leader closes only when it has applied its log, for which it must finish loading.
 void ShardLoop::run_scans() {
-  if (context_.life.is_running() || (parts.raft != nullptr && runner_.view.is_loading())) {
+  const bool must_load = parts.raft != nullptr && runner_.view.is_loading();
+  if (context_.life.is_running() || must_load || catches_up()) {
     runner_.scans.run();
   } else {
     runner_.scans.cancel_all();
@@ -453,6 +462,23 @@ void ShardLoop::end_waiting() {
     runner_.end_waiting(errc::closed);
   }
   run_hooks(hooks_.end_waiting);
+}
+
+/// On a full disk the runs would be lost.
+bool ShardLoop::catches_up() const {
+  return context_.now < catches_up_until_ && !context_.life.abandoned && !replica_.is_stopped() &&
+         runner_.services.storage.accepts_sends();
+}
+
+/// `Shutdown` waits while the shard has entries or wants another step. Once that is over, the last
+/// checkpoints may begin, so it must not start again.
+void ShardLoop::catch_up_at_close() {
+  if (!runner_.idle()) return;
+  if (catches_up() && runner_.resolver.catch_up()) {
+    parts.strand.run_again();
+  } else {
+    catches_up_until_ = {};
+  }
 }
 
 PEERQ_INLINE void ShardLoop::arm_timer() {

@@ -133,6 +133,8 @@ class ShardLoop final : Stepper {
   void update_role();
   void resume();
   void end_waiting();
+  bool catches_up() const;
+  void catch_up_at_close();
   void arm_timer();
   void release_store();
 
@@ -148,6 +150,8 @@ class ShardLoop final : Stepper {
   std::size_t replayed_commands_ = 0;
   /// The terms of the catalog and the data shard in which this peer last became the active leader.
   std::pair<Term, Term> resumed_in_;
+  /// A close before this time waits for the schedules that are behind (S118).
+  SteadyTime catches_up_until_;
 };
 
 }  // namespace peerq::node

@@ -130,17 +130,35 @@ void ScheduleResolver::resolve() {
     if (command && *command != nullptr) intake_.push(*command, 256);
     count_resolved();
   }
-  while (!due_.schedules.empty() && context_.now >= resume_at_) {
-    auto key = due_.schedules.extract(due_.schedules.begin());
-    if (extend_schedule(key.value()) != errc::ok) postponed_.schedules.insert(std::move(key));
-    count_resolved();
-  }
+  extend_due_schedules();
   while (!due_.plans.empty() && context_.now >= resume_at_) {
     auto key = due_.plans.extract(due_.plans.begin());
     if (!check_plan(key.value())) postponed_.plans.insert(std::move(key));
     count_resolved();
   }
   if (due_.empty()) resolved_ = 0;
+}
+
+void ScheduleResolver::extend_due_schedules() {
+  while (!due_.schedules.empty() && context_.now >= resume_at_) {
+    auto key = due_.schedules.extract(due_.schedules.begin());
+    if (extend_schedule(key.value()) != errc::ok) postponed_.schedules.insert(std::move(key));
+    count_resolved();
+  }
+}
+
+bool ScheduleResolver::catch_up() {
+  PEERQ_ASSERT(context_.life.is_closing() && replica_.log.empty());
+  scans_.advance(Scan::schedules);
+  if (!due_.schedules.empty()) {
+    resume_at_ = context_.now;  // no request is left that a pause would make room for
+    extend_due_schedules();
+    return true;
+  }
+  if (replica_.machine->next_due().wall > replica_.stamper->peek().wall)
+    return scans_.is_running(Scan::schedules);
+  intake_.push(make_command(engine::Tick{}), 64);
+  return true;
 }
 
 void ScheduleResolver::count_resolved() {

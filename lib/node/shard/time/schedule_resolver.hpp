@@ -33,6 +33,9 @@ class ScheduleResolver {
   void resume_queue(const engine::QueueConfig& queue);
   /// Takes the current `ClockOffset::lasting`, and plans again if it has changed (S91).
   void follow_offset(Milliseconds lead);
+  /// For a closing shard that has no entry in flight: takes the next step towards sending all runs that are
+  /// due. Returns false if there is none.
+  bool catch_up();
   /// This peer no longer serves the shard.
   void reset();
   PEERQ_INLINE void poll() {
@@ -63,6 +66,7 @@ class ScheduleResolver {
   void count_resolved();
   void retry_postponed();
   void resolve();
+  void extend_due_schedules();
   Result<std::shared_ptr<CommandRequest>> resolve_windows(QueueId queue);
   Error extend_schedule(const engine::ScheduleKey& key);
   bool check_plan(const engine::ScheduleKey& key);
