@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 #include <chrono>
@@ -11,6 +12,7 @@
 #include <vector>
 
 #include "api/calls.hpp"
+#include "call/reply_queues.hpp"
 #include "harness/sim/one_peer.hpp"
 #include "peerq/node_access.hpp"
 #include "peerq/peerq.hpp"
@@ -22,8 +24,9 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// One slice of each scan of all shards, which can fall on the same instant.
-constexpr std::uint64_t rows_per_step_max = 1'500;
+/// One slice of each scan of all shards, which can fall on the same instant. A scanned row counts twice: for
+/// the search of its key, and for its value.
+constexpr std::uint64_t rows_per_step_max = 2'500;
 /// A little more than a slice.
 constexpr std::size_t small_count = 150;
 
@@ -47,31 +50,49 @@ void submit_together(const Node& node, testkit::SimScheduler& scheduler, std::si
   REQUIRE(*succeeded == count);
 }
 
-void add_queues(const Node& node, testkit::SimScheduler& scheduler, std::size_t count) {
-  submit_together(node, scheduler, count, [](std::size_t i) {
-    return node::make_command(engine::CreateQueue{name_at(i), {}});
+void add_queues(const Node& node, testkit::SimScheduler& scheduler, std::size_t count,
+                const QueueOptions& options = {}) {
+  submit_together(node, scheduler, count, [&options](std::size_t i) {
+    return node::make_command(engine::CreateQueue{name_at(i), options});
   });
 }
 
-/// Three peers with `count` queues, schedules, users and sessions, which peer 2 has missed.
+/// Their ids count from 1.
+void add_sessions(const Node& node, testkit::SimScheduler& scheduler, std::size_t count,
+                  PrincipalId user = {}) {
+  submit_together(node, scheduler, count, [user](std::size_t i) {
+    auto request = std::make_shared<node::SessionRequest>();
+    request->shard = data_shard;
+    request->verb = node::SessionRequest::Verb::open;
+    request->session = SessionId(i + 1);
+    request->origin.principal = user;
+    request->idle_ms = limits::session_idle_default.count();
+    return request;
+  });
+}
+
+port::Store& store_in(const Node& node) { return service_in(node).local_node().root()->store(); }
+
+/// The queues that have a dead-letter queue, as the data shard knows them.
+std::size_t count_sources(const Node& node) {
+  const auto queues = store_in(node).queues(data_shard).queues_after({}, limits::queues_max);
+  const auto is_source = [](const engine::Configure& queue) { return queue.config.dead_letter != QueueId(); };
+  return static_cast<std::size_t>(std::ranges::count_if(queues, is_source));
+}
+
+/// Three peers with `count` queues, schedules, users and sessions, which peer 2 has missed. The queue "first"
+/// has the schedules, and is the dead-letter queue of all others.
 struct FilledCluster {
   explicit FilledCluster(std::size_t count) {
     for (std::size_t peer = 0; peer < 3; ++peer) REQUIRE(cluster.start(peer));
     REQUIRE(leader().create_queue("first"));
     REQUIRE(cluster.close(2));
     Node& filled = leader();
-    add_queues(filled, cluster.scheduler(), count);
+    add_queues(filled, cluster.scheduler(), count, {.dead_letter_queue = "first"});
     submit_together(filled, cluster.scheduler(), count, [](std::size_t i) {
       return node::make_command(engine::PutUser{name_at(i), true, true});
     });
-    submit_together(filled, cluster.scheduler(), count, [](std::size_t i) {
-      auto request = std::make_shared<node::SessionRequest>();
-      request->shard = data_shard;
-      request->verb = node::SessionRequest::Verb::open;
-      request->session = SessionId(i + 1);
-      request->idle_ms = limits::session_idle_default.count();
-      return request;
-    });
+    add_sessions(filled, cluster.scheduler(), count);
     const Queue queue = filled.open_queue("first").value();
     for (std::size_t i = 0; i < count; ++i)
       REQUIRE(queue.put_schedule(name_at(i), {.specification = i % 50 == 0 ? "0 3 * * *" : "every 24h"}));
@@ -129,6 +150,82 @@ TEST_CASE("no step reads more rows with ten times the queues, schedules, users, 
   const std::uint64_t deleting = filled.peak();
   CHECK(deleting <= rows_per_step_max);
   CHECK(ended_receives == 1);
+
+  REQUIRE(leader.delete_queue("first", {.force = true}));
+  CHECK(store_in(leader).queues(data_shard).schedule_count() == 0);
+  const std::uint64_t deleting_with_force = filled.peak();
+  CHECK(deleting_with_force <= rows_per_step_max);
+  CHECK(leader.open_queue("first").error() == errc::queue_not_found);
+  CHECK(count_sources(leader) == 0);
+}
+
+TEST_CASE("a deletion in slices is finished by the next leader (S118)") {
+  FilledCluster filled(2 * small_count);
+  testkit::SimCluster& cluster = filled.cluster;
+  for (std::size_t peer = 0; peer < 3; ++peer) REQUIRE(cluster.start(peer));
+  filled.peak();
+  const std::size_t former = cluster.leader().value();
+  port::Store& store = store_in(cluster.node(former));
+  const auto request =
+      node::make_command(engine::DeleteQueue{"first", store.catalog().find("first")->id, true});
+  request->deadline = SteadyTime::never();
+  service_in(cluster.node(former)).submit(request);
+  testkit::SimScheduler& scheduler = cluster.scheduler();
+
+  SECTION("if it is repeated, while sources are left") {
+    scheduler.run_until([&] { return store.catalog().find(name_at(0))->dead_letter == QueueId(); },
+                        scheduler.now() + 1s);
+    cluster.kill(former);
+    REQUIRE(filled.leader().delete_queue("first", {.force = true}));
+  }
+  SECTION("by itself, once only schedules are left") {
+    port::QueueMachine& data = store.queues(data_shard);
+    scheduler.run_until([&] { return data.schedule_count() < 2 * small_count; }, scheduler.now() + 1s);
+    REQUIRE(data.schedule_count() > 0);
+    cluster.kill(former);
+  }
+  scheduler.run_for(5s);
+  CHECK(count_sources(filled.leader()) == 0);
+  CHECK(store_in(filled.leader()).queues(data_shard).schedule_count() == 0);
+  CHECK(store_in(filled.leader()).catalog().unconfirmed().empty());
+}
+
+TEST_CASE("spreading a queue reads the sessions in slices, and misses none (S118)") {
+  const std::size_t count = GENERATE(std::size_t{small_count}, 10 * small_count);
+  testkit::SimCluster cluster({.peers = 1, .full_stack = true, .spread = true});
+  REQUIRE(cluster.start(0));
+  REQUIRE(cluster.leader());
+  REQUIRE(cluster.node(0).create_queue("q"));
+  const QueueId id = store_in(cluster.node(0)).catalog().find("q")->id;
+  add_sessions(cluster.node(0), cluster.scheduler(), count);
+  submit_together(cluster.node(0), cluster.scheduler(), count, [id](std::size_t i) {
+    auto purge = node::make_command(engine::Purge{id});
+    purge->shard = data_shard;
+    purge->origin = {SessionId(i + 1), 3, {}};
+    return purge;
+  });
+  REQUIRE(cluster.close(0));
+  REQUIRE(cluster.start(0));
+  REQUIRE(cluster.leader());
+  cluster.disk(0).take_row_reads();
+  REQUIRE(cluster.node(0).spread_queue("q", {.shards = 1}));
+  cluster.scheduler().run_for(5s);
+  CHECK(cluster.disk(0).take_row_reads().peak <= rows_per_step_max);
+  const auto marks = store_in(cluster.node(0)).catalog().find(id)->spreading.progress.marks;
+  std::vector<engine::SessionMark> expected(count);
+  for (std::size_t i = 0; i < count; ++i) expected[i] = {SessionId(i + 1), 3};
+  CHECK((marks == expected));
+}
+
+TEST_CASE("a spread queue with many schedules is deleted (S118)") {
+  testkit::SimCluster cluster({.peers = 1, .full_stack = true, .spread = true});
+  REQUIRE(cluster.start(0));
+  REQUIRE(cluster.leader());
+  const Queue spread = cluster.node(0).create_queue("s", {.placement = QueuePlacement::spread}).value();
+  for (std::size_t i = 0; i <= limits::deletion_slice; ++i)
+    REQUIRE(spread.put_schedule(name_at(i), {.specification = "every 24h"}));
+  REQUIRE(cluster.node(0).delete_queue("s"));
+  CHECK(spread.send("one").error() == errc::queue_deleted);
 }
 
 /// A single node with many queues. Those that a test adds come later, by id and by name.
@@ -199,6 +296,60 @@ TEST_CASE("the schedule of an opened queue goes on although no process lives to 
     ready = filled.open("timed").statistics().value().ready;
   }
   CHECK(ready == 1);
+}
+
+TEST_CASE("every due run is sent although each process closes at once, and opens no queue (S118)") {
+  FilledNode filled(1);
+  const Queue queue = filled.open(name_at(0));
+  for (std::size_t i = 0; i < small_count; ++i)
+    REQUIRE(queue.put_schedule(name_at(i), {.specification = "every 1m"}));
+  REQUIRE(filled.node->close());
+  for (int process = 0; process < 2; ++process) {
+    filled.simulation.run_for(2h + 20s);  // more than the planned runs cover
+    filled.open_next_process();
+    REQUIRE(filled.node->close());
+  }
+  filled.open_next_process();
+  CHECK(filled.open(name_at(0)).statistics().value().ready == 2 * small_count);
+}
+
+TEST_CASE("a single node serves while it reads its sessions, and takes none of them for ended (S118)") {
+  const std::size_t count = GENERATE(std::size_t{small_count}, 10 * small_count);
+  FilledNode filled(1);
+  testkit::SimScheduler& scheduler = filled.simulation.scheduler();
+  const PrincipalId user(1);
+  const SessionId last(count);
+  REQUIRE(filled.node->add_user("user", {}));
+  add_sessions(*filled.node, scheduler, count, user);
+  const std::string reply_queue = node::reply_queue_name(last);
+  const auto declare_as_user = [&](std::size_t) {
+    auto create = node::make_command(engine::CreateQueue{reply_queue, {}});
+    create->origin.principal = user;
+    return create;
+  };
+  submit_together(*filled.node, scheduler, 1, declare_as_user);
+  const QueueId id = store_in(*filled.node).catalog().find(reply_queue)->id;
+  filled.reopen();
+  submit_together(*filled.node, scheduler, 1, declare_as_user);
+  filled.simulation.run_for(2s);
+  CHECK(filled.simulation.disk().take_row_reads().peak <= rows_per_step_max);
+  CHECK(store_in(*filled.node).catalog().find(id));
+  CHECK(service_in(*filled.node).local_node().root()->board()->get(data_shard)->sessions.size() == count);
+}
+
+TEST_CASE("a single node deletes a queue of any kind with many schedules and sources (S118)") {
+  const Durability durability = GENERATE(Durability::sync, Durability::interval, Durability::memory);
+  FilledNode filled(0);
+  const Queue queue = filled.node->create_queue("dead", {.durability = durability}).value();
+  add_queues(*filled.node, filled.simulation.scheduler(), small_count,
+             {.durability = durability, .dead_letter_queue = "dead"});
+  for (std::size_t i = 0; i < small_count; ++i)
+    REQUIRE(queue.put_schedule(name_at(i), {.specification = "every 24h"}));
+  REQUIRE(filled.node->delete_queue("dead", {.force = true}));
+  CHECK(queue.send("one").error() == errc::queue_deleted);
+  for (const ShardId shard : {data_shard, interval_shard, memory_shard})
+    CHECK(store_in(*filled.node).queues(shard).schedule_count() == 0);
+  CHECK(store_in(*filled.node).catalog().find(name_at(small_count - 1))->dead_letter == QueueId());
 }
 
 TEST_CASE("dead letters reach a queue that the node has not read yet") {

@@ -7,10 +7,11 @@ namespace peerq::test {
 namespace {
 
 struct Catalog {
-  Reply apply(CommandBody body) {
+  Reply apply(CommandBody body, std::uint16_t version = EntryHeader().version) {
     Command command;
     command.body = std::move(body);
     EntryView entry;
+    entry.header.version = version;
     entry.header.stamps.wall = WallTime{1'700'000'000'000};
     entry.commands = {&command, 1};
     Effects effects;
@@ -413,6 +414,30 @@ TEST_CASE("S53 the catalog refuses an entry of a newer format") {
   entry.header.version = entry_version + 1;
   Effects effects;
   CHECK_THROWS_AS(catalog.engine.apply(LogIndex{1}, entry, effects), TablesFailure);
+}
+
+TEST_CASE("S118 a forced delete updates one slice of sources, or all under an older version") {
+  Catalog catalog;
+  for (std::size_t i = 0; i < limits::deletion_slice; ++i)
+    catalog.create_into("q" + std::to_string(i), "dead");
+  const DeleteQueue deletion{"dead", catalog.engine.find("dead").value().id, true};
+  std::uint16_t version = entry_version_sliced_deletions;
+
+  SECTION("exactly one slice") {}
+  SECTION("one more, and another that is linked again between the slices") {
+    catalog.create_into("last", "dead");
+    const Reply first = catalog.apply(deletion, version);
+    CHECK(first.count == 1);
+    CHECK(first.to_configure.size() == limits::deletion_slice);
+    CHECK(catalog.point("q0", "dead").config.value().dead_letter == deletion.queue);
+  }
+  SECTION("one more under an older version") {
+    catalog.create_into("last", "dead");
+    --version;
+  }
+  CHECK(catalog.apply(deletion, version).count == 0);
+  CHECK_FALSE(catalog.engine.find("dead"));
+  CHECK(catalog.tables.rows<CatalogSourceRow>().empty());
 }
 
 }  // namespace

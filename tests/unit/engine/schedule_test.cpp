@@ -35,6 +35,31 @@ struct Scheduled : Shard {
   WallTime start = now.wall;
 };
 
+TEST_CASE("S118 deleting a queue erases one slice of its schedules, or all under an older version") {
+  Scheduled shard;
+  const QueueConfig config = *shard.engine().config(scheduled_queue);
+  const auto put = [&shard](const std::string& name) {
+    REQUIRE(shard.put(shard.minutes(1), MissedRuns::one, name).code == errc::ok);
+  };
+  for (std::size_t i = 0; i < limits::deletion_slice; ++i) put("m" + std::to_string(i));
+
+  SECTION("exactly one slice") {}
+  SECTION("one more, and another that is put between the slices") {
+    put("z");
+    CHECK(shard.configure(config, true).count == 1);
+    CHECK(shard.effects.deleted.empty());
+    CHECK(shard.engine().schedule_count() == 1);
+    put("a");
+  }
+  SECTION("one more under an older version") {
+    put("z");
+    shard.version = entry_version_sliced_deletions - 1;
+  }
+  CHECK(shard.configure(config, true).count == 0);
+  CHECK(shard.engine().config(scheduled_queue) == nullptr);
+  CHECK(shard.engine().schedule_count() == 0);
+}
+
 TEST_CASE("S79 a run is sent in the entry whose stamp first reaches it, once") {
   Scheduled shard;
   REQUIRE(shard.put(shard.minutes(30)).code == errc::ok);
