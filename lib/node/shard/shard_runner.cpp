@@ -75,6 +75,16 @@ bool may_remove_parked(const engine::Command& command) {
          std::holds_alternative<engine::Configure>(command.body);
 }
 
+/// Whether the entry has erased a slice of a deleted queue's schedules.
+bool has_deletion_slice(const engine::EntryView& entry, const engine::Effects& effects) {
+  if (entry.header.version < engine::entry_version_sliced_deletions) return false;
+  for (std::size_t i = 0; i < entry.commands.size(); ++i) {
+    if (std::holds_alternative<engine::Configure>(entry.commands[i].body) && effects.replies[i].count != 0)
+      return true;
+  }
+  return false;
+}
+
 PEERQ_INLINE void finish_by_reply(Results& results, const RequestPointer& request) {
   if (is_plain_success(*request)) return results.finish(request);
   results.finish(request, result_of_reply(*request));
@@ -193,6 +203,8 @@ PEERQ_INLINE Result<void> ShardRunner::apply_commands(const InFlightEntry& entry
   if (has_corrupt_message && std::ranges::any_of(decoded.commands, may_remove_parked))
     replica.unsaved.is_pressed = true;
   if (applied) {
+    // The search for the next run passes over all timers that were erased since the last checkpoint.
+    if (has_deletion_slice(decoded, replica.effects)) replica.unsaved.is_pressed = true;
     if (guard_ != nullptr) {
       guard_->note_applied(decoded.commands);
     } else {

@@ -26,7 +26,7 @@ using namespace std::chrono_literals;
 
 /// One slice of each scan of all shards, which can fall on the same instant. A scanned row counts twice: for
 /// the search of its key, and for its value.
-constexpr std::uint64_t rows_per_step_max = 2'500;
+constexpr std::uint64_t rows_per_step_max = 1'500;
 /// A little more than a slice.
 constexpr std::size_t small_count = 150;
 
@@ -292,7 +292,10 @@ TEST_CASE("the schedule of an opened queue goes on although no process lives to 
   REQUIRE(store.queues(data_shard).schedule({id, "run"}).value().value().runs.empty());
   std::uint64_t ready = 0;
   for (int process = 0; process < 4; ++process) {
-    filled.reopen();
+    // Each process lives for a few commits, but not for the scan, which a close would finish.
+    filled.simulation.run_for(1ms);
+    filled.simulation.kill();
+    filled.open_next_process();
     ready = filled.open("timed").statistics().value().ready;
   }
   CHECK(ready == 1);
