@@ -102,8 +102,8 @@ class BothForms:
         self.work(handler, concurrency=2, idle_timeout=0)
         self.assertEqual(self.counts(), {"deleted": 2})
 
-    @mock.patch("peerq._worker.EMPTY_PAUSE_SECONDS", PATIENCE + 1)
-    @mock.patch("peerq._task_worker.EMPTY_PAUSE_SECONDS", PATIENCE + 1)
+    @mock.patch("peerq._worker.worker.EMPTY_PAUSE_SECONDS", PATIENCE + 1)
+    @mock.patch("peerq._worker.task_worker.EMPTY_PAUSE_SECONDS", PATIENCE + 1)
     def test_the_end_of_the_last_job_ends_the_pause_of_a_free_slot(self):
         self.jobs.send("last")
         self.in_background(lambda _: time.sleep(0.2), concurrency=2, idle_timeout=0).result(PATIENCE)

@@ -63,7 +63,8 @@ def write_wheel(directory: Path, libraries: Path, platform_tag: str, licences: b
     """Packs the Python files and the folder `libraries`, and returns the wheel's name."""
     package = ROOT / "lib/bindings/python/peerq"
     tag, info = f"py3-none-{platform_tag}", f"peerq-{version()}.dist-info"
-    files = {f"peerq/{path.name}": path.read_bytes() for path in sorted(package.glob("*.py"))}
+    files = {f"peerq/{path.relative_to(package)}": path.read_bytes()
+             for path in sorted(package.rglob("*.py"))}
     files["peerq/py.typed"] = b""
     files.update({f"peerq/libraries/{path.name}": path.read_bytes() for path in sorted(libraries.iterdir())})
     files[f"{info}/licenses/LICENSE"] = licences

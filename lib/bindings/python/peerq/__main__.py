@@ -11,11 +11,11 @@ import sys
 from pathlib import Path
 
 from . import Duration, Error, InvalidArgument, Service, __version__, _service
-from ._child import configure_logging
 from ._errors import printable
 from ._queue import DEFAULT_GRACE_SECONDS
-from ._supervisor import StartError, Supervisor
-from ._worker import Settings
+from ._worker.child import configure_logging
+from ._worker.supervisor import StartError, Supervisor
+from ._worker.worker import Settings
 
 
 def _count(text: str) -> int:

@@ -24,7 +24,15 @@ from ._unsettled import Marks
 if TYPE_CHECKING:
     from typing import overload
 
-    from ._job import Job
+    class _Job(typing.Protocol):
+        """What a message needs of the worker's job that handles it."""
+
+        block_exception: BaseException | None
+
+        @property
+        def stop_cause(self) -> int | None: ...
+
+        def is_stop_requested(self) -> bool: ...
 
 ACTIONS = {"ack": 1, "nack": 2, "release": 3, "reject": 4, "extend": 5, "fail": 6, "done": 7}
 
@@ -191,7 +199,7 @@ class Message(Leased):
 
     # Set while a worker's handler runs.
     if TYPE_CHECKING:  # `typing.get_type_hints` could not resolve this annotation.
-        _job: Job | None
+        _job: _Job | None
     _job = None
     # The action that has settled the message. An ack may leave it empty.
     _settled_by = ""

@@ -333,7 +333,7 @@ class Queue(QueueManagement):
         The worker stops when `stop` is set, the service is closed, or there was no job for `idle_timeout`;
         in the main thread also at SIGTERM and Ctrl-C. Running jobs then have `grace` to finish.
         """
-        from ._worker import LocalWorker, Settings
+        from ._worker.worker import LocalWorker, Settings
 
         LocalWorker(self, handler, Settings(concurrency, timeout, grace, idle_timeout), stop).run()
 
@@ -344,8 +344,8 @@ class Queue(QueueManagement):
 
         Cancelling this call stops the worker without a grace period.
         """
-        from ._task_worker import TaskWorker
-        from ._worker import Settings
+        from ._worker.task_worker import TaskWorker
+        from ._worker.worker import Settings
 
         await TaskWorker(self, handler, Settings(concurrency, timeout, grace, idle_timeout), stop).run()
 

@@ -11,8 +11,8 @@ import weakref
 from collections.abc import Callable
 from typing import Any
 
-from ._call import Call
-from ._native import library
+from .._call import Call
+from .._native import library
 
 
 class Loop:

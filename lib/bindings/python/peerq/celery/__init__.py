@@ -18,18 +18,18 @@ import uuid
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
-from . import __version__
-from ._call import quick_wait_ms
-from ._celery_bindings import Binding
-from ._celery_broker import broker_of
-from ._celery_loop import Loop
-from ._celery_queues import MISSING, RENEWAL_SECONDS, Declaration, queue_name
-from ._celery_receiver import Receiver, Subscription
-from ._celery_settings import Settings, hide_password, settings_of
-from ._errors import (Closed, Error, NodeFailed, NoQuorum, NotSupported, OutcomeUnknown, PermissionDenied,
-                      Timeout, Unreachable, warn)
-from ._message import Message
-from ._queue import Queue
+from .. import __version__
+from .._call import quick_wait_ms
+from .._errors import (Closed, Error, NodeFailed, NoQuorum, NotSupported, OutcomeUnknown, PermissionDenied,
+                       Timeout, Unreachable, warn)
+from .._message import Message
+from .._queue import Queue
+from ._bindings import Binding
+from ._broker import broker_of
+from ._loop import Loop
+from ._queues import MISSING, RENEWAL_SECONDS, Declaration, queue_name
+from ._receiver import Receiver, Subscription
+from ._settings import Settings, hide_password, settings_of
 
 __all__ = ["Channel", "Transport"]
 

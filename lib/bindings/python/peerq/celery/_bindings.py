@@ -10,9 +10,9 @@ import contextlib
 import re
 from typing import NamedTuple
 
-from ._celery_queues import MISSING, digest, queue_name
-from ._errors import PermissionDenied, warn
-from ._service import Service
+from .._errors import PermissionDenied, warn
+from .._service import Service
+from ._queues import MISSING, digest, queue_name
 
 _PREFIX = "kombu.binding."
 _WILDCARDS = {"*": r"\.[^.]*", "#": r"(\..*)?"}

@@ -10,12 +10,12 @@ from collections.abc import Awaitable
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-from ._errors import Error
-from ._job import Handler, Job, check_handler
-from ._message import Leased, Message
-from ._queue import Queue
-from ._turns import turns_of
-from ._worker import EMPTY_PAUSE_SECONDS, Settings, Worker, log_if_given_up
+from .._errors import Error
+from .._message import Leased, Message
+from .._queue import Queue
+from .._turns import turns_of
+from .job import Handler, Job, check_handler
+from .worker import EMPTY_PAUSE_SECONDS, Settings, Worker, log_if_given_up
 
 # An event loop refers to its tasks only weakly, and the slot of an unresponsive job outlives its worker.
 _slot_tasks: set[asyncio.Task[None]] = set()

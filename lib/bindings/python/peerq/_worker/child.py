@@ -28,14 +28,14 @@ from datetime import timedelta
 from multiprocessing.connection import Connection
 from typing import Any, NamedTuple, cast
 
-from . import _service
-from ._call import Call, Shutdown
-from ._errors import Forked, LeaseExpired, printable
-from ._job import Handler, Job, JobRunner, StopCause, check_handler, counted_failure
-from ._lazy import peerq
-from ._message import Leased, Message, _describe
-from ._native import Handle, decode, library
-from ._stop_signals import stop_signals
+from .. import _service
+from .._call import Call, Shutdown
+from .._errors import Forked, LeaseExpired, printable
+from .._lazy import peerq
+from .._message import Leased, Message, _describe
+from .._native import Handle, decode, library
+from .job import Handler, Job, JobRunner, StopCause, check_handler, counted_failure
+from .stop_signals import stop_signals
 
 # The number of a job, and a StopCause.
 STOP_REQUEST = struct.Struct("QB")
@@ -210,7 +210,7 @@ def _import_handler(name: str) -> Handler:
 
 def _describe_import_error(error: BaseException) -> str:
     """Adds the part of the traceback that is in the user's code."""
-    machinery = (os.path.dirname(__file__) + os.sep, importlib.__file__, "<frozen importlib")
+    machinery = (os.path.dirname(peerq.__file__) + os.sep, importlib.__file__, "<frozen importlib")
     frames = [frame for frame in traceback.extract_tb(error.__traceback__)
               if not frame.filename.startswith(machinery)]
     return f"{printable(_describe(error))}\n{''.join(traceback.format_list(frames))}".rstrip()

@@ -7,12 +7,12 @@ import time
 from collections.abc import Callable, Iterable
 from typing import Any, NamedTuple
 
-from ._call import Call
-from ._celery_loop import Loop
-from ._celery_queues import MISSING, RENEWAL_SECONDS, Declaration, Queues
-from ._consumer import _TEMPORARY
-from ._errors import Error, NodeFailed, warn
-from ._message import UNSTARTED, Batch, Message
+from .._call import Call
+from .._consumer import _TEMPORARY
+from .._errors import Error, NodeFailed, warn
+from .._message import UNSTARTED, Batch, Message
+from ._loop import Loop
+from ._queues import MISSING, RENEWAL_SECONDS, Declaration, Queues
 
 _BATCH_MAX = 100
 _QUEUES_PER_RECEIVE = 64

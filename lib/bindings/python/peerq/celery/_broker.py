@@ -9,10 +9,10 @@ from collections.abc import Mapping
 from datetime import datetime, timezone
 from typing import Any
 
-from ._celery_bindings import Bindings, implicit_binding
-from ._celery_queues import MISSING, Queues, queue_name
-from ._celery_settings import Settings
-from ._errors import Error, InvalidArgument, QueueNotFound
+from .._errors import Error, InvalidArgument, QueueNotFound
+from ._bindings import Bindings, implicit_binding
+from ._queues import MISSING, Queues, queue_name
+from ._settings import Settings
 
 _PRIORITY_MAX = 9
 _TRANSIENT = 1  # a delivery mode of AMQP

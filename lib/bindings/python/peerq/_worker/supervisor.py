@@ -1,7 +1,7 @@
 """The supervisor of `python -m peerq work`. It receives and settles the messages, and children run the jobs.
 
 Because no child holds a lease, the supervisor knows every message of a child that dies, and can return each
-one at once with the right count. _child.py describes what the two send to each other.
+one at once with the right count. child.py describes what the two send to each other.
 """
 
 from __future__ import annotations
@@ -20,15 +20,15 @@ from collections import OrderedDict
 from multiprocessing.connection import Connection
 from queue import SimpleQueue
 
-from ._child import SHUTDOWN_NOTICE, STOP_REQUEST, Assignment, Reply
-from ._errors import Error, QueueNotFound
-from ._job import INTERRUPTED, FailOptions, Job, StopCause, counted_failure, logger
-from ._message import UNSTARTED, Message
-from ._native import library, record_items
-from ._queue import Queue
-from ._service import Service
-from ._stop_signals import stop_signals
-from ._worker import Settings, ThreadWorker
+from .._errors import Error, QueueNotFound
+from .._message import UNSTARTED, Message
+from .._native import library, record_items
+from .._queue import Queue
+from .._service import Service
+from .child import SHUTDOWN_NOTICE, STOP_REQUEST, Assignment, Reply
+from .job import INTERRUPTED, FailOptions, Job, StopCause, counted_failure, logger
+from .stop_signals import stop_signals
+from .worker import Settings, ThreadWorker
 
 _RESTART_SECONDS_MIN = 0.1
 _RESTART_SECONDS_MAX = 10
@@ -60,7 +60,7 @@ class Child:
             self.connections = [ours.enter_context(Connection(os.dup(each.fileno()))) for each in slots]
             arguments = (handler_name, os.getpid(), descriptors[0], descriptors[1:])
             code = (f"import sys; sys.path[:] = {[os.getcwd(), *sys.path]!a}; "
-                    f"from peerq._child import main; main{arguments!a}")
+                    f"from peerq._worker.child import main; main{arguments!a}")
             # Output is unbuffered, because a kill would lose the buffer.
             self._process = subprocess.Popen([sys.executable, "-u", "-c", code], stdin=subprocess.DEVNULL,
                                              pass_fds=descriptors, start_new_session=True)

@@ -14,8 +14,8 @@ import traceback
 from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING
 
-from ._errors import printable
-from ._message import Message, _describe, _job_end
+from .._errors import printable
+from .._message import Message, _describe, _job_end
 
 if TYPE_CHECKING:
     import asyncio

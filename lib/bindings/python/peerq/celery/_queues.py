@@ -9,10 +9,10 @@ import time
 from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple, TypeVar
 
-from ._errors import Error, QueueDeleted, QueueNotFound, warn
-from ._message import Message
-from ._queue import Queue
-from ._service import Service
+from .._errors import Error, QueueDeleted, QueueNotFound, warn
+from .._message import Message
+from .._queue import Queue
+from .._service import Service
 
 T = TypeVar("T")
 MISSING = (QueueNotFound, QueueDeleted)

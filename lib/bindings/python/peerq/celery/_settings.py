@@ -8,9 +8,9 @@ from collections.abc import Mapping
 from typing import Any
 from urllib.parse import parse_qsl, unquote
 
-from ._errors import InvalidArgument, warn
-from ._options import duration_seconds
-from ._service import Service, _absolute, connect, open
+from .._errors import InvalidArgument, warn
+from .._options import duration_seconds
+from .._service import Service, _absolute, connect, open
 
 _SERVER = re.compile(r"(?:peerq\+|peerq://)?(tcp|tls|shm)://(.*)", re.I | re.S)
 _DIRECTORY = re.compile(r"peerq://(.*)", re.I | re.S)

@@ -17,13 +17,13 @@ import time
 from collections.abc import Iterator
 from queue import Empty, SimpleQueue
 
-from ._call import Call
-from ._errors import Error, InvalidArgument, MessageNotFound
-from ._job import FailOptions, Handler, Job, JobRunner, StopCause, check_handler, is_held_back, logger
-from ._message import Message
-from ._options import Duration, duration_seconds
-from ._queue import Queue
-from ._stop_signals import stop_signals
+from .._call import Call
+from .._errors import Error, InvalidArgument, MessageNotFound
+from .._message import Message
+from .._options import Duration, duration_seconds
+from .._queue import Queue
+from .job import FailOptions, Handler, Job, JobRunner, StopCause, check_handler, is_held_back, logger
+from .stop_signals import stop_signals
 
 # How long a job has to end after it was asked to stop.
 _STOP_PATIENCE_SECONDS = 1
