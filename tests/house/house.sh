@@ -187,6 +187,27 @@ test_steps() {
     'x = std::pair<int, int>{1, 2};' 'f("a(), b();");  // c ? a() : b();'
 }
 
+# imports_of COUNT FILE CODE...: the findings for each piece of code, as that file of the Python package.
+imports_of() {
+  times=$1 && file=$2 && shift 2
+  for code in "$@"; do
+    rm -rf peerq
+    for folder in . _worker celery; do put "peerq/$folder/__init__.py" ''; done
+    put "peerq/$file" "$code\n"
+    expect "$times" "^peerq/$file:[12]: .* must not import" python3 -B "$tools/check_imports.py" peerq
+    [ "$(wc -l <output)" -eq "$times" ] || fail "unexpected output for $code"
+  done
+}
+
+test_imports() {
+  imports_of 1 _queue.py 'from ._worker.job import A, B' 'from . import celery' 'import peerq.celery' \
+    'if TYPE_CHECKING:\n from ._worker import job' 'def send():\n from ._worker import job' \
+    'def work():\n from peerq import celery' 'a = _LazyModule(f"{__package__}._worker.job")'
+  imports_of 0 _queue.py 'def work():\n from ._worker.worker import A' 'import celery' 'from . import _call'
+  imports_of 1 celery/_a.py 'from .._worker.job import Job' 'importlib.import_module("peerq._worker")'
+  imports_of 0 celery/_a.py 'from .._queue import Queue' 'from ._b import B'
+}
+
 # tidy_says BODY: the findings of the lint on a small project, with a clang-tidy that does this.
 tidy_says() {
   rm -rf cache

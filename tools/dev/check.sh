@@ -31,6 +31,8 @@ grep "\.py$" "$work/all" | awk '!/^tests\// || /^tests\/harness\/slow_link\//' |
 
 progress layers and text
 xargs awk -f tools/dev/check_layers.awk "$work/all" <"$work/sources" >>"$findings"
+"$python" tools/dev/check_imports.py lib/bindings/python/peerq >>"$findings" ||
+  echo "check_imports.py failed (messages are above)" >>"$findings"
 tools/dev/check_text.sh "$work/all" >>"$findings"
 xargs "$python" tools/dev/check_steps.py <"$work/sources" >>"$findings" ||
   echo "check_steps.py failed (messages are above)" >>"$findings"
