@@ -14,7 +14,9 @@ foreach(release IN LISTS releases)
   if(PEERQ_WITH_C)
     set(name "interface: the Python package has the signatures of ${release}")
     add_test(NAME "${name}" COMMAND python3 -B "${here}/python_pins.py" "${pins}_python.txt")
-    set_tests_properties("${name}" PROPERTIES LABELS python
+    set(pickles "interface: the Python package loads the pickles of ${release}")
+    add_test(NAME "${pickles}" COMMAND python3 -B "${here}/python_pickles.py" "${pins}_pickles.txt")
+    set_tests_properties("${name}" "${pickles}" PROPERTIES LABELS python
       ENVIRONMENT "PYTHONPATH=${PROJECT_SOURCE_DIR}/lib/bindings/python;PEERQ_LIBRARY=$<TARGET_FILE:peerq_c>")
   endif()
 endforeach()

@@ -51,7 +51,7 @@ class Importing(Case):
         code = "import sys, peerq; peerq.open('data').queue('q').send('a', priority=1); print(*sys.modules)"
         loaded = set(self.start(sys.executable, "-S", "-c", code).finish().split())
         slow = {"asyncio", "dataclasses", "enum", "inspect", "json", "logging", "multiprocessing", "re",
-                "shutil", "tempfile", "typing", "uuid"}
+                "shutil", "tempfile", "typing", "uuid", "peerq._worker", "peerq.celery"}
         self.assertEqual(loaded & slow, set())
 
     def test_calls_work_in_a_finalizer_at_the_exit_where_imports_fail(self) -> None:

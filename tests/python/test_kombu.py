@@ -2,6 +2,7 @@
 
 import gc
 import os
+import pickle
 import signal
 import socket
 import threading
@@ -39,6 +40,14 @@ class KombuCase(Case):
 
 
 class Urls(KombuCase):
+    def test_the_import_paths_of_the_releases(self):
+        for name in ("Channel", "Transport"):
+            self.assertIs(pickle.loads(f"cpeerq.celery\n{name}\n.".encode()), getattr(peerq.celery, name))
+        for scheme in ("peerq", "peerq.celery:Transport+peerq", "peerq.celery.Transport+peerq"):
+            with pickle.loads(pickle.dumps(kombu.Connection(f"{scheme}://{self.directory}/data"))) as copy:
+                publish(copy, scheme)
+            self.assertEqual(take_all(self.connect()), [scheme])
+
     def test_paths(self):
         self.addCleanup(os.chdir, os.getcwd())
         os.chdir(self.directory)
