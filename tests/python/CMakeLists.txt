@@ -48,6 +48,8 @@ peerq_python_test("gunicorn feeds a C++ consumer through reloads and kills" clie
 peerq_python_test("the kombu transport" clients /usr/bin/python3 test_kombu.py)
 peerq_python_test("Celery's pools" clients /usr/bin/python3 test_celery.py Prefork Threads Solo Gevent)
 peerq_python_test("Celery's workers" clients /usr/bin/python3 test_celery.py Workers Scale)
+peerq_python_test("kombu's fan-out exchanges and mailboxes" clients /usr/bin/python3 test_fanout.py)
+peerq_python_test("Celery's remote control" clients /usr/bin/python3 test_celery_control.py)
 peerq_python_test("pip installs the self-contained wheel" packaging /usr/bin/python3 test_install.py Wheel)
 
 peerq_python_test("1,000 exits with open handles" matrix python3 test_processes.py Exit)
@@ -55,4 +57,5 @@ peerq_python_test("200 kills of worker processes" matrix python3 test_work_comma
 peerq_python_test("gunicorn through many reloads and kills" matrix /usr/bin/python3 test_gunicorn.py)
 peerq_python_test("Celery with 200 kills and 100,000 delayed tasks" matrix /usr/bin/python3
   test_celery.py Scale)
+peerq_python_test("remote control of 300 workers" matrix /usr/bin/python3 test_fanout.py -k more_workers)
 peerq_python_test("pip builds the package from a git URL" matrix /usr/bin/python3 test_install.py Git)

@@ -21,7 +21,8 @@ from pathlib import Path
 
 from celery import Celery, signals
 from celery.exceptions import Reject
-from celery.worker import state
+from celery.worker import control, state
+from kombu.common import Broadcast
 
 
 def note(line):
@@ -76,6 +77,28 @@ def report_active_tasks(**_):
     print(f"{len(state.active_requests)} active tasks")
 
 
+@control.control_command()
+def freeze(panel, process):
+    """Stops the server, and then sends a reply."""
+    time.sleep(0.5)  # The command's ack and the caller's answer are still in flight.
+    os.kill(process, signal.SIGSTOP)
+    with panel.app.connection() as connection:
+        panel.app.control.mailbox(connection).Node().reply("late", "reply.celery.pidbox", "caller", "ticket")
+    print("frozen")
+
+
+def apply_control_settings(app):
+    if name := app.conf.get("broadcast"):
+        app.conf.task_queues = [Broadcast(name)]
+    if seconds := app.conf.get("inbox_seconds"):
+        from peerq.celery import _keeper
+
+        _keeper.ROUND_SECONDS, _keeper.LIFETIME_SECONDS = seconds
+    if app.conf.get("waits_for_neighbour"):  # A starting worker's one second is too short on a busy machine.
+        inspect = app.control.inspect
+        app.control.inspect = lambda **options: inspect(**{**options, "limit": 1, "timeout": 120})
+
+
 def count_calls():
     """At each heartbeat, notes how many calls of the C library this process has made."""
     from peerq._native import library
@@ -123,6 +146,7 @@ def fork_workers(app):
 if __name__ == "__main__":
     application = make_app(**json.loads(sys.argv[1]))
     application.set_current()
+    apply_control_settings(application)
     if application.conf.get("counts_calls"):
         count_calls()
     if sys.argv[2:]:

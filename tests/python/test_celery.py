@@ -32,7 +32,8 @@ class CeleryCase(Case):
         return app
 
     def celery(self, *arguments, **settings):
-        return self.start(sys.executable, celery_project.__file__, json.dumps(settings), *arguments)
+        return self.start(sys.executable, celery_project.__file__, json.dumps(settings), *arguments,
+                          env={**os.environ, "C_FORCE_ROOT": "1"})  # It lets root use pickle.
 
     def worker(self, *arguments, **settings):
         worker = self.celery("worker", f"--pool={self.pool}", "--concurrency=2", "--loglevel=info",
@@ -158,12 +159,6 @@ class Workers(CeleryCase):
         self.assertEqual(result.result, 3)
         self.assertIn("not a kombu message", worker.output())
 
-    def test_remote_control_is_refused(self):
-        app = self.app()
-        for command in (app.control.ping, app.control.inspect().active, lambda: app.control.revoke("id")):
-            self.assertRaisesRegex(peerq.NotSupported, "remote control", command)
-        self.assertEqual(self.open().list_queues(), [])
-
     def test_a_monitor_gets_the_events_of_a_task(self):
         self.worker("--task-events")
         app = self.app()
@@ -229,16 +224,17 @@ class Workers(CeleryCase):
 
 
 class Scale(CeleryCase):
-    def test_kills_of_workers_lose_no_task(self):
+    def test_kills_of_workers_lose_no_task_and_leave_no_control_queue(self):
         kills = 200 if IS_LONG else 6
         work = self.app().tasks["work"]
         queue = self.queue()
-        forker = self.celery(broker_transport_options={"visibility_timeout": 2})
+        forker = self.celery(broker_transport_options={"visibility_timeout": 2},
+                             inbox_seconds=None if IS_LONG else [0.5, 3], control_queue_expires=1)
         self.addCleanup(forker.finish)
         pools = itertools.cycle(["prefork", "threads", "solo"])
         sent = 0
         for started in range(1, kills + 2):
-            forker.tell(f"--quiet worker --concurrency=2 --pool={next(pools)}")
+            forker.tell(f"--quiet worker --without-mingle --concurrency=2 --pool={next(pools)}")
             self.wait_for_line("forked", started)
             for _ in range(30 - queue.statistics().ready):
                 work.delay(sent)
@@ -250,6 +246,11 @@ class Scale(CeleryCase):
         counts = queue.statistics()
         self.assertEqual(counts.sent, sent)
         self.assertGreater(counts.redelivered, 0)
+        if IS_LONG:
+            time.sleep(6 * 60 - PATIENCE)  # With the wait below, this is the time that the manual promises.
+        service = self.open(yield_host=True)
+        wait_until(lambda: len(service.list_queues("celery.pidbox.")) == 1, "the end of the control queues")
+        self.assertEqual(len(work.app.control.ping(limit=1, timeout=PATIENCE)), 1)
         print(f"{kills} kills, {sent} tasks, {counts.redelivered} redeliveries")
 
     def test_delayed_tasks_stay_out_of_the_memory_of_a_worker(self):

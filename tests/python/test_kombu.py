@@ -232,8 +232,8 @@ class Sending(KombuCase):
         connection.default_channel.queue_delete("one")
         connection.default_channel.exchange_delete("mail")
         self.assertEqual(self.open().list_queues(), ["all", "exact"])
-        with self.assertRaisesRegex(peerq.NotSupported, "fanout"):
-            kombu.Exchange("everyone", "fanout")(connection).declare()
+        with self.assertRaisesRegex(peerq.NotSupported, "headers"):
+            kombu.Exchange("everyone", "headers")(connection).declare()
 
     def test_only_unused_temporary_queues_are_deleted(self):
         connection = self.connect()

@@ -171,9 +171,24 @@ def awaitable(start: Callable[P, Call[T]]) -> Callable[P, Coroutine[typing.Any, 
     return method
 
 
+class CooperativeThread(threading.Thread):
+    """gevent and eventlet turn a thread into a greenlet. This one's blocking calls let the others run."""
+
+
+def _run_outside_hub(function: Callable[[], None]) -> None:
+    monkey = sys.modules.get("gevent.monkey")
+    patcher = sys.modules.get("eventlet.patcher")
+    if monkey is not None and monkey.is_module_patched("threading"):
+        sys.modules["gevent"].get_hub().threadpool.apply(function)
+    elif patcher is not None and patcher.is_monkey_patched("thread"):
+        __import__("eventlet.tpool").tpool.execute(function)
+    else:
+        function()
+
+
 def interruptibly(function: Callable[..., T], *arguments: object) -> T:
     """Calls a function that has only a blocking form. After an interrupt it continues in the background."""
-    if sys.is_finalizing() or threading.current_thread() is not threading.main_thread():
+    if sys.is_finalizing():
         return function(*arguments)
     values: list[T] = []
     errors: list[BaseException] = []
@@ -184,12 +199,18 @@ def interruptibly(function: Callable[..., T], *arguments: object) -> T:
         except BaseException as error:
             errors.append(error)
 
-    thread = threading.Thread(target=run, name="peerq call", daemon=True)
-    try:
-        thread.start()
-    except RuntimeError:  # Python 3.12 starts no thread for an atexit handler.
+    caller = threading.current_thread()
+    if isinstance(caller, CooperativeThread):
+        _run_outside_hub(run)
+    elif caller is not threading.main_thread():
         return function(*arguments)
-    thread.join()
+    else:
+        thread = threading.Thread(target=run, name="peerq call", daemon=True)
+        try:
+            thread.start()
+        except RuntimeError:  # Python 3.12 starts no thread for an atexit handler.
+            return function(*arguments)
+        thread.join()
     if errors:
         raise errors.pop()
     return values.pop()

@@ -26,8 +26,11 @@ from .._message import Message
 from .._queue import Queue
 from ._bindings import Binding
 from ._broker import broker_of
+from ._control import enable_mingle
+from ._inboxes import Inboxes
+from ._keeper import Purpose
 from ._loop import Loop
-from ._queues import MISSING, RENEWAL_SECONDS, Declaration, queue_name
+from ._queues import MISSING, RENEWAL_SECONDS, Declaration
 from ._receiver import Receiver, Subscription
 from ._settings import Settings, hide_password, settings_of
 
@@ -43,26 +46,23 @@ _VirtualTransport: Any = _virtual.Transport
 importlib.import_module("kombu.transport").TRANSPORT_ALIASES.setdefault("peerq", "peerq.celery:Transport")
 
 _OUTAGES = (NodeFailed, NoQuorum, OutcomeUnknown, Timeout, Unreachable)
-_EXCHANGE_TYPES = frozenset(["direct", "topic"])
+_EXCHANGE_TYPES = frozenset(["direct", "fanout", "topic"])
 _AUTO_DELETE_SECONDS = 24 * 3_600
 _GREEN_ACK_DELAY_SECONDS = 0.02
-_NO_REMOTE_CONTROL = ("Celery's remote control (inspect, control, status and revoke) needs a fanout "
-                      "exchange, which peerq does not support")
 
 
-def _is_remote_control(exchange: str | None) -> bool:
-    return exchange is not None and exchange.endswith(".pidbox")
-
-
-def _read_declaration(arguments: Mapping[str, Any], is_temporary: bool) -> Declaration:
+def _read_declaration(given: Mapping[str, Any], is_shared: bool) -> Declaration:
+    arguments = given.get("arguments") or {}
     options = {}
     if "x-message-ttl" in arguments:
         options["time_to_live"] = f"{max(int(arguments['x-message-ttl']), 1)}ms"
     if "x-max-length" in arguments:
         options["max_messages"] = arguments["x-max-length"]
-    if arguments.get("x-expires"):
-        return Declaration(options, int(arguments["x-expires"]) / 1_000)
-    return Declaration(options, _AUTO_DELETE_SECONDS if is_temporary else None)
+    is_auto_delete = bool(given.get("auto_delete") or given.get("exclusive"))
+    lifetime = expires = int(arguments.get("x-expires") or 0) / 1_000 or None
+    if expires is None and (given.get("exclusive") or (is_auto_delete and not given.get("durable"))):
+        lifetime = _AUTO_DELETE_SECONDS
+    return Declaration(options, lifetime, expires, is_auto_delete, is_shared=is_shared)
 
 
 class Channel(_VirtualChannel):  # type: ignore[misc]
@@ -70,6 +70,9 @@ class Channel(_VirtualChannel):  # type: ignore[misc]
 
     # kombu would publish copies of unacknowledged messages at shutdown. They are released instead.
     do_restore = False
+    supports_fanout = True
+    # kombu declares a queue right after its exchange, and binds it only then.
+    _has_just_declared_fanout = False
 
     @property
     def _link(self) -> _Link:
@@ -84,22 +87,21 @@ class Channel(_VirtualChannel):  # type: ignore[misc]
 
     def exchange_declare(self, exchange: str | None = None, type: str = "direct", *arguments: object,
                          **options: object) -> None:
-        if _is_remote_control(exchange):
-            if type == "fanout":
-                return  # `basic_publish` refuses the command.
-            raise NotSupported(_NO_REMOTE_CONTROL)  # The caller would create a queue for the replies next.
         if type and type not in _EXCHANGE_TYPES:
             raise NotSupported(f"the exchange {exchange!r} has the type {type!r}, but peerq supports only "
-                               "direct and topic exchanges")
+                               "direct, topic and fanout exchanges")
         super().exchange_declare(exchange, type, *arguments, **options)
+        self._has_just_declared_fanout = type == "fanout"
 
     def exchange_delete(self, exchange: str, if_unused: bool = False, nowait: bool = False) -> None:
-        bindings = self._link.broker.bindings
-        found = bindings.find(exchange)
-        if found and if_unused:
+        broker = self._link.broker
+        found = broker.bindings.find(exchange)
+        if if_unused and (found or broker.fanout.subscribers(exchange)):
             return
+        self._link.inboxes.unbind_exchange(exchange)
         for binding in found:
-            bindings.remove(binding)
+            broker.bindings.remove(binding)
+        broker.fanout.delete(exchange)
         self.state.exchanges.pop(exchange, None)
 
     def prepare_queue_arguments(self, arguments: Mapping[str, Any], **options: object) -> Any:
@@ -107,13 +109,19 @@ class Channel(_VirtualChannel):  # type: ignore[misc]
 
     def queue_declare(self, queue: str | None = None, passive: bool = False, **options: Any) -> Any:
         queue = queue or f"amq.gen-{uuid.uuid4()}"
-        name = queue_name(queue)
+        inboxes = self._link.inboxes
+        name = inboxes.name_of(queue)
         declaration = None
         if not passive:
-            is_transient = options.get("auto_delete") and not options.get("durable")
-            is_temporary = bool(is_transient or options.get("exclusive"))
-            declaration = _read_declaration(options.get("arguments") or {}, is_temporary)
-            self._link.broker.queues.declare(name, declaration)
+            declaration = _read_declaration(options, self._has_just_declared_fanout)
+            self._has_just_declared_fanout = False
+            if inboxes.declare_control_queue(queue, declaration, self.state.exchanges):
+                return _virtual.queue_declare_ok_t(queue, 0, 0)
+            if (inbox := inboxes.find(queue)) and inbox.lifetime is not None:
+                declaration = inbox.declaration
+            else:
+                self._link.broker.keeper.wait_for_removal(name)
+                self._link.broker.queues.declare(name, declaration)
         self._link.finish_settlements(self)
         try:
             count = self._link.broker.queues.count_ready(name, declaration)
@@ -127,7 +135,7 @@ class Channel(_VirtualChannel):  # type: ignore[misc]
         return _virtual.queue_declare_ok_t(queue, count, 0)
 
     def queue_delete(self, queue: str, if_unused: bool = False, if_empty: bool = False, **_: object) -> None:
-        name = queue_name(queue)
+        name = self._link.inboxes.name_of(queue)
         broker = self._link.broker
         self._link.finish_settlements(self)
         with contextlib.suppress(*MISSING):
@@ -135,35 +143,50 @@ class Channel(_VirtualChannel):  # type: ignore[misc]
                 return
         for receiver in self._link.receivers():
             receiver.cancel_queue(name)
-        broker.unbind_queue(name)
+        self._link.inboxes.release(queue)
+        broker.bindings.remove_queue(name)
         broker.queues.delete(name)
+
+    def after_reply_message_received(self, queue: str) -> None:
+        self._link.inboxes.release(queue)
 
     def queue_purge(self, queue: str, **_: object) -> int:
         self._link.finish_settlements(self)
         try:
-            return self._link.broker.queues.use(queue_name(queue), Queue.purge)
+            return self._link.broker.queues.use(self._link.inboxes.name_of(queue), Queue.purge)
         except MISSING:
             return 0
 
     def queue_bind(self, queue: str, exchange: str | None = None, routing_key: str = "",
                    arguments: object = None, **_: object) -> None:
-        if exchange:
-            self._link.broker.bindings.add(self._binding(queue, exchange, routing_key))
+        if not exchange:
+            return
+        broker = self._link.broker
+        binding = self._binding(queue, exchange, routing_key)
+        if not self._link.inboxes.bind(queue, binding, broker.queues.declaration_of(binding.queue)):
+            broker.bindings.add(binding)
 
     def queue_unbind(self, queue: str, exchange: str | None = None, routing_key: str = "",
                      arguments: object = None, **_: object) -> None:
-        if exchange:
-            self._link.broker.bindings.remove(self._binding(queue, exchange, routing_key))
+        if not exchange:
+            return
+        binding = self._binding(queue, exchange, routing_key)
+        self._link.inboxes.unbind(queue, binding)
+        if binding.type == "fanout":
+            self._link.broker.fanout.unbind(exchange, binding.queue)
+        else:
+            self._link.broker.bindings.remove(binding)
 
     def list_bindings(self) -> Iterator[tuple[str, str, str]]:
-        return ((each.queue, each.exchange, each.routing_key) for each in self._link.broker.bindings.find())
+        """Of the fan-out exchanges, it lists those that this connection has declared."""
+        broker = self._link.broker
+        yield from ((each.queue, each.exchange, each.routing_key) for each in broker.bindings.find())
+        for exchange in list(self.state.exchanges):
+            if self._declared_type(exchange) == "fanout":
+                yield from ((queue, exchange, "") for queue in broker.fanout.subscribers(exchange))
 
     def basic_publish(self, message: dict[str, Any], exchange: str, routing_key: str, mandatory: bool = False,
                       timeout: float | None = None, **_: object) -> None:
-        if _is_remote_control(exchange):
-            if '"method": "heartbeat"' in str(message["body"]):
-                return  # Every monitor of events starts with this request, and works without an answer.
-            raise NotSupported(_NO_REMOTE_CONTROL)
         # Text stays readable in the tool and the dashboard.
         encoding = None if isinstance(message["body"], str) else "base64"
         body = self.encode_body(message["body"], encoding)[0]
@@ -171,7 +194,8 @@ class Channel(_VirtualChannel):  # type: ignore[misc]
                       "delivery_info": {"exchange": exchange, "routing_key": routing_key}}
         encoded = _json.dumps({**message, "body": body, "properties": properties})
         try:
-            self._link.broker.publish(encoded, message, exchange, routing_key or "", mandatory, timeout)
+            self._link.broker.publish(encoded, message, exchange, self._declared_type(exchange),
+                                      routing_key or "", mandatory, timeout)
         except _OUTAGES as error:
             if error.may_have_happened:  # kombu would repeat the send, and the task could run twice.
                 raise _exceptions.OperationalError(f"the message may have been sent: {error}") from error
@@ -182,24 +206,31 @@ class Channel(_VirtualChannel):  # type: ignore[misc]
         def deliver(received: Message) -> None:
             if (message := self._accept(received, no_ack)) is not None:
                 self._link.deliveries += 1
+                if gets_commands:  # A monitor that has just bound its queue asks for a heartbeat.
+                    self._link.broker.bindings.expect_changes()
                 callback(message)
 
-        name = queue_name(queue)
+        name = self._link.inboxes.name_of(queue)
         declaration = self._link.broker.queues.declaration_of(name)
-        self._receiver.subscribe(consumer_tag, Subscription(name, declaration, bool(no_ack), deliver))
+        inbox = self._link.inboxes.find(queue)
+        gets_commands: bool = inbox is not None and inbox.purpose is Purpose.COMMANDS
+        self._link.inboxes.add_reader(self, consumer_tag, queue)
+        self._receiver.subscribe(consumer_tag, Subscription(name, declaration, bool(no_ack), deliver, inbox))
         return consumer_tag
 
     def basic_cancel(self, consumer_tag: str) -> None:
         if not self.closed:
             self._receiver.cancel(consumer_tag)
+            self._link.inboxes.remove_readers(self, consumer_tag)
 
     def basic_get(self, queue: str, no_ack: bool = False, **_: object) -> Any:
         def receive(source: Queue) -> Message | None:
             return source.receive(visibility_timeout=self._link.settings.visibility_timeout, keep_alive=True)
 
         self._link.finish_settlements(self)
+        self._link.inboxes.add_reader(self, None, queue)
         with contextlib.suppress(*MISSING):
-            while received := self._link.broker.queues.use(queue_name(queue), receive):
+            while received := self._link.broker.queues.use(self._link.inboxes.name_of(queue), receive):
                 if (message := self._accept(received, no_ack)) is not None:
                     return message
         return None
@@ -229,7 +260,15 @@ class Channel(_VirtualChannel):  # type: ignore[misc]
         self._link.drain(timeout)
 
     def _binding(self, queue: str, exchange: str, routing_key: str | None) -> Binding:
-        return Binding(exchange, self.typeof(exchange).type, routing_key or "", queue_name(queue))
+        name = self._link.inboxes.name_of(queue)
+        declared = self._declared_type(exchange)
+        if declared == "fanout" or (declared is None and self._link.broker.fanout.exists(exchange)):
+            return Binding(exchange, "fanout", "", name)
+        return Binding(exchange, declared or "direct", routing_key or "", name)
+
+    def _declared_type(self, exchange: str) -> str | None:
+        declared = self.state.exchanges.get(exchange)
+        return None if declared is None else str(declared["type"])
 
     def _accept(self, received: Message, no_ack: bool) -> Any:
         """Returns kombu's form of the message, or None if the program must not get it."""
@@ -264,12 +303,13 @@ class _Link:
         self.broker = broker_of(settings)
         self.deliveries = 0
         self.loop = Loop()
+        self.inboxes = Inboxes(self.broker.keeper, self.loop.wake)
         self._receivers: dict[Channel, Receiver] = {}
 
     def receiver_of(self, channel: Channel) -> Receiver:
         if channel not in self._receivers:
             lease = self.settings.visibility_timeout
-            self._receivers[channel] = Receiver(self.broker.queues, self.loop, lease)
+            self._receivers[channel] = Receiver(self.broker.queues, self.broker.keeper, self.loop, lease)
         return self._receivers[channel]
 
     def receivers(self) -> list[Receiver]:
@@ -283,11 +323,13 @@ class _Link:
     def close_channel(self, channel: Channel) -> None:
         if channel in self._receivers:
             self._receivers.pop(channel).close()
+        self.inboxes.remove_readers(channel)
 
     def drain(self, timeout: float | None) -> None:
         """Waits for messages, and delivers all that have arrived."""
         deadline = math.inf if timeout is None else time.monotonic() + timeout
         is_green_worker = quick_wait_ms() == 0 and "celery.worker" in sys.modules
+        self.broker.is_worker |= is_green_worker
         earlier_deliveries = self.deliveries
         while True:
             seconds = min(max(deadline - time.monotonic(), 0), RENEWAL_SECONDS)
@@ -341,6 +383,7 @@ class Transport(_VirtualTransport):  # type: ignore[misc]
         self._settings = settings_of(client)
         self._link: _Link | None = None
         client.cycle = None  # The library gets all addresses, so kombu must not switch between them.
+        enable_mingle(self.driver_type)
 
     def link(self) -> _Link:
         """Connects at the first use in each process."""
@@ -367,12 +410,14 @@ class Transport(_VirtualTransport):  # type: ignore[misc]
         link, self._link = self._link, None
         if link is not None and link.process == os.getpid():  # A forked child shares its parent's hub.
             link.loop.detach()
+            link.broker.notices.flush()
 
     def drain_events(self, connection: Transport, timeout: float | None = None) -> None:
         self.link().drain(timeout)
 
     def register_with_event_loop(self, connection: Transport, loop: Any) -> None:
         link = self.link()
+        link.broker.is_worker = True
         link.loop.attach(loop, link.on_wake, link.on_call_end)
 
     def as_uri(self, uri: str, include_password: bool = False, mask: str = "**") -> str:

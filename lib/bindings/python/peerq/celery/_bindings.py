@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import re
+import time
 from typing import NamedTuple
 
 from .._errors import PermissionDenied, warn
@@ -15,6 +16,7 @@ from .._service import Service
 from ._queues import MISSING, digest, queue_name
 
 _PREFIX = "kombu.binding."
+_STALE_SECONDS_MAX = 30
 _WILDCARDS = {"*": r"\.[^.]*", "#": r"(\..*)?"}
 
 
@@ -51,6 +53,7 @@ class Bindings:
         self._service = service
         # The result of the last listing of each prefix, by stored name.
         self._listed: dict[str, dict[str, Binding]] = {}
+        self._stale_until: dict[str, float] = {}
         # The bindings that this process's user had no right to store.
         self._local: set[Binding] = set()
 
@@ -71,11 +74,23 @@ class Bindings:
         with contextlib.suppress(*MISSING):
             self._service.delete_queue(binding.stored_name)
 
+    def remove_queue(self, name: str) -> None:
+        for binding in self.find():
+            if binding.queue == name:
+                self.remove(binding)
+        self.expect_changes()
+
+    def expect_changes(self) -> None:
+        """The next `find` asks the server, even if a stale result would do."""
+        self._stale_until = {}
+
     def find(self, exchange: str | None = None, *, stale_ok: bool = False) -> list[Binding]:
         """Returns the bindings of one exchange or of all, without the implicit ones."""
         prefix = _PREFIX if exchange is None else _prefix_of(exchange)
-        if not stale_ok or prefix not in self._listed:
+        stale_until = self._stale_until  # If it is replaced during the listing, the result is not reused.
+        if not stale_ok or time.monotonic() >= stale_until.get(prefix, 0):
             stored = self._listed[prefix] = self._read(prefix)
+            stale_until[prefix] = time.monotonic() + _STALE_SECONDS_MAX
         else:
             stored = self._listed[prefix]
         return [*stored.values(), *(each for each in self._local.copy() if exchange in (None, each.exchange))]

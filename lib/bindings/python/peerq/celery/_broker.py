@@ -11,6 +11,10 @@ from typing import Any
 
 from .._errors import Error, InvalidArgument, QueueNotFound
 from ._bindings import Bindings, implicit_binding
+from ._control import is_automatic_command, is_control_exchange, is_event_exchange, is_reply_exchange
+from ._fanout import Fanout
+from ._keeper import Keeper
+from ._notices import Notice, Notices, send_reply
 from ._queues import MISSING, Queues, queue_name
 from ._settings import Settings
 
@@ -53,19 +57,52 @@ class Broker:
         service = settings.open_service()
         self.queues = Queues(service, settings.queue_options)
         self.bindings = Bindings(service)
+        self.fanout = Fanout(service)
+        self.keeper = Keeper(self.queues, self.bindings, self.fanout)
+        self.notices = Notices(self.queues, self.bindings, self.fanout, self.keeper)
+        # The main process of a worker sends its notices in the background.
+        self.is_worker = False
 
-    def publish(self, body: str, message: Mapping[str, Any], exchange: str, routing_key: str,
-                mandatory: bool, timeout: float | None) -> None:
-        """Stores `body`, which is the encoded `message`, in every queue that the routing key leads to."""
+    def publish(self, body: str, message: Mapping[str, Any], exchange: str, exchange_type: str | None,
+                routing_key: str, mandatory: bool, timeout: float | None) -> None:
+        """Stores `body`, which is the encoded `message`, in every queue that the routing key leads to.
+
+        `exchange_type` is None if the connection has not declared the exchange, as for a broadcast task.
+        """
+        options = _send_options(message["headers"], message["properties"])
+        if not exchange:
+            self._send(body, message, exchange, routing_key, mandatory, {**options, "timeout": timeout})
+            return
+        notice = Notice(exchange, routing_key, body, options)
+        options = {**options, "timeout": timeout}
+        is_automatic = is_control_exchange(exchange) and is_automatic_command()
+        is_event = message["properties"].get("delivery_mode") == _TRANSIENT and is_event_exchange(exchange)
+        if self.is_worker and (is_event or is_automatic or is_reply_exchange(exchange)):
+            self.notices.send(notice)
+        elif is_reply_exchange(exchange):
+            send_reply(self.queues, notice)
+        elif is_automatic:
+            try:
+                self.fanout.publish(exchange, body, options)
+            except Error as error:
+                self.keeper.warn_of_no_control(error)
+        elif exchange_type == "fanout" or (exchange_type is None and self.fanout.exists(exchange)):
+            if self.fanout.publish(exchange, body, options) == 0 and mandatory:
+                raise QueueNotFound(f"no queue is bound to the exchange {exchange!r}, so the message was "
+                                    "not sent")
+        else:
+            self._send(body, message, exchange, routing_key, mandatory, options)
+
+    def _send(self, body: str, message: Mapping[str, Any], exchange: str, routing_key: str, mandatory: bool,
+              options: Mapping[str, Any]) -> None:
         headers, properties = message["headers"], message["properties"]
-        options = _send_options(headers, properties)
         needs_queue = mandatory or "task" in headers
         # A result or an event for a program that has gone must not bring its queue back.
         may_create = needs_queue or properties.get("delivery_mode") != _TRANSIENT
         is_stored = False
         for name in self._route(exchange, routing_key):
             try:
-                self.queues.use(name, lambda queue: queue.send(body, timeout=timeout, **options),
+                self.queues.use(name, lambda queue: queue.send(body, **options),
                                 self.queues.declaration_of(name) if may_create else None)
                 is_stored = True
             except InvalidArgument as error:
@@ -77,23 +114,15 @@ class Broker:
                     error.may_have_happened |= is_stored
                     raise
                 if exchange:
-                    self.unbind_queue(name)
+                    self.bindings.remove_queue(name)
         if needs_queue and not is_stored:
             raise QueueNotFound(f"no queue is bound to the exchange {exchange!r} with the routing key "
                                 f"{routing_key!r}, so the message was not sent")
 
-    def unbind_queue(self, name: str) -> None:
-        for binding in self.bindings.find():
-            if binding.queue == name:
-                self.bindings.remove(binding)
-                self.bindings.find(binding.exchange)  # Heartbeats use the last listing.
-
     def _route(self, exchange: str, routing_key: str) -> list[str]:
         if not exchange:
             return [queue_name(routing_key)] if routing_key else []
-        # An idle worker would otherwise poll for bindings, and a stopping one would wait out an outage.
-        stale_ok = routing_key in ("worker.heartbeat", "worker.offline")
-        bindings = self.bindings.find(exchange, stale_ok=stale_ok)
+        bindings = self.bindings.find(exchange)
         names = {binding.queue for binding in bindings if binding.matches(routing_key)}
         implicit = implicit_binding(exchange)
         if implicit.matches(routing_key):

@@ -18,14 +18,16 @@ T = TypeVar("T")
 MISSING = (QueueNotFound, QueueDeleted)
 RENEWAL_SECONDS = 600
 """How often a process that uses a temporary queue postpones its expiry."""
+NAME_SIZE_MAX = 80
 
+_PREFIX_SIZE_MAX = 48
 _VALID_NAME = re.compile(r"(?!\.|_sys\.)[A-Za-z0-9_.-]{1,80}")
 # A worker sends to the reply queue of every client that it has ever had.
 _REMEMBERED_MAX = 4_096
 # This queue has a delayed message with the name of each temporary queue, so nobody has to search for them.
 _REMINDERS = "kombu.expiries"
 _REMINDERS_AT_ONCE = 10
-_EXPIRY_TAG = "kombu.expires_at"
+EXPIRY_TAG = "kombu.expires_at"
 # It covers the time between renewals, and differences between clocks.
 _EXPIRY_MARGIN_SECONDS = 3_600
 _RECOUNT_SECONDS = 1
@@ -35,11 +37,22 @@ def digest(text: str) -> str:
     return hashlib.sha256(text.encode(errors="surrogatepass")).hexdigest()[:16]
 
 
+def readable_part(name: str) -> str:
+    return re.sub(r"[^A-Za-z0-9_-]", "_", name)
+
+
+def name_prefix(exchange: str) -> str:
+    """Like `queue_name`, but it leaves room for the suffixes of an exchange's topics and queues."""
+    if len(exchange) <= _PREFIX_SIZE_MAX and _VALID_NAME.fullmatch(f"{exchange}."):
+        return exchange
+    return f"{readable_part(exchange)[:31]}-{digest(exchange)}"
+
+
 def queue_name(name: str) -> str:
     """Maps a name that S5 forbids to one that resembles it. Stored queues depend on this mapping."""
     if _VALID_NAME.fullmatch(name):
         return name
-    return f"{re.sub(r'[^A-Za-z0-9_-]', '_', name)[:63]}-{digest(name)}"
+    return f"{readable_part(name)[:63]}-{digest(name)}"
 
 
 def _remember(cache: dict[str, T], name: str, value: T) -> None:
@@ -54,6 +67,13 @@ class Declaration(NamedTuple):
     options: Mapping[str, Any] = {}
     lifetime: float | None = None
     """For a temporary queue: the seconds without use after which it may be deleted."""
+    expires: float | None = None
+    """The lifetime that the program has named, if any."""
+    is_auto_delete: bool = False
+    holds_tasks: bool = True
+    """Whether the transport's `queue_options` apply."""
+    is_shared: bool = False
+    """A subscriber must be on its topic's shard, even if the server spreads new queues."""
 
 
 class Queues:
@@ -71,7 +91,7 @@ class Queues:
     def open(self, name: str, declaration: Declaration | None = None) -> Queue:
         """Creates a missing queue if there is a declaration, and raises QueueNotFound otherwise."""
         if declaration is not None and declaration.lifetime is not None:
-            self._renew(name, declaration.options, declaration.lifetime)
+            self._renew(name, declaration, declaration.lifetime)
         queue = self._opened.get(name)
         if queue is None:
             try:
@@ -79,7 +99,7 @@ class Queues:
             except QueueNotFound:
                 if declaration is None:
                     raise
-                queue = self._create(name, {**self._options_of(name), **declaration.options})
+                queue = self._create(name, declaration, self._options_of(name, declaration))
             _remember(self._opened, name, queue)
         return queue
 
@@ -95,7 +115,7 @@ class Queues:
     def declare(self, name: str, declaration: Declaration) -> None:
         """In an existing queue, only the options that the program names are changed."""
         _remember(self._declarations, name, declaration)
-        options = {**self._options_of(name), **declaration.options}
+        options = self._options_of(name, declaration)
         if options and declaration.lifetime is None:
             self.forget(name)
             self.open(name, declaration)
@@ -123,25 +143,32 @@ class Queues:
 
     def delete(self, name: str) -> None:
         self.forget(name)
+        if not self.declaration_of(name).holds_tasks:  # Each call of `inspect` has a queue of its own.
+            self._declarations.pop(name, None)
         with contextlib.suppress(*MISSING):
             self.service.delete_queue(name)
 
-    def _options_of(self, name: str) -> Mapping[str, Any]:
-        return {} if name == self._options.get("dead_letter_queue") else self._options
+    def _options_of(self, name: str, declaration: Declaration) -> Mapping[str, Any]:
+        if not declaration.holds_tasks or name == self._options.get("dead_letter_queue"):
+            return declaration.options
+        return {**self._options, **declaration.options}
 
-    def _create(self, name: str, options: Mapping[str, Any]) -> Queue:
+    def _create(self, name: str, declaration: Declaration, options: Mapping[str, Any]) -> Queue:
+        if declaration.is_shared:
+            options = {**options, "placement": "shared"}
         largest = {"max_lease_time": "7d"}
         if "max_bytes" not in options:  # It must not be less than the size of a message.
             largest["max_message_size"] = "16MiB"
         return self.service.queue(name, **{**largest, **options})
 
-    def _renew(self, name: str, options: Mapping[str, Any], lifetime: float) -> None:
+    def _renew(self, name: str, declaration: Declaration, lifetime: float) -> None:
         now = time.time()
         renewed_at = self._renewed_at.get(name)
         if renewed_at is not None and now < renewed_at + RENEWAL_SECONDS:
             return
         expires_at = now + lifetime + _EXPIRY_MARGIN_SECONDS
-        queue = self._create(name, {**options, "tags": {_EXPIRY_TAG: str(expires_at)}})
+        options = {**declaration.options, "tags": {EXPIRY_TAG: str(expires_at)}}
+        queue = self._create(name, declaration, options)
         _remember(self._opened, name, queue)
         _remember(self._renewed_at, name, now)
         if renewed_at is not None and now < renewed_at + lifetime + _EXPIRY_MARGIN_SECONDS:
@@ -156,7 +183,7 @@ class Queues:
 
     def _delete_if_expired(self, reminder: Message) -> None:
         try:
-            expires_at = float(self.use(reminder.text, Queue.options)["tags"][_EXPIRY_TAG])
+            expires_at = float(self.use(reminder.text, Queue.options)["tags"][EXPIRY_TAG])
         except (QueueNotFound, QueueDeleted, KeyError, ValueError):  # It is gone, or no longer temporary.
             reminder.ack()
             return

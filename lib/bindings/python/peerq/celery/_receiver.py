@@ -11,6 +11,8 @@ from .._call import Call
 from .._consumer import _TEMPORARY
 from .._errors import Error, NodeFailed, warn
 from .._message import UNSTARTED, Batch, Message
+from ._control import is_automatic_command
+from ._keeper import REFUSALS, Inbox, Keeper, Purpose
 from ._loop import Loop
 from ._queues import MISSING, RENEWAL_SECONDS, Declaration, Queues
 
@@ -65,7 +67,8 @@ class Settlements:
             try:
                 call.wait()
             except Error as error:
-                warn(_NOT_SETTLED, error)
+                if error.code not in (kind.code for kind in MISSING):  # Otherwise the message is gone too.
+                    warn(_NOT_SETTLED, error)
 
 
 class Subscription(NamedTuple):
@@ -73,6 +76,7 @@ class Subscription(NamedTuple):
     declaration: Declaration
     no_ack: bool
     deliver: Callable[[Message], None]
+    inbox: Inbox | None
 
     @property
     def messages_expire(self) -> bool:
@@ -84,12 +88,14 @@ class _Group(NamedTuple):
 
     queues: tuple[str, ...]
     no_ack: bool
+    inbox: Inbox | None = None
+    """An inbox is alone in its group, so that its loss or refusal does not hold up other queues."""
 
 
 class Receiver:
     """Keeps a receive waiting while the prefetch count allows. Other threads may only call `settle`."""
 
-    def __init__(self, queues: Queues, loop: Loop, visibility_timeout: float | None) -> None:
+    def __init__(self, queues: Queues, keeper: Keeper, loop: Loop, visibility_timeout: float | None) -> None:
         self.prefetch_count = 0
         self.settlements = Settlements()
         # The messages that the program has not settled yet, by their ids, which are the delivery tags.
@@ -98,6 +104,7 @@ class Receiver:
         self.arrived: collections.deque[Message] = collections.deque()
         self._acked: collections.deque[str] = collections.deque(maxlen=_REMEMBERED_ACKS)
         self._queues = queues
+        self._keeper = keeper
         self._loop = loop
         self._visibility_timeout = visibility_timeout
         self._by_tag: dict[str, Subscription] = {}
@@ -126,7 +133,12 @@ class Receiver:
             wait: float = RENEWAL_SECONDS
             if not group.no_ack and self.prefetch_count:
                 count = min(count, self.prefetch_count - len(self.held) - len(self.arrived))
-            if group.no_ack and timeout is not None:
+            if group.inbox is not None:
+                if group.inbox.queue is None:
+                    continue  # The keeper wakes the loop when it has restored the queue.
+                if group.inbox.purpose is Purpose.REPLIES:
+                    count = 1  # The caller counts its waits to know how many replies it has.
+            elif group.no_ack and timeout is not None:
                 # After a timeout, the rpc backend looks for its result through another connection.
                 wait = min(wait, timeout)
                 # Its `get` waits a full second for each result that was delivered to an earlier `get`.
@@ -189,9 +201,11 @@ class Receiver:
 
     def _regroup(self) -> None:
         self._by_queue = {each.queue: each for each in self._by_tag.values()}
-        self._groups = []
+        subscriptions = self._by_queue.values()
+        self._groups = [_Group((each.queue,), each.no_ack, each.inbox)
+                        for each in subscriptions if each.inbox]
         for no_ack in (False, True):
-            names = tuple(name for name, each in self._by_queue.items() if each.no_ack == no_ack)
+            names = tuple(each.queue for each in subscriptions if each.no_ack == no_ack and not each.inbox)
             for first in range(0, len(names), _QUEUES_PER_RECEIVE):
                 self._groups.append(_Group(names[first:first + _QUEUES_PER_RECEIVE], no_ack))
         for group in self._receives.keys() - self._groups:
@@ -205,7 +219,11 @@ class Receiver:
         self._loop.wake()
 
     def _start_receive(self, group: _Group, count: int, wait: float) -> Call[Any]:
-        queues = [self._queues.open(name, self._by_queue[name].declaration) for name in group.queues]
+        if group.inbox is not None:
+            assert group.inbox.queue is not None, "only the connection's thread reports a loss"
+            queues = [group.inbox.queue]
+        else:
+            queues = [self._queues.open(name, self._by_queue[name].declaration) for name in group.queues]
         lease = self._visibility_timeout
         if len(queues) == 1:
             return queues[0]._receive_batch(count, wait=wait, visibility_timeout=lease, keep_alive=True)
@@ -214,6 +232,11 @@ class Receiver:
 
     def _survive(self, group: _Group, error: Error) -> None:
         """If Celery saw an outage, it would close the channel and so release the tasks that are running."""
+        if group.inbox is not None:
+            is_optional = group.inbox.purpose is Purpose.COMMANDS or is_automatic_command()
+            if isinstance(error, MISSING) or (is_optional and isinstance(error, REFUSALS)):
+                self._keeper.report_loss(group.inbox, error)
+                return
         if isinstance(error, MISSING):
             for name in group.queues:
                 self._queues.forget(name)

@@ -1,0 +1,141 @@
+"""Sends a worker's replies and events, and the commands that Celery sends by itself, from a thread.
+
+The hub would otherwise wait for a sync with each event, and stand still during an outage. Celery treats these
+messages as transient on every broker, so those that cannot be sent are dropped.
+"""
+
+from __future__ import annotations
+
+import collections
+import contextlib
+import threading
+import time
+from collections.abc import Iterator, Mapping
+from typing import Any, NamedTuple
+
+from .._call import CooperativeThread
+from .._errors import Closed, Error, warn
+from .._queue import Outgoing
+from ._bindings import Bindings
+from ._control import is_control_exchange, is_reply_exchange, reply_queue_name
+from ._fanout import Fanout
+from ._keeper import REFUSALS, Keeper
+from ._queues import MISSING, Queues
+
+_WAITING_MAX = 10_000
+_BATCH_MAX = 500
+_BATCH_SIZE_MAX = 4 * 1_024 * 1_024
+_STALL_SECONDS = 2
+_FLUSH_SECONDS = 10
+
+
+class Notice(NamedTuple):
+    exchange: str
+    routing_key: str
+    body: str
+    options: Mapping[str, Any]
+
+
+def send_reply(queues: Queues, reply: Notice) -> None:
+    with contextlib.suppress(*MISSING):  # The caller has stopped waiting.
+        name = reply_queue_name(reply.exchange, reply.routing_key)
+        queues.service.open_queue(name).send(reply.body, **reply.options)
+
+
+class Notices:
+    """Any thread may use it. Its own thread runs only while notices are waiting."""
+
+    def __init__(self, queues: Queues, bindings: Bindings, fanout: Fanout, keeper: Keeper) -> None:
+        self._queues = queues
+        self._bindings = bindings
+        self._fanout = fanout
+        self._keeper = keeper
+        # The code of the last failure for each destination, which is logged only when it changes.
+        self._failures: dict[str, str] = {}
+        self._progress_at = 0.0
+        # It guards the fields below. A signal handler may send an event while its thread holds it.
+        self._lock = threading.RLock()
+        # Replies go first, because a liveness probe waits only for a second.
+        self._control: collections.deque[Notice] = collections.deque(maxlen=_WAITING_MAX)
+        self._events: collections.deque[Notice] = collections.deque(maxlen=_WAITING_MAX)
+        self._thread: threading.Thread | None = None
+
+    def send(self, notice: Notice) -> None:
+        with self._lock, contextlib.suppress(RuntimeError):  # The interpreter is exiting.
+            waiting = self._control if is_control_exchange(notice.exchange) else self._events
+            waiting.append(notice)
+            if self._thread is None:
+                self._progress_at = time.monotonic()
+                thread = CooperativeThread(target=self._run, name="peerq notices", daemon=True)
+                thread.start()
+                self._thread = thread
+
+    def flush(self) -> None:
+        """Waits until all notices are sent, unless the server does not answer."""
+        deadline = time.monotonic() + _FLUSH_SECONDS
+        while (thread := self._thread) is not None:
+            seconds = min(deadline, self._progress_at + _STALL_SECONDS) - time.monotonic()
+            if seconds <= 0:
+                return
+            thread.join(seconds)
+
+    def _run(self) -> None:
+        while batch := self._take_batch():
+            exchange = batch[0].exchange
+            with self._logging_failure(exchange):
+                if is_reply_exchange(exchange):
+                    send_reply(self._queues, batch[0])
+                elif is_control_exchange(exchange):
+                    self._fanout.publish(exchange, batch[0].body, batch[0].options)
+                else:
+                    self._send_events(exchange, batch)
+
+    def _take_batch(self) -> list[Notice]:
+        """Returns a reply, a command, or events of one exchange. If there is none, the thread must end."""
+        with self._lock:
+            if self._control:
+                return [self._control.popleft()]
+            if not self._events:
+                self._thread = None
+                return []
+            batch = [self._events.popleft()]
+            size = len(batch[0].body)
+            while self._events and len(batch) < _BATCH_MAX and self._events[0].exchange == batch[0].exchange:
+                size += len(self._events[0].body)
+                if size > _BATCH_SIZE_MAX:
+                    break
+                batch.append(self._events.popleft())
+            return batch
+
+    def _send_events(self, exchange: str, events: list[Notice]) -> None:
+        # An idle worker would otherwise ask for the bindings every two seconds.
+        stale_ok = all(each.routing_key == "worker.heartbeat" for each in events)
+        bindings = self._bindings.find(exchange, stale_ok=stale_ok)
+        by_queue = collections.defaultdict(list)
+        for event in events:
+            for name in {each.queue for each in bindings if each.matches(event.routing_key)}:
+                by_queue[name].append(Outgoing(event.body, **event.options))
+        for name, messages in by_queue.items():
+            with self._logging_failure(name):
+                try:
+                    self._queues.use(name, lambda queue: queue.send_batch(messages))
+                except MISSING:
+                    self._bindings.remove_queue(name)
+        if by_queue:
+            self._keeper.sweep_if_due()  # A monitor may have died.
+
+    @contextlib.contextmanager
+    def _logging_failure(self, destination: str) -> Iterator[None]:
+        try:
+            yield
+        except Closed:
+            return
+        except Error as error:
+            if is_control_exchange(destination) and isinstance(error, REFUSALS):
+                self._keeper.warn_of_no_control(error)
+            elif self._failures.get(destination) != error.code:
+                self._failures[destination] = error.code
+                warn("transient messages for %s were dropped: %s", destination, error)
+        else:
+            self._failures.pop(destination, None)
+            self._progress_at = time.monotonic()

@@ -1,0 +1,179 @@
+"""Remote control, events and broadcast queues with Celery's workers."""
+
+import contextlib
+import json
+import os
+import signal
+import unittest
+
+from support import PATIENCE, free_addresses, wait_until
+from test_celery import CeleryCase
+
+import celery
+import kombu.common
+from celery.exceptions import TaskRevokedError
+
+TOOL = os.environ["PEERQ_TEST_TOOL"]
+
+
+class ControlCase(CeleryCase):
+    pool = "threads"
+
+    def ping(self, app, count=1):
+        return sorted(name for reply in app.control.ping(limit=count, timeout=PATIENCE) for name in reply)
+
+    def serve(self):
+        address = f"shm://{self.directory}/socket"
+        server = self.start(TOOL, "serve", "data", "--listen", address)
+        server.wait_for("listening on")
+        return server, address
+
+    @contextlib.contextmanager
+    def monitor(self, app):
+        """Yields a function that waits for an event of a type."""
+        events = {}
+        with app.connection() as connection:
+            receiver = app.events.Receiver(connection, {"*": lambda event: events.update({event["type"]: 1})},
+                                           queue_ttl=PATIENCE)
+            with contextlib.closing(receiver.itercapture(timeout=PATIENCE)) as capture:
+                yield lambda kind: wait_until(lambda: kind in events or next(capture), kind)
+
+
+class Commands(ControlCase):
+    def test_a_revocation_ends_a_running_task_and_survives_a_rolling_restart(self):
+        self.pool = "prefork"
+        old = self.worker("--hostname=old@test", result_backend="rpc://")
+        app = self.app(result_backend="rpc://")
+        running = app.tasks["hold"].delay("long")
+        inspect = app.control.inspect(limit=1, timeout=PATIENCE)
+        self.assertEqual(wait_until(lambda: inspect.active()["old@test"], "the task")[0]["id"], running.id)
+        app.control.revoke([running.id, "later"], terminate=True, signal="KILL")
+        self.assertRaises(TaskRevokedError, running.get, PATIENCE)
+        self.pool = "solo"
+        new = self.worker("--hostname=new@test", result_backend="rpc://", waits_for_neighbour=True)
+        self.assertEqual(self.ping(app, 2), ["new@test", "old@test"])
+        app.control.shutdown(["old@test"])
+        old.finish()
+        later = app.tasks["note"].apply_async(["revoked"], task_id="later")
+        self.assertRaises(TaskRevokedError, later.get, PATIENCE)
+        self.stop(new)
+        self.assertEqual(self.open().list_queues("celery.pidbox."), [])
+
+    def test_every_worker_runs_a_broadcast_task(self):
+        workers = [self.worker(broadcast="everyone") for _ in range(2)]
+        app = self.app(task_queues=[kombu.common.Broadcast("everyone")])
+        app.tasks["note"].apply_async(["hello"], queue="everyone")
+        self.wait_for_line("hello", 2)
+        for worker in workers:
+            self.stop(worker)
+        self.assertEqual(self.record(), ["hello", "hello"])
+        self.assertEqual(self.open().describe_topic("everyone.fanout.1").subscriptions, ())
+
+    def test_heartbeats_are_stored_only_while_a_monitor_with_pickle_listens(self):
+        def check_silence():
+            before = sent()
+            worker.wait_for("active tasks", worker.output().count("active tasks") + 5)
+            self.assertEqual(sent(), before)
+
+        def sent():
+            return {name: service.open_queue(name).statistics().sent
+                    for name in service.list_queues() if name != "kombu.owners"}
+
+        settings = {"task_serializer": "pickle", "accept_content": ["json", "pickle"],
+                    "event_exchange": "shop.events", "event_queue_prefix": "monitor"}
+        worker = self.worker("--heartbeat-interval=1", **settings)
+        app = self.app(**settings)
+        service = self.open(yield_host=True)
+        with self.monitor(app) as wait_for_event:
+            wait_for_event("worker-heartbeat")
+            app.control.enable_events(reply=True, limit=1, timeout=PATIENCE)
+            app.tasks["add"].delay(1, 2)
+            wait_for_event("task-succeeded")
+        wait_until(lambda: not service.list_queues("monitor"), "the end of the monitor's queue")
+        check_silence()
+
+    def test_ping_over_tls_after_the_loss_of_the_leader(self):
+        def leader():
+            status = self.start(TOOL, "--server", joined, "--credentials-file", "cluster.pem", "--json",
+                                "cluster", "status").finish()
+            rows = map(json.loads, status.splitlines())
+            return next((row["address"] for row in rows if row.get("role") == "leader"), None)
+
+        self.start(TOOL, "cluster", "credentials", "cluster.pem", "127.0.0.1").finish()
+        addresses = [address.replace("tcp", "tls") for address in free_addresses(3)]
+        joined = ",".join(addresses)
+        peers = {address: self.start(TOOL, "serve", f"peer{index}", "--credentials-file", "cluster.pem",
+                                     "--address", address, "--peer", joined)
+                 for index, address in enumerate(addresses)}
+        for peer in peers.values():
+            peer.wait_for("listening on")
+        url = f"{joined}?credentials_file=cluster.pem&call_timeout={PATIENCE}s"
+        self.worker("--hostname=one@test", broker_url=url)
+        peers[wait_until(leader, "a leader")].kill()
+        probe = self.celery("inspect", "ping", "--destination=one@test", f"--timeout={PATIENCE}",
+                            broker_url=url)
+        self.assertIn("pong", probe.finish())
+
+
+class Refusals(ControlCase):
+    def fail_chord(self, app):
+        """From version 5.6 on, Celery revokes the tasks of the body before it marks them as failed."""
+        add = app.tasks["add"]
+        result = celery.chord([add.s(1, 1), add.s(1, "a")], celery.group(add.s([1]), add.s([2]))).delay()
+        if celery.VERSION >= (5, 6):
+            wait_until(lambda: all(each.ready() for each in result.results), "the failure of the body")
+
+    def test_a_worker_without_rights_warns_once_and_gains_control_when_they_are_granted(self):
+        def user(command):
+            self.start(TOOL, "--dir", "data", "user", *command.split()).finish()
+
+        _, address = self.serve()
+        (self.directory / "password").touch(0o600)
+        (self.directory / "password").write_text("a long password")
+        user("add ann --new-password-file password")
+        user("grant ann celery send receive")
+        self.queue()
+        (self.directory / "results").mkdir()
+        settings = {"broker_url": address, "result_backend": f"file://{self.directory}/results"}
+        worker = self.worker("--hostname=ann@test", "--task-events", inbox_seconds=[0.5, 600], **settings,
+                             broker_transport_options={"user": "ann", "password": "a long password"})
+        app = self.app(**settings)
+        self.assertEqual(app.tasks["add"].delay(1, 2).get(PATIENCE), 3)
+        self.fail_chord(app)
+        self.assertEqual(self.open().list_queues(), ["celery"])
+        user("grant ann kombu.* send receive manage")
+        user("grant ann celery.pidbox.* send receive manage")
+        wait_until(app.control.ping, "an answer")
+        self.fail_chord(app)
+        user("revoke ann celery.pidbox.* receive")
+        app.control.ping()
+        self.assertEqual(app.tasks["add"].delay(2, 2).get(PATIENCE), 4)
+        self.assertEqual(worker.output().count("remote control"), 1, worker.output())
+
+
+class Outages(ControlCase):
+    def check_that_the_worker_never_waits(self):
+        """Any call that waited for the frozen server would outlast the test."""
+        server, address = self.serve()
+        worker = self.worker("--task-events", "--heartbeat-interval=1", broker_url=address,
+                             inbox_seconds=[0.5, 600], broker_transport_options={"call_timeout": "1h"})
+        app = self.app(broker_url=address)
+        with self.monitor(app) as wait_for_event:
+            wait_for_event("worker-heartbeat")
+            wait_until(app.control.ping, "an answer")
+            app.control.broadcast("freeze", {"process": server.pid}, reply=False)
+            worker.wait_for("frozen")
+            worker.wait_for("active tasks", worker.output().count("active tasks") + 3)
+            self.stop(worker)
+            os.kill(server.pid, signal.SIGCONT)
+
+    def test_with_a_hub(self):
+        self.check_that_the_worker_never_waits()
+
+    def test_with_gevent(self):
+        self.pool = "gevent"
+        self.check_that_the_worker_never_waits()
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,242 @@
+"""Fan-out exchanges and the mailboxes of remote control, through kombu's own interface."""
+
+import contextlib
+import json
+import os
+import signal
+import socket
+import time
+import unittest
+from unittest import mock
+
+from support import IS_LONG, PATIENCE, wait_until
+from test_kombu import TOOL, KombuCase, publish, take_all
+
+import kombu
+import kombu.common
+import kombu.pidbox
+import peerq
+
+NEWS = kombu.Exchange("news", "fanout")
+QUICK_EXPIRY = mock.patch.multiple("peerq.celery._keeper", ROUND_SECONDS=0.3, LIFETIME_SECONDS=4)
+
+
+def mailbox_on(connection):
+    return kombu.pidbox.Mailbox("celery", type="fanout", queue_ttl=300, queue_expires=1)(connection)
+
+
+def listen(connection, name, calls):
+    """Starts what remote control is in a worker, and returns its consumer."""
+    handlers = {"note": lambda _: calls.append(name)}
+    return mailbox_on(connection).Node(name, channel=connection.channel(), handlers=handlers).listen()
+
+
+def drain_until(connection, condition):
+    def drain():
+        with contextlib.suppress(socket.timeout):
+            connection.drain_events(timeout=0.1)
+        return condition()
+
+    wait_until(drain, "messages")
+
+
+def subscribers(service, exchange):
+    return [each.queue for topic in service.list_topics(f"{exchange}.fanout.")
+            for each in service.describe_topic(topic).subscriptions]
+
+
+class Exchanges(KombuCase):
+    def test_each_bound_queue_gets_one_copy_whatever_the_routing_key(self):
+        connection = self.connect()
+        publish(connection, "unread", exchange=NEWS, declare=[NEWS])
+        self.assertRaises(peerq.QueueNotFound, publish, connection, "", exchange=NEWS, mandatory=True)
+        for name, key in [("news", "a"), ("news", "b"), ("mail out", "")]:
+            kombu.Queue(name, NEWS, key)(connection).declare()
+        publish(self.connect(), "first", "news", exchange="news")  # This connection has not declared it.
+        self.connect().default_channel.queue_unbind("news", "news")
+        connection.default_channel.exchange_delete("news", if_unused=True)
+        publish(connection, "second", exchange=NEWS)
+        self.assertEqual(take_all(connection, "news"), ["first"])
+        self.assertEqual(take_all(connection, "mail out"), ["first", "second"])
+        connection.default_channel.exchange_delete("news")
+        self.assertEqual(self.open().list_topics(), [])
+
+    def test_exchanges_with_forbidden_or_similar_names_stay_distinct(self):
+        connection = self.connect()
+        names = ["a", "a.fanout.1", "a b", "_sys", "a" * 80, "a" * 81]
+        for number, name in enumerate(names):
+            kombu.Queue(str(number), kombu.Exchange(name, "fanout"))(connection).declare()
+        for number, name in enumerate(names):
+            publish(connection, name, exchange=name)
+            self.assertEqual(take_all(connection, str(number)), [name])
+
+    def test_a_queue_in_the_second_topic_stays_there_when_the_first_has_room_again(self):
+        service = self.open()
+        first = service.topic("news.fanout.1")
+        for number in range(100):
+            first.subscribe(str(number))
+        kombu.Queue("jobs", NEWS)(self.connect()).declare()
+        service.delete_queue("0")
+        kombu.Queue("jobs", NEWS)(self.connect()).declare()
+        publish(self.connect(), "once", exchange=NEWS)
+        self.assertEqual([take_all(self.connect(), name) for name in ("99", "jobs")], [["once"], ["once"]])
+
+    def test_a_cluster_that_spreads_new_queues(self):
+        address = f"shm://{self.directory}/socket"
+        self.start(TOOL, "serve", "data", "--listen", address, "--peer", address).wait_for("listening on")
+        self.start(TOOL, "--server", address, "cluster", "shards", "--spread-by-default", "true").finish()
+        connection = self.connect(address)
+        calls = []
+        listen(connection, "worker", calls)
+        kombu.Queue("jobs", NEWS)(connection).declare()
+        publish(connection, "hello", exchange=NEWS)
+        self.assertEqual(take_all(connection), ["hello"])
+        mailbox_on(connection).abcast("note")
+        drain_until(connection, lambda: calls)
+
+
+class Mailboxes(KombuCase):
+    def test_more_workers_than_a_topic_has_subscribers(self):
+        count = 300 if IS_LONG else 102
+        service = self.open()
+        groups = [self.python("""
+            import kombu, kombu.pidbox, peerq.celery, sys
+            connection = kombu.Connection("peerq://data")
+            mailbox = kombu.pidbox.Mailbox("celery", type="fanout")(connection)
+            for name in sys.argv[1:]:
+                mailbox.Node(name, channel=connection.channel(), handlers={"ping": lambda _: "pong"}).listen()
+            print("ready")
+            while True:
+                connection.drain_events()
+        """, *map(str, range(first, count, 3))) for first in range(3)]
+        for group in groups:
+            group.wait_for("ready")
+        replies = mailbox_on(self.connect()).multi_call("ping", limit=count, timeout=PATIENCE)
+        self.assertCountEqual(replies, [{str(number): "pong"} for number in range(count)])
+        self.assertEqual(len(subscribers(service, "celery.pidbox")), count)
+
+    def test_workers_of_one_name_all_get_a_command_and_leave_no_queue(self):
+        connection = self.connect(queue_options={"dead_letter_queue": "failed"})
+        service = self.open()
+        calls = []
+        consumer = listen(connection, "twin", calls)
+        other = self.connect()
+        listen(other, "twin", calls)
+        for name in subscribers(service, "celery.pidbox"):
+            self.assertEqual(service.open_queue(name).options()["overflow"], "drop_oldest")
+        self.assertEqual(mailbox_on(self.connect()).multi_call("note", timeout=0.01), [])
+        wait_until(lambda: not service.list_queues("celery.pidbox.reply."), "the end of the reply queue")
+        drain_until(connection, lambda: len(calls) == 1)  # The late replies must not bring that queue back.
+        drain_until(other, lambda: len(calls) == 2)
+        consumer.cancel()
+        other.close()
+        wait_until(lambda: service.list_queues() == ["kombu.owners"], "the end of the control queues")
+
+    @QUICK_EXPIRY
+    def test_a_live_worker_restores_its_queue_and_its_topic(self):
+        connection = self.connect()
+        service = self.open()
+        calls = []
+        listen(connection, "worker", calls)
+        (name,) = subscribers(service, "celery.pidbox")
+        options = service.open_queue(name).options()
+        for delete, what in [(service.delete_queue, name), (service.delete_topic, "celery.pidbox.fanout.1")]:
+            calls.clear()
+            delete(what)
+            drain_until(connection, lambda: subscribers(service, "celery.pidbox"))
+            mailbox_on(connection).abcast("note")
+            drain_until(connection, lambda: calls)
+            self.assertEqual(service.open_queue(name).options(), options)
+
+    def test_control_needs_the_right_to_send_on_its_own_topic(self):
+        address = f"shm://{self.directory}/socket"
+        self.start(TOOL, "serve", "data", "--listen", address).wait_for("listening on")
+        (self.directory / "password").touch(0o600)
+        (self.directory / "password").write_text("a long password")
+        for command in ("add ann --new-password-file password", "grant ann celery all",
+                        "grant ann kombu.* all"):
+            self.start(TOOL, "--dir", "data", "user", *command.split()).finish()
+        caller = mailbox_on(self.connect(address, user="ann", password="a long password"))
+        worker = self.connect(address)
+        calls = []
+        listen(worker, "worker", calls)
+        self.assertRaisesRegex(peerq.PermissionDenied, "celery.pidbox.fanout", caller.abcast, "note")
+        self.assertRaisesRegex(peerq.PermissionDenied, "celery.pidbox", caller.multi_call, "note")
+        self.start(TOOL, "--dir", "data", "user", "grant", "ann", "celery.pidbox.fanout.*", "send").finish()
+        caller.abcast("note")
+        drain_until(worker, lambda: calls)
+
+
+class Expiry(KombuCase):
+    @QUICK_EXPIRY
+    def test_the_inboxes_of_a_dead_process_end_but_no_task_is_lost(self):
+        service = self.open()
+        dying = self.python("""
+            import kombu, kombu.common, kombu.pidbox, peerq.celery
+            peerq.celery._keeper.ROUND_SECONDS = 0.3
+            peerq.celery._keeper.LIFETIME_SECONDS = 4
+            connection = kombu.Connection("peerq://data")
+            mailbox = kombu.pidbox.Mailbox("celery", type="fanout", reply_queue_expires=1)(connection)
+            events = kombu.Exchange("celeryev", "topic")
+            connection.Consumer([
+                mailbox.get_queue("dead"), mailbox.reply_queue,
+                kombu.Queue("celeryev.1", events, "#", auto_delete=True, durable=False),
+                kombu.Queue("tasks", auto_delete=True, durable=False, expires=1, message_ttl=600),
+                kombu.common.Broadcast("news", "named"),
+                kombu.common.Broadcast("news", "unread", unique=True),
+                kombu.common.Broadcast("quiet", "empty", unique=True)]).consume()
+            print("ready")
+            input()
+        """)
+        dying.wait_for("ready")
+        self.assertEqual(service.open_queue("celeryev.1").options()["overflow"], "drop_oldest")
+        connection = self.connect()
+        publish(connection, "task", exchange=NEWS)
+        publish(connection, "task", "tasks")
+        dying.kill()
+        owners = service.open_queue("kombu.owners")
+        owners.send_batch(["[", "[]", json.dumps({"queue": "tasks", "broadcasts": []})])
+        calls = []
+        listen(connection, "live", calls)
+        mailbox_on(connection).abcast("note")
+        (live,) = service.list_queues("celery.pidbox.worker.live")
+        (unread,) = service.list_queues("unread.")
+        left = [live, "kombu.expiries", "kombu.owners", "named", "tasks", unread]
+        wait_until(lambda: service.list_queues() == left and subscribers(service, "news") == ["named"],
+                   "the end of the inboxes")
+        for name in ("named", "tasks", unread):
+            self.assertEqual(take_all(connection, name), ["task"])
+            self.assertEqual(service.open_queue(name).options()["overflow"], "reject")
+        time.sleep(1)  # The live worker has not looked at its connection for more than a lifetime.
+        drain_until(connection, lambda: calls)
+
+    def test_a_broadcast_queue_keeps_its_tasks_through_a_reconnection(self):
+        service = self.open()
+        queue = kombu.common.Broadcast("news")
+        with self.connect() as connection:
+            connection.Consumer([queue]).consume()
+            publish(connection, "before", exchange=NEWS)
+        with self.connect() as connection:
+            connection.Consumer([queue]).consume()
+            publish(connection, "after", exchange=NEWS)
+            self.assertEqual(take_all(connection, queue.name), ["before", "after"])
+        wait_until(lambda: service.list_queues() == ["kombu.owners"], "the end of the empty queue")
+
+    @QUICK_EXPIRY
+    def test_a_worker_answers_after_an_outage_that_outlasts_its_reminder(self):
+        address = f"shm://{self.directory}/socket"
+        server = self.start(TOOL, "serve", "data", "--listen", address)
+        server.wait_for("listening on")
+        connection = self.connect(address)
+        calls = []
+        listen(connection, "worker", calls)
+        mailbox_on(connection).abcast("note")
+        os.kill(server.pid, signal.SIGSTOP)
+        time.sleep(5)
+        os.kill(server.pid, signal.SIGCONT)
+        time.sleep(1)
+        drain_until(connection, lambda: calls)
+
+
+if __name__ == "__main__":
+    unittest.main()
