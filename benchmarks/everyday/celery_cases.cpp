@@ -19,6 +19,20 @@ Sample measure_celery(const std::string& broker, const char* workload, double se
   return Sample{need(figures, "rate")};
 }
 
+/// Workers renew their control queues every two minutes, and their receives every ten.
+void run_celery_idle_writes(Session& session) {
+  const Case of{suite_name, "celery/idle-writes", "MB/hour", "at most", 1.0};
+  if (!session.begins(of.name)) return;
+  const ScratchFolder folder(session.settings().data, "celery");
+  const std::string broker = "peerq://" + folder.path().string();
+  const std::string seconds = std::to_string(session.settings().scaled(120, 600));
+  const Figures figures =
+      run_for_figures(python_command("celery_tasks.py", {broker, "idle-writes", seconds}));
+  Rounds rounds(Kind::latency);
+  rounds.add(need(figures, "megabytes_an_hour"), 10);
+  session.report(of, rounds);
+}
+
 }  // namespace
 
 void run_celery_cases(Session& session) {
@@ -43,6 +57,7 @@ void run_celery_cases(Session& session) {
         session, of, Kind::rate, [&](double seconds) { return measure_celery(ours, workload, seconds); },
         [&](double seconds) { return measure_celery(theirs, workload, seconds); });
   }
+  run_celery_idle_writes(session);
 }
 
 }  // namespace peerq::bench::everyday

@@ -1,10 +1,10 @@
 """Measures Celery on a broker, with one sending process and a prefork worker that has two children.
 
-Usage: celery_tasks.py BROKER_URL send|end-to-end SECONDS
+Usage: celery_tasks.py BROKER_URL send|end-to-end|idle-writes SECONDS
        celery_tasks.py --version
 
 With send, the tasks go to a queue that the worker does not read. With end-to-end, the time runs until the
-worker has run all of them.
+worker has run all of them. With idle-writes, ten workers wait on a directory, which one of them hosts.
 """
 
 from __future__ import annotations
@@ -16,9 +16,12 @@ import os
 import sys
 import time
 import warnings
+from pathlib import Path
 from typing import Any
 
 STALL_SECONDS = 120
+IDLE_WORKERS = 10
+SETTLING_SECONDS = 15
 ARGUMENT = "x" * 100
 
 importlib.import_module("peerq.celery")
@@ -36,20 +39,54 @@ def wait_for_reports(count: int) -> None:
             sys.exit("the worker has stalled")
 
 
-def run_worker(app: Any) -> None:
+def run_worker(app: Any, options: str) -> None:
     os.dup2(sys.stderr.fileno(), sys.stdout.fileno())  # The standard output is for figures.
     warnings.filterwarnings("ignore", "You're running the worker with superuser privileges")
-    app.start("--quiet worker --concurrency=2 --without-mingle --without-gossip --without-heartbeat".split())
+    app.start(f"--quiet worker --without-gossip {options}".split())
+
+
+def make_app(broker: str) -> Any:
+    celery = importlib.import_module("celery")
+    app = celery.Celery(broker=broker, task_acks_late=True, broker_connection_retry_on_startup=True)
+    celery.signals.worker_ready.connect(lambda **_: finished.release(), weak=False)
+    return app
+
+
+def written_bytes(process: int | None) -> int:
+    words = Path(f"/proc/{process}/io").read_text().split()
+    return int(words[words.index("write_bytes:") + 1])
+
+
+def measure_idle_writes(broker: str, seconds: float) -> float:
+    """Returns megabytes an hour. Remote control and heartbeats are on, and there is no monitor."""
+    app = make_app(broker)
+    workers = []
+    try:
+        for number in range(IDLE_WORKERS):
+            worker = context.Process(target=run_worker, args=[app, f"--pool=solo --hostname={number}@idle"])
+            worker.start()
+            workers.append(worker)
+            wait_for_reports(1)
+        time.sleep(SETTLING_SECONDS)
+        before = sum(written_bytes(worker.pid) for worker in workers)
+        if before == 0:
+            sys.exit("this file system does not count written bytes")
+        time.sleep(seconds)
+        written = sum(written_bytes(worker.pid) for worker in workers) - before
+        if len(app.control.ping(limit=IDLE_WORKERS, timeout=STALL_SECONDS)) != IDLE_WORKERS:
+            sys.exit("an idle worker does not answer")
+        return written / 1e6 * 3_600 / seconds
+    finally:
+        for worker in workers:
+            worker.kill()
+            worker.join()
 
 
 def measure(broker: str, runs_tasks: bool, seconds: float) -> float:
-    celery = importlib.import_module("celery")
-    app = celery.Celery(broker=broker, task_acks_late=True, broker_connection_retry_on_startup=True)
+    app = make_app(broker)
     task = app.task(report, name="report")
-    celery.signals.worker_ready.connect(lambda **_: finished.release(), weak=False)
-    # Remote control would give only Redis more work.
-    app.conf.worker_enable_remote_control = False
-    worker = context.Process(target=run_worker, args=[app])
+    options = "--concurrency=2 --without-mingle --without-heartbeat"
+    worker = context.Process(target=run_worker, args=[app, options])
     worker.start()
     try:
         wait_for_reports(1)
@@ -81,6 +118,8 @@ def main() -> None:
         print(f"Celery {version('celery')}, redis-py {version('redis')}", end="")
     elif len(sys.argv) == 4 and sys.argv[2] in ("send", "end-to-end"):
         print("rate", measure(sys.argv[1], sys.argv[2] == "end-to-end", float(sys.argv[3])))
+    elif len(sys.argv) == 4 and sys.argv[2] == "idle-writes":
+        print("megabytes_an_hour", measure_idle_writes(sys.argv[1], float(sys.argv[3])))
     else:
         sys.exit(__doc__)
 
