@@ -27,7 +27,7 @@ function(peerq_conda_test name environment script)
     ENVIRONMENT_MODIFICATION "PATH=path_list_prepend:${prefix}/bin")
 endfunction()
 
-peerq_conda_environment(celery celery kombu boto3 pycurl gevent)
+peerq_conda_environment(celery celery kombu boto3 pycurl gevent redis-py redis-server sqlalchemy)
 foreach(script IN LISTS scripts)
   if(script MATCHES "/(test_(authentication|celery|failover|readme|sqs_[a-z_]+)\\.py)$")
     peerq_conda_test(${CMAKE_MATCH_2} celery ${CMAKE_MATCH_1})
@@ -36,7 +36,7 @@ endforeach()
 
 # The tests of peerq.celery, which take their programs from the environment (see ../python/support.py).
 if(TARGET peerq_c)
-  foreach(part celery kombu)
+  foreach(part celery celery_control celery_manual fanout kombu)
     set(name "conda-forge: peerq.celery with ${part}")
     add_test(NAME "${name}" COMMAND "${CMAKE_CURRENT_BINARY_DIR}/conda/celery/bin/python" -B -E -s
       "${PROJECT_SOURCE_DIR}/tests/python/test_${part}.py")

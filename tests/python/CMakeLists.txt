@@ -50,6 +50,7 @@ peerq_python_test("Celery's pools" clients /usr/bin/python3 test_celery.py Prefo
 peerq_python_test("Celery's workers" clients /usr/bin/python3 test_celery.py Workers Scale)
 peerq_python_test("kombu's fan-out exchanges and mailboxes" clients /usr/bin/python3 test_fanout.py)
 peerq_python_test("Celery's remote control" clients /usr/bin/python3 test_celery_control.py)
+peerq_python_test("moving Celery from Redis" clients /usr/bin/python3 test_celery_manual.py)
 peerq_python_test("pip installs the self-contained wheel" packaging /usr/bin/python3 test_install.py Wheel)
 
 peerq_python_test("1,000 exits with open handles" matrix python3 test_processes.py Exit)

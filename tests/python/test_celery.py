@@ -16,7 +16,6 @@ from support import IS_LONG, PATIENCE, ROOT, Case, wait_until
 
 import celery
 import celery_project
-import peerq
 from celery.exceptions import TaskRevokedError
 
 

@@ -103,15 +103,15 @@ class Commands(ControlCase):
         addresses = [address.replace("tcp", "tls") for address in free_addresses(3)]
         joined = ",".join(addresses)
         peers = {address: self.start(TOOL, "serve", f"peer{index}", "--credentials-file", "cluster.pem",
-                                     "--address", address, "--peer", joined)
+                                     "--auto-join", "--address", address, "--peer", joined)
                  for index, address in enumerate(addresses)}
         for peer in peers.values():
             peer.wait_for("listening on")
-        url = f"{joined}?credentials_file=cluster.pem&call_timeout={PATIENCE}s"
-        self.worker("--hostname=one@test", broker_url=url)
+        url = f"peerq.celery:Transport+{joined}?credentials_file=cluster.pem&call_timeout={PATIENCE}s"
+        self.worker("--hostname=one@test", broker_url=url, broker_transport=None)
         peers[wait_until(leader, "a leader")].kill()
         probe = self.celery("inspect", "ping", "--destination=one@test", f"--timeout={PATIENCE}",
-                            broker_url=url)
+                            broker_url=url, broker_transport=None)
         self.assertIn("pong", probe.finish())
 
 

@@ -1,0 +1,60 @@
+"""Runs the programs and commands of docs/celery_from_redis.md.
+
+Without redis-server beside the interpreter, as outside conda-forge, a second directory is the old broker.
+"""
+
+import importlib.util
+import os
+import re
+import sys
+import unittest
+from pathlib import Path
+
+from support import PATIENCE, ROOT, Case, free_addresses
+
+import peerq
+
+PAGE = (ROOT / "docs/celery_from_redis.md").read_text(encoding="utf-8")
+
+
+class Moving(Case):
+    def old_broker(self):
+        program = Path(sys.executable).with_name("redis-server")
+        if not program.exists() or importlib.util.find_spec("redis") is None:
+            return "peerq.celery:Transport+peerq://old"
+        port = free_addresses(1)[0].rpartition(":")[2]
+        self.start(program, "--bind", "127.0.0.1", "--port", port).wait_for("Ready to accept")
+        return f"redis://127.0.0.1:{port}/0"
+
+    def command(self, start):
+        return re.search(rf"^({start}.*?)( &)?$", PAGE, re.M)[1].split()
+
+    def test_the_commands_of_the_page(self):
+        application, chord = re.findall(r"^```python\n(.*?)^```", PAGE, re.M | re.S)
+        (self.directory / "shop.py").write_text(application)
+        old = self.old_broker()
+        self.python("""
+            import shop, sys
+            shop.app.conf.broker_url = sys.argv[1]
+            shop.total.apply_async([[20, 22]], task_id="moved")
+            shop.total.apply_async([[1]], countdown=3_600)
+            shop.total.apply_async([[1]], queue="mail")
+        """, old).finish()
+        migrate = [old if word.startswith("redis:") else word for word in self.command("celery .* migrate")]
+        self.start(sys.executable, "-m", *migrate).finish()
+        self.start(sys.executable, "-m", *migrate, "--queues", "mail,reports").finish()
+        with peerq.open(self.directory / "jobs.peerq") as service:
+            counts = [service.open_queue(name).statistics() for name in ("celery", "mail")]
+        delayed = 1 if old.startswith("redis:") else 0  # A directory delivers no task before its time.
+        self.assertEqual([(each.ready, each.delayed) for each in counts], [(1, delayed), (1, 0)])
+
+        worker = self.start(sys.executable, "-m", *self.command("celery .* worker"), "--loglevel=info")
+        worker.wait_for("[moved] succeeded")
+        self.check_example(chord, self.python(chord))
+        probe = self.start(sys.executable, "-m", *self.command("celery .* ping"), f"--timeout={PATIENCE}")
+        self.assertIn("pong", probe.finish())
+        self.start(os.environ["PEERQ_TEST_TOOL"], *self.command("peerq --dir")[1:]).finish()
+
+
+if __name__ == "__main__":
+    unittest.main()
