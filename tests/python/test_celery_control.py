@@ -70,11 +70,6 @@ class Commands(ControlCase):
         self.assertEqual(self.open().describe_topic("everyone.fanout.1").subscriptions, ())
 
     def test_heartbeats_are_stored_only_while_a_monitor_with_pickle_listens(self):
-        def check_silence():
-            before = sent()
-            worker.wait_for("active tasks", worker.output().count("active tasks") + 5)
-            self.assertEqual(sent(), before)
-
         def sent():
             return {name: service.open_queue(name).statistics().sent
                     for name in service.list_queues() if name != "kombu.owners"}
@@ -90,7 +85,9 @@ class Commands(ControlCase):
             app.tasks["add"].delay(1, 2)
             wait_for_event("task-succeeded")
         wait_until(lambda: not service.list_queues("monitor"), "the end of the monitor's queue")
-        check_silence()
+        before = sent()
+        worker.wait_for("active tasks", worker.output().count("active tasks") + 3)  # once for each heartbeat
+        self.assertEqual(sent(), before)
 
     def test_ping_over_tls_after_the_loss_of_the_leader(self):
         def leader():

@@ -15,7 +15,9 @@ import weakref
 from collections.abc import Callable
 
 from .._call import CooperativeThread
-from .._errors import Closed, Error, NotSupported, PermissionDenied, warn
+from .._consumer import _TEMPORARY
+from .._errors import (Closed, Error, NodeFailed, NotSupported, PermissionDenied, QueueDeleted, QueueNotFound,
+                       warn)
 from .._queue import Queue
 from ._bindings import Binding, Bindings
 from ._fanout import Fanout
@@ -201,7 +203,7 @@ class Keeper:
         for inbox in inboxes:
             if time.monotonic() >= inbox.renew_at:
                 self._renew(inbox)
-        if time.monotonic() - began > LIFETIME_SECONDS / 10:
+        if time.monotonic() - began > LIFETIME_SECONDS / 10:  # The renewals have waited out an outage.
             self._postpone_sweep()
         if time.monotonic() >= self._sweep_at:
             self._sweep()
@@ -216,12 +218,13 @@ class Keeper:
                     self._renew_locked(inbox)
         except Closed:
             raise
-        except REFUSALS as error:
-            inbox.renew_at = _next_round()
-            self._warn_of(inbox, error)
-        except Error:
-            inbox.renew_at = time.monotonic() + _RETRY_SECONDS
-            self._postpone_sweep()
+        except Error as error:
+            if error.code in _TEMPORARY or isinstance(error, (NodeFailed, QueueDeleted, QueueNotFound)):
+                inbox.renew_at = time.monotonic() + _RETRY_SECONDS
+                self._postpone_sweep()
+            else:
+                inbox.renew_at = _next_round()
+                self._warn_of(inbox, error)
 
     def _postpone_sweep(self) -> None:
         """After an outage, live processes need time to replace their overdue reminders."""
