@@ -12,6 +12,7 @@ if "--pool=gevent" in sys.argv:
 
 import contextlib
 import ctypes
+import importlib
 import json
 import os
 import re
@@ -88,12 +89,13 @@ def freeze(panel, process):
 
 
 def apply_control_settings(app):
+    if app.conf.get("waits_for_removals"):
+        importlib.import_module("peerq.celery._keeper")._REMOVAL_PATIENCE_SECONDS = 120
     if name := app.conf.get("broadcast"):
         app.conf.task_queues = [Broadcast(name)]
     if seconds := app.conf.get("inbox_seconds"):
-        from peerq.celery import _keeper
-
-        _keeper.ROUND_SECONDS, _keeper.LIFETIME_SECONDS = seconds
+        keeper = importlib.import_module("peerq.celery._keeper")
+        keeper.ROUND_SECONDS, keeper.LIFETIME_SECONDS = seconds
     if app.conf.get("waits_for_neighbour"):  # A starting worker's one second is too short on a busy machine.
         inspect = app.control.inspect
         app.control.inspect = lambda **options: inspect(**{**options, "limit": 1, "timeout": 120})

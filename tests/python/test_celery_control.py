@@ -42,7 +42,7 @@ class ControlCase(CeleryCase):
 class Commands(ControlCase):
     def test_a_revocation_ends_a_running_task_and_survives_a_rolling_restart(self):
         self.pool = "prefork"
-        old = self.worker("--hostname=old@test", result_backend="rpc://")
+        old = self.worker("--hostname=old@test", result_backend="rpc://", waits_for_removals=True)
         app = self.app(result_backend="rpc://")
         running = app.tasks["hold"].delay("long")
         inspect = app.control.inspect(limit=1, timeout=PATIENCE)
@@ -50,7 +50,8 @@ class Commands(ControlCase):
         app.control.revoke([running.id, "later"], terminate=True, signal="KILL")
         self.assertRaises(TaskRevokedError, running.get, PATIENCE)
         self.pool = "solo"
-        new = self.worker("--hostname=new@test", result_backend="rpc://", waits_for_neighbour=True)
+        new = self.worker("--hostname=new@test", result_backend="rpc://", waits_for_neighbour=True,
+                          waits_for_removals=True)
         self.assertEqual(self.ping(app, 2), ["new@test", "old@test"])
         app.control.shutdown(["old@test"])
         old.finish()
@@ -60,7 +61,7 @@ class Commands(ControlCase):
         self.assertEqual(self.open().list_queues("celery.pidbox."), [])
 
     def test_every_worker_runs_a_broadcast_task(self):
-        workers = [self.worker(broadcast="everyone") for _ in range(2)]
+        workers = [self.worker(broadcast="everyone", waits_for_removals=True) for _ in range(2)]
         app = self.app(task_queues=[kombu.common.Broadcast("everyone")])
         app.tasks["note"].apply_async(["hello"], queue="everyone")
         self.wait_for_line("hello", 2)
