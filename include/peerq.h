@@ -340,7 +340,8 @@ int peerq_settle_quick(peerq_message* message, int action, const peerq_options* 
                        peerq_call** call, peerq_error** error);
 
 /** A consumer needs one commit for a message instead of two, because an ack can also receive the next message
- * (see docs/c.md). It keeps leases alive. Options: wait, visibility_timeout. */
+ * (see docs/c.md). It keeps leases alive. Options: wait, visibility_timeout, and may_wait_longer, which lets
+ * an idle client add an hour to the wait to save traffic. */
 int peerq_consumer_new(peerq_queue* queue, const peerq_options* options, peerq_consumer** consumer,
                        peerq_error** error);
 /** Like peerq_receive_quick. */

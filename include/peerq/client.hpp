@@ -40,7 +40,7 @@ struct ClientOptions {
   /// How the client logs in.
   Credentials credentials = {};
   /// Time limit for the first connection, over all addresses together.
-  std::chrono::milliseconds connect_timeout = std::chrono::seconds(10);
+  std::chrono::milliseconds connect_timeout = std::chrono::seconds(30);
   /// For `tls://`: the CA that signed the server's certificate and, if needed, this client's certificate.
   TlsOptions tls = {};
   /// For `shm://`: the system users that the server may run as, besides this process's user.
@@ -53,11 +53,18 @@ struct ClientOptions {
   Milliseconds call_timeout = limits::timeout_default;
   /// The available transports; if empty, shm, TCP and TLS.
   std::vector<std::shared_ptr<port::Transport>> transports = {};
+  /// The longest interval between the pings of an idle client, and between its attempts to reconnect (S122).
+  /// From 1 s to 12 h; a server grants at most 20 minutes, and one older than 0.4 is pinged every 29 s.
+  ///
+  /// 0 means 45 s, except that a client of a cluster on a fast network pings every second while it waits for
+  /// messages, so that it leaves a frozen peer at once. Set a value if traffic costs money.
+  Milliseconds keep_alive{0};
 };
 
 /// A connection to a server or a shared data directory, which reconnects automatically. With several
 /// addresses, the client leaves a server that is frozen, unreachable or without a leader after about a
-/// second, as soon as another one works. Unanswered calls are resent and applied once: changes use session
+/// second, as soon as another one works. A server without a leader is also left for another behind the same
+/// address. Unanswered calls are resent and applied once: changes use session
 /// request numbers (S18), and receives use attempt ids (S21). A restart or failover therefore shows only as a
 /// delay. A call that cannot be repeated safely ends with `outcome_unknown`. Every call ends by its timeout,
 /// and is never started after it.

@@ -147,6 +147,14 @@ class Connection(Case):
         with peerq.connect(self.address, connect_timeout=PATIENCE) as service:
             self.assertEqual(bodies_in(service.queue("jobs")), ["child", "parent"])
 
+    def test_keep_alive_is_a_time(self):
+        self.serve()
+        for value in (90, "5m"):
+            peerq.connect(self.address, connect_timeout=PATIENCE, keep_alive=value).close()
+        with self.assertRaisesRegex(peerq.InvalidArgument, "keep_alive"):
+            peerq.connect(self.address, keep_alive=0.5)
+        self.assertRaises(TypeError, peerq.connect, self.address, keep_alive=True)
+
     def test_a_consumer_waits_out_an_outage(self):
         server = self.serve()
         with peerq.connect(self.address, connect_timeout=PATIENCE) as service:

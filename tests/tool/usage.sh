@@ -104,6 +104,7 @@ errors() {
 
 timeouts() {
   expect 2 '--timeout must be at least 1ms' "$tool" --timeout 0 stats
+  expect 2 '--keep-alive' "$tool" --server shm:///absent --keep-alive 10ms stats
   serve "shm://$work/socket"
   expect 0 '' "$tool" queue create orders
   "$tool" --timeout 3s receive orders --wait 1m >received 2>&1 &

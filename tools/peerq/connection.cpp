@@ -159,6 +159,7 @@ Client connect_to_server(const Common& common, std::shared_ptr<Observer> observe
                  .authority_file = common.authority_file};
   options.observer = std::move(observer);
   options.shm.allowed_uids = common.server_uids;
+  options.keep_alive = common.keep_alive;
   if (common.timeout) options.connect_timeout = options.call_timeout = *common.timeout;
   if (!common.credentials_file.empty())
     options = need(with_cluster_credentials(common.credentials_file, options));

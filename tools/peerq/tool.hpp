@@ -81,6 +81,8 @@ struct Common {
   std::optional<std::chrono::milliseconds> timeout;
   /// With serve, the peer's own; otherwise it logs in as the owner.
   std::string credentials_file;
+  /// See `ClientOptions::keep_alive`.
+  Milliseconds keep_alive{0};
 };
 
 /// The queues that a command works on, at a server or in a data directory.

@@ -8,6 +8,7 @@
 #include <new>
 #include <utility>
 
+#include "os/patience.hpp"
 #include "peerq/base/assert.hpp"
 
 namespace peerq::tcp {
@@ -93,6 +94,12 @@ void Link::write_directly() {
   }
 }
 
+std::optional<port::ConnectionProgress> Link::progress() const noexcept {
+  auto progress = socket_state_.progress();
+  if (progress) progress->pending_bytes += unsent_bytes();
+  return progress;
+}
+
 void Link::resume_reading() {
   is_paused_.store(false);
   post(&Link::resume_turn);
@@ -126,6 +133,13 @@ void Link::set_deadline(Duration time) {
   });
 }
 
+/// The kernel has measured the round trip while it connected.
+void Link::set_handshake_deadline(Duration on_fast_network) {
+  if (on_fast_network == Duration::zero()) return;
+  const auto round_trip = progress().value_or(port::ConnectionProgress()).round_trip;
+  set_deadline(os::give_up_time(on_fast_network, round_trip, os::unauthenticated_time_max));
+}
+
 /// Moves the expiry, because cancelling would not stop a handler that is already queued.
 void Link::clear_deadline() { deadline_.expires_at(std::chrono::steady_clock::time_point::max()); }
 
@@ -143,9 +157,11 @@ void Link::begin(Socket socket, std::unique_ptr<Stream> stream) {
   cancel_connect_ = {};
   socket_ = std::move(socket);
   close_on_fork_ = os::CloseOnFork(socket_.native_handle());
+  socket_state_.attach(socket_.native_handle());
   stream_ = std::move(stream);
   if (options_.first_byte_time != Duration::zero()) timeout_text_ = "no data arrived";
-  if (!has_closed_) set_deadline(options_.is_dialled ? options_.handshake_time : options_.first_byte_time);
+  if (!has_closed_)
+    set_handshake_deadline(options_.is_dialled ? options_.handshake_time : options_.first_byte_time);
   if (stream_->has_costly_handshake() && !options_.is_dialled)
     return wait(Socket::wait_read, &Link::continue_handshake);
   handshake();
@@ -198,7 +214,7 @@ void Link::continue_handshake() {
 void Link::note_first_byte() {
   timeout_text_ = "no TLS handshake";
   if (!std::exchange(has_read_, true) && !has_closed_ && !options_.is_dialled)
-    set_deadline(options_.handshake_time);
+    set_handshake_deadline(options_.handshake_time);
 }
 
 void Link::opened() {
@@ -325,6 +341,7 @@ void Link::end(Error why) {
   if (cancel_connect_) std::exchange(cancel_connect_, {})();
   if (stream_) stream_->stop_writes();
   boost::system::error_code ignored;
+  socket_state_.detach(!has_closed_ || is_cancelled_.load());
   close_on_fork_ = {};
   socket_.close(ignored);
   const auto dropped = queue_.discard();

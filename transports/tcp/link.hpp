@@ -17,6 +17,7 @@
 #include "peerq/port/framing.hpp"
 #include "peerq/port/transport.hpp"
 #include "send_queue.hpp"
+#include "socket.hpp"
 #include "stream.hpp"
 
 namespace peerq::tcp {
@@ -60,6 +61,8 @@ class Link final : public port::Connection,
   std::uint64_t received_bytes() const noexcept override {
     return received_bytes_.load(std::memory_order_relaxed);
   }
+  std::optional<port::ConnectionProgress> progress() const noexcept override;
+  void expect_idle(std::chrono::milliseconds time) noexcept override { socket_state_.postpone_probes(time); }
 
   boost::asio::io_context& context() noexcept { return loop_->context(); }
 
@@ -97,6 +100,7 @@ class Link final : public port::Connection,
 
   // Called on the loop's thread.
   void wait(Socket::wait_type readiness, Turn turn);
+  void set_handshake_deadline(Duration on_fast_network);
   void clear_deadline();
   void handshake();
   bool prepare_step() override;
@@ -122,6 +126,7 @@ class Link final : public port::Connection,
   std::shared_ptr<port::ConnectionHandler> handler_;
   port::PeerIdentity peer_;
   SendQueue queue_;
+  SocketState socket_state_;
   std::atomic<std::uint64_t> received_bytes_{0};
   std::atomic<std::size_t> frame_bytes_max_;
   std::atomic<bool> is_paused_{false};

@@ -151,6 +151,12 @@ inline constexpr std::size_t kept_reason_size_max = 256;
 inline constexpr std::size_t receipt_size_max = 128;
 inline constexpr std::chrono::milliseconds timeout_default = 30s;
 inline constexpr std::chrono::milliseconds timeout_min = 1ms;
+/// `ClientOptions::keep_alive`, and the most that a server grants. The default is below the idle timeout of
+/// common load balancers.
+inline constexpr std::chrono::milliseconds keep_alive_default = 45s;
+inline constexpr std::chrono::milliseconds keep_alive_min = 1s;
+inline constexpr std::chrono::milliseconds keep_alive_max = 12h;
+inline constexpr std::chrono::milliseconds keep_alive_granted_max = 20min;
 /// How long a cancelled Asio operation still waits for the result of its call (S115).
 inline constexpr std::chrono::milliseconds cancellation_grace = 500ms;
 

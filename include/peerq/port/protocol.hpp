@@ -34,6 +34,7 @@ namespace peerq::port {
 /// Either side may ping; the other answers at once. A side that stays silent too long is presumed gone.
 struct Ping {
   std::uint64_t number = 0;
+  std::uint32_t keep_alive_ms = 0;  ///< from a client: the interval between pings that it asks for; 0 = none
 };
 struct Pong {
   std::uint64_t number = 0;
@@ -42,6 +43,7 @@ struct Pong {
   SteadyTime now;
   std::optional<Server> leader = {};  ///< to a client, from a peer that forwards calls: the active leader
   bool has_no_leader = false;         ///< to a client: this peer can neither serve nor forward calls now
+  std::uint32_t keep_alive_ms = 0;    ///< the interval that the server grants, if the ping asked for one
 };
 
 /// Authenticates a lease: the epoch of its receipt, and the seal (a MAC) that the server issued with it.

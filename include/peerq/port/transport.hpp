@@ -60,6 +60,18 @@ struct ConnectionLimits {
   std::size_t unsent_bytes_low = 1024 * 1024;
 };
 
+/// What the network reports about a connection. It lets peerq tell a slow link from a dead one (S121).
+struct ConnectionProgress {
+  /// The bytes that the remote machine has acknowledged. Its process need not have read them.
+  std::uint64_t acknowledged_bytes = 0;
+  /// The bytes passed to `send` that it has yet to acknowledge, wherever they are. May be approximate.
+  std::uint64_t pending_bytes = 0;
+  /// The packets with data that have arrived, even if they cannot be read yet; 0 if unknown.
+  std::uint64_t received_packets = 0;
+  /// The current estimate; 0 if unknown.
+  std::chrono::microseconds round_trip{0};
+};
+
 /// Receives the events of one connection.
 ///
 /// **Thread** calls for one connection never overlap; calls for different connections may be concurrent. They
@@ -155,6 +167,13 @@ class Connection {
   /// peerq does not call it, and its own transports return at once.
   virtual void read_while(const std::atomic<std::uint32_t>& /*word*/, std::uint32_t /*old*/,
                           std::chrono::milliseconds /*time*/) {}
+
+  /// Returns nothing if the transport does not know, or is not connected. May be called before `on_open`.
+  virtual std::optional<ConnectionProgress> progress() const noexcept { return std::nullopt; }
+
+  /// Announces that the connection may be idle for this long, and that its user detects a longer silence. A
+  /// transport that probes idle connections should postpone its probes by this time.
+  virtual void expect_idle(std::chrono::milliseconds /*time*/) noexcept {}
 };
 
 /// Called on the transport's thread for each new connection. Returns its handler, or null to refuse it.
@@ -194,7 +213,8 @@ struct DialOptions {
   /// As in `ListenOptions`.
   std::shared_ptr<Observer> observer = {};
   /// If not 0, a transport may allow this time instead of the rest of `timeout` once the host has accepted
-  /// the connection. A busy server then gets more time than a host that does not answer.
+  /// the connection. A busy server then gets more time than a host that does not answer. The transport may
+  /// extend it on a link with a long round trip.
   std::chrono::milliseconds handshake_timeout{0};
 };
 

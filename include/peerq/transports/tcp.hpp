@@ -41,7 +41,8 @@ struct TcpOptions {
 
   /// Time limit for the first byte of an accepted connection; 0 means no limit.
   std::chrono::milliseconds first_byte_time = std::chrono::seconds(2);
-  /// Time limit from the first byte to the end of the TLS handshake; 0 means no limit.
+  /// Time limit from the first byte to the end of the TLS handshake; 0 means no limit. On a slow link, each
+  /// of these two limits is raised to 12 round trips, but not beyond 30 s.
   std::chrono::milliseconds handshake_time = std::chrono::seconds(5);
   /// Time limit for `Connection::close`.
   std::chrono::milliseconds closing_time = std::chrono::seconds(5);
@@ -49,6 +50,7 @@ struct TcpOptions {
   /// Idle time before TCP keepalive probes, in whole seconds. The connection is closed after three unanswered
   /// probes, sent a third of this time apart. This applies only to idle connections: the system retransmits
   /// unacknowledged data for about 15 minutes, so use request timeouts to detect a failure sooner.
+  /// A client's `keep_alive` is added to the idle time once its pings slow down.
   std::chrono::seconds keepalive_time = std::chrono::seconds(15);
 
   /// Resolves a host name to numeric addresses, best first; if empty, the system's resolver is used. It is

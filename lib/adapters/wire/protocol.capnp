@@ -73,6 +73,21 @@ struct NoLeaderPong {
   hasNoLeader @4 :Bool;
 }
 
+# A ping that asks for a longer silence between pings, and the pong with what the server grants.
+struct KeepAlivePing {
+  number @0 :UInt64;
+  keepAliveMs @1 :UInt32;
+}
+
+struct KeepAlivePong {
+  number @0 :UInt64;
+  nowNs @1 :Int64;
+  leader @2 :UInt64;
+  address @3 :Text;
+  hasNoLeader @4 :Bool;
+  keepAliveMs @5 :UInt32;
+}
+
 struct CancelCall {
   number @0 :UInt64;
   # What a receive is granted meanwhile stays leased: its caller has gone, and may repeat it.

@@ -227,9 +227,13 @@ typename Root::Reader head_alone(SegmentReader& head, const Frame& frame) {
   return head.root<Root>();
 }
 
-port::Pong pong_of(schema::NoLeaderPong::Reader from) {
-  port::Pong pong{
-      .number = from.getNumber(), .now = {from.getNowNs()}, .has_no_leader = from.getHasNoLeader()};
+port::Ping ping_of(schema::KeepAlivePing::Reader from) { return {from.getNumber(), from.getKeepAliveMs()}; }
+
+port::Pong pong_of(schema::KeepAlivePong::Reader from) {
+  port::Pong pong{.number = from.getNumber(),
+                  .now = {from.getNowNs()},
+                  .has_no_leader = from.getHasNoLeader(),
+                  .keep_alive_ms = from.getKeepAliveMs()};
   if (from.getLeader() != 0)
     pong.leader = {PeerId(from.getLeader()), std::string(from_text(from.getAddress()))};
   return pong;
@@ -285,8 +289,8 @@ void MessageDecoder::read(const Frame& frame) {
       message_ = port::Refusal{{error_numbered(from.getError()), std::string(from_text(from.getDetail()))}};
       return;
     }
-    case FrameKind::ping: message_ = port::Ping{head_alone<schema::Ping>(head, frame).getNumber()}; return;
-    case FrameKind::pong: message_ = pong_of(head_alone<schema::NoLeaderPong>(head, frame)); return;
+    case FrameKind::ping: message_ = ping_of(head_alone<schema::KeepAlivePing>(head, frame)); return;
+    case FrameKind::pong: message_ = pong_of(head_alone<schema::KeepAlivePong>(head, frame)); return;
     case FrameKind::call: {
       auto& call = message_.emplace<port::Call>();
       const auto from = head.root<schema::SteeredCall>();

@@ -180,6 +180,18 @@ void write_pong(auto to, const port::Pong& pong) {
   to.setNowNs(pong.now.ns);
 }
 
+std::vector<SharedBytes> encode_keep_alive_pong(const port::Pong& pong) {
+  const std::size_t blobs = pong.leader ? pong.leader->address.size() : 0;
+  return head_only<schema::KeepAlivePong>(FrameKind::pong, blobs, [&](auto to) {
+    write_pong(to, pong);
+    to.setHasNoLeader(pong.has_no_leader);
+    to.setKeepAliveMs(pong.keep_alive_ms);
+    if (!pong.leader) return;
+    to.setLeader(pong.leader->id.value);
+    to.setAddress(to_text(pong.leader->address));
+  });
+}
+
 std::size_t bytes_of(const std::vector<port::Server>& members) {
   std::size_t bytes = 0;
   for (const auto& peer : members) bytes += peer.address.size() + 5 * word_size;
@@ -256,9 +268,16 @@ struct Encoder {
     });
   }
   std::vector<SharedBytes> operator()(const port::Ping& ping) const {
+    if (ping.keep_alive_ms != 0) {
+      return head_only<schema::KeepAlivePing>(FrameKind::ping, 0, [&](auto to) {
+        to.setNumber(ping.number);
+        to.setKeepAliveMs(ping.keep_alive_ms);
+      });
+    }
     return head_only<schema::Ping>(FrameKind::ping, 0, [&](auto to) { to.setNumber(ping.number); });
   }
   std::vector<SharedBytes> operator()(const port::Pong& pong) const {
+    if (pong.keep_alive_ms != 0) return encode_keep_alive_pong(pong);
     if (pong.has_no_leader) {
       return head_only<schema::NoLeaderPong>(FrameKind::pong, 0, [&](auto to) {
         write_pong(to, pong);

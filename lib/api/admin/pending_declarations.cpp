@@ -15,7 +15,9 @@
 namespace peerq::detail {
 namespace {
 
-constexpr Milliseconds redeclaration_pause{100};
+/// The pause after a failed attempt doubles. Its bound is short, because a peer is not ready meanwhile.
+constexpr Milliseconds redeclaration_pause_min{100};
+constexpr Milliseconds redeclaration_pause_max{2'000};
 constexpr Milliseconds redeclaration_poll_interval{10};
 
 /// The subject of a line in the log, and the name of the declaration in that line.
@@ -30,8 +32,8 @@ std::pair<std::string, std::string> log_words_of(const PendingDeclaration& decla
 /// Looks up the topic and the queue, and then executes the planned command.
 class PendingDeclarations::Attempt final : public std::enable_shared_from_this<Attempt> {
  public:
-  Attempt(NodeState& node, const Entry& entry)
-      : node_(node.weak_from_this()), user_(entry.user), declaration_(entry.declaration) {}
+  Attempt(NodeState& node, const Entry& entry, Milliseconds pause)
+      : node_(node.weak_from_this()), user_(entry.user), declaration_(entry.declaration), pause_(pause) {}
 
   void find_topic(NodeState& node) {
     if (declaration_.topic.empty()) return find_queue(node);
@@ -95,7 +97,8 @@ class PendingDeclarations::Attempt final : public std::enable_shared_from_this<A
 
   void fail(NodeState& node, const Error& error) const {
     if (lacks_leaders_answer(error))
-      return node.pending_declarations().repeat_first_after(redeclaration_pause);
+      return node.pending_declarations().repeat_first_after(
+          std::clamp(2 * pause_, redeclaration_pause_min, redeclaration_pause_max));
     const auto [subject, what] = log_words_of(declaration_);
     node.core().observer().log(
         LogLevel::error, fmt::format("{}: the {}, which was made without a quorum, has failed: {}", subject,
@@ -117,6 +120,8 @@ class PendingDeclarations::Attempt final : public std::enable_shared_from_this<A
   const std::weak_ptr<NodeState> node_;
   const PrincipalId user_;
   const PendingDeclaration declaration_;
+  /// The pause before this attempt.
+  const Milliseconds pause_;
   DeclaredState found_;
   int conflicts_ = 0;
 };
@@ -167,10 +172,10 @@ bool PendingDeclarations::concerns(std::string_view name) const {
   });
 }
 
-void PendingDeclarations::repeat_first() {
+void PendingDeclarations::repeat_first(Milliseconds pause) {
   std::unique_lock lock(mutex_);
   PEERQ_ASSERT(!entries_.empty());
-  const auto attempt = std::make_shared<Attempt>(node_, entries_.front());
+  const auto attempt = std::make_shared<Attempt>(node_, entries_.front(), pause);
   lock.unlock();
   attempt->find_topic(node_);
 }
@@ -187,7 +192,7 @@ void PendingDeclarations::finish_first() {
 }
 
 void PendingDeclarations::repeat_first_after(Milliseconds pause) {
-  const auto repeat = [](NodeState& alive) { alive.pending_declarations().repeat_first(); };
+  const auto repeat = [pause](NodeState& alive) { alive.pending_declarations().repeat_first(pause); };
   node_.call_at(node_.core().clock().steady() + pause, node::while_alive(node_, repeat));
 }
 

@@ -56,7 +56,7 @@ class PendingDeclarations {
   };
 
   bool concerns(std::string_view name) const;
-  void repeat_first();
+  void repeat_first(Milliseconds pause);
   void repeat_first_after(Milliseconds pause);
   void finish_first();
 

@@ -20,6 +20,7 @@
 #include "call/guard/adapters.hpp"
 #include "os/cancellation.hpp"
 #include "peerq/base/input.hpp"
+#include "peerq/engine/wording.hpp"
 #include "remote/client/client.hpp"
 #include "remote/transport_for.hpp"
 #include "runtime/system_clock.hpp"
@@ -49,7 +50,8 @@ Result<Client> detail::assemble_client(ClientDependencies parts, const std::vect
                                                    .addresses = addresses,
                                                    .max_waiting_bytes = parts.max_waiting_bytes,
                                                    .allows_plain_secrets = options.credentials.insecure,
-                                                   .directory = parts.host});
+                                                   .directory = parts.host,
+                                                   .keep_alive = options.keep_alive});
   if (parts.guard != nullptr) parts.guard->on_discard(client, std::mem_fn(&remote::Client::shut));
   const auto server_cluster = [client] { return client->cluster_id(); };
   auto state = std::make_shared<NodeState>(NodeStateDependencies{.core = node::make_guarded_service(client),
@@ -83,6 +85,12 @@ namespace {
 /// Even a client with a very short `call_timeout` waits this long for a host.
 constexpr Milliseconds host_wait_min{1'000};
 
+Error check_keep_alive(Milliseconds time) {
+  if (time == Milliseconds(0) || (time >= limits::keep_alive_min && time <= limits::keep_alive_max))
+    return {};
+  return engine::out_of_range("keep_alive", time, limits::keep_alive_min, limits::keep_alive_max);
+}
+
 /// Returns the addresses in their standard form, and lets their transports load what they need.
 Result<std::vector<std::string>> prepare_addresses(const std::vector<std::string>& addresses,
                                                    const ClientOptions& options) {
@@ -103,6 +111,7 @@ Result<Client> start_client(const std::vector<std::string>& addresses, const Cli
                             const std::shared_ptr<detail::DirectoryHost>& host = nullptr,
                             detail::ClientWatcher on_created = nullptr) {
   if (Error error = detail::check_timeout(options.call_timeout); error.code != errc::ok) return error;
+  if (Error error = check_keep_alive(options.keep_alive); error != errc::ok) return error;
   auto identification = detail::make_identification(options.credentials);
   if (!identification) return std::move(identification).error();
   if (host != nullptr && host->yields()) *identification = detail::make_yielding_identification();
@@ -141,6 +150,7 @@ Result<Client> detail::connect_client(const std::vector<std::string>& addresses,
 }
 
 Error detail::check_client_options(const std::vector<std::string>& addresses, const ClientOptions& options) {
+  if (Error error = check_keep_alive(options.keep_alive); error != errc::ok) return error;
   if (const auto login = make_identification(options.credentials); !login) return login.error();
   const auto standard = prepare_addresses(addresses, options);
   if (!standard) return standard.error();

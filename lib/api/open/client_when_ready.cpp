@@ -10,6 +10,7 @@
 #include "api/waiting.hpp"
 #include "os/cancellation.hpp"
 #include "remote/client/connector.hpp"
+#include "remote/client/keep_alive.hpp"
 #include "runtime/system_clock.hpp"
 
 namespace peerq {
@@ -40,7 +41,7 @@ Error decisive_connect_error(const std::vector<std::string>& addresses, const Cl
   return all;
 }
 
-void pause_before_connecting(Milliseconds pause, const std::stop_token& stop) {
+void pause_before_connecting(std::chrono::nanoseconds pause, const std::stop_token& stop) {
   std::mutex mutex;
   std::unique_lock lock(mutex);
   std::condition_variable_any().wait_for(lock, stop, pause, [] { return false; });
@@ -57,6 +58,8 @@ Result<Client> Client::connect_when_ready_over(const std::vector<std::string>& a
   const auto clock = runtime::make_system_clock();
   detail::WaitingCall waiting(fmt::format("connect to {}", fmt::join(addresses, ", ")), *clock,
                               options.observer.get());
+  // Without a `keep_alive`, a quick start matters more than traffic.
+  const remote::Slowdown slowdown{clock->steady(), options.keep_alive};
   while (!stop.stop_requested()) {
     auto client = detail::connect_client(addresses, options, nullptr, stop);
     if (client) {
@@ -66,7 +69,8 @@ Result<Client> Client::connect_when_ready_over(const std::vector<std::string>& a
     Error error = decisive_connect_error(addresses, options, stop, client.error());
     if (stop.stop_requested()) break;
     if (!detail::lacks_leaders_answer(error)) return error;
-    pause_before_connecting(waiting.note_failure(error), stop);
+    const SteadyTime now = clock->steady();
+    pause_before_connecting(slowdown(now + waiting.note_failure(error)) - now, stop);
   }
   return waiting.stopped();
 }

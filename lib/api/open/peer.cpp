@@ -361,7 +361,8 @@ Result<void> PeerOpening::join(NodeDependencies& parts) {
                                        .entropy = parts.entropy,
                                        .observer = parts.observer,
                                        .protocol = setup_.protocol,
-                                       .authenticator = joined.authenticator},
+                                       .authenticator = joined.authenticator,
+                                       .election_timeout = setup_.options.election_timeout},
                               .executor = parts.executor,
                               .transports = setup_.transports,
                               .joining_peers = std::move(joining_peers)});

@@ -5,6 +5,7 @@
 #include <mutex>
 #include <utility>
 
+#include "api/monitoring/monitor.hpp"
 #include "api/node_state.hpp"
 #include "api/open/authenticator.hpp"
 #include "call/completion.hpp"
@@ -100,6 +101,7 @@ Result<Server> Server::start_over(const Node& node, const std::vector<std::strin
         return detail::make_client_authenticator(state->service(), options.insecure);
       });
   if (!client_authenticator) return std::move(client_authenticator).error();
+  const bool is_lone = state->monitor() != nullptr && !state->monitor()->local_node().is_clustered();
   auto server = std::make_shared<remote::Server>(
       remote::ServerConfig{.service = state->service(),
                            .protocol = wire::make_protocol_codec(),
@@ -107,7 +109,8 @@ Result<Server> Server::start_over(const Node& node, const std::vector<std::strin
                            .entropy = security::make_system_entropy(),
                            .authenticator = std::move(*client_authenticator),
                            .cluster = identity->cluster,
-                           .peer = identity->peer});
+                           .peer = identity->peer,
+                           .is_lone = is_lone});
   auto started = std::make_shared<detail::ServerState>(state, std::move(server), options.transports);
   for (const std::string& address : addresses) {
     const std::string standard =

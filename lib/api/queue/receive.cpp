@@ -191,6 +191,7 @@ void receive_for_consumer(const Queue& queue, const ReceiveOptions& options, Con
     };
     return handle->node->notify(std::move(refuse), RunOn::any_thread);
   }
+  request->may_wait_longer = true;
   auto ended = [handle, answer = std::move(answer)](ReceiveRequest& finished) mutable {
     auto result =
         unless_out_of_memory<Deliveries>([&] { return deliveries_of(finished, std::span(&handle, 1)); });

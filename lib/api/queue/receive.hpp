@@ -26,6 +26,7 @@ Result<std::vector<Delivery>> deliveries_of(node::ReceiveRequest& request,
 /// Gets the result of a receive, and its `node::CallResult::is_message_corrupt`.
 using ConsumerAnswer = UniqueFunction<void(Result<std::vector<Delivery>>, bool)>;
 /// Like `Queue::receive_async` with `RunOn::any_thread`.
+/// An idle client may wait longer than `options.wait`.
 void receive_for_consumer(const Queue& queue, const ReceiveOptions& options, ConsumerAnswer answer);
 
 }  // namespace peerq::detail

@@ -153,8 +153,10 @@ class ReceiveOutputs {
 };
 
 struct ConsumerHandle : HandleOf<peerq_consumer, Tag::consumer> {
-  ConsumerHandle(const QueueHandle& of, const ReceiveOptions& options)
-      : service(of.service), keeper(of.keeper), loop(std::make_shared<ReceiveAhead>(of.queue, options)) {
+  ConsumerHandle(const QueueHandle& of, const ReceiveOptions& options, bool may_wait_longer)
+      : service(of.service),
+        keeper(of.keeper),
+        loop(std::make_shared<ReceiveAhead>(of.queue, options, may_wait_longer)) {
     service->add_loop(loop);
   }
   ~ConsumerHandle() {
@@ -593,8 +595,10 @@ int peerq_consumer_new(peerq_queue* queue, const peerq_options* options, peerq_c
     ReceiveOptions receiving;
     in.duration("wait", receiving.wait);
     in.duration("visibility_timeout", receiving.visibility_timeout);
+    bool may_wait_longer = false;
+    in.flag("may_wait_longer", may_wait_longer);
     in.finish("a consumer");
-    out = hand_over(std::make_unique<ConsumerHandle>(from, receiving));
+    out = hand_over(std::make_unique<ConsumerHandle>(from, receiving, may_wait_longer));
   });
 }
 

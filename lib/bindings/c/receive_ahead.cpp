@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "api/consumer/settlement.hpp"
+#include "api/queue/receive.hpp"
 #include "call/batches.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/tool_support.hpp"
@@ -52,8 +53,8 @@ void note_sends(const Queue* queue, std::span<const Message> messages) noexcept 
   for (const Message& message : messages) note_send(queue, message.options.priority);
 }
 
-ReceiveAhead::ReceiveAhead(Queue queue, ReceiveOptions options)
-    : queue_(std::move(queue)), options_(std::move(options)) {
+ReceiveAhead::ReceiveAhead(Queue queue, ReceiveOptions options, bool may_wait_longer)
+    : queue_(std::move(queue)), options_(std::move(options)), may_wait_longer_(may_wait_longer) {
   PEERQ_ASSERT(options_.max_messages == 1);
 }
 
@@ -91,7 +92,10 @@ void ReceiveAhead::next(const std::stop_token& stop, UniqueFunction<void(Receive
     }
     answer(std::move(received));
   };
-  queue_.receive_async(options, std::move(note), RunOn::any_thread);
+  if (!may_wait_longer_) return queue_.receive_async(options, std::move(note), RunOn::any_thread);
+  detail::receive_for_consumer(queue_, options, [noted = std::move(note)](Received&& received, bool) mutable {
+    noted(std::move(received));
+  });
 }
 
 /// Under the lock.

@@ -41,7 +41,7 @@ class ReceiveAhead : public std::enable_shared_from_this<ReceiveAhead> {
   static constexpr Milliseconds brief_wait{100};
 
   /// `options` are those of the loop's receives, and ask for one message.
-  ReceiveAhead(Queue queue, ReceiveOptions options);
+  ReceiveAhead(Queue queue, ReceiveOptions options, bool may_wait_longer = false);
 
   const Queue& queue() const noexcept { return queue_; }
   QueueId queue_id() const noexcept { return detail::Access::handle(queue_)->id; }
@@ -78,6 +78,8 @@ class ReceiveAhead : public std::enable_shared_from_this<ReceiveAhead> {
 
   const Queue queue_;
   const ReceiveOptions options_;
+  /// See `node::ReceiveRequest::may_wait_longer`.
+  const bool may_wait_longer_;
 
   /// Guards the fields below. It is not held during a call into the node.
   std::mutex mutex_;

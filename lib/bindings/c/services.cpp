@@ -110,6 +110,7 @@ ClientOptions read_client_options(const peerq_options* given, const ServiceLog& 
   in.text("key_file", options.credentials.key_file);
   in.flag("insecure", options.credentials.insecure);
   in.duration("connect_timeout", options.connect_timeout);
+  in.duration("keep_alive", options.keep_alive);
   in.duration("call_timeout", options.call_timeout);
   options.observer = log.make_observer(in);
   read_tls_options(in, options.tls);

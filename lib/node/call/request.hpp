@@ -139,6 +139,7 @@ struct ReceiveRequest final : Request {
   engine::CommandBody command() const override;
   void renew() override {
     Request::renew();
+    may_wait_longer = is_prolonged = false;
     ticket = 0;
     promised = {};
     epochs.clear();
@@ -175,6 +176,9 @@ struct ReceiveRequest final : Request {
   bool is_first_try = false;
   /// One of its queues has a unique mode, so it needs `engine::entry_version_unseen_returns`.
   bool may_lease_holders = false;
+  /// Its caller repeats it until it gets a message, so a client may prolong its wait to save traffic (S122).
+  bool may_wait_longer = false;
+  bool is_prolonged = false;
 
   /// Its position among the waiters. It keeps it if it was proposed and got nothing.
   std::uint64_t ticket = 0;

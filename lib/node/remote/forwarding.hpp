@@ -46,6 +46,10 @@ static_assert((feature_dead_letter_search & port::features_supported) == 0);
 inline constexpr std::uint64_t feature_entry_version_9 = 2048;
 static_assert((feature_entry_version_9 & port::features_supported) == 0);
 
+/// Feature bit: the server is no peer of a cluster, so no other server could take over its clients.
+inline constexpr std::uint64_t feature_lone_server = std::uint64_t{1} << 12;
+static_assert((feature_lone_server & port::features_supported) == 0);
+
 /// The number in a `CancelCall` with which a peer starts over on a connection whose calls are all answered.
 /// The server then treats the next calls as those of a new connection. No forwarded call has this number.
 inline constexpr std::uint64_t restart_forwarding = 0;

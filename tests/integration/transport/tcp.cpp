@@ -4,6 +4,8 @@
 
 #include <arpa/inet.h>
 #include <linux/filter.h>
+#include <poll.h>
+#include <sys/ioctl.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -128,6 +130,28 @@ TEST_CASE("a peer that vanished without a word is noticed") {
   const sock_fprog everything{1, &drop};
   REQUIRE(::setsockopt(peer.handle(), SOL_SOCKET, SO_ATTACH_FILTER, &everything, sizeof everything) == 0);
   CHECK(host.accepted(0).recorder->end() == errc::timeout);
+}
+
+TEST_CASE(
+    "S121 bytes in the kernel's buffer are no progress, and a socket that is abandoned with them is reset") {
+  const auto transport = make_tcp_transport({.first_byte_time = {}});
+  RecordingHost host(*transport, "tcp://127.0.0.1:0");
+  const RawSocket peer(host.address());
+  const auto accepted = host.accepted(0);
+  REQUIRE(accepted.recorder->opens());
+  // The peer reads nothing, so the rest of this stays behind its full receive buffer.
+  REQUIRE(send_text(*accepted.connection, std::string(std::size_t{16} * 1024 * 1024, 'x')));
+  pollfd event{.fd = peer.handle(), .events = POLLIN, .revents = 0};
+  REQUIRE(::poll(&event, 1, 20'000) == 1);
+  const auto progress = accepted.connection->progress().value_or(port::ConnectionProgress());
+  int arrived = 0;
+  REQUIRE(::ioctl(peer.handle(), FIONREAD, &arrived) == 0);
+  CHECK(progress.acknowledged_bytes <= static_cast<std::uint64_t>(arrived));
+  CHECK(progress.pending_bytes > 0);
+  accepted.connection->cancel();
+  event.events = 0;
+  REQUIRE(::poll(&event, 1, 20'000) == 1);
+  CHECK((event.revents & POLLERR) != 0);
 }
 
 TEST_CASE("of several addresses the first that answers is used") {

@@ -50,6 +50,7 @@ constexpr RenamedField renamed_fields[] = {{"data_dir", "--dir"},
                                            {"key_file", "--cert-key-file", "--client-cert-key-file"},
                                            {"authority_file", "--client-ca-file", "--ca-file"},
                                            {"require_client_certificate", "--require-client-cert"},
+                                           {"keep_alive", "--keep-alive"},
                                            {"allowed_uids", "--allow-uid", "--server-uid"},
                                            {"public_url", "--http-public-url"},
                                            {"cluster.peers", "--peer"},
@@ -181,6 +182,7 @@ struct TargetFlagNames {
       if (word == "batch_size" || word == "batches_in_flight" || word == "max_backoff")
         return dashed_flag(word);
       if (text.starts_with("timeout ")) return "--batch-timeout";
+      if (word == "keep_alive") return dashed_flag(word);
       if (text.starts_with("queue:")) return "--to-queue";
     } else if (text[at - 1] != ' ' || is_in_given_name(text, at)) {
       return word;

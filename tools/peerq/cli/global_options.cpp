@@ -120,6 +120,9 @@ void add_connection_options(CLI::App& app, Common& common) {
   };
   take_time(app.add_option_function<std::int64_t>(
       "--timeout", set_timeout, "Give up if connecting or a request takes longer, not counting --wait"));
+  take_time(app.add_option_function<std::int64_t>(
+      "--keep-alive", [&common](std::int64_t ms) { common.keep_alive = Milliseconds(ms); },
+      "The longest interval between the pings of an idle connection; set it on a metered link"));
 }
 
 }  // namespace

@@ -17,7 +17,7 @@ from ._lazy import T, monitoring, peerq, topics, typing, views
 from ._log import LogReader
 from ._message import Message, return_unfinished, take_message, take_messages
 from ._native import Handle, c_text, create, decode, invoke, library
-from ._options import Duration, Option, Path, duration_seconds, iterate, make_options
+from ._options import Duration, Option, Path, duration_seconds, duration_text, iterate, make_options
 from ._queue import Queue
 from ._record import fetch_record, only_record
 from ._sends import WaitingSends, waiting_sends_of
@@ -397,8 +397,11 @@ def connect(addresses: str | Iterable[str], **options: Option) -> Service:
     """Connects to the first server that answers, such as "tls://a.example:7400", and reconnects as needed.
 
     Options: user, password, key_file, insecure, connect_timeout, call_timeout, log, tls_certificate, tls_key,
-    tls_authority, and credentials_file, which logs in as a cluster's owner.
+    tls_authority, keep_alive, which is the longest interval between pings, and credentials_file, which logs
+    in as a cluster's owner.
     """
+    if options.get("keep_alive") is not None:  # A receive has a flag of the same name.
+        options["keep_alive"] = duration_text(options["keep_alive"], "keep_alive")
     each = [addresses] if isinstance(addresses, str) else iterate(addresses, "addresses")
     joined = ",".join(decode(c_text(address, "the address")) for address in each)
     has_authority = options.get("tls_authority") or options.get("credentials_file")

@@ -41,6 +41,8 @@ struct PendingCall {
   errc cancel_code = errc::ok;
   /// When the call was first seen in flight by `CallDispatcher::take_blocked`.
   SteadyTime slow_since = SteadyTime::never();
+  /// Of a prolonged receive: when it fails unless it is in flight, so that its caller learns of an outage.
+  SteadyTime send_by = SteadyTime::never();
   /// What the call counts against the table's memory limit.
   std::uint64_t bytes = 0;
   /// Of a coalesced call: the callers' requests, whose numbers count up from `number`. `request` is then

@@ -36,6 +36,14 @@ static_assert(calls_unsent_max + CallBatch::large_calls_max * peer_frame_bytes_m
 /// An answer can be as large as a receive may ask for.
 constexpr std::size_t answer_bytes_max = limits::receive_bytes_max + 8 * 1024 * 1024;
 
+/// Renewing a long poll costs as much as two pings.
+void prolong_wait(node::ReceiveRequest& receive) {
+  constexpr auto extension = std::chrono::hours(1);
+  receive.wait_until = receive.wait_until + extension;
+  receive.deadline = receive.deadline + extension;
+  receive.is_prolonged = true;
+}
+
 /// A session that this client is opening matters only through the calls that wait for it.
 bool is_awaited_at_close(const PendingCall& call) {
   const Request& request = *call.request;
@@ -121,8 +129,14 @@ Error Client::admit(const std::shared_ptr<Request>& request, node::Done& done) {
   }
   if (is_closing_) return errc::closed;
   if (Error error = dispatcher_.calls().check_capacity(*request); error.code != errc::ok) return error;
+  auto* const receive = request->as<node::ReceiveRequest>();
+  if (receive != nullptr && receive->may_wait_longer && connections_.is_dormant()) prolong_wait(*receive);
   dispatcher_.add(request);
-  connections_.on_call_added();
+  if (receive != nullptr) {
+    connections_.on_long_poll_added(receive->wait_until);
+  } else {
+    connections_.on_call_added();
+  }
   return {};
 }
 
@@ -349,7 +363,7 @@ void Client::on_timer() {
     on_end(actions.silent_link, Error(errc::timeout, "the server is not responding"));
   for (const auto& connection : actions.cancel) connection->cancel();
   for (const std::uint64_t link : actions.ping)
-    send_on(link, port::Ping{static_cast<std::uint64_t>(clock().steady().ns)});
+    send_on(link, port::Ping{static_cast<std::uint64_t>(clock().steady().ns), actions.keep_alive_ms});
   effects.made_progress = !effects.done.empty();
   perform(effects);
   for (const auto& [wait_observer, number] : blocked) wait_observer->waits(number, true);
@@ -474,7 +488,8 @@ std::shared_ptr<port::Connection> Client::dial(const ClientLink& link, Milliseco
       .link = link.id,
       .hello = {.features = port::features_supported | feature_restart_forwarding | feature_spreading |
                             feature_numbered_options | feature_monitoring | feature_dead_letter_search |
-                            feature_entry_version_9 | (config_.forwards ? 0 : feature_avoided_parts),
+                            feature_entry_version_9 |
+                            (config_.forwards ? 0 : feature_avoided_parts | feature_lone_server),
                 .cluster = {}},
       .identification = config_.identification,
       .clock = environment().clock,
@@ -482,7 +497,8 @@ std::shared_ptr<port::Connection> Client::dial(const ClientLink& link, Milliseco
   auto dialling = std::make_shared<DialHandler>(weak_from_this(), std::move(handler), *config_.protocol,
                                                 *config_.entropy);
   return transport_for(config_.transports, link.address)
-      ->dial(link.address, {.timeout = timeout, .observer = environment().observer},
+      ->dial(link.address,
+             {.timeout = timeout, .observer = environment().observer, .handshake_timeout = timeout},
              std::make_shared<node::GuardedHandler>(environment().guard, std::move(dialling)));
 }
 
@@ -498,7 +514,7 @@ void Client::send_on(std::uint64_t link, const port::ProtocolMessage& message) {
 
 void Client::on_open(std::uint64_t link) {
   const std::lock_guard lock(mutex_);
-  connections_.on_activity(link);
+  connections_.on_open(link);
 }
 
 Error Client::on_greeting(std::uint64_t link, const port::Greeting& greeting) {
@@ -548,7 +564,7 @@ Error Client::on_message(std::uint64_t link, port::ProtocolMessage& message) {
   } else if (const auto* pong = std::get_if<port::Pong>(&message)) {
     update([&](ClientEffects& effects) { connections_.on_pong(link, *pong, effects); });
   } else if (std::holds_alternative<port::Ping>(message)) {
-    update([&](ClientEffects&) { connections_.on_activity(link); });
+    update([&](ClientEffects&) { connections_.on_ping(link); });
   } else {
     return {errc::frame_invalid, "the other side sent a frame that a peerq server never sends"};
   }

@@ -61,6 +61,8 @@ struct ClientConfig {
   std::shared_ptr<SharedDirectory> directory = nullptr;
   /// With `forwards`: if set, a stalled connection is replaced once this peer has reconnected to its server.
   std::shared_ptr<const KnownPeers> known_peers = nullptr;
+  /// See `ClientOptions::keep_alive`. It does not apply with `forwards` or `directory`.
+  Milliseconds keep_alive{0};
 };
 
 }  // namespace peerq::remote

@@ -11,6 +11,7 @@
 #include "peerq/port/handshake.hpp"
 #include "peerq/port/transport.hpp"
 #include "remote/client/server_time.hpp"
+#include "remote/progress_monitor.hpp"
 
 namespace peerq::remote {
 
@@ -37,6 +38,16 @@ struct ClientLink {
   bool is_logged_in = false;
   /// Until when it may be a spare link without having logged in. Set when it first becomes one.
   SteadyTime login_due_at = SteadyTime::never();
+  /// The peer that has greeted.
+  PeerId peer = {};
+  /// When the hello was sent, and how long the greeting took.
+  SteadyTime opened_at = SteadyTime::never();
+  std::chrono::nanoseconds greeting_time{0};
+
+  /// For a link that carries no calls: how long it may take for its next step.
+  std::chrono::nanoseconds give_up_time(std::chrono::nanoseconds on_fast_network) const noexcept {
+    return os::give_up_time(on_fast_network, round_trip_of(connection.get()));
+  }
 };
 
 }  // namespace peerq::remote

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <utility>
 
+#include "peerq/base/assert.hpp"
 #include "remote/forwarding.hpp"
 #include "remote/peer/known_peers.hpp"
 
@@ -17,9 +18,15 @@ constexpr Milliseconds idle_ping_interval{3'000};
 /// Consumers always have a long poll open, and there may be thousands of them.
 constexpr Milliseconds long_poll_ping_interval{1'000};
 constexpr Milliseconds busy_ping_interval{250};
+/// A network with a longer round trip is likely to be a mobile or satellite link.
+constexpr Milliseconds fast_round_trip_max{100};
+/// A refused login costs a whole handshake, so its slowdown may exceed a shorter keep-alive up to this.
+constexpr Milliseconds refused_delay_max{115'000};
+constexpr Milliseconds dormant_after{60'000};
 
-/// A server that is silent for this long is considered dead. That leaves the next server time to answer a
-/// call with the default timeout, and exceeds the 10 s after which a server pings during a slow frame.
+/// On a fast network, a server that is silent for this long is considered dead. That leaves the next server
+/// time to answer a call with the default timeout, and exceeds the 10 s after which a server pings during a
+/// slow frame.
 constexpr std::chrono::seconds server_silence_max{15};
 /// The same before the login, times `Connector::patience`. A dial, and a login at an idle server, may each
 /// take 5 s.
@@ -34,6 +41,8 @@ bool needs_leader(const PendingCall& call) {
   return is_replicated && !request.stale_ok && !node::asks(request, port::Question::cluster) &&
          !node::is_for_monitor(request);
 }
+
+bool expects_prompt_answer(const PendingCall& call) { return !call.is_long_poll(); }
 
 /// The number of a ping is the time at which it was sent.
 SteadyTime ping_time(const port::Pong& pong) { return {static_cast<std::int64_t>(pong.number)}; }
@@ -56,6 +65,7 @@ ConnectionManager::ConnectionManager(const ClientConfig& config, const port::Clo
       random_(random),
       dispatcher_(dispatcher),
       connector_(config.addresses, config.forwards, std::move(dial), random, is_local_),
+      keep_alive_(config.keep_alive),
       locator_(random),
       follows_leader_(!config.forwards && !is_local_) {}
 
@@ -74,6 +84,8 @@ Error ConnectionManager::timeout_error() const {
 
 void ConnectionManager::connect() {
   health_.dialled(clock_.steady());
+  if (!is_local_) keep_alive_.date_change(clock_.steady());
+  has_new_long_poll_ = false;
   connector_.dial_next();
   timer_.fire_by(std::min(silent_at(), search_at()));
 }
@@ -161,13 +173,39 @@ Connections ConnectionManager::close() {
 
 void ConnectionManager::on_call_added() {
   if (dials_on_demand_ && !connector_.is_ready()) connect_if_idle();
-  if (is_local_ && !std::exchange(has_called_since_ping_, true)) timer_.fire_by(ping_at());
-  if (!forwards_ && !connector_.has_other_address()) return;
-  timer_.fire_by(connector_.is_ready() ? health_.pinged_at() + busy_ping_interval : search_at());
+  const bool is_first = keep_alive_.note_change();
+  if (is_first && search_.is_running()) search_.set_pace(health_.progress().round_trip(), {});
+  if (is_first) timer_.fire_by(next_deadline());
+  if (is_local_) return;
+  if (connector_.is_ready()) timer_.fire_by(health_.pinged_at() + ping_interval(true));
+  const bool may_search = !connector_.is_ready() || health_.leaderless_since() != SteadyTime::never();
+  if (may_search && !search_.is_running()) timer_.fire_by(search_at());
 }
 
-void ConnectionManager::on_activity(std::uint64_t id) {
-  if (id == connector_.link().id) health_.received(clock_.steady(), connector_.is_ready());
+void ConnectionManager::on_long_poll_added(SteadyTime wait_until) {
+  if (is_local_ || watches_server()) return on_call_added();
+  const SteadyTime now = clock_.steady();
+  if (wait_until <= now) return on_call_added();
+  if (!connector_.is_ready() || health_.leaderless_since() != SteadyTime::never()) {
+    has_new_long_poll_ = true;
+    return timer_.fire_by(next_deadline());
+  }
+  if (health_.progress().progress_at() + idle_ping_interval < now) return on_call_added();
+  timer_.fire_by(wait_until + idle_ping_interval);
+}
+
+void ConnectionManager::on_open(std::uint64_t id) {
+  if (ClientLink* const link = find(id)) link->opened_at = clock_.steady();
+  if (id == connector_.link().id) health_.received(clock_.steady());
+}
+
+/// A server pings an idle client to make it ask about the leader.
+void ConnectionManager::on_ping(std::uint64_t id) {
+  if (id != connector_.link().id) return;
+  health_.received(clock_.steady());
+  if (dispatcher_.calls().empty()) return;
+  keep_alive_.note_change();
+  timer_.fire_by(ping_at());
 }
 
 ConnectionManager::GreetingResult ConnectionManager::on_greeting(std::uint64_t id,
@@ -176,15 +214,25 @@ ConnectionManager::GreetingResult ConnectionManager::on_greeting(std::uint64_t i
   if (link == nullptr) return GreetingResult::accepted;
   link->features = greeting.features;
   link->nonce = greeting.nonce;
+  link->peer = greeting.peer;
+  const SteadyTime now = clock_.steady();
+  link->greeting_time = now - std::min(link->opened_at, now);
   const ClusterId known = connector_.link().cluster;
   const bool is_other_cluster = known != ClusterId() && greeting.cluster != known;
   if (link == &connector_.link()) {
+    health_.received(now);
     if (greeting.cluster == ClusterId()) return GreetingResult::accepted;  // The peer is still bootstrapping.
     link->cluster = greeting.cluster;
     return is_other_cluster ? GreetingResult::cluster_changed : GreetingResult::accepted;
   }
   link->cluster = greeting.cluster;
-  if (search_.find(id) != nullptr) search_.greeted(id, clock_.steady());
+  if (search_.find(id) != nullptr) {
+    // A load balancer has chosen the current server again, or there is none. That is not worth a login.
+    const ClientLink& current = connector_.link();
+    if (connector_.is_ready() && link->address == current.address && link->peer == current.peer)
+      return GreetingResult::unexpected;
+    search_.greeted(id, now);
+  }
   const bool is_expected = link != &locator_.link()
                                ? !is_other_cluster
                                : greeting.cluster == known && greeting.peer == locator_.leader();
@@ -229,7 +277,8 @@ void ConnectionManager::on_welcome(std::uint64_t id, const port::Welcome& welcom
 /// The current link has logged in.
 void ConnectionManager::become_ready(SteadyTime now) {
   connector_.logged_in();
-  health_.connected(now);
+  health_.connected(now, connector_.link().greeting_time);
+  keep_alive_.connected(now);
   is_first_connect_ = false;
   has_logged_in_ = true;
   principal_.store(connector_.link().principal.value, std::memory_order_relaxed);
@@ -254,6 +303,11 @@ void ConnectionManager::on_pong(std::uint64_t id, const port::Pong& pong, Client
   ClientLink& link = connector_.link();
   if (id != link.id) return;
   health_.ping_answered(ping_time(pong), now);
+  const bool had_leader = health_.leaderless_since() == SteadyTime::never();
+  const bool may_move = follows_leader_ && !dispatcher_.only_monitors();
+  if ((had_leader && pong.has_no_leader && !is_local_) || (may_move && locator_.is_news(pong)))
+    keep_alive_.note_change();
+  if (pong.keep_alive_ms != 0) keep_alive_.grant(Milliseconds(pong.keep_alive_ms));
   health_.reported(!pong.has_no_leader, now);
   add_time_sample(link, pong, now);
   if (connector_.is_ready()) {
@@ -262,19 +316,22 @@ void ConnectionManager::on_pong(std::uint64_t id, const port::Pong& pong, Client
     become_ready(now);
     effects.flushes = true;
   }
-  if (follows_leader_ && !dispatcher_.only_monitors() && connector_.is_ready() &&
+  if (may_move && connector_.is_ready() &&
       locator_.on_pong(pong, dispatcher_.calls(), connector_.addresses(), link.address, now)) {
     connector_.dial(locator_.link());
     timer_.fire_by(locator_.deadline());
   }
-  timer_.fire_by(search_at());
+  timer_.fire_by(std::min(search_at(), ping_at()));
 }
 
 void ConnectionManager::on_probe_pong(ClientLink& probe, const port::Pong& pong, SteadyTime now,
                                       ClientEffects& effects) {
   if (!probe.is_logged_in) return;
+  // Two addresses lead to one peer, so they may be load balancers, and a new dial may reach another.
+  const bool is_same_peer = probe.peer != PeerId() && probe.peer == connector_.link().peer;
+  if (pong.has_no_leader && is_same_peer && connector_.is_ready()) return end_probe(probe.id, false, effects);
   if (pong.has_no_leader || now < search_at()) {
-    search_.declined(probe.id, now);
+    effects.cancel.push_back(search_.declined(probe.id, now));
     return timer_.fire_by(search_.next_poll());
   }
   add_time_sample(probe, pong, now);
@@ -288,7 +345,7 @@ void ConnectionManager::on_probe_pong(ClientLink& probe, const port::Pong& pong,
 
 void ConnectionManager::on_answer() {
   const SteadyTime now = clock_.steady();
-  health_.received(now, true);
+  health_.received(now);
   health_.call_answered();
   connector_.answered();
   if (locator_.holds_calls()) timer_.fire_by(now);  // This may have been the last call in flight.
@@ -304,9 +361,12 @@ void ConnectionManager::on_end(std::uint64_t id, const Error& why, ClientEffects
   if (id != connector_.link().id) return effects.cancel.push_back(connector_.spares().remove(id));
   const bool was_ready = connector_.is_ready();
   effects.cancel = {connector_.lost(why, clock_.steady()), locator_.cancel()};
-  if (was_ready) dispatcher_.requeue_all(effects.done);
+  if (was_ready) {
+    dispatcher_.requeue_all(effects.done);
+    if (!is_local_) keep_alive_.note_change();
+  }
   if (connector_.is_refused() && !forwards_) dispatcher_.fail_all(connector_.last_error(), effects.done);
-  timer_.fire_by(connector_.dial_at());
+  timer_.fire_by(dial_at());
   if (connector_.has_tried_all()) is_first_connect_ = false;
   effects.ends_first_connect = connector_.has_tried_all();
   effects.made_progress = true;
@@ -333,16 +393,22 @@ std::shared_ptr<port::Connection> ConnectionManager::maybe_switch(SteadyTime now
 }
 
 ConnectionManager::Actions ConnectionManager::poll(SteadyTime now) {
-  if (connector_.stage() == ConnectorStage::waiting && connector_.dial_at() <= now && wants_link()) connect();
+  if (connector_.stage() == ConnectorStage::waiting && dial_at() <= now) connect();
   const ClientLink& link = connector_.link();
-  if (link.connection != nullptr)
-    health_.sample(link.connection->received_bytes(), link.connection->unsent_bytes(), now,
-                   connector_.is_ready());
+  // Reading the counters takes system calls, and the timer of a busy client fires often.
+  const bool is_sample_due = std::min({sample_at(), ping_at(), silent_at(), health_.stalls_at(false)}) <= now;
+  if (link.connection != nullptr && is_sample_due) health_.sample(LinkSample::of(*link.connection), now);
   Actions actions = poll_search(now);
   connector_.spares().expire(now, actions.cancel);
   if (ping_at() <= now) {
     health_.pinged(now);
-    has_called_since_ping_ = false;
+    keep_alive_.date_change(now);
+    const bool may_slow_down = !forwards_ && !is_local_ && (dispatcher_.calls().empty() || !watches_server());
+    if (may_slow_down && keep_alive_.needs_grant(now)) {
+      link.connection->expect_idle(keep_alive_.wanted());
+      if ((link.features & feature_entry_version_9) != 0)
+        actions.keep_alive_ms = static_cast<std::uint32_t>(keep_alive_.wanted().count());
+    }
     actions.ping.push_back(link.id);
   }
   if (silent_at() <= now || has_outlived_partition()) actions.silent_link = link.id;
@@ -358,10 +424,14 @@ ConnectionManager::Actions ConnectionManager::poll_search(SteadyTime now) {
     std::vector<std::string> others = connector_.addresses();
     std::erase(others, connector_.link().address);
     // A forwarding peer keeps the order, in which the replica that has refused it last comes last.
-    if (!forwards_) std::rotate(others.begin(), others.begin() + random_() % others.size(), others.end());
+    if (!forwards_ && !others.empty())
+      std::rotate(others.begin(), others.begin() + random_() % others.size(), others.end());
     if (!connector_.is_ready()) others.push_back(connector_.link().address);
     search_.start(others, forwards_, now);
+    if (others.empty()) search_.add_current(connector_.link().address, health_.leaderless_since(), now);
+    PEERQ_ASSERT(search_.is_running());
   }
+  search_.set_pace(health_.progress().round_trip(), dial_slowdown());
   ServerSearch::Actions actions = search_.poll(now);
   if (ClientLink* const probe = actions.dial) {
     connector_.dial(*probe);
@@ -372,36 +442,115 @@ ConnectionManager::Actions ConnectionManager::poll_search(SteadyTime now) {
 
 SteadyTime ConnectionManager::next_deadline() const {
   const bool is_waiting = connector_.stage() == ConnectorStage::waiting;
-  const SteadyTime dial_at = wants_link() ? connector_.dial_at() : SteadyTime::never();
   return std::min({locator_.deadline(), ping_at(), search_.is_running() ? search_.next_poll() : search_at(),
-                   is_waiting ? dial_at : silent_at(), connector_.spares().next_deadline()});
+                   is_waiting ? dial_at() : silent_at(), sample_at(), connector_.spares().next_deadline()});
 }
 
 /// From when on the client searches for another server; never if it has no reason to.
 SteadyTime ConnectionManager::search_at() const {
   const CallTable& calls = dispatcher_.calls();
-  if (!connector_.has_other_address() || (calls.empty() && !is_first_connect_)) return SteadyTime::never();
+  if (calls.empty() && !is_first_connect_) return SteadyTime::never();
   if (health_.stalls_at(true) == SteadyTime::never()) return SteadyTime::never();
-  return health_.stalls_at(calls.any_of(needs_leader));
+  if (connector_.has_other_address()) return health_.stalls_at(calls.any_of(needs_leader));
+  const bool may_be_balanced = !forwards_ && !is_local_ && connector_.is_ready();
+  return may_be_balanced && calls.any_of(needs_leader) ? health_.lacks_leader_at() : SteadyTime::never();
 }
 
-/// Frequent pings detect a stall early. That helps a client with another address, and a forwarding peer,
-/// which tells its own clients when the leader is stalled.
+/// Whether a quick recovery of pending calls matters more than traffic.
+bool ConnectionManager::favours_speed() const noexcept {
+  return forwards_ || is_local_ ||
+         (keep_alive_.is_automatic() && health_.progress().fastest_exchange() <= fast_round_trip_max);
+}
+
+/// Whether pings stay frequent while calls are pending, because another server could take over.
+bool ConnectionManager::watches_server() const {
+  const bool is_lone = (connector_.link().features & feature_lone_server) != 0;
+  return favours_speed() && (!is_lone || connector_.has_other_address());
+}
+
+bool ConnectionManager::is_dormant() const {
+  return connector_.is_ready() && !is_local_ && !watches_server() &&
+         health_.leaderless_since() == SteadyTime::never() &&
+         keep_alive_.unchanged_since() + dormant_after <= health_.progress().progress_at();
+}
+
+Slowdown ConnectionManager::dial_slowdown() const {
+  const bool is_urgent = favours_speed() && !dispatcher_.calls().empty();
+  if (forwards_ || is_local_ || is_first_connect_ || is_urgent) return {};
+  Milliseconds delay_max = keep_alive_.wanted();
+  if (connector_.last_error() != errc::unreachable && connector_.last_error() != errc::timeout)
+    delay_max = std::max(delay_max, refused_delay_max);
+  return {keep_alive_.unchanged_since(), delay_max};
+}
+
+/// In the waiting stage: when to dial next.
+SteadyTime ConnectionManager::dial_at() const {
+  if (!wants_link()) return SteadyTime::never();
+  return has_new_long_poll_ ? connector_.dial_at() : dial_slowdown()(connector_.dial_at());
+}
+
+/// The interval while calls are pending, before any slowdown. Frequent pings detect a stall early. That helps
+/// a client that can move, and a forwarding peer, which tells its own clients when the leader is stalled.
+std::chrono::nanoseconds ConnectionManager::ping_interval(bool is_busy) const {
+  std::chrono::nanoseconds interval = long_poll_ping_interval;
+  if (forwards_ || connector_.has_other_address()) {
+    if (is_busy) interval = busy_ping_interval;
+  } else if (is_local_ || (connector_.link().features & feature_lone_server) != 0) {
+    interval = idle_ping_interval;
+  }
+  return std::max(interval, health_.sample_interval());
+}
+
+/// A local client pings only after a call, to improve its sample of the server's clock.
 SteadyTime ConnectionManager::ping_at() const {
-  if (!connector_.is_ready() || (is_local_ && !has_called_since_ping_)) return SteadyTime::never();
+  if (!connector_.is_ready() || (is_local_ && !keep_alive_.has_changed())) return SteadyTime::never();
   const CallTable& calls = dispatcher_.calls();
-  if (calls.empty() || !(forwards_ || connector_.has_other_address()))
-    return health_.pinged_at() + idle_ping_interval;
-  const bool is_busy = calls.any_of([](const PendingCall& call) { return !call.is_long_poll(); });
-  return health_.pinged_at() + (is_busy ? busy_ping_interval : long_poll_ping_interval);
+  const bool is_busy = calls.any_of(expects_prompt_answer);
+  SteadyTime at = health_.pinged_at() + (calls.empty() ? idle_ping_interval : ping_interval(is_busy));
+  const bool slows_down = !forwards_ && !keep_alive_.has_changed() && (calls.empty() || !watches_server());
+  if (slows_down && (is_busy || health_.leaderless_since() != SteadyTime::never())) {
+    at = Slowdown{keep_alive_.unchanged_since(), keep_alive_.wanted()}(at);
+  } else if (slows_down) {
+    at = std::max(at, idle_ping_at());
+  }
+  return std::min(at, health_.pinged_at() + keep_alive_.interval_max());
 }
 
-/// When the current link is given up unless something arrives.
+/// The interval is the age of the connection, so an occasional call does not restart its growth. A receive
+/// whose answer is overdue cuts it short.
+SteadyTime ConnectionManager::idle_ping_at() const {
+  const SteadyTime last = health_.pinged_at();
+  SteadyTime at = last + (last - keep_alive_.connected_at());
+  dispatcher_.calls().for_each([&](const PendingCall& call) {
+    const auto* receive = call.request->as<node::ReceiveRequest>();
+    if (receive == nullptr) return;
+    const SteadyTime overdue_at = receive->wait_until + idle_ping_interval + health_.progress().round_trip();
+    if (overdue_at > last) at = std::min(at, overdue_at);
+  });
+  return at;
+}
+
+SteadyTime ConnectionManager::sample_at() const {
+  const ProgressMonitor& progress = health_.progress();
+  if (!progress.owes_answer() || is_local_ || connector_.link().connection == nullptr)
+    return SteadyTime::never();
+  if (dispatcher_.calls().empty())
+    return progress.sampled_at() + idle_ping_interval;  // A stall delays nobody.
+  return progress.sampled_at() + health_.sample_interval();
+}
+
+/// When the current link is given up unless it makes progress.
 SteadyTime ConnectionManager::silent_at() const {
-  if (connector_.is_ready())
-    return is_local_ ? SteadyTime::never() : health_.received_at() + server_silence_max;
-  return health_.received_at() +
-         (connector_.link().is_logged_in ? spare_silence_max : login_silence_max * connector_.patience());
+  const ProgressMonitor& progress = health_.progress();
+  if (!connector_.is_ready()) {
+    const auto time =
+        connector_.link().is_logged_in ? spare_silence_max : login_silence_max * connector_.patience();
+    return progress.progress_at() + os::give_up_time(time, progress.round_trip());
+  }
+  if (is_local_) return SteadyTime::never();
+  // Of the silence before a ping, only as much counts as if pings never slowed down.
+  const auto time = os::give_up_time(server_silence_max, progress.round_trip());
+  return std::max(progress.progress_at() + time, progress.asked_at() + (time - idle_ping_interval));
 }
 
 /// Whether the current link has not recovered from a stall, although the peer's `PeerLink` to the same server

@@ -6,6 +6,7 @@
 // other addresses while the server is frozen, unreachable or cut off from its cluster (`ServerHealth`), and
 // the client moves to the first server that reports a leader. The old link stays in use until then, so a
 // server that is merely slow loses nothing, and a client that has nowhere better to go stays where it is.
+// If the only address has no leader, it is probed itself, since it may be a load balancer's.
 //
 // A forwarding peer changes its server with each refusal and each new leader. It keeps the links that it
 // leaves (`SpareLinks`), so that an election costs at most one connection to each replica, however long it
@@ -21,6 +22,7 @@
 
 #include "remote/client/call_dispatcher.hpp"
 #include "remote/client/connector.hpp"
+#include "remote/client/keep_alive.hpp"
 #include "remote/client/leader_locator.hpp"
 #include "remote/client/server_health.hpp"
 #include "remote/client/server_search.hpp"
@@ -60,6 +62,8 @@ class ConnectionManager {
     std::uint64_t silent_link = 0;
     Connections cancel;
     std::vector<std::uint64_t> ping;
+    /// What the pings ask for; see `port::Ping`.
+    std::uint32_t keep_alive_ms = 0;
   };
 
   ConnectionManager(const ClientConfig& config, const port::Clock& clock, ClientTimer& timer,
@@ -75,6 +79,8 @@ class ConnectionManager {
     return locator_.holds_calls() || dispatcher_.backoff().restart_at() != SteadyTime::never();
   }
   bool is_stalled() const { return !connector_.is_ready() || health_.stalls_at(false) <= clock_.steady(); }
+  /// Whether the client has only been waiting for a while, and saves traffic.
+  bool is_dormant() const;
   /// The error for a call whose deadline passes now.
   Error timeout_error() const;
 
@@ -93,8 +99,11 @@ class ConnectionManager {
 
   /// Pending calls shorten the ping interval, and justify a search for another server.
   void on_call_added();
-  /// The link has opened, or received a ping.
-  void on_activity(std::uint64_t id);
+  /// The same for a receive that waits until this time. If it only renews an earlier one, nothing has
+  /// changed.
+  void on_long_poll_added(SteadyTime wait_until);
+  void on_open(std::uint64_t id);
+  void on_ping(std::uint64_t id);
   GreetingResult on_greeting(std::uint64_t id, const port::Greeting& greeting);
   void on_welcome(std::uint64_t id, const port::Welcome& welcome, SteadyTime login_sent_at,
                   ClientEffects& effects);
@@ -125,7 +134,14 @@ class ConnectionManager {
   void end_probe(std::uint64_t id, bool was_refused, ClientEffects& effects);
   Actions poll_search(SteadyTime now);
   SteadyTime search_at() const;
+  bool favours_speed() const noexcept;
+  bool watches_server() const;
+  Slowdown dial_slowdown() const;
+  SteadyTime dial_at() const;
+  std::chrono::nanoseconds ping_interval(bool is_busy) const;
   SteadyTime ping_at() const;
+  SteadyTime idle_ping_at() const;
+  SteadyTime sample_at() const;
   SteadyTime silent_at() const;
   bool has_outlived_partition() const;
 
@@ -141,6 +157,7 @@ class ConnectionManager {
   CallDispatcher& dispatcher_;
   Connector connector_;
   ServerHealth health_;
+  KeepAlive keep_alive_;
   ServerSearch search_;
   LeaderLocator locator_;
   /// False for a forwarding peer, which is told where the leader is, for a local client, and once the client
@@ -148,8 +165,8 @@ class ConnectionManager {
   bool follows_leader_;
   /// True until a login has succeeded or every address has failed, unless the client dials on demand.
   bool is_first_connect_ = !dials_on_demand_;
-  /// A local client pings only after a call, to improve its sample of the server's clock.
-  bool has_called_since_ping_ = false;
+  /// A long poll was added since the last dial, which is therefore repeated without a slowdown.
+  bool has_new_long_poll_ = false;
   /// Whether `principal_` is known.
   bool has_logged_in_ = false;
   std::atomic<std::uint64_t> principal_{0};

@@ -33,7 +33,7 @@ class SpareLinks {
 
   /// Lets a dial or login go on. Its time is not renewed when it is kept again, since it may be dead.
   std::shared_ptr<port::Connection> keep_unfinished(ClientLink link, SteadyTime now) {
-    const SteadyTime due_at = std::min(link.login_due_at, now + unfinished_lifetime);
+    const SteadyTime due_at = std::min(link.login_due_at, now + link.give_up_time(unfinished_lifetime));
     if (due_at <= now || spares_.contains(link.address)) return std::move(link.connection);
     link.login_due_at = due_at;
     Spare& spare = spares_[link.address];

@@ -17,6 +17,8 @@ constexpr auto drain_max = std::chrono::seconds(1);
 /// The pause between moves is up to twice this. Leaders may change often, and one that was unreachable will
 /// not be reachable a moment later.
 constexpr std::chrono::nanoseconds move_pause_min = std::chrono::seconds(30);
+/// It doubles while the leader is at none of the addresses, as behind a load balancer.
+constexpr int move_pause_doublings_max = 5;
 
 }  // namespace
 
@@ -34,9 +36,11 @@ bool LeaderLocator::on_pong(const port::Pong& pong, const CallTable& calls,
   link_.address = choose_address(pong.leader->address, addresses, current);
   if (link_.address.empty()) {
     pause(now);
+    failed_rounds_ = std::min(failed_rounds_ + 1, move_pause_doublings_max);
     return false;
   }
   leader_ = leader;
+  dialled_at_ = now;
   deadline_ = now + leader_login_max;
   return true;
 }
@@ -61,14 +65,17 @@ std::string LeaderLocator::choose_address(const std::string& advertised,
 
 void LeaderLocator::logged_in(bool is_same_user, SteadyTime now) noexcept {
   link_.is_logged_in = is_same_user;
-  deadline_ = is_same_user ? now + drain_max : now;
+  dialled_at_.reset();
+  deadline_ = is_same_user ? now + os::stall_time(drain_max, round_trip_of(link_.connection.get())) : now;
 }
 
 std::optional<ClientLink> LeaderLocator::poll(const CallTable& calls, SteadyTime now) {
   if (link_.id == 0) return std::nullopt;
   const bool moves = link_.is_logged_in && !calls.any_of([](const PendingCall& call) { return call.sent; });
+  if (deadline_ <= now && dialled_at_) deadline_ = *dialled_at_ + link_.give_up_time(leader_login_max);
   if (!moves && deadline_ > now) return std::nullopt;
   if (link_.is_logged_in) {
+    failed_rounds_ = 0;
     pause(now);
   } else {
     failed_addresses_.insert(link_.address);
@@ -89,7 +96,8 @@ ClientLink LeaderLocator::take_link() noexcept {
 
 void LeaderLocator::pause(SteadyTime now) {
   failed_addresses_.clear();
-  paused_until_ = now + move_pause_min + move_pause_min * (random_() % 1024) / 1024;
+  const auto shortest = move_pause_min * (1 << failed_rounds_);
+  paused_until_ = now + shortest + shortest * (random_() % 1024) / 1024;
 }
 
 }  // namespace peerq::remote

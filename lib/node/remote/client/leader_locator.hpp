@@ -33,6 +33,11 @@ class LeaderLocator {
   bool on_pong(const port::Pong& pong, const CallTable& calls, const std::vector<std::string>& addresses,
                const std::string& current, SteadyTime now);
 
+  /// Whether the pong names a leader that another one has yet to confirm.
+  bool is_news(const port::Pong& pong) const noexcept {
+    return pong.leader && pong.leader->id != last_named_;
+  }
+
   /// The link to the leader. Its id is 0 unless a move is in progress.
   ClientLink& link() noexcept { return link_; }
   /// The peer that must answer on `link()`.
@@ -64,11 +69,14 @@ class LeaderLocator {
   std::uint64_t first_call_after_pong_ = 0;
   ClientLink link_;
   PeerId leader_;
+  /// Set until the link has logged in.
+  std::optional<SteadyTime> dialled_at_;
   SteadyTime deadline_ = SteadyTime::never();
   /// Addresses at which the leader was not found since the last pause.
   std::set<std::string> failed_addresses_;
   /// No move starts before this time.
   SteadyTime paused_until_;
+  int failed_rounds_ = 0;
 };
 
 }  // namespace peerq::remote

@@ -3,11 +3,10 @@
 // has had no leader, for longer than an election takes. The client should then look for another one.
 
 #include <algorithm>
-#include <cstddef>
-#include <cstdint>
-#include <utility>
+#include <chrono>
 
 #include "peerq/base/time.hpp"
+#include "remote/progress_monitor.hpp"
 
 namespace peerq::remote {
 
@@ -16,43 +15,35 @@ class ServerHealth {
  public:
   /// The client has dialled, and expects a reaction.
   void dialled(SteadyTime now) noexcept {
-    received_at_ = now;
-    received_bytes_ = 0;
-    silent_since_ = std::min(silent_since_, now);
+    dialling_since_ = std::min(silent_since(), now);
+    progress_.restart(now);
     suspect_since_ = SteadyTime::never();
   }
   /// The client has pinged. Call `sample` first, or a slow transfer counts as a stall.
   void pinged(SteadyTime now) noexcept {
     pinged_at_ = now;
-    silent_since_ = std::min(silent_since_, now);
+    progress_.expect_answer(now);
     if (now < stalls_at(false)) return;
     suspect_since_ = std::min(suspect_since_, stalls_at(false));
     awaited_ping_ = now;
   }
   /// The answer to the ping of `sent_at` has arrived.
   void ping_answered(SteadyTime sent_at, SteadyTime now) noexcept {
-    received(now, true);
+    received(now);
+    if (sent_at > SteadyTime() && sent_at <= now) progress_.add_exchange(now - sent_at);
     if (sent_at >= awaited_ping_) suspect_since_ = SteadyTime::never();
   }
-  /// The client has logged in on a new connection.
-  void connected(SteadyTime now) noexcept {
-    received_at_ = pinged_at_ = now;
-    received_bytes_ = 0;
-    silent_since_ = leaderless_since_ = suspect_since_ = SteadyTime::never();
+  /// The client has logged in on a new connection, whose server took `greeting_time` to answer the hello.
+  void connected(SteadyTime now, std::chrono::nanoseconds greeting_time = {}) noexcept {
+    progress_.restart(now);
+    progress_.add_exchange(greeting_time);
+    pinged_at_ = now;
+    dialling_since_ = leaderless_since_ = suspect_since_ = SteadyTime::never();
   }
   /// Something has arrived. It counts as a reaction only after the login.
-  void received(SteadyTime now, bool is_logged_in) noexcept {
-    received_at_ = now;
-    if (is_logged_in) silent_since_ = SteadyTime::never();
-  }
-  /// Takes the connection's byte counters. Progress in either direction is a reaction, because pings and
-  /// pongs wait behind a large frame.
-  void sample(std::uint64_t received_bytes, std::size_t unsent_bytes, SteadyTime now,
-              bool is_logged_in) noexcept {
-    if (std::exchange(received_bytes_, received_bytes) != received_bytes) received(now, is_logged_in);
-    const bool has_sent = unsent_bytes < std::exchange(unsent_bytes_, unsent_bytes);
-    if (has_sent && is_logged_in) silent_since_ = SteadyTime::never();
-  }
+  void received(SteadyTime now) noexcept { progress_.received(now); }
+  /// Progress in either direction is a reaction, because pings and pongs wait behind a large frame.
+  void sample(const LinkSample& counters, SteadyTime now) noexcept { progress_.sample(counters, now); }
   void reported(bool has_leader, SteadyTime now) noexcept {
     leaderless_since_ = has_leader ? SteadyTime::never() : std::min(leaderless_since_, now);
   }
@@ -62,14 +53,24 @@ class ServerHealth {
   void moved() noexcept { moves_ = std::min(moves_ + 1, moves_max); }
   void call_answered() noexcept { moves_ = 0; }
 
-  /// When something last arrived, and when the last ping was sent. A new connection resets both.
-  SteadyTime received_at() const noexcept { return received_at_; }
+  const ProgressMonitor& progress() const noexcept { return progress_; }
+  /// How often to `sample` while an answer is owed. More frequent pings would detect a stall no sooner.
+  std::chrono::nanoseconds sample_interval() const noexcept {
+    return os::stall_time(patience, progress_.round_trip()) / 3;
+  }
+  /// Never if the server has a leader.
+  SteadyTime leaderless_since() const noexcept { return leaderless_since_; }
+  /// From this time on, the server has had no leader for longer than an election takes.
+  SteadyTime lacks_leader_at() const noexcept { return leaderless_since_ + patience * (1 << moves_); }
+  /// When the last ping was sent, or the client logged in.
   SteadyTime pinged_at() const noexcept { return pinged_at_; }
   /// From this time on the server counts as stalled, unless something changes. A missing leader matters only
   /// to calls that need one.
   SteadyTime stalls_at(bool needs_leader) const noexcept {
-    const SteadyTime since = needs_leader ? std::min(silent_since_, leaderless_since_) : silent_since_;
-    return since + patience * (1 << moves_);
+    // A login takes four round trips itself.
+    const auto round_trip = progress_.round_trip() * (dialling_since_ == SteadyTime::never() ? 1 : 2);
+    const SteadyTime silent_at = silent_since() + os::stall_time(patience, round_trip) * (1 << moves_);
+    return needs_leader ? std::min(silent_at, lacks_leader_at()) : silent_at;
   }
   /// The start of a stall whose pings are not all answered yet; never if there is none. Other input proves
   /// nothing: after a partition, old answers may arrive seconds before TCP retransmits in the other
@@ -83,13 +84,15 @@ class ServerHealth {
   static constexpr Milliseconds patience{750};
   static constexpr int moves_max = 5;
 
-  SteadyTime received_at_;
+  /// Since when a dial or ping has had no reaction; never if there is none.
+  SteadyTime silent_since() const noexcept {
+    return std::min(dialling_since_, std::max(progress_.asked_at(), progress_.progress_at()));
+  }
+
+  ProgressMonitor progress_;
   SteadyTime pinged_at_;
-  /// The counters of the last `sample`.
-  std::uint64_t received_bytes_ = 0;
-  std::size_t unsent_bytes_ = 0;
-  /// The oldest dial or ping without a reaction; never if there is none.
-  SteadyTime silent_since_ = SteadyTime::never();
+  /// The start of the silence that the dials since the last login continue; never once logged in.
+  SteadyTime dialling_since_ = SteadyTime::never();
   SteadyTime leaderless_since_ = SteadyTime::never();
   SteadyTime suspect_since_ = SteadyTime::never();
   /// When the latest ping during a stall was sent.

@@ -21,6 +21,10 @@ constexpr Milliseconds probe_silence_max{1'500};
 constexpr Milliseconds probe_ping_interval{250};
 constexpr Milliseconds probe_redial_pause{500};
 constexpr Milliseconds probe_refused_pause{5'000};
+/// A probe negotiates no keep-alive, so its pings must not be delayed further.
+constexpr Milliseconds probe_ping_delay_max{10'000};
+/// Between two dials of the current address: an eighth of the time without a leader, up to this.
+constexpr std::chrono::nanoseconds current_redial_pause_max = std::chrono::seconds(30);
 
 }  // namespace
 
@@ -29,6 +33,11 @@ void ServerSearch::start(const std::vector<std::string>& addresses, bool backs_o
   backs_off_ = backs_off;
   for (const std::string& address : addresses) probes_.push_back({{.address = address}, now});
   dial_at_ = now;
+}
+
+void ServerSearch::add_current(const std::string& address, SteadyTime leaderless_since, SteadyTime now) {
+  leaderless_since_ = leaderless_since;
+  probes_.push_back({.candidate = {.address = address}, .due_at = now, .is_current = true});
 }
 
 std::vector<ClientLink> ServerSearch::stop() {
@@ -43,17 +52,23 @@ ServerSearch::Actions ServerSearch::poll(SteadyTime now) {
   Actions out;
   Probe* longest_due = nullptr;
   for (Probe& probe : probes_) {
-    if (probe.candidate.id != 0 && probe.due_at <= now) out.cancel.push_back(disconnect(probe, now));
-    if (probe.ping_at <= now) {
+    if (probe.candidate.id != 0 && probe.due_at <= now) {
+      begin_step(probe, probe.step_at, probe.step_time);  // Its round trip may be known by now.
+      if (probe.due_at <= now) out.cancel.push_back(disconnect(probe, now));
+    }
+    if (next_ping(probe) <= now) {
+      begin_step(probe, now, probe_silence_max);
       out.ping.push_back(probe.candidate.id);
       probe.ping_at = SteadyTime::never();
     }
-    const bool is_due = probe.candidate.id == 0 && probe.due_at <= now;
+    const bool is_due = probe.candidate.id == 0 && next_dial(probe) <= now;
     if (is_due && (longest_due == nullptr || probe.due_at < longest_due->due_at)) longest_due = &probe;
   }
   if (longest_due == nullptr || now < dial_at_) return out;
-  const int doublings = backs_off_ ? std::min(longest_due->dials++, probe_dial_doublings_max) : 0;
-  longest_due->due_at = now + probe_dial_max * (1 << doublings);
+  const int doublings = backs_off_ ? std::min(longest_due->dials, probe_dial_doublings_max) : 0;
+  ++longest_due->dials;
+  begin_step(*longest_due, now, probe_dial_max * (1 << doublings));
+  if (longest_due->is_current) current_dialled_at_ = now;
   dial_at_ = now + probe_stagger;
   out.dial = &longest_due->candidate;
   return out;
@@ -62,10 +77,29 @@ ServerSearch::Actions ServerSearch::poll(SteadyTime now) {
 SteadyTime ServerSearch::next_poll() const noexcept {
   SteadyTime next = SteadyTime::never();
   for (const Probe& probe : probes_) {
-    const SteadyTime due = probe.candidate.id == 0 ? std::max(probe.due_at, dial_at_) : probe.due_at;
-    next = std::min({next, due, probe.ping_at});
+    const SteadyTime due = probe.candidate.id == 0 ? std::max(next_dial(probe), dial_at_) : probe.due_at;
+    next = std::min({next, due, next_ping(probe)});
   }
   return next;
+}
+
+void ServerSearch::begin_step(Probe& probe, SteadyTime now, Milliseconds on_fast_network) const noexcept {
+  probe.step_at = now;
+  probe.step_time = on_fast_network;
+  probe.due_at = now + probe.candidate.give_up_time(os::give_up_time(on_fast_network, round_trip_));
+}
+
+SteadyTime ServerSearch::next_dial(const Probe& probe) const noexcept {
+  const SteadyTime due_at = probe.dials == 0 ? probe.due_at : slowdown_(probe.due_at);
+  if (!probe.is_current || current_dialled_at_ < leaderless_since_) return due_at;
+  const auto pause = std::min((current_dialled_at_ - leaderless_since_) / 8, current_redial_pause_max);
+  return std::max(due_at, current_dialled_at_ + pause);
+}
+
+SteadyTime ServerSearch::next_ping(const Probe& probe) const noexcept {
+  const bool has_declined = probe.due_at == SteadyTime::never();
+  if (!has_declined) return probe.ping_at;
+  return std::min(slowdown_(probe.ping_at), probe.ping_at + probe_ping_delay_max);
 }
 
 ServerSearch::Probe* ServerSearch::probe_of(std::uint64_t link) noexcept {
@@ -80,34 +114,40 @@ ClientLink* ServerSearch::find(std::uint64_t link) noexcept {
 }
 
 void ServerSearch::greeted(std::uint64_t link, SteadyTime now) noexcept {
-  probe_of(link)->due_at = now + probe_login_max;
+  begin_step(*probe_of(link), now, probe_login_max);
   dial_at_ = std::max(dial_at_, now + probe_login_lead);
 }
 
 void ServerSearch::logged_in(std::uint64_t link, SteadyTime now) noexcept {
   Probe& probe = *probe_of(link);
   probe.candidate.is_logged_in = true;
-  probe.due_at = now + probe_silence_max;
+  begin_step(probe, now, probe_silence_max);
   probe.ping_at = now;
 }
 
-void ServerSearch::declined(std::uint64_t link, SteadyTime now) noexcept {
+std::shared_ptr<port::Connection> ServerSearch::declined(std::uint64_t link, SteadyTime now) noexcept {
   Probe& probe = *probe_of(link);
-  probe.due_at = now + probe_silence_max;
-  probe.ping_at = now + probe_ping_interval;
   dial_at_ = std::min(dial_at_, now);
+  if (probe.is_current) return disconnect(probe, now);
+  probe.due_at = SteadyTime::never();  // It owes nothing until its next ping.
+  probe.ping_at = now + probe_ping_interval;
+  return nullptr;
 }
 
 std::shared_ptr<port::Connection> ServerSearch::ended(std::uint64_t link, bool was_refused,
                                                       SteadyTime now) noexcept {
   dial_at_ = std::min(dial_at_, now);
-  return disconnect(*probe_of(link), now + (was_refused ? probe_refused_pause : probe_redial_pause));
+  Probe& probe = *probe_of(link);
+  if (probe.is_current) return disconnect(probe, now);
+  return disconnect(probe, now + (was_refused ? probe_refused_pause : probe_redial_pause));
 }
 
 std::shared_ptr<port::Connection> ServerSearch::disconnect(Probe& probe, SteadyTime dial_at) noexcept {
   auto connection = std::move(probe.candidate.connection);
-  probe = {
-      .candidate = {.address = std::move(probe.candidate.address)}, .due_at = dial_at, .dials = probe.dials};
+  probe = {.candidate = {.address = std::move(probe.candidate.address)},
+           .due_at = dial_at,
+           .dials = probe.dials,
+           .is_current = probe.is_current};
   return connection;
 }
 

@@ -26,7 +26,7 @@ class ServerTime {
     offset_max_ = has_sample_ ? std::min(answered - server, aged) : answered - server;
     sampled_at_ = answered;
     if (!has_sample_ || answered - window_start_ > window) {
-      previous_offset_ = has_sample_ ? offset_ : offset;
+      previous_offset_ = has_sample_ && answered - window_start_ <= 3 * window ? offset_ : offset;
       offset_ = offset;
       window_start_ = answered;
       has_sample_ = true;
@@ -36,7 +36,11 @@ class ServerTime {
 
   /// The zero time, which means "unset", is not converted.
   SteadyTime to_local(SteadyTime server) const noexcept {
-    return server == SteadyTime() ? server : server + std::max(previous_offset_, offset_);
+    if (server == SteadyTime()) return server;
+    const SteadyTime local = server + std::max(previous_offset_, offset_);
+    // An idle client may not have pinged for a long time.
+    const SteadyTime stale_at = sampled_at_ + window;
+    return local <= stale_at ? local : local + (stale_at - local) / idle_drift_divisor;
   }
 
   /// The inverse of `to_local`, and likewise never later than the true time, because the server read its
@@ -48,6 +52,8 @@ class ServerTime {
  private:
   /// The clocks are assumed to drift apart by at most one part in this many.
   static constexpr int drift_divisor = 100;
+  /// The same over many minutes, where that bound would cost a lease seconds. NTP slews by half of this.
+  static constexpr int idle_drift_divisor = 1000;
   static constexpr std::chrono::nanoseconds window = std::chrono::minutes(1);
 
   bool has_sample_ = false;

@@ -15,13 +15,19 @@
 #include "remote/frame_limits.hpp"
 #include "remote/peer/joining.hpp"
 #include "remote/peer/peer_certificate.hpp"
+#include "remote/progress_monitor.hpp"
 #include "remote/transport_for.hpp"
 
 namespace peerq::remote {
 
 namespace {
 
+/// On a fast network, a query is given up after this time without progress.
 constexpr auto query_timeout = std::chrono::seconds(2);
+/// Every fourth round allows this time instead, so that it can measure a round trip that is longer.
+constexpr auto long_query_timeout = std::chrono::seconds(4);
+/// For a peer that is short of processor time. Hanging up on its handshakes would only add to its work.
+constexpr auto busy_query_timeout = std::chrono::seconds(10);
 /// Between two rounds of queries: a tenth of the time waited so far, within these bounds. Each round costs a
 /// handshake with every peer that is up, and the last one may come days later.
 constexpr std::chrono::nanoseconds round_pause_min = std::chrono::milliseconds(100);
@@ -29,7 +35,8 @@ constexpr std::chrono::nanoseconds round_pause_max = std::chrono::seconds(1);
 /// Twice the longest pause between the dials of a peer that finds no listener (peer_link.cpp).
 constexpr auto former_peer_pause = std::chrono::seconds(2);
 /// A peer whose queries time out may be an overloaded member, or a machine that is switched off. Only after
-/// this time is it taken for one that has yet to start, which makes this peer report that it is ready.
+/// this time without progress is it taken for one that has yet to start, which makes this peer report that it
+/// is ready.
 constexpr auto stalled_peer_patience = std::chrono::seconds(20);
 
 enum class QueryExtent : std::uint8_t {
@@ -37,12 +44,23 @@ enum class QueryExtent : std::uint8_t {
   login_only,  ///< An accepted login gives an empty status.
 };
 
+/// What the rounds so far have shown about the path to one peer.
+struct QueryPath {
+  std::chrono::nanoseconds round_trip{0};
+  /// When the peer last sent something, or the first round began.
+  SteadyTime progress_at;
+};
+
 /// Queries all listed peers at once, each on a connection of its own. A link's id is the peer's index.
 class QueryRound final : public DialListener, public std::enable_shared_from_this<QueryRound> {
  public:
   /// Keeps no transport: a transport's thread may be the last owner of this object, and must not destroy one.
-  QueryRound(BootstrapConfig config, std::size_t peers, QueryExtent extent)
-      : config_(std::move(config)), extent_(extent), queries_(peers) {
+  QueryRound(BootstrapConfig config, std::vector<QueryPath> paths, QueryExtent extent, Milliseconds timeout)
+      : config_(std::move(config)),
+        extent_(extent),
+        timeout_(timeout),
+        queries_(paths.size()),
+        paths_(std::move(paths)) {
     config_.transports.clear();
     config_.on_waiting = nullptr;
   }
@@ -50,8 +68,8 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
   /// Blocks until all have answered or the time is up. Returns a result for each of `peers`. This peer itself
   /// is not queried, and its result is an error.
   std::vector<Result<port::BootstrapStatus>> run(
-      const std::vector<port::Server>& peers,
-      const std::vector<std::shared_ptr<port::Transport>>& transports) {
+      const std::vector<port::Server>& peers, const std::vector<std::shared_ptr<port::Transport>>& transports,
+      SteadyTime deadline) {
     std::unique_lock lock(mutex_);
     for (std::size_t i = 0; i < peers.size(); ++i) {
       if (peers[i].id == config_.self->rules().self) continue;
@@ -60,8 +78,14 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
     }
     if (unanswered_ == 0) is_complete_ = 1;
     lock.unlock();
-    const SteadyTime until = config_.clock->steady() + query_timeout;
-    node::await_flag(*config_.executor, *config_.clock, is_complete_, until, config_.stop);
+    const SteadyTime began = config_.clock->steady();
+    // The caller's deadline ends a round only after the time that it would get on a fast network.
+    const SteadyTime latest = std::clamp(deadline, began + query_timeout, began + os::patience_max);
+    for (SteadyTime until = began + query_timeout; config_.clock->steady() < until;
+         until = std::min(gives_up_at(began), latest)) {
+      node::await_flag(*config_.executor, *config_.clock, is_complete_, until, config_.stop);
+      if (is_complete_ != 0 || config_.stop.stop_requested()) break;
+    }
     for (const Query& query : queries_) {
       if (query.connection != nullptr) query.connection->cancel();
     }
@@ -70,6 +94,11 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
     for (const Query& query : queries_)
       results.push_back(query.result.value_or(Error(errc::timeout, "no response")));
     return results;
+  }
+
+  std::vector<QueryPath> paths() {
+    const std::lock_guard lock(mutex_);
+    return paths_;
   }
 
  private:
@@ -81,6 +110,23 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
     std::optional<Result<port::BootstrapStatus>> result;
   };
 
+  /// When the last of the unanswered queries is dead.
+  SteadyTime gives_up_at(SteadyTime began) {
+    const std::lock_guard lock(mutex_);
+    SteadyTime last = began;
+    for (std::size_t i = 0; i < queries_.size(); ++i) {
+      if (queries_[i].connection == nullptr || queries_[i].result) continue;
+      QueryPath& path = paths_[i];
+      path.round_trip = std::max(path.round_trip, round_trip_of(queries_[i].connection.get()));
+      last = std::max(last, std::max(began, path.progress_at) + os::give_up_time(timeout_, path.round_trip));
+    }
+    return last;
+  }
+  void note_progress(std::uint64_t link) {
+    const std::lock_guard lock(mutex_);
+    paths_[link].progress_at = config_.clock->steady();
+  }
+
   std::shared_ptr<port::Connection> dial(std::uint64_t link, const port::Server& peer,
                                          port::Transport& transport) {
     DialHandler::Config handler{
@@ -90,7 +136,8 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
         .clock = config_.clock,
         .frame_bytes_max = bootstrap_bytes_max,
         .accepts_peer_frames = true};
-    return transport.dial(peer.address, {.timeout = query_timeout},
+    const auto timeout = std::chrono::ceil<Milliseconds>(os::stall_time(timeout_, paths_[link].round_trip));
+    return transport.dial(peer.address, {.timeout = timeout, .handshake_timeout = 2 * timeout},
                           std::make_shared<DialHandler>(weak_from_this(), std::move(handler),
                                                         *config_.protocol, *config_.entropy));
   }
@@ -101,7 +148,12 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
   void send_on(std::uint64_t link, const port::ProtocolMessage& message) override {
     (void)connection_of(link)->send(config_.protocol->encode(message));
   }
+  Error on_greeting(std::uint64_t link, const port::Greeting&) override {
+    note_progress(link);
+    return {};
+  }
   void on_welcome(std::uint64_t link, port::Welcome&, SteadyTime) override {
+    note_progress(link);
     if (extent_ == QueryExtent::login_only) return finish(link, port::BootstrapStatus{});
     queries_[link].is_logged_in = true;
     send_on(link, port::BootstrapStatus{.peer = config_.self->status().peer});
@@ -133,9 +185,11 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
 
   BootstrapConfig config_;
   const QueryExtent extent_;
-  /// Guards `unanswered_`, the results, and the connections until all are dialled.
+  const Milliseconds timeout_;
+  /// Guards `unanswered_`, `paths_`, the results, and the connections until all are dialled.
   std::mutex mutex_;
   std::vector<Query> queries_;
+  std::vector<QueryPath> paths_;
   std::size_t unanswered_ = 0;
   /// Set to 1 when every query has a result, or at a stop.
   std::atomic<std::uint32_t> is_complete_{0};
@@ -165,11 +219,13 @@ bool are_distinct(std::vector<port::Server> members) {
 /// Runs one round of queries at a time, and interprets the results.
 class ClusterDiscovery {
  public:
-  explicit ClusterDiscovery(const BootstrapConfig& config)
+  ClusterDiscovery(const BootstrapConfig& config, SteadyTime deadline)
       : config_(config),
+        deadline_(deadline),
         self_(config.self->status().peer),
         provisional_id_(config.self->rules().self),
-        listed_(config.self->authenticator()->known().committed().servers) {}
+        listed_(config.self->authenticator()->known().committed().servers),
+        paths_(listed_.size(), {.progress_at = config.clock->steady()}) {}
 
   /// Returns nothing if the cluster is not known yet; `missing` then says why.
   std::optional<Result<port::BootstrapStatus>> bootstrap_round() {
@@ -193,7 +249,8 @@ class ClusterDiscovery {
       // With `auto_join`, a peer that has no cluster closes without a refusal.
       if (why == errc::closed && config_.self->rules().auto_join)
         missing_ += ", which may have a different list of peers";
-      const bool is_long_silent = why == errc::timeout && asked_at >= began_ + stalled_peer_patience;
+      const auto patience = os::give_up_time(stalled_peer_patience, paths_[i].round_trip);
+      const bool is_long_silent = why == errc::timeout && asked_at >= paths_[i].progress_at + patience;
       if (why != errc::unreachable && !is_long_silent) may_missing_peer_run = true;
     }
     const bool may_be_first_start = !may_missing_peer_run && !config_.self->was_contacted();
@@ -247,9 +304,18 @@ class ClusterDiscovery {
     return *std::ranges::find(peers, provisional_id_, &port::Server::id);
   }
 
-  std::vector<Result<port::BootstrapStatus>> query_all() const {
-    return std::make_shared<QueryRound>(config_, listed_.size(), QueryExtent::status)
-        ->run(listed_, config_.transports);
+  std::vector<Result<port::BootstrapStatus>> query_all() {
+    ++rounds_;
+    Milliseconds timeout = rounds_ % 4 == 0 ? long_query_timeout : query_timeout;
+    if (std::exchange(has_busy_peer_, false)) timeout = busy_query_timeout;
+    const auto round = std::make_shared<QueryRound>(config_, paths_, QueryExtent::status, timeout);
+    auto results = round->run(listed_, config_.transports, deadline_);
+    paths_ = round->paths();
+    for (std::size_t i = 0; i < results.size(); ++i) {
+      const bool has_accepted = paths_[i].round_trip != Milliseconds(0);
+      if (has_accepted && results[i].error() == errc::timeout) has_busy_peer_ = true;
+    }
+    return results;
   }
 
   /// A member refuses to bootstrap with a peer whose list differs from its own, and gives no reason. But only
@@ -271,8 +337,9 @@ class ClusterDiscovery {
     joining.self = std::make_shared<BootstrapPeer>(
         std::make_shared<PeerAuthenticator>(std::move(rules), known), config_.self->status());
     const auto round =
-        std::make_shared<QueryRound>(std::move(joining), refusing.size(), QueryExtent::login_only);
-    return std::ranges::any_of(round->run(refusing, config_.transports),
+        std::make_shared<QueryRound>(std::move(joining), std::vector<QueryPath>(refusing.size()),
+                                     QueryExtent::login_only, long_query_timeout);
+    return std::ranges::any_of(round->run(refusing, config_.transports, deadline_),
                                [](const auto& login) { return login.has_value(); });
   }
 
@@ -307,11 +374,16 @@ class ClusterDiscovery {
   }
 
   const BootstrapConfig& config_;
-  const SteadyTime began_ = config_.clock->steady();
+  const SteadyTime deadline_;
   const PeerId self_;
   /// This peer's provisional id, and the configured peers under theirs.
   const PeerId provisional_id_;
   std::vector<port::Server> listed_;
+  /// One for each of `listed_`.
+  std::vector<QueryPath> paths_;
+  std::uint64_t rounds_ = 0;
+  /// In the last round, a query timed out although its host is known to accept connections.
+  bool has_busy_peer_ = false;
   /// Since when all initial members have answered in every round that they have no cluster.
   SteadyTime unanimous_since_ = SteadyTime::never();
   std::string missing_;
@@ -327,7 +399,7 @@ void pause_until(const BootstrapConfig& config, SteadyTime end) {
 Result<port::BootstrapStatus> discover(
     const BootstrapConfig& config, SteadyTime deadline,
     std::optional<Result<port::BootstrapStatus>> (ClusterDiscovery::*round)(), const char* failure) {
-  ClusterDiscovery discovery(config);
+  ClusterDiscovery discovery(config, deadline);
   const SteadyTime began = config.clock->steady();
   while (!config.stop.stop_requested()) {
     auto found = (discovery.*round)();

@@ -33,6 +33,10 @@ constexpr milliseconds dial_timeout_long{10'000};
 /// A host that has accepted the connection is up. It may be behind with the handshakes of many shards, and a
 /// new dial would start at the end of that queue.
 constexpr milliseconds peer_handshake_timeout{10'000};
+/// An election takes two round trips. The fastest of so many pings shows whether they fit into its timeout.
+constexpr std::uint64_t distance_pings_min = 10;
+/// The election timeout that the warning advises, in round trips.
+constexpr int advised_election_round_trips = 10;
 /// With more than this unsent, entries and snapshot chunks are dropped. The flow control of one shard stays
 /// below it, but that of several together may not.
 constexpr std::size_t messages_unsent_max = 16 * 1024 * 1024;
@@ -135,13 +139,14 @@ SteadyTime PeerLink::poll() {
     if (stage_ == Stage::waiting) dial(now);
     // If this process has stalled, it pings once more before it gives the connection up.
     const bool is_late = stage_ == Stage::ready && pinged_at_ + 2 * ping_interval < now;
-    if (is_late) silent_at_ = std::max(silent_at_, now + ping_interval);
-    if (stage_ == Stage::ready && ping_after(pinged_at_) <= now) check_backlog();
-    next = silent_at_;
-    if (silent_at_ <= now) silent = link_id_;
+    if (is_late) spared_until_ = now + os::stall_time(ping_interval, progress_.round_trip());
+    if (silent_at() <= now || (stage_ == Stage::ready && ping_after(pinged_at_) <= now)) sample(now);
+    next = silent_at();
+    if (next <= now) silent = link_id_;
     if (stage_ == Stage::ready && silent == 0) {
       if (ping_after(pinged_at_) <= now) {
         pinged_at_ = now;
+        progress_.expect_answer(now);
         ping = link_id_;
       }
       next = std::min(next, ping_after(pinged_at_));
@@ -153,24 +158,32 @@ SteadyTime PeerLink::poll() {
   return SteadyTime::never();  // `on_end` has set the alarm.
 }
 
-/// Pings wait behind a backlog, so their answers are late. A backlog only moves while the other side
-/// acknowledges bytes, which therefore counts as an answer. Called under the lock, before each ping.
-void PeerLink::check_backlog() {
+/// Requires the lock. If the transport reports no acknowledgements, the bytes that have left this process
+/// stand in for them, because a leader refills its backlog as fast as it moves.
+void PeerLink::sample(SteadyTime now) {
   const std::uint64_t queued = queued_bytes_.load(std::memory_order_relaxed);
-  const std::size_t unsent = connection_->unsent_bytes();
-  const std::uint64_t sent = queued - std::min<std::uint64_t>(queued, unsent);
-  if (backlog_from_ && sent > *backlog_from_)
-    silent_at_ = std::max(silent_at_, pinged_at_ + peer_silence_max);
-  backlog_from_ = unsent > 0 ? std::optional(sent) : std::nullopt;
+  LinkSample counters = LinkSample::of(*connection_);
+  if (!counters.network) {
+    const std::uint64_t pending = std::min<std::uint64_t>(queued, counters.unsent_bytes);
+    counters.network = {.acknowledged_bytes = queued - pending, .pending_bytes = pending};
+  }
+  progress_.sample(counters, now);
+}
+
+/// When the connection is given up unless it makes progress. Requires the lock.
+SteadyTime PeerLink::silent_at() const noexcept {
+  return std::max(spared_until_,
+                  progress_.progress_at() + os::give_up_time(silence_max_, progress_.round_trip()));
 }
 
 /// Requires the lock. A transport never calls the handler from within `dial`.
 void PeerLink::dial(SteadyTime now) {
-  const milliseconds timeout = failures_ % 4 == 3 ? dial_timeout_long : dial_timeout_short;
+  const milliseconds usual = failures_ % 4 == 3 ? dial_timeout_long : dial_timeout_short;
+  const auto timeout = std::chrono::ceil<milliseconds>(os::stall_time(usual, progress_.fastest_exchange()));
   stage_ = Stage::connecting;
   dialled_at_ = now;
-  backlog_from_.reset();
-  silent_at_ = now + timeout + peer_handshake_timeout;
+  progress_.restart(now);
+  silence_max_ = timeout + peer_handshake_timeout;
   DialHandler::Config handler{
       .link = ++link_id_,
       .hello = {.features = port::Hello().features | feature_avoided_parts | feature_rival_login,
@@ -195,15 +208,18 @@ void PeerLink::send_on(std::uint64_t id, const port::ProtocolMessage& message) {
 
 void PeerLink::note_activity(std::uint64_t id) {
   const std::lock_guard lock(mutex_);
-  if (id == link_id_) silent_at_ = config_.clock->steady() + peer_silence_max;
+  if (id != link_id_) return;
+  progress_.received(config_.clock->steady());
+  silence_max_ = peer_silence_max;
 }
 
 /// The other side has yet to finish its part of the handshake before it greets.
 void PeerLink::on_open(std::uint64_t id) {
   const std::lock_guard lock(mutex_);
   if (id != link_id_) return;
-  silent_at_ = config_.clock->steady() + dial_timeout_short + peer_silence_max;
-  alarm_(silent_at_);
+  progress_.received(config_.clock->steady());
+  silence_max_ = dial_timeout_short + peer_silence_max;
+  alarm_(silent_at());
 }
 
 Error PeerLink::on_greeting(std::uint64_t id, const port::Greeting& greeting) {
@@ -214,11 +230,30 @@ Error PeerLink::on_greeting(std::uint64_t id, const port::Greeting& greeting) {
 
 Error PeerLink::on_message(std::uint64_t id, port::ProtocolMessage& message) {
   note_activity(id);
+  if (const auto* pong = std::get_if<port::Pong>(&message)) on_pong(id, *pong);
   if (std::holds_alternative<port::Ping>(message) || std::holds_alternative<port::Pong>(message)) return {};
   return {errc::frame_invalid, "received a frame of an unexpected type"};
 }
 
-void PeerLink::on_welcome(std::uint64_t id, port::Welcome& welcome, SteadyTime) {
+/// The number of a ping is the time at which it was sent.
+void PeerLink::on_pong(std::uint64_t id, const port::Pong& pong) {
+  std::unique_lock lock(mutex_);
+  const SteadyTime sent_at{static_cast<std::int64_t>(pong.number)};
+  if (id != link_id_ || sent_at < welcomed_at_) return;
+  progress_.add_exchange(config_.clock->steady() - sent_at);
+  const auto round_trip = std::chrono::floor<milliseconds>(progress_.fastest_exchange());
+  const milliseconds timeout = config_.election_timeout;
+  if (timeout == milliseconds(0) || 2 * round_trip <= timeout) return;
+  if (progress_.exchanges() < distance_pings_min || std::exchange(has_warned_of_distance_, true)) return;
+  lock.unlock();
+  const auto advised = std::chrono::round<std::chrono::seconds>(advised_election_round_trips * round_trip);
+  log(LogLevel::warning,
+      fmt::format("a round trip takes {} ms, so elections may fail with a timeout of {} ms; set "
+                  "election_timeout to {}s on every peer",
+                  round_trip.count(), timeout.count(), std::min(advised, std::chrono::seconds(60)).count()));
+}
+
+void PeerLink::on_welcome(std::uint64_t id, port::Welcome& welcome, SteadyTime login_sent_at) {
   note_activity(id);
   bool was_down = false;
   {
@@ -226,6 +261,7 @@ void PeerLink::on_welcome(std::uint64_t id, port::Welcome& welcome, SteadyTime) 
     if (id != link_id_ || stage_ != Stage::connecting) return;
     stage_ = Stage::ready;
     welcomed_at_ = pinged_at_ = config_.clock->steady();
+    progress_.add_exchange(welcomed_at_ - login_sent_at);
     was_down = std::exchange(logged_error_, errc::ok) != errc::ok;
     KnownPeers& known = config_.authenticator->known();
     known.set_login_result(to_.id, KnownPeers::LoginResult::accepted, welcomed_at_);

@@ -19,6 +19,7 @@
 #include "peerq/port/transport.hpp"
 #include "remote/dial_handler.hpp"
 #include "remote/peer/peer_authenticator.hpp"
+#include "remote/progress_monitor.hpp"
 
 namespace peerq::remote {
 
@@ -29,6 +30,8 @@ struct PeerLinkConfig {
   std::shared_ptr<Observer> observer;
   std::shared_ptr<const port::ProtocolCodec> protocol;
   std::shared_ptr<const PeerAuthenticator> authenticator;
+  /// A link warns if its round trip is too long for this; 0 means never.
+  Milliseconds election_timeout{0};
 };
 
 /// **Thread** any.
@@ -73,7 +76,9 @@ class PeerLink final : public DialListener, public std::enable_shared_from_this<
   void on_end(std::uint64_t id, const Error& why) override;
 
   void dial(SteadyTime now);
-  void check_backlog();
+  void sample(SteadyTime now);
+  SteadyTime silent_at() const noexcept;
+  void on_pong(std::uint64_t id, const port::Pong& pong);
   void transmit(port::Connection& connection, const port::ProtocolMessage& message) const;
   void note_activity(std::uint64_t id);
   void log(LogLevel level, const std::string& what) const;
@@ -92,15 +97,17 @@ class PeerLink final : public DialListener, public std::enable_shared_from_this<
   SteadyTime dialled_at_;
   SteadyTime welcomed_at_;
   SteadyTime pinged_at_;
-  /// When the connection is given up unless something arrives.
-  SteadyTime silent_at_;
+  ProgressMonitor progress_;
+  /// How long the connection may make no progress in its present step, on a fast network.
+  Milliseconds silence_max_{0};
+  /// The connection is not given up before this time, because this process has stalled.
+  SteadyTime spared_until_;
+  bool has_warned_of_distance_ = false;
   /// The approximate size of the largest frame so far, which raises the limit for the backlog.
   mutable std::atomic<std::size_t> largest_frame_{0};
   std::atomic<std::uint64_t> features_{0};
   /// Bytes given to connections in total.
   mutable std::atomic<std::uint64_t> queued_bytes_{0};
-  /// How many of them had been sent at the last ping, if there was a backlog then.
-  std::optional<std::uint64_t> backlog_from_;
   /// Attempts in a row that failed, or whose connection ended at once.
   unsigned failures_ = 0;
   /// The last failure that was logged, so that it is not repeated; ok after a login.

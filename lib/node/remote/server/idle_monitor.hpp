@@ -7,29 +7,48 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "peerq/base/limits.hpp"
 #include "peerq/base/time.hpp"
+#include "remote/progress_monitor.hpp"
 
 namespace peerq::remote {
 
-/// **Thread** `on_frame` from any thread; the other methods from one at a time.
+/// **Thread** `on_frame`, `grant` and `has_granted` from any thread; the other methods from one at a time.
 class IdleMonitor {
  public:
   explicit IdleMonitor(SteadyTime now) noexcept : frame_at_(now) {}
 
   void on_frame(SteadyTime now) noexcept { frame_at_.store(now, std::memory_order_relaxed); }
 
-  /// Takes the connection's byte counters. The remote side is active if it sends or reads bytes, or if the
-  /// server has stopped reading because of its own load (`is_throttled`).
-  void sample(SteadyTime now, std::uint64_t received_bytes, std::size_t unsent_bytes,
-              bool is_throttled) noexcept {
-    if (received_bytes != received_bytes_ || unsent_bytes < unsent_bytes_ || is_throttled) active_at_ = now;
-    received_bytes_ = received_bytes;
-    unsent_bytes_ = unsent_bytes;
+  /// Allows the client to ping so rarely, up to the server's limit. Returns the interval that applies.
+  Milliseconds grant(Milliseconds wanted) noexcept {
+    const Milliseconds granted = std::min(wanted, limits::keep_alive_granted_max);
+    keep_alive_ = granted;
+    return granted;
+  }
+  bool has_granted() const noexcept { return keep_alive_.load() != Milliseconds(0); }
+
+  /// Takes the connection's counters. The remote side is active if it sends or reads bytes, or if the server
+  /// has stopped reading because of its own load (`is_throttled`).
+  void sample(SteadyTime now, const LinkSample& next, bool is_throttled) noexcept {
+    if (next.input != last_.input || next.unsent_bytes < last_.unsent_bytes || is_throttled) active_at_ = now;
+    const bool had_backlog = last_.network && last_.network->pending_bytes != 0;
+    if (had_backlog && next.network && next.network->acknowledged_bytes > last_.network->acknowledged_bytes)
+      acknowledged_at_ = now;
+    last_ = next;
   }
 
-  /// Whether there has been no sign of life for a minute. Clients ping far more often.
+  std::chrono::nanoseconds round_trip() const noexcept {
+    return last_.network.value_or(port::ConnectionProgress()).round_trip;
+  }
+  /// The remote side owes a ping after its interval, which is 30 s unless a longer one was granted.
+  std::chrono::nanoseconds silence_max() const noexcept {
+    constexpr Milliseconds half_minute{30'000};
+    return std::max(keep_alive_.load(), half_minute) + os::give_up_time(half_minute, round_trip());
+  }
   bool is_silent(SteadyTime now) const noexcept {
-    return std::max(frame_at_.load(std::memory_order_relaxed), active_at_) + std::chrono::seconds(60) <= now;
+    const SteadyTime frame_at = frame_at_.load(std::memory_order_relaxed);
+    return std::max({frame_at, active_at_, acknowledged_at_}) + silence_max() <= now;
   }
 
   /// Returns true, at most once per `interval`, if the sample at `now` showed activity but no frame has been
@@ -44,10 +63,12 @@ class IdleMonitor {
  private:
   /// When the last complete frame arrived.
   std::atomic<SteadyTime> frame_at_;
-  /// The counters of the last sample, and the time of the last one that showed activity.
-  std::uint64_t received_bytes_ = 0;
-  std::size_t unsent_bytes_ = 0;
+  std::atomic<Milliseconds> keep_alive_{Milliseconds(0)};
+  /// The last sample, and the time of the last one that showed activity.
+  LinkSample last_;
   SteadyTime active_at_;
+  /// When a backlog last moved. That causes no ping, whose acknowledgement would cause the next.
+  SteadyTime acknowledged_at_;
   SteadyTime pinged_at_;
 };
 

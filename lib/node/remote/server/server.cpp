@@ -6,6 +6,7 @@
 #include <chrono>
 
 #include "call/tasks.hpp"
+#include "os/patience.hpp"
 #include "remote/server/server_connection.hpp"
 
 namespace peerq::remote {
@@ -18,7 +19,6 @@ constexpr auto login_time = std::chrono::seconds(5);
 /// Added for each other connection that is logging in. When a thousand clients return at once, it is the
 /// server that is slow. Dropping those that are still waiting would only make them redial, and admit none.
 constexpr auto login_time_per_pending = std::chrono::milliseconds(20);
-constexpr auto login_time_max = std::chrono::seconds(30);
 /// Longer than a transport takes to close a connection whose remote side does not react.
 constexpr auto closing_time = std::chrono::seconds(6);
 
@@ -96,8 +96,8 @@ void Server::poll() {
   }
   const auto all = live_connections();
   const auto pending = std::ranges::count_if(all, [](const auto& one) { return one->awaits_login(); });
-  const auto login_max =
-      std::min<std::chrono::nanoseconds>(login_time + (pending - 1) * login_time_per_pending, login_time_max);
+  const auto login_max = std::min<std::chrono::nanoseconds>(
+      login_time + (pending - 1) * login_time_per_pending, os::unauthenticated_time_max);
   const SteadyTime now = service().clock().steady();
   for (const auto& one : all) one->poll(now, login_max);
   if (const std::uint64_t suppressed = context_.refusals.poll(now - SteadyTime()); suppressed != 0)

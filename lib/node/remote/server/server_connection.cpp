@@ -15,6 +15,9 @@ namespace {
 /// For `IdleMonitor::take_ping`. Peers give up on a silent connection much sooner than clients.
 constexpr auto client_ping_interval = std::chrono::seconds(10);
 constexpr auto peer_ping_interval = std::chrono::milliseconds(500);
+/// A client that saves traffic is not told of the leader after this many pings without a call. The address
+/// would lengthen each pong, and a move gains it nothing.
+constexpr std::uint64_t idle_pings_with_leader = 3;
 
 }  // namespace
 
@@ -78,6 +81,7 @@ void ServerConnection::handle(const port::Hello& hello) {
       hello.features &
       (port::features_supported | feature_restart_forwarding | feature_avoided_parts | feature_spreading |
        feature_numbered_options | feature_monitoring | feature_dead_letter_search | feature_entry_version_9);
+  if (channel_->config().is_lone) greeting.features |= hello.features & feature_lone_server;
   calls_->set_features(greeting.features);
   channel_->config().entropy->fill(greeting.nonce);
   channel_->set_stage(Stage::login);
@@ -122,13 +126,21 @@ void ServerConnection::handle(const port::Ping& ping) {
   port::Pong pong{.number = ping.number, .now = channel_->now()};
   if (!is_peer()) {
     pong.has_no_leader = !channel_->service().reaches_leader();
-    if (!pong.has_no_leader) pong.leader = calls_->better_peer();
+    ++pings_since_call_;
+    const bool is_idle = idle_.has_granted() && pings_since_call_ > idle_pings_with_leader;
+    if (!pong.has_no_leader && !is_idle) pong.leader = calls_->better_peer();
+    if (ping.keep_alive_ms != 0) {
+      const Milliseconds granted = idle_.grant(Milliseconds(ping.keep_alive_ms));
+      connection().expect_idle(granted);
+      pong.keep_alive_ms = static_cast<std::uint32_t>(granted.count());
+    }
   }
   channel_->send(pong);
 }
 
 void ServerConnection::handle_call(const port::Call& call, const SharedBytes& frame) {
   if (channel_->stage() != Stage::ready) return channel_->refuse(errc::auth_required);
+  pings_since_call_ = 0;
   if (peer_.is_provisional()) {
     return channel_->refuse(
         {errc::frame_invalid, "received a call from a peer that has not joined the cluster"});
@@ -166,14 +178,26 @@ bool ServerConnection::attach(const port::Nonce& nonce, const std::shared_ptr<Di
 }
 
 void ServerConnection::poll(SteadyTime now, std::chrono::nanoseconds login_max) {
-  const std::size_t unsent = connection().unsent_bytes();
-  idle_.sample(now, connection().received_bytes(), unsent, calls_->is_throttled(unsent));
+  const LinkSample sample = LinkSample::of(connection());
+  idle_.sample(now, sample, calls_->is_throttled(sample.unsent_bytes));
+  login_max = os::give_up_time(login_max, idle_.round_trip(), os::unauthenticated_time_max);
   if (awaits_login() && accepted_at_ + login_max <= now)
     return channel_->drop({errc::timeout, "the client did not log in within the time limit"});
-  if (idle_.is_silent(now)) return channel_->drop({errc::timeout, "the client was silent for a minute"});
+  if (idle_.is_silent(now)) {
+    const auto seconds = std::chrono::floor<std::chrono::seconds>(idle_.silence_max()).count();
+    return channel_->drop({errc::timeout, "the client was silent for " + std::to_string(seconds) + " s"});
+  }
   if (channel_->stage() != Stage::ready) return;
-  if (idle_.take_ping(now, is_peer() ? peer_ping_interval : client_ping_interval))
+  if (take_leader_loss() || idle_.take_ping(now, is_peer() ? peer_ping_interval : client_ping_interval))
     channel_->send(port::Ping());
+}
+
+/// Returns true once when this peer has lost its leader, if the client would learn of that only much later.
+/// A ping from the server makes it ask.
+bool ServerConnection::take_leader_loss() {
+  if (!idle_.has_granted()) return false;
+  const bool has_leader = channel_->service().reaches_leader();
+  return std::exchange(had_leader_, has_leader) && !has_leader;
 }
 
 void ServerConnection::on_end(const Error& why) {

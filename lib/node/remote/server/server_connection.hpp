@@ -34,7 +34,7 @@ class ServerConnection final : public port::ConnectionHandler,
   // These may be called from any thread.
 
   /// Drops the connection if it has sent no login within `login_max` or is silent, and pings if necessary.
-  /// Calls must not overlap.
+  /// A long round trip raises that limit. Calls must not overlap.
   void poll(SteadyTime now, std::chrono::nanoseconds login_max);
   bool awaits_login() const noexcept { return channel_->stage() < Stage::authenticating; }
   bool is_peer() const noexcept { return peer_.is_logged_in(); }
@@ -60,6 +60,7 @@ class ServerConnection final : public port::ConnectionHandler,
   void handle(const Other&) {
     channel_->refuse({errc::frame_invalid, "received a frame of an unexpected type"});
   }
+  bool take_leader_loss();
   void submit_received();
   void handle_call(const port::Call& call, const SharedBytes& frame);
   bool may_change_own_password(const port::Call& call) const;
@@ -72,6 +73,9 @@ class ServerConnection final : public port::ConnectionHandler,
   const SteadyTime accepted_at_;
   InboundPeer peer_;
   IdleMonitor idle_;
+  std::uint64_t pings_since_call_ = 0;
+  /// As of the last `poll`.
+  bool had_leader_ = true;
   /// Calls and peer messages are collected until the burst ends.
   bool is_in_burst_ = false;
   /// Written before the stage becomes ready, and constant afterwards.

@@ -131,6 +131,8 @@ struct ServerConfig {
   /// Whether connections are checked every second, and dropped if they are silent or slow to log in. That is
   /// needless if all clients are trusted processes of this machine, whose end the kernel reports.
   bool polls_connections = true;
+  /// The node is no peer of a cluster; see `feature_lone_server`.
+  bool is_lone = false;
 };
 
 /// **Thread** any.

@@ -25,7 +25,6 @@ namespace {
 PEERQ_FIELDS(port::Hello, a, b, c, d, e)
 PEERQ_FIELDS(port::Greeting, a, b, c, d, e)
 PEERQ_FIELDS(port::Refusal, a)
-PEERQ_FIELDS(port::Ping, a)
 PEERQ_FIELDS(port::CancelCall, a, b)
 PEERQ_FIELDS(port::LeaseProof, a, b)
 /// The last four fields are the node's own budget, and are not sent.
@@ -92,8 +91,12 @@ auto fields_of(auto& welcome, port::Welcome*) {
   auto& [principal, now, proof, peers, peers_as_of] = welcome;
   return std::tie(principal, now);
 }
+auto fields_of(auto& ping, port::Ping*) {
+  auto& [number, keep_alive_ms] = ping;
+  return std::tie(number);
+}
 auto fields_of(auto& pong, port::Pong*) {
-  auto& [number, now, leader, has_no_leader] = pong;
+  auto& [number, now, leader, has_no_leader, keep_alive_ms] = pong;
   return std::tie(number, now);
 }
 

@@ -117,18 +117,36 @@ TEST_CASE("leader locator: it moves once no call is in flight, and gives up afte
   CHECK_FALSE(fixture.locator.holds_calls());
 }
 
-TEST_CASE("server health: moving bytes answer a ping, and a missing leader matters only to some calls") {
+TEST_CASE("server health: moving bytes postpone a stall, and a missing leader matters only to some calls") {
   ServerHealth health;
   health.connected(link_start);
   health.pinged(link_start);
-  health.sample(0, 100, link_start + 1ms, true);
+  health.sample({.unsent_bytes = 100}, link_start + 1ms);
   CHECK(health.stalls_at(false) == link_start + 750ms);
-  health.sample(0, 50, link_start + 2ms, true);
+  health.sample({.unsent_bytes = 50}, link_start + 2ms);
+  CHECK(health.stalls_at(false) == link_start + 751ms);
+  health.received(link_start + 3ms);
   health.reported(false, link_start + 1s);
   CHECK(health.stalls_at(false) == SteadyTime::never());
   CHECK(health.stalls_at(true) == link_start + 1'750ms);
   health.moved();
   CHECK(health.stalls_at(true) == link_start + 2'500ms);
+}
+
+TEST_CASE("S121 acknowledgements are progress up to the ping, and patience follows the round trip") {
+  ServerHealth health;
+  health.connected(link_start);
+  const auto stall_after = [&](Milliseconds time, std::uint64_t acknowledged) {
+    const port::ConnectionProgress network{
+        .acknowledged_bytes = acknowledged, .pending_bytes = 200, .round_trip = 1s};
+    health.sample({.network = network}, link_start + time);
+    health.pinged(link_start + time);
+    return health.stalls_at(false) - link_start;
+  };
+  CHECK(stall_after(0s, 0) == 4s);
+  CHECK(stall_after(1s, 100) == 4s);
+  CHECK(stall_after(2s, 200) == 5s);
+  CHECK(stall_after(3s, 300) == 5s);  // The kernel of a frozen server would acknowledge these too.
 }
 
 }  // namespace

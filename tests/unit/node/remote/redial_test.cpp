@@ -208,8 +208,8 @@ TEST_CASE("redial: a connection is kept while its pings wait behind a large fram
   SteadyTime now;
   health.connected(now);
   for (std::size_t moved = 1; moved < 10; ++moved) {
-    now = now + 1s;
-    health.sample(is_upload ? 0 : moved, is_upload ? 10 - moved : 0, now, true);
+    now = now + health.sample_interval();
+    health.sample({is_upload ? 0 : moved, is_upload ? 10 - moved : 0}, now);
     health.pinged(now);
     CHECK(health.works_both_ways(now));
   }

@@ -242,7 +242,7 @@ TEST_CASE("server: a client whose sends are many bytes is not heard, and not tak
   CHECK(client.connection->is_cancelled);
   CHECK(scene.lines() ==
         std::vector<std::string>{
-            "client tcp://192.0.2.1:9, user \"ann\": timeout: the client was silent for a minute"});
+            "client tcp://192.0.2.1:9, user \"ann\": timeout: the client was silent for 60 s"});
   client.handler->on_end(errc::closed);
 }
 

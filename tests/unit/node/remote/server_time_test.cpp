@@ -29,6 +29,15 @@ TEST_CASE("S65 of the answers of two minutes the one that took the shortest time
   CHECK(time.to_local(SteadyTime() + 5s) == asked);
 }
 
+TEST_CASE("S65 a client that has not pinged for long allows for the drift of the clocks") {
+  const SteadyTime start = SteadyTime() + 72h;
+  ServerTime time;
+  time.add_sample(start, start, start);
+  CHECK(time.to_local(start + 1'060s) == start + 1'059s);
+  time.add_sample(start + 1'200s, start + 1'200s, start + 1'201s);
+  CHECK(time.to_local(start + 1'201s) == start + 1'200s);
+}
+
 TEST_CASE("a local deadline is never taken for later than it is by the server's clock") {
   const SteadyTime local = SteadyTime() + 72h;
   const SteadyTime server = SteadyTime() + 5s;
