@@ -178,6 +178,8 @@ void CallDispatcher::enqueue(PendingCall& call) {
   Request& request = *call.request;
   if (needs_attempt_id(request))
     request.get<node::ReceiveRequest>().attempt_id = attempt_prefix_ + std::to_string(call.number);
+  if (const auto* receive = request.as<node::ReceiveRequest>(); receive != nullptr && receive->is_prolonged)
+    call.send_by = clock_.steady() + limits::timeout_default;
   const bool lacks_sequence = !call.has_sequence && needs_sequence(request);
   // A peer's session belongs to the node's owner, and cannot carry the calls of other users.
   const bool has_session = config_.uses_session && request.origin.principal == PrincipalId();
@@ -539,6 +541,7 @@ void CallDispatcher::expire(SteadyTime now, const Error& error, node::Done& done
 SteadyTime CallDispatcher::expires_at(const PendingCall& call) const {
   const Request& request = *call.request;
   if (!call.members.empty()) return latest_deadline_of(call.members);
+  if (!call.sent && call.send_by < request.deadline) return call.send_by;
   if (!config_.forwards || call.sent || request.kind != Kind::receive) return request.deadline;
   const SteadyTime wait_until = request.get<node::ReceiveRequest>().wait_until;
   if (wait_until == SteadyTime()) return request.deadline;
