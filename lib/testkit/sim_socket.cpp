@@ -60,11 +60,17 @@ Result<void> SimSocket::send(std::span<const SharedBytes> parts) {
     return errc::slow_consumer;
   }
   unsent_bytes_ += frame.size();
+  progress_.pending_bytes += frame.size();
   outgoing_.push_back({Packet::Kind::frame, std::move(frame)});
   transmit();
   owes_writable_ = owes_writable_ || unsent_bytes_ > limits_.unsent_bytes_low;
   if (network_.scheduler_.once_in(network_.links_.breaks)) abort(errc::unreachable);
   return {};
+}
+
+std::optional<port::ConnectionProgress> SimSocket::progress() const noexcept {
+  if (end_ || other_.expired()) return std::nullopt;
+  return progress_;
 }
 
 void SimSocket::push(Packet::Kind kind) {
@@ -114,7 +120,9 @@ void SimSocket::transmit_segment() {
     outgoing_.pop_front();
     offset_ = 0;
   }
-  last_arrival_ = std::max(last_arrival_, sent + scheduler.draw(network_.links_.delay));
+  const auto delay = scheduler.draw(network_.links_.delay);
+  progress_.round_trip = std::chrono::duration_cast<Microseconds>(2 * delay);
+  last_arrival_ = std::max(last_arrival_, sent + delay);
   scheduler.at(last_arrival_, [self = shared_from_this(), bytes, whole = std::move(whole)]() mutable {
     self->arrive(bytes, std::move(whole));
   });
@@ -135,6 +143,8 @@ void SimSocket::arrive(std::size_t bytes, std::optional<Packet> packet) {
     incoming_.push_back({Packet::Kind::reset});
     return notify();
   }
+  progress_.acknowledged_bytes += bytes;
+  progress_.pending_bytes -= bytes;
   other->received_bytes_ += bytes;
   other->has_partial_frame_ = !packet;
   if (!packet) return other->notify();

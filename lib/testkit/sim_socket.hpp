@@ -42,6 +42,7 @@ class SimSocket final : public port::Connection, public std::enable_shared_from_
   void close() override;
   void cancel() override { abort(errc::closed); }
   std::uint64_t received_bytes() const noexcept override { return received_bytes_; }
+  std::optional<port::ConnectionProgress> progress() const noexcept override;
 
  private:
   struct Packet {
@@ -76,6 +77,8 @@ class SimSocket final : public port::Connection, public std::enable_shared_from_
   std::size_t offset_ = 0;
   std::size_t unsent_bytes_ = 0;
   SteadyTime last_arrival_;
+  /// A byte counts as acknowledged when it reaches the other host, even if the process there is frozen.
+  port::ConnectionProgress progress_;
   /// A segment occupies the link, or the link is cut.
   bool is_blocked_ = false;
 
