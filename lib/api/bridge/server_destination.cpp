@@ -28,6 +28,7 @@ class ServerDestination final : public Destination {
   explicit ServerDestination(const BridgeOptions& options)
       : addresses_(options.addresses), name_(options.queue), options_(options.client) {
     options_.call_timeout = options.timeout;
+    if (options_.keep_alive == Milliseconds(0)) options_.keep_alive = limits::keep_alive_default;
   }
 
   Error prepare(const Queue& source, const std::stop_token& stop) override {

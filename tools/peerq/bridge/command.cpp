@@ -159,8 +159,11 @@ Result<void> watch_bridge(const Bridge& bridge, bool until_empty, const sigset_t
   return {};
 }
 
-void run_bridge(BridgeArguments& wanted, const Common& common, const CLI::App& command) {
+void run_bridge(BridgeArguments& wanted, Common common, const CLI::App& command) {
   BridgeSettings& settings = wanted.settings;
+  // The client of a remote source saves traffic too.
+  if (common.keep_alive == Milliseconds(0)) common.keep_alive = limits::keep_alive_default;
+  settings.target.keep_alive = common.keep_alive;
   if (settings.source.empty())
     refuse_usage("queue is required, as in peerq bridge outbox --to tls://hub:7401");
   if (!common.directory.empty() && settings.command.empty())

@@ -20,6 +20,8 @@ DeclaredBridge read_declared_bridge(const std::string& path, const ConfigSection
   CLI::App keys;
   keys.add_option("--queue,--from", settings.source);
   add_bridge_options(keys, settings);
+  take_time(keys.add_option_function<std::int64_t>(
+      "--keep-alive", [&settings](std::int64_t ms) { settings.target.keep_alive = Milliseconds(ms); }));
   take_all_numbers(keys);
   take_all_paths(keys);
   apply_settings(keys, path, section);

@@ -123,6 +123,7 @@ BridgeOptions bridge_options_of(const BridgeSettings& settings, const CLI::App& 
   if (!target.credentials_file.empty())
     options.client = need(with_cluster_credentials(target.credentials_file, options.client));
   options.client.shm.allowed_uids = target.server_uids;
+  options.client.keep_alive = target.keep_alive;
   if (!settings.command.empty()) {
     options.send = exec_destination(settings.command);
     if (options.name.empty()) options.name = "exec";
