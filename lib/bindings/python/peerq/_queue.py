@@ -315,7 +315,8 @@ class Queue(QueueManagement):
         ends when no message has arrived for that long, and an outage raises its error.
         """
         def open_loop(wait: Duration) -> Handle:
-            options = make_options({"wait": wait, "visibility_timeout": visibility_timeout})
+            options = make_options({"wait": wait, "visibility_timeout": visibility_timeout,
+                                    "may_wait_longer": idle_timeout is None})
             return create(library.peerq_consumer_new, library.peerq_consumer_free, self._handle.get(),
                           options)
 
