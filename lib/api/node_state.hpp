@@ -86,6 +86,13 @@ class NodeDependent {
   virtual bool stop(Milliseconds timeout) = 0;
 };
 
+struct ServerLink {
+  /// The cluster of a client's current or last server.
+  ClusterId cluster = {};
+  /// Differs for each connection, and is 0 unless the client is logged in.
+  std::uint64_t connection = 0;
+};
+
 /// Supplied by the composition roots (open/node.cpp, open/client.cpp) and by the test kit.
 struct NodeStateDependencies {
   /// Executes requests: the node in this process, or a client of a server.
@@ -99,8 +106,8 @@ struct NodeStateDependencies {
   bool real_time = false;
   /// The identity of the data directory; a client has none.
   std::optional<port::Identity> identity = {};
-  /// Of a client: returns the cluster of its current or last server.
-  std::function<ClusterId()> server_cluster = nullptr;
+  /// Null except for a client.
+  std::function<ServerLink()> server_link = nullptr;
   /// The timeout of calls that specify none.
   Milliseconds call_timeout = limits::timeout_default;
   /// Collects the node's metrics; null for a client.
@@ -129,8 +136,13 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   }
   ClusterId cluster_id() const {
     if (identity() != nullptr) return identity()->cluster;
-    return root_.parts_.server_cluster ? root_.parts_.server_cluster() : ClusterId();
+    return server_link().cluster;
   }
+  ServerLink server_link() const {
+    return root_.parts_.server_link ? root_.parts_.server_link() : ServerLink();
+  }
+  /// Whether it is the client of a server, so that its calls may cross a slow or metered link.
+  bool is_remote() const noexcept { return root_.parts_.server_link && root_.parts_.host == nullptr; }
   PendingDeclarations& pending_declarations() const noexcept { return *root_.pending_declarations_; }
   NodeMonitor* monitor() const noexcept { return root_.parts_.monitor.get(); }
   Milliseconds call_timeout() const noexcept { return root_.parts_.call_timeout; }

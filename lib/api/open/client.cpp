@@ -53,7 +53,7 @@ Result<Client> detail::assemble_client(ClientDependencies parts, const std::vect
                                                    .directory = parts.host,
                                                    .keep_alive = options.keep_alive});
   if (parts.guard != nullptr) parts.guard->on_discard(client, std::mem_fn(&remote::Client::shut));
-  const auto server_cluster = [client] { return client->cluster_id(); };
+  const auto server_link = [client] { return ServerLink{client->cluster_id(), client->connection_id()}; };
   auto state = std::make_shared<NodeState>(NodeStateDependencies{.core = node::make_guarded_service(client),
                                                                  .executor = std::move(parts.executor),
                                                                  .sealer = security::make_carried_receipts(),
@@ -61,7 +61,7 @@ Result<Client> detail::assemble_client(ClientDependencies parts, const std::vect
                                                                  .keep_alive = options.executor,
                                                                  .real_time = parts.real_time,
                                                                  .identity = {},
-                                                                 .server_cluster = server_cluster,
+                                                                 .server_link = server_link,
                                                                  .call_timeout = options.call_timeout,
                                                                  .host = parts.host});
   if (parts.on_created) parts.on_created(client);

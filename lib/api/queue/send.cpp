@@ -1,5 +1,7 @@
 // Sending to a queue, and publishing, which is a send to a topic.
 
+#include "api/queue/send.hpp"
+
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -323,6 +325,31 @@ Result<std::vector<Result<Sent>>> detail::send_with_pasts(const Queue& queue,
   handle.node->call(batch->request, options.timeout.value_or(handle.timeout));
   return batch_result<Sent>(handle, &request, std::move(batch->refused));
 }
+
+template <class T>
+void detail::resend_refused(const Queue& queue, Message message, const BatchOptions& options,
+                            UniqueFunction<void(Result<std::vector<Result<T>>>)> answer) {
+  const HandlePointer& handle = Access::handle(queue);
+  auto batch = make_batch(*handle, {&message, 1}, options);
+  if (!batch || batch->request == nullptr)
+    return submit_messages<T>(handle, {&message, 1}, options, std::move(answer), RunOn::any_thread);
+  engine::SendItem& item = batch->request->items.front();
+  item.payload = {};
+  item.own = nullptr;
+  batch->request->on_done = [handle, whole = std::move(message), options,
+                             then = std::move(answer)](node::Request& ended) mutable {
+    if (ended.error == errc::message_not_found)
+      return submit_messages<T>(handle, {&whole, 1}, options, std::move(then), RunOn::any_thread);
+    answer_with(then, [&] { return results_of<T>(*handle, ended.get<SendRequest>()); });
+  };
+  handle->node->submit(std::move(batch->request), options.timeout.value_or(handle->timeout),
+                       RunOn::any_thread);
+}
+
+template void detail::resend_refused(const Queue&, Message, const BatchOptions&,
+                                     UniqueFunction<void(Result<std::vector<Result<Sent>>>)>);
+template void detail::resend_refused(const Queue&, Message, const BatchOptions&,
+                                     UniqueFunction<void(Result<std::vector<Result<Published>>>)>);
 
 Result<std::vector<Sent>> Queue::send_all(std::span<const Message> messages) const {
   return all_succeeded(send(messages, {.atomic = true}));

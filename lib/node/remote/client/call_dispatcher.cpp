@@ -102,6 +102,13 @@ bool needs_shards(const Request& request) {
                                 (create != nullptr && create->options.placement == QueuePlacement::spread));
 }
 
+/// Whether it is a send that refers to the server's `RefusedPayload`.
+bool lacks_payload(const Request& request) {
+  const auto* send = request.as<node::SendRequest>();
+  return send != nullptr && send->items.size() == 1 && send->items.front().payload.empty() &&
+         !send->items.front().deduplication_id.empty();
+}
+
 bool asks_about_topics(const Request& request) {
   const auto* query = request.as<node::QueryRequest>();
   return query != nullptr && query->ask.of_topics;
@@ -269,6 +276,10 @@ void CallDispatcher::take_front(std::deque<std::uint64_t>& queue, const ClientLi
   PEERQ_ASSERT(!call->sent && !call->is_abandoned);
   if (config_.forwards && backoff_.defer(*call, clock_.steady()))
     return timer_.fire_by(backoff_.next_deadline());
+  if (is_paced(*call) && !call->sent_before) {
+    if (pacer_.hold(*call, calls_)) return;
+    pacer_.limit(call->request->get<node::ReceiveRequest>(), clock_);
+  }
   if (!queue.empty() && !config_.forwards) coalescer_.coalesce(*call, queue, link.features, clock_.steady());
   Request& request = *call->request;
   // A repeat must stay one batch, because only the batch's session number can find the first attempt.
@@ -301,6 +312,23 @@ void CallDispatcher::take_front(std::deque<std::uint64_t>& queue, const ClientLi
   batch.calls.emplace_back(call->number, call->request);
 }
 
+/// A forwarded receive is paced by its own client, and the host of a directory is on this machine.
+bool CallDispatcher::is_paced(const PendingCall& call) const noexcept {
+  return call.request->kind == Kind::receive && !config_.forwards && config_.directory == nullptr;
+}
+
+void CallDispatcher::pace_by(const PendingCall& call, const port::Answer& answer, const ServerTime& time) {
+  if (!answer.reply.grants.empty())
+    pacer_.on_messages(call.request->get<node::ReceiveRequest>(), answer, time, clock_.steady());
+  if (call.is_abandoned) resume_held_receives();
+}
+
+void CallDispatcher::resume_held_receives() {
+  for (const std::uint64_t number : pacer_.take_held()) {
+    if (PendingCall* const held = calls_.find(number)) enqueue(*held);
+  }
+}
+
 /// Refuses a call that the server would misunderstand.
 Error CallDispatcher::check_features(const PendingCall& call, const ClientLink& link) const {
   const Request& request = *call.request;
@@ -311,6 +339,8 @@ Error CallDispatcher::check_features(const PendingCall& call, const ClientLink& 
     return {errc::not_supported, "searching dead letters needs an upgrade of the server and of every peer"};
   if ((link.features & feature_entry_version_9) == 0 && uses_unique_keys(request))
     return {errc::not_supported, "unique keys need an upgrade of the server and of every peer"};
+  if ((link.features & feature_entry_version_9) == 0 && lacks_payload(request))
+    return errc::message_not_found;
   if ((link.features & port::feature_shards) == 0 && needs_shards(request)) return lacks_shards(request);
   if ((link.features & port::feature_shard_recovery) == 0 && request.kind == node::Kind::command &&
       engine::is_shard_recovery(request.get<node::CommandRequest>().body))
@@ -353,6 +383,7 @@ std::vector<std::shared_ptr<node::SettleRequest>> CallDispatcher::on_answer(Pend
                                                                             node::Done& done) {
   PEERQ_ASSERT(call.sent);
   std::vector<std::shared_ptr<node::SettleRequest>> releases;
+  if (is_paced(call)) pace_by(call, answer, time);
   // Any peer opens a session, so that answer says nothing about the server.
   if (call.request->kind != Kind::session)
     was_refused_ = answer.error == errc::no_quorum || answer.error == errc::closed;
@@ -396,7 +427,10 @@ void CallDispatcher::on_skip(std::uint64_t number, node::Done& done) {
 
 /// The members of a split call need session numbers, so the later calls need new ones too (S61).
 void CallDispatcher::requeue_skipped(PendingCall& call, node::Done& done) {
-  if (call.is_abandoned) return calls_.erase(call);
+  if (call.is_abandoned) {
+    resume_held_receives();
+    return calls_.erase(call);
+  }
   call.sent = false;
   if (call.cancel_code != errc::ok) return calls_.fail_unanswered(call, call.cancel_code, done);
   if (call.sent_before) return enqueue(call);
@@ -460,9 +494,11 @@ void CallDispatcher::requeue_all(node::Done& done) {
   unsequenced_.clear();
   cancels_.clear();
   coalescer_.take_skipped();
+  pacer_.take_held();
   backoff_.on_disconnect();
   const errc no_server = config_.forwards ? errc::no_quorum : errc::unreachable;
   calls_.for_each([&](PendingCall& call) {
+    if (call.is_abandoned && is_paced(call)) pacer_.on_answer_lost();
     if (call.is_abandoned) return calls_.erase(call);
     const bool may_resend = call.may_resend();
     call.sent_before = call.sent_before || call.sent;
@@ -532,6 +568,7 @@ void CallDispatcher::expire(SteadyTime now, const Error& error, node::Done& done
     } else if (config_.forwards) {
       fail_forwarded(call, forwarding_timeout(call, config_), done);
     } else {
+      if (call.sent && is_paced(call)) pacer_.on_abandoned();
       calls_.fail_unanswered(call, error, done);
     }
   });

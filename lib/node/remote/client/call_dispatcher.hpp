@@ -24,6 +24,7 @@
 #include "remote/client/client_session.hpp"
 #include "remote/client/client_timer.hpp"
 #include "remote/client/forward_backoff.hpp"
+#include "remote/client/receive_pacer.hpp"
 #include "remote/client/server_time.hpp"
 
 namespace peerq::remote {
@@ -207,6 +208,9 @@ class CallDispatcher {
                   node::Done& done);
   void requeue_skipped(PendingCall& call, node::Done& done);
   Error check_features(const PendingCall& call, const ClientLink& link) const;
+  bool is_paced(const PendingCall& call) const noexcept;
+  void pace_by(const PendingCall& call, const port::Answer& answer, const ServerTime& time);
+  void resume_held_receives();
   bool should_resend(PendingCall& call, port::Answer& answer);
   void fail_forwarded(PendingCall& call, const Error& error, node::Done& done);
   SteadyTime expires_at(const PendingCall& call) const;
@@ -222,12 +226,13 @@ class CallDispatcher {
   ForwardBackoff backoff_{config_.spread_shard != ShardId(),
                           config_.forwards ? config_.entropy->number() : 0};
   PartAvoidance avoidance_;
+  ReceivePacer pacer_;
   bool was_refused_ = false;
   bool has_monitored_ = false;
   bool has_other_calls_ = false;
   /// The numbers of unsent calls in ascending order: those that can be sent as they are, and those that need
   /// a sequence number first. Both may contain calls that have finished meanwhile. An unsent call appears
-  /// once: in one of the two, or among the deferred calls of `backoff_`.
+  /// once: in one of the two, or among the deferred calls of `backoff_` or `pacer_`.
   std::deque<std::uint64_t> sendable_;
   std::deque<std::uint64_t> unsequenced_;
   std::vector<port::CancelCall> cancels_;

@@ -22,6 +22,15 @@ std::int64_t left_ms(SteadyTime until, SteadyTime now) {
   return std::max<std::int64_t>((left - std::min(left / 10, Milliseconds(100))).count(), 1);
 }
 
+/// A slow link uses up the margin of `left_ms`. A send to a full queue then needs it in its deadline too, or
+/// the caller would get `outcome_unknown` just before the answer `queue_full`.
+SteadyTime deadline_at_server(const Request& request, SteadyTime now, const ServerTime& time) {
+  const SteadyTime deadline = time.to_server(request.deadline);
+  const auto round_trip = request.deadline - time.to_local(deadline);
+  if (round_trip < Milliseconds(50) || !node::may_wait_for_room(request)) return deadline;
+  return std::min(deadline, time.to_server(now + Milliseconds(left_ms(request.deadline, now))));
+}
+
 std::int64_t wait_ms(const node::ReceiveRequest& request, SteadyTime now) {
   if (request.wait_until <= now) return 0;
   return std::chrono::ceil<Milliseconds>(request.wait_until - now).count();
@@ -132,7 +141,7 @@ port::Call call_of(const Request& request, std::uint64_t number, SteadyTime now,
   call.in_order = request.in_order;
   call.repeated = request.condition.repeated;
   call.first_sent_at = time.to_server(request.condition.first_sent_at);
-  if (call.timeout_ms != 0) call.deadline = time.to_server(request.deadline);
+  if (call.timeout_ms != 0) call.deadline = deadline_at_server(request, now, time);
   return call;
 }
 

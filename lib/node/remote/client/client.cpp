@@ -260,6 +260,11 @@ void Client::on_answer(std::uint64_t link, port::Answer& answer, node::Done* bat
       lock.unlock();
       return on_end(link, answer.error);
     }
+    // The user of a bridge was removed. Only a new login can find a new user with that name.
+    if (answer.error == errc::auth_required && node::asks(*call->request, port::Question::bridges)) {
+      lock.unlock();
+      return on_end(link, answer.error);
+    }
     // A `Server` can outlive its node. As after a timeout, the next address gets the calls.
     if (answer.error == errc::closed && !config_.forwards && connections_.connector().has_other_address() &&
         !node::is_for_monitor(*call->request)) {
@@ -444,6 +449,11 @@ ClusterId Client::cluster_id() const {
 bool Client::is_connected() const {
   const std::lock_guard lock(mutex_);
   return connections_.connector().is_ready();
+}
+
+std::uint64_t Client::connection_id() const {
+  const std::lock_guard lock(mutex_);
+  return connections_.connector().is_ready() ? connections_.connector().link().id : 0;
 }
 
 bool Client::is_stalled() const {

@@ -47,6 +47,10 @@ class Client final : public node::Service,
   std::vector<std::shared_ptr<node::Request>> withdraw();
   /// Whether the client is logged in at a server.
   bool is_connected() const;
+  /// Differs for each connection, and is 0 unless the client is logged in.
+  std::uint64_t connection_id() const;
+  /// Clears `ClientConfig::uses_session`. Call it before `connect`.
+  void forgo_session() noexcept { config_.uses_session = false; }
   /// Whether the client has no connection, or its server has stopped reacting.
   bool is_stalled() const;
   /// The cluster of the current or last server.

@@ -74,7 +74,7 @@ node::RequestPointer CallHandler::admit(const port::Call& call, const SharedByte
     return nullptr;
   }
   const bool is_forwarded = forwarder != PeerId();
-  auto made = request_of(call, frame, now, context(principal, is_forwarded));
+  auto made = make_request(call, frame, now, context(principal, is_forwarded));
   if (!made) {
     send_error(call.number, std::move(made).error());
     return nullptr;
@@ -106,12 +106,34 @@ node::RequestPointer CallHandler::admit(const port::Call& call, const SharedByte
     request->is_forwarded = false;
   request->inline_done = true;
   request->on_done = [self = shared_from_this()](node::Request& ended) { self->on_finished(ended); };
-  if (node::may_wait_for_room(*request)) request->wait_observer = shared_from_this();
+  // The report of a bridge uses the observer only to learn how long the connection lasts.
+  if (node::may_wait_for_room(*request) || node::asks(*request, port::Question::bridges))
+    request->wait_observer = shared_from_this();
   const bool is_long_poll =
       (request->kind == node::Kind::receive && call.wait_ms > 0) || node::is_waiting_query(*request);
   if (is_long_poll) request->source = {};  // It does not point into the frame, and there may be many.
   if (!open(request, is_long_poll, is_forwarded)) return nullptr;
   return std::move(*made);
+}
+
+/// Completes a send that refers to the refused payload.
+Result<node::RequestPointer> CallHandler::make_request(const port::Call& call, const SharedBytes& frame,
+                                                       SteadyTime now, const CallContext& caller) {
+  const auto* command = std::get_if<engine::Command>(&call.body);
+  const auto* send = command != nullptr ? std::get_if<engine::Send>(&command->body) : nullptr;
+  if (send == nullptr || send->items.size() != 1 || !send->items.front().payload.empty() ||
+      send->items.front().deduplication_id.empty())
+    return request_of(call, frame, now, caller);
+  engine::SendItem item = send->items.front();
+  std::unique_lock lock(mutex_);
+  const auto payload = refused_.find(as_text(item.deduplication_id));
+  lock.unlock();
+  if (!payload) return Error(errc::message_not_found, "the server has not kept the message; send all of it");
+  item.own = &payload->bytes;
+  item.counted_bytes = payload->counted_bytes;
+  port::Call completed = call;
+  completed.body = engine::Command{command->origin, engine::Send{send->queue, send->atomic, {&item, 1}}};
+  return request_of(completed, SharedBytes(), now, caller);  // Without a frame, it copies the item's texts.
 }
 
 bool CallHandler::skips(const port::Call& call) {
@@ -131,6 +153,8 @@ bool CallHandler::open(const node::RequestPointer& request, bool is_long_poll, b
     const std::lock_guard lock(mutex_);
     if (has_ended_) return false;  // A direct call can race with `on_end`, and nothing would cancel it.
     serves_client_ = !is_forwarded;
+    if (request->kind == node::Kind::send && !is_forwarded)
+      refused_.on_send(request->get<node::SendRequest>());
     refused = calls_.add(request, is_long_poll);
     update_flow_control_locked();
   }
@@ -189,6 +213,7 @@ void CallHandler::on_finished(node::Request& request) {
   std::unique_lock lock(mutex_);
   auto call = calls_.remove(request.call_number);
   PEERQ_ASSERT(call.get() == &request);
+  refused_.on_finished(request);
   if (!tally_ && serves_client_ && engine::is_spread(request.shard.load())) tally_.emplace();
   if (tally_) tally_->add(request);
   if (has_ended_) {

@@ -16,6 +16,7 @@
 #include "call/service.hpp"
 #include "remote/direct_route.hpp"
 #include "remote/server/open_calls.hpp"
+#include "remote/server/refused_payload.hpp"
 #include "remote/server/requests.hpp"
 #include "remote/server/server_channel.hpp"
 
@@ -104,6 +105,8 @@ class CallHandler final : public node::WaitObserver, public std::enable_shared_f
  private:
   node::RequestPointer admit(const port::Call& call, const SharedBytes& frame, PrincipalId principal,
                              PeerId forwarder, SteadyTime now);
+  Result<node::RequestPointer> make_request(const port::Call& call, const SharedBytes& frame, SteadyTime now,
+                                            const CallContext& caller);
   bool open(const node::RequestPointer& request, bool is_long_poll, bool is_forwarded);
   bool skips(const port::Call& call);
   bool relays(PeerId forwarder, ShardId shard);
@@ -155,6 +158,7 @@ class CallHandler final : public node::WaitObserver, public std::enable_shared_f
   std::size_t delivery_bytes_ = 0;
   /// A thread is in the loop of `send_deliveries`, and will send whatever is queued meanwhile.
   bool is_delivering_ = false;
+  RefusedPayload refused_;
 };
 
 }  // namespace peerq::remote
