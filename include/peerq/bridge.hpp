@@ -28,11 +28,13 @@ class BridgeRunner;
 /// The attribute in which a forwarded message carries the time of its first send, as decimal milliseconds
 /// since 1970. A further bridge keeps it. It is left out if the message would not fit the target with it.
 inline constexpr const char* bridge_sent_at_attribute = "peerq.sent_at";
+/// The attribute that carries `BridgeOptions::device`. It is kept and left out in the same way.
+inline constexpr const char* bridge_device_attribute = "peerq.device";
 
 /// A message as the function of a bridge gets it.
 struct BridgeMessage {
-  /// 32 hex digits that are the same in each attempt, also after a restart. Unlike the message id, they
-  /// differ between the messages of devices that were cloned from one image. Use them to detect repeats.
+  /// 32 hex digits that are the same in each attempt, also after a restart. Use them to detect repeats.
+  /// Devices that were cloned from one image need `BridgeOptions::device` to keep their ids apart.
   std::string id = {};
   std::string body = {};
   Attributes attributes = {};
@@ -105,15 +107,21 @@ struct BridgeOptions {
   /// Identifies the bridge among those of its source, in the log and the metrics. It follows the rules for
   /// queue names, and defaults to the target's name or "function".
   std::string name = {};
-  /// The most messages in a batch: 1 to 1,000. Batches are smaller on a slow link and for a small target.
+  /// The most messages in a batch: 1 to 1,000. Batches are smaller on a slow link and after a failure.
   std::uint32_t batch_size = 500;
   /// The most batches that await confirmation at once: 1 to 64. A function always gets one at a time.
   std::uint32_t batches_in_flight = 4;
   /// How long the destination may take for a batch: 100 ms to 12 h. A server gets another second for each
   /// 2 KiB of the batch's largest message.
   Milliseconds timeout = limits::timeout_default;
-  /// The longest pause between two tries: 1 ms to 12 h. The pause doubles with each failure.
-  Milliseconds max_backoff = std::chrono::seconds(5);
+  /// The longest pause between two tries: 1 ms to 12 h. Pauses double up to 5 s, and are then a fifth of
+  /// the time for which the bridge has been failing.
+  Milliseconds max_backoff = std::chrono::minutes(2);
+  /// The name of this device, such as its serial number. It follows the rules for queue names, goes into each
+  /// message's id, and travels in `bridge_device_attribute`. Set it if several devices start from copies of
+  /// one data directory: without it, equal messages that they send in the same millisecond count as repeats,
+  /// and only one arrives. Changing it can repeat the unconfirmed messages.
+  std::string device = {};
 };
 
 /// Forwards the messages of a queue, and deletes each when the destination has confirmed it (S104). While the
@@ -152,8 +160,12 @@ class PEERQ_API Bridge {
   /// **Errors** forked; timeout: the function is still running, or the source does not answer.
   Result<void> stop(Milliseconds timeout = std::chrono::seconds(5));
 
-  /// Returns the current status. It waits up to 2 s for the source's statistics.
+  /// Returns the current status. It asks the source for its statistics, and waits for them up to 2 s and two
+  /// round trips.
   BridgeStatus status() const;
+  /// Returns the status at once, with the backlog that the bridge has last read. Poll this one if the source
+  /// is behind a metered link.
+  BridgeStatus last_status() const;
 
  private:
   static void add_transports(BridgeOptions& options) {

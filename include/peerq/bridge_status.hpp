@@ -31,7 +31,7 @@ enum class BridgeState : std::uint8_t {
   stalled,     ///< No call has failed, but messages are waiting and none has left for 10 s.
   stopped,     ///< It was stopped, or the node or client of its source was closed.
   failed,      ///< It cannot run, usually because an option is invalid.
-  silent,      ///< Only in `list_bridges`: it has not reported for 15 s, so its process may have died.
+  silent,      ///< Only in `list_bridges`: it has been out of touch for 15 s, so its process may have died.
 };
 
 /// Returns the enumerator's name.
@@ -80,8 +80,9 @@ struct BridgeStatus {
 };
 
 /// Returns the bridges that receive through this node, or through the server or directory of this client, in
-/// whichever process they run. They report every second. The list is sorted by source and name, and has the
-/// sources on which the user has the `monitor` or `look` right.
+/// whichever process they run. They report every second, or through `Client::connect` when their status
+/// changes. The list is sorted by source and name, and has the sources on which the user has the `monitor` or
+/// `look` right.
 /// **Errors** as `Client::metrics`. **Thread** any; it blocks.
 PEERQ_API Result<std::vector<BridgeStatus>> list_bridges(const QueueService& service);
 /// The same for a user of this node. It does not block, and returns none if the node is closed.

@@ -1,7 +1,8 @@
 #!/bin/sh
 # Tests peerq bridge, and the bridges of peerq serve. Usage: bridge.sh PEERQ STEP
 # steps: mistakes offline_start login unfit_target exec_input exec_verdicts exec_failures exec_signals
-# steps: configuration bad_configuration
+# steps: configuration bad_configuration wait_for_source curl_recipe
+device_page=$(realpath "$(dirname "$0")/../../docs/guide/device.md")
 . "$(dirname "$0")/common.sh"
 
 hub=shm://$work/hub
@@ -64,6 +65,8 @@ mistakes() {
   expect 2 '--to-queue is empty' device bridge outbox --to "$hub" --to-queue ''
   expect 2 '--batch-size' device bridge outbox --to "$hub" --batch-size 1001
   expect 2 '--batch-timeout' device bridge outbox --to "$hub" --batch-timeout 1ms
+  expect 2 '--device is empty' device bridge outbox --to "$hub" --device ''
+  expect 2 '--device: ' device bridge outbox --to "$hub" --device 'a b'
   expect 2 'mqtt' device bridge outbox --to mqtt://
   expect 2 '--to-key-file needs --to-user' device bridge outbox --to "$hub" --to-key-file ann.key
   expect 2 'user ann needs --to-password-file' device bridge outbox --to "$hub" --to-user ann
@@ -89,6 +92,29 @@ offline_start() {
   kill -INT $other
   await_bridge 0 '^forwarded 3, rejected 0, possible repeats 0, waiting 0$'
   [ "$(at hub receive readings -n 9 | sort | xargs)" = 'a b c' ] || fail "other messages arrived"
+}
+
+wait_for_source() {
+  write_answer
+  start_waiting() {
+    : >bridge.log
+    "$tool" -s "$hub" bridge commands --wait-for-source --device boiler-7 \
+      --exec 'tee got | ./answer stored' >summary 2>bridge.log &
+    other=$!
+    soon 0 'waiting to connect' cat bridge.log
+  }
+  start_waiting
+  kill $other
+  wait $other || fail "a signal ended the wait with status $?"
+  start_waiting
+  serve "$hub"
+  soon 1 'is blocked' at hub bridge --status
+  expect 0 'created' at hub queue create commands
+  expect 0 'sent 1' at hub send commands a
+  soon 0 '"state":"idle",.*"forwarded":1,' at hub --json bridge --status
+  expect 0 '"attributes":{"peerq.device":"boiler-7"},"body":"a"' cat got
+  kill $other
+  await_bridge 0 'forwarded 1,'
 }
 
 login() {
@@ -118,6 +144,18 @@ login() {
     bridge outbox --to "$hub" --to-queue archive --until-empty >summary 2>bridge.log &
   other=$!
   await_bridge 0 'forwarded 2,'
+
+  # It logs in again when its user at the source is removed and added again.
+  "$tool" -s "$address" --ca-file certificate -u ann --password-file password \
+    bridge outbox --to "$hub" --to-queue archive >summary 2>bridge.log &
+  other=$!
+  soon 0 idle at hub bridge --status
+  expect 0 '' at hub user remove ann --yes
+  expect 0 'sent 1' at hub send outbox c
+  soon 0 'is blocked' cat bridge.log
+  expect 0 '' at hub user add ann --new-password-file password
+  expect 0 '' at hub user grant ann outbox receive
+  soon 0 '"forwarded":1,' at hub --json bridge --status
 }
 
 unfit_target() {
@@ -207,6 +245,47 @@ exec_signals() {
   await_bridge 0 'forwarded 1,'
   expect 0 ended all_ended
   expect 0 '^b$' device receive outbox
+}
+
+# The service is down at first, then takes 10 KB at a time, and never takes one of the messages.
+curl_recipe() {
+  sed -n '/^#!\/bin\/sh$/,/^```$/p' "$device_page" | sed '$d' >upload.sh
+  cat >service.py <<'END'
+import http.server, os
+
+class Handler(http.server.BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+
+    def do_POST(self):
+        body = self.rfile.read(int(self.headers["Content-Length"]))
+        status = 204
+        if not os.path.exists("up"):
+            status = 503
+        elif len(body) > 10000:
+            status = 413
+        elif b"invalid" in body:
+            status = 422
+        else:
+            with open("stored", "ab") as stored:
+                stored.write(body)
+        self.send_response(status)
+        self.send_header("Content-Length", "0")
+        self.end_headers()
+
+server = http.server.HTTPServer(("127.0.0.1", 0), Handler)
+print(server.server_port, flush=True)
+server.serve_forever()
+END
+  python3 service.py >port 2>service.log &
+  server=$!
+  soon 0 . cat port
+  outbox $(seq -f %01000g 20) invalid $(seq -f %01000g 21 40)
+  start_bridge --until-empty --exec "sh upload.sh --noproxy '*' http://127.0.0.1:$(cat port)/"
+  soon 0 'HTTP 503' cat bridge.log
+  touch up
+  await_bridge 0 'forwarded 40, rejected 1,'
+  [ "$(sed 's/.*"body":"0*//; s/".*//' stored | sort -n)" = "$(seq 40)" ] || fail "other messages were stored"
+  expect 0 'HTTP 422.*"body":"invalid"' device --json receive failed --wait 30s
 }
 
 configuration() {

@@ -140,7 +140,14 @@ Reached reach(const Common& common) {
   return {connect_to_server(common), common.timeout};
 }
 
-Client connect_to_server(const Common& common, std::shared_ptr<Observer> observer) {
+namespace {
+
+Result<Client> connect_without_limit(const Common& common, ClientOptions options) {
+  return Client::connect_when_ready(common.servers, std::move(options));
+}
+
+Client log_in_at_server(const Common& common, std::shared_ptr<Observer> observer,
+                        Result<Client> (*connect)(const Common&, ClientOptions)) {
   for (const std::string& address : common.servers) {
     if (!folded(address).starts_with("http://") && !folded(address).starts_with("https://")) continue;
     refuse_usage(
@@ -163,7 +170,7 @@ Client connect_to_server(const Common& common, std::shared_ptr<Observer> observe
   if (common.timeout) options.connect_timeout = options.call_timeout = *common.timeout;
   if (!common.credentials_file.empty())
     options = need(with_cluster_credentials(common.credentials_file, options));
-  auto client = connect_with_retries(common, options);
+  auto client = connect(common, options);
   if (client.error() == errc::auth_failed && !common.credentials_file.empty()) {
     throw Failure{{errc::auth_failed,
                    "the server refused the credentials file, which works only at the own address of a peer "
@@ -171,7 +178,7 @@ Client connect_to_server(const Common& common, std::shared_ptr<Observer> observe
   }
   if (!client && client.error() == errc::auth_failed && password.verbatim != password.text) {
     options.credentials.password = password.verbatim;
-    client = connect_with_retries(common, options);
+    client = connect(common, options);
   }
   if (client.error() == errc::auth_failed && password.text.find('\r') != std::string::npos) {
     throw Failure{{errc::auth_failed,
@@ -179,6 +186,16 @@ Client connect_to_server(const Common& common, std::shared_ptr<Observer> observe
                        "; the password includes a carriage return, because only LF or CRLF ends its line"}};
   }
   return need(std::move(client));
+}
+
+}  // namespace
+
+Client connect_to_server(const Common& common, std::shared_ptr<Observer> observer) {
+  return log_in_at_server(common, std::move(observer), connect_with_retries);
+}
+
+Client await_server(const Common& common, std::shared_ptr<Observer> observer) {
+  return log_in_at_server(common, std::move(observer), connect_without_limit);
 }
 
 }  // namespace peerq::tool

@@ -106,6 +106,8 @@ class Reached : public QueueService {
 Reached reach(const Common& common);
 /// Connects to --server.
 Client connect_to_server(const Common& common, std::shared_ptr<Observer> observer = nullptr);
+/// The same, but waits without a time limit while the servers are down.
+Client await_server(const Common& common, std::shared_ptr<Observer> observer);
 
 /// Prints a table headed by the keys of the first row, or one JSON object per row.
 void print(const Common& common, const std::vector<Json>& rows);

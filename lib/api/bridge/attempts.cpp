@@ -81,6 +81,7 @@ BridgeMessage Attempts::identified(const MessageId& id, BridgeMessage message) {
     append_id_text(input_, value);
     if (key == subject_attribute) message.subject = value;
   }
+  if (!device_.empty()) append_id_text(input_, device_);
   message.id = stable_id_text(digest_.of(as_bytes(input_)));
   return message;
 }

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <map>
 #include <string>
+#include <utility>
 
 #include "api/bridge/destination.hpp"
 #include "peerq/port/digest.hpp"
@@ -14,7 +15,8 @@ namespace peerq::detail::bridging {
 /// **Thread** the pump's.
 class Attempts {
  public:
-  explicit Attempts(const port::Digest& digest) noexcept : digest_(digest) {}
+  explicit Attempts(const port::Digest& digest, std::string device = {}) noexcept
+      : digest_(digest), device_(std::move(device)) {}
 
   BridgeMessage message_of(const Delivery& delivery);
   BridgeMessage message_of(MessageSummary summary);
@@ -28,7 +30,8 @@ class Attempts {
  private:
   /// What is known of a message that has returned to the source.
   struct Earlier {
-    /// As it went into the id. The source reports another time after its clock has been set (S64).
+    /// The send time from which the id was computed. The source reports another time after its clock has been
+    /// set (S64).
     std::chrono::system_clock::time_point sent_at;
     /// The start of the first attempt that may have stored it; never if none has.
     SteadyTime maybe_stored_at = SteadyTime::never();
@@ -40,6 +43,8 @@ class Attempts {
   BridgeMessage identified(const MessageId& id, BridgeMessage message);
 
   const port::Digest& digest_;
+  /// See `BridgeOptions::device`.
+  const std::string device_;
   std::map<MessageId, Earlier> returned_;
   /// The input of the digest, kept for its memory.
   std::string input_;

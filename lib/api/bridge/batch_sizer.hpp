@@ -1,7 +1,7 @@
 #pragma once
-// Chooses the size and number of a bridge's batches, so that each is confirmed well within its timeout.
+// Chooses the size and number of a bridge's batches, so that each crosses its link well within its timeout
+// and its lease (S123).
 
-#include <algorithm>
 #include <chrono>
 #include <cstdint>
 
@@ -14,64 +14,58 @@ struct BatchSize {
   std::uint64_t bytes = 0;
 };
 
+/// A bridge that keeps failing moves at most about this much of its messages over a link for each try.
+inline constexpr BatchSize probe_size{8, 2 * 1024};
+
+/// How long the bytes take at 16 kbit/s.
+inline Milliseconds time_on_slowest_link(std::uint64_t bytes) noexcept {
+  return Milliseconds(static_cast<std::int64_t>(bytes * 1000 / 2048));
+}
+
+/// A bridge has one for its destination, and one for a remote source. **Thread** the pump's.
 class BatchSizer {
  public:
-  /// The speed of a link is unknown at first. A function's time often does not depend on the size, so its
-  /// batches start large, and shrink only if it runs out of time.
-  explicit BatchSizer(const BridgeOptions& options)
-      : is_for_function_(options.addresses.empty()),
-        largest_{options.batch_size, limits::receive_bytes_default},
-        slow_(options.timeout / 2),
-        size_(largest_) {
-    if (is_for_function_) return;
-    most_batches_ = options.batches_in_flight;
-    slow_ = std::min<Milliseconds>(options.timeout / 4, std::chrono::seconds(5));
-    shrink_to(cautious);
-  }
+  /// The speed of a link is unknown at first, so its batches start small. A function's time often does not
+  /// depend on the size, so its batches start large.
+  enum class Kind : std::uint8_t { link, function };
+
+  BatchSizer(Kind kind, const BridgeOptions& options) noexcept;
 
   const BatchSize& size() const noexcept { return size_; }
   /// How many batches may be in flight.
   std::uint32_t batches() const noexcept { return batches_; }
+  Milliseconds round_trip() const noexcept { return std::chrono::ceil<Milliseconds>(round_trip_); }
+  /// How long the next batch is likely to take, unless a single message exceeds its size.
+  Milliseconds expected_time() const noexcept;
+  /// How long the bytes may take on the slowest link that has this round trip.
+  Milliseconds longest_time(std::uint64_t bytes) const noexcept;
 
-  /// `error` is why some of the batch must be sent again, if so.
-  void note(const BatchSize& sent, std::chrono::nanoseconds took, errc error) noexcept {
-    if (is_for_function_ && error == errc::ok) return grow_from(sent, 2);
-    const bool lacks_room = error == errc::queue_full || error == errc::storage_full ||
-                            error == errc::batch_too_large || error == errc::limit_exceeded;
-    if (error != errc::ok) batches_ = 1;
-    if (error == errc::timeout || error == errc::outcome_unknown) shrink_to(cautious);
-    if (lacks_room || took > slow_) {
-      shrink_to({sent.messages / 2, sent.bytes / 2});
-    } else if (error == errc::ok && took < slow_ / 3) {
-      grow_from(sent, took < slow_ / 20 ? 4 : 2);
-    }
-  }
+  /// A call without messages has taken this long.
+  void note_round_trip(std::chrono::nanoseconds took) noexcept;
+  void note_success(const BatchSize& batch, std::chrono::nanoseconds took) noexcept;
+  /// Some of the batch must be sent again because of `error`, or all of it if `is_whole`.
+  void note_failure(const BatchSize& batch, std::chrono::nanoseconds took, errc error,
+                    bool is_whole) noexcept;
 
  private:
-  /// Takes under two seconds at 64 kbit/s.
-  static constexpr BatchSize cautious{32, 8 * 1024};
+  std::chrono::nanoseconds target_time() const noexcept;
+  void shrink_to(const BatchSize& size) noexcept;
+  void grow_to(const BatchSize& size) noexcept;
 
-  void shrink_to(const BatchSize& size) noexcept {
-    size_.messages = std::clamp<std::uint64_t>(size.messages, 1, size_.messages);
-    size_.bytes = std::clamp<std::uint64_t>(size.bytes, 1, size_.bytes);
-    batches_ = 1;
-  }
-
-  /// A small batch that was quick proves nothing about a large one.
-  void grow_from(const BatchSize& sent, std::uint64_t factor) noexcept {
-    size_.messages = std::clamp(sent.messages * factor, size_.messages, largest_.messages);
-    size_.bytes = std::clamp(std::max(sent.bytes * factor, cautious.bytes), size_.bytes, largest_.bytes);
-    batches_ = std::min(batches_ * 2, most_batches_);
-  }
-
-  const bool is_for_function_;
+  const Kind kind_;
   const BatchSize largest_;
-  std::uint32_t most_batches_ = 1;
-  /// A batch that takes longer was too large.
-  Milliseconds slow_;
+  const std::uint32_t most_batches_;
+  const Milliseconds timeout_;
   /// Both figures are between 1 and those of `largest_`.
   BatchSize size_;
   std::uint32_t batches_ = 1;
+  /// Zero until it is measured.
+  std::chrono::nanoseconds round_trip_{0};
+  /// How long the last successful batch took.
+  std::chrono::nanoseconds last_time_{0};
+  bool was_last_successful_ = false;
+  /// How many batches of a function must succeed before they grow again.
+  std::uint32_t successes_until_growth_ = 0;
 };
 
 }  // namespace peerq::detail::bridging

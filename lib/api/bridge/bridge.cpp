@@ -48,6 +48,7 @@ Result<void> Bridge::check_over(const BridgeOptions& options) {
     return Error(errc::invalid_argument, "the bridge has no destination; set addresses or send");
   if (Error error = check_bridge_name("queue", options.queue); error != errc::ok) return error;
   if (Error error = check_bridge_name("name", options.name); error != errc::ok) return error;
+  if (Error error = check_bridge_name("device", options.device); error != errc::ok) return error;
   if (options.batch_size < 1 || options.batch_size > limits::batch_max)
     return engine::out_of_range("batch_size", options.batch_size, 1, limits::batch_max);
   if (options.batches_in_flight < 1 || options.batches_in_flight > limits::bridge_batches_max)
@@ -122,6 +123,12 @@ BridgeStatus Bridge::status() const {
   const os::CancellationDisabled no_cancellation;
   if (runner_ == nullptr) return {.state = BridgeState::stopped, .last_error = errc::closed};
   return runner_->status();
+}
+
+BridgeStatus Bridge::last_status() const {
+  const os::CancellationDisabled no_cancellation;
+  if (runner_ == nullptr || runner_->is_forked()) return status();
+  return runner_->last_status();
 }
 
 }  // namespace peerq

@@ -1,6 +1,7 @@
 #pragma once
 // Where a bridge sends its batches: a queue or topic of a server, or a function of the application.
 
+#include <chrono>
 #include <cstdint>
 #include <memory>
 #include <stop_token>
@@ -52,8 +53,10 @@ class Destination {
 
   /// Connects if necessary, and checks that the messages of `source` are safe there. Blocks.
   virtual Error prepare(const Queue& /*source*/, const std::stop_token& /*stop*/) { return {}; }
-  /// Checks that the destination is still usable. It blocks only if no batch is in flight (`is_idle`).
-  virtual Error poll(bool /*is_idle*/, const std::stop_token& /*stop*/) { return {}; }
+  /// Returns an error if the connection has ended. It sends nothing.
+  virtual Error check_connection() const { return {}; }
+  /// How long a call without messages took in the last `prepare`; zero for a function.
+  virtual std::chrono::nanoseconds round_trip() const { return {}; }
   virtual DestinationLimits current_limits() const { return {}; }
   /// May block.
   virtual void send(std::vector<BridgeMessage> batch, Answer answer) = 0;
@@ -73,6 +76,6 @@ class Destination {
 /// `options` must be valid, and have their defaults filled in.
 std::unique_ptr<Destination> make_server_destination(const BridgeOptions& options);
 /// The function will run with the signal mask of the calling thread.
-std::unique_ptr<Destination> make_function_destination(BridgeFunction function, Milliseconds timeout);
+std::unique_ptr<Destination> make_function_destination(BridgeFunction function, const BridgeOptions& options);
 
 }  // namespace peerq::detail::bridging

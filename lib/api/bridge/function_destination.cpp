@@ -27,10 +27,16 @@ Confirmation confirmation_of_verdict(BridgeVerdict verdict) {
 
 class FunctionDestination final : public Destination {
  public:
-  FunctionDestination(BridgeFunction function, Milliseconds timeout)
-      : timeout_(timeout), creator_mask_(port::SignalsBlocked().previous()), function_(std::move(function)) {}
+  FunctionDestination(BridgeFunction function, const BridgeOptions& options)
+      : timeout_(options.timeout),
+        device_(options.device),
+        creator_mask_(port::SignalsBlocked().previous()),
+        function_(std::move(function)) {}
 
   void send(std::vector<BridgeMessage> batch, Answer answer) override {
+    if (!device_.empty()) {
+      for (BridgeMessage& message : batch) message.attributes.emplace(bridge_device_attribute, device_);
+    }
     Confirmations confirmations;
     Error unanswered(errc::unreachable, "the destination gave no verdict for a message");
     if (auto verdicts = call(batch)) {
@@ -89,6 +95,7 @@ class FunctionDestination final : public Destination {
   }
 
   const Milliseconds timeout_;
+  const std::string device_;
   const sigset_t creator_mask_;
 
   /// Guards `function_`, and is held while it runs. Taken before `mutex_`.
@@ -105,8 +112,9 @@ class FunctionDestination final : public Destination {
 
 }  // namespace
 
-std::unique_ptr<Destination> make_function_destination(BridgeFunction function, Milliseconds timeout) {
-  return std::make_unique<FunctionDestination>(std::move(function), timeout);
+std::unique_ptr<Destination> make_function_destination(BridgeFunction function,
+                                                       const BridgeOptions& options) {
+  return std::make_unique<FunctionDestination>(std::move(function), options);
 }
 
 }  // namespace peerq::detail::bridging

@@ -10,16 +10,27 @@
 #include <utility>
 #include <vector>
 
+#include "peerq/tool_support.hpp"
 #include "runtime/system_clock.hpp"
 
 namespace peerq::detail::bridging {
 namespace {
 
 constexpr Milliseconds first_backoff{25};
+/// Pauses double up to this length. Longer ones are a fifth of the time for which the tries have failed.
+constexpr Milliseconds doubled_backoff_max{5'000};
+/// A transfer that has only waited for this long shows that the earlier failures are over.
+constexpr auto steady_transfer_time = std::chrono::minutes(1);
+constexpr Milliseconds pause_step{250};
 /// A function that turns down this many batches in a row is taken to be offline.
 constexpr std::uint64_t turndowns_until_offline = 3;
 
 }  // namespace
+
+Milliseconds pause_after(std::uint64_t failures, Milliseconds age, Milliseconds max_backoff) noexcept {
+  const Milliseconds doubled = first_backoff * (1 << std::min<std::uint64_t>(failures, 24));
+  return std::min({doubled, std::max(doubled_backoff_max, age / 5), max_backoff});
+}
 
 Pump::Pump(Queue source, const BridgeOptions& options, TransferContext context, const StatusLog& log)
     : original_(std::move(source)),
@@ -35,8 +46,10 @@ bool Pump::run() {
     ++failures_;
     if (result.was_turned_down) ++turndowns_;
     if (result.has_forwarded) failures_ = turndowns_ = 0;
+    if (failures_ <= 1) failing_since_ = runtime::steady_now();
     back_off();
   }
+  release_kept();
   return true;
 }
 
@@ -45,12 +58,18 @@ bool Pump::is_ending() const {
 }
 
 Result<Source> Pump::open_ends() {
+  const SteadyTime began = runtime::steady_now();
   auto source = Source::open(original_);
   if (!source) return source;
-  context_.board.set_source(source->queue());
+  if (source->is_remote()) context_.downloads.note_round_trip(runtime::steady_now() - began);
+  context_.board.set_source(source->queue(), context_.downloads.round_trip(),
+                            context_.downloads.longest_time(source->options().max_message_size));
   Error error = context_.destination.prepare(source->queue(), context_.mailbox->stop_token());
   warn_of_losses(source->options());
-  if (error == errc::ok) return source;
+  if (error == errc::ok) {
+    context_.sizer.note_round_trip(context_.destination.round_trip());
+    return source;
+  }
   context_.destination.recover_from(error);
   return error;
 }
@@ -74,16 +93,21 @@ TransferResult Pump::try_once() {
   if (is_ending()) return {};
   if (!source) {
     context_.board.note_failure(source.error(), Cure::preparation);
+    release_kept();
     return {};
   }
-  if (is_for_function_ && turndowns_ >= turndowns_until_offline) {
+  extend_kept({});  // It may have been cancelled or purged during the pause.
+  if (is_for_function_ && !context_.kept && turndowns_ >= turndowns_until_offline) {
     if (const Error error = offer_without_lease(*source); error != errc::ok) {
       if (!is_ending()) context_.board.note_failure(error, Cure::progress);
       return {};
     }
   }
   context_.board.note_ready();
-  return Transfer(context_, *source).run();
+  const SteadyTime began = runtime::steady_now();
+  const TransferResult result = Transfer(context_, *source).run();
+  if (!result.was_turned_down && runtime::steady_now() - began >= steady_transfer_time) failures_ = 0;
+  return result;
 }
 
 /// Only a batch can show whether a function is back, but leasing and releasing one would write to the disk
@@ -101,7 +125,7 @@ Error Pump::offer_without_lease(const Source& source) {
   const SteadyTime began = runtime::steady_now();
   Confirmations results;  // a function answers before `send` returns
   context_.destination.send(std::move(messages), [&](Confirmations answer) { results = std::move(answer); });
-  context_.sizer.note(size, runtime::steady_now() - began, results.front().error.code);
+  note_results(context_.sizer, size, began, results);
 
   context_.answered.clear();
   std::set<std::string> waiting_groups;
@@ -121,11 +145,43 @@ Error Pump::offer_without_lease(const Source& source) {
 
 /// The pause varies, so that the devices that have lost one server do not all return together.
 void Pump::back_off() {
-  const std::chrono::nanoseconds longest =
-      std::min(first_backoff * (1 << std::min<std::uint64_t>(failures_, 24)), max_backoff_);
   const SteadyTime now = runtime::steady_now();
+  const Milliseconds pause =
+      pause_after(failures_, std::chrono::ceil<Milliseconds>(now - failing_since_), max_backoff_);
+  if (!is_ending()) extend_kept(pause);
+  const std::chrono::nanoseconds longest = pause;
   const SteadyTime until = now + (longest - std::chrono::nanoseconds(now.ns) % (longest / 4));
-  while (!is_ending() && runtime::steady_now() < until) context_.mailbox->run(until - runtime::steady_now());
+  // The client of the source reconnects by itself, which ends the pause.
+  const NodeState& source = *Access::handle(original_)->node;
+  const bool awaits_source = source.is_remote() && source.server_link().connection == 0;
+  while (!is_ending() && runtime::steady_now() < until) {
+    if (awaits_source && source.server_link().connection != 0) return;
+    context_.mailbox->run(std::min<std::chrono::nanoseconds>(until - runtime::steady_now(), pause_step));
+  }
+}
+
+/// Makes the lease of the kept message outlast the pause, or gives the message up.
+void Pump::extend_kept(Milliseconds pause) {
+  if (!context_.kept) return;
+  const Milliseconds lease = pause + Access::state(*context_.kept)->lease_length;
+  const Result<Extended> extended = context_.kept->extend(lease);
+  if (!extended || extended->granted < lease) release_kept();
+}
+
+/// The destination may have the message, so it returns unseen only under `keep_last` (S110). If the call
+/// fails, it returns when its lease ends.
+void Pump::release_kept() {
+  const std::optional<Delivery> kept = std::exchange(context_.kept, std::nullopt);
+  if (!kept) return;
+  const HandlePointer& queue = Access::state(*kept)->queue;
+  std::vector<std::size_t> seen;
+  if (queue->deduplication_mode != DeduplicationMode::keep_last) seen.push_back(0);
+  const auto is_answered = std::make_shared<bool>(false);
+  const auto on_answer = [mailbox = context_.mailbox, is_answered](const auto&) {
+    mailbox->post([is_answered] { *is_answered = true; });
+  };
+  release_unseen(Access::queue(queue), {&*kept, 1}, on_answer, seen);
+  while (!*is_answered && !context_.mailbox->is_overdue()) context_.mailbox->run(pause_step);
 }
 
 }  // namespace peerq::detail::bridging

@@ -8,6 +8,9 @@
 
 namespace peerq::detail::bridging {
 
+/// The longest pause after so many `failures` in a row, which have gone on for `age` (S105).
+Milliseconds pause_after(std::uint64_t failures, Milliseconds age, Milliseconds max_backoff) noexcept;
+
 /// **Thread** one, which `run` occupies.
 class Pump {
  public:
@@ -23,6 +26,8 @@ class Pump {
   TransferResult try_once();
   Error offer_without_lease(const Source& source);
   void back_off();
+  void extend_kept(Milliseconds pause);
+  void release_kept();
 
   const Queue original_;
   const bool is_for_function_;
@@ -32,6 +37,8 @@ class Pump {
   /// The tries since a message was last forwarded, and how many of them the destination has turned down.
   std::uint64_t failures_ = 0;
   std::uint64_t turndowns_ = 0;
+  /// When the first of those tries failed.
+  SteadyTime failing_since_;
   bool has_warned_of_attempts_ = false;
   bool has_warned_of_drops_ = false;
 };

@@ -52,16 +52,19 @@ void BridgeRunner::start(const Queue& source, BridgeOptions options, const Error
 }
 
 void BridgeRunner::start_pump(const Queue& source, BridgeOptions options) {
+  using SizerKind = bridging::BatchSizer::Kind;
+  const SizerKind kind = options.send ? SizerKind::function : SizerKind::link;
   if (options.send) {
-    destination_ = bridging::make_function_destination(std::exchange(options.send, {}), options.timeout);
+    destination_ = bridging::make_function_destination(std::exchange(options.send, {}), options);
   } else {
     destination_ = bridging::make_server_destination(options);
   }
   bridging::TransferContext context{.mailbox = mailbox_,
                                     .destination = *destination_,
                                     .board = board_,
-                                    .sizer = bridging::BatchSizer(options),
-                                    .attempts = bridging::Attempts(node_->core().digest())};
+                                    .sizer = bridging::BatchSizer(kind, options),
+                                    .downloads = bridging::BatchSizer(SizerKind::link, options),
+                                    .attempts = bridging::Attempts(node_->core().digest(), options.device)};
   auto run = [self = shared_from_this(),
               pump = std::make_unique<bridging::Pump>(source, options, std::move(context), log_)]() mutable {
     self->run_pump(std::move(pump));
@@ -117,10 +120,19 @@ void BridgeRunner::watch(Milliseconds interval) noexcept {
 /// A report that fails is replaced by the next. The last one takes the bridge off the node's list.
 void BridgeRunner::publish(bool is_last) noexcept {
   try {
+    const std::uint64_t connection = node_->server_link().connection;
+    if (node_->is_remote() && !is_last) {
+      const BridgeStatus known = board_.current();
+      if (!schedule_.is_due(known, connection, board_.round_trip(), runtime::steady_now()))
+        return log_.update(known);
+    }
     BridgeStatus current = board_.read();
     log_.update(current);
     if (is_last) current.state = BridgeState::stopped;
-    (void)report_bridge(*node_, current, bridging::source_patience);
+    ReportValidity validity = ReportValidity::none;
+    if (!node_->is_remote() || connection != 0)
+      validity = report_bridge(*node_, current, board_.source_patience());
+    schedule_.note_report(current, connection, validity, runtime::steady_now());
   } catch (...) {
     os::log_exception(node_->core().observer(), "the report of a bridge");
   }

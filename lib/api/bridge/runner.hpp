@@ -12,6 +12,7 @@
 #include "api/bridge/destination.hpp"
 #include "api/bridge/mailbox.hpp"
 #include "api/bridge/pump.hpp"
+#include "api/bridge/report_schedule.hpp"
 #include "api/bridge/status_board.hpp"
 #include "api/bridge/status_log.hpp"
 #include "api/node_state.hpp"
@@ -33,6 +34,7 @@ class BridgeRunner final : public NodeDependent, public std::enable_shared_from_
   static void destroy(std::shared_ptr<BridgeRunner> runner) noexcept;
 
   BridgeStatus status();
+  BridgeStatus last_status() { return board_.current(); }
   bool is_forked() const noexcept { return node_->forked(); }
 
  private:
@@ -51,6 +53,7 @@ class BridgeRunner final : public NodeDependent, public std::enable_shared_from_
   const std::shared_ptr<bridging::Mailbox> mailbox_ = std::make_shared<bridging::Mailbox>();
   bridging::StatusBoard board_;
   bridging::StatusLog log_;
+  bridging::ReportSchedule schedule_;
   /// Set before the threads start. Null if the options are invalid.
   std::unique_ptr<bridging::Destination> destination_;
   std::atomic<std::thread::id> pump_thread_{};

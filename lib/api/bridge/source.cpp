@@ -10,12 +10,14 @@
 
 #include "api/calls.hpp"
 #include "peerq/tool_support.hpp"
+#include "runtime/system_clock.hpp"
 
 namespace peerq::detail::bridging {
 namespace {
 
-/// The messages of a killed bridge return after this time.
+/// The messages of a killed bridge return after this time, which is longer at a remote source.
 constexpr Milliseconds bridge_lease{10'000};
+constexpr Milliseconds offline_source_timeout{500};
 constexpr Milliseconds bridge_long_poll = std::chrono::hours(1);
 
 LeasedBatch keep_leases(std::vector<Delivery>& deliveries, LeaseKeeper& keeper) {
@@ -36,6 +38,14 @@ LeasedBatch keep_leases(std::vector<Delivery>& deliveries, LeaseKeeper& keeper) 
   return batch;
 }
 
+std::chrono::nanoseconds transit_of(const std::vector<Delivery>& deliveries, SteadyTime asked_at) {
+  if (deliveries.empty()) return {};
+  const DeliveryState& first = *Access::state(deliveries.front());
+  const SteadyTime now = runtime::steady_now();
+  const std::chrono::nanoseconds since_lease = now - first.deadline() + first.lease_length;
+  return std::clamp(since_lease, std::chrono::nanoseconds(0), now - asked_at);
+}
+
 }  // namespace
 
 Error at_source(const Error& error) {
@@ -52,26 +62,49 @@ Source::Source(Queue queue, QueueOptions options)
 
 Result<Source> Source::open(const Queue& original) {
   const QueueHandle& handle = *Access::handle(original);
-  const auto config = find_queue(*handle.node, handle.name, handle.timeout);
+  // A client dials often while it has a call, so one without a connection gets only a short try.
+  const bool is_offline = handle.node->is_remote() && handle.node->server_link().connection == 0;
+  const auto config =
+      find_queue(*handle.node, handle.name, is_offline ? offline_source_timeout : handle.timeout);
   if (!config) return at_source(config.error());
-  return Source(with_consumer_role(handle_of(handle.node, *config).within(handle.timeout)), config->options);
+  // Any answer may have to wait behind the largest message.
+  Milliseconds timeout = std::min(handle.timeout, limits::bridge_wait_max);
+  if (handle.node->is_remote()) timeout += time_on_slowest_link(config->options.max_message_size);
+  return Source(with_consumer_role(handle_of(handle.node, *config).within(timeout)), config->options);
 }
 
-void Source::receive(const BatchSize& size, std::stop_token stop,
-                     UniqueFunction<void(Result<LeasedBatch>)> answer) const {
+/// A lease cannot be extended before its message has arrived. One that ends on the way costs only an attempt
+/// (S32), so it covers the largest possible message only if attempts are limited.
+Milliseconds Source::lease_time(const BatchSizer& link) const {
+  Milliseconds lease = bridge_lease;
+  if (is_remote()) {
+    lease += 3 * link.expected_time();
+    if (options_.max_receives != 0) lease += link.longest_time(options_.max_message_size);
+  }
+  return std::min({lease, options_.max_lease_time, limits::visibility_timeout_max});
+}
+
+void Source::receive(const BatchSize& size, Milliseconds lease, bool waits, std::stop_token stop,
+                     UniqueFunction<void(Result<Arrival>)> answer) const {
   const ReceiveOptions options{
       .max_messages = static_cast<std::uint32_t>(std::min<std::uint64_t>(size.messages, limits::batch_max)),
       .max_bytes = std::min(size.bytes, limits::receive_bytes_max),
-      .wait = bridge_long_poll,
-      .visibility_timeout = std::min(bridge_lease, options_.max_lease_time),
+      .wait = waits ? bridge_long_poll : Milliseconds(0),
+      .visibility_timeout = lease,
       .stop = std::move(stop)};
   // The leases are kept from here on, because the pump may be blocked.
-  auto received = [keeper = std::weak_ptr(leases_),
+  auto received = [keeper = std::weak_ptr(leases_), asked_at = runtime::steady_now(),
                    answer = std::move(answer)](Result<std::vector<Delivery>> deliveries) mutable {
     if (!deliveries) return answer(at_source(deliveries.error()));
-    if (const auto leases = keeper.lock()) answer(keep_leases(*deliveries, *leases));
+    const std::chrono::nanoseconds transit = transit_of(*deliveries, asked_at);
+    if (const auto leases = keeper.lock()) answer(Arrival{keep_leases(*deliveries, *leases), transit});
   };
   queue_.receive_async(options, std::move(received), RunOn::any_thread);
+}
+
+LeasedBatch Source::adopt(Delivery delivery) const {
+  std::vector<Delivery> only{std::move(delivery)};
+  return keep_leases(only, *leases_);
 }
 
 void Source::forget(const LeasedBatch& batch) const {
@@ -84,11 +117,19 @@ std::vector<MessageSummary> Source::peek(const BatchSize& size) const {
     return {};
   const bool is_paced = options_.rate != RateLimit() || options_.group_rate != RateLimit() ||
                         options_.max_in_flight != 0 || options_.max_in_flight_per_group != 0;
-  const auto sizes = queue_.peek({.max_messages = is_paced ? 1 : size.messages, .with_body = false});
+  std::uint64_t most = is_paced ? 1 : size.messages;
+  if (is_remote()) most = std::min(most, probe_size.messages);
+  const auto sizes = queue_.peek({.max_messages = most, .with_body = false});
   if (!sizes || sizes->messages.empty()) return {};
   std::size_t count = 0;
-  for (std::uint64_t bytes = 0; count < sizes->messages.size() && bytes < size.bytes; ++count)
-    bytes += sizes->messages[count].size;
+  std::uint64_t bytes = 0;
+  for (const MessageSummary& message : sizes->messages) {
+    bytes += message.size;
+    if (count > 0 && bytes > size.bytes) break;
+    if (is_remote() && bytes > probe_size.bytes) break;
+    ++count;
+  }
+  if (count == 0) return {};
   auto messages = queue_.peek(count);
   if (!messages) return {};
   return std::move(*messages);

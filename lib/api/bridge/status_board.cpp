@@ -46,18 +46,40 @@ StatusBoard::StatusBoard(BridgeStatus names, Queue source, Milliseconds timeout)
     : stall_time_(std::min(timeout, stall_time_max)), source_(std::move(source)), status_(std::move(names)) {}
 
 BridgeStatus StatusBoard::read() {
+  const Milliseconds patience = source_patience();
   std::unique_lock lock(mutex_);
-  const Queue source = source_.within(source_patience);
+  const Queue source = source_.within(patience);
+  if (Access::handle(source)->id == QueueId()) return evaluate();
   lock.unlock();
-  const bool is_open = Access::handle(source)->id != QueueId();
-  Result<QueueStatistics> statistics = errc::queue_not_found;
-  if (is_open) statistics = source.statistics();
+  Result<QueueStatistics> statistics = source.statistics();
   lock.lock();
+  statistics_ = std::move(statistics);
+  return evaluate();
+}
+
+BridgeStatus StatusBoard::current() {
+  const std::lock_guard lock(mutex_);
+  return evaluate();
+}
+
+Milliseconds StatusBoard::round_trip() {
+  const std::lock_guard lock(mutex_);
+  return round_trip_;
+}
+
+/// The answer of a connected source is late if a batch is ahead of it. A dead connection is ended by its
+/// client, and the error is then another.
+bool StatusBoard::is_downloading() const {
+  return statistics_ && statistics_->error() == errc::timeout && Access::handle(source_)->node->is_remote();
+}
+
+BridgeStatus StatusBoard::evaluate() {
+  const Result<QueueStatistics> statistics = statistics_.value_or(errc::queue_not_found);
   status_.backlog.reset();
   status_.oldest_age = {};
   if (statistics) status_.backlog = statistics->ready + statistics->in_flight;
   if (status_.backlog > 0U) status_.oldest_age = statistics->oldest_age.value_or(Milliseconds(0));
-  if (has_ended() || (!is_open && !problem_)) return status_;
+  if (has_ended() || (!statistics_ && !problem_)) return status_;
   const SteadyTime now = runtime::steady_now();
   track_waiting(now);
   status_.state = judge(statistics, now);
@@ -65,13 +87,14 @@ BridgeStatus StatusBoard::read() {
 }
 
 void StatusBoard::track_waiting(SteadyTime now) {
-  if (is_holding_ || status_.backlog > 0U) {
+  if (is_holding_ || status_.backlog > 0U || is_downloading()) {
     waiting_since_ = std::min(waiting_since_, now);
+    if (is_downloading()) link_busy_until_ = std::max(link_busy_until_, waiting_since_ + longest_download_);
     return;
   }
   waiting_since_ = SteadyTime::never();
   if (ready_since_ > now) return;
-  const bool is_receiving = now - ready_since_ >= receive_trial_time;
+  const bool is_receiving = now - ready_since_ >= receive_trial_time + 2 * round_trip_;
   if (is_receiving) problem_.reset();
   if (is_receiving || status_.backlog) is_proven_ = true;
 }
@@ -82,12 +105,17 @@ BridgeState StatusBoard::judge(const Result<QueueStatistics>& statistics, Steady
     return state_after(problem_->error);
   }
   // A user may have the right to receive, but not to see the statistics.
-  if (!statistics && statistics.error() != errc::permission_denied) {
+  if (!statistics && statistics.error() != errc::permission_denied && !is_downloading()) {
     record_error({statistics.error().code, "the source cannot be read: " + statistics.error().text()});
     return state_after(statistics.error());
   }
   const bool is_waiting = waiting_since_ != SteadyTime::never();
-  if (ready_since_ <= now && is_waiting && now - waiting_since_ >= stall_time_) {
+  const bool is_overdue = is_waiting && now - waiting_since_ >= stall_time_ + 4 * round_trip_;
+  if (ready_since_ <= now && is_overdue && now >= link_busy_until_) {
+    if (is_downloading()) {
+      record_error({errc::timeout, "the source does not answer"});
+      return BridgeState::offline;
+    }
     const char* const cause = cause_of_stall(statistics.value_or(QueueStatistics()), is_holding_);
     record_error({errc::timeout, std::string("messages are waiting, but ") + cause});
     return BridgeState::stalled;
@@ -109,9 +137,16 @@ void StatusBoard::record_error(const Error& error) {
   status_.last_error_at = std::chrono::system_clock::now();
 }
 
-void StatusBoard::set_source(Queue source) {
+void StatusBoard::set_source(Queue source, Milliseconds round_trip, Milliseconds longest_download) {
   const std::lock_guard lock(mutex_);
   source_ = std::move(source);
+  round_trip_ = round_trip;
+  longest_download_ = longest_download;
+}
+
+void StatusBoard::note_upload(Milliseconds longest) {
+  const std::lock_guard lock(mutex_);
+  link_busy_until_ = std::max(link_busy_until_, runtime::steady_now() + longest);
 }
 
 void StatusBoard::note_ready() {
@@ -132,6 +167,7 @@ void StatusBoard::note_failure(const Error& error, Cure cure) {
 
 void StatusBoard::note_holding(bool is_holding) {
   const std::lock_guard lock(mutex_);
+  if (is_holding_ && !is_holding) link_busy_until_ = {};
   is_holding_ = is_holding;
 }
 

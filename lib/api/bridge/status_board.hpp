@@ -10,9 +10,6 @@
 
 namespace peerq::detail::bridging {
 
-/// The longest wait for the source's statistics, or for its node to take a report.
-inline constexpr Milliseconds source_patience{2'000};
-
 /// Returns `offline`, `blocked` or `refused`.
 BridgeState state_after(const Error& failure) noexcept;
 
@@ -30,8 +27,17 @@ class StatusBoard {
 
   /// Reads the source's statistics, which blocks, and returns the status.
   BridgeStatus read();
+  /// Returns the status with the statistics that were read last.
+  BridgeStatus current();
+  /// The round trip to a remote source.
+  Milliseconds round_trip();
+  /// The longest wait for the source's statistics, or for its node to take a report.
+  Milliseconds source_patience() { return std::chrono::seconds(2) + 2 * round_trip(); }
 
-  void set_source(Queue source);
+  /// The two times are zero unless the source is remote.
+  void set_source(Queue source, Milliseconds round_trip, Milliseconds longest_download);
+  /// The batches that are now in flight may take this long to reach the target.
+  void note_upload(Milliseconds longest);
   /// Both ends are open.
   void note_ready();
   void note_failure(const Error& error, Cure cure);
@@ -53,6 +59,8 @@ class StatusBoard {
   // These require the lock.
   bool has_ended() const noexcept;
   void record_error(const Error& error);
+  bool is_downloading() const;
+  BridgeStatus evaluate();
   void track_waiting(SteadyTime now);
   BridgeState judge(const Result<QueueStatistics>& statistics, SteadyTime now);
 
@@ -61,6 +69,12 @@ class StatusBoard {
   /// Guards the fields below.
   std::mutex mutex_;
   Queue source_;
+  Milliseconds round_trip_{0};
+  Milliseconds longest_download_{0};
+  /// The last answer of the source; empty if it has not been asked since it was first opened.
+  std::optional<Result<QueueStatistics>> statistics_;
+  /// The bridge is not stalled before this time, because a slow link may still be carrying a batch.
+  SteadyTime link_busy_until_;
   BridgeStatus status_;
   std::optional<Problem> problem_;
   /// Never from a failure until the next `note_ready`.

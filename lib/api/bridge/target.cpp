@@ -11,13 +11,12 @@
 #include "api/calls.hpp"
 #include "api/node_state.hpp"
 #include "api/queue/outgoing.hpp"
+#include "api/queue/send.hpp"
 #include "peerq/engine/wording.hpp"
+#include "runtime/system_clock.hpp"
 
 namespace peerq::detail::bridging {
 namespace {
-
-/// One message cannot be split, so its timeout allows for a link of 16 kbit/s.
-constexpr std::size_t slowest_bytes_per_second = 2048;
 
 Error unsafe_target(std::string_view queue, std::string_view why) {
   return {errc::not_supported, fmt::format("the target queue \"{}\" {}", queue, why)};
@@ -84,13 +83,16 @@ struct SentBatch {
 
 }  // namespace
 
-Result<Target> Target::open(Client& client, const std::string& name, const Queue& source) {
+Result<Target> Target::open(Client& client, const std::string& name, const Queue& source,
+                            Milliseconds timeout) {
   const QueueHandle& from = *Access::handle(source);
   Target target;
   target.name_ = name;
   target.source_name_ = from.name;
   target.is_source_fifo_ = from.fifo;
-  Error error = target.describe_queue(client);
+  const SteadyTime began = runtime::steady_now();
+  Error error = target.describe_queue(client, timeout);
+  target.round_trip_ = runtime::steady_now() - began;
   if (error == errc::queue_not_found) error = target.describe_topic(client);
   if (error != errc::ok) return error;
 
@@ -106,9 +108,9 @@ Result<Target> Target::open(Client& client, const std::string& name, const Queue
   return target;
 }
 
-Error Target::describe_queue(Client& client) {
+Error Target::describe_queue(Client& client, Milliseconds timeout) {
   const auto& state = Access::state(client);
-  const auto config = find_queue(*state, name_, state->call_timeout());
+  const auto config = find_queue(*state, name_, timeout);
   if (!config) return config.error();
   const QueueOptions& options = config->options;
   if (options.durability != Durability::sync)
@@ -179,13 +181,16 @@ Confirmation Target::objection_to(const BridgeMessage& message) const {
 }
 
 /// The subject travels as an attribute.
-Message Target::outgoing(BridgeMessage message) const {
-  const std::string_view key = bridge_sent_at_attribute;
+Message Target::outgoing(BridgeMessage message, std::string_view device) const {
+  const std::uint64_t limit = size_limit(message.subject).value_or(0);
+  const auto add_if_it_fits = [&](std::string_view key, std::string_view value) {
+    const std::size_t size = size_of(message.body, message.attributes) + key.size() + value.size();
+    if (size <= limit && message.attributes.size() < limits::attributes_max)
+      message.attributes.emplace(key, value);
+  };
+  if (!device.empty()) add_if_it_fits(bridge_device_attribute, device);
   const auto sent_at = std::chrono::duration_cast<Milliseconds>(message.sent_at.time_since_epoch());
-  std::string value = std::to_string(sent_at.count());
-  const std::size_t size = size_of(message.body, message.attributes) + key.size() + value.size();
-  if (size <= size_limit(message.subject).value_or(0) && message.attributes.size() < limits::attributes_max)
-    message.attributes.emplace(key, std::move(value));
+  add_if_it_fits(bridge_sent_at_attribute, std::to_string(sent_at.count()));
   if (is_fifo_ && message.group_id.empty()) message.group_id = source_name_;
   return {.body = std::move(message.body),
           .options = {.attributes = std::move(message.attributes),
@@ -195,13 +200,13 @@ Message Target::outgoing(BridgeMessage message) const {
                       .deduplication_id = std::move(message.id)}};
 }
 
-void Target::send(std::vector<BridgeMessage> batch, Milliseconds timeout, Destination::Answer answer) const {
+void Target::send(std::vector<BridgeMessage> batch, const TargetSendOptions& options,
+                  Destination::Answer answer) const {
   SentBatch sent{.confirmations = Confirmations(batch.size()), .answer = std::move(answer)};
   std::vector<Message> messages;
   messages.reserve(batch.size());
   sent.items.reserve(batch.size());
   std::set<std::string> waiting_groups;
-  std::size_t largest = 0;
   for (std::size_t i = 0; i < batch.size(); ++i) {
     BridgeMessage& message = batch[i];
     Confirmation& confirmation = sent.confirmations[i];
@@ -211,17 +216,20 @@ void Target::send(std::vector<BridgeMessage> batch, Milliseconds timeout, Destin
       confirmation = objection_to(message);
       if (is_source_fifo_ && confirmation.fate == Fate::retry) waiting_groups.insert(message.group_id);
     } else {
-      largest = std::max(largest, size_of(message.body, message.attributes));
-      messages.push_back(outgoing(std::move(message)));
+      messages.push_back(outgoing(std::move(message), options.device));
       sent.items.push_back({i, is_fifo_ ? messages.back().options.group_id : std::string()});
     }
   }
   if (messages.empty()) return sent.answer(std::move(sent.confirmations));
-  const BatchOptions options{.timeout = timeout + std::chrono::seconds(largest / slowest_bytes_per_second)};
-  if (topic_) {
-    topic_->publish_batch_async(messages, options, std::move(sent), RunOn::any_thread);
+  const BatchOptions call{.timeout = options.timeout};
+  if (options.is_repeat && topic_) {
+    resend_refused<Published>(Access::target(*topic_), std::move(messages.front()), call, std::move(sent));
+  } else if (options.is_repeat) {
+    resend_refused<Sent>(*queue_, std::move(messages.front()), call, std::move(sent));
+  } else if (topic_) {
+    topic_->publish_batch_async(messages, call, std::move(sent), RunOn::any_thread);
   } else {
-    queue_->send_async(messages, options, std::move(sent), RunOn::any_thread);
+    queue_->send_async(messages, call, std::move(sent), RunOn::any_thread);
   }
 }
 

@@ -6,7 +6,6 @@
 #include <string_view>
 #include <utility>
 
-#include "api/queue/outgoing.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/tool_support.hpp"
 #include "runtime/system_clock.hpp"
@@ -17,7 +16,24 @@ namespace {
 /// How soon an idle bridge notices that its connection has ended.
 constexpr Milliseconds destination_poll_interval{250};
 
+/// The size as a receive counts it.
+BatchSize leased_size(const LeasedBatch& batch) {
+  BatchSize size{.messages = batch.size()};
+  for (const HeldPtr& held : batch) size.bytes += Access::state(held->delivery)->message.size();
+  return size;
+}
+
 }  // namespace
+
+void note_results(BatchSizer& sizer, const BatchSize& size, SteadyTime began, const Confirmations& results) {
+  const auto took = runtime::steady_now() - began;
+  const auto is_retried = [](const Confirmation& result) { return result.fate == Fate::retry; };
+  const auto retried = std::ranges::find_if(results, is_retried);
+  if (retried == results.end()) return sizer.note_success(size, took);
+  // Messages that match no subscriber were not sent, and a smaller batch would be slower to pass them.
+  const bool is_whole = std::ranges::all_of(results, is_retried) && retried->error != errc::queue_not_found;
+  sizer.note_failure(size, took, retried->error.code, is_whole);
+}
 
 Transfer::Transfer(TransferContext& context, const Source& source)
     : context_(context), source_(source), extra_size_(std::exchange(context.stuck, {})) {}
@@ -31,10 +47,15 @@ auto Transfer::on_pump(Handle handle) {
 
 TransferResult Transfer::run() {
   Mailbox& mailbox = *context_.mailbox;
+  if (auto kept = std::exchange(context_.kept, std::nullopt)) {
+    context_.board.note_holding(true);
+    send(source_.adopt(std::move(*kept)));
+  }
   for (;;) {
+    if (sending_ + settling_ == 0) must_settle_first_ = false;
     context_.board.note_holding(sending_ + settling_ > 0);
     if (!is_ending()) {
-      const Error error = context_.destination.poll(sending_ + settling_ == 0, mailbox.stop_token());
+      const Error error = context_.destination.check_connection();
       if (error == errc::ok) {
         receive_more();
       } else {
@@ -62,27 +83,53 @@ void Transfer::fail(const Error& error, Cure cure) {
   has_failed_ = true;
 }
 
-/// A receive does not wait for the delete before it, so that the two can share a commit.
-void Transfer::receive_more() {
-  const std::uint32_t batches = context_.sizer.batches();
+BatchSize Transfer::next_size() const {
   BatchSize size = context_.sizer.size();
+  if (source_.is_remote()) {
+    size.messages = std::min(size.messages, context_.downloads.size().messages);
+    size.bytes = std::min(size.bytes, context_.downloads.size().bytes);
+  }
   const DestinationLimits most = context_.destination.current_limits();
   size.messages = std::min(size.messages, most.messages);
   size.messages += extra_size_.messages;
   size.bytes = std::min(size.bytes, most.bytes);
   // Only the first message of a receive may exceed its limit, and that is a stuck one.
   if (extra_size_.messages > 0) size.bytes += extra_size_.bytes + source_.options().max_message_size;
-  while (receiving_ + sending_ < batches && settling_ <= batches) {
+  return size;
+}
+
+/// A receive does not wait for the delete before it, so that the two can share a commit and a round trip.
+bool Transfer::may_receive() const {
+  const std::uint32_t batches = context_.sizer.batches();
+  if (must_settle_first_ || receiving_ + sending_ >= batches || settling_ > batches) return false;
+  if (!source_.is_remote() || receiving_ == 0) return true;
+  return has_backlog_ && receiving_ < context_.downloads.batches();
+}
+
+/// Only one receive waits at a remote source. A second would get the messages whose leases end on their way.
+void Transfer::receive_more() {
+  while (may_receive()) {
+    const bool waits = !source_.is_remote() || receiving_ == 0;
     ++receiving_;
-    source_.receive(size, receives_.get_token(),
-                    on_pump([this](Result<LeasedBatch> received) { on_received(std::move(received)); }));
+    source_.receive(next_size(), source_.lease_time(context_.downloads), waits, receives_.get_token(),
+                    on_pump([this](Result<Arrival> received) { on_received(std::move(received)); }));
   }
 }
 
-void Transfer::on_received(Result<LeasedBatch> received) {
+void Transfer::note_download(const Arrival& arrival) {
+  has_backlog_ = arrival.batch.size() >= context_.downloads.size().messages;
+  if (arrival.batch.empty()) return;
+  context_.downloads.note_success(leased_size(arrival.batch), arrival.transit);
+  // A message whose lease has ended can be deleted only until it is leased again (S32).
+  if (arrival.batch.front()->delivery.lease_left() < arrival.transit) must_settle_first_ = true;
+}
+
+void Transfer::on_received(Result<Arrival> received) {
   --receiving_;
   if (!received) return fail(received.error());
-  LeasedBatch& batch = *received;
+  if (source_.is_remote()) note_download(*received);
+  LeasedBatch& batch = received->batch;
+  if (batch.empty()) return;
   context_.board.note_holding(true);
   if (!context_.answered.empty()) settle_answered(batch);
   if (batch.empty()) return;
@@ -109,11 +156,10 @@ void Transfer::settle_answered(LeasedBatch& batch) {
 void Transfer::send(LeasedBatch batch) {
   std::vector<BridgeMessage> messages;
   messages.reserve(batch.size());
-  BatchSize size{.messages = batch.size()};
-  for (const HeldPtr& held : batch) {
-    messages.push_back(context_.attempts.message_of(held->delivery));
-    size.bytes += size_of(messages.back().body, messages.back().attributes);
-  }
+  for (const HeldPtr& held : batch) messages.push_back(context_.attempts.message_of(held->delivery));
+  const BatchSize size = leased_size(batch);
+  sending_bytes_ += size.bytes;
+  context_.board.note_upload(context_.sizer.longest_time(sending_bytes_));
   const SteadyTime began = runtime::steady_now();
   auto confirmed = [this, sent = std::move(batch), size, began](const Confirmations& results) {
     on_confirmed(sent, results, size, began);
@@ -125,9 +171,9 @@ void Transfer::send(LeasedBatch batch) {
 void Transfer::on_confirmed(const LeasedBatch& batch, const Confirmations& results, BatchSize size,
                             SteadyTime began) {
   --sending_;
+  sending_bytes_ -= size.bytes;
+  note_results(context_.sizer, size, began, results);
   const auto retried = std::ranges::find(results, Fate::retry, &Confirmation::fate);
-  const errc code = retried == results.end() ? errc::ok : retried->error.code;
-  context_.sizer.note(size, runtime::steady_now() - began, code);
   if (retried != results.end()) {
     result_.was_turned_down = true;
     fail(retried->error);
@@ -161,7 +207,21 @@ void Transfer::settle(const LeasedBatch& batch, const Confirmations& results, St
   }
   if (repeats > 0) context_.board.note_possible_repeats(repeats);
   if (!stored.empty()) erase(stored);  // durable: the destination has confirmed each of them
-  if (!retried.empty()) release(retried, maybe_arrived);
+  if (should_keep(batch, results)) {
+    context_.kept = retried.front();
+  } else if (!retried.empty()) {
+    release(retried, maybe_arrived);
+  }
+}
+
+/// Batches that fail shrink, so a large message is soon alone. One that matches no subscriber is released,
+/// because the messages behind it can leave.
+bool Transfer::should_keep(const LeasedBatch& batch, const Confirmations& results) const {
+  if (!source_.is_remote() || context_.kept || context_.mailbox->is_stopping() || batch.size() != 1)
+    return false;
+  const Confirmation& result = results.front();
+  return result.fate == Fate::retry && result.was_sent && result.error != errc::queue_not_found &&
+         leased_size(batch).bytes > probe_size.bytes;
 }
 
 void Transfer::note_stuck(const Delivery& delivery) {

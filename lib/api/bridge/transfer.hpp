@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <span>
 #include <stop_token>
 #include <vector>
@@ -26,14 +27,22 @@ struct TransferContext {
   std::shared_ptr<Mailbox> mailbox;
   Destination& destination;
   StatusBoard& board;
+  /// For the destination, and for the link from a remote source.
   BatchSizer sizer;
+  BatchSizer downloads;
   Attempts attempts;
   /// The final answers for messages that were offered without a lease. They are not sent again.
   std::map<MessageId, Confirmation> answered = {};
   /// The messages that the last transfer could not reject on a full disk, or that no subscriber matched.
   /// Batches are larger by this much, so that the messages behind them still leave.
   BatchSize stuck = {};
+  /// A large message of a remote source that the destination has turned down. It stays leased between two
+  /// transfers, so that it is not downloaded again.
+  std::optional<Delivery> kept = {};
 };
+
+/// Tells the sizer what became of a batch.
+void note_results(BatchSizer& sizer, const BatchSize& size, SteadyTime began, const Confirmations& results);
 
 struct TransferResult {
   bool has_forwarded = false;
@@ -62,12 +71,16 @@ class Transfer {
   bool is_ending() const noexcept { return has_failed_ || context_.mailbox->is_stopping(); }
   bool is_settled() const noexcept { return receiving_ + sending_ + settling_ == 0; }
   void fail(const Error& error, Cure cure = Cure::progress);
+  BatchSize next_size() const;
+  bool may_receive() const;
   void receive_more();
-  void on_received(Result<LeasedBatch> received);
+  void on_received(Result<Arrival> received);
+  void note_download(const Arrival& arrival);
   void settle_answered(LeasedBatch& batch);
   void send(LeasedBatch batch);
   void on_confirmed(const LeasedBatch& batch, const Confirmations& results, BatchSize size, SteadyTime began);
   void settle(const LeasedBatch& batch, const Confirmations& results, SteadyTime began);
+  bool should_keep(const LeasedBatch& batch, const Confirmations& results) const;
   void note_stuck(const Delivery& delivery);
   void erase(const std::vector<Delivery>& deliveries);
   void reject(const Delivery& delivery, const Error& reason);
@@ -82,6 +95,12 @@ class Transfer {
   std::uint32_t receiving_ = 0;
   std::uint32_t sending_ = 0;
   std::uint32_t settling_ = 0;
+  /// The size of the batches that `sending_` counts.
+  std::uint64_t sending_bytes_ = 0;
+  /// The last batch from a remote source was as large as allowed, so more messages are probably waiting.
+  bool has_backlog_ = false;
+  /// No receive may begin until the batches in flight are settled.
+  bool must_settle_first_ = false;
   bool has_failed_ = false;
   TransferResult result_;
 };

@@ -11,11 +11,12 @@ namespace peerq::detail {
 namespace {
 
 constexpr auto bridge_silence = std::chrono::seconds(15);
-constexpr auto silent_bridge_memory = std::chrono::hours(24);
+constexpr std::chrono::seconds silent_bridge_memory = std::chrono::hours(24);
 
 }  // namespace
 
-Error BridgeReports::put(BridgeStatus status, SteadyTime now, bool may_move) {
+Error BridgeReports::put(BridgeStatus status, SteadyTime now, bool may_move,
+                         std::weak_ptr<const void> connection) {
   if (Error error = engine::validate_name(status.source); error != errc::ok) return error;
   if (Error error = engine::validate_name(status.name); error != errc::ok) return error;
   for (std::string* text : {&status.target, &status.last_error.detail})
@@ -24,22 +25,33 @@ Error BridgeReports::put(BridgeStatus status, SteadyTime now, bool may_move) {
   const std::lock_guard lock(mutex_);
   reports_.erase(key);
   if (status.state == BridgeState::stopped) return {};
-  if (reports_.size() == limits::bridges_max)
-    std::erase_if(reports_, [now](const auto& entry) { return entry.second.silent_at <= now; });
+  if (reports_.size() == limits::bridges_max) {
+    note_connected(now);
+    std::erase_if(reports_,
+                  [now](const auto& entry) { return now - entry.second.seen_at >= bridge_silence; });
+  }
   if (reports_.size() == limits::bridges_max) return engine::limit_reached(limits::bridges_max, "bridges");
-  const SteadyTime silent_at = now + bridge_silence;
-  reports_.emplace(key,
-                   Report{std::move(status), silent_at, may_move ? silent_at : now + silent_bridge_memory});
+  reports_.emplace(key, Report{std::move(status), now, may_move, std::move(connection)});
   return {};
+}
+
+void BridgeReports::note_connected(SteadyTime now) {
+  for (auto& [key, report] : reports_) {
+    if (!report.connection.expired()) report.seen_at = now;
+  }
 }
 
 std::vector<BridgeStatus> BridgeReports::list(SteadyTime now) {
   const std::lock_guard lock(mutex_);
-  std::erase_if(reports_, [now](const auto& entry) { return entry.second.forgotten_at <= now; });
+  note_connected(now);
+  std::erase_if(reports_, [now](const auto& entry) {
+    const Report& report = entry.second;
+    return now - report.seen_at >= (report.may_move ? bridge_silence : silent_bridge_memory);
+  });
   std::vector<BridgeStatus> out;
   for (const auto& [key, report] : reports_) {
     BridgeStatus& status = out.emplace_back(report.status);
-    if (report.silent_at > now) continue;
+    if (now - report.seen_at < bridge_silence) continue;
     status.state = BridgeState::silent;
     status.last_error = {errc::unreachable, "the bridge has stopped reporting; its process may have died"};
     status.backlog.reset();

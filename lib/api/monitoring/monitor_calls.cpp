@@ -22,6 +22,10 @@ namespace peerq {
 namespace detail {
 namespace {
 
+/// In `Ask::max`: the report is to stay current while its connection lasts. A server that agrees answers with
+/// one byte. One before 0.4.0 ignores it.
+constexpr std::uint32_t lasting_bridge_report = 1;
+
 void confirm_clock_as(NodeState& state, PrincipalId principal) {
   audit_clock_confirmation(state.monitor()->local_node(), principal, true);
   state.confirm_clock();
@@ -54,7 +58,7 @@ class MonitorCalls {
     if (ask.question == port::Question::readiness)
       return finish(request, encode_report(readiness_of_node(*state)));
     if (ask.question == port::Question::bridges)
-      return finish(request, serve_bridges(*state, request->origin.principal, ask.name));
+      return finish(request, serve_bridges(*state, request->get<node::QueryRequest>()));
     BlockingCall call{
         .question = ask.question,
         .principal = request->origin.principal,
@@ -88,21 +92,29 @@ class MonitorCalls {
       audit_clock_confirmation(service_.local_node(), principal, false);
       return {errc::permission_denied, "only an administrator can confirm the clock"};
     }
-    if (users->find(principal) == nullptr) return {errc::permission_denied, "the logged-in user was removed"};
-    return {};
+    if (users->find(principal) != nullptr) return {};
+    // This makes the client of a remote bridge log in again, which succeeds once the user is back.
+    const bool is_of_bridge = node::asks(request, port::Question::bridges) &&
+                              request.get<node::QueryRequest>().ask.max == lasting_bridge_report;
+    return {is_of_bridge ? errc::auth_required : errc::permission_denied, "the logged-in user was removed"};
   }
 
   /// Only a user who could run the bridge may report it.
-  Result<std::string> serve_bridges(const NodeState& state, PrincipalId user, std::string_view report) const {
+  Result<std::string> serve_bridges(const NodeState& state, node::QueryRequest& request) const {
+    const PrincipalId user = request.origin.principal;
+    const std::string_view report = request.ask.name;
+    std::shared_ptr<const void> connection = std::exchange(request.wait_observer, nullptr);
+    if (request.ask.max != lasting_bridge_report) connection = nullptr;
     if (report.empty()) return encode_report(bridges_seen_by(state, user));
     auto status = decode_report<BridgeStatus>(as_bytes(report));
     if (!status) return Error(errc::invalid_argument, "the status of the bridge is malformed");
     if (user != PrincipalId() && !service_.permissions()->rights(user, status->source).has(Right::receive))
       return Error(errc::permission_denied, "a bridge needs the right receive on its source");
     const bool is_peer = service_.local_node().is_clustered();
-    Error error = state.monitor()->bridges().put(std::move(*status), service_.clock().steady(), is_peer);
+    Error error =
+        state.monitor()->bridges().put(std::move(*status), service_.clock().steady(), is_peer, connection);
     if (error != errc::ok) return error;
-    return std::string();
+    return std::string(connection != nullptr ? "\1" : "");
   }
 
   void post(const node::RequestPointer& request, const BlockingCall& call) {
@@ -166,9 +178,13 @@ void serve_monitor_calls(const NodeService& service, const std::shared_ptr<NodeS
   service.router().set_monitor_calls([calls](const node::RequestPointer& request) { calls->serve(request); });
 }
 
-Result<void> report_bridge(NodeState& source, const BridgeStatus& status, Milliseconds timeout) {
+ReportValidity report_bridge(NodeState& source, const BridgeStatus& status, Milliseconds timeout) {
   const std::string encoded = encode_report(status);
-  return query(source, {.question = port::Question::bridges, .name = encoded}, timeout).error();
+  port::Ask ask{.question = port::Question::bridges, .name = encoded};
+  if (source.is_remote()) ask.max = lasting_bridge_report;
+  const auto answer = query(source, ask, timeout);
+  if (!answer) return ReportValidity::none;
+  return answer->report.empty() ? ReportValidity::brief : ReportValidity::connection;
 }
 
 }  // namespace detail

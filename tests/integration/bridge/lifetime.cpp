@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "api/bridge/attempts.hpp"
+#include "api/bridge/pump.hpp"
 #include "api/monitoring/bridge_reports.hpp"
 #include "harness/crash/process.hpp"
 #include "integration/bridge/ends.hpp"
@@ -40,7 +41,8 @@ TEST_CASE("S104 a bridge offers its function each message, with a stable id, unt
   fill(source.outbox, 4);
   const BridgeVerdict stored = BridgeVerdict::stored();
   const BridgeVerdict refused = BridgeVerdict::refused("not JSON");
-  // The third call throws, and the fifth and sixth get messages without a lease.
+  // The third call throws, and the fifth and sixth get messages without a lease. A batch that fails whole is
+  // halved, and after a single message it includes the others again.
   const std::vector<Verdicts> script{{stored, BridgeVerdict::retry(), refused, stored},
                                      Verdicts(4, stored),
                                      {},
@@ -60,7 +62,7 @@ TEST_CASE("S104 a bridge offers its function each message, with a stable id, unt
     return script.at(calls.size() - 1);
   };
   const BridgeStatus status = await_state(Bridge(source.outbox, {.send = send}), BridgeState::idle);
-  CHECK(calls == std::vector<std::string>{"0123", "123", "123", "123", "123", "123", "3"});
+  CHECK(calls == std::vector<std::string>{"0123", "123", "1", "123", "1", "123", "3"});
   CHECK(ids.size() == 4);
   CHECK(status.forwarded == 3);
   CHECK(status.possible_repeats == 2);
@@ -89,6 +91,17 @@ TEST_CASE("S104 the id that a bridge gives a message is the same in every versio
                                .sent_at = std::chrono::system_clock::time_point(3ms),
                                .correlation_id = "c"};
   CHECK(detail::bridging::Attempts(*digest).message_of(message).id == "ba7a00cf05e569bac6acb627d1dc8377");
+}
+
+TEST_CASE("S105 the pauses of a bridge grow with the age of its failure") {
+  using detail::bridging::pause_after;
+  const Milliseconds longest = BridgeOptions().max_backoff;
+  CHECK(pause_after(1, 0s, longest) == 50ms);
+  CHECK(pause_after(10, 20s, longest) == 5s);
+  CHECK(pause_after(20, 1min, longest) == 12s);
+  CHECK(pause_after(30, 10min, longest) == 2min);
+  CHECK(pause_after(1'000, 24h, longest) == 2min);
+  CHECK(pause_after(1'000, 24h, 1s) == 1s);
 }
 
 TEST_CASE("S106 a bridge whose function hangs is stalled, keeps its leases, and stops by its timeout") {

@@ -3,10 +3,12 @@
 #include <atomic>
 #include <catch2/generators/catch_generators.hpp>
 #include <filesystem>
+#include <future>
 #include <optional>
 #include <span>
 #include <utility>
 
+#include "api/queue/send.hpp"
 #include "integration/bridge/ends.hpp"
 
 namespace peerq::test::bridges {
@@ -70,6 +72,32 @@ TEST_CASE(
   }
   REQUIRE(ids.front() == ids.back());
   CHECK(drain(ends.readings) == Groups{{"g", {"in the image", "21 degrees", "21 degrees"}}});
+}
+
+TEST_CASE("S104 the names of cloned devices keep messages apart that are equal in everything else") {
+  Ends ends;
+  fill(ends.outbox, 1);
+  REQUIRE(ends.device.close(100s));
+  for (const char* name : {"boiler-1", "boiler-2"}) {
+    std::filesystem::copy(ends.path, ends.directory.inside(name), std::filesystem::copy_options::recursive);
+    const Node clone = Node::open({.data_dir = ends.directory.inside(name)}).value();
+    BridgeOptions options = ends.to();
+    options.device = name;
+    await_state(Bridge(clone, "outbox", options), BridgeState::idle);
+    CHECK(ends.readings.receive_and_delete().value().at(0).attributes().at(bridge_device_attribute) == name);
+  }
+}
+
+TEST_CASE("S105 a repeated send is uploaded in full if the server has not kept its message") {
+  const Ends ends;
+  Client client = Client::connect({ends.link.address()}).value();
+  std::promise<bool> is_stored;
+  auto result = is_stored.get_future();
+  detail::resend_refused<Sent>(
+      client.open_queue("readings").value(), {"body", {.group_id = "g", .deduplication_id = "1"}}, {},
+      [done = std::move(is_stored)](const auto& sent) mutable { done.set_value(sent && sent->front()); });
+  CHECK(result.get());
+  CHECK(drain(ends.readings) == Groups{{"g", {"body"}}});
 }
 
 TEST_CASE("S104 a bridge continues when either queue is deleted and created again") {

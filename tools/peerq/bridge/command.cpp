@@ -6,6 +6,7 @@
 #include <malloc.h>
 
 #include <chrono>
+#include <cstdlib>
 #include <ctime>
 #include <memory>
 #include <mutex>
@@ -25,6 +26,7 @@ namespace {
 struct BridgeArguments {
   BridgeSettings settings;
   bool until_empty = false;
+  bool waits_for_source = false;
   bool shows_status = false;
 };
 
@@ -77,11 +79,12 @@ void show_bridges(const BridgeSettings& settings, const Common& common, const CL
 }
 
 /// Shares standard error between the log, which the bridge's threads write, and a terminal's status line.
-class BridgeConsole {
+class BridgeConsole final : public Observer {
  public:
   explicit BridgeConsole(Common common) : common_(std::move(common)) {}
 
-  void log(LogLevel level, std::string_view line) {
+  void log(LogLevel level, std::string_view line) noexcept override {
+    if (level == LogLevel::debug) return;
     const std::lock_guard lock(mutex_);
     end_progress();
     write_log_line(common_, level, line);
@@ -140,7 +143,9 @@ Result<void> watch_bridge(const Bridge& bridge, bool until_empty, const sigset_t
                           BridgeConsole& console) {
   const timespec interval = until_empty ? timespec{0, 100'000'000} : timespec{1, 0};
   do {
-    const BridgeStatus status = bridge.status();
+    BridgeStatus status = bridge.last_status();
+    // The source may be behind a metered link, so it is asked only if the bridge may be about to finish.
+    if (until_empty && (status.is_healthy() || status.backlog == 0U)) status = bridge.status();
     if (status.state == BridgeState::failed) return status.last_error;
     if (status.state == BridgeState::stopped) return Error(errc::closed, "the source was closed");
     if (until_empty && status.state == BridgeState::refused)
@@ -159,6 +164,19 @@ Result<void> watch_bridge(const Bridge& bridge, bool until_empty, const sigset_t
   return {};
 }
 
+Reached reach_source(const BridgeArguments& wanted, const Common& common, std::shared_ptr<Observer> log) {
+  if (!wanted.waits_for_source || !common.directory.empty() || common.servers.empty()) return reach(common);
+  // Nothing needs settling yet, so a signal ends the wait at once, with the usual exit status.
+  void (*on_signal)(int) = [](int) { std::_Exit(static_cast<int>(Exit::done)); };
+  if (wanted.until_empty) on_signal = [](int) { std::_Exit(static_cast<int>(Exit::failed)); };
+  const auto on_interrupt = ::signal(SIGINT, on_signal);
+  const auto on_terminate = ::signal(SIGTERM, on_signal);
+  Client client = await_server(common, std::move(log));
+  ::signal(SIGINT, on_interrupt);
+  ::signal(SIGTERM, on_terminate);
+  return {std::move(client), common.timeout};
+}
+
 void run_bridge(BridgeArguments& wanted, Common common, const CLI::App& command) {
   BridgeSettings& settings = wanted.settings;
   // The client of a remote source saves traffic too.
@@ -173,11 +191,12 @@ void run_bridge(BridgeArguments& wanted, Common common, const CLI::App& command)
   const auto console = std::make_shared<BridgeConsole>(common);
   options.client.observer =
       bridge_observer([console](LogLevel level, std::string_view line) { console->log(level, line); });
-  Reached service = reach(common);
-  const Queue source = need(service.open_queue(settings.source));
+  Reached service = reach_source(wanted, common, console);
+  std::optional<Queue> source;
+  if (!wanted.waits_for_source) source = need(service.open_queue(settings.source));
 
   const sigset_t signals = block_bridge_signals();
-  Bridge bridge(source, std::move(options));
+  Bridge bridge = source ? Bridge(*source, options) : Bridge(service, settings.source, options);
   const Result<void> result = watch_bridge(bridge, wanted.until_empty, signals, *console);
   console->log(LogLevel::info, "stopping");
   if (const Result<void> stopped = bridge.stop(); !stopped)
@@ -199,6 +218,8 @@ void add_bridge(CLI::App& app, const Common& common) {
   command->add_option("--name", wanted->settings.name, "The bridge's name in the log and the metrics")
       ->type_name("NAME");
   command->add_flag("--until-empty", wanted->until_empty, "Stop when no message is ready or in flight");
+  command->add_flag("--wait-for-source", wanted->waits_for_source,
+                    "Wait until the source's server can be reached and has the queue, instead of failing");
   command->add_flag("--status", wanted->shows_status,
                     "Only show the bridges that are running, and fail unless all are healthy");
   add_bridge_options(*command, wanted->settings);

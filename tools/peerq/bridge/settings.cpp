@@ -94,6 +94,11 @@ void add_bridge_options(CLI::App& command, BridgeSettings& settings) {
                   "message, and prints {\"id\":ID,\"verdict\":\"stored\"} for each, or the verdict retry or "
                   "refused with a \"reason\". A missing verdict means retry")
       ->type_name("COMMAND");
+  command
+      .add_option("--device", settings.device,
+                  "This device's name, which goes into each message's id and its attribute peerq.device. "
+                  "Devices that are cloned from one image need it")
+      ->type_name("NAME");
   command.add_option("--batch-size", settings.batch_size, "The most messages in a batch");
   take_time(command.add_option("--batch-timeout", settings.batch_timeout_ms,
                                "How long the target or the command may take for a batch"))
@@ -107,12 +112,15 @@ void add_bridge_options(CLI::App& command, BridgeSettings& settings) {
 
 BridgeOptions bridge_options_of(const BridgeSettings& settings, const CLI::App& command) {
   check_bridge_destination(settings, command);
+  if (command.count("--device") != 0 && settings.device.empty())
+    refuse_usage("--device is empty", {"--device"});
   BridgeOptions options{.queue = settings.target_queue,
                         .name = settings.name,
                         .batch_size = settings.batch_size,
                         .batches_in_flight = settings.batches_in_flight,
                         .timeout = Milliseconds(settings.batch_timeout_ms),
-                        .max_backoff = Milliseconds(settings.max_backoff_ms)};
+                        .max_backoff = Milliseconds(settings.max_backoff_ms),
+                        .device = settings.device};
   const Common& target = settings.target;
   for (const std::string& address : target.servers)
     options.addresses.push_back(CLI::detail::trim_copy(address));

@@ -20,6 +20,7 @@ struct BridgeSettings {
   Common target;
   std::string target_queue;
   std::string command;
+  std::string device;
   std::uint32_t batch_size = BridgeOptions().batch_size;
   std::uint32_t batches_in_flight = BridgeOptions().batches_in_flight;
   std::int64_t batch_timeout_ms = BridgeOptions().timeout.count();

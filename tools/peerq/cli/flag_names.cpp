@@ -183,6 +183,7 @@ struct TargetFlagNames {
         return dashed_flag(word);
       if (text.starts_with("timeout ")) return "--batch-timeout";
       if (word == "keep_alive") return dashed_flag(word);
+      if (text.starts_with("device:")) return "--device";
       if (text.starts_with("queue:")) return "--to-queue";
     } else if (text[at - 1] != ' ' || is_in_given_name(text, at)) {
       return word;
