@@ -25,6 +25,12 @@ constexpr Milliseconds pause_step{250};
 /// A function that turns down this many batches in a row is taken to be offline.
 constexpr std::uint64_t turndowns_until_offline = 3;
 
+/// A function may object only to the kept message, so that is sometimes received again, with those behind it.
+/// By default this happens after about a minute, ten minutes and an hour, and then every two hours.
+bool is_turn_of_others(std::uint64_t failures, std::chrono::nanoseconds age) {
+  return age >= std::chrono::seconds(30) && (failures == 16 || failures == 32 || failures % 64 == 0);
+}
+
 }  // namespace
 
 Milliseconds pause_after(std::uint64_t failures, Milliseconds age, Milliseconds max_backoff) noexcept {
@@ -96,6 +102,8 @@ TransferResult Pump::try_once() {
     release_kept();
     return {};
   }
+  if (is_for_function_ && is_turn_of_others(failures_, runtime::steady_now() - failing_since_))
+    release_kept();
   extend_kept({});  // It may have been cancelled or purged during the pause.
   if (is_for_function_ && !context_.kept && turndowns_ >= turndowns_until_offline) {
     if (const Error error = offer_without_lease(*source); error != errc::ok) {
@@ -106,7 +114,8 @@ TransferResult Pump::try_once() {
   context_.board.note_ready();
   const SteadyTime began = runtime::steady_now();
   const TransferResult result = Transfer(context_, *source).run();
-  if (!result.was_turned_down && runtime::steady_now() - began >= steady_transfer_time) failures_ = 0;
+  const bool fails_as_before = result.was_turned_down && turndowns_ > 0;
+  if (!fails_as_before && runtime::steady_now() - began >= steady_transfer_time) failures_ = 0;
   return result;
 }
 

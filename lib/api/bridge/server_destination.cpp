@@ -90,6 +90,7 @@ class ServerDestination final : public Destination {
     bool is_repeat = false;
     if (batch.size() == 1 && largest >= probe_size.bytes)
       is_repeat = std::exchange(last_large_id_, batch.front().id) == batch.front().id;
+    used_connection_ = link_->connection_id();
     uploads_->indivisible_bytes += largest;
     const Milliseconds timeout = current_timeout();
     const SteadyTime late_at = runtime::steady_now() + timeout * 9 / 10;
@@ -105,9 +106,10 @@ class ServerDestination final : public Destination {
     target_->send(std::move(batch), {timeout, device_, is_repeat}, std::move(confirmed));
   }
 
-  /// The bytes of a batch that has timed out would delay the next ones.
+  /// The bytes of a batch that has timed out would delay the next ones, unless the client has reconnected.
   void recover_from(const Error& failure) override {
-    if (state_after(failure) == BridgeState::offline) disconnect();
+    const bool has_moved = is_connected() && link_->connection_id() != used_connection_;
+    if (state_after(failure) == BridgeState::offline && !has_moved) disconnect();
   }
 
   void close() override {
@@ -152,6 +154,7 @@ class ServerDestination final : public Destination {
   }
 
   Error describe() {
+    used_connection_ = link_->connection_id();
     auto target = Target::open(*client_, name_, *source_, current_timeout());
     if (!target) return std::move(target).error();
     target_ = std::move(*target);
@@ -175,6 +178,8 @@ class ServerDestination final : public Destination {
   const std::shared_ptr<UploadProgress> uploads_ = std::make_shared<UploadProgress>();
   /// The id of the last large message that was sent alone on this connection.
   std::string last_large_id_;
+  /// The connection on which the last call began.
+  std::uint64_t used_connection_ = 0;
 
   /// Guards the fields below. Only the pump changes `link_`, so it reads it without the lock.
   std::mutex mutex_;

@@ -1,5 +1,6 @@
 #include "api/monitoring/bridge_reports.hpp"
 
+#include <algorithm>
 #include <chrono>
 
 #include "os/escapes.hpp"
@@ -37,7 +38,15 @@ Error BridgeReports::put(BridgeStatus status, SteadyTime now, bool may_move,
 
 void BridgeReports::note_connected(SteadyTime now) {
   for (auto& [key, report] : reports_) {
-    if (!report.connection.expired()) report.seen_at = now;
+    const bool had_connection = std::weak_ptr<const void>().owner_before(report.connection);
+    if (!report.connection.expired()) {
+      report.seen_at = now;
+    } else if (had_connection) {
+      // It is unknown when the connection ended, so the bridge is listed as silent for a day from now.
+      report.seen_at =
+          std::max(report.seen_at, SteadyTime{now.ns - std::chrono::nanoseconds(bridge_silence).count()});
+      report.connection.reset();
+    }
   }
 }
 
