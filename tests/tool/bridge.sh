@@ -249,7 +249,7 @@ exec_signals() {
 
 # The service is down at first, then takes 10 KB at a time, and never takes one of the messages.
 curl_recipe() {
-  sed -n '/^#!\/bin\/sh$/,/^```$/p' "$device_page" | sed '$d' >upload.sh
+  sed -n '/^#!\/bin\/sh$/,/^END$/p' "$device_page" | sed '$d' >upload.sh
   cat >service.py <<'END'
 import http.server, os
 
