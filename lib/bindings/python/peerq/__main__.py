@@ -8,14 +8,20 @@ import re
 import resource
 import signal
 import sys
+import time
 from pathlib import Path
 
-from . import Duration, Error, InvalidArgument, Service, __version__, _service
+from . import Duration, Error, InvalidArgument, Service, Unreachable, __version__, _service
+from ._consumer import _TEMPORARY
 from ._errors import printable
+from ._options import Option
 from ._queue import DEFAULT_GRACE_SECONDS
 from ._worker.child import configure_logging
+from ._worker.job import logger
 from ._worker.supervisor import StartError, Supervisor
 from ._worker.worker import Settings
+
+_CONNECT_PAUSE_SECONDS = 1
 
 
 def _count(text: str) -> int:
@@ -67,6 +73,7 @@ def _parse_arguments() -> tuple[argparse.Namespace, Settings]:
     add("--option", metavar="NAME=VALUE", type=_option, action="append", default=[],
         help="an option of peerq.open or peerq.connect, such as user=ann; can be repeated")
     add("--password-file", metavar="FILE", type=Path, help="has the user's password on its first line")
+    add("--wait-for-server", action="store_true", help="if no server answers at the start, keep trying")
     arguments = parser.parse_args()
     timeout = None if arguments.timeout == "none" else arguments.timeout
     try:
@@ -75,13 +82,48 @@ def _parse_arguments() -> tuple[argparse.Namespace, Settings]:
         work.error(printable(str(error)))
 
 
+def _connect_when_ready(addresses: str, options: dict[str, Option]) -> Service:
+    failures = 0
+    while True:
+        try:
+            return _service.connect(addresses, **options)
+        except Error as error:
+            if error.code not in _TEMPORARY:
+                raise
+            failures += 1
+            if failures.bit_count() == 1:  # The intervals double.
+                logger().warning("waiting for a server: %s", printable(str(error)))
+        if "," in addresses:
+            _check_logins(addresses.split(","), options)
+        time.sleep(_CONNECT_PAUSE_SECONDS)
+
+
+def _check_logins(addresses: list[str], options: dict[str, Option]) -> None:
+    """A connection reports only its last error, so a server that is down can hide a wrong password."""
+    for address in addresses:
+        try:
+            _service.connect(address, **options).close()
+        except Error as error:
+            if error.code not in _TEMPORARY and error.code != "peer_rejected":
+                raise
+
+
 def _open(arguments: argparse.Namespace) -> Service:
     options = dict(arguments.option)
     if arguments.password_file is not None:
         options["password"] = arguments.password_file.read_bytes().split(b"\n")[0].removesuffix(b"\r")
-    if re.match(r"\w+://", arguments.target):
+    if not re.match(r"\w+://", arguments.target):
+        return _service.open(arguments.target, **options)
+    if arguments.wait_for_server:
+        previous = signal.signal(signal.SIGTERM, lambda *_: sys.exit())
+        try:
+            return _connect_when_ready(arguments.target, options)
+        finally:
+            signal.signal(signal.SIGTERM, previous)
+    try:
         return _service.connect(arguments.target, **options)
-    return _service.open(arguments.target, **options)
+    except Unreachable as error:
+        raise Unreachable(f"{error}; to keep trying, add --wait-for-server") from None
 
 
 def _allow_descriptors(slots: int) -> None:

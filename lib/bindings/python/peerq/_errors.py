@@ -6,7 +6,10 @@ import contextlib
 import sys
 from collections.abc import Sequence
 
-from ._lazy import typing
+from ._lazy import TYPE_CHECKING, typing
+
+if TYPE_CHECKING:
+    import logging
 
 _classes: dict[str, type[Error]] = {}
 
@@ -30,6 +33,15 @@ class Error(Exception):
             cls.code = code
             _classes[code] = cls
 
+    def _copy(self) -> Error:
+        """For raising an error that a variable refers to.
+
+        The error itself would form a cycle with its traceback, which keeps all callers' variables alive.
+        """
+        copy = type(self)(*self.args)
+        vars(copy).update(vars(self))
+        return copy
+
 
 def make_error(code: str, text: str, may_have_happened: bool) -> Error:
     error = _classes[code](text.removeprefix(f"{code}: ")) if code in _classes else Error(text)
@@ -48,12 +60,25 @@ def printable(text: str) -> str:
     return "".join(character if character.isprintable() else ascii(character)[1:-1] for character in text)
 
 
+def get_logger(name: str) -> logging.Logger:
+    """Returns one of peerq's loggers. `logging` must have been imported.
+
+    By default, `dictConfig` and `fileConfig` disable every existing logger that they do not name, which would
+    hide failed jobs. An unused child tells that apart from a program that has disabled this very logger.
+    """
+    logger: logging.Logger = sys.modules["logging"].getLogger(name)
+    unused = logger.getChild("_unused")
+    if unused.disabled:
+        logger.disabled = unused.disabled = False
+    return logger
+
+
 def warn(text: str, *values: object) -> None:
     """Logs a warning. If the program has not imported logging, it does what that module would do by default.
 
     An import here could overlap with a fork in another thread, whose child would then wait for it forever.
     """
-    if get_logger := getattr(sys.modules.get("logging"), "getLogger", None):
+    if hasattr(sys.modules.get("logging"), "getLogger"):
         get_logger("peerq").warning(text, *values, stacklevel=2)
         return
     with contextlib.suppress(AttributeError, OSError, ValueError):  # It is missing, broken or closed.
@@ -77,7 +102,7 @@ def check_batch(results: Sequence[object]) -> None:
     error.code = first.code
     error.may_have_happened = len(failed) < len(results) or any(each.may_have_happened for _, each in failed)
     error.results = results
-    raise error
+    raise error._copy()
 
 
 class InvalidArgument(Error, ValueError, code="invalid_argument"):

@@ -16,7 +16,7 @@ import weakref
 from types import BuiltinFunctionType
 
 from ._call import quick_wait_ms, wait_until_readable
-from ._errors import printable
+from ._errors import get_logger, printable
 from ._lazy import typing
 from ._native import Handle, create, invoke, library
 from ._record import Record
@@ -37,7 +37,7 @@ def _emit(lines: list[Record], dropped: int) -> None:
         return
     import logging
 
-    logger = logging.getLogger("peerq")
+    logger = get_logger("peerq")
     if not logger.hasHandlers():
         return
     for line in lines:

@@ -169,7 +169,7 @@ class Leased(abc.ABC):
     def _leave_to_lease(self, error: Error, exception: BaseException | None) -> None:
         """Raises the error that ended a block, unless it would hide `exception` or disturb a shutdown."""
         if exception is None and not (self._shutdown().has_begun and isinstance(error, OutcomeUnknown)):
-            raise error
+            raise error._copy() from None
         if not isinstance(error, Forked) and not all(each._was_cancelled() for each in self._messages()):
             warn("a message was not settled, and may be delivered again when its lease ends: %s", error)
 
@@ -320,7 +320,7 @@ class Message(Leased):
 
     def _report(self, errors: list[Error | None]) -> None:
         if errors[0] is not None:
-            raise errors[0]
+            raise errors[0]._copy()
 
     def _field(self, name: bytes) -> str:
         handle = self._handle

@@ -78,7 +78,7 @@ def _send_options(*values: object) -> Handle | None:
 
 def _read_one_sent(results: Handle) -> Sent:
     if error := item_error(results, 0):
-        raise error
+        raise error._copy()
     return Sent(library.peerq_results_id(results, 0).decode(),
                 bool(library.peerq_results_deduplicated(results, 0)))
 

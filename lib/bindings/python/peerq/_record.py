@@ -64,5 +64,5 @@ def fetch_record(function: Callable[..., int], *arguments: object) -> Record:
 def only_record(results: Handle) -> Record:
     """Returns the record of a call that has one result, or raises its error."""
     if error := item_error(results, 0):
-        raise error
+        raise error._copy()
     return Record(library.peerq_results_record(results, 0), results)

@@ -30,7 +30,7 @@ else:
 
 def _read_one(results: Handle) -> Published:
     if error := item_error(results, 0):
-        raise error
+        raise error._copy()
     return Published(library.peerq_results_queues(results, 0),
                      bool(library.peerq_results_deduplicated(results, 0)))
 

@@ -15,6 +15,7 @@ from __future__ import annotations
 
 import contextlib
 import ctypes
+import faulthandler
 import functools
 import importlib
 import logging
@@ -22,6 +23,7 @@ import os
 import signal
 import socket
 import struct
+import sys
 import threading
 import traceback
 from datetime import timedelta
@@ -29,7 +31,7 @@ from multiprocessing.connection import Connection
 from typing import Any, NamedTuple, cast
 
 from .. import _service
-from .._call import Call, Shutdown
+from .._call import Call, Shutdown, quick_wait_ms, wait_until_readable
 from .._errors import Forked, LeaseExpired, printable
 from .._lazy import peerq
 from .._message import Leased, Message, _describe
@@ -41,7 +43,10 @@ from .stop_signals import stop_signals
 STOP_REQUEST = struct.Struct("QB")
 # It names no job: the worker has begun to stop, and its jobs have their grace period.
 SHUTDOWN_NOTICE = STOP_REQUEST.pack(0, 0)
+# It makes a child print the stacks of its threads and die, even if a job holds the GIL.
+DUMP_SIGNAL = signal.SIGRTMAX - 3
 _PR_SET_PDEATHSIG = 1
+_STANDARD_ERROR = 2
 
 
 class Assignment(NamedTuple):
@@ -61,6 +66,15 @@ class Reply(NamedTuple):
 def configure_logging() -> None:
     """It has no effect if the handler's module has configured the root logger."""
     logging.basicConfig(level=logging.INFO, format="%(asctime)s [%(process)d] %(levelname)s %(message)s")
+
+
+def _yield_until_readable(source: Connection | socket.socket) -> None:
+    """The handler's module may have turned threads into greenlets. A plain read would block them all."""
+    monkey = sys.modules.get("gevent.monkey")
+    if monkey is not None and monkey.is_module_patched("threading"):
+        importlib.import_module("gevent.socket").wait_read(source.fileno())
+    elif quick_wait_ms() == 0:
+        wait_until_readable(source.fileno())
 
 
 class ForwardedMessage(Message):
@@ -84,11 +98,17 @@ class ForwardedMessage(Message):
             if self._connection is None:
                 raise LeaseExpired("the job has ended, and the worker has settled its message")
             self._connection.send(("call", name, values, keywords))
-            reply: Reply = self._connection.recv()
-            self._settled |= reply.is_settled
-        if reply.error is not None:
+            try:
+                _yield_until_readable(self._connection)
+            finally:  # After a `gevent.Timeout`, the next call must not get this reply.
+                reply: Reply = self._connection.recv()
+                self._settled |= reply.is_settled
+        if reply.error is None:
+            return reply.value
+        try:
             raise reply.error
-        return reply.value
+        finally:
+            del reply  # It would form a cycle with the traceback.
 
     async def _forward_async(self, name: str, /, *arguments: object, **keywords: object) -> Any:
         import asyncio
@@ -165,6 +185,7 @@ class _Slots:
     def serve(self, connection: Connection) -> None:
         with connection, contextlib.suppress(EOFError, ConnectionError):
             while True:
+                _yield_until_readable(connection)
                 self._process(connection.recv(), connection)
 
     def _process(self, assignment: Assignment, connection: Connection) -> None:
@@ -180,13 +201,18 @@ class _Slots:
             failure = job.report(counted_failure(_describe(job.exception)))
         else:
             failure = job.conclude(job.stop_cause is StopCause.SHUTDOWN)
+        job.free_variables()
         message._detach()
         is_left_to_transaction = failure is None and message._transaction() is not None
         connection.send(("ended", failure, message._settled or is_left_to_transaction))
 
     def obey(self, control: socket.socket) -> None:
         with contextlib.suppress(ConnectionError):
-            while request := control.recv(STOP_REQUEST.size):
+            while True:
+                _yield_until_readable(control)
+                request = control.recv(STOP_REQUEST.size)
+                if not request:
+                    return
                 if request == SHUTDOWN_NOTICE:
                     self._shutdown.begin()
                     continue
@@ -225,6 +251,7 @@ def main(handler_name: str, supervisor: int, control_descriptor: int, descriptor
         os.set_inheritable(descriptor, False)
     control = socket.socket(fileno=control_descriptor)
     first, *others = map(Connection, descriptors)
+    faulthandler.register(DUMP_SIGNAL, file=_STANDARD_ERROR, chain=True)
     # The handler may open the directory too. A process that can be killed at any time is a poor host.
     _service.open_defaults["yield_host"] = True
     try:

@@ -2,19 +2,23 @@
 
 from __future__ import annotations
 
+import builtins
 import contextlib
 import enum
 import inspect
+import itertools
 import logging
 import math
+import sys
 import textwrap
 import threading
 import time
 import traceback
-from collections.abc import Awaitable, Callable
-from typing import TYPE_CHECKING
+from collections.abc import Awaitable, Callable, Iterator
+from types import FrameType
+from typing import TYPE_CHECKING, Any
 
-from .._errors import printable
+from .._errors import get_logger, printable
 from .._message import Message, _describe, _job_end
 
 if TYPE_CHECKING:
@@ -36,16 +40,45 @@ def is_held_back(failure: FailOptions) -> bool:
     return failure.get("cause") == "held_back"
 
 
+def _indent_and_escape(parts: list[str]) -> str:
+    lines = "".join(parts).rstrip("\n").split("\n")
+    return textwrap.indent("\n".join(map(printable, lines)), "  ")
+
+
 def _escape_traceback(record: logging.LogRecord) -> bool:
     """An exception often quotes a message's body, which must not control a terminal or imitate a log line."""
     if record.exc_info:
-        lines = "".join(traceback.format_exception(*record.exc_info)).rstrip("\n").split("\n")
-        record.exc_text = textwrap.indent("\n".join(map(printable, lines)), "  ")
+        record.exc_text = _indent_and_escape(traceback.format_exception(*record.exc_info))
     return True
 
 
-logger = logging.getLogger("peerq.worker")
-logger.addFilter(_escape_traceback)
+def logger() -> logging.Logger:
+    return get_logger("peerq.worker")
+
+
+logger().addFilter(_escape_traceback)
+
+
+def _drop_tracebacks(*exceptions: BaseException | None) -> None:
+    """Includes their causes. `traceback.clear_frames` would close other jobs' coroutines that share one."""
+    pending = list(exceptions)
+    seen: set[int] = set()
+    while pending:
+        exception = pending.pop()
+        if exception is None or id(exception) in seen:
+            continue
+        seen.add(id(exception))
+        BaseException.with_traceback(exception, None)  # A frozen dataclass would refuse an assignment.
+        pending += [exception.__cause__, exception.__context__]
+        if isinstance(exception, getattr(builtins, "BaseExceptionGroup", ())):
+            pending += getattr(exception, "exceptions")
+
+
+def _awaiting_frames(coroutine: Any) -> Iterator[tuple[FrameType, int]]:
+    """`Task.get_stack` has only the outermost frame of a suspended coroutine."""
+    while frame := getattr(coroutine, "cr_frame", None):
+        yield frame, frame.f_lineno
+        coroutine = coroutine.cr_await
 
 
 def check_handler(handler: Handler) -> None:
@@ -83,6 +116,10 @@ class Job:
     # The handler knows of the request, so a normal return no longer means that its work is done.
     _has_seen_request = False
     _task: asyncio.Task[None] | None = None
+    # Where the handler is running. Under gevent, it has a greenlet instead of a thread.
+    _thread_id = 0
+    _greenlet: object = None
+    _awaitable: Awaitable[object] | None = None
 
     def __init__(self, message: Message, number: int, timeout: float) -> None:
         self.message = message
@@ -91,10 +128,30 @@ class Job:
         self._timeout = timeout
 
     def log(self, level: int, text: str, exception: BaseException | None = None) -> None:
-        logger.log(level, "queue %s: job %s %s", self.message.queue_name, self.message.id, printable(text),
-                   exc_info=exception)
+        logger().log(level, "queue %s: job %s %s", self.message.queue_name, self.message.id, printable(text),
+                     exc_info=exception)
+
+    def log_stack(self, text: str) -> None:
+        """Logs where the handler is, if it is running in this process."""
+        if frames := self._frames():
+            stack = _indent_and_escape(traceback.StackSummary.extract(iter(frames)).format())
+            logger().warning("queue %s: job %s %s, and is at (most recent call last):\n%s",
+                             self.message.queue_name, self.message.id, text, stack)
+
+    def _frames(self) -> list[tuple[FrameType, int]]:
+        if self._awaitable is not None and not getattr(self._awaitable, "cr_running", False):
+            return list(_awaiting_frames(self._awaitable))
+        innermost = getattr(self._greenlet, "gr_frame", None) or sys._current_frames().get(self._thread_id)
+        if innermost is None:
+            return []
+        callers = (Job.call.__code__, Job.finish.__code__)
+        frames = itertools.takewhile(lambda each: each[0].f_code not in callers,
+                                     traceback.walk_stack(innermost))
+        return list(frames)[::-1]
 
     def ask_to_stop(self, cause: StopCause) -> None:
+        if cause is StopCause.TIMEOUT:
+            self.log_stack("has reached its timeout")
         if cause is StopCause.CANCELLATION:
             self.is_cancelled = True
         else:
@@ -124,6 +181,9 @@ class Job:
     def call(self, handler: Handler) -> Awaitable[object] | None:
         """Calls the handler. If it returns an awaitable, the job continues with `finish`."""
         self.message._job = self
+        self._thread_id = threading.get_ident()
+        if current_greenlet := getattr(sys.modules.get("greenlet"), "getcurrent", None):
+            self._greenlet = current_greenlet()
         try:
             result = handler(self.message)
             if result is None or inspect.isawaitable(result):
@@ -132,6 +192,9 @@ class Job:
                 raise TypeError("the handler returned a generator, which has not run")
         except BaseException as exception:
             self.exception = exception
+        finally:
+            self._thread_id = 0
+            self._greenlet = None
         return None
 
     async def finish(self, rest: Awaitable[object]) -> None:
@@ -139,13 +202,25 @@ class Job:
         import asyncio
 
         self._task = asyncio.current_task()
+        self._awaitable = rest
+        self._thread_id = threading.get_ident()
         if self.stop_cause or self.is_cancelled:
             self._cancel()
         try:
             await rest
         except BaseException as exception:
             self.exception = exception
-        self._task = None
+        self._thread_id = 0
+        self._task = self._awaitable = None
+
+    def free_variables(self) -> None:
+        """Call it before the message returns, because the next attempt may need the same files and locks.
+
+        A traceback refers to the handler's variables, and through them often to its own exception.
+        """
+        if self.exception is not None or self.block_exception is not None:
+            _drop_tracebacks(self.exception, self.block_exception)
+            self.exception = self.block_exception = None
 
     def overdue_reason(self) -> str | None:
         if self.stop_cause is StopCause.TIMEOUT or time.monotonic() > self.deadline:

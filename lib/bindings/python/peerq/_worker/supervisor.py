@@ -20,12 +20,13 @@ from collections import OrderedDict
 from multiprocessing.connection import Connection
 from queue import SimpleQueue
 
+from .._consumer import _TEMPORARY
 from .._errors import Error, QueueNotFound
 from .._message import UNSTARTED, Message
 from .._native import library, record_items
 from .._queue import Queue
 from .._service import Service
-from .child import SHUTDOWN_NOTICE, STOP_REQUEST, Assignment, Reply
+from .child import DUMP_SIGNAL, SHUTDOWN_NOTICE, STOP_REQUEST, Assignment, Reply
 from .job import INTERRUPTED, FailOptions, Job, StopCause, counted_failure, logger
 from .stop_signals import stop_signals
 from .worker import Settings, ThreadWorker
@@ -34,6 +35,7 @@ _RESTART_SECONDS_MIN = 0.1
 _RESTART_SECONDS_MAX = 10
 # How long a child without jobs may take for its `atexit` handlers.
 _EXIT_SECONDS = 5
+_DUMP_SECONDS = 2
 _QUEUE_POLL_SECONDS = 1
 _SUSPECTS_MAX = 10_000
 
@@ -74,6 +76,14 @@ class Child:
             if self._process.returncode is None:
                 os.killpg(self.pid, signal.SIGKILL)
 
+    def kill_with_stacks(self) -> None:
+        """The child first prints where its threads are."""
+        with self._reaping, contextlib.suppress(ProcessLookupError, PermissionError):
+            if self._process.returncode is None:
+                os.kill(self.pid, DUMP_SIGNAL)
+        self.ended.wait(_DUMP_SECONDS)
+        self.kill()
+
     def end(self) -> None:
         """Lets a child exit that has no jobs."""
         self._disconnect()
@@ -89,6 +99,8 @@ class Child:
         status = self._process.returncode
         if status >= 0:
             return f"exited with status {status}"
+        if status == -DUMP_SIGNAL:
+            return "was killed by the supervisor"
         return f"was killed by signal {-status} ({signal.strsignal(-status)})"
 
     def _disconnect(self) -> None:
@@ -173,7 +185,7 @@ class ChildWorker(ThreadWorker):
         job.log(logging.WARNING, f"did not stop when it was asked to; killing process {self._child.pid}")
         self.has_killed = True
         self.stop()
-        self._child.kill()
+        self._child.kill_with_stacks()
 
     def _process(self, slot: int, message: Message) -> None:
         if message not in self._suspects:
@@ -270,8 +282,8 @@ class Supervisor:
                     self._stop()
                 elif next(signals) == 0:
                     self._stop()
-                    logger.info("stopping: running jobs have %gs to finish, or until a second signal",
-                                self._settings.grace)
+                    logger().info("stopping: running jobs have %gs to finish, or until a second signal",
+                                  self._settings.grace)
                 else:
                     for worker in filter(None, self._children.copy().values()):
                         worker.hurry()
@@ -296,7 +308,7 @@ class Supervisor:
                     delay = 0
                 delay = min(max(delay * 2, _RESTART_SECONDS_MIN), _RESTART_SECONDS_MAX)
                 if not self._stopping.is_set():
-                    logger.warning("starting a new process in %gs: %s", delay, end)
+                    logger().warning("starting a new process in %gs: %s", delay, end)
         except Exception as error:
             self._errors.append(error)
         finally:
@@ -323,7 +335,7 @@ class Supervisor:
             worker = ChildWorker(self._queue, self._settings, child, self._suspects)
             self._children[child] = worker
             if not self._stopping.is_set():
-                logger.info("process %d is working on queue %s", child.pid, self._queue_name)
+                logger().info("process %d is working on queue %s", child.pid, self._queue_name)
                 worker.run()
         return worker.has_finished_job or worker.has_killed, f"process {child.pid} {child.describe_end()}"
 
@@ -336,9 +348,14 @@ class Supervisor:
                     self._queue = self._service.open_queue(self._queue_name)
                 except QueueNotFound:
                     if pause == 0:
-                        logger.warning("waiting for queue %s, which no program has declared in %r yet",
-                                       self._queue_name, self._service._name)
-                    pause = _QUEUE_POLL_SECONDS
+                        logger().warning("waiting for queue %s, which no program has declared in %r yet",
+                                         self._queue_name, self._service._name)
+                except Error as error:
+                    if error.code not in _TEMPORARY:
+                        raise
+                    logger().warning("waiting for queue %s, which cannot be opened yet: %s", self._queue_name,
+                                     error)
+                pause = _QUEUE_POLL_SECONDS
 
     def _await_import(self, child: Child) -> None:
         if self._stopping.is_set():  # `_stop` did not see this child.

@@ -6,19 +6,40 @@ import asyncio
 import contextlib
 import contextvars
 import inspect
-from collections.abc import Awaitable
-from concurrent.futures import ThreadPoolExecutor
+import threading
+from collections.abc import Awaitable, Callable
+from concurrent.futures import Future
+from queue import SimpleQueue
 from typing import Any
 
 from .._errors import Error
 from .._message import Leased, Message
 from .._queue import Queue
 from .._turns import turns_of
-from .job import Handler, Job, check_handler
+from .job import INTERRUPTED, Handler, Job, check_handler
 from .worker import EMPTY_PAUSE_SECONDS, Settings, Worker, log_if_given_up
 
 # An event loop refers to its tasks only weakly, and the slot of an unresponsive job outlives its worker.
 _slot_tasks: set[asyncio.Task[None]] = set()
+
+
+class _HandlerThread:
+    """Runs functions in order. Unlike a thread of ThreadPoolExecutor, it does not hold up an exit."""
+
+    def __init__(self) -> None:
+        self._functions: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
+        threading.Thread(target=self._run, name="peerq worker", daemon=True).start()
+
+    def submit(self, function: Callable[[], None]) -> None:
+        self._functions.put(function)
+
+    def close(self) -> None:
+        self._functions.put(None)
+
+    def _run(self) -> None:
+        while function := self._functions.get():
+            function()
+            del function  # It refers to the message.
 
 
 class TaskWorker(Worker):
@@ -34,10 +55,10 @@ class TaskWorker(Worker):
         self._woken = asyncio.Event()
         # Ends the pause of free slots, so that `run` returns as soon as the last job is done.
         self._slot_ended: asyncio.Future[None] = self._loop.create_future()
-        # For a handler that is not `async def`, and might block the event loop.
-        self._threads: ThreadPoolExecutor | None = None
-        if not inspect.iscoroutinefunction(handler):
-            self._threads = ThreadPoolExecutor(settings.concurrency, "peerq worker")
+        self._run_ended: asyncio.Future[None] = self._loop.create_future()
+        # A handler that is not `async def` might block the event loop.
+        self._needs_thread = not inspect.iscoroutinefunction(handler)
+        self._idle_threads: list[_HandlerThread] = []
 
     async def run(self) -> None:
         stopper = asyncio.create_task(self._stop_at_event())
@@ -51,8 +72,9 @@ class TaskWorker(Worker):
                 raise
             finally:
                 stopper.cancel()
-                if self._threads is not None:
-                    self._threads.shutdown(wait=False)
+                self._run_ended.set_result(None)
+                while self._idle_threads:
+                    self._idle_threads.pop().close()
             if self._error is not None:
                 raise self._error
 
@@ -102,21 +124,49 @@ class TaskWorker(Worker):
                 return
             await asyncio.wait([self._slot_ended], timeout=EMPTY_PAUSE_SECONDS)
 
-    async def _outlast(self, future: asyncio.Future[Any]) -> None:
-        """Waits even if the slot is cancelled, because a message must not return while its job runs."""
-        while not future.done():
+    async def _outlast(self, future: asyncio.Future[Any], may_abandon: bool = False) -> None:
+        """Waits even if the slot is cancelled, because a message must not return while its job runs.
+
+        With `may_abandon`, a cancelled slot waits only as long as `run` does, so that the event loop can end.
+        """
+        ends = {future}
+        while not any(each.done() for each in ends):
             try:
-                await asyncio.wait([future])
+                await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
             except asyncio.CancelledError:
                 self.hurry()
+                if may_abandon:
+                    ends.add(self._run_ended)
 
     async def _call_handler(self, job: Job) -> Awaitable[object] | None:
-        if self._threads is None:
+        if not self._needs_thread:
             return job.call(self._handler)
         context = contextvars.copy_context()
-        called = self._loop.run_in_executor(self._threads, lambda: context.run(job.call, self._handler))
-        await self._outlast(called)
-        return called.result()
+        called: Future[Awaitable[object] | None] = Future()
+        called.set_running_or_notify_cancel()
+        thread = self._idle_threads.pop() if self._idle_threads else _HandlerThread()
+        thread.submit(lambda: called.set_result(context.run(job.call, self._handler)))
+        awaited = asyncio.wrap_future(called)
+        try:
+            await self._outlast(awaited, may_abandon=True)
+            if called.done():
+                return called.result()
+            awaited.cancel()  # Otherwise the result would be passed to a closed event loop.
+            thread.submit(lambda: self._settle_abandoned(job, is_complete=called.result() is None))
+            raise asyncio.CancelledError
+        finally:
+            if self._run_ended.done():
+                thread.close()
+            else:
+                self._idle_threads.append(thread)
+
+    def _settle_abandoned(self, job: Job, is_complete: bool) -> None:
+        """Runs on the thread of a handler that has outlasted the event loop."""
+        failure = job.conclude(is_stopping=True)
+        job.free_variables()
+        if failure is None and not is_complete:
+            failure = job.report(INTERRUPTED)
+        self._settle_job(job, failure)
 
     async def _process(self, slot: int, message: Message) -> None:
         job = self._begin_job(slot, message)

@@ -158,8 +158,8 @@ class Worker(abc.ABC):
             try:
                 self._add_slot()
             except RuntimeError as error:
-                logger.warning("queue %s: the worker has fewer slots than requested: %s", self._queue.name,
-                               error)
+                logger().warning("queue %s: the worker has fewer slots than requested: %s", self._queue.name,
+                                 error)
 
     def _begin_job(self, slot: int, message: Message) -> Job:
         job = Job(message, next(self._job_numbers), self._settings.timeout)
@@ -173,6 +173,21 @@ class Worker(abc.ABC):
         job = self._running.pop(slot)
         if isinstance(job.exception, (SystemExit, KeyboardInterrupt)):
             self._stop_with(job.exception)
+        else:
+            job.free_variables()
+
+    def _settle_job(self, job: Job, failure: FailOptions | None) -> None:
+        """It blocks."""
+        try:
+            if failure is None:
+                job.message.__exit__(None, None, None)
+            else:
+                with self._failing(job.message, failure) as call:
+                    call.wait()
+        except Error as error:
+            self._log_unsettled(job, error)
+        if self._may_be_given_up(job, failure):
+            log_if_given_up(self._queue, job)
 
     @contextlib.contextmanager
     def _failing(self, message: Message, failure: FailOptions) -> Iterator[Call[None]]:
@@ -202,6 +217,8 @@ class Worker(abc.ABC):
     def _handle_unresponsive(self, job: Job) -> None:
         limit = "its timeout" if job.stop_cause is StopCause.TIMEOUT else "the grace period"
         job.log(logging.WARNING, f"is still running after {limit}; it keeps its lease and its slot")
+        if job.stop_cause is StopCause.SHUTDOWN:
+            job.log_stack("has not stopped")
 
     def _review_job(self, job: Job, now: float) -> float:
         """Returns when the job next needs attention."""
@@ -297,16 +314,7 @@ class ThreadWorker(Worker):
         job = self._begin_job(slot, message)
         failure = self._run_job(slot, job)
         self._end_job(slot)
-        try:
-            if failure is None:
-                message.__exit__(None, None, None)
-            else:
-                with self._failing(message, failure) as call:
-                    call.wait()
-        except Error as error:
-            self._log_unsettled(job, error)
-        if self._may_be_given_up(job, failure):
-            log_if_given_up(self._queue, job)
+        self._settle_job(job, failure)
 
 
 class LocalWorker(ThreadWorker):
