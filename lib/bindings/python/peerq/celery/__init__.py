@@ -32,6 +32,7 @@ from ._keeper import Purpose
 from ._loop import Loop
 from ._queues import MISSING, RENEWAL_SECONDS, Declaration
 from ._receiver import Receiver, Subscription
+from ._requeues import report_lost_tasks
 from ._settings import Settings, hide_password, settings_of
 
 __all__ = ["Channel", "Transport"]
@@ -214,8 +215,10 @@ class Channel(_VirtualChannel):  # type: ignore[misc]
         declaration = self._link.broker.queues.declaration_of(name)
         inbox = self._link.inboxes.find(queue)
         gets_commands: bool = inbox is not None and inbox.purpose is Purpose.COMMANDS
+        max_receives = None if no_ack else self._link.broker.queues.max_receives(name)
         self._link.inboxes.add_reader(self, consumer_tag, queue)
-        self._receiver.subscribe(consumer_tag, Subscription(name, declaration, bool(no_ack), deliver, inbox))
+        subscription = Subscription(name, declaration, bool(no_ack), deliver, inbox, max_receives)
+        self._receiver.subscribe(consumer_tag, subscription)
         return consumer_tag
 
     def basic_cancel(self, consumer_tag: str) -> None:
@@ -245,7 +248,7 @@ class Channel(_VirtualChannel):  # type: ignore[misc]
 
     def basic_reject(self, delivery_tag: str, requeue: bool = False) -> None:
         if requeue:
-            self._receiver.settle(delivery_tag, "release")
+            self._receiver.requeue(delivery_tag)
         else:
             self._receiver.settle(delivery_tag, "reject", "the worker rejected it; its log has the reason")
 
@@ -258,6 +261,10 @@ class Channel(_VirtualChannel):  # type: ignore[misc]
 
     def drain_events(self, timeout: float | None = None) -> None:
         self._link.drain(timeout)
+
+    def _note_failure(self, delivery_tag: str, reason: str) -> None:
+        if not self.closed:
+            self._receiver.note_failure(delivery_tag, reason)
 
     def _binding(self, queue: str, exchange: str, routing_key: str | None) -> Binding:
         name = self._link.inboxes.name_of(queue)
@@ -418,6 +425,8 @@ class Transport(_VirtualTransport):  # type: ignore[misc]
     def register_with_event_loop(self, connection: Transport, loop: Any) -> None:
         link = self.link()
         link.broker.is_worker = True
+        if requests := sys.modules.get("celery.worker.request"):
+            report_lost_tasks(requests.Request)
         link.loop.attach(loop, link.on_wake, link.on_call_end)
 
     def as_uri(self, uri: str, include_password: bool = False, mask: str = "**") -> str:

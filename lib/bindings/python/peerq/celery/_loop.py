@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import math
 import os
 import select
 import threading
@@ -25,6 +26,7 @@ class Loop:
             weakref.finalize(self, os.close, descriptor).atexit = False
         self._is_awake = False
         self._paused_until = 0.0
+        self._alarm_at = math.inf
         self._calls: dict[Call[Any], int] = {}
         self._hub: Any = None
         self._detached = threading.Event()
@@ -79,6 +81,13 @@ class Loop:
             self._is_awake = True
             os.write(self._writer, b"\0")
 
+    def wake_at(self, moment: float) -> None:
+        """Only the earliest time is kept, so a caller that is woken too early must ask again."""
+        if moment < self._alarm_at:
+            self._alarm_at = moment
+            if self._hub is not None:
+                self._hub.call_later(max(moment - time.monotonic(), 0), self._ring)
+
     def pause(self, seconds: float) -> None:
         """Makes `is_paused` true for that long, and then wakes the loop."""
         self._paused_until = time.monotonic() + seconds
@@ -92,6 +101,7 @@ class Loop:
         """Blocks until a call has ended, `wake` is called, a pause ends, or the time has passed."""
         if self.is_paused():
             seconds = min(seconds, max(self._paused_until - time.monotonic(), 0))
+        seconds = min(seconds, max(self._alarm_at - time.monotonic(), 0))
         calls = self._calls.copy()  # It keeps the descriptors open if another greenlet cancels a consumer.
         descriptors = [self._reader, *calls.values()]
         if hasattr(select, "poll"):
@@ -104,6 +114,12 @@ class Loop:
         self._reset()
         if time.monotonic() >= self._paused_until:
             self._paused_until = 0
+        if time.monotonic() >= self._alarm_at:
+            self._alarm_at = math.inf
+
+    def _ring(self) -> None:
+        self._alarm_at = math.inf
+        self.wake()
 
     def _resume(self) -> None:
         self._paused_until = 0

@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple, TypeVar
 
-from .._errors import Error, QueueDeleted, QueueNotFound, warn
+from .._errors import Error, PermissionDenied, QueueDeleted, QueueNotFound, warn
 from .._message import Message
 from .._queue import Queue
 from .._service import Service
@@ -132,6 +132,16 @@ class Queues:
             count = self.use(name, Queue.statistics, declaration).ready
             _remember(self._counts, name, (count, time.monotonic() + _RECOUNT_SECONDS))
         return count
+
+    def max_receives(self, name: str) -> int | None:
+        """Returns None if the queue has no limit. If its options cannot be read, the transport's count."""
+        try:
+            limit = self.use(name, Queue.options)["max_receives"]
+        except (PermissionDenied, QueueNotFound, QueueDeleted):
+            limit = self._options.get("max_receives")
+        if not str(limit).isdecimal():
+            return None
+        return int(limit) or None
 
     def declaration_of(self, name: str) -> Declaration:
         return self._declarations.get(name) or Declaration()

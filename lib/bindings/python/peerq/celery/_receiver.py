@@ -15,6 +15,8 @@ from ._control import is_automatic_command
 from ._keeper import REFUSALS, Inbox, Keeper, Purpose
 from ._loop import Loop
 from ._queues import MISSING, RENEWAL_SECONDS, Declaration, Queues
+from ._requeues import Requeues
+from ._suspects import Suspect, isolation_seconds
 
 _BATCH_MAX = 100
 _QUEUES_PER_RECEIVE = 64
@@ -25,6 +27,7 @@ _RUNNING_SETTLEMENTS_MAX = 128
 # The library repeats a settlement for this long, so a task that ends during an outage is still acknowledged.
 _SETTLEMENT_TIMEOUT = "1h"
 _SETTLEMENT_PATIENCE_SECONDS = 10
+_SETTLEMENT_POLL_SECONDS = 0.02
 _NOT_SETTLED = "a message was not settled, so its task may run again: %s"
 
 
@@ -33,11 +36,17 @@ class Settlements:
 
     def __init__(self) -> None:
         self._calls: collections.deque[Call[None]] = collections.deque()
+        # A wait has ended without an answer. In an outage, further ones would only stop the hub.
+        self._is_stalled = False
 
     def start(self, messages: list[Message], action: str, reason: str | None = None,
               **options: object) -> None:
         is_crowded = len(self._calls) >= _RUNNING_SETTLEMENTS_MAX
-        self.finish(_RETRY_PAUSE_SECONDS if is_crowded else 0)
+        if is_crowded and not self._is_stalled:
+            self._is_stalled = True  # Any answer resets it.
+            self.finish(_RETRY_PAUSE_SECONDS)
+        else:
+            self.finish(0)
         try:
             call = Batch(messages)._settle(action, reason=reason, timeout=_SETTLEMENT_TIMEOUT, **options)
             self._calls.append(call)
@@ -64,6 +73,7 @@ class Settlements:
             if not call.ends_within(max(deadline - time.monotonic(), 0)):
                 self._calls.appendleft(call)
                 return False
+            self._is_stalled = False
             try:
                 call.wait()
             except Error as error:
@@ -77,6 +87,7 @@ class Subscription(NamedTuple):
     no_ack: bool
     deliver: Callable[[Message], None]
     inbox: Inbox | None
+    max_receives: int | None
 
     @property
     def messages_expire(self) -> bool:
@@ -93,7 +104,10 @@ class _Group(NamedTuple):
 
 
 class Receiver:
-    """Keeps a receive waiting while the prefetch count allows. Other threads may only call `settle`."""
+    """Keeps a receive waiting while the prefetch count allows.
+
+    Other threads may only call `settle`, `requeue` and `note_failure`.
+    """
 
     def __init__(self, queues: Queues, keeper: Keeper, loop: Loop, visibility_timeout: float | None) -> None:
         self.prefetch_count = 0
@@ -103,6 +117,12 @@ class Receiver:
         # The messages that wait for their delivery to the program.
         self.arrived: collections.deque[Message] = collections.deque()
         self._acked: collections.deque[str] = collections.deque(maxlen=_REMEMBERED_ACKS)
+        self._requeues = Requeues(self.settlements.release)
+        # Why held messages have failed, by their tags.
+        self._failures: dict[str, str] = {}
+        self._suspect: Suspect | None = None
+        # Suspects return together, so most of a batch would be released again.
+        self._expects_suspect = False
         self._queues = queues
         self._keeper = keeper
         self._loop = loop
@@ -126,10 +146,13 @@ class Receiver:
 
     def start_receives(self, timeout: float | None = None) -> None:
         """`timeout` is how long the program will wait for messages this time."""
+        self._review_suspect()
         if self._loop.is_paused():
             return
         for group in self._groups:
-            count = _BATCH_MAX
+            if self._suspect is not None and not group.no_ack:
+                continue
+            count = 1 if self._expects_suspect and not group.no_ack else _BATCH_MAX
             wait: float = RENEWAL_SECONDS
             if not group.no_ack and self.prefetch_count:
                 count = min(count, self.prefetch_count - len(self.held) - len(self.arrived))
@@ -157,7 +180,7 @@ class Receiver:
             if call.ends_within(0) and self._receives.get(group) is call:
                 self._loop.unwatch(self._receives.pop(group))
                 try:
-                    self.arrived.extend(call.wait())
+                    self._admit(group, list(call.wait()))
                 except Error as error:
                     self._survive(group, error)
 
@@ -170,10 +193,27 @@ class Receiver:
             subscription.deliver(message)
 
     def settle(self, tag: str, action: str, reason: str | None = None) -> None:
+        self._failures.pop(tag, None)
         if (message := self.held.pop(tag, None)) is not None:
             if action == "ack":
                 self._acked.append(tag)
             self.settlements.start([message], action, reason)
+            self._loop.wake()
+
+    def note_failure(self, tag: str, reason: str) -> None:
+        """A requeue of this delivery will count as a failed attempt."""
+        if tag in self.held:
+            self._failures[tag] = reason
+
+    def requeue(self, tag: str) -> None:
+        if reason := self._failures.get(tag):
+            self.settle(tag, "fail", reason)
+        elif (message := self.held.pop(tag, None)) is not None:
+            subscription = self._by_queue.get(message.queue_name)
+            if subscription is None or subscription.no_ack:  # The rpc backend polls by `get` and `requeue`.
+                self.settlements.release([message])
+            else:
+                self._requeues.add(message)
             self._loop.wake()
 
     def absorb_repeat(self, message: Message) -> bool:
@@ -190,6 +230,8 @@ class Receiver:
     def release_held(self) -> None:
         held, self.held = self.held, {}
         self.settlements.release(held.values())
+        self._requeues.release_all()
+        self._failures.clear()
         self._loop.wake()
 
     def close(self) -> None:
@@ -198,6 +240,47 @@ class Receiver:
         self.release_held()
         if not self.settlements.finish():
             warn(_NOT_SETTLED, "the channel was closed before the answer came")
+
+    def _admit(self, group: _Group, messages: list[Message]) -> None:
+        """Lets the messages wait for their delivery, up to the first suspect."""
+        if group.no_ack:
+            self.arrived.extend(messages)
+            return
+        assert self._suspect is None, "a suspect cancels the receives of tasks"
+        self._expects_suspect = False
+        for index, message in enumerate(messages):
+            subscription = self._by_queue.get(message.queue_name)  # Another greenlet may have cancelled it.
+            seconds = isolation_seconds(message, subscription.max_receives) if subscription else 0
+            if seconds and message.id not in self.held and message.id not in self._acked:
+                self._suspect = Suspect(message, seconds)
+                self._expects_suspect = True
+                self._cancel_receives([each for each in self._receives if not each.no_ack])
+                self.settlements.release(messages[index + 1:], unseen=True)
+                return
+            self.arrived.append(message)
+
+    def _review_suspect(self) -> None:
+        suspect = self._suspect
+        if suspect is None or self.arrived:
+            return
+        now = time.monotonic()
+        if suspect.isolated_until is None:
+            if self.settlements.finish(0):  # A crash would undo the releases and acks that are in flight.
+                suspect.isolated_until = now + suspect.seconds
+                self.arrived.append(suspect.message)
+                self._loop.wake()
+            else:
+                self._loop.wake_at(now + _SETTLEMENT_POLL_SECONDS)
+        elif suspect.message.id in self.held and now < suspect.isolated_until:
+            self._loop.wake_at(suspect.isolated_until)
+        else:
+            self._suspect = None
+
+    def _cancel_receives(self, groups: Iterable[_Group]) -> None:
+        for group in groups:
+            call = self._receives.pop(group)
+            self._loop.unwatch(call)
+            call.cancel()
 
     def _regroup(self) -> None:
         self._by_queue = {each.queue: each for each in self._by_tag.values()}
@@ -208,10 +291,11 @@ class Receiver:
             names = tuple(each.queue for each in subscriptions if each.no_ack == no_ack and not each.inbox)
             for first in range(0, len(names), _QUEUES_PER_RECEIVE):
                 self._groups.append(_Group(names[first:first + _QUEUES_PER_RECEIVE], no_ack))
-        for group in self._receives.keys() - self._groups:
-            call = self._receives.pop(group)
-            self._loop.unwatch(call)
-            call.cancel()
+        self._cancel_receives(self._receives.keys() - self._groups)
+        suspect = self._suspect
+        if suspect and suspect.isolated_until is None and suspect.message.queue_name not in self._by_queue:
+            self.settlements.release([suspect.message], unseen=True)
+            self._suspect = None
         arrived = self.arrived
         self.arrived = collections.deque(each for each in arrived if each.queue_name in self._by_queue)
         unwanted = [each for each in arrived if each.queue_name not in self._by_queue]
