@@ -49,7 +49,33 @@ importlib.import_module("kombu.transport").TRANSPORT_ALIASES.setdefault("peerq",
 _OUTAGES = (NodeFailed, NoQuorum, OutcomeUnknown, Timeout, Unreachable)
 _EXCHANGE_TYPES = frozenset(["direct", "fanout", "topic"])
 _AUTO_DELETE_SECONDS = 24 * 3_600
+# The functions of kombu with which a program checks its connection, and the one that retries after a failure.
+_CHECKING_FUNCTIONS = ("connect", "ensure_connection")
+_RETRYING_FUNCTION = "_ensured"
 _GREEN_ACK_DELAY_SECONDS = 0.02
+
+
+def _connecting_function() -> str:
+    """Returns the name of the function that has called `Connection._ensure_connection`, or "".
+
+    kombu makes the same calls whenever it needs a channel, even in the hub. Those must not ask the server.
+    """
+    frame = sys._getframe(2)
+    while frame.f_back is not None and frame.f_globals.get("__name__", "").startswith("kombu."):
+        if frame.f_code.co_name == "_ensure_connection":
+            return frame.f_back.f_code.co_name
+        frame = frame.f_back
+    return ""
+
+
+@contextlib.contextmanager
+def _logging_in() -> Iterator[None]:
+    try:
+        yield
+    except Error as error:
+        if error.code == "auth_busy":  # Many workers are logging in at once. kombu will try again.
+            raise Unreachable(str(error)) from error
+        raise
 
 
 def _read_declaration(given: Mapping[str, Any], is_shared: bool) -> Declaration:
@@ -395,17 +421,26 @@ class Transport(_VirtualTransport):  # type: ignore[misc]
     def link(self) -> _Link:
         """Connects at the first use in each process."""
         if self._link is None or self._link.process != os.getpid():
-            try:
+            with _logging_in():
                 self._link = _Link(self._settings)
-            except Error as error:
-                if error.code == "auth_busy":  # Many workers are logging in at once. kombu will try again.
-                    raise Unreachable(str(error)) from error
-                raise
         return self._link
 
     def establish_connection(self) -> Transport:
-        self.link()
+        """The connections of a process share one service, which stays open while its server is down."""
+        broker = self.link().broker
+        function = _connecting_function()
+        if function in (*_CHECKING_FUNCTIONS, _RETRYING_FUNCTION):
+            with _logging_in():
+                broker.check(after_failure=function == _RETRYING_FUNCTION)
         return self
+
+    def verify_connection(self, connection: Transport) -> bool:
+        if _connecting_function() in _CHECKING_FUNCTIONS:
+            try:
+                self.link().broker.check(after_failure=False)
+            except Error:  # kombu now calls `establish_connection`, which reports the reason.
+                return False
+        return True
 
     def close_channel(self, channel: Any) -> None:
         if self._link is not None and self._link.process == os.getpid():

@@ -18,6 +18,7 @@ from ._notices import Notice, Notices, send_reply
 from ._queues import MISSING, Queues, queue_name
 from ._settings import Settings
 
+_UNUSED_PREFIX = "kombu.check."
 _PRIORITY_MAX = 9
 _TRANSIENT = 1  # a delivery mode of AMQP
 
@@ -62,6 +63,21 @@ class Broker:
         self.notices = Notices(self.queues, self.bindings, self.fanout, self.keeper)
         # The main process of a worker sends its notices in the background.
         self.is_worker = False
+        self._settings = settings
+        self._has_failed_check = False
+
+    def check(self, after_failure: bool) -> None:
+        """Raises unless the service answers."""
+        if self._settings.has_server and (after_failure or self._has_failed_check):
+            # A new connection is refused at once, whereas a call waits for the server to return.
+            self._has_failed_check = True
+            self._settings.open_service().close()
+        try:
+            self.queues.service.list_queues(_UNUSED_PREFIX)  # It needs a leader, but no right.
+        except Error:
+            self._has_failed_check = True
+            raise
+        self._has_failed_check = False
 
     def publish(self, body: str, message: Mapping[str, Any], exchange: str, exchange_type: str | None,
                 routing_key: str, mandatory: bool, timeout: float | None) -> None:

@@ -26,6 +26,7 @@ _REDIS_OPTIONS = frozenset("""ack_emulation client_name fanout_patterns fanout_p
     master_name max_connections min_other_sentinels priority_steps queue_order_strategy retry_on_timeout
     sentinel_kwargs sep socket_connect_timeout socket_keepalive socket_keepalive_options socket_timeout
     unacked_index_key unacked_key unacked_mutex_expire unacked_mutex_key unacked_restore_limit""".split())
+_LEASE_HOURS_MAX = 12
 _SSL_FILES = {"ca_certs": "tls_authority", "certfile": "tls_certificate", "keyfile": "tls_key"}
 
 
@@ -44,6 +45,17 @@ def _own_options(connection: Any) -> dict[str, Any]:
 def _is_pool_child() -> bool:
     billiard = sys.modules.get("billiard.process")
     return billiard is not None and billiard.current_process()._parent_pid is not None
+
+
+def _read_lease(value: object) -> float:
+    """Redis needs a value above the longest task and the longest delay, so a day or more is common."""
+    seconds = duration_seconds(value, "visibility_timeout")
+    limit = _LEASE_HOURS_MAX * 3_600
+    if seconds > limit:
+        warn("the broker option visibility_timeout is reduced from %.0fs to the limit of %d hours; consider "
+             "removing it, because on peerq it is only how long a dead worker's tasks stay away",
+             seconds, _LEASE_HOURS_MAX)
+    return min(seconds, limit)
 
 
 class Settings:
@@ -65,14 +77,21 @@ class Settings:
         self._options.update(_own_options(connection))
         self._drop_redis_options()
         lease = self._options.pop("visibility_timeout", None)
-        self.visibility_timeout = None if lease is None else duration_seconds(lease, "visibility_timeout")
+        self.visibility_timeout = None if lease is None else _read_lease(lease)
         self.queue_options: Mapping[str, Any] = self._options.pop("queue_options", None) or {}
         if not isinstance(self.queue_options, Mapping):
             raise TypeError(f"queue_options must be a mapping, not {type(self.queue_options).__name__}")
 
+    @property
+    def has_server(self) -> bool:
+        return bool(self._addresses)
+
     def open_service(self) -> Service:
         if self._directory is None:
-            return connect(self._addresses, **self._options)
+            # The library reconnects during a call, for as long as the call may take. A pool's child keeps
+            # the longer default, because a failed send there breaks a chain or a retry.
+            timeout = None if _is_pool_child() else self._options["connect_timeout"] or None
+            return connect(self._addresses, **{"call_timeout": timeout, **self._options})
         # A time limit can kill a pool's child, and every process would then wait for a recovery.
         return open(self._directory, **{"yield_host": _is_pool_child(), **self._options})
 
@@ -125,6 +144,7 @@ _in_use: dict[str, Settings] = {}
 
 def settings_of(connection: Any) -> Settings:
     """Equal connections share the result, so a relative path keeps its meaning after a task's chdir."""
+    timeout = connection.connect_timeout if _SERVER.match(connection.hostname or "") else None
     key = repr([connection.hostname, connection.alt, connection.userid, connection.password, connection.ssl,
-                _own_options(connection)])
+                timeout, _own_options(connection)])
     return _in_use.get(key) or _in_use.setdefault(key, Settings(connection))
