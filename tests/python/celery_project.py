@@ -62,12 +62,27 @@ def refuse():
     raise Reject(requeue=False)
 
 
+def requeue():
+    note("requeue")
+    raise Reject(requeue=True)
+
+
+def crash():
+    note("crash")
+    os.kill(os.getpid(), signal.SIGKILL)
+
+
+def crash_in_shutdown():
+    hold("shutdown")
+    crash()
+
+
 def make_app(**settings):
     app = Celery(broker_transport="peerq.celery:Transport", set_as_current=False)
     app.conf.update({"broker_url": "peerq://data", "task_acks_late": True, "broker_connection_timeout": 120,
                      "beat_schedule": {"tick": {"task": "note", "schedule": 0.5, "args": ["tick"]}},
                      **settings})
-    for function in (note, add, now, hold, work, refuse):
+    for function in (note, add, now, hold, work, refuse, requeue, crash, crash_in_shutdown):
         app.task(function, name=function.__name__, shared=False)
     app.task(succeed_at_third_try, name="succeed_at_third_try", bind=True, shared=False)
     return app

@@ -146,6 +146,8 @@ class Hangs(FaultCase):
             with self.subTest(form=form, handler=handler):
                 worker = self.work(form, handler, ["a"], timeout=2)
                 worker.wait_for(places[handler])
+                if handler != "hold_gil":
+                    self.assertIn("has reached its timeout, and is at", worker.output())
                 worker.kill()
 
     def test_a_stuck_handler_does_not_keep_the_process_after_the_grace_period(self):

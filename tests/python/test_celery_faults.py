@@ -1,0 +1,174 @@
+"""Celery with tasks that crash or keep returning, and with a server that is down."""
+
+import os
+import signal
+import socket
+import unittest
+from unittest import mock
+
+from support import PATIENCE, wait_until
+from test_celery import CeleryCase
+from test_kombu import TOOL, KombuCase, publish, take_all
+
+import kombu
+from kombu.exceptions import OperationalError
+
+LIMITED = {"queue_options": {"max_receives": 3, "dead_letter_queue": "failed"}}
+
+
+class Tasks(CeleryCase):
+    def send(self, first, others):
+        queue = self.queue()
+        tasks = self.app().tasks
+        tasks[first].delay()
+        for number in range(others):
+            tasks["note"].delay(number)
+        return queue
+
+    def single_worker(self):
+        return self.worker("--concurrency=1", "--prefetch-multiplier=1", "--without-mingle",
+                           task_reject_on_worker_lost=True, worker_lost_wait=0.1,
+                           broker_transport_options=LIMITED)
+
+    def test_a_task_that_kills_its_child_uses_up_its_attempts(self):
+        queue = self.send("crash", 10)
+        self.single_worker()
+        wait_until(lambda: queue.statistics().deleted == 10, "the other tasks")
+        dead = self.open(yield_host=True).queue("failed").receive(wait=PATIENCE)
+        self.assertIn("WorkerLostError", dead.last_error)
+        self.assertEqual(self.record().count("crash"), 3)
+
+    def test_a_child_that_is_lost_during_a_shutdown_costs_no_attempt(self):
+        queue = self.send("crash_in_shutdown", 0)
+        worker = self.single_worker()
+        worker.wait_for("1 active tasks")
+        os.kill(worker.pid, signal.SIGTERM)
+        worker.wait_for("Warm shutdown")
+        (self.directory / "shutdown").touch()
+        worker.finish()
+        self.assertEqual([(task.status, task.receive_count) for task in queue.list()], [("ready", 0)])
+
+    def test_a_task_that_requeues_itself_costs_no_attempt_and_lets_the_others_run(self):
+        queue = self.send("requeue", 10)
+        worker = self.single_worker()
+        wait_until(lambda: queue.statistics().deleted == 10, "the other tasks")
+        self.wait_for_line("requeue", 6)
+        os.kill(worker.pid, signal.SIGTERM)
+        worker.finish()
+        self.assertEqual([(task.status, task.receive_count) for task in queue.list()], [("ready", 0)])
+
+    def test_a_task_that_kills_its_worker_is_the_only_dead_letter(self):
+        self.open()  # The host must survive.
+        queue = self.send("crash", 3)
+        for _ in range(3):
+            self.celery("worker", "--pool=solo", "--concurrency=1", "--without-mingle",
+                        broker_transport_options={**LIMITED, "visibility_timeout": 3}).finish(-signal.SIGKILL)
+            wait_until(lambda: not queue.statistics().in_flight, "the end of the leases")
+        failed = self.open().queue("failed")
+        wait_until(failed.list, "the dead letter")
+        self.assertEqual([task.receive_count for task in queue.list()], [1, 1, 1])
+        self.single_worker()
+        wait_until(lambda: queue.statistics().deleted == 3, "the other tasks")
+        self.assertEqual(len(failed.list()), 1)
+
+    def test_the_connection_timeout_limits_a_send(self):
+        address = f"shm://{self.directory}/socket"
+        server = self.start(TOOL, "serve", "data", "--listen", address)
+        server.wait_for("listening on")
+        note = self.app(broker_url=address, broker_connection_timeout=5).tasks["note"]
+        note.delay("before")
+        self.assertEqual(note.app.pool.connection.transport.link().broker.queues.service._call_timeout, 5)
+        server.kill()
+        with mock.patch("peerq.Queue.statistics") as declaration:
+            self.assertRaises(OperationalError, note.delay, "during")
+        declaration.assert_not_called()  # The retries fail when they connect, before any call can wait.
+        self.start(TOOL, "serve", "data", "--listen", address).wait_for("listening on")
+        note.delay("after")
+        self.assertEqual(self.queue().statistics().sent, 2)
+
+
+class Connections(KombuCase):
+    def test_a_check_of_the_connection_asks_the_server(self):
+        address = f"shm://{self.directory}/socket"
+        server = self.start(TOOL, "serve", "data", "--listen", address)
+        server.wait_for("listening on")
+        used, new = [self.connect(address, call_timeout=5) for _ in range(2)]
+        used.ensure_connection()
+        server.kill()
+        for connection in (used, new):
+            self.assertRaises(OperationalError, connection.ensure_connection, max_retries=0)
+        self.start(TOOL, "serve", "data", "--listen", address).wait_for("listening on")
+        publish(used.ensure_connection(), "hello")
+        self.assertEqual(take_all(new.ensure_connection()), ["hello"])
+
+    def test_acks_wait_only_once_for_a_server_that_is_down(self):
+        address = f"shm://{self.directory}/socket"
+        server = self.start(TOOL, "serve", "data", "--listen", address)
+        server.wait_for("listening on")
+        connection = self.connect(address)
+        for number in range(5):
+            publish(connection, number)
+        messages = [connection.default_channel.basic_get("jobs") for _ in range(5)]
+        server.kill()
+        settlements = connection.default_channel._receiver.settlements
+        with (mock.patch("peerq.celery._receiver._RUNNING_SETTLEMENTS_MAX", 1),
+              mock.patch.object(settlements, "finish", wraps=settlements.finish) as finish):
+            for message in messages:
+                message.ack()
+        self.assertEqual([call.args[0] for call in finish.call_args_list], [0, 1, 0, 0, 0])
+        self.start(TOOL, "serve", "data", "--listen", address).wait_for("listening on")
+        self.open().queue("jobs").wait_until_empty(timeout=PATIENCE)
+
+    def test_a_visibility_timeout_for_redis_is_reduced_to_the_limit(self):
+        self.open().queue("jobs", max_lease_time="1h")
+        with self.assertLogs("peerq") as logs:
+            for seconds in (43_200, 43_201, 86_400):
+                connection = self.connect(visibility_timeout=seconds)
+                publish(connection, seconds)
+                self.assertEqual(take_all(connection), [seconds])
+        self.assertEqual(["12 hours" in line for line in logs.output], [True, True])
+
+
+class Redeliveries(KombuCase):
+    def consume_after_crashes(self, crashes, **options):
+        """Three messages have lost their lease that often, and two new ones follow."""
+        self.queue = self.open().queue("jobs", **options)
+        self.connection = self.connect()
+        for number in range(5):
+            publish(self.connection, number)
+        for _ in range(crashes):
+            self.queue.receive_batch(3, visibility_timeout=0.05)
+            wait_until(lambda: self.queue.statistics().ready == 5, "the end of the leases")
+        self.messages = []
+        self.connection.Consumer([kombu.Queue("jobs")], on_message=self.messages.append).consume()
+        self.connection.drain_events(timeout=PATIENCE)
+
+    def test_a_message_at_its_last_attempt_stays_alone_until_it_is_settled(self):
+        self.consume_after_crashes(1, max_receives=2)
+        self.assertRaises(socket.timeout, self.connection.drain_events, timeout=3)
+        for number in range(3):
+            counts = self.queue.statistics()
+            self.assertEqual((len(self.messages), counts.in_flight, counts.deleted), (number + 1, 1, number))
+            self.messages[-1].ack()
+            self.connection.drain_events(timeout=PATIENCE)
+
+    def test_after_one_crash_long_tasks_soon_run_side_by_side_again(self):
+        self.consume_after_crashes(1, max_receives=5)
+        self.assertEqual(len(self.messages), 1)
+        while len(self.messages) < 5:
+            self.connection.drain_events(timeout=PATIENCE)
+        self.assertEqual([message.payload for message in self.messages], list(range(5)))
+
+    def test_one_crash_changes_nothing_without_a_limit(self):
+        self.consume_after_crashes(1)
+        self.assertEqual(len(self.messages), 5)
+
+    def test_a_polled_message_always_returns_at_once(self):
+        connection = self.connect()
+        publish(connection, "a result of the rpc backend")
+        for _ in range(5):
+            connection.default_channel.basic_get("jobs").requeue()
+
+
+if __name__ == "__main__":
+    unittest.main()
