@@ -4,6 +4,7 @@
 #include <catch2/generators/catch_generators.hpp>
 #include <chrono>
 #include <memory>
+#include <stop_token>
 #include <string>
 #include <vector>
 
@@ -207,6 +208,20 @@ TEST_CASE("S122 a call finds a connection that died in a long silence, well with
     CHECK_FALSE(orders.receive({.wait = 15s, .timeout = 1s}));
   }
   CHECK(scene.served.wire->dials() == 3);
+}
+
+TEST_CASE("S122 stopping a long poll on a dead connection does not wait for the next idle ping") {
+  bool has_ended = false;
+  std::stop_source stop;
+  IdleClientScene scene(10min);
+  const Queue orders = scene.served.client.create_queue("orders").value();
+  orders.receive_async({.wait = 1h, .stop = stop.get_token()},
+                       [&has_ended](const Result<std::vector<Delivery>>&) { has_ended = true; });
+  scene.served.run_for(4min);
+  scene.served.wire->silent.insert(first_address);
+  stop.request_stop();
+  scene.served.run_for(16s);
+  CHECK(has_ended);
 }
 
 TEST_CASE("S122 an idle consumer still reports an outage") {

@@ -179,6 +179,8 @@ void Client::end_call(Request& request, errc code, bool may_ask_again) {
   update([&](ClientEffects& effects) {
     effects.flushes = dispatcher_.cancel(request, code, may_ask_again, effects.done);
     effects.made_progress = !effects.done.empty();
+    // The server now owes an answer, so a dead connection must be found as soon as for a new call.
+    if (effects.flushes && effects.done.empty()) connections_.on_call_added();
   });
 }
 
