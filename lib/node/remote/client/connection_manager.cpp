@@ -247,6 +247,7 @@ void ConnectionManager::on_welcome(std::uint64_t id, const port::Welcome& welcom
   const SteadyTime now = clock_.steady();
   link->principal = welcome.principal;
   link->server_time = {};  // The previous connection may have led to another server.
+  if (is_local_) link->server_time.assume_same_clock();
   link->server_time.add_sample(login_sent_at, now, welcome.now);
   if (is_current) {
     become_ready(now);

@@ -19,6 +19,9 @@ namespace peerq::remote {
 /// **Thread** one at a time.
 class ServerTime {
  public:
+  /// The server is on this machine, so the clocks do not drift apart, however old the last sample is.
+  void assume_same_clock() noexcept { is_same_clock_ = true; }
+
   /// A request left at `asked`, and its answer arrived at `answered` with the clock reading `server`.
   void add_sample(SteadyTime asked, SteadyTime answered, SteadyTime server) noexcept {
     const std::chrono::nanoseconds offset = asked - server;
@@ -38,6 +41,7 @@ class ServerTime {
   SteadyTime to_local(SteadyTime server) const noexcept {
     if (server == SteadyTime()) return server;
     const SteadyTime local = server + std::max(previous_offset_, offset_);
+    if (is_same_clock_) return local;
     // An idle client may not have pinged for a long time.
     const SteadyTime stale_at = sampled_at_ + window;
     return local <= stale_at ? local : local + (stale_at - local) / idle_drift_divisor;
@@ -57,6 +61,7 @@ class ServerTime {
   static constexpr std::chrono::nanoseconds window = std::chrono::minutes(1);
 
   bool has_sample_ = false;
+  bool is_same_clock_ = false;
   /// Lower bounds of the local time minus the server's: the best of the current and of the previous window.
   SteadyTime window_start_;
   std::chrono::nanoseconds offset_{0};

@@ -38,6 +38,14 @@ TEST_CASE("S65 a client that has not pinged for long allows for the drift of the
   CHECK(time.to_local(start + 1'201s) == start + 1'200s);
 }
 
+TEST_CASE("S65 a lease from a server on the same machine is not shortened after an idle day") {
+  const SteadyTime start = SteadyTime() + 72h;
+  ServerTime time;
+  time.assume_same_clock();
+  time.add_sample(start, start, start);
+  CHECK(time.to_local(start + 24h) == start + 24h);
+}
+
 TEST_CASE("a local deadline is never taken for later than it is by the server's clock") {
   const SteadyTime local = SteadyTime() + 72h;
   const SteadyTime server = SteadyTime() + 5s;
