@@ -246,6 +246,8 @@ void ConnectionManager::on_welcome(std::uint64_t id, const port::Welcome& welcom
   if (link == nullptr || (is_current && connector_.is_ready())) return;
   const SteadyTime now = clock_.steady();
   link->principal = welcome.principal;
+  // A server that was paused before its greeting must not be taken for a distant one.
+  link->greeting_time = std::min(link->greeting_time, now - login_sent_at);
   link->server_time = {};  // The previous connection may have led to another server.
   if (is_local_) link->server_time.assume_same_clock();
   link->server_time.add_sample(login_sent_at, now, welcome.now);
