@@ -483,7 +483,7 @@ Slowdown ConnectionManager::dial_slowdown() const {
   Milliseconds delay_max = keep_alive_.wanted();
   if (connector_.last_error() != errc::unreachable && connector_.last_error() != errc::timeout)
     delay_max = std::max(delay_max, refused_delay_max);
-  // A refusal has failed all calls. Each new one gets a login, but does not restart the slowdown.
+  // A refusal fails the pending calls. Each call thus causes one dial, and does not restart the slowdown.
   if (connector_.is_refused() && dispatcher_.calls().empty() && !keep_alive_.has_changed())
     return {keep_alive_.connected_at(), delay_max};
   return {keep_alive_.unchanged_since(), delay_max};

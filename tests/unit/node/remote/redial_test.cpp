@@ -105,6 +105,38 @@ TEST_CASE("redial: refused calls back off, and cost one connection to each repli
   CHECK(scene.refusals <= 105);
 }
 
+TEST_CASE("S122 a client whose login has long been refused dials once for each call") {
+  const ClientConfig config{.protocol = nullptr,
+                            .entropy = std::make_shared<testkit::SeededEntropy>(1),
+                            .identification = nullptr,
+                            .transports = {},
+                            .addresses = {"a"}};
+  testkit::SimClock clock;
+  ClientTimer timer{[](SteadyTime) {}};
+  std::minstd_rand random;
+  CallDispatcher dispatcher{config, clock, timer};
+  int dials = 0;
+  const auto dial = [&dials](const ClientLink&, Milliseconds) {
+    ++dials;
+    return nullptr;
+  };
+  ConnectionManager connections{config, clock, timer, random, dispatcher, dial};
+  ClientEffects effects;
+  connections.connect();
+  for (int second = 0; second < 1'000; ++second) {
+    if (second == 500) dials = 0;
+    if (second % 100 == 0) {
+      dispatcher.add(std::make_shared<node::ReceiveRequest>());
+      connections.on_call_added();
+    }
+    connections.poll(clock.steady());
+    const std::uint64_t link = connections.connector().link().id;
+    if (link != 0) connections.on_end(link, errc::auth_failed, effects);
+    clock.advance_to(clock.steady() + 1s);
+  }
+  CHECK(dials == 5);
+}
+
 TEST_CASE("redial: a server of an earlier release gets a new connection after each refusal (S61)") {
   ShardClientScene scene(0);
   scene.add_call();
