@@ -172,8 +172,10 @@ void PeerLink::sample(SteadyTime now) {
 
 /// When the connection is given up unless it makes progress. Requires the lock.
 SteadyTime PeerLink::silent_at() const noexcept {
-  return std::max(spared_until_,
-                  progress_.progress_at() + os::give_up_time(silence_max_, progress_.round_trip()));
+  const SteadyTime at = progress_.progress_at() + os::give_up_time(silence_max_, progress_.round_trip());
+  // The other side has yet to prove that it is a peer, so its bytes must not keep the dial alive for ever.
+  if (stage_ == Stage::connecting) return std::min(at, dialled_at_ + os::patience_max);
+  return std::max(spared_until_, at);
 }
 
 /// Requires the lock. A transport never calls the handler from within `dial`.
