@@ -5,27 +5,17 @@
 #include <string>
 #include <utility>
 
+#include "api/monitoring/bridge_reports.hpp"
 #include "api/node_state.hpp"
 #include "runtime/system_clock.hpp"
 
 namespace peerq::detail::bridging {
 namespace {
 
-constexpr Milliseconds stall_time_max{10'000};
 /// A receive that has not failed after this long is assumed to wait for messages.
 constexpr Milliseconds receive_trial_time{1'000};
 /// This many rejections in a row point to the destination, and not to single messages.
 constexpr std::uint64_t rejections_until_blocked = 3;
-
-const char* cause_of_stall(const QueueStatistics& source, bool is_holding) {
-  if (is_holding) return "a batch has not been confirmed and deleted yet";
-  if (source.paused) return "the source is paused";
-  if (source.window_closed) return "the source's delivery window is closed";
-  if (source.at_rate_limit) return "the source is at its rate limit";
-  if (source.parked_groups + source.paused_groups > 0) return "groups of the source are parked or paused";
-  if (source.in_flight > 0) return "another receiver, or a bridge that was killed, holds their leases";
-  return "the source delivers none";
-}
 
 }  // namespace
 
@@ -43,7 +33,9 @@ BridgeState state_after(const Error& failure) noexcept {
 }
 
 StatusBoard::StatusBoard(BridgeStatus names, Queue source, Milliseconds timeout)
-    : stall_time_(std::min(timeout, stall_time_max)), source_(std::move(source)), status_(std::move(names)) {}
+    : stall_time_(std::min(timeout, bridge_stall_time)),
+      source_(std::move(source)),
+      status_(std::move(names)) {}
 
 BridgeStatus StatusBoard::read() {
   const Milliseconds patience = source_patience();
@@ -116,8 +108,7 @@ BridgeState StatusBoard::judge(const Result<QueueStatistics>& statistics, Steady
       record_error({errc::timeout, "the source does not answer"});
       return BridgeState::offline;
     }
-    const char* const cause = cause_of_stall(statistics.value_or(QueueStatistics()), is_holding_);
-    record_error({errc::timeout, std::string("messages are waiting, but ") + cause});
+    record_error(stall_error(statistics.value_or(QueueStatistics()), is_holding_));
     return BridgeState::stalled;
   }
   if (rejected_in_a_row_ >= rejections_until_blocked) {

@@ -14,7 +14,33 @@ namespace {
 constexpr auto bridge_silence = std::chrono::seconds(15);
 constexpr std::chrono::seconds silent_bridge_memory = std::chrono::hours(24);
 
+const char* cause_of_stall(const QueueStatistics& source, bool is_holding) {
+  if (is_holding) return "a batch has not been confirmed and deleted yet";
+  if (source.paused) return "the source is paused";
+  if (source.window_closed) return "the source's delivery window is closed";
+  if (source.at_rate_limit) return "the source is at its rate limit";
+  if (source.parked_groups + source.paused_groups > 0) return "groups of the source are parked or paused";
+  if (source.in_flight > 0) return "another receiver, or a bridge that was killed, holds their leases";
+  return "the source delivers none";
+}
+
+/// Messages in flight may be on their way to the bridge over a slow link.
+void correct_idle_status(BridgeStatus& status, const QueueStatistics& source) {
+  if (source.ready + source.in_flight == 0) return;
+  status.backlog = source.ready + source.in_flight;
+  status.oldest_age = source.oldest_age.value_or(Milliseconds(0));
+  status.state = BridgeState::forwarding;
+  if (source.in_flight > 0 || status.oldest_age < bridge_stall_time) return;
+  status.state = BridgeState::stalled;
+  status.last_error = stall_error(source, false);
+  status.last_error_at = std::chrono::system_clock::now();
+}
+
 }  // namespace
+
+Error stall_error(const QueueStatistics& source, bool is_holding) {
+  return {errc::timeout, std::string("messages are waiting, but ") + cause_of_stall(source, is_holding)};
+}
 
 Error BridgeReports::put(BridgeStatus status, SteadyTime now, bool may_move,
                          std::weak_ptr<const void> connection) {
@@ -60,6 +86,7 @@ std::vector<BridgeStatus> BridgeReports::list(SteadyTime now) {
   std::vector<BridgeStatus> out;
   for (const auto& [key, report] : reports_) {
     BridgeStatus& status = out.emplace_back(report.status);
+    correct_idle_status(status, report.source);
     if (now - report.seen_at < bridge_silence) continue;
     status.state = BridgeState::silent;
     status.last_error = {errc::unreachable, "the bridge has stopped reporting; its process may have died"};
@@ -67,6 +94,23 @@ std::vector<BridgeStatus> BridgeReports::list(SteadyTime now) {
     status.oldest_age = {};
   }
   return out;
+}
+
+std::vector<std::string> BridgeReports::unwatched_sources() {
+  const std::lock_guard lock(mutex_);
+  std::vector<std::string> sources;
+  for (const auto& [key, report] : reports_) {
+    if (report.is_quiet() && (sources.empty() || sources.back() != key.first)) sources.push_back(key.first);
+  }
+  return sources;
+}
+
+void BridgeReports::note_statistics(const std::string& source, const QueueStatistics& statistics) {
+  const std::lock_guard lock(mutex_);
+  for (auto at = reports_.lower_bound({source, ""}); at != reports_.end() && at->first.first == source;
+       ++at) {
+    if (at->second.is_quiet()) at->second.source = statistics;
+  }
 }
 
 }  // namespace peerq::detail

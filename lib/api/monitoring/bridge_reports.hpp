@@ -9,8 +9,15 @@
 #include <vector>
 
 #include "peerq/bridge_status.hpp"
+#include "peerq/queue.hpp"
 
 namespace peerq::detail {
+
+/// A bridge is stalled if messages have waited for this long, and none has left.
+inline constexpr Milliseconds bridge_stall_time{10'000};
+
+/// Says why a bridge is stalled. `is_holding` means that it has messages that are not settled yet.
+Error stall_error(const QueueStatistics& source, bool is_holding);
 
 /// **Thread** any.
 class BridgeReports {
@@ -23,6 +30,12 @@ class BridgeReports {
   /// Sorted by source and name.
   std::vector<BridgeStatus> list(SteadyTime now);
 
+  /// The sources of the idle remote bridges, each once. Such a bridge does not read its source's statistics,
+  /// so it is unaware of messages that the source withholds.
+  std::vector<std::string> unwatched_sources();
+  /// Corrects the status of these bridges of the source, until they report again.
+  void note_statistics(const std::string& source, const QueueStatistics& statistics);
+
  private:
   struct Report {
     BridgeStatus status;
@@ -30,6 +43,10 @@ class BridgeReports {
     SteadyTime seen_at;
     bool may_move = false;
     std::weak_ptr<const void> connection;
+    /// From `note_statistics`.
+    QueueStatistics source = {};
+
+    bool is_quiet() const noexcept { return status.state == BridgeState::idle && !connection.expired(); }
   };
 
   /// Requires the lock.

@@ -1,6 +1,7 @@
 #include "api/monitoring/monitor.hpp"
 
 #include <algorithm>
+#include <map>
 #include <string>
 
 #include "api/admin/pending_declarations.hpp"
@@ -63,6 +64,18 @@ Result<void> add_shard_metrics(const ShardProbe& probe, Metrics& out) {
   out.disk.refusals = reading->disk.refusals;
   out.links.insert(out.links.end(), reading->links.begin(), reading->links.end());
   return {};
+}
+
+/// Adds the figures that the status of a bridge depends on.
+void add_bridge_source_part(QueueStatistics& sum, const QueueStatistics& part) {
+  sum.ready += part.ready;
+  sum.in_flight += part.in_flight;
+  sum.parked_groups += part.parked_groups;
+  sum.paused_groups += part.paused_groups;
+  if (part.ready + part.in_flight > 0) sum.oldest_age = std::max(sum.oldest_age, part.oldest_age);
+  sum.paused = sum.paused || part.paused;
+  sum.window_closed = sum.window_closed || part.window_closed;
+  sum.at_rate_limit = sum.at_rate_limit || part.at_rate_limit;
 }
 
 Result<Metrics> metrics_of_node(NodeState& state, const MetricsOptions& options, PrincipalId viewer = {}) {
@@ -159,6 +172,7 @@ Result<Metrics> NodeMonitor::collect(const MetricsOptions& options, PrincipalId 
                                       viewer, options.max_queues, out);
     if (!surveyed) return surveyed.error();
   }
+  read_bridge_sources(deadline);
   if (root->is_closing()) return errc::closed;  // the survey has left out the shards that had closed
   out.spread_shards = catalog->shards->shards.size();
   const node::Meters& meters = *root->environment().meters;
@@ -169,6 +183,23 @@ Result<Metrics> NodeMonitor::collect(const MetricsOptions& options, PrincipalId 
   out.memory.waiting_bytes = parts_.waiting_bytes->load();
   if (parts_.measure_host) parts_.measure_host(out);
   return out;
+}
+
+void NodeMonitor::read_bridge_sources(SteadyTime deadline) {
+  QueueReader reader(*parts_.node, [deadline] { return deadline; });
+  const auto sources = reader.probe_of(catalog_shard).find_queues(bridges_.unwatched_sources());
+  if (!sources) return;
+  std::map<std::string, QueueStatistics> sums;
+  for (const engine::QueueConfig& queue : *sources) {
+    const auto add = [&sum = sums[queue.name]](const std::optional<QueueReading>& reading) {
+      if (reading) add_bridge_source_part(sum, reading->metrics.statistics);
+    };
+    if (queue.shards.empty()) reader.add(engine::shard_of(queue.options.durability), queue.id, add);
+    for (std::size_t part = 0; part < queue.shards.size(); ++part)
+      reader.add(queue.shards[part], engine::part_id(queue, part), add);
+  }
+  if (!reader.read()) return;
+  for (const auto& [name, sum] : sums) bridges_.note_statistics(name, sum);
 }
 
 bool NodeMonitor::fail_if_directory_replaced() const {

@@ -42,6 +42,9 @@ class NodeMonitor {
   bool awaits_voters();
   const node::LocalNode& local_node() const noexcept { return *parts_.node; }
   BridgeReports& bridges() noexcept { return bridges_; }
+  /// Gives `bridges` the statistics of its unwatched sources, as far as this peer stores them. After a
+  /// timeout it keeps the former ones. `collect` calls it too, for the lists that must not block.
+  void read_bridge_sources(SteadyTime deadline);
 
  private:
   const MonitorDependencies parts_;

@@ -41,8 +41,8 @@ std::vector<BridgeStatus> bridges_seen_by(const NodeState& state, PrincipalId vi
   return bridges;
 }
 
-/// The server's side. Readiness and bridges are answered at once. The other calls wait for shards, so they
-/// run one after another on a lane that may block.
+/// The server's side. The calls that wait for shards run one after another on a lane that may block. The
+/// others are answered at once.
 /// **Ownership** the service owns it through its router, and stops that lane before it ends. **Thread** any.
 class MonitorCalls {
  public:
@@ -57,7 +57,7 @@ class MonitorCalls {
     const port::Ask& ask = request->get<node::QueryRequest>().ask;
     if (ask.question == port::Question::readiness)
       return finish(request, encode_report(readiness_of_node(*state)));
-    if (ask.question == port::Question::bridges)
+    if (ask.question == port::Question::bridges && !must_read_sources(*state, ask))
       return finish(request, serve_bridges(*state, request->get<node::QueryRequest>()));
     BlockingCall call{
         .question = ask.question,
@@ -81,6 +81,11 @@ class MonitorCalls {
     SteadyTime deadline = {};
     MetricsOptions options = {};
   };
+
+  static bool must_read_sources(const NodeState& state, const port::Ask& about_bridges) {
+    const bool is_list = about_bridges.name.empty();
+    return is_list && !state.monitor()->bridges().unwatched_sources().empty();
+  }
 
   Error check_rights(const node::Request& request) const {
     const PrincipalId principal = request.origin.principal;
@@ -142,6 +147,10 @@ class MonitorCalls {
       auto metrics = state->monitor()->collect(call.options, call.principal, call.deadline);
       if (!metrics) return std::move(metrics).error();
       return encode_report(std::move(*metrics));
+    }
+    if (call.question == port::Question::bridges) {
+      state->monitor()->read_bridge_sources(call.deadline);
+      return encode_report(bridges_seen_by(*state, call.principal));
     }
     confirm_clock_as(*state, call.principal);
     // The catalog's strand records the confirmation before it serves this read.

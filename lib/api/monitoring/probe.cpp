@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <atomic>
 #include <chrono>
+#include <iterator>
 #include <type_traits>
 #include <utility>
 
@@ -179,6 +180,26 @@ Result<std::vector<engine::QueueConfig>> ShardProbe::list_queues(std::string aft
   if (!listed) return std::move(listed).error();
   if (listed->first != errc::ok) return std::move(listed->first);
   return std::move(listed->second);
+}
+
+Result<std::vector<engine::QueueConfig>> ShardProbe::find_queues(std::vector<std::string> names) const {
+  std::vector<engine::QueueConfig> queues;
+  while (!names.empty()) {
+    const auto first =
+        names.end() - static_cast<std::ptrdiff_t>(std::min(names.size(), queues_read_per_step));
+    auto found = read_on_strand(*this, [slice = std::vector(first, names.end())](node::ShardRunner& catalog) {
+      std::vector<engine::QueueConfig> out;
+      if (catalog.replica.is_stopped()) return out;
+      for (const std::string& name : slice) {
+        if (auto queue = catalog.services.context.catalog().find(name)) out.push_back(std::move(*queue));
+      }
+      return out;
+    });
+    if (!found) return found;
+    std::ranges::move(*found, std::back_inserter(queues));
+    names.erase(first, names.end());
+  }
+  return queues;
 }
 
 ShardProbe QueueReader::probe_of(ShardId shard) {

@@ -49,6 +49,8 @@ struct ShardProbe {
   /// For the catalog: returns up to `max` queues and topics whose names follow `after`. **Errors** also the
   /// reason why the catalog has stopped.
   Result<std::vector<engine::QueueConfig>> list_queues(std::string after, std::size_t max) const;
+  /// For the catalog: returns those of the named queues that exist.
+  Result<std::vector<engine::QueueConfig>> find_queues(std::vector<std::string> names) const;
 
   std::shared_ptr<node::StoreRunner> runner;
   ShardId shard;
