@@ -15,6 +15,10 @@ constexpr double batch_growth_max = 8;
 constexpr std::uint64_t round_trip_bytes = 512;
 /// A function that has a size limit gets a batch beyond it only after this many others.
 constexpr std::uint32_t successes_after_oversize = 16;
+/// A function that keeps failing gets full batches so seldom that they add this much to the average try.
+constexpr std::uint64_t full_batch_bytes_per_try = 4'096;
+/// About what a message takes on a link besides its body and attributes.
+constexpr std::uint64_t forwarded_message_overhead = 256;
 
 BatchSize scaled_batch(const BatchSize& size, double factor) noexcept {
   return {static_cast<std::uint64_t>(static_cast<double>(size.messages) * factor),
@@ -66,6 +70,8 @@ void BatchSizer::note_success(const BatchSize& batch, nanoseconds took) noexcept
   was_last_successful_ = true;
   last_time_ = took;
   if (kind_ == Kind::function) {
+    size_after_full_batch_.reset();
+    failures_until_full_batch_ = 0;
     if (successes_until_growth_ > 0) --successes_until_growth_;
     if (successes_until_growth_ == 0) grow_to(scaled_batch(batch, 2));
     return;
@@ -89,11 +95,24 @@ void BatchSizer::note_failure(const BatchSize& batch, nanoseconds took, errc err
   if (error == errc::timeout || error == errc::outcome_unknown) shrink_to(cautious_batch);
   const bool lacks_room = error == errc::queue_full || error == errc::storage_full ||
                           error == errc::batch_too_large || error == errc::limit_exceeded;
+  if (!is_whole) failures_until_full_batch_ = 0;
   if (!is_whole && !lacks_room && took <= timeout_ / 2) return;
   shrink_to(scaled_batch(batch, 0.5));
-  // The function may object only to this message, so the next batch includes a few of those behind it.
-  if (kind_ == Kind::function && batch.messages == 1)
+  if (kind_ == Kind::function && is_whole) note_function_failure(batch);
+}
+
+/// Small batches alone would never reach the messages behind those that the function always turns down.
+void BatchSizer::note_function_failure(const BatchSize& batch) noexcept {
+  if (failures_until_full_batch_ > 0) --failures_until_full_batch_;
+  const std::optional<BatchSize> usual = std::exchange(size_after_full_batch_, std::nullopt);
+  if (batch.messages == 1) {
     grow_to({probe_size.messages, batch.bytes + probe_size.bytes});
+    if (failures_until_full_batch_ == 0) size_after_full_batch_ = std::exchange(size_, largest_);
+  } else if (usual) {
+    const std::uint64_t cost = batch.bytes + batch.messages * forwarded_message_overhead;
+    failures_until_full_batch_ = (cost - std::min(cost, usual->bytes)) / full_batch_bytes_per_try;
+    shrink_to(*usual);
+  }
 }
 
 void BatchSizer::shrink_to(const BatchSize& size) noexcept {

@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <optional>
 
 #include "peerq/bridge.hpp"
 
@@ -34,6 +35,9 @@ class BatchSizer {
   const BatchSize& size() const noexcept { return size_; }
   /// How many batches may be in flight.
   std::uint32_t batches() const noexcept { return batches_; }
+  /// A function has turned down a single message. It may object only to that one, so the next batch is to be
+  /// a full one, with the messages behind it.
+  bool wants_full_batch() const noexcept { return size_after_full_batch_.has_value(); }
   Milliseconds round_trip() const noexcept { return std::chrono::ceil<Milliseconds>(round_trip_); }
   /// How long the next batch is likely to take, unless a single message exceeds its size.
   Milliseconds expected_time() const noexcept;
@@ -49,6 +53,7 @@ class BatchSizer {
 
  private:
   std::chrono::nanoseconds target_time() const noexcept;
+  void note_function_failure(const BatchSize& batch) noexcept;
   void shrink_to(const BatchSize& size) noexcept;
   void grow_to(const BatchSize& size) noexcept;
 
@@ -66,6 +71,10 @@ class BatchSizer {
   bool was_last_successful_ = false;
   /// How many batches of a function must succeed before they grow again.
   std::uint32_t successes_until_growth_ = 0;
+  /// Set while a full batch is wanted: the size to return to if that fails too.
+  std::optional<BatchSize> size_after_full_batch_;
+  /// How many batches of a function must fail before the next full one.
+  std::uint64_t failures_until_full_batch_ = 0;
 };
 
 }  // namespace peerq::detail::bridging

@@ -19,17 +19,10 @@ namespace {
 constexpr Milliseconds first_backoff{25};
 /// Pauses double up to this length. Longer ones are a fifth of the time for which the tries have failed.
 constexpr Milliseconds doubled_backoff_max{5'000};
-/// A transfer that has only waited for this long shows that the earlier failures are over.
-constexpr auto steady_transfer_time = std::chrono::minutes(1);
+constexpr Milliseconds steady_wait_max = std::chrono::minutes(1);
 constexpr Milliseconds pause_step{250};
 /// A function that turns down this many batches in a row is taken to be offline.
 constexpr std::uint64_t turndowns_until_offline = 3;
-
-/// A function may object only to the kept message, so that is sometimes received again, with those behind it.
-/// By default this happens after about a minute, ten minutes and an hour, and then every two hours.
-bool is_turn_of_others(std::uint64_t failures, std::chrono::nanoseconds age) {
-  return age >= std::chrono::seconds(30) && (failures == 16 || failures == 32 || failures % 64 == 0);
-}
 
 }  // namespace
 
@@ -42,6 +35,7 @@ Pump::Pump(Queue source, const BridgeOptions& options, TransferContext context, 
     : original_(std::move(source)),
       is_for_function_(options.addresses.empty()),
       max_backoff_(options.max_backoff),
+      steady_wait_(std::min(2 * options.timeout, steady_wait_max)),
       context_(std::move(context)),
       log_(log) {}
 
@@ -49,6 +43,7 @@ bool Pump::run() {
   while (!is_ending()) {
     const TransferResult result = try_once();
     if (!result.is_settled) return false;
+    if (result.waited >= steady_wait_) failures_ = turndowns_ = 0;
     ++failures_;
     if (result.was_turned_down) ++turndowns_;
     if (result.has_forwarded) failures_ = turndowns_ = 0;
@@ -102,21 +97,16 @@ TransferResult Pump::try_once() {
     release_kept();
     return {};
   }
-  if (is_for_function_ && is_turn_of_others(failures_, runtime::steady_now() - failing_since_))
-    release_kept();
   extend_kept({});  // It may have been cancelled or purged during the pause.
-  if (is_for_function_ && !context_.kept && turndowns_ >= turndowns_until_offline) {
+  const bool needs_leases = context_.kept || (source->is_remote() && context_.sizer.wants_full_batch());
+  if (is_for_function_ && !needs_leases && turndowns_ >= turndowns_until_offline) {
     if (const Error error = offer_without_lease(*source); error != errc::ok) {
       if (!is_ending()) context_.board.note_failure(error, Cure::progress);
       return {};
     }
   }
   context_.board.note_ready();
-  const SteadyTime began = runtime::steady_now();
-  const TransferResult result = Transfer(context_, *source).run();
-  const bool fails_as_before = result.was_turned_down && turndowns_ > 0;
-  if (!fails_as_before && runtime::steady_now() - began >= steady_transfer_time) failures_ = 0;
-  return result;
+  return Transfer(context_, *source).run();
 }
 
 /// Only a batch can show whether a function is back, but leasing and releasing one would write to the disk

@@ -32,6 +32,8 @@ class Pump {
   const Queue original_;
   const bool is_for_function_;
   const Milliseconds max_backoff_;
+  /// A transfer that has waited this long for messages shows that the earlier failures are over.
+  const Milliseconds steady_wait_;
   TransferContext context_;
   const StatusLog& log_;
   /// The tries since a message was last forwarded, and how many of them the destination has turned down.

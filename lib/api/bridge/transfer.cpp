@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <iterator>
 #include <set>
 #include <string_view>
 #include <utility>
@@ -15,6 +16,8 @@ namespace {
 
 /// How soon an idle bridge notices that its connection has ended.
 constexpr Milliseconds destination_poll_interval{250};
+/// A slow link ends the gathering of a full batch after this time.
+constexpr Milliseconds gathering_time_max{10'000};
 
 /// The size as a receive counts it.
 BatchSize leased_size(const LeasedBatch& batch) {
@@ -47,13 +50,16 @@ auto Transfer::on_pump(Handle handle) {
 
 TransferResult Transfer::run() {
   Mailbox& mailbox = *context_.mailbox;
+  const SteadyTime began = runtime::steady_now();
   if (auto kept = std::exchange(context_.kept, std::nullopt)) {
     context_.board.note_holding(true);
-    send(source_.adopt(std::move(*kept)));
+    adopted_ = kept->id();
+    first_lease_at_ = began;
+    gather(source_.adopt(std::move(*kept)));
   }
   for (;;) {
     if (sending_ + settling_ == 0) must_settle_first_ = false;
-    context_.board.note_holding(sending_ + settling_ > 0);
+    context_.board.note_holding(sending_ + settling_ > 0 || !gathered_.empty());
     if (!is_ending()) {
       const Error error = context_.destination.check_connection();
       if (error == errc::ok) {
@@ -65,6 +71,7 @@ TransferResult Transfer::run() {
     }
     if (is_ending()) {
       receives_.request_stop();
+      send_gathered();
       if (is_settled()) break;
     }
     // A function that has outlasted the stop still gets its verdicts submitted.
@@ -73,6 +80,7 @@ TransferResult Transfer::run() {
     if (is_overdue) break;
   }
   result_.is_settled = is_settled();
+  result_.waited = std::min(first_lease_at_, runtime::steady_now()) - began;
   return result_;
 }
 
@@ -85,6 +93,10 @@ void Transfer::fail(const Error& error, Cure cure) {
 
 BatchSize Transfer::next_size() const {
   BatchSize size = context_.sizer.size();
+  const BatchSize gathered = leased_size(gathered_);
+  PEERQ_ASSERT(gathered.messages < size.messages && gathered.bytes < size.bytes);
+  size.messages -= gathered.messages;
+  size.bytes -= gathered.bytes;
   if (source_.is_remote()) {
     size.messages = std::min(size.messages, context_.downloads.size().messages);
     size.bytes = std::min(size.bytes, context_.downloads.size().bytes);
@@ -109,7 +121,7 @@ bool Transfer::may_receive() const {
 /// Only one receive waits at a remote source. A second would get the messages whose leases end on their way.
 void Transfer::receive_more() {
   while (may_receive()) {
-    const bool waits = !source_.is_remote() || receiving_ == 0;
+    const bool waits = !source_.is_remote() || (receiving_ == 0 && gathered_.empty());
     ++receiving_;
     source_.receive(next_size(), source_.lease_time(context_.downloads), waits, receives_.get_token(),
                     on_pump([this](Result<Arrival> received) { on_received(std::move(received)); }));
@@ -129,9 +141,26 @@ void Transfer::on_received(Result<Arrival> received) {
   if (!received) return fail(received.error());
   if (source_.is_remote()) note_download(*received);
   LeasedBatch& batch = received->batch;
-  if (batch.empty()) return;
+  if (batch.empty()) return send_gathered();
+  first_lease_at_ =
+      std::min(first_lease_at_, SteadyTime{runtime::steady_now().ns - received->transit.count()});
   context_.board.note_holding(true);
   if (!context_.answered.empty()) settle_answered(batch);
+  gather(std::move(batch));
+}
+
+void Transfer::gather(LeasedBatch batch) {
+  const bool is_late = !gathered_.empty() && runtime::steady_now() - first_lease_at_ >= gathering_time_max;
+  std::ranges::move(batch, std::back_inserter(gathered_));
+  if (!is_gathering() || is_late || must_settle_first_) return send_gathered();
+  const BatchSize size = leased_size(gathered_);
+  const BatchSize& full = context_.sizer.size();
+  if (size.messages >= full.messages || size.bytes >= full.bytes) send_gathered();
+}
+
+/// Releases the messages instead if the transfer is ending.
+void Transfer::send_gathered() {
+  LeasedBatch batch = std::exchange(gathered_, {});
   if (batch.empty()) return;
   if (!is_ending()) return send(std::move(batch));
   settle(batch, Confirmations(batch.size(), {.error = errc::cancelled, .was_sent = false}),
@@ -209,19 +238,22 @@ void Transfer::settle(const LeasedBatch& batch, const Confirmations& results, St
   if (!stored.empty()) erase(stored);  // durable: the destination has confirmed each of them
   if (should_keep(batch, results)) {
     context_.kept = retried.front();
-  } else if (!retried.empty()) {
-    release(retried, maybe_arrived);
+    retried.erase(retried.begin());
+    std::erase(maybe_arrived, std::size_t{0});
+    for (std::size_t& position : maybe_arrived) --position;
   }
+  if (!retried.empty()) release(retried, maybe_arrived);
 }
 
-/// Batches that fail shrink, so a large message is soon alone. One that matches no subscriber is released,
-/// because the messages behind it can leave.
+/// Whether to keep the first message. Batches that fail shrink, so a large one is soon alone. One that
+/// matches no subscriber is released, because the messages behind it can leave.
 bool Transfer::should_keep(const LeasedBatch& batch, const Confirmations& results) const {
-  if (!source_.is_remote() || context_.kept || context_.mailbox->is_stopping() || batch.size() != 1)
-    return false;
+  if (!source_.is_remote() || context_.kept || context_.mailbox->is_stopping() || batch.empty()) return false;
+  const Delivery& first = batch.front()->delivery;
+  if (batch.size() > 1 && first.id() != adopted_) return false;
   const Confirmation& result = results.front();
   return result.fate == Fate::retry && result.was_sent && result.error != errc::queue_not_found &&
-         leased_size(batch).bytes > probe_size.bytes;
+         Access::state(first)->message.size() > probe_size.bytes;
 }
 
 void Transfer::note_stuck(const Delivery& delivery) {

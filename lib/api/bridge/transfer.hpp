@@ -2,8 +2,10 @@
 // Moves batches from an open source to a prepared destination, until something fails or the bridge stops.
 //
 // Each receive is one batch. A FIFO group delivers nothing while it has a message in flight (S43), so it is
-// in only one of the batches in flight, and these may succeed or fail in any order.
+// in only one of the batches in flight, and these may succeed or fail in any order. Only the full batch
+// of a failing function is gathered from several receives, because each must fit the link to its source.
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -50,6 +52,8 @@ struct TransferResult {
   bool was_turned_down = false;
   /// False if a stopping bridge has given up on calls in flight.
   bool is_settled = true;
+  /// How long the source had no message for it at first.
+  std::chrono::nanoseconds waited{0};
 };
 
 /// **Thread** the pump's.
@@ -77,6 +81,9 @@ class Transfer {
   void on_received(Result<Arrival> received);
   void note_download(const Arrival& arrival);
   void settle_answered(LeasedBatch& batch);
+  bool is_gathering() const noexcept { return source_.is_remote() && context_.sizer.wants_full_batch(); }
+  void gather(LeasedBatch batch);
+  void send_gathered();
   void send(LeasedBatch batch);
   void on_confirmed(const LeasedBatch& batch, const Confirmations& results, BatchSize size, SteadyTime began);
   void settle(const LeasedBatch& batch, const Confirmations& results, SteadyTime began);
@@ -89,6 +96,12 @@ class Transfer {
   TransferContext& context_;
   const Source& source_;
   const BatchSize extra_size_;
+  /// When the first message was leased.
+  SteadyTime first_lease_at_ = SteadyTime::never();
+  /// The message that the last transfer had kept.
+  std::optional<MessageId> adopted_;
+  /// The next batch, while it waits for the messages of a further receive.
+  LeasedBatch gathered_;
   /// Cancels the receives that wait.
   std::stop_source receives_;
   /// The calls in flight.
