@@ -27,7 +27,7 @@ function(peerq_conda_test name environment script)
     ENVIRONMENT_MODIFICATION "PATH=path_list_prepend:${prefix}/bin")
 endfunction()
 
-peerq_conda_environment(celery celery kombu boto3 pycurl gevent redis-py redis-server sqlalchemy)
+peerq_conda_environment(celery celery kombu boto3 pycurl eventlet gevent redis-py redis-server sqlalchemy)
 foreach(script IN LISTS scripts)
   if(script MATCHES "/(test_(authentication|celery|failover|readme|sqs_[a-z_]+)\\.py)$")
     peerq_conda_test(${CMAKE_MATCH_2} celery ${CMAKE_MATCH_1})

@@ -9,6 +9,10 @@ if "--pool=gevent" in sys.argv:
     import gevent.monkey
 
     gevent.monkey.patch_all()
+elif "--pool=eventlet" in sys.argv:
+    import eventlet
+
+    eventlet.monkey_patch()
 
 import contextlib
 import ctypes

@@ -159,6 +159,9 @@ class Outages(ControlCase):
         with self.monitor(app) as wait_for_event:
             wait_for_event("worker-heartbeat")
             wait_until(app.control.ping, "an answer")
+            app.tasks["add"].delay(1, 2)
+            with self.open() as service:
+                wait_until(lambda: service.open_queue("celery").statistics().deleted, "the ack")
             app.control.broadcast("freeze", {"process": server.pid}, reply=False)
             worker.wait_for("frozen")
             worker.wait_for("active tasks", worker.output().count("active tasks") + 3)
@@ -166,6 +169,10 @@ class Outages(ControlCase):
             os.kill(server.pid, signal.SIGCONT)
 
     def test_with_a_hub(self):
+        self.check_that_the_worker_never_waits()
+
+    def test_with_eventlet(self):
+        self.pool = "eventlet"
         self.check_that_the_worker_never_waits()
 
     def test_with_gevent(self):

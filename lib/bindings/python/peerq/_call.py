@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import os
 import select
 import sys
 import threading
@@ -176,14 +177,28 @@ class CooperativeThread(threading.Thread):
 
 
 def _run_outside_hub(function: Callable[[], None]) -> None:
+    """It starts a native thread. eventlet's own pool would delay the exit until the call has ended."""
     monkey = sys.modules.get("gevent.monkey")
     patcher = sys.modules.get("eventlet.patcher")
     if monkey is not None and monkey.is_module_patched("threading"):
-        sys.modules["gevent"].get_hub().threadpool.apply(function)
+        start_thread = monkey.get_original("_thread", "start_new_thread")
     elif patcher is not None and patcher.is_monkey_patched("thread"):
-        __import__("eventlet.tpool").tpool.execute(function)
+        start_thread = patcher.original("_thread").start_new_thread
     else:
         function()
+        return
+    reader, writer = os.pipe()
+    # Unlike the patched functions of `os`, a file object never enters a hub.
+    with open(reader, "rb", buffering=0):
+        ended = open(writer, "wb", buffering=0)
+
+        def run() -> None:
+            with ended, contextlib.suppress(BrokenPipeError):  # The greenlet may have been killed.
+                function()
+                ended.write(b"\0")
+
+        start_thread(run, ())
+        wait_until_readable(reader)
 
 
 def interruptibly(function: Callable[..., T], *arguments: object) -> T:

@@ -127,5 +127,5 @@ class Loop:
 
     def _reset(self) -> None:
         with contextlib.suppress(BlockingIOError):
-            os.read(self._reader, 4_096)
+            os.readv(self._reader, [bytearray(4_096)])  # eventlet's `os.read` would wait for data.
         self._is_awake = False
