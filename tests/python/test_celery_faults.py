@@ -3,6 +3,8 @@
 import os
 import signal
 import socket
+import threading
+import time
 import unittest
 from unittest import mock
 
@@ -11,6 +13,9 @@ from test_celery import CeleryCase
 from test_kombu import TOOL, KombuCase, publish, take_all
 
 import kombu
+import kombu.asynchronous
+import peerq
+from celery.exceptions import TimeLimitExceeded
 from kombu.exceptions import OperationalError
 
 LIMITED = {"queue_options": {"max_receives": 3, "dead_letter_queue": "failed"}}
@@ -71,20 +76,50 @@ class Tasks(CeleryCase):
         wait_until(lambda: queue.statistics().deleted == 3, "the other tasks")
         self.assertEqual(len(failed.list()), 1)
 
-    def test_the_connection_timeout_limits_a_send(self):
-        address = f"shm://{self.directory}/socket"
-        server = self.start(TOOL, "serve", "data", "--listen", address)
+
+class Outages(CeleryCase):
+    def serve(self):
+        self.address = f"shm://{self.directory}/socket"
+        server = self.start(TOOL, "serve", "data", "--listen", self.address)
         server.wait_for("listening on")
-        note = self.app(broker_url=address, broker_connection_timeout=5).tasks["note"]
+        return server
+
+    def test_the_connection_timeout_limits_a_send_to_a_server_that_is_down(self):
+        server = self.serve()
+        note = self.app(broker_url=self.address, broker_connection_timeout=3).tasks["note"]
         note.delay("before")
-        self.assertEqual(note.app.pool.connection.transport.link().broker.queues.service._call_timeout, 5)
         server.kill()
-        with mock.patch("peerq.Queue.statistics") as declaration:
+        time.sleep(0.1)  # Sends in quick succession share a check.
+        with mock.patch("peerq.Queue.statistics") as declaration, mock.patch("peerq.Queue.send") as send:
             self.assertRaises(OperationalError, note.delay, "during")
-        declaration.assert_not_called()  # The retries fail when they connect, before any call can wait.
-        self.start(TOOL, "serve", "data", "--listen", address).wait_for("listening on")
+        self.assertEqual((declaration.call_count, send.call_count), (0, 0))  # Either would wait for 30 s.
+        self.serve()
         note.delay("after")
         self.assertEqual(self.queue().statistics().sent, 2)
+
+    def test_a_send_waits_for_room_beyond_the_connection_timeout(self):
+        self.serve()
+        queue = self.open().queue("celery", max_messages=1, overflow="block")
+        note = self.app(broker_url=self.address, broker_connection_timeout=3).tasks["note"]
+        note.delay("first")
+        purge = threading.Timer(4, queue.purge)
+        purge.start()
+        self.addCleanup(purge.join)
+        note.apply_async(["second"], retry=False)
+        self.assertEqual(queue.statistics().sent, 2)
+
+    def test_the_hub_enforces_time_limits_during_an_outage_and_stores_their_results_later(self):
+        server = self.serve()
+        settings = {"broker_url": self.address, "result_backend": "rpc://"}
+        worker = self.worker("--without-mingle", broker_transport_options={"call_timeout": "1h"}, **settings)
+        hold = self.app(**settings).tasks["hold"]
+        results = [hold.apply_async(["task"], time_limit=seconds) for seconds in (3, 5)]
+        self.wait_for_line("began task", 2)
+        server.kill()
+        worker.wait_for("Hard time limit (5s)")
+        self.serve()
+        for result in results:
+            self.assertRaises(TimeLimitExceeded, result.get, PATIENCE)
 
 
 class Connections(KombuCase):
@@ -100,6 +135,27 @@ class Connections(KombuCase):
         self.start(TOOL, "serve", "data", "--listen", address).wait_for("listening on")
         publish(used.ensure_connection(), "hello")
         self.assertEqual(take_all(new.ensure_connection()), ["hello"])
+
+    def test_the_hub_leaves_the_creation_of_a_deleted_queue_to_a_thread(self):
+        connection = self.connect()
+        hub = kombu.asynchronous.Hub()
+        self.addCleanup(hub.close)
+        self.addCleanup(connection.close)
+        messages, threads = [], []
+        connection.Consumer([kombu.Queue("jobs")], on_message=messages.append).consume()
+        connection.register_with_event_loop(hub)
+        self.open().delete_queue("jobs")
+        original = peerq.Service.queue
+
+        def create(*arguments, **options):
+            threads.append(threading.current_thread())
+            return original(*arguments, **options)
+
+        with mock.patch("peerq.Service.queue", create):
+            wait_until(lambda: hub.run_once() or threads, "the new queue")
+        self.assertNotIn(threading.current_thread(), threads)
+        publish(connection, "hello")
+        wait_until(lambda: hub.run_once() or messages, "the message")
 
     def test_acks_wait_only_once_for_a_server_that_is_down(self):
         address = f"shm://{self.directory}/socket"

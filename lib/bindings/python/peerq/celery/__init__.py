@@ -20,8 +20,7 @@ from typing import Any
 
 from .. import __version__
 from .._call import quick_wait_ms
-from .._errors import (Closed, Error, NodeFailed, NoQuorum, NotSupported, OutcomeUnknown, PermissionDenied,
-                       Timeout, Unreachable, warn)
+from .._errors import Closed, Error, NotSupported, PermissionDenied, Unreachable, warn
 from .._message import Message
 from .._queue import Queue
 from ._bindings import Binding
@@ -30,7 +29,7 @@ from ._control import enable_mingle
 from ._inboxes import Inboxes
 from ._keeper import Purpose
 from ._loop import Loop
-from ._queues import MISSING, RENEWAL_SECONDS, Declaration
+from ._queues import MISSING, OUTAGES, RENEWAL_SECONDS, Declaration
 from ._receiver import Receiver, Subscription
 from ._requeues import report_lost_tasks
 from ._settings import Settings, hide_password, settings_of
@@ -46,7 +45,6 @@ _VirtualChannel: Any = _virtual.Channel
 _VirtualTransport: Any = _virtual.Transport
 importlib.import_module("kombu.transport").TRANSPORT_ALIASES.setdefault("peerq", "peerq.celery:Transport")
 
-_OUTAGES = (NodeFailed, NoQuorum, OutcomeUnknown, Timeout, Unreachable)
 _EXCHANGE_TYPES = frozenset(["direct", "fanout", "topic"])
 _AUTO_DELETE_SECONDS = 24 * 3_600
 # The functions of kombu with which a program checks its connection, and the one that retries after a failure.
@@ -139,6 +137,7 @@ class Channel(_VirtualChannel):  # type: ignore[misc]
         inboxes = self._link.inboxes
         name = inboxes.name_of(queue)
         declaration = None
+        self._link.broker.require_server()
         if not passive:
             declaration = _read_declaration(options, self._has_just_declared_fanout)
             self._has_just_declared_fanout = False
@@ -223,7 +222,7 @@ class Channel(_VirtualChannel):  # type: ignore[misc]
         try:
             self._link.broker.publish(encoded, message, exchange, self._declared_type(exchange),
                                       routing_key or "", mandatory, timeout)
-        except _OUTAGES as error:
+        except OUTAGES as error:
             if error.may_have_happened:  # kombu would repeat the send, and the task could run twice.
                 raise _exceptions.OperationalError(f"the message may have been sent: {error}") from error
             raise
@@ -408,7 +407,7 @@ class Transport(_VirtualTransport):  # type: ignore[misc]
     driver_type = "peerq"
     driver_name = "peerq"
     implements = _VirtualTransport.implements.extend(asynchronous=True, exchange_type=_EXCHANGE_TYPES)
-    connection_errors = (*_VirtualTransport.connection_errors, *_OUTAGES, Closed)
+    connection_errors = (*_VirtualTransport.connection_errors, *OUTAGES, Closed)
     recoverable_connection_errors = connection_errors
 
     def __init__(self, client: Any, **options: object) -> None:

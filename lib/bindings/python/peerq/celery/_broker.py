@@ -3,15 +3,20 @@
 from __future__ import annotations
 
 import contextlib
+import math
 import os
+import sys
+import time
 import weakref
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from datetime import datetime, timezone
 from typing import Any
 
-from .._errors import Error, InvalidArgument, QueueNotFound
+from .._errors import Error, InvalidArgument, NotSupported, QueueNotFound, Unreachable
+from ._background import BackgroundCall
 from ._bindings import Bindings, implicit_binding
-from ._control import is_automatic_command, is_control_exchange, is_event_exchange, is_reply_exchange
+from ._control import (is_automatic_command, is_control_exchange, is_event_exchange, is_reply_exchange,
+                       is_result_from_hub)
 from ._fanout import Fanout
 from ._keeper import Keeper
 from ._notices import Notice, Notices, send_reply
@@ -21,6 +26,8 @@ from ._settings import Settings
 _UNUSED_PREFIX = "kombu.check."
 _PRIORITY_MAX = 9
 _TRANSIENT = 1  # a delivery mode of AMQP
+# Sends in a loop follow each other within this time, and need no check in between.
+_RECENT_ANSWER_SECONDS = 0.002
 
 
 def _due_time(eta: object) -> datetime | None:
@@ -65,15 +72,39 @@ class Broker:
         self.is_worker = False
         self._settings = settings
         self._has_failed_check = False
+        self._answer_timeout = settings.answer_timeout()
+        self._answered_at = -math.inf
+
+    def require_server(self) -> None:
+        """Raises unless a server answers within Celery's connection timeout.
+
+        A call cannot have that timeout itself: it may have to wait for room, an election or a slow link, and
+        giving it up would leave its outcome unknown. A worker waits, because a failed send breaks a chain.
+        """
+        if self._answer_timeout is None or self.is_worker or sys.is_finalizing():
+            return
+        if time.monotonic() > self._answered_at + _RECENT_ANSWER_SECONDS:
+            with contextlib.suppress(NotSupported):  # The server is old.
+                self._ask(self.queues.service.readiness)
+
+    def _ask(self, question: Callable[[], object]) -> None:
+        if self._answer_timeout is None or sys.is_finalizing():
+            question()
+            return
+        call = BackgroundCall(question)
+        if not call.ends_within(self._answer_timeout):
+            raise Unreachable(f"no server answered in {self._answer_timeout:g}s, the connection timeout")
+        call.raise_error()
+        self._answered_at = time.monotonic()
 
     def check(self, after_failure: bool) -> None:
-        """Raises unless the service answers."""
+        """Raises unless the service answers and has a leader."""
         if self._settings.has_server and (after_failure or self._has_failed_check):
             # A new connection is refused at once, whereas a call waits for the server to return.
             self._has_failed_check = True
             self._settings.open_service().close()
         try:
-            self.queues.service.list_queues(_UNUSED_PREFIX)  # It needs a leader, but no right.
+            self._ask(lambda: self.queues.service.list_queues(_UNUSED_PREFIX))  # It needs no right.
         except Error:
             self._has_failed_check = True
             raise
@@ -86,14 +117,17 @@ class Broker:
         `exchange_type` is None if the connection has not declared the exchange, as for a broadcast task.
         """
         options = _send_options(message["headers"], message["properties"])
-        if not exchange:
-            self._send(body, message, exchange, routing_key, mandatory, {**options, "timeout": timeout})
-            return
         notice = Notice(exchange, routing_key, body, options)
         options = {**options, "timeout": timeout}
         is_automatic = is_control_exchange(exchange) and is_automatic_command()
         is_event = message["properties"].get("delivery_mode") == _TRANSIENT and is_event_exchange(exchange)
-        if self.is_worker and (is_event or is_automatic or is_reply_exchange(exchange)):
+        if not is_automatic and timeout is None:
+            self.require_server()
+        if self.is_worker and not exchange and is_result_from_hub():
+            self.notices.store_result(lambda: self._send(body, message, "", routing_key, mandatory, options))
+        elif not exchange:
+            self._send(body, message, exchange, routing_key, mandatory, options)
+        elif self.is_worker and (is_event or is_automatic or is_reply_exchange(exchange)):
             self.notices.send(notice)
         elif is_reply_exchange(exchange):
             send_reply(self.queues, notice)
@@ -121,6 +155,7 @@ class Broker:
                 self.queues.use(name, lambda queue: queue.send(body, **options),
                                 self.queues.declaration_of(name) if may_create else None)
                 is_stored = True
+                self._answered_at = time.monotonic()
             except InvalidArgument as error:
                 if options["deliver_at"] is None:
                     raise

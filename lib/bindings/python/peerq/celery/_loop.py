@@ -66,6 +66,9 @@ class Loop:
         if getattr(hub, "peerq_loop", None) is self:
             del hub.call_soon, hub.peerq_loop
 
+    def has_hub(self) -> bool:
+        return self._hub is not None
+
     def watch(self, call: Call[Any]) -> None:
         self._calls[call] = library.peerq_call_fd(call._handle)
         if self._hub is not None:

@@ -1,16 +1,18 @@
 """Sends a worker's replies and events, and the commands that Celery sends by itself, from a thread.
 
 The hub would otherwise wait for a sync with each event, and stand still during an outage. Celery treats these
-messages as transient on every broker, so those that cannot be sent are dropped.
+messages as transient on every broker, so those that cannot be sent are dropped. Results that the hub stores
+through the rpc backend are kept until the server is back.
 """
 
 from __future__ import annotations
 
 import collections
 import contextlib
+import os
 import threading
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any, NamedTuple
 
 from .._call import CooperativeThread
@@ -20,13 +22,14 @@ from ._bindings import Bindings
 from ._control import is_control_exchange, is_reply_exchange, reply_queue_name
 from ._fanout import Fanout
 from ._keeper import REFUSALS, Keeper
-from ._queues import MISSING, Queues
+from ._queues import MISSING, OUTAGES, Queues
 
 _WAITING_MAX = 10_000
 _BATCH_MAX = 500
 _BATCH_SIZE_MAX = 4 * 1_024 * 1_024
 _STALL_SECONDS = 2
 _FLUSH_SECONDS = 10
+_RETRY_SECONDS = 1
 
 
 class Notice(NamedTuple):
@@ -34,6 +37,11 @@ class Notice(NamedTuple):
     routing_key: str
     body: str
     options: Mapping[str, Any]
+
+
+class _Result(NamedTuple):
+    store: Callable[[], None]
+    ended: threading.Event
 
 
 def send_reply(queues: Queues, reply: Notice) -> None:
@@ -58,12 +66,25 @@ class Notices:
         # Replies go first, because a liveness probe waits only for a second.
         self._control: collections.deque[Notice] = collections.deque(maxlen=_WAITING_MAX)
         self._events: collections.deque[Notice] = collections.deque(maxlen=_WAITING_MAX)
+        self._results: collections.deque[_Result] = collections.deque()
         self._thread: threading.Thread | None = None
 
     def send(self, notice: Notice) -> None:
-        with self._lock, contextlib.suppress(RuntimeError):  # The interpreter is exiting.
+        with self._lock:
             waiting = self._control if is_control_exchange(notice.exchange) else self._events
             waiting.append(notice)
+        self._ensure_thread()
+
+    def store_result(self, store: Callable[[], None]) -> None:
+        """Waits unless the server has stopped answering, so that the result precedes its task's ack."""
+        result = _Result(store, threading.Event())
+        with self._lock:
+            self._results.append(result)
+        self._ensure_thread()
+        result.ended.wait(max(self._progress_at + _STALL_SECONDS - time.monotonic(), 0))
+
+    def _ensure_thread(self) -> None:
+        with self._lock, contextlib.suppress(RuntimeError):  # The interpreter is exiting.
             if self._thread is None:
                 self._progress_at = time.monotonic()
                 thread = CooperativeThread(target=self._run, name="peerq notices", daemon=True)
@@ -76,11 +97,17 @@ class Notices:
         while (thread := self._thread) is not None:
             seconds = min(deadline, self._progress_at + _STALL_SECONDS) - time.monotonic()
             if seconds <= 0:
+                if self._results:
+                    warn("%d results are not stored yet, and are lost if the worker ends", len(self._results))
                 return
             thread.join(seconds)
 
     def _run(self) -> None:
-        while batch := self._take_batch():
+        process = os.getpid()  # A greenlet survives a fork.
+        while os.getpid() == process and (batch := self._take_batch()):
+            if isinstance(batch, _Result):
+                self._store(batch)
+                continue
             exchange = batch[0].exchange
             with self._logging_failure(exchange):
                 if is_reply_exchange(exchange):
@@ -90,11 +117,26 @@ class Notices:
                 else:
                     self._send_events(exchange, batch)
 
-    def _take_batch(self) -> list[Notice]:
-        """Returns a reply, a command, or events of one exchange. If there is none, the thread must end."""
+    def _store(self, result: _Result) -> None:
+        try:
+            result.store()
+            self._progress_at = time.monotonic()
+        except OUTAGES:  # A second copy of a result does no harm.
+            time.sleep(_RETRY_SECONDS)
+            return
+        except Error as error:
+            warn("the result of a task was not stored: %s", error)
+        with self._lock:
+            self._results.popleft()
+        result.ended.set()
+
+    def _take_batch(self) -> list[Notice] | _Result:
+        """Returns a reply, a command, a result, or events of one exchange. If none, the thread must end."""
         with self._lock:
             if self._control:
                 return [self._control.popleft()]
+            if self._results:
+                return self._results[0]
             if not self._events:
                 self._thread = None
                 return []

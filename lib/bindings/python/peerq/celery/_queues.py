@@ -9,13 +9,15 @@ import time
 from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple, TypeVar
 
-from .._errors import Error, PermissionDenied, QueueDeleted, QueueNotFound, warn
+from .._errors import (Error, NodeFailed, NoQuorum, OutcomeUnknown, PermissionDenied, QueueDeleted,
+                       QueueNotFound, Timeout, Unreachable, warn)
 from .._message import Message
 from .._queue import Queue
 from .._service import Service
 
 T = TypeVar("T")
 MISSING = (QueueNotFound, QueueDeleted)
+OUTAGES = (NodeFailed, NoQuorum, OutcomeUnknown, Timeout, Unreachable)
 RENEWAL_SECONDS = 600
 """How often a process that uses a temporary queue postpones its expiry."""
 NAME_SIZE_MAX = 80
@@ -103,6 +105,10 @@ class Queues:
             _remember(self._opened, name, queue)
         return queue
 
+    def is_open(self, name: str, declaration: Declaration) -> bool:
+        """Whether `open` would return without a call to the service."""
+        return name in self._opened and (declaration.lifetime is None or self._is_renewed(name))
+
     def use(self, name: str, action: Callable[[Queue], T], declaration: Declaration | None = None) -> T:
         """Calls `action`, and repeats it if the queue has been deleted since this process opened it."""
         queue = self.open(name, declaration)
@@ -171,11 +177,14 @@ class Queues:
             largest["max_message_size"] = "16MiB"
         return self.service.queue(name, **{**largest, **options})
 
+    def _is_renewed(self, name: str) -> bool:
+        return time.time() < self._renewed_at.get(name, 0) + RENEWAL_SECONDS
+
     def _renew(self, name: str, declaration: Declaration, lifetime: float) -> None:
+        if self._is_renewed(name):
+            return
         now = time.time()
         renewed_at = self._renewed_at.get(name)
-        if renewed_at is not None and now < renewed_at + RENEWAL_SECONDS:
-            return
         expires_at = now + lifetime + _EXPIRY_MARGIN_SECONDS
         options = {**declaration.options, "tags": {EXPIRY_TAG: str(expires_at)}}
         queue = self._create(name, declaration, options)

@@ -11,6 +11,7 @@ from .._call import Call
 from .._consumer import _TEMPORARY
 from .._errors import Error, NodeFailed, warn
 from .._message import UNSTARTED, Batch, Message
+from ._background import BackgroundCall
 from ._control import is_automatic_command
 from ._keeper import REFUSALS, Inbox, Keeper, Purpose
 from ._loop import Loop
@@ -131,6 +132,7 @@ class Receiver:
         self._by_queue: dict[str, Subscription] = {}
         self._groups: list[_Group] = []
         self._receives: dict[_Group, Call[Any]] = {}
+        self._openings: dict[_Group, BackgroundCall] = {}
 
     def subscribe(self, tag: str, subscription: Subscription) -> None:
         self._by_tag[tag] = subscription
@@ -170,6 +172,8 @@ class Receiver:
                     count = 1
             if count > 0 and group not in self._receives:
                 try:
+                    if self._is_opening(group):
+                        continue
                     self._receives[group] = self._start_receive(group, count, wait)
                     self._loop.watch(self._receives[group])
                 except Error as error:
@@ -292,6 +296,7 @@ class Receiver:
             for first in range(0, len(names), _QUEUES_PER_RECEIVE):
                 self._groups.append(_Group(names[first:first + _QUEUES_PER_RECEIVE], no_ack))
         self._cancel_receives(self._receives.keys() - self._groups)
+        self._openings = {group: call for group, call in self._openings.items() if group in self._groups}
         suspect = self._suspect
         if suspect and suspect.isolated_until is None and suspect.message.queue_name not in self._by_queue:
             self.settlements.release([suspect.message], unseen=True)
@@ -301,6 +306,22 @@ class Receiver:
         unwanted = [each for each in arrived if each.queue_name not in self._by_queue]
         self.settlements.release(unwanted, unseen=True)
         self._loop.wake()
+
+    def _is_opening(self, group: _Group) -> bool:
+        """A thread creates or renews the queues for the hub, and then wakes it."""
+        if group.inbox is not None or not self._loop.has_hub():
+            return False
+        if opening := self._openings.get(group):
+            if not opening.ends_within(0):
+                return True
+            self._openings.pop(group).raise_error()
+            return False
+        declared = [(name, self._by_queue[name].declaration) for name in group.queues]
+        if all(self._queues.is_open(*each) for each in declared):
+            return False
+        self._openings[group] = BackgroundCall(lambda: [self._queues.open(*each) for each in declared],
+                                               self._loop.wake)
+        return True
 
     def _start_receive(self, group: _Group, count: int, wait: float) -> Call[Any]:
         if group.inbox is not None:

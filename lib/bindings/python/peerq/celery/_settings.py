@@ -86,12 +86,16 @@ class Settings:
     def has_server(self) -> bool:
         return bool(self._addresses)
 
+    def answer_timeout(self) -> float | None:
+        """Returns how long the server may take to answer a check, or None if only `call_timeout` applies."""
+        timeout = self._options.get("connect_timeout")
+        if not self.has_server or not timeout or self._options.get("call_timeout") or _is_pool_child():
+            return None
+        return duration_seconds(timeout, "connect_timeout")
+
     def open_service(self) -> Service:
         if self._directory is None:
-            # The library reconnects during a call, for as long as the call may take. A pool's child keeps
-            # the longer default, because a failed send there breaks a chain or a retry.
-            timeout = None if _is_pool_child() else self._options["connect_timeout"] or None
-            return connect(self._addresses, **{"call_timeout": timeout, **self._options})
+            return connect(self._addresses, **self._options)
         # A time limit can kill a pool's child, and every process would then wait for a recovery.
         return open(self._directory, **{"yield_host": _is_pool_child(), **self._options})
 
