@@ -210,6 +210,13 @@ class Expiry(KombuCase):
         time.sleep(1)  # The live worker has not looked at its connection for more than a lifetime.
         drain_until(connection, lambda: calls)
 
+    def test_a_broadcast_queue_whose_fixed_name_ends_with_a_uuid_outlives_its_consumer(self):
+        name = "tenant-0b0e5c2a-7c1d-4e57-9a53-3f6d2c8e41b7"
+        with self.connect() as connection:
+            connection.Consumer([kombu.common.Broadcast("news", name)]).consume()
+        publish(self.connect(), "task", exchange=NEWS)
+        self.assertEqual(take_all(self.connect(), name), ["task"])
+
     def test_a_broadcast_queue_keeps_its_tasks_through_a_reconnection(self):
         service = self.open()
         queue = kombu.common.Broadcast("news")

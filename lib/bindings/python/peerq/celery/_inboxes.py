@@ -17,7 +17,7 @@ from ._queues import EXPIRY_TAG, Declaration, queue_name
 from ._reminders import AUTO_DELETE_TAG
 
 # No later run of a program can find a queue with such a name, which `kombu.common.Broadcast` makes.
-_GENERATED_NAME = re.compile(r".*[.-][0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
+_GENERATED_NAME = re.compile(r"(.*\.|amq\.gen-)[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 # A consumer that is stuck or dead must neither fill the disk nor make a publish fail for the others.
 _LIMITS = {"overflow": "drop_oldest", "max_messages": 10_000, "max_bytes": "64MiB",
            "max_message_size": "16MiB"}
