@@ -136,6 +136,23 @@ class Connections(KombuCase):
         publish(used.ensure_connection(), "hello")
         self.assertEqual(take_all(new.ensure_connection()), ["hello"])
 
+    def test_an_unanswered_check_does_not_delay_the_exit(self):
+        address = f"shm://{self.directory}/socket"
+        server = self.start(TOOL, "serve", "data", "--listen", address)
+        server.wait_for("listening on")
+        output = self.python("""
+            import atexit, os, signal, sys, time
+            atexit.register(lambda: print("closed:", service._closed.is_set()))
+            import kombu, peerq.celery
+            connection = kombu.Connection(f"peerq+{sys.argv[1]}", connect_timeout=3)
+            service = connection.transport.link().broker.queues.service
+            os.kill(int(sys.argv[2]), signal.SIGSTOP)
+            time.sleep(0.5)
+            connection.Producer().publish("hello", routing_key="jobs")
+        """, address, str(server.pid)).finish(1)
+        self.assertIn("no server answered in 3s", output)
+        self.assertIn("closed: True", output)
+
     def test_the_hub_leaves_the_creation_of_a_deleted_queue_to_a_thread(self):
         connection = self.connect()
         hub = kombu.asynchronous.Hub()

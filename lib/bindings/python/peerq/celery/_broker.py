@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import atexit
 import contextlib
 import math
 import os
@@ -12,7 +13,8 @@ from collections.abc import Callable, Mapping
 from datetime import datetime, timezone
 from typing import Any
 
-from .._errors import Error, InvalidArgument, NotSupported, QueueNotFound, Unreachable
+from .._errors import Error, InvalidArgument, QueueNotFound, Timeout, Unreachable
+from .._service import Service
 from ._background import BackgroundCall
 from ._bindings import Bindings, implicit_binding
 from ._control import (is_automatic_command, is_control_exchange, is_event_exchange, is_reply_exchange,
@@ -28,6 +30,19 @@ _PRIORITY_MAX = 9
 _TRANSIENT = 1  # a delivery mode of AMQP
 # Sends in a loop follow each other within this time, and need no check in between.
 _RECENT_ANSWER_SECONDS = 0.002
+# The process and the service of each check that is still running after its timeout.
+_unanswered: weakref.WeakKeyDictionary[BackgroundCall, tuple[int, Service]] = weakref.WeakKeyDictionary()
+
+
+@atexit.register
+def _end_unanswered_checks() -> None:
+    """The library would otherwise delay the exit by 10 s for them."""
+    for reference in _unanswered.keyrefs():
+        if (call := reference()) and not call.ends_within(0):
+            process, service = _unanswered[call]
+            if process == os.getpid():
+                with contextlib.suppress(Error):
+                    service.close(timeout=0)
 
 
 def _due_time(eta: object) -> datetime | None:
@@ -84,8 +99,12 @@ class Broker:
         if self._answer_timeout is None or self.is_worker or sys.is_finalizing():
             return
         if time.monotonic() > self._answered_at + _RECENT_ANSWER_SECONDS:
-            with contextlib.suppress(NotSupported):  # The server is old.
+            try:
                 self._ask(self.queues.service.readiness)
+            except (Timeout, Unreachable):
+                raise
+            except Error:  # The server is old, or the call will go to another peer or report the reason.
+                pass
 
     def _ask(self, question: Callable[[], object]) -> None:
         if self._answer_timeout is None or sys.is_finalizing():
@@ -93,6 +112,7 @@ class Broker:
             return
         call = BackgroundCall(question)
         if not call.ends_within(self._answer_timeout):
+            _unanswered[call] = (os.getpid(), self.queues.service)
             raise Unreachable(f"no server answered in {self._answer_timeout:g}s, the connection timeout")
         call.raise_error()
         self._answered_at = time.monotonic()
