@@ -48,6 +48,21 @@ class Urls(KombuCase):
                 publish(copy, scheme)
             self.assertEqual(take_all(self.connect()), [scheme])
 
+    def test_a_url_that_names_the_transport_hides_its_password(self):
+        for prefix in ("peerq.celery:Transport", "peerq.celery.Transport"):
+            url = f"{prefix}+tls://ann:secret@127.0.0.1:1"
+            self.assertEqual(kombu.Connection(url).as_uri(), url.replace("secret", "**"))
+            with self.assertRaisesRegex(peerq.InvalidArgument, r"ann:\*\*@"):
+                kombu.Connection([url.replace("tls", "tsl"), url]).connect()
+
+    def test_a_list_of_urls_that_name_the_transport(self):
+        addresses = [f"shm://{self.directory}/{name}" for name in ("missing", "socket")]
+        self.start(TOOL, "serve", "data", "--listen", addresses[1]).wait_for("listening on")
+        urls = ";".join(f"peerq.celery:Transport+{each}" for each in addresses)
+        with kombu.Connection(urls, connect_timeout=PATIENCE) as connection, connection.clone() as clone:
+            publish(clone, "hello")
+            self.assertEqual(take_all(connection), ["hello"])
+
     def test_paths(self):
         self.addCleanup(os.chdir, os.getcwd())
         os.chdir(self.directory)

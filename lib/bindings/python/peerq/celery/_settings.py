@@ -12,11 +12,13 @@ from .._errors import InvalidArgument, warn
 from .._options import duration_seconds
 from .._service import Service, _absolute, connect, open
 
+# kombu does not remove this prefix from the URLs of a list.
+_TRANSPORT = r"peerq\.celery[:.]Transport\+"
 _SERVER = re.compile(r"(?:peerq\+|peerq://)?(tcp|tls|shm)://(.*)", re.I | re.S)
 _DIRECTORY = re.compile(r"peerq://(.*)", re.I | re.S)
 # A port or a login, where the name of a directory should begin.
 _HOST = re.compile(r"[^/]*:(\d+(/|$)|.*@)")
-_PASSWORD_IN_LOGIN = re.compile(r"^((?:[\w+]+://)+[^:/]*:)(?!//).*(?=@)", re.S)
+_PASSWORD_IN_LOGIN = re.compile(rf"^((?:{_TRANSPORT})?(?:[\w+]+://)+[^:/]*:)(?!//).*(?=@)", re.S)
 _PASSWORD_IN_QUERY = re.compile(r"([?&]password=)[^&]*")
 # kombu itself reads these options, or they ask for what this transport always does.
 _KOMBU_OPTIONS = frozenset("""callback confirm_publish connect_retries_timeout errback interval_max
@@ -109,7 +111,7 @@ class Settings:
             warn("unlike on Redis, priority 9 runs first, and no queue is preferred to another")
 
     def _read_url(self, url: str) -> None:
-        place, _, query = url.partition("?")
+        place, _, query = re.sub(f"^{_TRANSPORT}", "", url).partition("?")
         if "@" in query:  # An error about the address or an option could otherwise show part of a password.
             raise InvalidArgument("the broker URL has an @ after a ?; write %3F for a ? in a password, "
                                   "and %40 for an @ in an option")
