@@ -249,5 +249,17 @@ TEST_CASE("S106 a bridge that no longer reports turns silent, and makes room for
   CHECK(reports.list(start + 30s).empty());
 }
 
+TEST_CASE("S106 a bridge that dies after days without a report is listed as silent for a day") {
+  detail::BridgeReports reports;
+  const SteadyTime start;
+  auto connection = std::make_shared<int>();
+  const BridgeStatus idle{.name = "hub", .source = "outbox", .state = BridgeState::idle};
+  REQUIRE(reports.put(idle, start, false, connection) == errc::ok);
+  connection.reset();
+  CHECK(reports.list(start + 48h).at(0).state == BridgeState::silent);
+  CHECK(reports.list(start + 71h).size() == 1);
+  CHECK(reports.list(start + 72h).empty());
+}
+
 }  // namespace
 }  // namespace peerq::test::bridges

@@ -4,6 +4,7 @@
 #include <catch2/generators/catch_generators.hpp>
 
 #include "integration/bridge/ends.hpp"
+#include "peerq/node_access.hpp"
 #include "peerq/topic.hpp"
 
 namespace peerq::test::bridges {
@@ -48,6 +49,53 @@ TEST_CASE("S123 the messages behind one that a function always turns down still 
   await_that(bridge, [&] { return calls > 5; });
   for (int i = 0; i < 20; ++i) source.outbox.send("wanted").value();
   await_status(bridge, [](const BridgeStatus& status) { return status.forwarded == 20; });
+}
+
+TEST_CASE("S123 messages that a function always turns down hold up no other group, whatever the sizes") {
+  const bool is_remote = GENERATE(false, true);
+  using Unwanted = std::pair<int, std::size_t>;
+  const Unwanted unwanted = GENERATE(Unwanted(1, 50'000), Unwanted(3, 10'000), Unwanted(20, 10));
+  CAPTURE(is_remote, unwanted.first);
+  RemoteSource ends(fifo);
+  fill(ends.readings, unwanted.first, unwanted.first, unwanted.second);
+  std::atomic<int> calls = 0;
+  const auto send = [&](BridgeFunction::Batch batch) {
+    ++calls;
+    auto verdicts = confirm_batch(batch);
+    for (std::size_t i = 0; i < batch.size(); ++i) {
+      if (batch[i].group_id != "wanted") verdicts[i] = BridgeVerdict::retry();
+    }
+    return verdicts;
+  };
+  const Bridge bridge(is_remote ? ends.remote : ends.readings, {.send = send, .max_backoff = 20ms});
+  await_that(bridge, [&] { return calls > 10; });
+  ends.readings.send(std::string(200'000, '.'), {.group_id = "wanted"}).value();
+  const int before = calls;
+  await_that(bridge, [&] { return calls > before + 20; });
+  const QueueStatistics source = ends.readings.statistics().value();
+  CHECK(source.deleted == 1);
+  if (is_remote && unwanted.first == 1) CHECK(source.received == 2);
+}
+
+TEST_CASE("S123 a function that stays down gets few bytes for each try, and then all messages in order") {
+  const bool is_remote = GENERATE(false, true);
+  RemoteSource ends;
+  const Groups sent = fill(ends.readings, 100, 1, 1'000);
+  int calls = 0;
+  std::size_t turned_down = 0;
+  Groups arrived;
+  const auto send = [&](BridgeFunction::Batch batch) {
+    if (++calls <= 100) {
+      turned_down += batch.size();
+      return BridgeFunction::Verdicts();
+    }
+    for (const BridgeMessage& message : batch) arrived[message.group_id].push_back(message.body);
+    return confirm_batch(batch);
+  };
+  await_state(Bridge(is_remote ? ends.remote : ends.readings, {.send = send, .max_backoff = 1ms}),
+              BridgeState::idle);
+  CHECK(turned_down <= 800);
+  CHECK(arrived == sent);
 }
 
 TEST_CASE("S123 a bridge downloads a message once although its lease ends on the way") {
@@ -143,6 +191,32 @@ TEST_CASE("S104 idle bridges make no calls, stay listed, and check their target 
   await_listed(BridgeState::silent);
   ends.link.become(Network::healthy);
   await_listed(BridgeState::idle);
+}
+
+TEST_CASE("S106 a server lists an idle remote bridge as stalled while its source withholds messages") {
+  RemoteSource ends;
+  const Bridge bridge(ends.remote, {.send = confirm_batch});
+  // `Bridge::status` would make the bridge notice the messages by itself.
+  const auto await_listed = [&](BridgeState state) {
+    for (int round = 0; round < 600; ++round) {
+      const auto listed = list_bridges(ends.hub).value();
+      if (listed.size() == 1 && listed[0].state == state) break;
+      std::this_thread::sleep_for(100ms);
+    }
+    BridgeStatus status = list_bridges(ends.client).value().at(0);
+    REQUIRE(status.state == state);
+    return status;
+  };
+  await_listed(BridgeState::idle);
+  ends.readings.pause().value();
+  fill(ends.readings, 3);
+  ends.hub.metrics().value();
+  CHECK(list_bridges(NodeAccess(ends.hub), {}).at(0).backlog == 3U);
+  const BridgeStatus stalled = await_listed(BridgeState::stalled);
+  CHECK(stalled.backlog == 3U);
+  CHECK(stalled.last_error.detail == "messages are waiting, but the source is paused");
+  ends.readings.purge().value();
+  CHECK(await_listed(BridgeState::idle).backlog == 0U);
 }
 
 }  // namespace

@@ -8,6 +8,7 @@
 #include <span>
 #include <utility>
 
+#include "api/bridge/destination.hpp"
 #include "api/queue/send.hpp"
 #include "integration/bridge/ends.hpp"
 
@@ -98,6 +99,49 @@ TEST_CASE("S105 a repeated send is uploaded in full if the server has not kept i
       [done = std::move(is_stored)](const auto& sent) mutable { done.set_value(sent && sent->front()); });
   CHECK(result.get());
   CHECK(drain(ends.readings) == Groups{{"g", {"body"}}});
+}
+
+TEST_CASE("S105 a failed send ends its own connection, but not one that has replaced it") {
+  Ends ends;
+  BridgeOptions options = ends.to();
+  options.client.transports = all_transports();
+  const auto destination = detail::bridging::make_server_destination(options);
+  const auto await_connection = [&](errc wanted) {
+    for (int i = 0; i < 9'000 && destination->check_connection() != wanted; ++i)
+      std::this_thread::sleep_for(10ms);
+    REQUIRE(destination->check_connection() == wanted);
+  };
+  REQUIRE(destination->prepare(ends.outbox, {}) == errc::ok);
+  ends.link.become(Network::refusing);
+  await_connection(errc::unreachable);
+  ends.link.become(Network::healthy);
+  await_connection(errc::ok);
+  destination->recover_from(errc::outcome_unknown);
+  CHECK(destination->check_connection() == errc::ok);
+
+  REQUIRE(destination->prepare(ends.outbox, {}) == errc::ok);
+  destination->recover_from(errc::outcome_unknown);
+  CHECK(destination->check_connection() == errc::unreachable);
+}
+
+TEST_CASE("S105 a bridge that has been idle starts again with short pauses") {
+  const Device source;
+  fill(source.outbox, 1);
+  std::atomic<int> calls = 0;
+  const auto fail = [&](BridgeFunction::Batch) {
+    ++calls;
+    return BridgeFunction::Verdicts();
+  };
+  const Bridge bridge(source.outbox, {.send = fail, .timeout = 100ms});
+  await_that(bridge, [&] { return calls >= 7; });
+  source.outbox.purge().value();
+  await_state(bridge, BridgeState::idle);
+  const int before = calls;
+  fill(source.outbox, 1);
+  const auto began = std::chrono::steady_clock::now();
+  await_that(bridge, [&] { return calls > before + 5; });
+  // The first five pauses add up to 1.6 s, and each from the eighth on exceeds 3.7 s.
+  CHECK(std::chrono::steady_clock::now() - began < 18s);
 }
 
 TEST_CASE("S104 a bridge continues when either queue is deleted and created again") {
