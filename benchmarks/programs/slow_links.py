@@ -5,8 +5,10 @@ A measurement that fails is reported on standard error, and has no figures.
 """
 
 import argparse
+import http.server
 import json
 import socketserver
+import ssl
 import sys
 import threading
 import time
@@ -22,6 +24,7 @@ from slow_link.runner import Case, Figures  # noqa: E402
 from slow_link.scenarios import DIRECTIONS, KB, LINKS, Load  # noqa: E402
 from slow_link.site import PORT, QUEUE, USER, Route, Site, eventually, require  # noqa: E402
 
+DEVICE_PAGE = Path(__file__).resolve().parents[2] / "docs/guide/device.md"
 SECONDS_PER_DAY = 86_400
 RESUME_SECONDS_MAX = 400
 # What waits at the source of a bridge that cannot forward.
@@ -132,6 +135,39 @@ def resume_bridge(site: Site, watch: Watch, direction: str, state: str) -> Figur
     return {"seconds": bridge.resume()}
 
 
+def count_curl_recipe(site: Site, watch: Watch) -> Figures:
+    """The manual's script has large messages for an HTTPS service that answers 503 to their headers."""
+    was_asked = threading.Event()
+
+    class Handler(http.server.BaseHTTPRequestHandler):
+        protocol_version = "HTTP/1.1"
+
+        def handle_expect_100(self) -> bool:
+            was_asked.set()
+            self.send_error(503)
+            return False
+
+        def log_message(self, format: str, *arguments: object) -> None:
+            pass
+
+    route = Route(site, "up", "standard")
+    directory = site.settings.directory
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(directory / "hub.crt", directory / "hub.key")
+    with site.gateway.entered():
+        server = socketserver.TCPServer((site.gateway.ip, PORT), Handler)
+    server.socket = tls.wrap_socket(server.socket, server_side=True)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    (directory / "upload.sh").write_text(DEVICE_PAGE.read_text().split("#!/bin/sh\n")[1].split("END\n")[0])
+    route.send(site.bodies(BACKLOGS["large"].count, BACKLOGS["large"].size))
+    url = f"https://{site.gateway.ip}:{PORT}/"
+    bridge = route.start_bridge("--exec", f"sh upload.sh --noproxy '*' --cacert hub.crt {url}")
+    require(eventually(was_asked.is_set), f"curl did not connect: {site.last_logged('bridge')}")
+    figures = watch.count(site)
+    require(bridge.poll() is None, f"the bridge has exited: {site.last_logged('bridge')}")
+    return figures
+
+
 def count_mosquitto(site: Site, watch: Watch) -> Figures:
     """An idle bridge between two brokers, with TLS and a keep-alive of 60 s."""
     site.make_certificate()
@@ -159,6 +195,7 @@ def all_cases(is_quick: bool) -> dict[str, Case]:
     watch = Watch(90, 120) if is_quick else Watch(630, 600)
     metered = LINKS["1mbit"]
     cases = {"mosquitto": Case(metered, partial(count_mosquitto, watch=watch))}
+    cases["day_up_failing-curl"] = Case(metered, partial(count_curl_recipe, watch=watch))
     for direction in DIRECTIONS:
         count = partial(count_bridge, watch=watch, direction=direction)
         pinging = partial(count, state="idle", options=("--keep-alive", "60s"))

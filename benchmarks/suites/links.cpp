@@ -68,6 +68,7 @@ std::vector<LinkCase> link_cases() {
     for (const char* state : {"idle", "refused", "full", "failing"})
       add_limit(fmt::format("resume/{}/{}", direction, state), "s", link_resume_seconds);
   }
+  add_limit("day/up/failing-curl", "MB/day", 10);
   add_limit("balanced/leader", "s", 5);
   add_limit("balanced/follower", "s", 5);
   return cases;
