@@ -82,6 +82,7 @@ void NodeView::load_queues(Scans& scans) {
     replica_.sync_intervals.set(QueueId(), limits::sync_interval_min);
   scans.start(Scan::queues, [this, after = QueueId()]() mutable { return load_queue_slice(after); });
   if (replica_.id != data_shard) return;
+  if (replica_.group == nullptr) own_.sessions = {};  // a single node loads them in place
   own_.is_loading = true;
   scans.start(Scan::sessions,
               [this, after = SessionId(), loaded = SharedMap<SessionId, SessionInfo>()]() mutable {
