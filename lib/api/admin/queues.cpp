@@ -155,7 +155,8 @@ bool adds_no_parts(const std::optional<SpreadStatus>& status, const SpreadOption
 std::vector<std::string> some_sources_of(QueueService& service, std::string_view dead_letter_queue) {
   constexpr std::size_t named_max = 10;
   std::vector<std::string> names;
-  for (ListQueuesOptions options;;) {
+  // Each page is one step of the catalog, so they are small (S118).
+  for (ListQueuesOptions options{.max_queues = 128};;) {
     const auto page = service.list_queues(options);
     if (!page || page->empty()) return names;
     options.after = page->back().name;
