@@ -125,7 +125,7 @@ class Retrying(JobsCase):
         self.assertEqual(failed.redrive_dry_run(other, all_messages=True), 1)
         failed.redrive(other, all_messages=True)
         wait_until(lambda: failed.redrive_status().finished, "the redrive")
-        self.assertEqual(bodies_in(other), ["b", "straight"])
+        self.assertEqual(bodies_in(other), ["straight"])
         self.assertEqual(self.jobs.receive().failure.history, third.failure.history)
 
     def test_a_redrive_is_stopped(self):
