@@ -343,11 +343,13 @@ TEST_CASE("an SQS error has its type, its Query code and its side", "[sqs]") {
   CHECK(
       fixture.response.body ==
       R"({"__type":"com.amazonaws.sqs#QueueDoesNotExist","message":"The specified queue does not exist."})");
+  fixture.outcome.error = {ErrorCode::queue_does_not_exist, "no queue"};
   (void)fixture.query("Action=ListQueues");
   CHECK(body_has(fixture, "<Message>The specified queue does not exist for this wsdl version.</Message>"));
   fixture.outcome.error = {ErrorCode::service_unavailable, "<\xff"};
   (void)fixture.json("ListQueues", "{}");
   CHECK(body_has(fixture, "\"message\":\"<\xef\xbf\xbd\""));
+  fixture.outcome.error = {ErrorCode::service_unavailable, "<\xff"};
   (void)fixture.query("Action=ListQueues");
   CHECK(fixture.response.status == 503);
   CHECK(body_has(
