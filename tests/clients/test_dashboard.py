@@ -56,6 +56,8 @@ class BrowserTest(harness.ServerTest):
     def tearDown(self):
         self.browser.get("about:blank")
         logged = [entry["message"] for entry in self.browser.get_log("browser")]
+        # The dialog of a message polls until it closes, so a poll can overlap the message's removal.
+        logged = [line for line in logged if not ("/api/message " in line and "status of 404" in line)]
         self.assertEqual([line for line in logged if f"status of {self.expected_refusal}" not in line], [])
 
     def matching(self, selector, text=""):
