@@ -4,7 +4,6 @@
 
 #include <chrono>
 
-#include "call/batches.hpp"
 #include "call/reorder_buffer.hpp"
 #include "call/retries.hpp"
 #include "call/shard_errors.hpp"
@@ -35,9 +34,7 @@ using node::Request;
 constexpr auto election_patience = std::chrono::seconds(5);
 /// A forwarded send that has had no answer for this long is assumed to wait for capacity in its queue.
 constexpr auto blocked_after = std::chrono::seconds(3);
-/// Behind so many unanswered sends, a caller leaves the writing of its send to the timer's thread.
-constexpr std::size_t hand_off_behind_min = 4;
-/// Behind so many, a send also waits for the next ones, for at most `linger_max`.
+/// A send lingers only behind so many unanswered sends, and for at most this time.
 constexpr std::size_t linger_behind_min = 16;
 constexpr auto linger_max = std::chrono::milliseconds(1);
 
@@ -223,24 +220,13 @@ bool CallDispatcher::cancel(Request& request, errc code, bool may_ask_again, nod
 /// an idle server may have any number of long polls.
 /// Lingering sends leave when they fill a batch or number half of the unanswered sends, with any other call,
 /// when an answer arrives, or after `linger_max`.
-///
-/// At the start of a burst nothing may wait, but a caller that wrote each send itself would never have two to
-/// coalesce. The timer then fires at once, and its thread writes the sends that were added while it woke up.
 bool CallDispatcher::may_linger(const Request& request) {
-  if (request.holds_caller || !is_small_send(request)) return false;
   const std::size_t unsent = unsent_count();
   const std::size_t in_flight = calls_.send_count() - std::min(unsent, calls_.send_count());
-  auto delay = linger_max;
-  if (in_flight < linger_behind_min) {
-    // A `SubmitBatch` coalesces its sends without another thread.
-    const bool gains =
-        request.coalescing != node::Coalescing::never && !config_.forwards && !node::SubmitBatch::is_open();
-    if (!gains || in_flight < hand_off_behind_min || unsent >= CallCoalescer::members_max) return false;
-    delay = {};
-  } else if (unsent >= std::min(in_flight / 2, CallBatch::calls_max)) {
+  const bool is_worth_a_write = unsent >= std::min(in_flight / 2, CallBatch::calls_max);
+  if (in_flight < linger_behind_min || is_worth_a_write || request.holds_caller || !is_small_send(request))
     return false;
-  }
-  if (linger_until_ == SteadyTime::never()) linger_until_ = clock_.steady() + delay;
+  if (linger_until_ == SteadyTime::never()) linger_until_ = clock_.steady() + linger_max;
   timer_.fire_by(linger_until_);
   return true;
 }

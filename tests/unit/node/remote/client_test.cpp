@@ -134,7 +134,7 @@ TEST_CASE("a client that closes first writes the sends that linger") {
   for (int i = 0; i < 20; ++i)
     queue.send_async("body", {},
                      [&succeeded](const Result<Sent>& sent) { succeeded += int{sent.has_value()}; });
-  CHECK(written == 4);
+  CHECK(written == 16);
   served.wire->before_send = nullptr;
   CHECK(served.client.close());
   served.run_for(100ms);
