@@ -268,14 +268,14 @@ class Channel(_VirtualChannel):  # type: ignore[misc]
         if multiple and delivery_tag in receiver.held:
             tags = list(receiver.held)
             for earlier in tags[:tags.index(delivery_tag)]:
-                receiver.settle(earlier, "ack")
-        receiver.settle(delivery_tag, "ack")
+                self._settle(earlier, "ack")
+        self._settle(delivery_tag, "ack")
 
     def basic_reject(self, delivery_tag: str, requeue: bool = False) -> None:
         if requeue:
             self._receiver.requeue(delivery_tag)
         else:
-            self._receiver.settle(delivery_tag, "reject", "the worker rejected it; its log has the reason")
+            self._settle(delivery_tag, "reject", "the worker rejected it; its log has the reason")
 
     def basic_recover(self, requeue: bool = False) -> None:
         self._receiver.release_held()
@@ -286,6 +286,17 @@ class Channel(_VirtualChannel):  # type: ignore[misc]
 
     def drain_events(self, timeout: float | None = None) -> None:
         self._link.drain(timeout)
+
+    def _settle(self, delivery_tag: str, action: str, reason: str | None = None) -> None:
+        """A task stays leased until its result is stored, so that the worker's death cannot lose both."""
+        receiver = self._receiver
+        notices = self._link.broker.notices
+        if notices.has_results() and (held := receiver.held.get(delivery_tag)) is not None:
+            task = _json.loads(held.body)
+            correlation_id = task["properties"].get("correlation_id") or (task.get("headers") or {}).get("id")
+            notices.settle_after_result(correlation_id, lambda: receiver.settle(delivery_tag, action, reason))
+        else:
+            receiver.settle(delivery_tag, action, reason)
 
     def _note_failure(self, delivery_tag: str, reason: str) -> None:
         if not self.closed:

@@ -2,21 +2,20 @@
 
 from __future__ import annotations
 
-import atexit
 import contextlib
 import math
 import os
 import sys
 import time
 import weakref
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from datetime import datetime, timezone
 from typing import Any
 
 from .._errors import Error, InvalidArgument, QueueNotFound, Timeout, Unreachable
 from .._service import Service
-from ._background import BackgroundCall
 from ._bindings import Bindings, implicit_binding
+from ._checker import Checker
 from ._control import (is_automatic_command, is_control_exchange, is_event_exchange, is_reply_exchange,
                        is_result_from_hub)
 from ._fanout import Fanout
@@ -30,19 +29,6 @@ _PRIORITY_MAX = 9
 _TRANSIENT = 1  # a delivery mode of AMQP
 # Sends in a loop follow each other within this time, and need no check in between.
 _RECENT_ANSWER_SECONDS = 0.002
-# The process and the service of each check that is still running after its timeout.
-_unanswered: weakref.WeakKeyDictionary[BackgroundCall, tuple[int, Service]] = weakref.WeakKeyDictionary()
-
-
-@atexit.register
-def _end_unanswered_checks() -> None:
-    """The library would otherwise delay the exit by 10 s for them."""
-    for reference in _unanswered.keyrefs():
-        if (call := reference()) and not call.ends_within(0):
-            process, service = _unanswered[call]
-            if process == os.getpid():
-                with contextlib.suppress(Error):
-                    service.close(timeout=0)
 
 
 def _due_time(eta: object) -> datetime | None:
@@ -89,6 +75,8 @@ class Broker:
         self._has_failed_check = False
         self._answer_timeout = settings.answer_timeout()
         self._answered_at = -math.inf
+        self._server_checker = Checker(Service.readiness)
+        self._leader_checker = Checker(lambda asked: asked.list_queues(_UNUSED_PREFIX))  # It needs no right.
 
     def require_server(self) -> None:
         """Raises unless a server answers within Celery's connection timeout.
@@ -100,21 +88,14 @@ class Broker:
             return
         if time.monotonic() > self._answered_at + _RECENT_ANSWER_SECONDS:
             try:
-                self._ask(self.queues.service.readiness)
+                self._ask(self._server_checker)
             except (Timeout, Unreachable):
                 raise
             except Error:  # The server is old, or the call will go to another peer or report the reason.
                 pass
 
-    def _ask(self, question: Callable[[], object]) -> None:
-        if self._answer_timeout is None or sys.is_finalizing():
-            question()
-            return
-        call = BackgroundCall(question)
-        if not call.ends_within(self._answer_timeout):
-            _unanswered[call] = (os.getpid(), self.queues.service)
-            raise Unreachable(f"no server answered in {self._answer_timeout:g}s, the connection timeout")
-        call.raise_error()
+    def _ask(self, checker: Checker) -> None:
+        checker.ask(self.queues.service, self._answer_timeout)
         self._answered_at = time.monotonic()
 
     def check(self, after_failure: bool) -> None:
@@ -124,7 +105,7 @@ class Broker:
             self._has_failed_check = True
             self._settings.open_service().close()
         try:
-            self._ask(lambda: self.queues.service.list_queues(_UNUSED_PREFIX))  # It needs no right.
+            self._ask(self._leader_checker)
         except Error:
             self._has_failed_check = True
             raise
@@ -144,7 +125,8 @@ class Broker:
         if not is_automatic and timeout is None:
             self.require_server()
         if self.is_worker and not exchange and is_result_from_hub():
-            self.notices.store_result(lambda: self._send(body, message, "", routing_key, mandatory, options))
+            self.notices.store_result(message["properties"].get("correlation_id"),
+                                      lambda: self._send(body, message, "", routing_key, mandatory, options))
         elif not exchange:
             self._send(body, message, exchange, routing_key, mandatory, options)
         elif self.is_worker and (is_event or is_automatic or is_reply_exchange(exchange)):

@@ -40,8 +40,11 @@ class Notice(NamedTuple):
 
 
 class _Result(NamedTuple):
+    correlation_id: object
     store: Callable[[], None]
     ended: threading.Event
+    settlements: list[Callable[[], None]]
+    """The acks and rejects that wait for this result."""
 
 
 def send_reply(queues: Queues, reply: Notice) -> None:
@@ -75,13 +78,25 @@ class Notices:
             waiting.append(notice)
         self._ensure_thread()
 
-    def store_result(self, store: Callable[[], None]) -> None:
-        """Waits unless the server has stopped answering, so that the result precedes its task's ack."""
-        result = _Result(store, threading.Event())
+    def store_result(self, correlation_id: object, store: Callable[[], None]) -> None:
+        """Waits unless the server has stopped answering. `settle_after_result` covers that case."""
+        result = _Result(correlation_id, store, threading.Event(), [])
         with self._lock:
             self._results.append(result)
         self._ensure_thread()
         result.ended.wait(max(self._progress_at + _STALL_SECONDS - time.monotonic(), 0))
+
+    def has_results(self) -> bool:
+        return bool(self._results)
+
+    def settle_after_result(self, correlation_id: object, settle: Callable[[], None]) -> None:
+        """Calls `settle` once no result of that task is waiting, possibly in another thread."""
+        with self._lock:
+            for result in reversed(self._results.copy()):  # A signal handler may add one.
+                if result.correlation_id == correlation_id:
+                    result.settlements.append(settle)
+                    return
+        settle()
 
     def _ensure_thread(self) -> None:
         with self._lock, contextlib.suppress(RuntimeError):  # The interpreter is exiting.
@@ -128,6 +143,8 @@ class Notices:
             warn("the result of a task was not stored: %s", error)
         with self._lock:
             self._results.popleft()
+        for settle in result.settlements:
+            settle()
         result.ended.set()
 
     def _take_batch(self) -> list[Notice] | _Result:

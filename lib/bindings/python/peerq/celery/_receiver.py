@@ -198,9 +198,9 @@ class Receiver:
 
     def settle(self, tag: str, action: str, reason: str | None = None) -> None:
         self._failures.pop(tag, None)
+        if action == "ack" and tag in self.held:  # This comes first, so `absorb_repeat` always finds the tag.
+            self._acked.append(tag)
         if (message := self.held.pop(tag, None)) is not None:
-            if action == "ack":
-                self._acked.append(tag)
             self.settlements.start([message], action, reason)
             self._loop.wake()
 
