@@ -51,9 +51,13 @@ class Fanout:
             return
         for number in itertools.count(1):
             topic = self.declare(exchange, number)
-            with contextlib.suppress(LimitExceeded):
+            try:
                 topic.subscribe(queue, **options)
                 break
+            except LimitExceeded:
+                # All limits share one error code. If even an empty topic refuses, no further one will accept.
+                if not self._service.describe_topic(topic.name).subscriptions:
+                    raise
         # Another process may have bound the same queue to another topic meanwhile.
         self._unsubscribe(queue, self.subscribers(exchange).get(queue, [])[1:])
 

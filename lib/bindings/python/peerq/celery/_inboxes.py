@@ -20,7 +20,7 @@ from ._reminders import AUTO_DELETE_TAG
 _GENERATED_NAME = re.compile(r"(.*\.|amq\.gen-)[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 # A consumer that is stuck or dead must neither fill the disk nor make a publish fail for the others.
 _LIMITS = {"overflow": "drop_oldest", "max_messages": 10_000, "max_bytes": "64MiB",
-           "max_message_size": "16MiB"}
+           "max_message_size": "16MiB", "max_lease_time": "7d"}
 
 
 class Inboxes:

@@ -29,6 +29,7 @@ REFUSALS = (NotSupported, PermissionDenied)
 ROUND_SECONDS = 120.0
 # How long an auto-delete inbox outlives its last renewal, at least.
 LIFETIME_SECONDS = 210.0
+_OUTAGE_SECONDS = 20
 _RETRY_SECONDS = 1
 _RECHECK_SECONDS = 5
 _RESTART_SECONDS = 24 * 3_600
@@ -203,7 +204,7 @@ class Keeper:
         for inbox in inboxes:
             if time.monotonic() >= inbox.renew_at:
                 self._renew(inbox)
-        if time.monotonic() - began > LIFETIME_SECONDS / 10:  # The renewals have waited out an outage.
+        if time.monotonic() - began > _OUTAGE_SECONDS:  # The renewals have waited out an outage.
             self._postpone_sweep()
         if time.monotonic() >= self._sweep_at:
             self._sweep()
@@ -244,9 +245,18 @@ class Keeper:
         if restart:
             inbox.restart_at = time.monotonic() + _RESTART_SECONDS
 
+    def _expire(self, reminder: Reminder) -> None:
+        """A sweep that has waited out an outage also gets the reminders of this process's own inboxes."""
+        with self._lock:
+            own = next((each for each in self._inboxes if each.name == reminder.queue), None)
+        if own is not None and own.lifetime is not None:
+            self._reminders.postpone(own.reminder, own.lifetime)
+        else:
+            self._reminders.remove_queue(reminder)
+
     def _sweep(self) -> None:
         """It returns after one batch, so that renewals stay on time."""
         with contextlib.suppress(Error):  # Another process or the next round will do it.
-            if self._reminders.handle_some():
+            if self._reminders.handle_some(self._expire):
                 return
         self._sweep_at = _next_round()

@@ -8,7 +8,7 @@ is used, and the work of a process does not depend on the number of other proces
 from __future__ import annotations
 
 import json
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from .._errors import InUse, PermissionDenied
@@ -49,9 +49,14 @@ class Reminders:
         """Replacements can postpone a message only by a week (S97). `restart` begins a new week."""
         def send(owners: Queue) -> None:
             body = json.dumps(reminder._asdict())
+            spare = None
             if restart:
+                # If the process dies right after the cancellation, the spare reminder removes its queue.
+                spare = owners.send(body, delay=seconds, deduplication_id=f"{reminder.queue}:spare")
                 owners.cancel_running(owners.send(body, delay=seconds, deduplication_id=reminder.queue))
             owners.send(body, delay=seconds, deduplication_id=reminder.queue)
+            if spare is not None:
+                owners.cancel_running(spare)
 
         self._queues.use(_QUEUE, send, _DECLARATION)
 
@@ -65,18 +70,18 @@ class Reminders:
         self._bindings.remove_queue(name)  # After the deletion, this could undo a live owner's repair.
         self._queues.delete(name)
 
-    def handle_some(self) -> bool:
-        """Handles a batch of due reminders, and returns whether there may be more."""
+    def handle_some(self, on_due: Callable[[Reminder], None]) -> bool:
+        """Passes a batch of due reminders to `on_due`, and returns whether there may be more."""
         batch = self._queues.use(_QUEUE, lambda owners: owners.receive_batch(_BATCH_SIZE))
         for message in batch:
             try:
-                self._handle(message)
+                self._handle(message, on_due)
                 message.ack()
             except (InUse, PermissionDenied):  # The queue may belong to another user's application.
                 message.nack(delay=_RETRY_SECONDS)
         return len(batch) == _BATCH_SIZE
 
-    def _handle(self, message: Message) -> None:
+    def _handle(self, message: Message, on_due: Callable[[Reminder], None]) -> None:
         try:
             fields = json.loads(message.body)
             reminder = Reminder(fields["queue"], [str(each) for each in fields["broadcasts"]])
@@ -86,7 +91,7 @@ class Reminders:
         except (KeyError, TypeError, ValueError):  # It is no reminder.
             return
         if tags.get(AUTO_DELETE_TAG):
-            self.remove_queue(reminder)
+            on_due(reminder)
 
     def _may_have_messages(self, name: str) -> bool:
         try:
