@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import contextlib
+import random
 import re
 import resource
 import signal
@@ -21,7 +22,8 @@ from ._worker.job import logger
 from ._worker.supervisor import StartError, Supervisor
 from ._worker.worker import Settings
 
-_CONNECT_PAUSE_SECONDS = 1
+_CONNECT_PAUSE_SECONDS_MIN = 1
+_CONNECT_PAUSE_SECONDS_MAX = 10
 
 
 def _count(text: str) -> int:
@@ -84,6 +86,7 @@ def _parse_arguments() -> tuple[argparse.Namespace, Settings]:
 
 def _connect_when_ready(addresses: str, options: dict[str, Option]) -> Service:
     failures = 0
+    pause = _CONNECT_PAUSE_SECONDS_MIN
     while True:
         try:
             return _service.connect(addresses, **options)
@@ -95,7 +98,8 @@ def _connect_when_ready(addresses: str, options: dict[str, Option]) -> Service:
                 logger().warning("waiting for a server: %s", printable(str(error)))
         if "," in addresses:
             _check_logins(addresses.split(","), options)
-        time.sleep(_CONNECT_PAUSE_SECONDS)
+        time.sleep(random.uniform(pause / 2, pause))  # Workers that start together must not log in together.
+        pause = min(2 * pause, _CONNECT_PAUSE_SECONDS_MAX)
 
 
 def _check_logins(addresses: list[str], options: dict[str, Option]) -> None:
