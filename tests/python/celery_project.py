@@ -24,10 +24,17 @@ import signal
 import time
 from pathlib import Path
 
-from celery import Celery, signals
+from celery import Celery, current_task, signals
 from celery.exceptions import Reject
 from celery.worker import control, state
+from celery.worker.request import Request
 from kombu.common import Broadcast
+
+
+class ReportedRequest(Request):
+    def on_accepted(self, *arguments, **keywords):
+        super().on_accepted(*arguments, **keywords)
+        Path(f"accepted {self.id} by {self.worker_pid}").touch()
 
 
 def note(line):
@@ -72,6 +79,9 @@ def requeue():
 
 
 def crash():
+    """The pool would silently repeat a task whose child it finds dead before it has seen the task start."""
+    while not os.path.exists(f"accepted {current_task.request.id} by {os.getpid()}"):
+        time.sleep(0.02)
     note("crash")
     os.kill(os.getpid(), signal.SIGKILL)
 
@@ -85,9 +95,11 @@ def make_app(**settings):
     app = Celery(broker_transport="peerq.celery:Transport", set_as_current=False)
     app.conf.update({"broker_url": "peerq://data", "task_acks_late": True, "broker_connection_timeout": 120,
                      "beat_schedule": {"tick": {"task": "note", "schedule": 0.5, "args": ["tick"]}},
-                     **settings})
-    for function in (note, add, now, hold, work, refuse, requeue, crash, crash_in_shutdown):
+                     "worker_proc_alive_timeout": 120, **settings})
+    for function in (note, add, now, work, refuse, requeue):
         app.task(function, name=function.__name__, shared=False)
+    for function in (hold, crash, crash_in_shutdown):
+        app.task(function, name=function.__name__, shared=False, Request=ReportedRequest)
     app.task(succeed_at_third_try, name="succeed_at_third_try", bind=True, shared=False)
     return app
 
@@ -98,13 +110,12 @@ def report_active_tasks(**_):
 
 
 @control.control_command()
-def freeze(panel, process):
-    """Stops the server, and then sends a reply."""
-    time.sleep(0.5)  # The command's ack and the caller's answer are still in flight.
-    os.kill(process, signal.SIGSTOP)
+def reply_late(panel):
+    """Sends a reply once the file `frozen` exists."""
+    hold("frozen")
     with panel.app.connection() as connection:
         panel.app.control.mailbox(connection).Node().reply("late", "reply.celery.pidbox", "caller", "ticket")
-    print("frozen")
+    print("replied late")
 
 
 def apply_control_settings(app):

@@ -5,6 +5,7 @@ consumer.cpp. PEERQ_TEST_SYNC_CONTROL names the library of tests/preload/sync_co
 With PEERQ_TEST_LONG, the tests that repeat something do so many more times.
 """
 
+import contextlib
 import itertools
 import os
 import re
@@ -101,6 +102,11 @@ class Process:
         assert ended == status, f"the exit status is {ended}, not {status}:\n{self.output()}"
         return self.output()
 
+    def freeze(self):
+        """Sends SIGSTOP, and returns when all threads have stopped."""
+        os.kill(self.pid, signal.SIGSTOP)
+        os.waitid(os.P_PID, self.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+
     def kill(self):
         """Kills the program and its children."""
         if self._process.returncode is None:  # once it has been reaped, its id may belong to another process
@@ -113,16 +119,34 @@ class Case(unittest.TestCase):
     """Each test has an empty `directory`, in which the programs that it starts run."""
 
     def setUp(self):
-        temporary = tempfile.TemporaryDirectory(prefix="peerq.")
+        # The children of a killed program, or a service that a thread is closing, may still write files.
+        temporary = tempfile.TemporaryDirectory(prefix="peerq.", ignore_cleanup_errors=True)
         self.addCleanup(temporary.cleanup)
         self.directory = Path(temporary.name)
         self._started = 0
+        self._servers = contextlib.ExitStack()
+        self.addCleanup(self._servers.close)
+
+    def _spawn(self, command, **options):
+        self._started += 1
+        return Process(command, self.directory / f"{self._started}.log", cwd=self.directory, **options)
 
     def start(self, *command, **options):
-        self._started += 1
-        process = Process(command, self.directory / f"{self._started}.log", cwd=self.directory, **options)
+        process = self._spawn(command, **options)
         self.addCleanup(process.kill)
         return process
+
+    def start_server(self, address):
+        """Serves `data` until every client has closed, since even an earlier one may have acks in flight."""
+        server = self._spawn([os.environ["PEERQ_TEST_TOOL"], "serve", "data", "--listen", address])
+        self._servers.callback(server.kill)
+        server.wait_for("listening on")
+        return server
+
+    def keep_patch(self, patch):
+        """Applies a patch of unittest.mock until the end of the test."""
+        patch.start()
+        self.addCleanup(patch.stop)
 
     def python(self, code, *arguments):
         # From Python 3.12 on, a fork beside threads, such as peerq's, gets a warning.

@@ -27,7 +27,8 @@ class CeleryCase(Case):
         url = f"peerq://{self.directory}/data?yield_host=true"
         app = celery_project.make_app(**{"broker_url": url, **settings})
         # kombu's global pools would keep the service open after the directory is removed.
-        self.addCleanup(app.pool.connection.transport.link().broker.queues.service.close)
+        # The ack of the last result may have to wait until this process has replaced a killed host.
+        self.addCleanup(app.pool.connection.transport.link().broker.queues.service.close, timeout=PATIENCE)
         return app
 
     def celery(self, *arguments, **settings):
@@ -196,13 +197,8 @@ class Workers(CeleryCase):
         program.finish()
 
     def test_an_outage_that_outlasts_the_leases_repeats_no_task_of_a_single_worker(self):
-        def serve():
-            server = self.start(os.environ["PEERQ_TEST_TOOL"], "serve", "data", "--listen", address)
-            server.wait_for("listening on")
-            return server
-
         address = f"shm://{self.directory}/socket"
-        server = serve()
+        server = self.start_server(address)
         worker = self.worker(broker_url=address, broker_transport_options={"visibility_timeout": 2})
         tasks = self.app(broker_url=address).tasks
         for name in ("short", "long"):
@@ -212,7 +208,7 @@ class Workers(CeleryCase):
         (self.directory / "short").touch()
         worker.wait_for("succeeded")
         time.sleep(3)
-        serve()
+        self.start_server(address)
         tasks["note"].delay("after")
         self.wait_for_line("after")
         (self.directory / "long").touch()

@@ -4,13 +4,17 @@ import contextlib
 import json
 import os
 import signal
+import subprocess
 import unittest
+from unittest import mock
 
 from support import PATIENCE, free_addresses, wait_until
 from test_celery import CeleryCase
+from test_fanout import subscribers
 
 import celery
 import kombu.common
+import peerq
 from celery.exceptions import TaskRevokedError
 
 TOOL = os.environ["PEERQ_TEST_TOOL"]
@@ -19,14 +23,16 @@ TOOL = os.environ["PEERQ_TEST_TOOL"]
 class ControlCase(CeleryCase):
     pool = "threads"
 
+    def setUp(self):
+        self.keep_patch(mock.patch("peerq.celery._keeper._REMOVAL_PATIENCE_SECONDS", PATIENCE))
+        super().setUp()
+
     def ping(self, app, count=1):
         return sorted(name for reply in app.control.ping(limit=count, timeout=PATIENCE) for name in reply)
 
     def serve(self):
         address = f"shm://{self.directory}/socket"
-        server = self.start(TOOL, "serve", "data", "--listen", address)
-        server.wait_for("listening on")
-        return server, address
+        return self.start_server(address), address
 
     @contextlib.contextmanager
     def monitor(self, app):
@@ -77,7 +83,7 @@ class Commands(ControlCase):
 
         settings = {"task_serializer": "pickle", "accept_content": ["json", "pickle"],
                     "event_exchange": "shop.events", "event_queue_prefix": "monitor"}
-        worker = self.worker("--heartbeat-interval=1", **settings)
+        worker = self.worker("--heartbeat-interval=1", waits_for_removals=True, **settings)
         app = self.app(**settings)
         service = self.open(yield_host=True)
         with self.monitor(app) as wait_for_event:
@@ -92,8 +98,9 @@ class Commands(ControlCase):
 
     def test_ping_over_tls_after_the_loss_of_the_leader(self):
         def leader():
-            status = self.start(TOOL, "--server", joined, "--credentials-file", "cluster.pem", "--json",
-                                "cluster", "status").finish()
+            """During an election, the command fails."""
+            status = subprocess.run([TOOL, "--server", joined, "--credentials-file", "cluster.pem", "--json",
+                                     "cluster", "status"], cwd=self.directory, stdout=subprocess.PIPE).stdout
             rows = map(json.loads, status.splitlines())
             return next((row["address"] for row in rows if row.get("role") == "leader"), None)
 
@@ -103,8 +110,10 @@ class Commands(ControlCase):
         peers = {address: self.start(TOOL, "serve", f"peer{index}", "--credentials-file", "cluster.pem",
                                      "--auto-join", "--address", address, "--peer", joined)
                  for index, address in enumerate(addresses)}
-        for peer in peers.values():
+        for index, peer in enumerate(peers.values()):
             peer.wait_for("listening on")
+            with peerq.open(self.directory / f"peer{index}") as service:
+                wait_until(lambda: service.readiness().ready, "the peer to join")
         url = f"peerq.celery:Transport+{joined}?credentials_file=cluster.pem&call_timeout={PATIENCE}s"
         self.worker("--hostname=one@test", broker_url=url, broker_transport=None)
         peers[wait_until(leader, "a leader")].kill()
@@ -141,7 +150,9 @@ class Refusals(ControlCase):
         self.assertEqual(self.open().list_queues(), ["celery"])
         user("grant ann kombu.* send receive manage")
         user("grant ann celery.pidbox.* send receive manage")
-        wait_until(app.control.ping, "an answer")
+        service = self.open()
+        wait_until(lambda: subscribers(service, "celery.pidbox"), "the worker's subscription")
+        self.assertEqual(self.ping(app), ["ann@test"])
         self.fail_chord(app)
         user("revoke ann celery.pidbox.* receive")
         app.control.ping()
@@ -158,12 +169,18 @@ class Outages(ControlCase):
         app = self.app(broker_url=address)
         with self.monitor(app) as wait_for_event:
             wait_for_event("worker-heartbeat")
-            wait_until(app.control.ping, "an answer")
+            self.assertTrue(self.ping(app))
             app.tasks["add"].delay(1, 2)
-            with self.open() as service:
-                wait_until(lambda: service.open_queue("celery").statistics().deleted, "the ack")
-            app.control.broadcast("freeze", {"process": server.pid}, reply=False)
-            worker.wait_for("frozen")
+            service = self.open()
+            wait_until(lambda: service.open_queue("celery").statistics().deleted, "the ack")
+            app.control.broadcast("reply_late", reply=False)
+            self.wait_for_line("began frozen")
+            (inbox,) = subscribers(service, "celery.pidbox")
+            wait_until(lambda: not service.open_queue(inbox).statistics().in_flight, "the command's ack")
+            service.close()
+            server.freeze()
+            (self.directory / "frozen").touch()
+            worker.wait_for("replied late")
             worker.wait_for("active tasks", worker.output().count("active tasks") + 3)
             self.stop(worker)
             os.kill(server.pid, signal.SIGCONT)

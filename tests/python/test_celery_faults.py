@@ -1,5 +1,6 @@
 """Celery with tasks that crash or keep returning, and with a server that is down."""
 
+import concurrent.futures
 import os
 import signal
 import socket
@@ -10,15 +11,29 @@ from unittest import mock
 
 from support import PATIENCE, wait_until
 from test_celery import CeleryCase
-from test_kombu import TOOL, KombuCase, publish, take_all
+from test_kombu import KombuCase, publish, take_all
 
 import kombu
 import kombu.asynchronous
 import peerq
-from celery.exceptions import TimeLimitExceeded
+from celery.exceptions import TaskRevokedError, TimeLimitExceeded
 from kombu.exceptions import OperationalError
 
 LIMITED = {"queue_options": {"max_receives": 3, "dead_letter_queue": "failed"}}
+
+
+def once_answered(call):
+    """Repeats a call whose short connection timeout a running server has missed, as on a busy machine."""
+    def attempt():
+        try:
+            return [call()]
+        except peerq.Timeout:  # This comes from connecting, because kombu wraps the errors of a send.
+            pass
+        except OperationalError as error:
+            if "no server answered" not in str(error):
+                raise
+
+    return wait_until(attempt, "the server's answer")[0]
 
 
 class Tasks(CeleryCase):
@@ -58,6 +73,12 @@ class Tasks(CeleryCase):
         worker = self.single_worker()
         wait_until(lambda: queue.statistics().deleted == 10, "the other tasks")
         self.wait_for_line("requeue", 6)
+        # Celery's pool can stall if it is stopped just as a task starts or ends.
+        control = self.app().control
+        control.cancel_consumer("celery", reply=True, limit=1, timeout=PATIENCE)
+        inspect = control.inspect(limit=1, timeout=PATIENCE)
+        for tasks in (inspect.reserved, inspect.active):
+            wait_until(lambda: not any(tasks().values()), "an idle pool")
         os.kill(worker.pid, signal.SIGTERM)
         worker.finish()
         self.assertEqual([(task.status, task.receive_count) for task in queue.list()], [("ready", 0)])
@@ -67,7 +88,7 @@ class Tasks(CeleryCase):
         queue = self.send("crash", 3)
         for _ in range(3):
             self.celery("worker", "--pool=solo", "--concurrency=1", "--without-mingle",
-                        broker_transport_options={**LIMITED, "visibility_timeout": 3}).finish(-signal.SIGKILL)
+                        broker_transport_options={**LIMITED, "visibility_timeout": 6}).finish(-signal.SIGKILL)
             wait_until(lambda: not queue.statistics().in_flight, "the end of the leases")
         failed = self.open().queue("failed")
         wait_until(failed.list, "the dead letter")
@@ -80,32 +101,34 @@ class Tasks(CeleryCase):
 class Outages(CeleryCase):
     def serve(self):
         self.address = f"shm://{self.directory}/socket"
-        server = self.start(TOOL, "serve", "data", "--listen", self.address)
-        server.wait_for("listening on")
-        return server
+        return self.start_server(self.address)
+
+    def impatient_task(self):
+        app = once_answered(lambda: self.app(broker_url=self.address, broker_connection_timeout=3))
+        return app.tasks["note"]
 
     def test_the_connection_timeout_limits_a_send_to_a_server_that_is_down(self):
         server = self.serve()
-        note = self.app(broker_url=self.address, broker_connection_timeout=3).tasks["note"]
-        note.delay("before")
+        note = self.impatient_task()
+        once_answered(lambda: note.delay("before"))
         server.kill()
         time.sleep(0.1)  # Sends in quick succession share a check.
         with mock.patch("peerq.Queue.statistics") as declaration, mock.patch("peerq.Queue.send") as send:
             self.assertRaises(OperationalError, note.delay, "during")
         self.assertEqual((declaration.call_count, send.call_count), (0, 0))  # Either would wait for 30 s.
         self.serve()
-        note.delay("after")
+        once_answered(lambda: note.delay("after"))
         self.assertEqual(self.queue().statistics().sent, 2)
 
     def test_a_send_waits_for_room_beyond_the_connection_timeout(self):
         self.serve()
         queue = self.open().queue("celery", max_messages=1, overflow="block")
-        note = self.app(broker_url=self.address, broker_connection_timeout=3).tasks["note"]
-        note.delay("first")
+        note = self.impatient_task()
+        once_answered(lambda: note.delay("first"))
         purge = threading.Timer(4, queue.purge)
         purge.start()
         self.addCleanup(purge.join)
-        note.apply_async(["second"], retry=False)
+        once_answered(lambda: note.apply_async(["second"], retry=False))
         self.assertEqual(queue.statistics().sent, 2)
 
     def test_the_hub_enforces_time_limits_during_an_outage_and_stores_their_results_later(self):
@@ -114,42 +137,82 @@ class Outages(CeleryCase):
         worker = self.worker("--without-mingle", broker_transport_options={"call_timeout": "1h"}, **settings)
         hold = self.app(**settings).tasks["hold"]
         results = [hold.apply_async(["task"], time_limit=seconds) for seconds in (3, 5)]
-        self.wait_for_line("began task", 2)
+        wait_until(lambda: len(list(self.directory.glob("accepted *"))) >= 2, "the start of both tasks")
         server.kill()
         worker.wait_for("Hard time limit (5s)")
         self.serve()
         for result in results:
             self.assertRaises(TimeLimitExceeded, result.get, PATIENCE)
 
+    def test_a_task_stays_leased_until_the_hub_has_stored_its_result(self):
+        self.serve()
+        settings = {"broker_url": self.address, "result_backend": "rpc://"}
+        app = self.app(**settings)
+        expired = app.tasks["note"].apply_async(["expired"], expires=0.001)
+        app.tasks["note"].apply_async(["other"], ignore_result=True)
+        service = self.open()
+        service.queue(app.backend.oid, max_messages=1, overflow="block").send("in the way")
+        self.worker("--without-mingle", **settings)
+        queue = self.queue()
+        wait_until(lambda: queue.statistics().deleted, "the other task's ack")
+        self.assertEqual([expired.id in task.text for task in queue.list()], [True])
+        service.open_queue(app.backend.oid).receive().ack()
+        self.assertRaises(TaskRevokedError, expired.get, PATIENCE)
+        wait_until(lambda: queue.statistics().deleted == 2, "the ack")
+
+    def test_the_checks_of_all_sends_share_one_thread(self):
+        def readiness(service):
+            threads.append(threading.current_thread())
+            return original(service)
+
+        threads, original = [], peerq.Service.readiness
+        self.keep_patch(mock.patch("peerq.Service.readiness", readiness))
+        server = self.serve()
+        note = self.impatient_task()
+        for number in range(3):
+            once_answered(lambda: note.delay(number))
+            time.sleep(0.1)
+        server.freeze()
+        with concurrent.futures.ThreadPoolExecutor(5) as senders:
+            sends = [senders.submit(note.apply_async, ["during"], retry=False) for _ in range(5)]
+        os.kill(server.pid, signal.SIGCONT)
+        self.assertEqual([type(send.exception()) for send in sends], [OperationalError] * 5)
+        once_answered(lambda: note.delay("after"))
+        self.assertEqual((len(set(threads)), self.queue().statistics().sent), (1, 4))
+
 
 class Connections(KombuCase):
     def test_a_check_of_the_connection_asks_the_server(self):
         address = f"shm://{self.directory}/socket"
-        server = self.start(TOOL, "serve", "data", "--listen", address)
-        server.wait_for("listening on")
+        server = self.start_server(address)
         used, new = [self.connect(address, call_timeout=5) for _ in range(2)]
         used.ensure_connection()
         server.kill()
         for connection in (used, new):
             self.assertRaises(OperationalError, connection.ensure_connection, max_retries=0)
-        self.start(TOOL, "serve", "data", "--listen", address).wait_for("listening on")
-        publish(used.ensure_connection(), "hello")
-        self.assertEqual(take_all(new.ensure_connection()), ["hello"])
+        self.start_server(address)
+        self.open().queue("jobs")
+        for connection in (used, new):
+            publish(connection.ensure_connection(), "hello", retry=True, timeout=PATIENCE)
+        self.assertEqual(take_all(self.connect(address)), ["hello", "hello"])
 
     def test_an_unanswered_check_does_not_delay_the_exit(self):
         address = f"shm://{self.directory}/socket"
-        server = self.start(TOOL, "serve", "data", "--listen", address)
-        server.wait_for("listening on")
-        output = self.python("""
-            import atexit, os, signal, sys, time
+        server = self.start_server(address)
+        program = self.python("""
+            import atexit, sys, time
             atexit.register(lambda: print("closed:", service._closed.is_set()))
             import kombu, peerq.celery
-            connection = kombu.Connection(f"peerq+{sys.argv[1]}", connect_timeout=3)
+            connection = kombu.Connection(f"peerq+{sys.argv[1]}", connect_timeout=3).ensure_connection()
             service = connection.transport.link().broker.queues.service
-            os.kill(int(sys.argv[2]), signal.SIGSTOP)
-            time.sleep(0.5)
+            input("connected")
+            time.sleep(0.1)
             connection.Producer().publish("hello", routing_key="jobs")
-        """, address, str(server.pid)).finish(1)
+        """, address)
+        program.wait_for("connected")
+        server.freeze()
+        program.tell("send")
+        output = program.finish(1)
         self.assertIn("no server answered in 3s", output)
         self.assertIn("closed: True", output)
 
@@ -176,9 +239,8 @@ class Connections(KombuCase):
 
     def test_acks_wait_only_once_for_a_server_that_is_down(self):
         address = f"shm://{self.directory}/socket"
-        server = self.start(TOOL, "serve", "data", "--listen", address)
-        server.wait_for("listening on")
-        connection = self.connect(address)
+        server = self.start_server(address)
+        connection = self.connect(address, visibility_timeout="1h")
         for number in range(5):
             publish(connection, number)
         messages = [connection.default_channel.basic_get("jobs") for _ in range(5)]
@@ -189,7 +251,7 @@ class Connections(KombuCase):
             for message in messages:
                 message.ack()
         self.assertEqual([call.args[0] for call in finish.call_args_list], [0, 1, 0, 0, 0])
-        self.start(TOOL, "serve", "data", "--listen", address).wait_for("listening on")
+        self.start_server(address)
         self.open().queue("jobs").wait_until_empty(timeout=PATIENCE)
 
     def test_a_visibility_timeout_for_redis_is_reduced_to_the_limit(self):
@@ -199,7 +261,7 @@ class Connections(KombuCase):
                 connection = self.connect(visibility_timeout=seconds)
                 publish(connection, seconds)
                 self.assertEqual(take_all(connection), [seconds])
-        self.assertEqual(["12 hours" in line for line in logs.output], [True, True])
+        self.assertEqual(sum("12 hours" in line for line in logs.output), 2)  # Slow syncs are logged too.
 
 
 class Redeliveries(KombuCase):

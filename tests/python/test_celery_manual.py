@@ -41,11 +41,12 @@ class Moving(Case):
             shop.total.apply_async([[1]], queue="mail")
         """, old).finish()
         migrate = [old if word.startswith("redis:") else word for word in self.command("celery .* migrate")]
-        self.start(sys.executable, "-m", *migrate).finish()
-        self.start(sys.executable, "-m", *migrate, "--queues", "mail,reports").finish()
+        delayed = 1 if old.startswith("redis:") else 0  # A directory delivers no task before its time.
+        migrate.append(f"--timeout={PATIENCE}")  # A slow receive must not look like an empty queue.
+        self.start(sys.executable, "-m", *migrate, f"--limit={1 + delayed}").finish()
+        self.start(sys.executable, "-m", *migrate, "--limit=1", "--queues", "mail,reports").finish()
         with peerq.open(self.directory / "jobs.peerq") as service:
             counts = [service.open_queue(name).statistics() for name in ("celery", "mail")]
-        delayed = 1 if old.startswith("redis:") else 0  # A directory delivers no task before its time.
         self.assertEqual([(each.ready, each.delayed) for each in counts], [(1, delayed), (1, 0)])
 
         worker = self.start(sys.executable, "-m", *self.command("celery .* worker"), "--loglevel=info")

@@ -45,7 +45,13 @@ def subscribers(service, exchange):
             for each in service.describe_topic(topic).subscriptions]
 
 
-class Exchanges(KombuCase):
+class FanoutCase(KombuCase):
+    def setUp(self):
+        self.keep_patch(mock.patch("peerq.celery._keeper._REMOVAL_PATIENCE_SECONDS", PATIENCE))
+        super().setUp()
+
+
+class Exchanges(FanoutCase):
     def test_each_bound_queue_gets_one_copy_whatever_the_routing_key(self):
         connection = self.connect()
         publish(connection, "unread", exchange=NEWS, declare=[NEWS])
@@ -81,6 +87,12 @@ class Exchanges(KombuCase):
         publish(self.connect(), "once", exchange=NEWS)
         self.assertEqual([take_all(self.connect(), name) for name in ("99", "jobs")], [["once"], ["once"]])
 
+    def test_another_limit_than_that_of_subscribers_is_reported(self):
+        refusals = [peerq.LimitExceeded("too many waiting calls")] * 10
+        with mock.patch("peerq.Topic.subscribe", side_effect=[*refusals, None]):
+            self.assertRaises(peerq.LimitExceeded, kombu.Queue("jobs", NEWS)(self.connect()).declare)
+        self.assertEqual(self.open().list_topics(), ["news.fanout.1"])
+
     def test_a_cluster_that_spreads_new_queues(self):
         address = f"shm://{self.directory}/socket"
         self.start(TOOL, "serve", "data", "--listen", address, "--peer", address).wait_for("listening on")
@@ -95,7 +107,7 @@ class Exchanges(KombuCase):
         drain_until(connection, lambda: calls)
 
 
-class Mailboxes(KombuCase):
+class Mailboxes(FanoutCase):
     def test_more_workers_than_a_topic_has_subscribers(self):
         count = 300 if IS_LONG else 102
         service = self.open()
@@ -148,9 +160,22 @@ class Mailboxes(KombuCase):
             drain_until(connection, lambda: calls)
             self.assertEqual(service.open_queue(name).options(), options)
 
+    def test_a_queue_that_is_deleted_just_before_its_subscription_returns_with_the_same_options(self):
+        def subscribe(topic, name, **options):
+            before[name] = service.open_queue(name).options()
+            service.delete_queue(name)
+            return original(topic, name, **options)
+
+        before, original = {}, peerq.Topic.subscribe
+        service = self.open()
+        with mock.patch("peerq.Topic.subscribe", subscribe):
+            mailbox_on(None).get_queue("worker")(self.connect()).declare()
+        (name,) = before
+        self.assertEqual(service.open_queue(name).options(), before[name])
+
     def test_control_needs_the_right_to_send_on_its_own_topic(self):
         address = f"shm://{self.directory}/socket"
-        self.start(TOOL, "serve", "data", "--listen", address).wait_for("listening on")
+        self.start_server(address)
         (self.directory / "password").touch(0o600)
         (self.directory / "password").write_text("a long password")
         for command in ("add ann --new-password-file password", "grant ann celery all",
@@ -167,7 +192,7 @@ class Mailboxes(KombuCase):
         drain_until(worker, lambda: calls)
 
 
-class Expiry(KombuCase):
+class Expiry(FanoutCase):
     @QUICK_EXPIRY
     def test_the_inboxes_of_a_dead_process_end_but_no_task_is_lost(self):
         service = self.open()
@@ -175,6 +200,8 @@ class Expiry(KombuCase):
             import kombu, kombu.common, kombu.pidbox, peerq.celery
             peerq.celery._keeper.ROUND_SECONDS = 0.3
             peerq.celery._keeper.LIFETIME_SECONDS = 4
+            # A slow start must not end the queues that it has declared but does not read yet.
+            peerq.celery._reminders.Reminders.handle_some = lambda *_: False
             connection = kombu.Connection("peerq://data")
             mailbox = kombu.pidbox.Mailbox("celery", type="fanout", reply_queue_expires=1)(connection)
             events = kombu.Exchange("celeryev", "topic")
@@ -210,6 +237,33 @@ class Expiry(KombuCase):
         time.sleep(1)  # The live worker has not looked at its connection for more than a lifetime.
         drain_until(connection, lambda: calls)
 
+    def test_a_death_during_the_restart_of_a_reminder_leaves_a_reminder(self):
+        service = self.open()
+        self.python("""
+            import kombu, kombu.pidbox, os, peerq.celery, time
+            peerq.celery._keeper.ROUND_SECONDS = 0.3
+            cancel = peerq.Queue.cancel_running
+            peerq.Queue.cancel_running = lambda *arguments: os._exit(0 if cancel(*arguments) else 1)
+            connection = kombu.Connection("peerq://data")
+            connection.Consumer([kombu.pidbox.Mailbox("celery", type="fanout").get_queue("dead")]).consume()
+            time.sleep(3_600)
+        """).finish()
+        reminders = [json.loads(each.text)["queue"] for each in service.open_queue("kombu.owners").list()]
+        self.assertEqual(reminders, subscribers(service, "celery.pidbox"))
+
+    @mock.patch("peerq.celery._keeper.ROUND_SECONDS", 0.3)
+    def test_a_worker_that_gets_its_own_reminder_keeps_its_commands(self):
+        service = self.open()
+        connection = self.connect()
+        listen(connection, "worker", [])
+        mailbox_on(connection).abcast("note")
+        (name,) = subscribers(service, "celery.pidbox")
+        inbox, owners = service.open_queue(name), service.open_queue("kombu.owners")
+        due = owners.send(json.dumps({"queue": name, "broadcasts": []}))
+        wait_until(lambda: due.id not in [each.id for each in owners.list()], "the sweep")
+        self.assertEqual(inbox.statistics().ready, 1)
+        wait_until(lambda: len(owners.list()) == 1, "a single reminder")
+
     def test_a_broadcast_queue_whose_fixed_name_ends_with_a_uuid_outlives_its_consumer(self):
         name = "tenant-0b0e5c2a-7c1d-4e57-9a53-3f6d2c8e41b7"
         with self.connect() as connection:
@@ -232,13 +286,12 @@ class Expiry(KombuCase):
     @QUICK_EXPIRY
     def test_a_worker_answers_after_an_outage_that_outlasts_its_reminder(self):
         address = f"shm://{self.directory}/socket"
-        server = self.start(TOOL, "serve", "data", "--listen", address)
-        server.wait_for("listening on")
+        server = self.start_server(address)
         connection = self.connect(address)
         calls = []
         listen(connection, "worker", calls)
         mailbox_on(connection).abcast("note")
-        os.kill(server.pid, signal.SIGSTOP)
+        server.freeze()
         time.sleep(5)
         os.kill(server.pid, signal.SIGCONT)
         time.sleep(1)

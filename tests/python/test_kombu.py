@@ -57,7 +57,7 @@ class Urls(KombuCase):
 
     def test_a_list_of_urls_that_name_the_transport(self):
         addresses = [f"shm://{self.directory}/{name}" for name in ("missing", "socket")]
-        self.start(TOOL, "serve", "data", "--listen", addresses[1]).wait_for("listening on")
+        self.start_server(addresses[1])
         urls = ";".join(f"peerq.celery:Transport+{each}" for each in addresses)
         with kombu.Connection(urls, connect_timeout=PATIENCE) as connection, connection.clone() as clone:
             publish(clone, "hello")
@@ -215,11 +215,10 @@ class Sending(KombuCase):
 
     def test_a_send_that_may_have_been_stored_is_not_repeated(self):
         address = f"shm://{self.directory}/socket"
-        server = self.start(TOOL, "serve", "data", "--listen", address)
-        server.wait_for("listening on")
+        server = self.start_server(address)
         connection = self.connect(address)
         publish(connection, "first")
-        os.kill(server.pid, signal.SIGSTOP)
+        server.freeze()
         os.waitpid(server.pid, os.WUNTRACED)
         with self.assertRaisesRegex(kombu.exceptions.OperationalError, "may have been sent"):
             publish(connection, "second", retry=True, timeout=3)

@@ -169,7 +169,7 @@ class Hangs(FaultCase):
     def test_the_command_can_wait_for_its_server(self):
         def work(*options):
             return self.start(sys.executable, "-m", "peerq", "work", f"{address},{address}.absent", "jobs",
-                              "builtins:id", "--option=connect_timeout=2s", *options)
+                              "builtins:id", f"--option=connect_timeout={PATIENCE}s", *options)
 
         address = f"shm://{self.directory}/socket"
         hasty, stopped, patient = work(), work("--wait-for-server"), work("--wait-for-server")
@@ -179,11 +179,30 @@ class Hangs(FaultCase):
             worker.wait_for("waiting for a server")
         self.stop(stopped)
         self.service.close()
-        self.start(os.environ["PEERQ_TEST_TOOL"], "serve", "data", "--listen", address).wait_for("listening")
+        self.start_server(address)
         jobs = self.open().queue("jobs")
         jobs.send("a")
         jobs.wait_until_empty(timeout=PATIENCE)
         self.assertIn("password", stranger.finish(1))
+
+    def test_the_pauses_between_attempts_to_connect_grow_up_to_a_limit(self):
+        address = f"shm://{self.directory}/absent"
+        output = self.python("""
+            import peerq.__main__, sys, time
+            pauses = []
+
+            def sleep(seconds):
+                pauses.append(seconds)
+                print("pause", seconds)
+                if len(pauses) == 6:
+                    sys.exit()
+
+            time.sleep = sleep
+            peerq.__main__.main()
+        """, "work", f"{address}1,{address}2", "jobs", "builtins:id", "--wait-for-server").finish()
+        pauses = [float(each) for each in re.findall(r"^pause (.*)", output, re.M)]
+        for pause, limit in zip(pauses, [1, 2, 4, 8, 10, 10], strict=True):
+            self.assertTrue(limit / 2 <= pause <= limit, pauses)
 
 
 class Gevent(FaultCase):
