@@ -115,7 +115,7 @@ function foreign_include(name) {
   else if (name ~ /^boost\//)
     only_in(name, "^(lib/os/net/|transports/tcp/|include/peerq/asio(_operation)?\\.[hi]pp$)")
   else if (name ~ /^(openssl\/|sodium)/)
-    only_in(name, "^(lib/adapters/security/|(lib/os/net|transports/tcp)/[^/]*tls[^/]*$)")
+    only_in(name, "^(lib/adapters/security/|tools/package/|(lib/os/net|transports/tcp)/[^/]*tls[^/]*$)")
   else if (name ~ /^prometheus\//) only_in(name, "^lib/http/monitoring/")
   else if (name ~ /^xxhash/) only_in(name, "^lib/os/checksum/")
   else if (name ~ /^date\//) only_in(name, "^lib/adapters/calendar/")
