@@ -1,42 +1,50 @@
 # Install rules: headers, libraries, the CMake package and the pkg-config files, all with the same names.
 # The components `library`, `c_library` and `development` become separate packages (PeerqPackages.cmake).
+#
+# tools/package includes this file again for the archive. It sets peerq_variant to the prefix of its targets'
+# names, and peerq_pc_rpath to the linker option with which a program finds the libraries.
 include(CMakePackageConfigHelpers)
 
 set(config_dir "${CMAKE_INSTALL_LIBDIR}/cmake/peerq")
 install(DIRECTORY "${PROJECT_SOURCE_DIR}/include/peerq" "${PEERQ_GENERATED_INCLUDE_DIR}/peerq"
   DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}"
   COMPONENT development FILES_MATCHING PATTERN "*.hpp" PATTERN "*.ipp")
-install(TARGETS peerq_core ${PEERQ_TRANSPORTS} peerq_all peerq_testkit EXPORT peerqTargets
+set(targets peerq_core ${PEERQ_TRANSPORTS} peerq_all peerq_testkit)
+list(TRANSFORM targets PREPEND "${peerq_variant}")
+install(TARGETS ${targets} EXPORT ${peerq_variant}peerqTargets
   LIBRARY DESTINATION "${CMAKE_INSTALL_LIBDIR}" COMPONENT library NAMELINK_COMPONENT development
   ARCHIVE DESTINATION "${CMAKE_INSTALL_LIBDIR}" COMPONENT development
   INCLUDES DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}")
-install(EXPORT peerqTargets NAMESPACE peerq:: DESTINATION "${config_dir}" COMPONENT development)
+install(EXPORT ${peerq_variant}peerqTargets FILE peerqTargets.cmake NAMESPACE peerq::
+  DESTINATION "${config_dir}" COMPONENT development)
 if(PEERQ_WITH_HTTP) # in a file of its own, which is read only where its dependencies are found
-  install(TARGETS peerq_http EXPORT peerqHttpTargets
+  install(TARGETS ${peerq_variant}peerq_http EXPORT ${peerq_variant}peerqHttpTargets
     LIBRARY DESTINATION "${CMAKE_INSTALL_LIBDIR}" COMPONENT library NAMELINK_COMPONENT development
     ARCHIVE DESTINATION "${CMAKE_INSTALL_LIBDIR}" COMPONENT development)
-  install(EXPORT peerqHttpTargets NAMESPACE peerq:: DESTINATION "${config_dir}" COMPONENT development)
+  install(EXPORT ${peerq_variant}peerqHttpTargets FILE peerqHttpTargets.cmake NAMESPACE peerq::
+    DESTINATION "${config_dir}" COMPONENT development)
 endif()
 if(PEERQ_WITH_C) # in a file of its own too, because it needs no other package
   install(FILES "${PROJECT_SOURCE_DIR}/include/peerq.h" DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}"
     COMPONENT development)
-  install(TARGETS peerq_c EXPORT peerqCTargets
+  install(TARGETS ${peerq_variant}peerq_c EXPORT ${peerq_variant}peerqCTargets
     LIBRARY DESTINATION "${CMAKE_INSTALL_LIBDIR}" COMPONENT c_library NAMELINK_COMPONENT development
     INCLUDES DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}")
-  install(EXPORT peerqCTargets NAMESPACE peerq:: DESTINATION "${config_dir}" COMPONENT development)
+  install(EXPORT ${peerq_variant}peerqCTargets FILE peerqCTargets.cmake NAMESPACE peerq::
+    DESTINATION "${config_dir}" COMPONENT development)
 endif()
 
 if(NOT DEFINED BUILD_SHARED_LIBS)
   set(BUILD_SHARED_LIBS OFF)
 endif()
 configure_package_config_file("${PROJECT_SOURCE_DIR}/cmake/peerqConfig.cmake.in"
-  "${PROJECT_BINARY_DIR}/peerqConfig.cmake" INSTALL_DESTINATION "${config_dir}")
+  "${CMAKE_CURRENT_BINARY_DIR}/peerqConfig.cmake" INSTALL_DESTINATION "${config_dir}")
 # Programs written against an earlier 0.x keep compiling, so a request for 0.1 accepts this version.
-write_basic_package_version_file("${PROJECT_BINARY_DIR}/peerqConfigVersion.cmake"
+write_basic_package_version_file("${CMAKE_CURRENT_BINARY_DIR}/peerqConfigVersion.cmake"
   COMPATIBILITY SameMajorVersion)
 install(FILES
-  "${PROJECT_BINARY_DIR}/peerqConfig.cmake"
-  "${PROJECT_BINARY_DIR}/peerqConfigVersion.cmake"
+  "${CMAKE_CURRENT_BINARY_DIR}/peerqConfig.cmake"
+  "${CMAKE_CURRENT_BINARY_DIR}/peerqConfigVersion.cmake"
   "${PROJECT_SOURCE_DIR}/cmake/FindLMDB.cmake"
   "${PROJECT_SOURCE_DIR}/cmake/FindPrometheusCore.cmake"
   "${PROJECT_SOURCE_DIR}/cmake/FindRaft.cmake"
@@ -50,8 +58,7 @@ install(FILES "${PROJECT_SOURCE_DIR}/LICENSE" DESTINATION "${CMAKE_INSTALL_DOCDI
 foreach(id LMDB RAFT)
   if(PEERQ_${id}_IS_BUNDLED)
     string(TOLOWER ${id} name)
-    install(DIRECTORY "${PEERQ_BUNDLED_LICENSES}/${name}" DESTINATION "${CMAKE_INSTALL_DOCDIR}/licenses"
-      COMPONENT library)
+    install(DIRECTORY "${PEERQ_BUNDLED_LICENSES}/${name}" DESTINATION "${CMAKE_INSTALL_DOCDIR}/licenses")
   endif()
 endforeach()
 
@@ -81,14 +88,14 @@ function(peerq_pkg_config name description libs requires)
     endif()
     set(PC_${kind}DIR "${dir}")
   endforeach()
-  configure_file("${PROJECT_SOURCE_DIR}/cmake/peerq.pc.in" "${PROJECT_BINARY_DIR}/${name}.pc" @ONLY)
-  install(FILES "${PROJECT_BINARY_DIR}/${name}.pc" DESTINATION "${CMAKE_INSTALL_LIBDIR}/pkgconfig"
+  configure_file("${PROJECT_SOURCE_DIR}/cmake/peerq.pc.in" "${CMAKE_CURRENT_BINARY_DIR}/${name}.pc" @ONLY)
+  install(FILES "${CMAKE_CURRENT_BINARY_DIR}/${name}.pc" DESTINATION "${CMAKE_INSTALL_LIBDIR}/pkgconfig"
     COMPONENT development)
 endfunction()
 
 if(BUILD_SHARED_LIBS)
   set(requires "")
-  set(libs "-lpeerq")
+  set(libs "-lpeerq${peerq_pc_rpath}")
 else()
   set(requires "Requires: fmt, capnp, libsodium")
   if(PEERQ_WITH_CLUSTER AND NOT PEERQ_RAFT_IS_BUNDLED)
@@ -132,7 +139,7 @@ if(PEERQ_WITH_HTTP)
   peerq_pkg_config(peerq-http "The SQS API, metrics and a dashboard for peerq" "${libs}" "${requires}")
 endif()
 if(PEERQ_WITH_C)
-  peerq_pkg_config(peerq-c "The C interface of peerq" "-L\${libdir} -lpeerq_c" "")
+  peerq_pkg_config(peerq-c "The C interface of peerq" "-L\${libdir} -lpeerq_c${peerq_pc_rpath}" "")
 endif()
 if(PEERQ_WITH_TESTKIT)
   peerq_pkg_config(peerq-testkit "Virtual time and fault injection for users of peerq"

@@ -48,6 +48,10 @@ function(peerq_package component name)
     file(REAL_PATH "/usr/share/doc/${embedded}/copyright" notice)
     install(FILES "${notice}" RENAME "copyright.${embedded}" ${into_docs})
   endforeach()
+  # In the package's own folder, so that the libraries of two versions can be installed together.
+  if(arg_SECTION STREQUAL "libs" AND (PEERQ_LMDB_IS_BUNDLED OR PEERQ_RAFT_IS_BUNDLED))
+    install(DIRECTORY "${PEERQ_BUNDLED_LICENSES}" ${into_docs})
+  endif()
 endfunction()
 
 # dpkg-shlibdeps goes by symbols, and would accept versions that Node::open refuses.
@@ -68,10 +72,6 @@ if(PEERQ_WITH_C)
       "library of its C interface, which programs in other languages use too."
     DEPENDS ${library_needs}
     EMBEDS ${library_embeds})
-  if(PEERQ_LMDB_IS_BUNDLED OR PEERQ_RAFT_IS_BUNDLED)
-    install(DIRECTORY "${PEERQ_BUNDLED_LICENSES}/" DESTINATION "share/doc/${c_package}/licenses"
-      COMPONENT c_library EXCLUDE_FROM_ALL)
-  endif()
 endif()
 if(PEERQ_WITH_HTTP)
   list(APPEND library_embeds nlohmann-json3-dev)
@@ -118,8 +118,9 @@ if(TARGET peerq_pages)
     COMPONENT tool EXCLUDE_FROM_ALL)
 endif()
 
-if(PEERQ_BUILD_TOOLS AND PEERQ_WITH_HTTP AND PEERQ_WITH_CLUSTER)
-  include("${PROJECT_SOURCE_DIR}/tools/package/static_tool.cmake")
+if(TARGET peerq_pages AND PEERQ_WITH_HTTP AND PEERQ_WITH_C AND PEERQ_WITH_TESTKIT
+    AND PEERQ_LMDB_IS_BUNDLED AND PEERQ_RAFT_IS_BUNDLED)
+  add_subdirectory(tools/package EXCLUDE_FROM_ALL) # which also leaves its install rules out
 endif()
 
 include(CPack)

@@ -1,7 +1,27 @@
-# ./run package; sourced by run. It makes the Debian packages, the self-contained tool with its licences, an
-# OCI image of that tool, and the Python wheel.
+# ./run package; sourced by run. Every kind of package is linked from the objects of one build, which has the
+# pinned releases of LMDB and libraft compiled in.
 
+package_kinds="archive debs tool image wheel"
 c_library=lib/bindings/c/libpeerq_c.so.1
+
+# configure_bundled PRESET: from now on, the preset's tree has the LMDB and libraft of the packages. Their
+# sources come from apt's Debian archive. Without one, CMake downloads the same files from their authors.
+configure_bundled() (
+  mkdir -p "$builds"
+  pinned=$(cd "$builds" && pwd)/pinned_sources
+  if [ -z "${PEERQ_LMDB_SOURCE:-}" ] || [ -z "${PEERQ_RAFT_SOURCE:-}" ]; then
+    if [ -n "$(apt-get indextargets 'Origin: Debian' 'Label: Debian')" ]; then
+      logged "$pinned.log" flock "$pinned.lock" "$root/tests/platforms/debian_sources.sh" "$pinned"
+      export PEERQ_LMDB_SOURCE="${PEERQ_LMDB_SOURCE:-$pinned/lmdb.tar.gz}"
+      export PEERQ_RAFT_SOURCE="${PEERQ_RAFT_SOURCE:-$pinned/raft.tar.gz}"
+    fi
+  fi
+  configure "$1"
+  tree=$(tree_of "$1")
+  logged "$tree.configure.log" flock "$tree.lock" cmake -S "$root" -B "$tree" \
+    -DPEERQ_BUNDLE_LMDB=ON "-DPEERQ_LMDB_SOURCE=${PEERQ_LMDB_SOURCE:-}" \
+    -DPEERQ_BUNDLE_RAFT=ON "-DPEERQ_RAFT_SOURCE=${PEERQ_RAFT_SOURCE:-}"
+)
 
 # unpack_debian_sources DIRECTORY PACKAGE...: puts the source of each installed package in DIRECTORY/PACKAGE.
 unpack_debian_sources() (
@@ -29,9 +49,10 @@ owning_packages() {
   sort -u | xargs dpkg-query -S 2>/dev/null | sed -n 's/^\([^ :,]*\)[:,].*/\1/p' | sort -u
 }
 
-# linked_packages TREE: the Debian packages whose headers or archives went into the self-contained tool.
+# linked_packages TREE MAP...: the Debian packages whose headers or static libraries went into the files
+# that have these linker maps.
 linked_packages() {
-  { ninja -C "$1" -t deps && cat "$1/peerq_static.map"; } |
+  { ninja -C "$1" -t deps && shift && cat "$@"; } |
     grep -oE '/usr/include/[^ ]+|/(usr/)?lib/[^ :(]+\.a\b' | sort -u | xargs realpath -q | owning_packages
 }
 
@@ -53,7 +74,9 @@ licence_texts() {
   cat "$root/LICENSE"
   for text in "$1"/bundled/licenses/*/*; do
     [ -f "$text" ] || continue
-    heading "${text#"$1"/bundled/licenses/}"
+    library=$(basename "${text%/*}")
+    release=$(sed -n "s/^set(peerq_${library}_release \(.*\))/\1/Ip" "$root/cmake/PeerqBundled.cmake")
+    heading "$library $release, ${text##*/}"
     cat "$text"
   done
   shift
@@ -64,54 +87,116 @@ licence_texts() {
     cat "$notice"
   done
   for text in /usr/share/common-licenses/*; do
-    grep -qwF "$text" $(echo "$notices" | cut -d ' ' -f 3) || continue
+    # libraft's licence refers to the GPL.
+    [ "${text##*/}" = GPL-3 ] || grep -qwF "$text" $(echo "$notices" | cut -d ' ' -f 3) || continue
     heading "$text"
     cat "$text"
   done
 }
 
-# make_wheel TREE DIRECTORY
-make_wheel() {
-  licence_texts "$1" $(wheel_packages "$1") >"$2/wheel-licences.txt"
-  logged "$2/wheel.log" /usr/bin/python3 -B "$root/tools/package/python_wheel.py" "$1/$c_library" \
-    "$2/wheel-licences.txt" "$2"
+# Each package_KIND takes what is built in $tree, works in $staging, and leaves its results in $made.
+package_archive() {
+  name=peerq-$(sed -n 's/^CMAKE_PROJECT_VERSION:STATIC=//p' "$tree/CMakeCache.txt")-linux-$(uname -m)
+  logged "$tree.archive.log" env -u DESTDIR cmake --install "$tree/tools/package" --prefix "$staging/$name"
+  licence_texts "$tree" $(linked_packages "$tree" "$tree"/tools/package/archive_*.map) \
+    >"$staging/$name/share/doc/peerq/licences.txt"
+  tar -czf "$made/$name.tar.gz" --sort=name --numeric-owner --owner=0 --group=0 -C "$staging" "$name"
 }
 
-make_packages() {
-  tree=$(cd "$(tree_of package)" && pwd)
-  unpack_debian_sources "$tree/debian_sources" libfmt-dev libhowardhinnant-date-dev prometheus-cpp-dev
-  build package peerq_static
-  (
-    flock 9
-    umask 022 # directories in a package get the modes with which CPack creates them
-    made=$tree/packages
-    rm -rf "$made"
-    logged "$tree.cpack.log" cpack --config "$tree/CPackConfig.cmake" -B "$made"
-    install "$tree/bin/peerq_static" "$made/peerq"
-    linked=$(linked_packages "$tree")
-    licence_texts "$tree" $linked >"$made/peerq-licences.txt"
-    licence_texts "$tree" $linked tzdata ca-certificates >"$made/image-licences.txt"
-    logged "$tree.image.log" "$root/tools/package/make_image.sh" "$made/peerq" "$made/image-licences.txt" \
-      "$made/peerq-image.tar"
-    make_wheel "$tree" "$made"
-    for file in "$made"/*.deb "$made"/*.whl "$made/peerq" "$made/peerq-licences.txt" \
-      "$made/peerq-image.tar"; do
-      cp -fT "$file" "$1/${file##*/}"
-      echo "${1%/}/${file##*/}"
-    done
-  ) 9>"$tree.lock"
+package_debs() {
+  logged "$tree.cpack.log" cpack --config "$tree/CPackConfig.cmake" -B "$staging"
+  mv "$staging"/*.deb "$made"
 }
+
+# tool_licences PACKAGE...: the licences of the statically linked tool, and of further Debian packages.
+tool_licences() {
+  licence_texts "$tree" $(linked_packages "$tree" "$tree/tools/package/peerq_static.map") "$@"
+}
+
+package_tool() {
+  install "$tree/bin/peerq_static" "$made/peerq"
+  tool_licences >"$made/peerq-licences.txt"
+}
+
+package_image() {
+  tool_licences tzdata ca-certificates >"$staging/image-licences.txt"
+  logged "$tree.image.log" "$root/tools/package/make_image.sh" "$tree/bin/peerq_static" \
+    "$staging/image-licences.txt" "$made/peerq-image.tar"
+}
+
+package_wheel() {
+  licence_texts "$tree" $(wheel_packages "$tree") >"$staging/wheel-licences.txt"
+  logged "$tree.wheel.log" /usr/bin/python3 -B "$root/tools/package/python_wheel.py" "$tree/$c_library" \
+    "$staging/wheel-licences.txt" "$made"
+}
+
+# build_for_packages KIND...: all downloads come first, so that none fails after the long compilation.
+build_for_packages() {
+  targets= && groups=
+  for kind in "$@"; do
+    case $kind in
+      archive) targets="$targets peerq_archive" groups="$groups linked_in" ;;
+      debs) targets="$targets all" ;;
+      tool) targets="$targets peerq_static" groups="$groups linked_in" ;;
+      image) targets="$targets peerq_static" groups="$groups linked_in image" ;;
+      wheel) targets="$targets peerq_c" ;;
+    esac
+  done
+  need build package $groups
+  configure_bundled package
+  case $groups in
+    *linked_in*)
+      unpack_debian_sources "$(cd "$(tree_of package)" && pwd)/debian_sources" \
+        libcapnp-dev libfmt-dev libhowardhinnant-date-dev prometheus-cpp-dev
+      ;;
+  esac
+  build package $(printf '%s\n' $targets | sort -u)
+}
+
+# make_packages DIRECTORY KIND...
+make_packages() (
+  destination=${1%/}
+  shift
+  tree=$(cd "$(tree_of package)" && pwd)
+  exec 9>"$tree.lock"
+  flock 9
+  umask 022 # directories in a package get the modes with which CMake creates them
+  staging=$tree/staging
+  made=$tree/packages
+  rm -rf "$staging" "$made"
+  mkdir "$staging" "$made"
+  for kind in "$@"; do "package_$kind"; done
+  for file in "$made"/*; do
+    cp -fT "$file" "$destination/${file##*/}"
+    echo "$destination/${file##*/}"
+  done
+)
 
 run_package() {
-  [ $# -eq 1 ] && [ -n "$1" ] && [ "${1#-}" = "$1" ] ||
-    wrong_usage "package takes one argument: the directory for the packages"
+  destination= && kinds=
+  while [ $# -gt 0 ]; do
+    case $1 in
+      --only)
+        [ -z "$kinds" ] || wrong_usage "package takes --only once"
+        kinds=$(printf '%s\n' $package_kinds | grep -xF -- "${2:-}") ||
+          wrong_usage "package: --only needs one of: $package_kinds"
+        shift
+        ;;
+      -*) wrong_usage "package: unknown $1" ;;
+      *)
+        [ -z "$destination" ] || wrong_usage "package takes one directory, and got $destination and $1"
+        destination=$1
+        ;;
+    esac
+    shift
+  done
+  [ -n "$destination" ] || wrong_usage "package needs the directory for the packages"
   [ -z "$plant" ] || wrong_usage "planted bugs are never packaged"
   if ! command -v dpkg-query >/dev/null; then
     echo "run: package needs Debian or one of its derivatives; its results are made of their packages" >&2
     exit 1
   fi
-  mkdir -p "$1"
-  need build package image
-  build package
-  make_packages "$1"
+  mkdir -p "$destination"
+  build_for_packages ${kinds:-$package_kinds}
+  make_packages "$destination" ${kinds:-$package_kinds}
 }
