@@ -207,6 +207,14 @@ title="packages are not built from the environment's libraries"
 run 1 "$conda" ./run package packages
 has output 'leave the environment'
 
+title="wrong arguments of package are refused before anything is installed or built"
+for arguments in "" "a b" "a --onyl tool" "--only tool" "a --only tool --only debs" "a --only" "a --only rpm"
+do
+  run 2 ./run package $arguments
+  lacks calls .
+done
+has output 'needs one of: archive debs tool image wheel'
+
 title="conda's base environment changes nothing"
 rm system/conda/bin/c++
 run 0 "$conda" ./run test

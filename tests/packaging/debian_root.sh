@@ -34,6 +34,10 @@ use_tool() {
 }
 
 use_library() {
+  if grep -qx VERSION_CODENAME=bookworm /etc/os-release; then # for Boost 1.83
+    sed -n 's/ bookworm / bookworm-backports /p' /etc/apt/sources.list >/etc/apt/sources.list.d/backports.list
+    apt-get -qq update
+  fi
   apt_install /check/libpeerq-dev_*.deb /check/libpeerq-c[0-9]*.deb g++ cmake make pkg-config
   cd /check/program
   cmake -B build
@@ -47,6 +51,15 @@ use_library() {
     c++ -std=c++20 -E -x c++ $(pkg-config --cflags peerq) - >/dev/null
 }
 
+# An upgrade of the system's LMDB or libraft must not affect a node.
+check_bundled() {
+  if ldd /usr/bin/peerq /usr/lib/*/libpeerq*.so | grep -E 'liblmdb|libraft'; then exit 1; fi
+  if dpkg-query -W -f '${Depends}\n' peerq 'libpeerq*' | grep -E 'liblmdb|libraft'; then exit 1; fi
+  for folder in /usr/share/doc/libpeerq[0-9]* /usr/share/doc/libpeerq-c[0-9]*; do
+    for library in lmdb raft; do test -s "$folder/licenses/$library/LICENSE"; done
+  done
+}
+
 remove_packages() {
   apt-get -qq -y -o Dpkg::Use-Pty=0 purge peerq 'libpeerq*' >/dev/null
   test ! -e /usr/bin/peerq
@@ -57,12 +70,10 @@ remove_packages() {
 apt_install() { apt-get -qq -y -o Dpkg::Use-Pty=0 install --no-install-recommends "$@" >/dev/null; }
 
 if [ "${1:-}" = --inside ]; then
-  if grep -qx VERSION_CODENAME=bookworm /etc/os-release; then
-    sed -n 's/ bookworm / bookworm-backports /p' /etc/apt/sources.list >/etc/apt/sources.list.d/backports.list
-  fi
   apt-get -qq update
   use_tool
   use_library
+  check_bundled
   remove_packages
   echo "the packages install, work and can be removed"
   exit

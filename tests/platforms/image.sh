@@ -3,12 +3,13 @@
 # with the image's user, environment and commands, and with only the volume writable. All traffic stays in a
 # network namespace of its own.
 # Usage: image.sh SOURCE_DIR WORK_DIR
+# PEERQ_TEST_PACKAGES may name a directory with the packages. Nothing is built then.
 # Needs umoci, jq, curl, openssl, python3, iproute2, and permission to make user namespaces.
 set -eu
 source_dir=$(cd "$1" && pwd)
 mkdir -p "$2"
 work=$(cd "$2" && pwd)
-packages=$work/packages
+packages=$(realpath "${PEERQ_TEST_PACKAGES:-$work/packages}")
 scratch=$work/scratch
 root=$scratch/bundle/rootfs
 volume=$root/var/lib/peerq
@@ -169,8 +170,10 @@ if [ "${3:-}" = --in-namespaces ]; then
   use_image
   exit
 fi
-rm -rf "$packages"
-PEERQ_BUILD_DIR=$work/build "$source_dir/run" package "$packages"
+if [ -z "${PEERQ_TEST_PACKAGES:-}" ]; then
+  rm -rf "$packages"
+  PEERQ_BUILD_DIR=$work/build "$source_dir/run" package "$packages"
+fi
 unpack
 check_files
 unshare --map-root-user --mount --net "$0" "$source_dir" "$work" --in-namespaces
