@@ -264,6 +264,17 @@ test_lint() {
   rm -r cache
   expect 1 '\[xyz]' linted --since no_such_commit
 
+  # A file that has passed is not read again, although it still differs from the commit.
+  commit_all
+  for change in lib/y/y.cpp=y lib/y/z.cpp=z include/peerq/a.hpp=x README= .clang-tidy=xyz lib/y/y.cpp=y; do
+    echo >>"${change%=*}"
+    expect 1 "\\[${change#*=}]" linted --since HEAD
+  done
+  # A header has not passed if one of its two units failed.
+  echo >>include/peerq/a.hpp
+  expect 1 'failed without a finding' tidy_again '[ "${4##*/}" != x.cpp ]'
+  expect 1 '\[x]' linted --since HEAD
+
   expect 0 . tidy_says 'exit 0'
   finds='echo "$PWD/lib/y/y.cpp:1:2: error: bad"; exit 1'
   expect 1 '^lib/y/y.cpp:1:2: error: bad' tidy_says "$finds"

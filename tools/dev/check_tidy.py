@@ -1,7 +1,8 @@
 """Runs clang-tidy on the project in the current directory, and prints one line for each finding.
 
 Most translation units join several sources (PEERQ_UNITY). A unit that passed is skipped until its command,
-one of its files or the configuration changes.
+one of its files or the configuration changes. With --since, only the files that differ from a commit are
+checked, and a file that passed is skipped until it or the configuration changes.
 """
 import argparse
 import hashlib
@@ -14,7 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
-from typing import Iterable, Optional
+from typing import Iterable
 
 ROOT = Path.cwd()
 INCLUDE_ROOTS = ("", "include", "lib", "lib/adapters", "lib/node", "lib/bindings", "lib/adapters/wire",
@@ -76,15 +77,15 @@ def read_units(tree: Path) -> list[Unit]:
     return list(units.values())
 
 
-def changed_since(commit: str) -> Optional[set[Path]]:
-    """The files that differ from a commit, or None if everything must be checked."""
+def changed_since(commit: str) -> set[Path]:
+    """The files that differ from a commit. All count if it is unknown, or if the configuration differs."""
     try:
         changed = git_files("diff", "-z", "--name-only", commit, "--")
     except subprocess.CalledProcessError:
-        print(f"check: {commit} is not in the history, so clang-tidy reads every source", file=sys.stderr)
-        return None
+        print(f"check: {commit} is not in the history, so every source counts as changed", file=sys.stderr)
+        return project_files()
     changed |= git_files("ls-files", "-zo", "--exclude-standard")
-    return None if any(file.name == ".clang-tidy" for file in changed) else changed
+    return project_files() if any(file.name == ".clang-tidy" for file in changed) else changed
 
 
 def sources_covering(changed: set[Path], units: list[Unit]) -> set[Path]:
@@ -117,6 +118,17 @@ def key_of(unit: Unit, configuration: bytes) -> str:
     return digest.hexdigest()
 
 
+def key_of_file(file: Path, configuration: bytes) -> str:
+    return hashlib.sha256(configuration + bytes(file.relative_to(ROOT)) + file.read_bytes()).hexdigest()
+
+
+def passed_files(units: list[Unit], findings: list[list[str]]) -> set[Path]:
+    """A header counts only if all its units passed, because only one of them may instantiate a template."""
+    checked = [source for unit in units for source in unit.sources]
+    failed = [source for unit, found in zip(units, findings) if found for source in unit.sources]
+    return with_includes(checked) - with_includes(failed)
+
+
 def write_database(folder: Path, units: list[Unit]) -> None:
     entries = [{"file": str(unit.file), "directory": unit.directory, "command": unit.command}
                for unit in units]
@@ -142,7 +154,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("tree", type=Path, help="a CMake tree with its generated headers")
     parser.add_argument("tidy", help="the clang-tidy program")
-    parser.add_argument("cache", type=Path, help="the folder that records the units that passed")
+    parser.add_argument("cache", type=Path, help="the folder that records the units and files that passed")
     parser.add_argument("jobs", type=int)
     parser.add_argument("--since", metavar="COMMIT", help="check only what differs from this commit")
     options = parser.parse_args()
@@ -150,8 +162,11 @@ def main() -> None:
     units = read_units(options.tree)
     if not units:
         print(f"clang-tidy found no translation unit in {options.tree}")
-    changed = changed_since(options.since) if options.since else None
-    if changed is not None:
+    configuration = subprocess.check_output([options.tidy, "--version"]) + (ROOT / ".clang-tidy").read_bytes()
+    # Read before clang-tidy starts, so that an edit during its run is not recorded as passed.
+    stamps = {file: options.cache / key_of_file(file, configuration) for file in project_files()}
+    if options.since:
+        changed = changed_since(options.since) - {file for file, stamp in stamps.items() if stamp.exists()}
         chosen = sources_covering(changed, units)
         units = [narrow(unit, chosen) for unit in units]
     units = sorted((unit for unit in units if unit.sources), key=lambda unit: -len(unit.sources))
@@ -159,11 +174,13 @@ def main() -> None:
     database = options.tree / "tidy"
     write_database(database, units)
     options.cache.mkdir(parents=True, exist_ok=True)
-    configuration = subprocess.check_output([options.tidy, "--version"]) + (ROOT / ".clang-tidy").read_bytes()
     with ThreadPoolExecutor(options.jobs) as pool:
         runs = [pool.submit(lint, options.tidy, database, unit, options.cache / key_of(unit, configuration))
                 for unit in units]
-    for finding in sorted({finding for run in runs for finding in run.result()}):
+    findings = [run.result() for run in runs]
+    for file in passed_files(units, findings):
+        stamps[file].touch()
+    for finding in sorted({finding for found in findings for finding in found}):
         print(finding.replace(f"{ROOT}/", ""))
 
 
