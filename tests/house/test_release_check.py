@@ -40,9 +40,9 @@ class Driver(unittest.TestCase):
         self.git("add", ".")
         self.git("commit", "-q", "--allow-empty", "-m", "change")
 
-    def steps(self, columns="2 | 0 |", **commands):
+    def steps(self, columns="2 | 0 |", file="release_steps.txt", **commands):
         lines = (f"{name} | 10 | {columns} | {command}\n" for name, command in commands.items())
-        (self.root / "tools/dev/release_steps.txt").write_text("".join(lines))
+        (self.root / "tools/dev" / file).write_text("".join(lines))
         self.commit()
 
     def start(self, *arguments):
@@ -121,6 +121,16 @@ class Driver(unittest.TestCase):
         (results / "b.json").write_text("{")
         self.assertEqual(self.check(1, "--results", results, "--table"), ["passed", "UNREADABLE"])
 
+    def test_the_short_check_has_its_own_steps_and_results(self):
+        self.steps(a=PASSES, b=PASSES)
+        self.steps(file="release_steps_short.txt", a=PASSES, c=PASSES)
+        for place in ([], ["--results", self.outside / "results"]):
+            self.assertEqual(self.check(0, "--only", "c", "--short", *place), ["NOT RUN", "passed"])
+            self.assertEqual(self.check(0, "--short", *place), ["passed"] * 2)
+            self.assertRegex(self.output, r"release-check --short: commit \w+ passed 2 kept 0 failed 0")
+            self.assertEqual(self.check(1, "--table", *place), ["NOT RUN"] * 2)
+        self.check(2, "--short", "--only", "b")
+
     def test_two_steps_of_one_core_run_together(self):
         os.mkfifo(self.outside / "pipe")
         self.steps("1 | 0 |", a="cat ../pipe", b="echo a: runs 1 | tee ../pipe")
@@ -128,14 +138,16 @@ class Driver(unittest.TestCase):
 
     def test_no_process_outlives_a_signal(self):
         self.steps(a=HANGS, b=PASSES)
+        self.steps(file="release_steps_short.txt", a=PASSES)
         started = self.root / "build/started"
         for number in (signal.SIGINT, signal.SIGKILL):
             process = self.start()
             while not started.exists() and process.poll() is None:
                 time.sleep(0.02)
             started.unlink()
-            self.check(1)
-            self.assertIn("another release check", self.errors)
+            for arguments in ([], ["--short"]):
+                self.check(1, *arguments)
+                self.assertIn("another release check", self.errors)
             process.send_signal(number)
             process.communicate()
             subprocess.run(["flock", "-w", "60", self.root / "build/held", "true"], check=True)
@@ -160,8 +172,10 @@ class Driver(unittest.TestCase):
 
 
 class Steps(unittest.TestCase):
-    steps = release_check.read_steps()
+    steps = release_check.read_steps(is_short=False)
+    short_steps = release_check.read_steps(is_short=True)
     commands = "\n".join(step.command for step in steps)
+    short_commands = "\n".join(step.command for step in short_steps)
 
     def test_each_soak_program_has_a_step_and_a_size(self):
         folder = ROOT / "tests/soak"
@@ -171,6 +185,14 @@ class Steps(unittest.TestCase):
         self.assertEqual(set(sized), programs)
         seeded = set(re.findall(r"^soak (\w+).* --seed \$seed", self.commands, re.M))
         self.assertEqual(programs - seeded, {"transfer"}, "only transfer makes no random choice")
+
+    def test_the_short_check_runs_each_soak_on_the_bundled_libraries_with_a_fresh_seed(self):
+        programs = set(re.findall(r"^soak (\w+)", self.commands, re.M)) - {"fuzz"}
+        runs = re.findall(r"^(.*)\bsoak (\w+)(.*)", self.short_commands, re.M)
+        self.assertEqual({name for _, name, _ in runs}, programs)
+        for before, name, options in runs:
+            self.assertEqual(before, "with_bundled; ")
+            self.assertEqual("--seed $seed" in options, name != "transfer")
 
     def test_each_matrix_test_is_in_one_step(self):
         # From another directory, because ctest would overwrite the log of the run that this test is in.
@@ -182,6 +204,8 @@ class Steps(unittest.TestCase):
         expressions = re.findall(r"\bmatrix '([^']*)'", self.commands)
         for name in names:
             self.assertEqual(sum(bool(re.search(one, name)) for one in expressions), 1, name)
+        for one in re.findall(r"\bmatrix '([^']*)'", self.short_commands):
+            self.assertTrue(any(re.search(one, name) for name in names), one)
         self.assertTrue(names)
 
     def test_the_parts_of_each_sanitizer_add_up(self):
@@ -193,7 +217,8 @@ class Steps(unittest.TestCase):
     def test_each_need_is_known(self):
         groups = re.findall(r"^\w+", (ROOT / "tools/dev/packages.txt").read_text(), re.M)
         others = re.findall(r"^    (\w+)\)", Path(release_check.STEP_SCRIPT).read_text(), re.M)
-        self.assertEqual({need for step in self.steps for need in step.needs} - {*groups, *others}, set())
+        needs = {need for step in self.steps + self.short_steps for need in step.needs}
+        self.assertEqual(needs - {*groups, *others}, set())
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""./run release-check: runs the steps of release_steps.txt, records their results, and prints the table."""
+"""./run release-check: runs the steps of the full or short check, records their results, and prints the table."""
 
 import argparse
 import fcntl
@@ -30,7 +30,7 @@ class Refusal(Exception):
 
 @dataclass
 class Step:
-    """A line of release_steps.txt."""
+    """A line of release_steps.txt or release_steps_short.txt."""
 
     name: str
     minutes: int
@@ -90,9 +90,10 @@ class Results:
         partial.replace(partial.with_suffix(".json"))
 
 
-def read_steps() -> list[Step]:
+def read_steps(is_short: bool) -> list[Step]:
+    file = "release_steps_short.txt" if is_short else "release_steps.txt"
     steps = []
-    for line in (ROOT / "tools/dev/release_steps.txt").read_text().splitlines():
+    for line in (ROOT / "tools/dev" / file).read_text().splitlines():
         if line and not line.startswith("#"):
             name, minutes, cores, gib, needs, command = (field.strip() for field in line.split("|", 5))
             steps.append(Step(name, int(minutes), int(cores), int(gib), needs.split(), command))
@@ -215,11 +216,12 @@ def pending(chosen: list[Step], results: Results, options: argparse.Namespace) -
 
 
 def run_pending(steps: list[Step], results: Results, logs: Path, options: argparse.Namespace) -> None:
-    with (logs / "lock").open("w") as lock:
+    builds = Path(os.environ["PEERQ_BUILD_DIR"])
+    with (builds / "release_check/lock").open("w") as lock:
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
-            raise Refusal(f"another release check is using {logs.parent}") from None
+            raise Refusal(f"another release check is using {builds}") from None
         prepare(steps, logs)
         if current_commit().endswith(DIRTY):
             say("the checkout has uncommitted changes, so these results count only if you --keep them")
@@ -259,7 +261,7 @@ def print_list(steps: list[Step]) -> None:
     print(f"release-check: {estimate(steps)}")
 
 
-def print_table(steps: list[Step], results: Results, commit: str) -> None:
+def print_table(steps: list[Step], results: Results, commit: str, is_short: bool) -> None:
     rows = []
     for step in steps:
         result = results.read(step)
@@ -269,11 +271,13 @@ def print_table(steps: list[Step], results: Results, commit: str) -> None:
     print_rows([["step", "result", "commit", "seed", "minutes", "counts"], *rows])
     verdicts = [row[1] for row in rows]
     passed, kept = verdicts.count("passed"), verdicts.count("kept")
-    print(f"release-check: commit {commit} passed {passed} kept {kept} failed {len(rows) - passed - kept}")
+    title = "release-check --short" if is_short else "release-check"
+    print(f"{title}: commit {commit} passed {passed} kept {kept} failed {len(rows) - passed - kept}")
 
 
-def parse_options(steps: list[Step]) -> argparse.Namespace:
-    by_name = {step.name: step for step in steps}
+def parse_options() -> argparse.Namespace:
+    # The names in the other options depend on --short, which may come after them.
+    by_name = {step.name: step for step in read_steps("--short" in sys.argv)}
 
     def named(text: str) -> list[Step]:
         names = dict.fromkeys(name.strip() for name in text.split(","))
@@ -284,9 +288,11 @@ def parse_options(steps: list[Step]) -> argparse.Namespace:
 
     parser = argparse.ArgumentParser(prog="./run release-check", allow_abbrev=False,
                                      description="Runs all that CI leaves out (docs/releasing.md).")
+    parser.add_argument("--short", action="store_true",
+                        help="only the packages, Debian 13, the last upgrade and short soaks: two hours")
     parser.add_argument("--only", type=named, metavar="STEPS", help="these steps, separated by commas")
     parser.add_argument("--seed", type=int, metavar="N", help="repeat the steps of --only with this seed")
-    parser.add_argument("--limit", type=float, default=55, metavar="MINUTES",
+    parser.add_argument("--limit", type=float, default=90, metavar="MINUTES",
                         help="the time limit of each step (default: %(default)s)")
     parser.add_argument("--results", type=Path, metavar="DIR",
                         help="where the results are kept (default: build/release_check)")
@@ -307,17 +313,19 @@ def parse_options(steps: list[Step]) -> argparse.Namespace:
 
 
 def main() -> int:
-    steps = read_steps()
-    options = parse_options(steps)
+    options = parse_options()
+    steps = read_steps(options.short)
     chosen = options.only or steps
     if options.list:
         print_list(chosen)
         return 0
     builds = Path(os.environ["PEERQ_BUILD_DIR"]).resolve()
     os.environ["PEERQ_BUILD_DIR"] = str(builds)
-    logs = builds / "release_check"
+    # The steps of both checks have equal names, but a short run must not count as a full one.
+    folder = "short" if options.short else "."
+    logs = builds / "release_check" / folder
     logs.mkdir(parents=True, exist_ok=True)
-    results = Results(options.results or logs)
+    results = Results(options.results / folder if options.results else logs)
     if options.prepare:
         prepare(pending(chosen, results, options), logs)
         say("nothing is missing")
@@ -329,7 +337,7 @@ def main() -> int:
     elif not options.table and (remaining := pending(chosen, results, options)):
         run_pending(remaining, results, logs, options)
     commit = current_commit()
-    print_table(steps, results, commit)
+    print_table(steps, results, commit, options.short)
     return 0 if all(results.read(step).holds_for(commit) for step in chosen) else 1
 
 

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs one command of release_steps.txt for release_check.py, which sets PEERQ_BUILD_DIR.
+# Runs one command of a list of steps for release_check.py, which sets PEERQ_BUILD_DIR.
 # Usage: release_step.sh COMMAND [SEED]
 set -eu
 root=$(cd "$(dirname "$0")/../.." && pwd)
@@ -7,8 +7,9 @@ builds=$PEERQ_BUILD_DIR
 seed=${2:-}
 plant=
 command=soak # the trees are configured as for ./run soak
-for file in packages build tests soak; do . "$root/tools/dev/$file.sh"; done
+for file in packages build tests soak package; do . "$root/tools/dev/$file.sh"; done
 bare_root=$builds/bare_root
+last_release=$(echo $released_commits | wc -w)
 tests=0 && failed=0
 
 codename() { sed -n 's/^VERSION_CODENAME=//p' "$etc/os-release"; }
@@ -27,6 +28,7 @@ check_need() {
     micromamba) is_present micromamba || echo "micromamba on the path" ;;
     large_tmp) check_space "${TMPDIR:-/tmp}" 16 ;;
     loop_devices) [ -w /dev/loop-control ] || echo "the right to use loop devices" ;;
+    tun) [ -w /dev/net/tun ] || echo "the right to use /dev/net/tun" ;;
     bare_root)
       [ "$(id -u)" -eq 0 ] || echo "root, for debootstrap"
       [ -n "$(debian_archive)" ] || echo "a Debian archive among apt's sources"
@@ -62,6 +64,26 @@ soak() {
   name=$1
   shift
   ./run soak --only "$name" $(soak_options "$*" "$(soak_amount "$name" 3)")
+}
+
+# The rest of the step uses a release tree of its own, which has the LMDB and libraft of the packages.
+with_bundled() {
+  builds=$builds/bundled
+  export PEERQ_BUILD_DIR="$builds"
+  # Configuring takes longer than some soaks, so it is repeated only if the pinned releases may have changed.
+  pins=cmake/PeerqBundled.cmake
+  if cmp -s $pins "$(tree_of release)/configured_pins"; then return; fi
+  configure_bundled release
+  cp $pins "$(tree_of release)/configured_pins"
+}
+
+# Builds all soak programs at once, which keeps both cores busy, and checks which libraries they got.
+build_bundled_soaks() {
+  build release peerq_soak peerq_preloads compatibility
+  cd "$(bin_dir release)"
+  for symbol in peerq_mdb_txn_begin peerq_raft_step; do nm peerq | grep -w $symbol; done
+  if ldd peerq soak_* 2>&1 | grep -E 'liblmdb|libraft'; then exit 1; fi
+  echo "bundled: programs $(ls soak_* | wc -l)"
 }
 
 report_tests() {
@@ -165,16 +187,35 @@ make_bare_root() {
   tests/platforms/bare_root.sh make "$bare_root" "$1" "$(debian_archive)" ${2:-}
 }
 
-# Takes the packages that tests/platforms/image.sh has made. The wheel goes into a virtual environment, and
-# the Debian packages into a bare root.
+# with_packages [--only KIND]: makes the packages in $made, where tests/platforms/image.sh also takes them.
+with_packages() {
+  made=$builds/checked_packages
+  rm -rf "$made"
+  ./run package "$made" "$@"
+  export PEERQ_TEST_PACKAGES="$made"
+}
+
+# try_archive SUITE...: uses the archive in a bare root of each of these Debian releases.
+try_archive() {
+  counts=
+  for suite in "$@"; do
+    make_bare_root "$suite"
+    bash -o pipefail -c 'tests/packaging/archive_root.sh "$1" "$2" | tee "$1/archive.log"' - \
+      "$bare_root" "$made"/peerq-*-linux-*.tar.gz
+    counts="${counts:+$counts, }$suite $(sed -n 's/^archive: //p' "$bare_root/archive.log" | grep .)"
+  done
+  remove_bare_root
+  echo "archive: $counts"
+}
+
+# The wheel goes into a virtual environment, and the Debian packages into a bare root.
 try_packages() {
-  made=$(tree_of release)/platforms/image/packages
   wheel=$(ls "$made"/*.whl)
   PEERQ_TEST_WHEEL=$wheel /usr/bin/python3 -B tests/python/test_install.py Wheel
   make_bare_root "$(codename)"
   tests/packaging/debian_root.sh "$bare_root" "$made"
   remove_bare_root
-  echo "packages: images $tests debian_packages $(ls "$made"/*.deb | wc -l)"
+  echo "packages: images $tests wheels 1 debian_packages $(ls "$made"/*.deb | wc -l)"
 }
 
 # run_in_bare_root COMMAND: ./run COMMAND in the root's clone. Its output is also in $bare_root/COMMAND.log.

@@ -22,13 +22,13 @@ soak_options() {
   echo "$given"
 }
 
-# The programs that soak_upgrade starts: those of this tree, and those of the released commits.
+# The programs that soak_upgrade starts: those of this tree, and those of the releases from number $oldest on.
 build_all_versions() {
   need released
   build release peerq_peerq compatibility
   export PEERQ_RELEASED="$builds/released"
   mkdir -p "$PEERQ_RELEASED"
-  for commit in $released_commits; do
+  for commit in $(echo $released_commits | cut -d ' ' -f "$oldest-"); do
     echo "run: building the released commit $commit" >&2
     logged "$PEERQ_RELEASED/$commit.log" flock "$PEERQ_RELEASED/$commit.lock" \
       "$root/tests/compatibility/build_release.sh" $commit "$PEERQ_RELEASED/$commit"
@@ -36,7 +36,7 @@ build_all_versions() {
 }
 
 run_soak() {
-  only= && quick= && options=
+  only= && quick= && options= && oldest=1
   while [ $# -gt 0 ]; do
     case $1 in
       --only) [ $# -ge 2 ] || wrong_usage "--only needs a name"; only=$2; shift ;;
@@ -46,9 +46,10 @@ run_soak() {
         options="$options $1 $2"
         shift
         ;;
-      --cycles | --images | --steps | --runs | --seeds | --spread-seeds | --seed | \
+      --cycles | --images | --steps | --runs | --seeds | --spread-seeds | --seed | --stride | \
         --deployment-seeds | --topic-seeds | --gib | --minutes | --peers | --messages | --backlog | --oldest)
         case ${2:-} in '' | *[!0-9.]*) wrong_usage "$1 needs a number" ;; esac
+        [ "$1" != --oldest ] || oldest=$2
         options="$options $1 $2"
         shift
         ;;
