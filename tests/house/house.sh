@@ -374,6 +374,25 @@ copy_run() {
   echo 'need() { :; }; unpack_prometheus() { :; }' >>tools/dev/packages.sh
 }
 
+# CI runs each quick soak once, and fails if one of them does.
+test_ci() {
+  copy_run
+  (cd "$source_dir" && cp --parents .ci/run tests/soak/programs.txt "$work")
+  echo 'with_mounts() { "$@"; }' >>tools/dev/tests.sh
+  put tools/dev/check.sh ''
+  program cmake 'exit 0'
+  for tree in release asan tsan; do
+    put build/$tree/CTestTestfile.cmake "add_test($tree echo \"model naive: steps 1000000 entries 1\")\n"
+  done
+  program tools/dev/soak_one.sh '[ "$2" != "$FAILING" ]'
+  ci() { env PATH="$work:$PATH" PEERQ_BUILD_DIR="$work/build" FAILING="$1" .ci/run; }
+  expect 1 '^status 0$' status_of ci none
+  ci none 2>&1 | sed -n 's/.*Test .*: soak \([a-z]*\) .*Passed.*/\1/p' | sort >ran
+  sed -n 's/^\([a-z]*\) .*| --[^|]*$/\1/p' tests/soak/programs.txt | sort | diff - ran ||
+    fail "CI does not run each quick soak once"
+  for failing in sim kill; do expect 1 '^status 1$' status_of ci $failing; done
+}
+
 # The count of random steps comes before ctest's summary, and a run of all tests needs a million of them.
 test_tests() {
   copy_run

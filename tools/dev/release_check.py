@@ -1,4 +1,4 @@
-"""./run release-check: runs the steps of the full or short check, records their results, and prints the table."""
+"""./run release-check: runs a list of steps, records their results, and prints the table."""
 
 import argparse
 import fcntl

@@ -2,6 +2,8 @@
 
 soak_table=$root/tests/soak/programs.txt
 released_commits="fba3c0e c47ddd2 a7d0634 2178c950"
+# These run on simulated time, so the machine's load cannot change their results.
+simulated_soaks="sim raft node model"
 
 soak_names() { sed -n 's/^\([a-z]*\) *|.*/\1/p' "$soak_table"; }
 
@@ -36,11 +38,12 @@ build_all_versions() {
 }
 
 run_soak() {
-  only= && quick= && options= && oldest=1
+  only= && quick= && options= && left_out= && oldest=1
   while [ $# -gt 0 ]; do
     case $1 in
       --only) [ $# -ge 2 ] || wrong_usage "--only needs a name"; only=$2; shift ;;
       --quick) quick=1 ;;
+      --no-simulations) left_out=$simulated_soaks ;;
       --faults)
         case ${2:-} in '' | *[!a-z_,]*) wrong_usage "--faults needs names, separated by commas" ;; esac
         options="$options $1 $2"
@@ -64,6 +67,7 @@ run_soak() {
     matrix | separate) [ -z "$plant$options$quick" ] || wrong_usage "--only $only takes no options" ;;
     *) soak_names | grep -qxF -- "$only" || wrong_usage "soak: unknown name $only" ;;
   esac
+  [ -z "$left_out" ] || [ "$quick:$only" = 1: ] || wrong_usage "--no-simulations needs --quick, and no --only"
   [ "$only$plant" = "$only" ] || [ "$only" != fuzz ] || wrong_usage "planted bugs are not fuzzed"
   [ -z "$plant" ] || [ "$only" != upgrade ] || wrong_usage "the soak upgrade takes no planted bug"
   case "$only: $options " in
@@ -146,18 +150,17 @@ soak_separate() {
   echo "separate: units $units violations 0 seed 0 seconds $(($(date +%s) - began))"
 }
 
-# A short run of every program, closed by one ctest summary.
-soak_quick() {
-  [ -z "$plant" ] || wrong_usage "with a planted bug, soak needs --only"
-  need network
-  build release peerq_soak peerq_preloads
-  directory=$builds/soak_quick
+# write_quick_soak DIRECTORY TIMEOUT NAME...: makes DIRECTORY a ctest directory with a short run of each.
+write_quick_soak() {
+  directory=$1
+  timeout=$2
+  shift 2
   mkdir -p "$directory"
-  for name in $(soak_names); do
+  for name in "$@"; do
     case $(soak_amount "$name" 4) in *--*) ;; *) continue ;; esac
     printf 'add_test("soak %s" "%s" "%s" %s %s)\n' \
       "$name" "$root/tools/dev/soak_one.sh" "$(bin_dir release)" "$name" "$(soak_amount "$name" 4)"
-    echo "set_tests_properties(\"soak $name\" PROPERTIES LABELS soak TIMEOUT 900 PROCESSORS 2)"
+    echo "set_tests_properties(\"soak $name\" PROPERTIES LABELS soak TIMEOUT $timeout PROCESSORS 2)"
     # The longest one starts first.
     [ "$name" != sim ] || echo 'set_tests_properties("soak sim" PROPERTIES COST 100)'
     # It mostly waits, so it starts early and runs beside the others.
@@ -165,7 +168,21 @@ soak_quick() {
     # It checks limits on real time.
     [ "$name" != partition ] || echo 'set_tests_properties("soak partition" PROPERTIES RUN_SERIAL TRUE)'
   done >"$directory/CTestTestfile.cmake"
-  run_ctest "$directory"
+}
+
+# A short run of every program, closed by one ctest summary.
+soak_quick() {
+  [ -z "$plant" ] || wrong_usage "with a planted bug, soak needs --only"
+  need network
+  build release peerq_soak peerq_preloads
+  write_quick_soak "$builds/soak_quick" 900 $(soak_names | grep -vxF "$(printf '%s\n' $left_out)")
+  run_ctest "$builds/soak_quick"
+}
+
+# The simulations of the quick soak, on processor time that nothing else wants. They may wait long for it.
+soak_simulations_when_idle() {
+  write_quick_soak "$builds/soak_simulations" 3600 $simulated_soaks
+  chrt --idle 0 ctest --test-dir "$builds/soak_simulations" --output-on-failure --no-tests=error
 }
 
 # The long programme, two at a time, and a table of the last lines.

@@ -84,30 +84,42 @@ keep_test_files_in_memory() {
   [ "$free_gib" -lt 4 ] || export TMPDIR=/dev/shm
 }
 
-# Many tests mostly wait, so the sanitized trees and the soak programs are built beside them.
+# Many tests mostly wait, so the sanitized trees and the soak programs are built beside them, and the
+# simulations run beside them.
 test_everything() {
   keep_test_files_in_memory
   (
     niceness=15
     for sanitizer in $sanitizers; do build "$sanitizer"; done
   ) >/dev/null 2>&1 &
+  sanitized_builds=$!
   join_trees "$builds/test" release
   test_directory "$builds/test" -LE '^matrix$'
-  wait # the next line reports a failure
+  (
+    niceness=19
+    build release peerq_soak
+    [ -z "$simulations" ] || soak_simulations_when_idle
+  ) >"$builds/test_soak.log" 2>&1 &
+  soak_work=$!
+  wait "$sanitized_builds" || true # the next line reports a failure
   for sanitizer in $sanitizers; do build "$sanitizer"; done
-  (niceness=15 && build release peerq_soak) >/dev/null 2>&1 &
   join_trees "$builds/test_sanitized" $sanitizers
   test_directory "$builds/test_sanitized" -LE '^matrix$'
-  wait
-  build release peerq_soak
+  wait "$soak_work" && soak_status=0 || soak_status=1
+  cat "$builds/test_soak.log"
+  if [ "$soak_status" -ne 0 ]; then
+    status=1
+    failures=$(echo "$failures" && tail -n 40 "$builds/test_soak.log")
+  fi
 }
 
 run_test() {
-  all= && filter= && sanitizers="asan tsan"
+  all= && filter= && simulations= && sanitizers="asan tsan"
   while [ $# -gt 0 ]; do
     case $1 in
       --all) all=1 ;;
       --no-tsan) sanitizers=asan ;;
+      --simulations) simulations=1 ;;
       --fast) ;; # the default
       -*) wrong_usage "test: unknown option $1" ;;
       *) [ -z "$filter" ] || wrong_usage "test: one FILTER at most"; filter=$1 ;;
@@ -115,6 +127,8 @@ run_test() {
     shift
   done
   [ -z "$all" ] || [ -z "$plant" ] || wrong_usage "test: --all takes no planted bug"
+  [ -z "$simulations" ] || [ "$all:$filter" = 1: ] ||
+    wrong_usage "test: --simulations needs --all, and no FILTER"
   need build test examples ${all:+clang file_systems package clients}
   [ -z "$all" ] || unpack_prometheus
   status=0 && steps=0 && failures= && summaries=
