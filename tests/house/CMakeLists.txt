@@ -2,7 +2,7 @@
 foreach(part layers imports text steps lint apt soak planted bench servers headline tests ci symbols)
   add_test(NAME "${PEERQ_TEST_PREFIX}house: ${part}"
     COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/house.sh" "${PROJECT_SOURCE_DIR}" ${part})
-  set_tests_properties("${PEERQ_TEST_PREFIX}house: ${part}" PROPERTIES LABELS house TIMEOUT 60)
+  set_tests_properties("${PEERQ_TEST_PREFIX}house: ${part}" PROPERTIES LABELS house TIMEOUT 300)
 endforeach()
 
 set(libraries peerq_core peerq_testkit ${PEERQ_TRANSPORTS})

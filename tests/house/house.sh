@@ -372,6 +372,8 @@ copy_run() {
   cp "$source_dir/run" .
   copy_tools
   echo 'need() { :; }; unpack_prometheus() { :; }' >>tools/dev/packages.sh
+  # At a low priority, the commands would hardly run on a busy machine.
+  for name in nice chrt; do program $name 'shift 2; exec "$@"'; done
 }
 
 # CI runs each quick soak once, and fails if one of them does.
