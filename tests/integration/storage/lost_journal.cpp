@@ -82,6 +82,17 @@ TEST_CASE("salvage lists a lost commit that only the end file proves") {
   CHECK_THAT(losses.back().what, Catch::Matchers::EndsWith("is missing or damaged"));
 }
 
+TEST_CASE("an end file that the file system cannot open stops neither salvage nor the node") {
+  JournalledQueue rig;
+  rig.send(2, std::chrono::seconds(3));
+  const std::string end = rig.kill() + ".end";
+  REQUIRE(std::filesystem::remove(end));
+  std::filesystem::create_symlink(end, end);
+  CHECK(salvage(rig.killed, rig.temporary.inside("salvaged")).value().losses.empty());
+  Node node = Node::open({.data_dir = rig.killed}).value();
+  CHECK(node.open_queue("orders").value().statistics().value().ready == 2);
+}
+
 TEST_CASE("a node that never rests records its durable end too") {
   JournalledQueue rig;
   rig.send(24, std::chrono::milliseconds(500));

@@ -9,6 +9,7 @@
 
 #include "os/checksum/checksum.hpp"
 #include "os/descriptors.hpp"
+#include "os/resource_limits.hpp"
 #include "peerq/base/assert.hpp"
 #include "storage/journal/journal_file.hpp"
 #include "storage/log/little_endian.hpp"
@@ -68,8 +69,10 @@ Result<void> write_end_record(const JournalFile& file, bool is_new, const Journa
 Result<JournalEnd> read_end_file(const std::string& journal, const JournalMark& mark) {
   const std::string path = end_file_path(journal);
   Descriptor descriptor(os::open_file(path, O_RDONLY));
-  if (descriptor.number() < 0 && errno == ENOENT) return JournalEnd{mark.durable_end, mark.file_size};
-  if (descriptor.number() < 0) return read_error(errno, path);
+  if (descriptor.number() < 0) {
+    if (errno == EACCES || errno == EPERM || os::is_resource_error(errno)) return read_error(errno, path);
+    return JournalEnd{mark.durable_end, mark.file_size};
+  }
   (void)::fcntl(descriptor.number(), F_SETFL, O_DIRECT);  // a running node writes past the page cache
   return find_newest_end_record(JournalFile(path, std::move(descriptor)), mark).end;
 }

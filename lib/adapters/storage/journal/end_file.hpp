@@ -29,7 +29,8 @@ struct JournalEnd {
 inline std::string end_file_path(const std::string& journal) { return journal + ".end"; }
 
 /// The newest end that was recorded for `mark`, or else the mark's own. A corrupt or unreadable record is
-/// ignored, because a torn write leaves one. **Errors** those of `read_error`: the file cannot be opened.
+/// ignored, because a torn write leaves one, and so is a file that a damaged file system cannot open.
+/// **Errors** those of `read_error`: the process lacks the permission or the resources to open the file.
 Result<JournalEnd> read_end_file(const std::string& journal, const JournalMark& mark);
 
 /// Overwrites the older record, and creates the file if it is missing. Returns false if it cannot be opened
