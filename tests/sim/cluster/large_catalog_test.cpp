@@ -142,14 +142,16 @@ TEST_CASE("no step reads more rows with ten times the queues, schedules, users, 
   Node& leader = filled.leader();
   UserHandle user = NodeAccess(leader).as({.id = 1});
   for (std::size_t i = 0; i < count; ++i) {
-    const Queue queue = user.open_queue(name_at(i)).value();
-    queue.receive_async({.wait = 20s}, [&ended_receives](const auto&) { ++ended_receives; });
+    for (const std::string& name : {name_at(i), name_at(0)}) {
+      const Queue queue = user.open_queue(name).value();
+      queue.receive_async({.wait = 20s}, [&ended_receives](const auto&) { ++ended_receives; });
+    }
   }
   REQUIRE(leader.delete_queue(name_at(0)));
   REQUIRE(leader.remove_user(name_at(1)));
   const std::uint64_t deleting = filled.peak();
   CHECK(deleting <= rows_per_step_max);
-  CHECK(ended_receives == 1);
+  CHECK(ended_receives == count + 1);
 
   REQUIRE(leader.delete_queue("first", {.force = true}));
   CHECK(store_in(leader).queues(data_shard).schedule_count() == 0);
@@ -175,6 +177,8 @@ TEST_CASE("a deletion in slices is finished by the next leader (S118)") {
   SECTION("if it is repeated, while sources are left") {
     scheduler.run_until([&] { return store.catalog().find(name_at(0))->dead_letter == QueueId(); },
                         scheduler.now() + 1s);
+    REQUIRE(store.catalog().find(name_at(0))->dead_letter == QueueId());
+    REQUIRE(store.catalog().find(name_at(2 * small_count - 1))->dead_letter != QueueId());
     cluster.kill(former);
     REQUIRE(filled.leader().delete_queue("first", {.force = true}));
   }

@@ -449,6 +449,8 @@ void ProtocolSamples::add_peers() {
   all_.push_back({"standing", std::move(standing)});
   all_.push_back({"leader_pong", port::Pong{7, {8}, port::Server{PeerId(9), "tls://b:1"}}});
   all_.push_back({"no_leader_pong", port::Pong{.number = 7, .now = {8}, .has_no_leader = true}});
+  all_.push_back({"keep_alive_ping", port::Ping{.number = 7, .keep_alive_ms = 45'000}});
+  all_.push_back({"keep_alive_pong", port::Pong{.number = 7, .now = {8}, .keep_alive_ms = 45'000}});
   port::Call guarded;
   guarded.number = 7;
   guarded.body = engine::Command{{}, engine::UpdateQueue{"orders", QueueId(8), {}}};
@@ -518,7 +520,9 @@ bool same(const port::ProtocolMessage& a, const port::ProtocolMessage& b) {
                  message.peers_as_of == other.peers_as_of;
         } else if constexpr (std::is_same_v<T, port::Pong>) {
           return same_value(message, other) && message.leader == other.leader &&
-                 message.has_no_leader == other.has_no_leader;
+                 message.has_no_leader == other.has_no_leader && message.keep_alive_ms == other.keep_alive_ms;
+        } else if constexpr (std::is_same_v<T, port::Ping>) {
+          return same_value(message, other) && message.keep_alive_ms == other.keep_alive_ms;
         } else {
           return same_value(message, other);
         }

@@ -333,7 +333,7 @@ TEST_CASE("frames are written as they were always written, and can be read") {
     REQUIRE(decoded);
     CHECK(test::same(*decoded->message, message));
   }
-  CHECK(files == 22);
+  CHECK(files == 24);
 }
 
 TEST_CASE("a peer of an older version does not say what its calendar shows, nor how far it is") {

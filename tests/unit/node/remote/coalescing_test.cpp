@@ -310,5 +310,31 @@ TEST_CASE("S120 settlements of one kind share a frame, and each has its own resu
   CHECK(test.queue.statistics().value().in_flight == 4);
 }
 
+TEST_CASE("S120 coalesced nacks are applied once if their answer is lost, or a send before them is skipped") {
+  CountedClient test;
+  test.together([&] { test.send_numbers(4); });
+  const auto held = test.queue.receive({.max_messages = 4}).value();
+  const bool is_answer_lost = GENERATE(false, true);
+  if (is_answer_lost)
+    test.served.wire->silent.insert(first_address);
+  else
+    REQUIRE(test.served.node.update_queue("orders", {.max_messages = 100, .overflow = Overflow::block}));
+  test.frames.clear();
+  test.results.clear();
+  test.together([&] {
+    test.send_numbers(2);
+    for (const Delivery& delivery : held)
+      test.queue.nack_async(delivery, {.delay = 0ms}, test.noting<Returned>());
+  });
+  if (is_answer_lost) test.served.wire->cut();
+  test.served.run_for(1s);
+  CHECK(test.frames.at(1) == 4);
+  CHECK(test.frames.size() > 2);
+  CHECK(test.ended_with("ok") == 6);
+  const auto again = test.queue.receive({.max_messages = 10}).value();
+  CHECK(again.size() == 6);
+  CHECK(std::ranges::count(again, 2U, &Delivery::receive_count) == 4);
+}
+
 }  // namespace
 }  // namespace peerq::test
