@@ -137,7 +137,7 @@ class Case(unittest.TestCase):
         return process
 
     def start_server(self, address):
-        """Serves `data` until every client has closed, since even an earlier one may have acks in flight."""
+        """Serves `data`. The server is killed last, because older clients may still have acks in flight."""
         server = self._spawn([os.environ["PEERQ_TEST_TOOL"], "serve", "data", "--listen", address])
         self._servers.callback(server.kill)
         server.wait_for("listening on")

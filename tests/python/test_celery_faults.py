@@ -152,7 +152,7 @@ class Outages(CeleryCase):
         app.tasks["note"].apply_async(["other"], ignore_result=True)
         service = self.open()
         service.queue(app.backend.oid, max_messages=1, overflow="block").send("in the way")
-        self.worker("--without-mingle", **settings)
+        self.worker("--without-mingle", broker_transport_options={"call_timeout": "1h"}, **settings)
         queue = self.queue()
         wait_until(lambda: queue.statistics().deleted, "the other task's ack")
         self.assertEqual([expired.id in task.text for task in queue.list()], [True])

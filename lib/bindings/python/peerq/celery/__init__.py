@@ -288,7 +288,7 @@ class Channel(_VirtualChannel):  # type: ignore[misc]
         self._link.drain(timeout)
 
     def _settle(self, delivery_tag: str, action: str, reason: str | None = None) -> None:
-        """A task stays leased until its result is stored, so that the worker's death cannot lose both."""
+        """Defers this while the task's result is waiting to be stored, so that a crash cannot lose both."""
         receiver = self._receiver
         notices = self._link.broker.notices
         if notices.has_results() and (held := receiver.held.get(delivery_tag)) is not None:
@@ -365,6 +365,8 @@ class _Link:
 
     def close_channel(self, channel: Channel) -> None:
         if channel in self._receivers:
+            if self.process == os.getpid() and self.broker.notices.has_results():
+                self.broker.notices.flush()  # Closing would release the tasks whose acks wait for a result.
             self._receivers.pop(channel).close()
         self.inboxes.remove_readers(channel)
 

@@ -11,7 +11,7 @@ import time
 import weakref
 from collections.abc import Callable
 
-from .._call import CooperativeThread
+from .._call import CooperativeThread, quick_wait_ms
 from .._errors import Error, Unreachable
 from .._service import Service
 
@@ -24,7 +24,7 @@ class _Check:
         self.process = os.getpid()
         self.ended = threading.Event()
         self.has_succeeded = False
-        self.errors: list[Exception] = []
+        self.errors: list[BaseException] = []
 
 
 _overdue: weakref.WeakKeyDictionary[_Check, None] = weakref.WeakKeyDictionary()
@@ -87,15 +87,17 @@ class Checker:
             pass
 
     def _run_next(self) -> bool:
+        # A greenlet does not wait for more checks, because its native thread may stop running it.
+        idle_seconds = _IDLE_SECONDS if quick_wait_ms() else 0
         with self._changed:
-            check = self._changed.wait_for(lambda: self._current, _IDLE_SECONDS)
+            check = self._changed.wait_for(lambda: self._current, idle_seconds)
             if check is None or check.process != os.getpid():  # A greenlet survives a fork.
                 self._has_thread = False
                 return False
         try:
             self._question(check.service)
             check.has_succeeded = True
-        except Exception as error:
+        except BaseException as error:  # Under gevent, a KeyboardInterrupt can arrive here.
             check.errors.append(error)
         with self._changed:
             self._current = None
