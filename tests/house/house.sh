@@ -514,7 +514,7 @@ test_headline() {
     done
   } >run.json
   put docs/page.md 'before\n<!-- headline: begin -->\nstale\n<!-- headline: end -->\nafter\n'
-  headline="python3 -B $tools/headline.py --readme docs/page.md --chart chart.svg"
+  headline="python3 -B $tools/bench_pages.py --readme docs/page.md --chart chart.svg"
   expect 1 '^status 0$' status_of $headline run.json
   expect 2 '^(before|stale|after)$' cat docs/page.md
   expect 13 '^\|' cat docs/page.md
