@@ -13,9 +13,15 @@ namespace {
 // Otherwise a topic could refuse coalesced publishes that it would take one by one.
 static_assert(CallCoalescer::payload_bytes_max * limits::subscribers_max <= limits::publish_bytes_max);
 
+/// A shard delays its next commit until as many requests have arrived as it has answered (`CommitDelay`).
+/// If blocked callers return in one request, it waits for others that never come. With fewer open calls than
+/// this, that costs more than coalescing saves.
+constexpr std::size_t calls_for_blocked_min = 16;
+
 /// A request with a session number, from its caller or from an earlier attempt, must keep it to itself.
-bool is_coalescible(const PendingCall& call) noexcept {
+bool is_coalescible(const PendingCall& call, const CallTable& calls) noexcept {
   const node::Request& request = *call.request;
+  if (request.holds_caller && calls.size() < calls_for_blocked_min) return false;
   return request.coalescing != node::Coalescing::never && request.origin == engine::Origin() &&
          !call.sent_before;
 }
@@ -111,7 +117,7 @@ void join_members(CallTable& calls, PendingCall& first, std::vector<node::Reques
 
 void CallCoalescer::coalesce(PendingCall& first, std::deque<std::uint64_t>& waiting, std::uint64_t features,
                              SteadyTime now) {
-  if (!is_coalescible(first)) return;
+  if (!is_coalescible(first, calls_)) return;
   // An older server would not check a tentative send.
   const bool is_checked = (features & feature_entry_version_9) != 0;
   if (first.is_send && (!is_checked || refused_queues_.contains(first.request->queue))) return;
@@ -123,7 +129,7 @@ void CallCoalescer::coalesce(PendingCall& first, std::deque<std::uint64_t>& wait
   for (const std::uint64_t number : waiting) {
     if (number != first.number + count || count == members_max) break;
     const PendingCall* const next = calls_.find(number);
-    if (next == nullptr || !is_coalescible(*next) || !totals.add(*next->request)) break;
+    if (next == nullptr || !is_coalescible(*next, calls_) || !totals.add(*next->request)) break;
     if (members.empty()) {
       members.reserve(std::min(waiting.size() + 1, members_max));
       members.push_back(first.request);

@@ -1,6 +1,7 @@
 // The components that track a client's calls, without a connection or a server.
 
 #include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
 #include <chrono>
 #include <cstdint>
 #include <memory>
@@ -13,6 +14,7 @@
 #include "peerq/testkit/entropy.hpp"
 #include "remote/client/call_dispatcher.hpp"
 #include "remote/client/connection_manager.hpp"
+#include "remote/forwarding.hpp"
 
 namespace peerq::remote {
 namespace {
@@ -128,6 +130,23 @@ TEST_CASE("client session: numbering stops before the server would forget a pend
   REQUIRE(closes.size() == 3);
   CHECK(closes[0]->verb == node::SessionRequest::Verb::close);
   CHECK(closes[0]->session == SessionId(7));
+}
+
+TEST_CASE("call dispatcher: blocking sends are coalesced only if many calls are open (S120)") {
+  const auto [blocks, sends, frames] =
+      GENERATE(table<bool, int, std::size_t>({{true, 15, 15}, {true, 16, 1}, {false, 2, 1}}));
+  DispatcherFixture test;
+  for (int i = 0; i < sends; ++i) {
+    const auto send = std::make_shared<node::SendRequest>();
+    send->items.resize(1);
+    send->coalescing = node::Coalescing::freely;
+    send->deadline = test.clock.steady() + 1s;
+    send->holds_caller = blocks;
+    test.dispatcher.add(send);
+  }
+  test.open_session();
+  const CallBatch batch = test.dispatcher.take_batch({.features = feature_entry_version_9}, false, test.done);
+  CHECK(batch.calls.size() == frames);
 }
 
 TEST_CASE("call dispatcher: small asynchronous sends linger behind many sends, for a bounded time") {
