@@ -31,4 +31,15 @@ inline pid_t process_id() noexcept {
   return id;
 }
 
+/// Whether this is the first thread of the process. After a fork, that is the thread that has forked.
+inline bool is_main_thread() noexcept {
+  thread_local pid_t asked_in = 0;
+  thread_local bool is_main = false;
+  if (const pid_t process = process_id(); process != asked_in) {
+    is_main = ::gettid() == process;
+    asked_in = process;
+  }
+  return is_main;
+}
+
 }  // namespace peerq::os

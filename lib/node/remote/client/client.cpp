@@ -10,6 +10,7 @@
 #include "call/batches.hpp"
 #include "call/completion.hpp"
 #include "call/guard/adapters.hpp"
+#include "os/process_id.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/port/signals.hpp"
 #include "remote/client/calls.hpp"
@@ -158,10 +159,11 @@ void Client::add_session_calls(const ClientSession::Requests& requests) {
 
 void Client::call(const std::shared_ptr<Request>& request) {
   request->holds_caller = true;
-  if (config_.directory == nullptr) {
+  if (config_.directory == nullptr || !os::is_main_thread()) {
     submit(request);
   } else {
     // An `exit` in a signal handler closes the client, which would wait forever for the locks of `submit`.
+    // Linux prefers the main thread for the signals of a process, so the others save these two system calls.
     const port::SignalsBlocked blocked;
     submit(request);
   }
