@@ -159,6 +159,11 @@ PEERQ_INTERPOSE int statx(int folder, const char* path, int flags, unsigned mask
   return recorded("statx", next, folder, path, flags, mask, status);
 }
 
+PEERQ_INTERPOSE ssize_t read(int file, void* bytes, size_t size) {
+  static auto* const next = original<ssize_t(int, void*, size_t)>("read");
+  return recorded("read", next, file, bytes, size);
+}
+
 PEERQ_INTERPOSE ssize_t send(int socket, const void* bytes, size_t size, int flags) {
   static auto* const next = original<ssize_t(int, const void*, size_t, int)>("send");
   return recorded("send", next, socket, bytes, size, flags);

@@ -274,6 +274,15 @@ Result<void> HeldDirectory::check_not_replaced() const {
   return Error(errc::node_failed, path_ + " was replaced by another directory while it was open");
 }
 
+PathWatch HeldDirectory::watch(std::vector<std::string> files) const {
+  const auto lock = lock_.lock();
+  const auto is_inside = [&lock](const std::string& file) {
+    return file.starts_with(lock->directory() + "/");
+  };
+  if (lock == nullptr || !std::ranges::all_of(files, is_inside)) return PathWatch();
+  return PathWatch(lock->path_events(), std::move(files));
+}
+
 Result<std::string> HeldDirectory::locate() const {
   const auto lock = lock_.lock();
   if (lock == nullptr) return path_;

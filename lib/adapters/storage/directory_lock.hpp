@@ -17,10 +17,12 @@
 #include <stop_token>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "peerq/base/result.hpp"
 #include "storage/disk/files.hpp"
 #include "storage/disk/lockable_file.hpp"
+#include "storage/disk/path_watch.hpp"
 
 namespace peerq::storage {
 
@@ -65,7 +67,10 @@ class DirectoryLock {
 
   /// The `errno` with which the system has refused the mark on the directory, or 0.
   int mark_error() const noexcept { return mark_error_; }
+  /// The path by which the lock was taken.
+  const std::string& directory() const noexcept { return directory_; }
   const FilePlace& place() const noexcept { return place_; }
+  const std::shared_ptr<PathEvents>& path_events() const noexcept { return path_events_; }
   /// Tells other processes why they cannot connect; empty if they can. It needs no new descriptor.
   void set_notice(std::string_view notice);
   /// Whether LOCK is still the file that was locked.
@@ -80,6 +85,8 @@ class DirectoryLock {
   /// Returns false if the directory is in use.
   Result<bool> try_lock();
 
+  /// Destroyed last, so that the next opener need not wait for that.
+  const std::shared_ptr<PathEvents> path_events_ = std::make_shared<PathEvents>();
   const std::string directory_;
   const Sharing sharing_;
   int mark_error_ = 0;
@@ -102,6 +109,8 @@ class HeldDirectory {
   Result<void> check_not_replaced() const;
   /// Where the directory is now. **Errors** node_failed: it was replaced, or cannot be found.
   Result<std::string> locate() const;
+  /// Watches files in the directory, and with them the path of its lock. After a rename, nothing is watched.
+  PathWatch watch(std::vector<std::string> files) const;
 
  private:
   std::string path_;

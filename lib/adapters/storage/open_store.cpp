@@ -134,6 +134,7 @@ class DirectoryStore final : public port::Store {
   Result<void> find_identity(const port::StoreOptions& options, std::uint32_t format, port::Entropy& entropy);
   Result<void> create(const port::StoreOptions& options, port::Entropy& entropy);
   Result<void> open_journal(std::uint64_t size_limit, Observer& observer);
+  void watch_data_files();
   Result<SetsInUse> sets_in_use();
 
   DataDirectory directory_;
@@ -225,6 +226,12 @@ Result<void> DirectoryStore::open_journal(std::uint64_t size_limit, Observer& ob
   return {};
 }
 
+void DirectoryStore::watch_data_files() {
+  const std::string log = directory_.log_folder();
+  const std::string state = directory_.state_folder();
+  journal_->watch_paths_with(root_->watch({journal_path(log), log + "/data.mdb", state + "/data.mdb"}));
+}
+
 /// The generation in the log's snapshot metadata determines which table set each shard uses. A change
 /// of generation bypasses the journal.
 Result<SetsInUse> DirectoryStore::sets_in_use() {
@@ -278,6 +285,8 @@ Result<void> DirectoryStore::open(const port::StoreOptions& options, const Direc
                                           : std::min(plan.journal_limit, plan.space.log_reserve / 4);
   if (auto found = find_identity(options, facts.format, entropy); !found) return found;
   if (auto recovered = open_journal(journal_limit, observer); !recovered) return recovered;
+  // Nothing reports a change behind a FUSE driver, such as one by the host of a virtual machine.
+  if (!facts.is_on_fuse) watch_data_files();
   auto machines = StoreMachines::open({.log = journal_.get(),
                                        .state = state_.get(),
                                        .budget = budget_.get(),

@@ -10,6 +10,7 @@
 #include "integration/support/eventually.hpp"
 #include "integration/support/shared_scene.hpp"
 #include "integration/support/warning_log.hpp"
+#include "storage/disk/path_watch.hpp"
 
 namespace peerq::test::shared_directory {
 namespace {
@@ -58,6 +59,41 @@ TEST_CASE("moved directory: no send is acknowledged once a copy stands in for a 
   const Queue jobs = node.create_queue("jobs").value();
   std::filesystem::rename(moved, moved + ".old");
   std::filesystem::copy(moved + ".old", moved);
+  CHECK(jobs.send("after").error() == errc::node_failed);
+}
+
+// A busy node watches its paths instead of looking them up for each commit.
+TEST_CASE("moved directory: a busy node notices a removal or a replacement at its next commit (S89)",
+          "[process]") {
+  const QueuePlacement placement = GENERATE(QueuePlacement::unset, QueuePlacement::spread);
+  const TemporaryDirectory parent;
+  const std::string data = parent.inside("app/data");
+  Node node = Node::open({.data_dir = data}).value();
+  Queue jobs = node.create_queue("jobs", {.placement = placement}).value();
+  const auto keep_busy = [&jobs] {
+    for (int i = 0; i < 2 * storage::PathWatch::look_ups_before_watching; ++i) REQUIRE(jobs.send("before"));
+  };
+  keep_busy();
+  SECTION("of a file") {
+    const std::string name = GENERATE("log/journal", "log/data.mdb", "state/data.mdb");
+    const auto store = placement == QueuePlacement::spread
+                           ? std::filesystem::directory_iterator(data + "/shards")->path()
+                           : std::filesystem::path(data);
+    REQUIRE(std::filesystem::remove(store / name));
+  }
+  SECTION("of the directory, or of a folder above it") {
+    const std::string moved = GENERATE("app/data", "app");
+    const bool is_busy_in_between = GENERATE(false, true);
+    std::filesystem::rename(parent.inside(moved), parent.inside("old"));
+    if (is_busy_in_between) keep_busy();
+    std::filesystem::create_directories(data);
+  }
+  SECTION("of the directory, in a shard that was opened after a rename") {
+    std::filesystem::rename(data, parent.inside("old"));
+    jobs = node.create_queue("later", {.placement = QueuePlacement::spread}).value();
+    keep_busy();
+    std::filesystem::create_directory(data);
+  }
   CHECK(jobs.send("after").error() == errc::node_failed);
 }
 

@@ -122,7 +122,7 @@ bool FilePlace::is_replaced() const noexcept {
   return found && found->is_folder == inode_->is_folder && !is_own(found);
 }
 
-/// Every commit calls this, so the usual case takes one system call.
+/// Commits call this, so the usual case takes one system call.
 Result<void> FilePlace::check_not_removed() const {
   if (is_own(inode_at(AT_FDCWD, path_.c_str()))) return {};
   const bool is_removed = counts_links_ && is_unlinked(descriptor_);

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <chrono>
 #include <exception>
 #include <utility>
 
@@ -348,8 +349,12 @@ Result<void> JournalLog::write_durably(const FrameAddress& address, std::uint64_
     done = file_->write(address.offset + at, blocks.subspan(at, std::min(piece, size - at)));
   buffer_.trim();
   if (done && !PEERQ_PLANTED(journal_not_synced)) done = file_->sync();  // durable: the commit
-  if (done) done = lmdb_->environment()->check_not_removed();
-  return done ? file_->check_not_removed() : done;
+  if (!done) return done;
+  const auto look_up = [this] {
+    const auto present = lmdb_->environment()->check_not_removed();
+    return present ? file_->check_not_removed() : present;
+  };
+  return paths_.check(look_up, std::chrono::steady_clock::now());
 }
 
 /// Whether to extend the file for a frame, rather than to start again at its beginning. It cannot grow while

@@ -29,6 +29,7 @@
 #include "peerq/port/signals.hpp"
 #include "peerq/port/store.hpp"
 #include "storage/disk/disk_space.hpp"
+#include "storage/disk/path_watch.hpp"
 #include "storage/journal/frame_buffer.hpp"
 #include "storage/journal/journal_reader.hpp"
 #include "storage/log/lmdb_log.hpp"
@@ -154,6 +155,9 @@ class JournalLog final : public port::Log {
   void report_exceptions_to(std::function<void()> report) noexcept {
     mover_.report_exceptions_to(std::move(report));
   }
+  /// `paths` must watch the journal and every file that `LmdbEnvironment::check_not_removed` looks up. Call
+  /// it before `start`.
+  void watch_paths_with(PathWatch paths) noexcept { paths_ = std::move(paths); }
 
   /// Whether the journal ends with an incomplete frame, which is not part of the log.
   bool is_torn() const noexcept { return is_torn_; }
@@ -228,7 +232,7 @@ class JournalLog final : public port::Log {
   std::atomic<std::uint64_t> secured_bytes_{0};
   std::atomic<std::uint64_t> logged_bytes_{0};
 
-  // Only the committing thread uses these four.
+  // Only the committing thread uses these five.
   /// An incomplete frame has the next sequence number. Nothing is appended until a bypass has skipped that
   /// number, because a later torn write could otherwise complete the frame.
   bool is_torn_;
@@ -237,6 +241,7 @@ class JournalLog final : public port::Log {
   /// Kept between commits to avoid allocations.
   FrameBuffer buffer_;
   FrameContents contents_;
+  PathWatch paths_;
 
   /// Declared last, so that its thread ends before the other fields are destroyed.
   BackgroundTask mover_;
