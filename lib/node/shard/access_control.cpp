@@ -74,6 +74,21 @@ Error AccessControl::check_user(port::QueueMachine& shard, const Request& reques
   return target != nullptr ? check_right(principal, Right::send, target->name) : Error();
 }
 
+Error AccessControl::check_waiter(port::QueueMachine& shard, const ReceiveRequest& receive) const {
+  const PrincipalId principal = receive.origin.principal;
+  if (principal.value == 0 || PEERQ_PLANTED(rights_unchecked)) return {};
+  Error error;
+  receive.visit_queues([&](QueueId queue) {
+    if (error != errc::ok) return;
+    if (const QueuePlace* const place = view_.catalog().find_part(queue)) {
+      error = check_right(principal, engine::Receive::traits.right, place->name);
+    } else {
+      error = check_user(shard, receive);  // the view is being loaded, or does not have a new queue yet
+    }
+  });
+  return error;
+}
+
 /// Finding a queue takes any right on it. Naming a new dead-letter queue takes the right to manage both.
 Error AccessControl::check_catalog(port::CatalogMachine& catalog, const Request& request) const {
   const PrincipalId principal = request.origin.principal;

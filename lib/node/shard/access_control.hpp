@@ -21,6 +21,9 @@ class AccessControl {
   PEERQ_INLINE Error check(port::QueueMachine& shard, const Request& request) const {
     return request.origin.principal.value == 0 ? Error() : check_user(shard, request);
   }
+  /// For a receive that is already waiting. It takes the queues' names from the view, so that checking all
+  /// waiters reads no stored row once the view is loaded (S118).
+  Error check_waiter(port::QueueMachine& shard, const ReceiveRequest& receive) const;
   /// For a request of the scope `catalog`.
   Error check_catalog(port::CatalogMachine& catalog, const Request& request) const;
   /// `action` completes "only an administrator can".

@@ -153,6 +153,11 @@ TEST_CASE("no step reads more rows with ten times the queues, schedules, users, 
   CHECK(deleting <= rows_per_step_max);
   CHECK(ended_receives == count + 1);
 
+  REQUIRE(leader.remove_user(name_at(0)));
+  const std::uint64_t removing_waiting_user = filled.peak();
+  CHECK(removing_waiting_user <= rows_per_step_max);
+  CHECK(ended_receives == 2 * count);
+
   REQUIRE(leader.delete_queue("first", {.force = true}));
   CHECK(store_in(leader).queues(data_shard).schedule_count() == 0);
   const std::uint64_t deleting_with_force = filled.peak();
@@ -219,6 +224,33 @@ TEST_CASE("spreading a queue reads the sessions in slices, and misses none (S118
   std::vector<engine::SessionMark> expected(count);
   for (std::size_t i = 0; i < count; ++i) expected[i] = {SessionId(i + 1), 3};
   CHECK((marks == expected));
+}
+
+TEST_CASE("spreading a queue does not read the other queues that have waiters (S118)") {
+  const std::size_t count = GENERATE(std::size_t{small_count}, 20 * small_count);
+  std::size_t received = 0;
+  testkit::SimCluster cluster({.peers = 1, .full_stack = true, .spread = true});
+  REQUIRE(cluster.start(0));
+  REQUIRE(cluster.leader());
+  add_queues(cluster.node(0), cluster.scheduler(), count);
+  REQUIRE(cluster.close(0));
+  REQUIRE(cluster.start(0));
+  REQUIRE(cluster.leader());
+  Node& node = cluster.node(0);
+  const auto count_messages = [&received](const Result<std::vector<Delivery>>& deliveries) {
+    if (deliveries) received += deliveries->size();
+  };
+  for (std::size_t i = 0; i < count; ++i)
+    node.open_queue(name_at(i)).value().receive_async({.wait = 20s}, count_messages);
+  cluster.scheduler().run_for(1s);
+  cluster.disk(0).take_row_reads();
+
+  REQUIRE(node.spread_queue(name_at(0), {.shards = 1}));
+  cluster.scheduler().run_for(3s);
+  CHECK(cluster.disk(0).take_row_reads().peak <= rows_per_step_max);
+  for (std::size_t i = 0; i < 2; ++i) REQUIRE(node.open_queue(name_at(i)).value().send("one"));
+  cluster.scheduler().run_for(1s);
+  CHECK(received == 2);
 }
 
 TEST_CASE("a spread queue with many schedules is deleted (S118)") {

@@ -44,7 +44,7 @@ void Handover::configure(const RequestPointer& request) {
 void Handover::end_seal(QueueId part) {
   if (!PEERQ_PLANTED(seal_overtaken)) sequencer_.resume();
   shard_.senders.reopen(part);
-  if (!shard_.replica.is_stopped()) shard_.receivers.hand_back_outdated();
+  if (!shard_.replica.is_stopped()) shard_.receivers.hand_back_outdated(part);
 }
 
 bool Handover::concerns(const engine::QueueConfig* part, const Request& request) const {

@@ -279,7 +279,7 @@ void ReceiveWaiters::queue_deleted(QueueId queue) {
 
 void ReceiveWaiters::check_rights(const port::Permissions& checked) {
   const auto refusal = [this](const ReceiveRequest& waiter) {
-    return access_.check(*replica_.queues, waiter);
+    return access_.check_waiter(*replica_.queues, waiter);
   };
   const auto is_refused = [&](const ReceiveRequest& waiter) {
     const auto user = access_.current().find(waiter.origin.principal);
@@ -289,9 +289,9 @@ void ReceiveWaiters::check_rights(const port::Permissions& checked) {
   for (const auto& waiter : waiters_.take_if(is_refused)) context_.results.finish(waiter, refusal(*waiter));
 }
 
-void ReceiveWaiters::hand_back_outdated() {
+void ReceiveWaiters::hand_back_outdated(QueueId part) {
   const auto is_it = [this](const ReceiveRequest& waiter) { return is_outdated(*replica_.queues, waiter); };
-  for (const auto& waiter : waiters_.take_if(is_it)) hand_back(waiter);
+  for (const auto& waiter : waiters_.take_if(part, is_it)) hand_back(waiter);
 }
 
 void ReceiveWaiters::hand_back(const Receive& receive) {

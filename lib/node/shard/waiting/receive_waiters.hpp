@@ -67,8 +67,8 @@ class ReceiveWaiters {
   /// Ends the waiters whose users have lost their right. It skips the users who have not changed since
   /// `checked`, the permissions of the last call.
   void check_rights(const port::Permissions& checked = {});
-  /// Has the waiters routed again that do not know of a queue's new parts (S86).
-  void hand_back_outdated();
+  /// After `part` was sealed, its waiters that do not know of the new parts are routed again (S86).
+  void hand_back_outdated(QueueId part);
   /// Removes all waiters.
   std::vector<Receive> take_all();
   /// Forgets what was reserved for proposed receives.

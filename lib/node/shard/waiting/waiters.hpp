@@ -103,6 +103,19 @@ class Waiters {
     return out;
   }
 
+  /// The same, among the waiters of `queue`.
+  template <class Predicate>
+  std::vector<Waiter> take_if(QueueId queue, Predicate is_it) {
+    const auto waiting = queues_.find(queue);
+    if (waiting == queues_.end()) return {};
+    std::vector<Waiter> out;
+    for (const auto& [ticket, waiter] : waiting->second) {
+      if (is_it(*waiter)) out.push_back(waiter);
+    }
+    for (const Waiter& waiter : out) remove(*waiter);
+    return out;
+  }
+
   std::vector<QueueId> queues() const {
     std::vector<QueueId> out;
     out.reserve(queues_.size());
