@@ -8,6 +8,8 @@
 #include <cstdint>
 #include <cstdio>
 #include <filesystem>
+#include <future>
+#include <set>
 #include <thread>
 #include <vector>
 
@@ -19,6 +21,7 @@ using namespace peerq;
 using namespace std::chrono_literals;
 
 constexpr std::size_t group_count = 3;
+constexpr std::size_t burst_size = 100;
 
 /// Numbered messages go through a FIFO queue. A transaction moves each to a second queue, where every seventh
 /// is rejected once and comes back by a redrive. Each public member is run by one thread, over and over.
@@ -30,7 +33,8 @@ class Load {
         ordered_(create("ordered",
                         {.type = QueueType::fifo, .visibility_timeout = 1h, .deduplication_window = 1h})),
         work_(create("work", {.visibility_timeout = 1h, .dead_letter_queue = prefix + "dead"})),
-        dead_(service.open_queue(prefix + "dead").value()) {
+        dead_(service.open_queue(prefix + "dead").value()),
+        bursts_(create("bursts", {.visibility_timeout = 1h})) {
     change(
         "add_user", [&] { return service.add_user(prefix + "user"); }, errc::user_exists);
   }
@@ -93,6 +97,22 @@ class Load {
     std::this_thread::sleep_for(50ms);
   }
 
+  /// Sends, returns and deletes messages in bursts of single calls, which a client coalesces if it can.
+  void pipeline() {
+    call_at_once<Sent>("send_async", burst_size, [&](std::size_t i, auto answer) {
+      bursts_.send_async(std::to_string(i), {}, std::move(answer));
+    });
+    const auto first = receive_burst(1);
+    call_at_once<Returned>("nack_async", first.size(), [&](std::size_t i, auto answer) {
+      bursts_.nack_async(first[i], {.delay = 0ms}, std::move(answer));
+    });
+    const auto second = receive_burst(2);
+    call_at_once<Deleted>("erase_async", second.size(), [&](std::size_t i, auto answer) {
+      bursts_.erase_async(second[i], std::move(answer));
+    });
+    std::this_thread::sleep_for(200ms);
+  }
+
   bool is_drained() const { return done_ >= sent_; }
 
   void print_summary() const {
@@ -110,6 +130,41 @@ class Load {
     if (sent && sent->deduplicated != is_repeat)
       sent = Error(errc::corrupt, "wrong deduplication of message " + text);
     check("send", sent);
+  }
+
+  /// Starts `count` asynchronous calls, and then checks their results.
+  template <class T, class Start>
+  void call_at_once(const char* call, std::size_t count, Start start) {
+    std::vector<std::future<Result<T>>> results;
+    results.reserve(count);
+    for (std::size_t i = 0; i < count; ++i) {
+      std::promise<Result<T>> promise;
+      results.push_back(promise.get_future());
+      start(i, [promise = std::move(promise)](Result<T> result) mutable {
+        promise.set_value(std::move(result));
+      });
+    }
+    for (auto& result : results) check(call, result.get());
+  }
+
+  /// Each message of the burst must arrive once. One that was stored twice shows up in the next burst.
+  std::vector<Delivery> receive_burst(std::uint32_t receive_count) {
+    std::vector<Delivery> burst;
+    std::set<std::string> bodies;
+    const auto deadline = std::chrono::steady_clock::now() + 1min;
+    while (burst.size() < burst_size && std::chrono::steady_clock::now() < deadline) {
+      const auto batch = bursts_.receive({.max_messages = burst_size, .wait = 200ms});
+      if (!check("receive", batch)) break;
+      for (const Delivery& one : *batch) {
+        burst.push_back(one);
+        if (one.receive_count() == receive_count) bodies.emplace(one.body());
+      }
+    }
+    if (burst.size() != burst_size || bodies.size() != burst_size) {
+      const auto text = fmt::format("{} messages, of which {} are as expected", burst.size(), bodies.size());
+      check("burst", Result<void>(Error(errc::corrupt, text)));
+    }
+    return burst;
   }
 
   template <class T>
@@ -148,6 +203,7 @@ class Load {
   const Queue ordered_;
   const Queue work_;
   const Queue dead_;
+  const Queue bursts_;
   std::atomic<std::uint64_t> calls_ = 0;
   std::atomic<std::uint64_t> failed_ = 0;
   std::atomic<std::size_t> sent_ = 0;
@@ -173,7 +229,8 @@ void run_load(QueueService& service, const std::string& prefix, const std::strin
     const std::jthread consumers[] = {repeat(load, &Load::forward), repeat(load, &Load::consume),
                                       repeat(load, &Load::redrive)};
     {
-      const std::jthread producers[] = {repeat(load, &Load::produce), repeat(load, &Load::change_catalog)};
+      const std::jthread producers[] = {repeat(load, &Load::produce), repeat(load, &Load::pipeline),
+                                        repeat(load, &Load::change_catalog)};
       while (!std::filesystem::exists(stop_file)) std::this_thread::sleep_for(50ms);
     }
     // What has not arrived by then is counted as lost.

@@ -6,8 +6,8 @@
 
 namespace compatibility {
 
-/// Sends, receives, redrives and changes the catalog, in queues whose names begin with `prefix`, until the
-/// file `stop_file` exists. Then it drains the queues. Prints each failure, and as its last line
+/// Sends, receives, pipelines calls, redrives and changes the catalog, in queues whose names begin with
+/// `prefix`, until the file `stop_file` exists. Then it drains the queues. Prints each failure, and finally
 /// "calls N repeated N failed N lost N duplicates N reordered N".
 void run_load(peerq::QueueService& service, const std::string& prefix, const std::string& stop_file);
 
