@@ -496,46 +496,65 @@ test_servers() {
   expect 1 '^--port 1$' build/servers/bin/nats-server --port 1
 }
 
-# result SUITE CASE VALUE RATIO VERSION: a line of a benchmark's JSON.
+# result SUITE CASE VALUE FLOOR UNIT RATIO [VERSION]: adds a line to the benchmarks' results.
 result() {
-  printf '{"suite":"%s","case":"%s","value":%s,"ratio":%s,"floor_version":"%s"}\n' "$@"
+  printf '{"suite":"%s","case":"%s","value":%s,"floor_value":%s,"unit":"%s","ratio":%s%s}\n' \
+    "$1" "$2" "$3" "$4" "$5" "$6" "${7:+,\"floor_version\":\"$7\"}" >>benchmarks/results.jsonl
 }
 
-test_headline() {
-  {
-    result first sqlite/pipelined 123456 3.999 '3<4'
-    result peers 100B/fifo/bytes-written 1500 2 ''
-    for case in sqlite/senders-1 sqlite/senders-8 sqlite/consumer python/send python/consume; do
-      result first $case 400.4 0.5 3.40
-    done
-    echo '{"suite":"first","case":"threads/memory/consumer","value":400.4,"ratio":0.5}'
-    for case in redis/senders-8 redis/consumer rabbitmq/senders-8 rabbitmq/consumer; do
-      result everyday "plain/$case" 400.4 0.5 3.40
-    done
-  } >run.json
-  put docs/page.md 'before\n<!-- headline: begin -->\nstale\n<!-- headline: end -->\nafter\n'
-  headline="python3 -B $tools/bench_pages.py --readme docs/page.md --chart chart.svg"
-  expect 1 '^status 0$' status_of $headline run.json
-  expect 2 '^(before|stale|after)$' cat docs/page.md
-  expect 13 '^\|' cat docs/page.md
-  expect 1 '^\| Two threads: .* \| std::deque \| 0.50× \|$' cat docs/page.md
-  expect 1 '^\| Client::open: .* \| 400/s \| SQLite 3.40 \| 0.50× \|$' sed -n 5p docs/page.md
-  expect 1 '^\| Client::open: pipelined .* \| 123,000/s \| SQLite 3<4 \| 3.99× \|$' sed -n 8p docs/page.md
-  expect 1 '^!\[.*\]\(\.\./chart.svg\)$' cat docs/page.md
-  expect 1 '^status 0$' status_of python3 -c 'import xml.dom.minidom as x; x.parse("chart.svg")'
-  expect 11 'width="(310.0" .*"faster"|38.8" .*"slower")' cat chart.svg
-  cp docs/page.md first
-  $headline run.json
-  cmp -s first docs/page.md || fail "a second run changed the page"
+# The published pages and charts are those of the published data.
+check_published_figures() {
+  made='README.md benchmarks/RESULTS.md benchmarks/peers.svg benchmarks/scale.svg'
+  (cd "$source_dir" && cp --parents $made benchmarks/results.jsonl "$work")
+  $update
+  for file in $made; do
+    cmp -s $file "$source_dir/$file" || fail "$file differs from the results; run tools/dev/bench_pages.py"
+  done
+}
 
-  : >empty.json
-  expect 1 'lack the case' $headline empty.json
-  put broken.json '{"suite":'
-  expect 1 'is not JSON' $headline broken.json
-  cmp -s first docs/page.md || fail "a failed run changed the page"
-  put docs/page.md 'no markers\n'
-  expect 1 'needs the line' $headline run.json
-  expect 1 '^status 1$' status_of $headline run.json
+test_figures() {
+  update="python3 -B $tools/bench_pages.py --root ."
+  check_published_figures
+
+  result first sqlite/pipelined 123456 1 messages/s 3.999 '3<4'
+  for case in sqlite/senders-1 sqlite/senders-8 sqlite/consumer python/send python/consume; do
+    result first $case 400.4 1 messages/s 0.5 3.40
+  done
+  result first threads/memory/consumer 400.4 1 messages/s 0.5
+  for case in redis/senders-8 redis/consumer rabbitmq/senders-8 rabbitmq/consumer; do
+    result everyday "plain/$case" 400.4 1 messages/s 0.5 3.40
+  done
+  result a latency 12.345 1234567 'us (p50)' 0.999
+  result a writes 1 1 'bytes + 1' 1
+  put README.md 'before\n<!-- headline: begin -->\nstale\n<!-- headline: end -->\nafter\n'
+  table='| what | peerq | baseline | speed | case |\n| --- | ---: | ---: | ---: | --- |\n'
+  rows='| x | stale | | | `a/latency` |\n| y | | | | `a/writes` |\n'
+  put benchmarks/RESULTS.md "$table$rows\n| peerq |\n| --- |\n| kept |\n"
+  expect 1 '^status 0$' status_of $update
+  expect 2 '^(before|stale|after)$' cat README.md
+  expect 13 '^\|' cat README.md
+  expect 1 '^\| Two threads: .* \| std::deque \| 0.50× \|$' cat README.md
+  expect 1 '^\| Client::open: .* \| 400/s \| SQLite 3.40 \| 0.50× \|$' sed -n 5p README.md
+  expect 1 '^\| Client::open: pipelined .* \| 123,000/s \| SQLite 3<4 \| 3.99× \|$' sed -n 8p README.md
+  expect 1 '^!\[.*\]\(benchmarks/peers.svg\)$' cat README.md
+  expect 1 '^status 0$' status_of python3 -c 'import xml.dom.minidom as x; x.parse("benchmarks/peers.svg")'
+  expect 11 'width="(310.0" .*"faster"|38.8" .*"slower")' cat benchmarks/peers.svg
+  expect 1 '^\| x \| 12.3 µs \| 1,230,000 µs \| 0.99× \| `a/latency` \|$' cat benchmarks/RESULTS.md
+  expect 1 '^\| y \| 0 bytes \| 0 bytes \|' cat benchmarks/RESULTS.md
+  expect 1 '^\| kept \|$' cat benchmarks/RESULTS.md
+
+  cp README.md first
+  result first sqlite/pipelined 1 1 messages/s 1
+  put benchmarks/RESULTS.md "$table| x | | | | a/none |\n"
+  expect 1 'lack the case a/none' $update
+  put benchmarks/RESULTS.md "$table| x | a/latency |\n"
+  expect 1 'has 2 cells instead of 5' $update
+  cmp -s first README.md || fail "a failed run changed the README"
+  put README.md 'no markers\n'
+  expect 1 'needs the line' $update
+  put benchmarks/results.jsonl '{"suite":'
+  expect 1 'is not JSON' $update
+  expect 1 '^status 1$' status_of $update
 }
 
 "test_$2"

@@ -1,31 +1,42 @@
 #!/usr/bin/env python3
-"""Makes the README's performance table and chart from the JSON of `./run bench first` and `everyday`."""
+"""Copies the figures of benchmarks/results.jsonl into the README, benchmarks/RESULTS.md and their charts."""
 
 import argparse
 import json
 import math
-import os
 import sys
 from dataclasses import dataclass
 from html import escape
 from pathlib import Path
+from typing import Any
+
+# A line of the benchmark's JSON output, and all of them by "suite/case".
+Result = dict[str, Any]
+Results = dict[str, Result]
 
 ROOT = Path(__file__).resolve().parents[2]
 BEGIN, END = "<!-- headline: begin -->", "<!-- headline: end -->"
 
-# The rows of the table: suite, case, deployment, workload, and the other system.
-ROWS = [
-    ("first", "sqlite/senders-1", "Client::open", "blocking sends, 1 thread", "SQLite"),
-    ("first", "sqlite/senders-8", "Client::open", "blocking sends, 8 threads", "SQLite"),
-    ("first", "sqlite/consumer", "Client::open", "a Consumer with default options", "SQLite"),
-    ("first", "sqlite/pipelined", "Client::open", "pipelined send, receive and delete", "SQLite"),
-    ("first", "python/send", "Python", "blocking sends", "SQLite"),
-    ("first", "python/consume", "Python", "consume and delete", "SQLite"),
-    ("first", "threads/memory/consumer", "Two threads", "a Node's memory queue, 100 B", "std::deque"),
-    ("everyday", "plain/redis/senders-8", "Over TCP", "blocking sends, 8 threads", "Redis"),
-    ("everyday", "plain/redis/consumer", "Over TCP", "a Consumer with default options", "Redis"),
-    ("everyday", "plain/rabbitmq/senders-8", "Three peers", "blocking sends, 8 threads", "RabbitMQ"),
-    ("everyday", "plain/rabbitmq/consumer", "Three peers", "a Consumer with default options", "RabbitMQ"),
+# The bars of a chart: case, deployment, workload, and what it is compared with.
+HEADLINE_BARS = [
+    ("first/sqlite/senders-1", "Client::open", "blocking sends, 1 thread", "SQLite"),
+    ("first/sqlite/senders-8", "Client::open", "blocking sends, 8 threads", "SQLite"),
+    ("first/sqlite/consumer", "Client::open", "a Consumer with default options", "SQLite"),
+    ("first/sqlite/pipelined", "Client::open", "pipelined send, receive and delete", "SQLite"),
+    ("first/python/send", "Python", "blocking sends", "SQLite"),
+    ("first/python/consume", "Python", "consume and delete", "SQLite"),
+    ("first/threads/memory/consumer", "Two threads", "a Node's memory queue, 100 B", "std::deque"),
+    ("everyday/plain/redis/senders-8", "Over TCP", "blocking sends, 8 threads", "Redis"),
+    ("everyday/plain/redis/consumer", "Over TCP", "a Consumer with default options", "Redis"),
+    ("everyday/plain/rabbitmq/senders-8", "Three peers", "blocking sends, 8 threads", "RabbitMQ"),
+    ("everyday/plain/rabbitmq/consumer", "Three peers", "a Consumer with default options", "RabbitMQ"),
+]
+SCALE_BARS = [
+    (f"scale/{case}/{peers}-peers", queues, f"{peers} peers", "3 peers")
+    for case, queues in [("queues/spread", "Many spread queues"),
+                         ("one-queue/standard", "One spread standard queue"),
+                         ("one-queue/fifo", "One spread FIFO queue")]
+    for peers in (6, 9)
 ]
 
 # The chart brings its own background, so it stays readable on a page whose theme differs from the browser's.
@@ -38,7 +49,8 @@ svg { font: 14px system-ui, "Segoe UI", Helvetica, Arial, sans-serif; }
   .faster { fill: #4493f8; } .slower { fill: #db6d28; } .parity { stroke: #f0f6fc; }
 }
 """
-TITLE = "Speed of peerq relative to other queues"
+HEADLINE_TITLE = "Speed of peerq relative to other queues"
+SCALE_TITLE = "Throughput relative to three peers, when their disks are the limit"
 SUBTITLE = "Longer is better; the vertical line is equal speed."
 WIDTH, MARGIN, ROW_HEIGHT = 800, 20, 26
 OTHER_X, BAR_X, BAR_WIDTH = 280, 410, 310
@@ -53,9 +65,14 @@ class Comparison:
     ratio: float
 
 
-def format_rate(value: float) -> str:
-    """Three significant digits."""
-    return f"{float(f'{value:.3g}'):,.0f}/s"
+def format_value(value: float, unit: str) -> str:
+    """Three significant digits and the unit, without a remark such as "(p50)"."""
+    if unit.endswith(" + 1"):  # The benchmark adds 1 where the floor is 0, to get a ratio.
+        return format_value(value - 1, unit.removesuffix(" + 1"))
+    number = f"{float(f'{value:.3g}'):,.12g}"
+    if unit.endswith("/s"):
+        return f"{number}/s"
+    return f"{number} {unit.partition(' (')[0]}".replace(" us", " µs")
 
 
 def format_ratio(ratio: float) -> str:
@@ -63,18 +80,26 @@ def format_ratio(ratio: float) -> str:
     return f"{math.floor(ratio * 100 + 1e-6) / 100:.2f}×"
 
 
-def read_comparisons(paths: list[Path]) -> list[Comparison]:
-    """Returns the rows of the table. Of a repeated case, the last one counts."""
-    lines = [line for path in paths for line in path.read_text(encoding="utf-8").splitlines() if line.strip()]
-    cases = {(row["suite"], row["case"]): row for row in map(json.loads, lines)}
+def read_results(path: Path) -> Results:
+    """Of a repeated case, the last one counts."""
+    lines = [line for line in path.read_text(encoding="utf-8").splitlines() if line.strip()]
+    return {f"{result['suite']}/{result['case']}": result for result in map(json.loads, lines)}
+
+
+def find_result(results: Results, case: str) -> Result:
+    if case not in results:
+        raise ValueError(f"the results lack the case {case}")
+    return results[case]
+
+
+def compare(results: Results, bars: list[tuple[str, str, str, str]]) -> list[Comparison]:
     comparisons = []
-    for suite, case, deployment, workload, other in ROWS:
-        row = cases.get((suite, case))
-        if row is None:
-            raise ValueError(f"the results lack the case {case} of the suite {suite}")
-        if "floor_version" in row:
-            other += f" {row['floor_version']}"
-        comparisons.append(Comparison(deployment, workload, other, format_rate(row["value"]), row["ratio"]))
+    for case, deployment, workload, other in bars:
+        result = find_result(results, case)
+        if "floor_version" in result:
+            other += f" {result['floor_version']}"
+        value = format_value(result["value"], result["unit"])
+        comparisons.append(Comparison(deployment, workload, other, value, result["ratio"]))
     return comparisons
 
 
@@ -86,15 +111,37 @@ def make_table(comparisons: list[Comparison]) -> str:
     return "\n".join(lines)
 
 
+def fill_tables(page: str, results: Results) -> str:
+    """Rewrites the columns "peerq", "baseline" and "speed" of every table whose last column is "case"."""
+    lines = page.split("\n")
+    columns: list[str] = []
+    for number, line in enumerate(lines):
+        cells = [cell.strip() for cell in line.strip("|").split("|")]
+        if not line.startswith("|"):
+            columns = []
+        elif cells[-1] == "case":
+            columns = cells
+        elif columns and cells[-1].strip(":-"):
+            if len(cells) != len(columns):
+                raise ValueError(f"the row of {cells[-1]} has {len(cells)} cells instead of {len(columns)}")
+            result = find_result(results, cells[-1].strip("`"))
+            figures = {"peerq": format_value(result["value"], result["unit"]),
+                       "baseline": format_value(result["floor_value"], result["unit"]),
+                       "speed": format_ratio(result["ratio"])}
+            filled = [figures.get(column, cell) for column, cell in zip(columns, cells)]
+            lines[number] = f"| {' | '.join(filled)} |"
+    return "\n".join(lines)
+
+
 def svg_text(x: float, y: int, text: str, style: str = "plain") -> str:
     return f'<text x="{x:.0f}" y="{y}" class="{style}">{escape(text)}</text>'
 
 
-def make_chart(comparisons: list[Comparison]) -> str:
+def make_chart(title: str, comparisons: list[Comparison]) -> str:
     """One bar per comparison, on a linear scale from 0, with a mark where both systems are equally fast."""
     scale = BAR_WIDTH / max(1, *(row.ratio for row in comparisons))
     parity = BAR_X + scale
-    parts = [svg_text(MARGIN, 30, TITLE, "strong"),
+    parts = [svg_text(MARGIN, 30, title, "strong"),
              svg_text(MARGIN, 50, SUBTITLE, "note")]
     y, deployment = 56, None
     for row in comparisons:
@@ -114,7 +161,7 @@ def make_chart(comparisons: list[Comparison]) -> str:
     return "\n".join([
         f'<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" height="{height}" '
         f'viewBox="0 0 {WIDTH} {height}" role="img">',
-        f"<title>{TITLE}</title>", f"<style>{STYLE}</style>",
+        f"<title>{title}</title>", f"<style>{STYLE}</style>",
         f'<rect width="{WIDTH}" height="{height}" rx="6" class="page"/>', *parts, "</svg>", ""])
 
 
@@ -126,25 +173,31 @@ def replace_between_markers(page: str, text: str) -> str:
     return f"{before}{BEGIN}\n{text}\n{END}{after}"
 
 
+def make_files(root: Path) -> dict[Path, str]:
+    """The new text of each file. Nothing is written yet, so an error leaves them all as they are."""
+    results = read_results(root / "benchmarks/results.jsonl")
+    headline = compare(results, HEADLINE_BARS)
+    summary = f"{make_table(headline)}\n\n![{HEADLINE_TITLE}](benchmarks/peers.svg)"
+    readme, page = root / "README.md", root / "benchmarks/RESULTS.md"
+    return {readme: replace_between_markers(readme.read_text(encoding="utf-8"), summary),
+            page: fill_tables(page.read_text(encoding="utf-8"), results),
+            root / "benchmarks/peers.svg": make_chart(HEADLINE_TITLE, headline),
+            root / "benchmarks/scale.svg": make_chart(SCALE_TITLE, compare(results, SCALE_BARS))}
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("json", type=Path, nargs="+", help="the results of both suites")
-    parser.add_argument("--readme", type=Path, default=ROOT / "README.md", help="the page to update")
-    parser.add_argument("--chart", type=Path, default=ROOT / "benchmarks/peers.svg", help="the file to write")
+    parser.add_argument("--root", type=Path, default=ROOT, help="the checkout to update")
     arguments = parser.parse_args()
     try:
-        comparisons = read_comparisons(arguments.json)
-        image = f"![{TITLE}]({os.path.relpath(arguments.chart, arguments.readme.parent)})"
-        page = replace_between_markers(arguments.readme.read_text(encoding="utf-8"),
-                                       f"{make_table(comparisons)}\n\n{image}")
-        arguments.chart.write_text(make_chart(comparisons), encoding="utf-8")
-        arguments.readme.write_text(page, encoding="utf-8")
+        for path, text in make_files(arguments.root).items():
+            path.write_text(text, encoding="utf-8")
     except KeyError as error:
-        sys.exit(f"headline: a line of the results has no field {error}")
+        sys.exit(f"bench_pages: a line of the results has no field {error}")
     except json.JSONDecodeError as error:
-        sys.exit(f"headline: a line of the results is not JSON: {error.msg}")
+        sys.exit(f"bench_pages: a line of the results is not JSON: {error.msg}")
     except (OSError, ValueError) as error:
-        sys.exit(f"headline: {error}")
+        sys.exit(f"bench_pages: {error}")
 
 
 if __name__ == "__main__":
