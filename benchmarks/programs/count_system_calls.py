@@ -2,6 +2,7 @@
 """Counts the system calls of a lone blocking send, on all threads of the client and the server."""
 
 import argparse
+import math
 import re
 import statistics
 import subprocess
@@ -13,6 +14,8 @@ from pathlib import Path
 ROUNDS = 21
 SENDS = 20
 BOUNDARY = "getppid"
+# A busy journal looks up its paths by the clock (path_watch.hpp), so their number depends on the load.
+LOOK_UP_SECONDS, LOOK_UP_CALLS = 0.1, 4
 MAKE_CERTIFICATE = ("openssl req -x509 -newkey ed25519 -nodes -subj /CN=lone "
                     "-addext subjectAltName=IP:127.0.0.1 -keyout key -out certificate")
 
@@ -22,14 +25,19 @@ def trace_rounds(program: Path, way: str) -> list[Counter[str]]:
     with tempfile.TemporaryDirectory(prefix="peerq-count-") as scratch:
         if way == "tls":
             subprocess.run(MAKE_CERTIFICATE.split(), cwd=scratch, check=True, capture_output=True)
-        subprocess.run(["strace", "-f", "-e", "raw=all", "-o", "trace", program.resolve(), way, "data",
-                        str(ROUNDS * SENDS)], cwd=scratch, check=True, stdout=subprocess.DEVNULL)
-        calls = re.findall(r"^\d+ +(\w+)\(", Path(scratch, "trace").read_text(), re.M)
+        subprocess.run(["strace", "-f", "-ttt", "-e", "raw=all", "-o", "trace", program.resolve(), way,
+                        "data", str(ROUNDS * SENDS)], cwd=scratch, check=True, stdout=subprocess.DEVNULL)
+        lines = re.findall(r"^\d+ +([\d.]+) (\w+)\(", Path(scratch, "trace").read_text(), re.M)
+    calls = [call for _, call in lines]
     boundaries = [index for index, call in enumerate(calls) if call == BOUNDARY]
     if len(boundaries) != ROUNDS * SENDS + 1:
         sys.exit(f"found {len(boundaries)} calls of {BOUNDARY} in the trace, not {ROUNDS * SENDS + 1}")
     starts = boundaries[::SENDS]
-    return [Counter(calls[start:end]) for start, end in zip(starts, starts[1:])]
+    rounds = []
+    for start, end in zip(starts, starts[1:]):
+        intervals = math.ceil((float(lines[end][0]) - float(lines[start][0])) / LOOK_UP_SECONDS)
+        rounds.append(Counter(calls[start:end]) - Counter(statx=LOOK_UP_CALLS * intervals))
+    return rounds
 
 
 def per_send(rounds: list[Counter[str]]) -> dict[str, int]:
