@@ -115,7 +115,7 @@ class NatsContender final : public Contender {
       natsMsgList batch{};
       const NatsPointer<natsMsgList> cleanup(&batch, &natsMsgList_Destroy);
       const natsStatus status =
-          natsSubscription_Fetch(&batch, subscription_.get(), receive_batch, receive_wait.count(), nullptr);
+          natsSubscription_Fetch(&batch, subscription_.get(), fetch_size(), receive_wait.count(), nullptr);
       if (status != NATS_TIMEOUT) check_nats(status);
       const std::span messages(batch.Msgs, static_cast<std::size_t>(batch.Count));
       for (natsMsg* message : messages) {
@@ -133,6 +133,14 @@ class NatsContender final : public Contender {
   void purge() override { check_nats(js_PurgeStream(producer_->context(), nats_stream, nullptr, nullptr)); }
 
  private:
+  /// Messages that arrive after their fetch has timed out stay in the subscription. Before 3.9, nats.c can
+  /// write past its array if a fetch starts with such messages, unless it asks for only one.
+  int fetch_size() const {
+    std::uint64_t queued = 0;
+    check_nats(natsSubscription_QueuedMsgs(subscription_.get(), &queued));
+    return queued == 0 ? static_cast<int>(receive_batch) : 1;
+  }
+
   void start_servers() {
     std::array<std::string, nats_servers> routes;
     for (std::string& route : routes) route = fmt::format("nats://127.0.0.1:{}", unused_port());
