@@ -134,7 +134,8 @@ class NatsContender final : public Contender {
 
  private:
   /// Messages that arrive after their fetch has timed out stay in the subscription. Before 3.9, nats.c can
-  /// write past its array if a fetch starts with such messages, unless it asks for only one.
+  /// write past its array if a fetch starts with such messages, unless it asks for only one. A burst that
+  /// arrives between this check and the fetch can still cause that.
   int fetch_size() const {
     std::uint64_t queued = 0;
     check_nats(natsSubscription_QueuedMsgs(subscription_.get(), &queued));
