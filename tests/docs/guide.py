@@ -19,7 +19,7 @@ from pages import ROOT, all_pages
 
 PROJECT = """cmake_minimum_required(VERSION 3.25)
 project(guide LANGUAGES CXX)
-find_package(peerq 0.4 REQUIRED)
+find_package(peerq 0.5 REQUIRED)
 add_executable(guide guide.cpp)
 target_link_libraries(guide PRIVATE peerq::peerq)
 """
