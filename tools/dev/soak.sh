@@ -1,7 +1,7 @@
 # ./run soak; sourced by run. Programs and how much of each is done: tests/soak/programs.txt.
 
 soak_table=$root/tests/soak/programs.txt
-released_commits="fba3c0e c47ddd2 a7d0634 2178c950"
+released_commits="fba3c0e c47ddd2 a7d0634 2178c950 9579db96"
 # These run on simulated time, so the machine's load cannot change their results.
 simulated_soaks="sim raft node model"
 

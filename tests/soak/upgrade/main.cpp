@@ -126,7 +126,7 @@ void run_directory_trials(const std::string& directory, const Version& released,
   run_sharing_trial(directory, current, released);
 }
 
-constexpr std::array released_commits{"fba3c0e", "c47ddd2", "a7d0634", "2178c950"};
+constexpr std::array released_commits{"fba3c0e", "c47ddd2", "a7d0634", "2178c950", "9579db96"};
 
 /// The programs that tests/compatibility/build_release.sh has built below `directory`, from the release with
 /// the number `oldest` on.

@@ -11,30 +11,35 @@ RuleTrial::RuleTrial(const Stage& stage, const Version& released, const Version&
                      std::vector<std::string> addresses)
     : stage_(stage), released_(released), current_(current), addresses_(std::move(addresses)) {}
 
-void RuleTrial::check_old_rules() {
+void RuleTrial::check_released_outcomes() {
   for (const Version* version : {&released_, &current_}) {
     if (!version->has_topics()) continue;  // its client lacks the command
     const std::string outcomes = outcomes_with(*version);
     if (released_.has_topics() && outcomes.find("queue keep_last") == std::string::npos)
       throw std::runtime_error(fmt::format("the cluster has refused a topic; see rules{}.log", runs_));
-    if (old_outcomes_.empty()) old_outcomes_ = outcomes;
-    if (outcomes == old_outcomes_) continue;
+    if (released_outcomes_.empty()) released_outcomes_ = outcomes;
+    if (outcomes == released_outcomes_) continue;
     throw std::runtime_error(
         fmt::format("the {} client did not get the rules of {}; compare rules1.log with rules{}.log",
                     version->name, released_.name, runs_));
   }
-  for (std::size_t peer = 0; peer < addresses_.size(); ++peer) {
-    expect_refusal(stage_, fmt::format("key{}_peer{}", runs_, peer + 1), keyed_send(addresses_[peer]),
-                   errc::not_supported);
-  }
 }
 
 void RuleTrial::check(const Version& oldest) {
-  if (oldest.number == released_.number) return check_old_rules();
-  wait_until("the upgraded cluster follows the new rules",
-             [this] { return outcomes_with(current_) != old_outcomes_; });
-  for (const std::string& address : addresses_)
-    Child(stage_.directory(), "key", keyed_send(address)).finish();
+  if (oldest.has_corrected_rules() == released_.has_corrected_rules()) {
+    check_released_outcomes();
+  } else {
+    wait_until("the upgraded cluster follows the new rules",
+               [this] { return outcomes_with(current_) != released_outcomes_; });
+  }
+  for (std::size_t peer = 0; peer < addresses_.size(); ++peer) {
+    const std::string name = fmt::format("key{}_peer{}", runs_, peer + 1);
+    if (oldest.has_corrected_rules()) {
+      Child(stage_.directory(), name, keyed_send(addresses_[peer])).finish();
+    } else {
+      expect_refusal(stage_, name, keyed_send(addresses_[peer]), errc::not_supported);
+    }
+  }
 }
 
 std::vector<std::string> RuleTrial::keyed_send(const std::string& address) const {

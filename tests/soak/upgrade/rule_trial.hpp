@@ -1,6 +1,7 @@
 #pragma once
-// Rules that this version has corrected (tests/compatibility/program/corrected_rules.hpp). A cluster must
-// keep the old ones until its last peer is upgraded. All functions throw on a violation.
+// Rules that the fifth release has corrected (tests/compatibility/program/corrected_rules.hpp). A cluster of
+// an earlier release must keep the old ones until its last peer is upgraded. All functions throw on a
+// violation.
 
 #include <string>
 #include <vector>
@@ -16,11 +17,12 @@ class RuleTrial {
 
   /// The first call needs a cluster that runs only the release, and records the outcomes. While `oldest`, the
   /// oldest version in the cluster, is the release, the clients of both versions must get these outcomes
-  /// again. After the upgrade they must change, and only then may a send have a unique key.
+  /// again. After the upgrade they must change, and only then may a send have a unique key. If the release
+  /// has the corrected rules already, the outcomes must never change, and a key is never refused.
   void check(const Version& oldest);
 
  private:
-  void check_old_rules();
+  void check_released_outcomes();
   /// The command with which the current tool sends a message with a unique key through one peer.
   std::vector<std::string> keyed_send(const std::string& address) const;
   /// Runs the client in new queues, and returns its output without their prefix.
@@ -31,7 +33,7 @@ class RuleTrial {
   const Version& current_;
   const std::vector<std::string> addresses_;
   int runs_ = 0;
-  std::string old_outcomes_;
+  std::string released_outcomes_;
 };
 
 }  // namespace peerq::upgrade

@@ -28,6 +28,8 @@ struct Version {
   bool shares_directories() const noexcept { return number >= 3; }
   /// It has topics, deduplication modes, `cancel_running` and the search of dead letters.
   bool has_topics() const noexcept { return number >= 4; }
+  /// It has unique keys, and follows the corrected rules of `RuleTrial`.
+  bool has_corrected_rules() const noexcept { return number >= 5; }
 };
 
 using test::Child;
