@@ -2,14 +2,11 @@
 # Python signatures. The files in pins/ are generated once for each release (docs/internals/testing.md).
 
 set(here "${CMAKE_CURRENT_SOURCE_DIR}")
-set(releases a7d0634 2178c950)
+set(releases a7d0634 2178c950 9579db96)
 
 foreach(release IN LISTS releases)
   set(pins "${here}/pins/${release}")
-  add_test(NAME "interface: every C++ form of ${release} compiles"
-    COMMAND "${CMAKE_CXX_COMPILER}" -std=c++20 -fsyntax-only -Werror=narrowing -Wno-invalid-offsetof
-      "-I${PROJECT_SOURCE_DIR}/include" -include "${here}/forms.inc" -include "${pins}.inc"
-      -x c++ "${here}/restored_forms.inc")
+  string(APPEND cpp_pins "#define pins pins_${release}\n#include \"${pins}.inc\"\n#undef pins\n")
   list(APPEND json_pins "${pins}_json.txt")
   if(PEERQ_WITH_C)
     set(name "interface: the Python package has the signatures of ${release}")
@@ -20,6 +17,15 @@ foreach(release IN LISTS releases)
       ENVIRONMENT "PYTHONPATH=${PROJECT_SOURCE_DIR}/lib/bindings/python;PEERQ_LIBRARY=$<TARGET_FILE:peerq_c>")
   endif()
 endforeach()
+
+# One unit has the pins of all releases, so that the headers are compiled once. The macro `pins` gives each
+# release a namespace of its own.
+set(all_pins "${CMAKE_CURRENT_BINARY_DIR}/all_pins.inc")
+file(GENERATE OUTPUT "${all_pins}" CONTENT "${cpp_pins}")
+add_test(NAME "interface: every C++ form of every release compiles"
+  COMMAND "${CMAKE_CXX_COMPILER}" -std=c++20 -fsyntax-only -Werror=narrowing -Wno-invalid-offsetof
+    "-I${PROJECT_SOURCE_DIR}/include" -include "${here}/forms.inc" -include "${all_pins}"
+    -x c++ "${here}/restored_forms.inc")
 
 add_test(NAME "interface: the error for a wrong handler is short and names the accepted forms"
   COMMAND python3 -B "${here}/wrong_handlers.py" "${CMAKE_CXX_COMPILER}" "${PROJECT_SOURCE_DIR}/include")

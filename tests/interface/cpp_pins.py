@@ -27,7 +27,7 @@ SKIPPED_HEADERS = {"parameters.hpp", "tool_support.hpp", "plant.hpp", "asio.hpp"
 OPTION_STRUCT = re.compile(r"Options$|Declaration$|Filter$|^(Credentials|UserChanges|SimLinks)$")
 # The class templates that are pinned, with their arguments.
 INSTANCES = {"Result": {"T": "int"}, "TypedDelivery": {"T": "int"},
-             "TypedQueue": {"T": "int", "Codec": "IntCodec"}}
+             "TypedQueue": {"T": "int", "Codec": "IntCodec"}, "TypedTopic": {"T": "int", "Codec": "IntCodec"}}
 FUNCTIONS = ("FunctionDecl", "CXXMethodDecl", "FunctionTemplateDecl")
 TYPES = ("CXXRecordDecl", "EnumDecl", "TypeAliasDecl")
 
@@ -74,6 +74,8 @@ def is_usable(node: Node) -> bool:
         return False
     if node["kind"] == "CXXRecordDecl":
         return "completeDefinition" in node
+    if node["kind"] == "ClassTemplateDecl" and node["name"] in INSTANCES:
+        return is_usable(children(node, "CXXRecordDecl")[0])
     return "previousDecl" not in node and "detail::" not in node.get("type", {}).get("qualType", "")
 
 
