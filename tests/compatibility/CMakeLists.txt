@@ -1,6 +1,7 @@
 # What the releases promise: their stored data opens whole, and programs written against them still work.
 # golden/ holds what the first release (fba3c0e) wrote, golden/second/ what the second (c47ddd2) wrote,
-# golden/third/ what the third (a7d0634) wrote, and golden/fourth/ what the fourth (2178c950) wrote.
+# golden/third/ what the third (a7d0634) wrote, golden/fourth/ what the fourth (2178c950) wrote, and
+# golden/fifth/ what the fifth (9579db96) wrote.
 
 file(GLOB sources CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/program/*.cpp")
 add_executable(compatibility ${sources})
@@ -19,7 +20,7 @@ endfunction()
 set(program $<TARGET_FILE:compatibility>)
 set(compiler "${CMAKE_CXX_COMPILER}"
   "-I$<JOIN:$<REMOVE_DUPLICATES:$<TARGET_PROPERTY:compatibility,INCLUDE_DIRECTORIES>>,$<SEMICOLON>-I>")
-foreach(release first second third fourth)
+foreach(release first second third fourth fifth)
   peerq_compatibility_test("a node's directory of the ${release} release opens whole"
     ${release} node ${program})
   peerq_compatibility_test("a cluster's directories of the ${release} release open whole"
@@ -33,7 +34,7 @@ foreach(release first second third fourth)
   peerq_compatibility_test("${name}" ${release} examples ${compiler})
   set_tests_properties("compatibility: ${name}" PROPERTIES LABELS matrix)
 endforeach()
-foreach(release second third fourth)
+foreach(release second third fourth fifth)
   peerq_compatibility_test("a backup of the ${release} release is restored whole"
     ${release} backup ${program})
 endforeach()
@@ -43,14 +44,14 @@ if(PEERQ_BUILD_TOOLS)
   peerq_target(compatibility_clock)
   target_link_libraries(compatibility_clock PRIVATE ${CMAKE_DL_LIBS})
   add_dependencies(compatibility compatibility_clock peerq_peerq)
-  foreach(release second third fourth)
+  foreach(release second third fourth fifth)
     peerq_compatibility_test("an export of the ${release} release is imported whole"
       ${release} export ${program} $<TARGET_FILE:peerq_peerq> $<TARGET_FILE:compatibility_clock>)
   endforeach()
 endif()
 
 if(PEERQ_WITH_C AND PEERQ_BUILD_TOOLS)
-  foreach(release third fourth)
+  foreach(release third fourth fifth)
     peerq_compatibility_test("the C programs of the ${release} release run"
       ${release} c "${CMAKE_C_COMPILER}" $<TARGET_FILE:peerq_c>)
     peerq_compatibility_test("the Python programs of the ${release} release run"
