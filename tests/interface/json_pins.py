@@ -152,6 +152,25 @@ def use_dead_letters(tool: Tool) -> None:
         tool(f"--yes dead-letter {verb} failed --reason why")
 
 
+def use_unique_keys(tool: Tool) -> None:
+    tool("queue create unique --deduplication-mode keep_first")
+    sent = tool("send unique body --unique-key job")[0]["id"]
+    tool("get unique {}", sent)
+    for command in ("send unique again --unique-key job", "list unique", "peek unique", "stats unique --all",
+                    "publish news body --subject page.home --unique-key job",
+                    "schedule set unique rare 'every 300d' body --unique-key job", "export",
+                    "cancel unique --unique-key job"):
+        tool(command)
+
+
+def use_parked_messages(tool: Tool) -> None:
+    for verb in ("reasons", "list", "retry", "delete"):
+        tool("send unique body")
+        tool("reject unique {} --reason why", tool("receive unique --keep --wait 100s")[0]["receipt"])
+        tool(f"--yes dead-letter {verb} unique --parked --exact-reason why")
+    tool("redrive unique --to jobs --all-messages")
+
+
 def use_bridge(tool: Tool) -> None:
     tool("send former body")
     tool("bridge former --to {} --to-queue jobs --until-empty", address("a"))
@@ -182,7 +201,8 @@ def use_directories(tool: Tool) -> None:
     for command in ("cluster id a", "inspect a --check", "backup a closed", "inspect closed",
                     "restore live restored", "salvage a salvaged", "cluster recover restored",
                     "import --check export.jsonl", "--dir imported import export.jsonl",
-                    "--dir imported queue delete ordered", "version"):
+                    "--dir imported queue delete ordered", "version",
+                    "cluster credentials cluster.pem localhost", "cluster credentials --renew cluster.pem"):
         tool(command)
 
 
@@ -197,6 +217,8 @@ def tool_facts(program: Path) -> set[str]:
             use_messages(tool)
             use_topics(tool)
             use_dead_letters(tool)
+            use_unique_keys(tool)
+            use_parked_messages(tool)
             use_bridge(tool)
             use_users(tool)
             tool("cluster shards")
