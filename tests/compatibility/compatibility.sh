@@ -6,7 +6,7 @@
 #        compatibility.sh RELEASE examples|joined COMPILER FLAGS...
 #        compatibility.sh RELEASE c COMPILER LIBRARY
 #        compatibility.sh RELEASE python LIBRARY TOOL
-# RELEASE is first, second, third or fourth. `joined` compiles most examples as one unit, which is much
+# RELEASE is first, second, third, fourth or fifth. `joined` compiles most examples as one unit, which is much
 # quicker, but lets one example use the headers of another.
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
@@ -16,10 +16,11 @@ case $1 in
 esac
 c_cases='messages settling queues batches transactions calls cancelling lifetimes arguments bad_options'
 python_tests='api asyncio manual'
-if [ "$1" = fourth ]; then
+if [ "$1" = fourth ] || [ "$1" = fifth ]; then
   c_cases="$c_cases consumer inspecting dead_letters schedules groups requests topics cancel_running"
   python_tests="$python_tests management topics"
 fi
+[ "$1" != fifth ] || python_tests="$python_tests drain"
 name=$2
 shift 2
 
@@ -35,8 +36,12 @@ case $name in
   c | python) [ ! -e "$golden/corrections.patch" ] || git apply "$golden/corrections.patch" ;;
 esac
 
-# The build compiles the current examples, so those that have not changed since the release are skipped.
-is_current() { diff -rq "$1" "$here/../../$1" >/dev/null 2>&1; }
+# The build compiles the current examples, and other tests run the current C and Python programs. Those that
+# have not changed since the release are therefore skipped.
+is_current() {
+  for path; do diff -rq "$path" "$here/../../$path" >/dev/null 2>&1 || return 1; done
+  echo "unchanged since the release: $*"
+}
 
 fits_in_namespace() { ! grep -qE '^(#include "|template <>|namespace peerq)' "$1"; }
 
@@ -58,6 +63,7 @@ if [ "$name" = examples ] || [ "$name" = joined ]; then
   done
   compile "$@" -Wno-return-type joined.cpp # in a namespace, `main` is an ordinary function
 elif [ "$name" = c ]; then
+  if is_current include/peerq.h tests/c/*; then exit 0; fi
   # With the release's header, it is the binary that a user has. With the current one, it is a rebuild.
   "$1" -std=c99 -D_GNU_SOURCE -I"$here/../../include" -Werror -fsyntax-only tests/c/*.c
   "$1" -std=c99 -D_GNU_SOURCE -Iinclude -pthread -o program tests/c/*.c "$2" -Wl,-rpath,"$(dirname "$2")"
@@ -68,6 +74,9 @@ elif [ "$name" = python ]; then
   ln -s "$here/../../lib/bindings" "$here/../../lib/bindings/python" lib # 0.2.0 had it in lib/python
   cp "$here/../../include/peerq.h" include
   for script in $python_tests; do
+    files="tests/python/test_$script.py tests/python/support.py"
+    [ $script != manual ] || files="$files docs/python.md"
+    if is_current $files; then continue; fi
     PEERQ_LIBRARY=$1 PEERQ_TEST_TOOL=$2 python3 -B tests/python/test_$script.py
   done
 else

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Writes the golden files of a release with that release. Needed only when program/ stores or prints something
 # new; never to make a failing test pass.
-# Usage: make_golden.sh first|second|third|fourth [PROGRAMS]
+# Usage: make_golden.sh first|second|third|fourth|fifth [PROGRAMS]
 # PROGRAMS is a folder with the release's peerq and example_compatibility; by default they are built below
 # build/released, which needs Boost.URL and Boost.JSON.
 set -eu
@@ -21,7 +21,11 @@ case ${1:-} in
     commit=2178c950 golden=$here/golden/fourth suffix=-fourth names='node cluster backup export'
     sources='examples tools/demo include/peerq.h tests/c/*.c tests/c/*.h tests/python/*.py docs/python.md'
     ;;
-  *) echo "usage: make_golden.sh first|second|third|fourth [PROGRAMS]" >&2 && exit 2 ;;
+  fifth)
+    commit=9579db96 golden=$here/golden/fifth suffix=-fifth names='node cluster backup export'
+    sources='examples tools/demo include/peerq.h tests/c/*.c tests/c/*.h tests/python/*.py docs/python.md'
+    ;;
+  *) echo "usage: make_golden.sh first|second|third|fourth|fifth [PROGRAMS]" >&2 && exit 2 ;;
 esac
 [ $# -gt 1 ] || "$here/build_release.sh" $commit "$root/build/released/$commit"
 programs=$(realpath "${2:-$root/build/released/$commit/build/release/bin}")
@@ -52,7 +56,7 @@ on_other_machine() {
 }
 
 for name in node cluster; do (cd $name && on_other_machine "$program" write$suffix $name); done
-if [ "$1" = fourth ]; then
+if [ "$1" = fourth ] || [ "$1" = fifth ]; then
   # The first queue of program/corrected_rules.cpp, and so all that follows, must be left to the replay.
   for directory in node/node cluster/peer1 cluster/peer2; do
     "$programs/peerq" --json inspect $directory >inspection

@@ -1,7 +1,8 @@
 #pragma once
 // Situations whose rules change with entry version 9. An older entry must keep its meaning, so the golden
-// logs of the fourth release contain them, and the upgrade soak repeats them while versions are mixed.
-// They need the API of the fourth release. Both functions throw when a call fails.
+// logs of the fourth release contain them under the old rules, and those of the fifth under the new ones. The
+// upgrade soak repeats them while versions are mixed. They need the API of the fourth release. Both functions
+// throw when a call fails.
 
 #include <peerq/peerq.hpp>
 #include <string>

@@ -23,6 +23,9 @@
 #include "corrected_rules.hpp"
 #include "fourth_release.hpp"
 #endif
+#if __has_include("fifth_release.hpp")
+#include "fifth_release.hpp"
+#endif
 
 namespace compatibility {
 
@@ -32,7 +35,7 @@ constexpr const char* usage = R"(usage, in a working directory:
   write node|cluster       write a golden directory of the first release
   read node|cluster        print its content and behaviour
   write-second node|cluster, read-second node|cluster|backup|export
-                           the same for the second release, and likewise for the third and fourth
+                           the same for the second release, and likewise for the later ones
   tour PREFIX ADDRESS...   create the same content through a server, and print it
   rules PREFIX ADDRESS...  go through the situations of corrected_rules.hpp, and print the outcomes
   load PREFIX ADDRESS...   keep servers busy until the file "stop" exists
@@ -65,6 +68,9 @@ bool run_command(const std::vector<std::string>& words) {
     client.close().value();
     return true;
   }
+#endif
+#if __has_include("fifth_release.hpp")
+  if (run_release(fifth_release(), words)) return true;
 #endif
   if (words == Words{"write", "node"}) write_node();
   if (words == Words{"write", "cluster"}) write_cluster();
