@@ -50,7 +50,7 @@ if [ "$name" = examples ] || [ "$name" = joined ]; then
   : >headers.hpp
   echo '#include "headers.hpp"' >joined.cpp
   # The demo has many small sources; as one unit it takes a tenth of the time.
-  is_current $demo || printf '#include "%s"\n' $demo/*.cpp >demo.cpp
+  is_current $demo/*pp || printf '#include "%s"\n' $demo/*.cpp >demo.cpp
   for source in examples/*.cpp examples/email/*.cpp examples/standalone/*.cpp demo.cpp; do
     if [ ! -e "$source" ] || is_current "$source"; then continue; fi
     echo "$source"
