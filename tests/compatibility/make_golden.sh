@@ -58,6 +58,7 @@ on_other_machine() {
 for name in node cluster; do (cd $name && on_other_machine "$program" write$suffix $name); done
 if [ "$1" = fourth ] || [ "$1" = fifth ]; then
   # The first queue of program/corrected_rules.cpp, and so all that follows, must be left to the replay.
+  # On a busy machine the writes are slow enough to cause a checkpoint; repeat the script on an idle one.
   for directory in node/node cluster/peer1 cluster/peer2; do
     "$programs/peerq" --json inspect $directory >inspection
     if grep '"fourth.logged.rules.window".*"parts_counted":1' inspection; then
