@@ -51,7 +51,11 @@ void ConsumerIntake::end_receive(const ReceiveOptions& options) {
   PEERQ_ASSERT((receives_ == 0) == (requested_ == 0));
 }
 
-std::stop_source ConsumerIntake::take_cancellation() { return std::exchange(cancellation_, {}); }
+std::stop_source ConsumerIntake::take_cancellation() {
+  std::stop_source taken;
+  taken.swap(cancellation_);
+  return taken;
+}
 
 bool ConsumerIntake::is_last(const Delivery& delivery) const noexcept {
   return limit_.is_last(delivery.receive_count());
