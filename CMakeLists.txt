@@ -17,6 +17,14 @@ include(GNUInstallDirs)
 include(PeerqDevelopment)
 include(PeerqUnits)
 
+# The packages and the benchmarks are built with -O2, and CMake's default of -O3 takes longer to compile.
+option(PEERQ_OPTIMIZE_ALL "Compile peerq with -O3 if the build type has it, instead of -O2" OFF)
+foreach(configuration RELEASE RELWITHDEBINFO)
+  if(CMAKE_CXX_FLAGS_${configuration} MATCHES "-O3" AND NOT PEERQ_OPTIMIZE_ALL)
+    add_compile_options($<$<CONFIG:${configuration}>:-O2>)
+  endif()
+endforeach()
+
 option(PEERQ_WITH_CLUSTER "Support clusters (uses libraft)" ON)
 option(PEERQ_WITH_TCP "Support tcp:// and tls:// (needs Boost and OpenSSL)" ON)
 option(PEERQ_WITH_TESTKIT "Build peerq::testkit" ON)

@@ -47,14 +47,18 @@ if(sources)
   file(GLOB peers_sources CONFIGURE_DEPENDS peers/*.cpp everyday/*.cpp first/*.cpp topics/*.cpp)
   file(GLOB scale_sources CONFIGURE_DEPENDS scale/*.cpp idle/*.cpp)
   file(GLOB http_sources CONFIGURE_DEPENDS http/*.cpp)
-  add_executable(peerq_bench ${sources} ${peers_sources} ${scale_sources} ${http_sources})
+  # These are told paths of this tree. Each is compiled alone, so that a compiler cache serves the other units
+  # to every tree.
+  set(with_paths main.cpp suites/embed.cpp everyday/python_cases.cpp)
+  list(TRANSFORM with_paths PREPEND "${CMAKE_CURRENT_SOURCE_DIR}/")
+  add_executable(peerq_bench ${with_paths})
   peerq_target(peerq_bench)
-  peerq_unity(peerq_bench ${sources})
-  set_property(SOURCE ${scale_sources} PROPERTY UNITY_GROUP scale)
-  set_property(SOURCE ${http_sources} PROPERTY UNITY_GROUP http)
-  # The suites that compare with other systems share a unit, the only one with the headers of their C
-  # clients. Building it needs these clients, but none of their servers.
-  set_property(SOURCE ${peers_sources} PROPERTY UNITY_GROUP peers)
+  # Only the suites that compare with other systems see the headers of their C clients. Building them needs
+  # these clients, but none of their servers.
+  foreach(list sources peers_sources scale_sources http_sources)
+    list(REMOVE_ITEM ${list} ${with_paths})
+    peerq_add_program_units(peerq_bench ${list})
+  endforeach()
   foreach(client hiredis rabbitmq nats)
     find_library(PEERQ_${client}_LIBRARY ${client} REQUIRED)
     target_link_libraries(peerq_bench PRIVATE "${PEERQ_${client}_LIBRARY}")
@@ -63,7 +67,6 @@ if(sources)
     ${PEERQ_PRIVATE_ROOTS} "${PROJECT_SOURCE_DIR}/tests" "${PROJECT_SOURCE_DIR}")
   target_include_directories(peerq_bench SYSTEM BEFORE PRIVATE ${PEERQ_CAPNP_COMPAT})
   target_include_directories(peerq_bench SYSTEM PRIVATE "${PEERQ_CONCURRENTQUEUE_INCLUDE_DIR}")
-  # On two units, so that a compiler cache serves the others to every tree.
   set_property(SOURCE main.cpp suites/embed.cpp PROPERTY COMPILE_DEFINITIONS
     PEERQ_SOURCE_DIR="${PROJECT_SOURCE_DIR}"
     PEERQ_BINARY_DIR="${PROJECT_BINARY_DIR}"
@@ -87,9 +90,9 @@ endif()
 file(GLOB micro_sources CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/micro/*.cpp")
 if(micro_sources)
   find_package(benchmark REQUIRED CONFIG)
-  add_executable(peerq_micro ${micro_sources})
+  add_executable(peerq_micro)
   peerq_target(peerq_micro)
-  peerq_unity(peerq_micro ${micro_sources})
+  peerq_add_program_units(peerq_micro micro_sources)
   target_include_directories(peerq_micro PRIVATE ${PEERQ_PRIVATE_ROOTS})
   target_include_directories(peerq_micro SYSTEM BEFORE PRIVATE ${PEERQ_CAPNP_COMPAT})
   target_link_libraries(peerq_micro PRIVATE

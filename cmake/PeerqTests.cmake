@@ -30,42 +30,75 @@ function(peerq_only_sample list)
   set(${list} "${kept}" PARENT_SCOPE)
 endfunction()
 
+# peerq_take_quick(<variable> <list of sources>): moves the sources that tests/quick.cmake lists to the
+# variable. A tree with a sanitizer has no quick set.
+function(peerq_take_quick variable list)
+  set(taken "")
+  set(rest ${${list}})
+  if(NOT PEERQ_SANITIZE)
+    foreach(path IN LISTS peerq_quick_paths)
+      set(matches ${rest})
+      list(FILTER matches INCLUDE REGEX "/tests/${path}")
+      list(APPEND taken ${matches})
+    endforeach()
+    list(REMOVE_DUPLICATES taken)
+    list(SORT taken)
+    list(REMOVE_ITEM rest "" ${taken})
+  endif()
+  set(${variable} "${taken}" PARENT_SCOPE)
+  set(${list} "${rest}" PARENT_SCOPE)
+endfunction()
+
+# peerq_quick_tests(NEEDS <target>... TESTS <expression>...): adds the calling folder's tests whose names
+# match to the quick set, and the targets to what it builds.
+function(peerq_quick_tests)
+  cmake_parse_arguments(arg "" "" "NEEDS;TESTS" ${ARGN})
+  add_dependencies(peerq_quick ${arg_NEEDS})
+  get_property(tests DIRECTORY PROPERTY TESTS)
+  foreach(expression IN LISTS arg_TESTS)
+    set(matches ${tests})
+    list(FILTER matches INCLUDE REGEX "${expression}")
+    if(NOT matches)
+      message(FATAL_ERROR "No test in ${CMAKE_CURRENT_SOURCE_DIR} matches ${expression}")
+    endif()
+    set_property(TEST ${matches} APPEND PROPERTY LABELS quick)
+  endforeach()
+endfunction()
+
 # peerq_test_support: what every test program links: tests/support and tests/harness, the libraries, and the
 # private headers. A test may include "support/<x>.hpp", "wire/<x>.hpp" (of lib/), "transports/<m>/<x>.hpp"
-# and everything public.
+# and everything public. peerq_quick_support is the part of it that the quick set needs.
 function(peerq_test_support)
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/tests/support/*.cpp"
     "${PROJECT_SOURCE_DIR}/tests/harness/*.cpp")
   peerq_only_sample(sources)
-  add_library(peerq_test_support STATIC "${PROJECT_BINARY_DIR}/lib/empty.cpp" ${sources})
-  peerq_target(peerq_test_support)
-  peerq_unity(peerq_test_support ${sources})
-  if(PEERQ_TEST_SAMPLE OR PEERQ_SANITIZE MATCHES "thread") # no models and few simulations run
-    target_compile_options(peerq_test_support PRIVATE -O0)
-  else()
-    target_compile_options(peerq_test_support PRIVATE $<$<CONFIG:Release>:-O1>)
-  endif()
-  target_include_directories(peerq_test_support PUBLIC
-    ${PEERQ_PRIVATE_ROOTS} "${PROJECT_SOURCE_DIR}/tests" "${PROJECT_SOURCE_DIR}")
-  target_include_directories(peerq_test_support SYSTEM BEFORE PUBLIC ${PEERQ_CAPNP_COMPAT})
-  # On one unit, so that a compiler cache serves all others to every tree.
-  set_property(SOURCE "${PROJECT_SOURCE_DIR}/tests/support/paths.cpp" PROPERTY COMPILE_DEFINITIONS
+  # Only this source is told the paths of the tree, so that a compiler cache serves all others to every tree.
+  set(paths "${PROJECT_SOURCE_DIR}/tests/support/paths.cpp")
+  set_property(SOURCE "${paths}" PROPERTY COMPILE_DEFINITIONS
     PEERQ_SOURCE_DIR="${PROJECT_SOURCE_DIR}" PEERQ_BINARY_DIR="${PROJECT_BINARY_DIR}")
-  target_link_libraries(peerq_test_support PUBLIC
+  list(REMOVE_ITEM sources "${paths}")
+  peerq_take_quick(quick sources)
+
+  add_library(peerq_quick_support STATIC "${paths}")
+  peerq_add_program_units(peerq_quick_support quick)
+  peerq_target(peerq_quick_support)
+  target_include_directories(peerq_quick_support PUBLIC
+    ${PEERQ_PRIVATE_ROOTS} "${PROJECT_SOURCE_DIR}/tests" "${PROJECT_SOURCE_DIR}")
+  target_include_directories(peerq_quick_support SYSTEM BEFORE PUBLIC ${PEERQ_CAPNP_COMPAT})
+  target_link_libraries(peerq_quick_support PUBLIC
     peerq::testkit peerq::peerq fmt::fmt Catch2::Catch2 rapidcheck Boost::headers
     LMDB::LMDB Sodium::Sodium XxHash::headers CapnProto::capnp date::date-tz OpenSSL::SSL)
-endfunction()
 
-# peerq_link_libraries_first(<target> [<more libraries>...]): a function of a header that the tests' objects
-# and the libraries both contain is the libraries' one. The linker takes the first that it meets, and that of
-# the tests is hardly optimized and has fewer checks: libraries that call it would be slow, and not be tested
-# as they are.
-function(peerq_link_libraries_first target)
-  set(libraries)
-  foreach(library peerq_testkit ${PEERQ_TRANSPORTS} peerq_core ${ARGN} peerq_test_support)
-    list(APPEND libraries "$<TARGET_FILE:${library}>")
-  endforeach()
-  target_link_options(${target} PRIVATE LINKER:--whole-archive ${libraries} LINKER:--no-whole-archive)
+  add_library(peerq_test_support STATIC)
+  peerq_add_program_units(peerq_test_support sources)
+  peerq_target(peerq_test_support)
+  target_link_libraries(peerq_test_support PUBLIC peerq_quick_support)
+
+  add_library(peerq_test_main OBJECT "${PROJECT_SOURCE_DIR}/tests/one_thread.cpp")
+  peerq_target(peerq_test_main)
+  target_link_libraries(peerq_test_main PUBLIC Catch2::Catch2WithMain)
+  # Without a try block around each assertion: an unexpected exception still fails the test case.
+  target_compile_definitions(peerq_test_main PUBLIC CATCH_CONFIG_FAST_COMPILE)
 endfunction()
 
 # peerq_only_with_threads(<list of sources> <expression>): leaves those whose path matches, and those that
@@ -81,11 +114,60 @@ function(peerq_only_with_threads list expression)
   set(${list} "${kept}" PARENT_SCOPE)
 endfunction()
 
-# peerq_test_suite(<name> [RECURSE] [COMPUTES release|always] [TIMEOUT seconds] [WAYS ways]
-# [USUAL_WAYS ways] [THREADS expression] [PROGRAM name] [LIBRARIES targets]): the executable peerq_<name>, or
-# PROGRAM, out of tests/<name>. LIBRARIES are those of peerq that only this suite links.
-#
-# COMPUTES: the suite's own code takes much of its time, so it is optimized: without sanitizers, or always.
+# peerq_add_test_sources(<target> <list> <library>...): compiles a suite's sources into the target.
+function(peerq_add_test_sources target list)
+  # The engine's tests import its namespace into peerq::test, which makes some public names ambiguous.
+  set(engine ${${list}})
+  set(others ${${list}})
+  list(FILTER engine INCLUDE REGEX "/tests/unit/engine/")
+  list(FILTER others EXCLUDE REGEX "/tests/unit/engine/")
+  peerq_add_program_units(${target} engine)
+  peerq_add_program_units(${target} others)
+  peerq_target(${target})
+  target_link_libraries(${target} PRIVATE ${ARGN} peerq_test_main)
+  # The libraries and the helpers have these checks, and the engine that tests use is made there
+  # (support/naive_engine.hpp). In the tests themselves those at every access of memory cost a third.
+  if(PEERQ_SANITIZE MATCHES "undefined")
+    target_compile_options(${target} PRIVATE -fno-sanitize=null,alignment,vptr,object-size)
+  endif()
+endfunction()
+
+# peerq_suite_programs(<suite> <sources> <libraries>): ${suite_program} has all of the suite's test cases. If
+# some of its sources are in the quick set, the program peerq_quick_<suite> is linked from the same objects,
+# and ctest runs their cases there. $not_quick_files is then a test spec for the other cases.
+function(peerq_suite_programs name sources libraries)
+  peerq_take_quick(quick sources)
+  add_executable(${suite_program})
+  peerq_add_test_sources(${suite_program} sources ${libraries} peerq_test_support)
+  set(not_quick_files "" PARENT_SCOPE)
+  if(NOT quick)
+    return()
+  endif()
+  set(objects peerq_quick_${name}_objects)
+  add_library(${objects} OBJECT)
+  peerq_add_test_sources(${objects} quick ${libraries} peerq_quick_support)
+  target_link_libraries(${suite_program} PRIVATE ${objects})
+  add_executable(peerq_quick_${name})
+  target_link_libraries(peerq_quick_${name} PRIVATE ${objects} ${libraries} peerq_test_main)
+  add_dependencies(peerq_quick peerq_quick_${name})
+
+  set(spec "")
+  foreach(source IN LISTS quick)
+    cmake_path(GET source STEM stem)
+    set(namesakes ${sources})
+    list(FILTER namesakes INCLUDE REGEX "/${stem}\\.cpp$")
+    if(namesakes)
+      message(FATAL_ERROR "${source} is in the quick set and ${namesakes} is not, but Catch2 selects files "
+        "by their names alone. Rename one of them, or add both to tests/quick.cmake.")
+    endif()
+    string(APPEND spec "~[#${stem}]")
+  endforeach()
+  set(not_quick_files "${spec}" PARENT_SCOPE)
+endfunction()
+
+# peerq_test_suite(<name> [TIMEOUT seconds] [WAYS ways] [USUAL_WAYS ways] [THREADS expression]
+# [PROGRAM name] [LIBRARIES targets]): the executable peerq_<name>, or PROGRAM, out of tests/<name>. LIBRARIES
+# are those of peerq that only this suite links.
 #
 # THREADS: sources in tests/<name> whose threads are the libraries'. The thread sanitizer has only these and
 # those that start their own.
@@ -97,7 +179,7 @@ endfunction()
 # A usual way for only one kind of case is written api:<way> or cluster:<way>.
 # With a sanitizer, cases tagged [heavy] get the label `matrix` too, and are not part of the sample.
 function(peerq_test_suite name)
-  cmake_parse_arguments(arg "RECURSE" "COMPUTES;TIMEOUT;THREADS;PROGRAM" "WAYS;USUAL_WAYS;LIBRARIES" ${ARGN})
+  cmake_parse_arguments(arg "" "TIMEOUT;THREADS;PROGRAM" "WAYS;USUAL_WAYS;LIBRARIES" ${ARGN})
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/tests/${name}/*.cpp")
   if(PEERQ_SANITIZE MATCHES "thread" AND arg_THREADS)
     peerq_only_with_threads(sources "/tests/${name}/(${arg_THREADS})")
@@ -116,24 +198,7 @@ function(peerq_test_suite name)
   if(arg_PROGRAM)
     set(suite_program ${arg_PROGRAM})
   endif()
-  add_executable(${suite_program} ${sources} "${PROJECT_SOURCE_DIR}/tests/one_thread.cpp")
-  peerq_target(${suite_program})
-  peerq_unity(${suite_program} ${sources})
-  # What tests spend their time in are the libraries and tests/harness.
-  if(arg_COMPUTES STREQUAL "always" OR (arg_COMPUTES AND NOT PEERQ_SANITIZE))
-    target_compile_options(${suite_program} PRIVATE $<$<CONFIG:Release>:-O1>) # a fifth less to compile
-  else()
-    target_compile_options(${suite_program} PRIVATE -O0) # half the time to compile
-  endif()
-  # The libraries and the helpers have these checks, and the engine that tests use is made there
-  # (support/naive_engine.hpp). In the tests themselves those at every access of memory cost a third.
-  if(PEERQ_SANITIZE MATCHES "undefined")
-    target_compile_options(${suite_program} PRIVATE -fno-sanitize=null,alignment,vptr,object-size)
-  endif()
-  # Without a try block around each assertion: an unexpected exception still fails the test case.
-  target_compile_definitions(${suite_program} PRIVATE CATCH_CONFIG_FAST_COMPILE)
-  target_link_libraries(${suite_program} PRIVATE ${arg_LIBRARIES} peerq_test_support Catch2::Catch2WithMain)
-  peerq_link_libraries_first(${suite_program} ${arg_LIBRARIES})
+  peerq_suite_programs(${name} "${sources}" "${arg_LIBRARIES}")
   # The same random logs each time: a run of the tests fails for what was changed (docs/internals/testing.md).
   # The sanitizers look at others than the release.
   set(seeds_args)
@@ -174,12 +239,20 @@ function(peerq_test_suite name)
   endforeach()
 endfunction()
 
-# peerq_discover(<suite> <prefix> <Catch2 test spec> <arguments of catch_discover_tests>...)
+# peerq_discover(<suite> <prefix> <Catch2 test spec> <arguments of catch_discover_tests>...): the
+# arguments end with the tests' properties.
 function(peerq_discover name prefix spec)
   # The inner quotes keep the trailing space, which CMake would strip.
-  catch_discover_tests(${suite_program} TEST_SPEC "${spec}"
-    TEST_PREFIX "'${PEERQ_TEST_PREFIX}${name}: ${prefix}'"
+  set(arguments TEST_PREFIX "'${PEERQ_TEST_PREFIX}${name}: ${prefix}'"
     WORKING_DIRECTORY "${PROJECT_BINARY_DIR}" SKIP_IS_FAILURE ${ARGN})
+  if(NOT not_quick_files OR "matrix" IN_LIST ARGN OR "loop_device" IN_LIST ARGN)
+    catch_discover_tests(${suite_program} TEST_SPEC "${spec}" ${arguments})
+    return()
+  endif()
+  catch_discover_tests(${suite_program} TEST_SPEC --filenames-as-tags "${spec}${not_quick_files}"
+    ${arguments})
+  catch_discover_tests(peerq_quick_${name} TEST_SPEC "${spec}[not_quick]" ${arguments})
+  catch_discover_tests(peerq_quick_${name} TEST_SPEC "${spec}~[not_quick]" ${arguments} LABELS quick)
 endfunction()
 
 # Registers the API and cluster test cases of a suite for one way.
@@ -239,9 +312,9 @@ function(peerq_programs prefix)
     endif()
     if(sources)
       set(program "${prefix}${name}")
-      add_executable(${program} ${exclude} ${sources})
+      add_executable(${program} ${exclude})
+      peerq_add_program_units(${program} sources)
       peerq_target(${program})
-      peerq_unity(${program} ${sources})
       target_link_libraries(${program} PRIVATE ${arg_LINK})
       include("${extra}" OPTIONAL)
     endif()

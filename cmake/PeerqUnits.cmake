@@ -1,72 +1,187 @@
-# The large translation units of the libraries. Two things make them quick to compile:
-# - A unit joins many sources. Each unit of the node would spend a long time on the same headers.
-# - Cold code, which sending, receiving and deleting hardly use, gets little optimization.
+# Joins sources into translation units (a unity build), so that each unit parses the headers and instantiates
+# their templates once. Large units need the least processor time. Small ones need less memory, keep more
+# cores busy, and are quicker to compile again.
+include(ProcessorCount)
 
-option(PEERQ_OPTIMIZE_ALL "Optimize administration and other cold code as much as the path of a message" OFF)
-
-# peerq_lower_optimization(<variable> <option>): sets the variable to compiler options that apply this lower
-# level to the optimized configurations.
-function(peerq_lower_optimization variable option)
-  set(options "")
-  foreach(configuration RELEASE RELWITHDEBINFO)
-    if(CMAKE_CXX_FLAGS_${configuration} MATCHES "-O[23]" AND NOT PEERQ_OPTIMIZE_ALL)
-      list(APPEND options $<$<CONFIG:${configuration}>:${option}>)
+# The cores that a build may use. A container's quota counts too, although it hides no core.
+function(peerq_available_cores variable)
+  ProcessorCount(cores)
+  if(EXISTS /sys/fs/cgroup/cpu.max)
+    file(STRINGS /sys/fs/cgroup/cpu.max limit)
+    if(limit MATCHES "^([0-9]+) ([0-9]+)$")
+      math(EXPR quota "(${CMAKE_MATCH_1} + ${CMAKE_MATCH_2} - 1) / ${CMAKE_MATCH_2}")
+      if(quota LESS cores)
+        set(cores ${quota})
+      endif()
     endif()
-  endforeach()
-  set(${variable} "${options}" PARENT_SCOPE)
-endfunction()
-
-peerq_lower_optimization(PEERQ_COLD_OPTIONS -Og)
-if(PEERQ_TEST_SAMPLE) # the other code stays optimized, because the tests spend their time in it
-  set(PEERQ_COLD_OPTIONS -O0)
-endif()
-# In the storage and the codecs, -O3 saves only about 2 % of a message's instructions, or less.
-peerq_lower_optimization(PEERQ_ADAPTER_OPTIONS -O2)
-
-# peerq_take_sources(<variable> <list> <regular expression>...): moves the sources whose paths begin with one
-# of the expressions from the list to the variable, in the order of the expressions.
-function(peerq_take_sources variable list)
-  set(taken)
-  set(rest ${${list}})
-  foreach(expression IN LISTS ARGN)
-    set(matches ${rest})
-    list(FILTER matches INCLUDE REGEX "^${expression}")
-    list(FILTER rest EXCLUDE REGEX "^${expression}")
-    if(NOT matches)
-      message(FATAL_ERROR "No source in ${CMAKE_CURRENT_SOURCE_DIR} matches ${expression}")
-    endif()
-    list(APPEND taken ${matches})
-  endforeach()
-  set(${variable} "${taken}" PARENT_SCOPE)
-  set(${list} "${rest}" PARENT_SCOPE)
-endfunction()
-
-# peerq_add_units(<target> <list> <compiler option>...): adds the sources, whose paths are relative to the
-# calling folder, as few units that are named after the list. CMake's own unity groups can have neither an
-# order nor compiler options.
-function(peerq_add_units target list)
-  list(TRANSFORM ${list} PREPEND "${CMAKE_CURRENT_SOURCE_DIR}/" OUTPUT_VARIABLE units)
-  if(NOT PEERQ_UNITY MATCHES "^(tests|none)$")
-    peerq_group_numbers(numbers ${PEERQ_UNITY_SIZE} ${units})
-    foreach(source number IN ZIP_LISTS units numbers)
-      string(APPEND includes_${number} "#include \"${source}\"\n")
-    endforeach()
-    list(REMOVE_DUPLICATES numbers)
-    set(units)
-    foreach(number IN LISTS numbers)
-      set(unit "${CMAKE_CURRENT_BINARY_DIR}/Unity/${list}_${number}.cxx")
-      file(CONFIGURE OUTPUT "${unit}" CONTENT "@includes_${number}@" @ONLY)
-      list(APPEND units "${unit}")
-    endforeach()
   endif()
-  target_sources(${target} PRIVATE ${units})
-  set_property(SOURCE ${units} TARGET_DIRECTORY ${target} PROPERTY COMPILE_OPTIONS ${ARGN})
+  if("$ENV{CMAKE_BUILD_PARALLEL_LEVEL}" MATCHES "^[1-9][0-9]*$")
+    set(cores $ENV{CMAKE_BUILD_PARALLEL_LEVEL})
+  elseif(cores EQUAL 0) # unknown
+    set(cores 1)
+  endif()
+  set(${variable} ${cores} PARENT_SCOPE)
 endfunction()
 
-# peerq_folder(<target> <compiler option>...): adds the sources in and below the calling folder, except those
-# in disabled/. They share no unit with another folder, which the macros of their dependencies must not reach.
+function(peerq_available_mib variable)
+  cmake_host_system_information(RESULT mib QUERY TOTAL_PHYSICAL_MEMORY)
+  if(EXISTS /sys/fs/cgroup/memory.max)
+    file(STRINGS /sys/fs/cgroup/memory.max limit)
+    if(limit MATCHES "^[0-9]+$")
+      math(EXPR limit "${limit} / 1024 / 1024")
+      if(limit LESS mib)
+        set(mib ${limit})
+      endif()
+    endif()
+  endif()
+  set(${variable} ${mib} PARENT_SCOPE)
+endfunction()
+
+# peerq_plan_units(<cores> <MiB> <size variable> <compilers variable>): the largest size of a unit that gives
+# each core a part of the library and fits into its share of the memory, and how many compilers the memory
+# holds at that size.
+function(peerq_plan_units cores mib size_variable compilers_variable)
+  set(library_sources 400)
+  set(smallest 24) # below this, most of a unit's time goes to the headers
+  set(largest 200)
+  set(compiler_mib 900) # what a compiler needs for the headers, and for each source
+  set(source_mib 13)
+  math(EXPR size "${library_sources} / ${cores}")
+  math(EXPR fitting "(${mib} / ${cores} - ${compiler_mib}) / ${source_mib}")
+  foreach(bound ${fitting} ${largest})
+    if(size GREATER bound)
+      set(size ${bound})
+    endif()
+  endforeach()
+  if(size LESS smallest)
+    set(size ${smallest})
+  endif()
+  math(EXPR compilers "${mib} / (${compiler_mib} + ${size} * ${source_mib})")
+  if(compilers EQUAL 0)
+    set(compilers 1)
+  endif()
+  set(${size_variable} ${size} PARENT_SCOPE)
+  set(${compilers_variable} ${compilers} PARENT_SCOPE)
+endfunction()
+
+peerq_available_cores(peerq_cores)
+peerq_available_mib(peerq_mib)
+peerq_plan_units(${peerq_cores} ${peerq_mib} peerq_unit_size peerq_compilers)
+
+set(PEERQ_UNITY all CACHE STRING "Sources that are compiled in groups: all, tests or none")
+set(PEERQ_UNITY_SIZE ${peerq_unit_size} CACHE STRING
+  "The most library sources in a group; programs get a third as many")
+option(PEERQ_SPLIT_EDITED "Take a source out of its group when it is edited" OFF)
+set(PEERQ_EDITED_SOURCES "" CACHE STRING "The sources that PEERQ_SPLIT_EDITED has taken out, newest first")
+
+if(peerq_compilers LESS peerq_cores AND NOT CMAKE_JOB_POOL_COMPILE)
+  set_property(GLOBAL APPEND PROPERTY JOB_POOLS peerq_compilers=${peerq_compilers})
+  set(CMAKE_JOB_POOL_COMPILE peerq_compilers)
+endif()
+
+# With PEERQ_SPLIT_EDITED, this file lists the sources that share a unit. An edit of one makes the build run
+# CMake again, which finds that the source is newer than the list.
+set(peerq_joined_list "${PROJECT_BINARY_DIR}/joined_sources.txt")
+
+# A source by itself takes as long as ten in a unit, so only the last few are kept apart. If more have changed
+# at once, as after a pull, most units must be compiled anyway, and all sources return to them.
+function(peerq_update_edited_sources)
+  set(most 8)
+  set(edited "")
+  if(EXISTS "${peerq_joined_list}")
+    file(STRINGS "${peerq_joined_list}" joined ENCODING UTF-8)
+    foreach(source IN LISTS joined)
+      if(NOT "${peerq_joined_list}" IS_NEWER_THAN "${source}")
+        list(APPEND edited "${source}")
+      endif()
+    endforeach()
+    list(REMOVE_DUPLICATES edited)
+  endif()
+  list(LENGTH edited count)
+  if(count GREATER most)
+    set(edited "")
+  else()
+    list(APPEND edited ${PEERQ_EDITED_SOURCES})
+    list(SUBLIST edited 0 ${most} edited)
+  endif()
+  set_property(CACHE PEERQ_EDITED_SOURCES PROPERTY VALUE "${edited}")
+  file(WRITE "${peerq_joined_list}" "")
+endfunction()
+
+if(PEERQ_SPLIT_EDITED)
+  peerq_update_edited_sources()
+endif()
+
+# peerq_write_unit(<variable> <name> <source>...): sets the variable to the files that compile these sources.
+# Those are one generated unit, and the sources that were edited.
+function(peerq_write_unit variable name)
+  set(joined "")
+  set(files "")
+  foreach(source IN LISTS ARGN)
+    if(PEERQ_SPLIT_EDITED AND source IN_LIST PEERQ_EDITED_SOURCES)
+      list(APPEND files "${source}")
+    else()
+      list(APPEND joined "${source}")
+    endif()
+  endforeach()
+  list(LENGTH joined count)
+  if(count GREATER 1)
+    if(PEERQ_SPLIT_EDITED)
+      set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${joined})
+      list(JOIN joined "\n" lines)
+      file(APPEND "${peerq_joined_list}" "${lines}\n")
+    endif()
+    list(JOIN joined "\"\n#include \"" includes)
+    set(joined "${CMAKE_CURRENT_BINARY_DIR}/Unity/${name}.cxx")
+    file(CONFIGURE OUTPUT "${joined}" CONTENT "#include \"@includes@\"\n" @ONLY)
+  endif()
+  set(${variable} ${joined} ${files} PARENT_SCOPE)
+endfunction()
+
+# peerq_join_sources(<variable> <name> <size> <source>...): sets the variable to the files that compile these
+# sources, in their order, as even units of at most that size. An edited source still counts for its unit, so
+# that taking it out changes no other unit.
+function(peerq_join_sources variable name size)
+  list(LENGTH ARGN count)
+  math(EXPR units "(${count} + ${size} - 1) / ${size}")
+  set(files "")
+  set(unit 0)
+  while(unit LESS units)
+    math(EXPR begin "${unit} * ${count} / ${units}")
+    math(EXPR length "(${unit} + 1) * ${count} / ${units} - ${begin}")
+    list(SUBLIST ARGN ${begin} ${length} members)
+    peerq_write_unit(written ${name}_${unit} ${members})
+    list(APPEND files ${written})
+    math(EXPR unit "${unit} + 1")
+  endwhile()
+  set(${variable} ${files} PARENT_SCOPE)
+endfunction()
+
+# peerq_add_units(<target> <list> <compiler option>...): adds the sources in the list to a library. Its units
+# are named after the list, and have no source of another list.
+function(peerq_add_units target list)
+  set(files ${${list}})
+  if(NOT PEERQ_UNITY MATCHES "^(tests|none)$")
+    peerq_join_sources(files ${list} ${PEERQ_UNITY_SIZE} ${files})
+  endif()
+  target_sources(${target} PRIVATE ${files})
+  set_property(SOURCE ${files} TARGET_DIRECTORY ${target} PROPERTY COMPILE_OPTIONS ${ARGN})
+endfunction()
+
+# peerq_add_program_units(<target> <list>): the same for a program or a test, whose sources are larger.
+function(peerq_add_program_units target list)
+  set(files ${${list}})
+  if(NOT PEERQ_UNITY STREQUAL "none")
+    math(EXPR size "(${PEERQ_UNITY_SIZE} + 2) / 3")
+    peerq_join_sources(files ${target}_${list} ${size} ${files})
+  endif()
+  target_sources(${target} PRIVATE ${files})
+endfunction()
+
+# peerq_folder(<target>): adds the sources in and below the calling folder to a library, except those in
+# disabled/. They share no unit with another folder, which the macros of their dependencies must not reach.
 function(peerq_folder target)
-  file(GLOB_RECURSE sources CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}" *.cpp)
-  list(FILTER sources EXCLUDE REGEX "^disabled/")
-  peerq_add_units(${target} sources ${ARGN})
+  file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.cpp)
+  list(FILTER sources EXCLUDE REGEX "/disabled/[^/]*$")
+  peerq_add_units(${target} sources)
 endfunction()

@@ -25,7 +25,6 @@ if(PEERQ_BUILD_MQTT_EXAMPLE)
 else()
   list(APPEND skipped mqtt)
 endif()
-add_compile_options(${PEERQ_COLD_OPTIONS})
 peerq_programs(example_ LINK peerq::peerq fmt::fmt WITHOUT ${skipped})
 
 # Registers an example as a test, which must exit with 0 and print a line that matches a regular expression.
@@ -75,4 +74,5 @@ if(PEERQ_BUILD_TESTS)
     ARGUMENTS --records 5)
   peerq_example_test("demo refuses a missing file" demo ".*no/such/file.*" STATUS 2 RUNS 1
     ARGUMENTS no/such/file)
+  peerq_quick_tests(NEEDS example_hello example_demo TESTS "example: (hello|demo loses nothing)$")
 endif()

@@ -34,37 +34,18 @@ endif()
 target_link_libraries(peerq_core PRIVATE fmt::fmt PUBLIC Threads::Threads)
 target_include_directories(peerq_core INTERFACE $<BUILD_INTERFACE:${PEERQ_GENERATED_INCLUDE_DIR}>)
 
-file(GLOB_RECURSE node CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}"
-  api/*.cpp node/*.cpp adapters/calendar/*.cpp adapters/runtime/*.cpp adapters/storage/*.cpp)
-# The adapters come last, so that the macros of their libraries do not reach the other sources.
-peerq_take_sources(cold node
-  "api/(admin|dead_letters|monitoring|parameters)/"
-  "api/open/(authenticator|bootstrap|client|directory_|discovery|host_|identification|moved_from)"
-  "api/open/(cluster_credentials|peer|server|shards)"
-  "api/queue/(dead_letter|drain|explain|groups|queries|redrive|schedules)"
-  "node/(catalog|placement)/"
-  "node/cluster/(cluster_|feature_|membership_|replica_manager|shard_re|snapshots/|voter_)"
-  "node/loop/(disk/(backup_source|table_collector)|health|recovery|shutdown)"
-  "node/remote/client/(connector|server_search)"
-  "node/remote/peer/(bootstrap|known_peers|peer_authenticator|peer_certificate)"
-  "node/remote/server/(certificate_watch|peer_admission)"
-  "node/routing/(node_queries|parts/(queries|redrive))"
-  "adapters/storage/(bootstrap_id|clock_file|closed_store|data_directory|directory_|machines/catalog_)"
-  "adapters/storage/(backup|inspect|salvage|shards|shrink|snapshot)/"
-  "adapters/calendar/")
-peerq_take_sources(storage node "adapters/storage/")
-peerq_take_sources(bridge node "api/bridge/")
+# The adapters have units of their own, so that the macros of their libraries do not reach the node.
+file(GLOB_RECURSE node CONFIGURE_DEPENDS api/*.cpp node/*.cpp adapters/runtime/*.cpp)
+file(GLOB_RECURSE storage CONFIGURE_DEPENDS adapters/calendar/*.cpp adapters/storage/*.cpp)
+file(GLOB_RECURSE bridge CONFIGURE_DEPENDS api/bridge/*.cpp) # a program without a bridge does not link it
+list(REMOVE_ITEM node ${bridge})
 
-# The linker keeps the first copy of an inline function that it meets, so the optimized units come first.
-# api/open/node.cpp is not cold for the same reason: it makes the linker load the storage's unit next.
-# Compilers also start in this order, so the small units come last.
+# Compilers start in this order, so the small units come last.
 peerq_add_units(peerq_core node)
 # With the engine in this unit, g++'s usual inlining budget ends before it reaches even the key comparisons.
-peerq_add_units(peerq_core storage ${PEERQ_ADAPTER_OPTIONS}
-  $<$<CXX_COMPILER_ID:GNU>:--param=inline-unit-growth=80>)
+peerq_add_units(peerq_core storage $<$<CXX_COMPILER_ID:GNU>:--param=inline-unit-growth=80>)
 add_subdirectory(adapters/wire)
-peerq_add_units(peerq_core bridge ${PEERQ_ADAPTER_OPTIONS}) # a program without a bridge does not link it
-peerq_add_units(peerq_core cold ${PEERQ_COLD_OPTIONS})
+peerq_add_units(peerq_core bridge)
 peerq_use_library(peerq_core LMDB)
 target_link_libraries(peerq_core PRIVATE date::date-tz)
 

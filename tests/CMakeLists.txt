@@ -6,7 +6,10 @@ find_package(rapidcheck REQUIRED CONFIG)
 find_package(OpenSSL 3 REQUIRED)
 include(Catch)
 include(PeerqTests)
+include(quick.cmake)
 include(sample.cmake)
+
+add_custom_target(peerq_quick) # what the tests with the label `quick` need
 
 # Each sanitizer has the node and one transport. The transports' own tests cover all of them under both.
 set(ways node host spread inproc shm tcp tls)
@@ -19,34 +22,26 @@ elseif(PEERQ_SANITIZE MATCHES "thread")
   set(usual_ways node cluster:inproc)
 endif()
 
-# The sample spends little time in these libraries.
-foreach(library peerq_http peerq_c)
-  if(PEERQ_TEST_SAMPLE AND TARGET ${library})
-    target_compile_options(${library} PRIVATE -O0)
-  endif()
-endforeach()
-
 peerq_test_support()
-peerq_test_suite(unit RECURSE THREADS "adapters/calendar/times|node/remote/|adapters/runtime/|transports/")
-peerq_test_suite(conformance RECURSE COMPUTES release TIMEOUT 300 THREADS "transport_")
+peerq_test_suite(unit THREADS "adapters/calendar/times|node/remote/|adapters/runtime/|transports/")
+peerq_test_suite(conformance TIMEOUT 300 THREADS "transport_")
 if(NOT PEERQ_SANITIZE MATCHES "thread") # these have one thread
-  peerq_test_suite(sim RECURSE PROGRAM peerq_sim_tests)
-  peerq_test_suite(model RECURSE COMPUTES always TIMEOUT 300)
+  peerq_test_suite(sim PROGRAM peerq_sim_tests)
+  peerq_test_suite(model TIMEOUT 300)
   peerq_test_suite(pairs TIMEOUT 900)
 endif()
-peerq_test_suite(integration RECURSE TIMEOUT 300 WAYS ${ways} USUAL_WAYS ${usual_ways})
+peerq_test_suite(integration TIMEOUT 300 WAYS ${ways} USUAL_WAYS ${usual_ways})
 if(NOT PEERQ_SANITIZE MATCHES "thread") # it replaces operator new
   peerq_test_suite(allocations TIMEOUT 300)
 endif()
 if(PEERQ_WITH_HTTP)
-  peerq_test_suite(http RECURSE TIMEOUT 300 PROGRAM peerq_http_tests LIBRARIES peerq_http)
+  peerq_test_suite(http TIMEOUT 300 PROGRAM peerq_http_tests LIBRARIES peerq_http)
   if(TARGET peerq_allocations)
     target_link_libraries(peerq_allocations PRIVATE peerq_http)
     target_compile_definitions(peerq_allocations PRIVATE PEERQ_TEST_HTTP)
   endif()
 endif()
 
-add_compile_options(${PEERQ_COLD_OPTIONS}) # the other programs spend their time in the libraries
 if(PEERQ_WITH_C AND NOT PEERQ_PLANTS)
   add_subdirectory(c)
 endif()
@@ -63,7 +58,9 @@ if(NOT PEERQ_SANITIZE AND NOT PEERQ_PLANTS)
 endif()
 if(CMAKE_BUILD_TYPE STREQUAL "Release" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND NOT PEERQ_SANITIZE
     AND NOT PEERQ_PLANTS)
-  add_subdirectory(cost)
+  if(CMAKE_CXX_FLAGS_RELEASE MATCHES "-O[23]") # the recorded counts are those of the release tree
+    add_subdirectory(cost)
+  endif()
   add_subdirectory(house)
   add_subdirectory(interface)
   add_subdirectory(packaging)

@@ -1,3 +1,2 @@
-peerq_lower_optimization(options -O1)
-peerq_folder(peerq_testkit ${options})
+peerq_folder(peerq_testkit)
 peerq_use_header(peerq_testkit LMDB)

@@ -3,7 +3,7 @@ add_executable(peerq_c_tests main.c arguments.c calls.c management.c messages.c 
   topics.c)
 set_target_properties(peerq_c_tests PROPERTIES C_STANDARD 99 C_EXTENSIONS OFF)
 target_compile_definitions(peerq_c_tests PRIVATE _GNU_SOURCE)
-target_compile_options(peerq_c_tests PRIVATE -O0 -Wall -Wextra -Wpedantic -Wshadow)
+target_compile_options(peerq_c_tests PRIVATE -Wall -Wextra -Wpedantic -Wshadow)
 target_link_libraries(peerq_c_tests PRIVATE peerq::c Threads::Threads)
 if(PEERQ_SANITIZE) # the library needs the C++ part of the sanitizer's runtime
   set_target_properties(peerq_c_tests PROPERTIES LINKER_LANGUAGE CXX)
@@ -21,6 +21,8 @@ set(cases messages settling queues batches transactions calls cancelling lifetim
 foreach(case IN LISTS cases ITEMS keep_alive cluster)
   peerq_c_test(${case} c peerq_c_tests ${case})
 endforeach()
+peerq_quick_tests(NEEDS peerq_c_tests TESTS
+  "c: (messages|settling|queues|batches|transactions|calls|arguments|consumer|topics|cluster)$")
 if(PEERQ_SANITIZE OR CMAKE_CROSSCOMPILING)
   return()
 endif()

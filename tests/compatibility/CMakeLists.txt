@@ -4,10 +4,9 @@
 # golden/fifth/ what the fifth (9579db96) wrote.
 
 file(GLOB sources CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/program/*.cpp")
-add_executable(compatibility ${sources})
+add_executable(compatibility)
+peerq_add_program_units(compatibility sources)
 peerq_target(compatibility)
-peerq_unity(compatibility ${sources})
-target_compile_options(compatibility PRIVATE -O0) # its time goes to the library
 target_include_directories(compatibility PRIVATE "${PROJECT_SOURCE_DIR}/tests")
 target_link_libraries(compatibility PRIVATE peerq::peerq fmt::fmt ${CMAKE_DL_LIBS})
 
@@ -67,7 +66,6 @@ file(ARCHIVE_EXTRACT INPUT "${released_examples}" DESTINATION "${CMAKE_CURRENT_B
 function(peerq_released_example example line)
   set(folder "${CMAKE_CURRENT_BINARY_DIR}/third/examples")
   add_executable(released_${example} "${folder}/${example}.cpp")
-  target_compile_options(released_${example} PRIVATE -O0)
   target_link_libraries(released_${example} PRIVATE peerq::peerq fmt::fmt)
   set_target_properties(released_${example} PROPERTIES EXPORT_COMPILE_COMMANDS OFF) # it cannot be edited
   set(name "compatibility: the example ${example} of the third release runs")

@@ -7,14 +7,13 @@ endif()
 set(programs "${PROJECT_SOURCE_DIR}/benchmarks/programs")
 add_executable(peerq_life_cycles "${programs}/life_cycles.cpp")
 peerq_target(peerq_life_cycles)
-target_compile_options(peerq_life_cycles PRIVATE -O2)
 target_link_libraries(peerq_life_cycles PRIVATE peerq::core)
 
 # These need valgrind, which is among the packages of the group `clients`.
 function(peerq_cost_test name instructions allocations)
   add_test(NAME "cost: ${name}" COMMAND "${programs}/count_life_cycle.py" $<TARGET_FILE:peerq_life_cycles>
     ${ARGN} --recorded ${instructions} ${allocations})
-  set_tests_properties("cost: ${name}" PROPERTIES LABELS clients TIMEOUT 600)
+  set_tests_properties("cost: ${name}" PROPERTIES LABELS "cost;clients" TIMEOUT 600)
 endfunction()
 
 peerq_cost_test("a memory queue" 19400 3 node memory)
@@ -26,12 +25,15 @@ add_executable(peerq_lone_sends "${programs}/lone_sends.cpp")
 peerq_target(peerq_lone_sends)
 target_link_libraries(peerq_lone_sends PRIVATE peerq::peerq)
 
+add_custom_target(peerq_cost)
+add_dependencies(peerq_cost peerq_life_cycles peerq_lone_sends)
+
 # A lone send must make no more system calls than recorded here, apart from futex. These tests need strace.
 function(peerq_system_calls_test way calls)
   set(name "cost: the system calls of a lone send (${way})")
   add_test(NAME "${name}" COMMAND "${programs}/count_system_calls.py" $<TARGET_FILE:peerq_lone_sends>
     ${way} --recorded ${calls})
-  set_tests_properties("${name}" PROPERTIES LABELS clients TIMEOUT 600)
+  set_tests_properties("${name}" PROPERTIES LABELS "cost;clients" TIMEOUT 600)
 endfunction()
 
 peerq_system_calls_test(node 3)

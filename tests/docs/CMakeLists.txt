@@ -23,7 +23,6 @@ function(peerq_docs_program name page)
     DEPENDS "${text}" "${extract}" VERBATIM)
   add_executable(${target} "${programs}/${name}.cpp")
   peerq_target(${target})
-  target_compile_options(${target} PRIVATE -O0)
   target_link_libraries(${target} PRIVATE ${ARGN} peerq::peerq)
   set_target_properties(${target} PROPERTIES
     OUTPUT_NAME ${name} RUNTIME_OUTPUT_DIRECTORY "${programs}" EXPORT_COMPILE_COMMANDS OFF)

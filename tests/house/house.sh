@@ -383,7 +383,7 @@ test_ci() {
   echo 'with_mounts() { "$@"; }' >>tools/dev/tests.sh
   put tools/dev/check.sh ''
   program cmake 'exit 0'
-  for tree in release asan tsan; do
+  for tree in dev asan tsan release/tests/cost; do
     put build/$tree/CTestTestfile.cmake "add_test($tree echo \"model naive: steps 1000000 entries 1\")\n"
   done
   program tools/dev/soak_one.sh '[ "$2" != "$FAILING" ]'
@@ -399,12 +399,12 @@ test_ci() {
 test_tests() {
   copy_run
   program cmake 'exit 0'
-  for tree in release asan tsan; do
+  for tree in dev release asan tsan; do
     put build/$tree/build.ninja ''
     put build/$tree/CMakeCache.txt \
       'PEERQ_BUILD_TESTS:BOOL=ON\nPEERQ_BUILD_BENCHMARKS:BOOL=ON\nPEERQ_BUILD_ALL_EXAMPLES:BOOL=ON\n'
   done
-  program ctest '[ "$3" != -N ] || { echo "Total Tests: 1"; exit; }
+  program ctest 'case "$*" in *" -N") echo "Total Tests: 1" && exit ;; esac
     mkdir -p "$2/Testing/Temporary"
     [ "${2##*/}" = test ] || STEPS=0
     echo "model naive: steps $STEPS entries 1" >"$2/Testing/Temporary/LastTest.log"
@@ -427,6 +427,13 @@ test_tests() {
   expect 1 '^status 0$' status_of ${test% --all} --fast
   expect 1 '^status 0$' status_of $test model
 
+  # The quick set builds one target of one tree, and says at its end what it leaves out.
+  last_lines() { "$@" | tail -n 7; }
+  expect 1 '^run: building' ${test% --all}
+  expect 1 '^run: building dev \(peerq_quick\)' ${test% --all}
+  expect 2 'test --all adds|^100% tests passed' last_lines ${test% --all}
+  expect 0 'test --all adds' ${test% --all} --full
+
   program ctest 'echo "model naive: steps 5 entries 1" >"$2/Testing/Temporary/LastTest.log"
     printf "%s\\n" "1/2 Test #1: a ...***Failed" "why it failed" "2/2 Test #2: b ... Passed" "why it passed" \
       >"$2/report"'
@@ -436,16 +443,22 @@ test_tests() {
   # Only --all, or a filter that selects them, runs the tests with outside clients and needs their packages.
   echo 'need() { echo "needs $*"; }' >>tools/dev/packages.sh
   program ctest 'case "$*" in
-      *"-L clients -R model" | *"-L loop_device"*) echo "Total Tests: 0" ;;
-      *" -N "*) echo "Total Tests: 1" ;;
+      *"-L clients -R model -N" | *"-L loop_device"* | *"-L cost -R model -N") echo "Total Tests: 0" ;;
+      *" -N") echo "Total Tests: 1" ;;
       *) echo "runs $*" ;;
     esac'
   expect 1 '^needs .*clients' $test
   expect 0 '^runs .*clients' $test
   expect 0 '^needs .*clients' ${test% --all}
-  expect 1 '^runs .*-LE .*clients' ${test% --all}
+  expect 1 '^runs .*-L .quick' ${test% --all}
+  expect 1 '^runs .*-LE .*clients' ${test% --all} --full
   expect 0 '^needs .*clients' ${test% --all} model
   expect 1 '^needs .*clients' ${test% --all} celery
+
+  # The costs are counted in the release tree, which is built only for them.
+  expect 1 '^runs --test-dir [^ ]*/test_cost ' $test
+  expect 1 '^run: building release \(peerq_cost\)' ${test% --all} cost:
+  expect 0 '^run: building release' ${test% --all} model
 }
 
 # A suite that fails loses neither its own lines nor those of the others.

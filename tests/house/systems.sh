@@ -42,7 +42,7 @@ system() {
 
 build_tools() {
   program "$1/cmake"
-  program "$1/ctest" 'case $* in *"-N -L"*) echo "Total Tests: ${LOOP_TESTS:-0}" ;; esac'
+  program "$1/ctest" 'case $* in *"-L loop_device"*) echo "Total Tests: ${LOOP_TESTS:-0}" ;; esac'
 }
 
 # provide PREFIX GROUP...: creates what the probes of these groups look for.
@@ -97,7 +97,12 @@ program system/bin/unshare
 run 0 ./run test
 lacks calls '^(sudo|apt-get)'
 
-title="the tests mount in a user namespace"
+title="the quick set gets no rights"
+lacks calls '^unshare'
+has calls '^ctest --test-dir'
+
+title="the other tests mount in a user namespace"
+run 0 ./run test --full
 has calls '^unshare --user .* ctest --test-dir'
 
 title="loop devices need sudo, and the trees are given back"
@@ -108,13 +113,17 @@ mkdir -p build/prometheus
 run 0 LOOP_TESTS=1 PEERQ_RAFT_SOURCE='a b' ./run test xfs
 has calls '^sudo .*give_back.sh 1000:1000 '
 has calls ' PEERQ_RAFT_SOURCE=a b ctest --test-dir'
-has calls "^chown -R -h 1000:1000 $work/build/test $work/build/release\$"
+has calls "^chown -R -h 1000:1000 $work/build/test $work/build/dev\$"
 
 title="without user namespaces the tests run through sudo, and their failure counts"
 program system/bin/unshare 'exit 1'
 program system/bin/ctest '[ -z "${AS_ROOT:-}" ]'
-run 1 ./run test
+run 1 ./run test --full
 has calls '^chown '
+
+title="the quick set does not, even then"
+run 0 ./run test
+lacks calls '^sudo'
 
 title="root needs no sudo"
 system 'ID=debian' 13.1
@@ -160,7 +169,7 @@ done
 title="another distribution lists all that is missing, even if it has dpkg"
 system 'ID=fedora'
 program system/bin/dpkg-query
-run 1 ./run test
+run 1 ./run test --full
 for name in 'a C\+\+ compiler' CMake "Cap'n Proto" fmt 'Catch2 3' aiosmtpd; do has output "^  $name"; done
 has output environment.yml
 lacks output 'libraft|ccache|hiredis'
@@ -184,7 +193,7 @@ provide system/conda build test examples
 program system/bin/unshare
 conda=CONDA_PREFIX=$work/system/conda
 run 0 "$conda" ./run test
-has calls "^cmake --build $work/build/conda/release "
+has calls "^cmake --build $work/build/conda/dev "
 lacks calls '^(sudo|apt-get)'
 
 title="its time zones are rebuilt once"
@@ -219,6 +228,6 @@ title="conda's base environment changes nothing"
 rm system/conda/bin/c++
 run 0 "$conda" ./run test
 installs libfmt-dev
-has calls "^cmake --build $work/build/release "
+has calls "^cmake --build $work/build/dev "
 
 [ $failures -eq 0 ]

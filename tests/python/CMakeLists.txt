@@ -41,6 +41,8 @@ peerq_python_test("the examples of workers" docs python3 test_worker_examples.py
 peerq_python_test("which process hosts a directory" "" python3 test_hosts.py)
 peerq_python_test("clusters and connections" "" python3 test_cluster.py)
 peerq_python_test("the examples of the manual" docs python3 test_manual.py)
+peerq_quick_tests(NEEDS peerq_c peerq_peerq TESTS
+  "^python: (queues, messages, batches and transactions|topics|asyncio|temporary services)$")
 # These need Debian's packages, which only Debian's interpreter sees.
 peerq_python_test("gevent" clients /usr/bin/python3 test_syncs.py Gevent)
 peerq_python_test("the library's warnings under gevent" clients /usr/bin/python3 test_logging.py Gevent)

@@ -19,6 +19,11 @@ foreach(script IN LISTS scripts)
       ENVIRONMENT "PEERQ_PRELOAD_FAIL=$<TARGET_FILE:preload_fail>")
   endforeach()
 endforeach()
+peerq_quick_tests(NEEDS peerq_peerq preload_fail TESTS
+  "^tool: (messages|arguments|users|copies|quorum)$"
+  "^tool: commands: (sending|settling|groups|schedules|redrive)$"
+  "^tool: (bridge: exec_input|dead_letters: retrying|directory: server_takes_over|export: export_round_trip)$"
+  "^tool: (salvage: corrupt_body|server: configuration|shards: placement|topics: publishing|unique: modes)$")
 if(PEERQ_LMDB_IS_BUNDLED OR PEERQ_RAFT_IS_BUNDLED)
   message(STATUS "The tests of unsupported LMDB and libraft versions are left out: a library is compiled in")
   return()

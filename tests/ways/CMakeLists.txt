@@ -6,7 +6,7 @@ target_link_libraries(peerq_ways_cpp PRIVATE peerq::peerq)
 
 add_executable(peerq_ways_c worker.c)
 set_target_properties(peerq_ways_c PROPERTIES C_STANDARD 99 C_EXTENSIONS OFF)
-target_compile_options(peerq_ways_c PRIVATE -O0 -Wall -Wextra -Wpedantic -Wshadow)
+target_compile_options(peerq_ways_c PRIVATE -Wall -Wextra -Wpedantic -Wshadow)
 target_link_libraries(peerq_ways_c PRIVATE peerq::c)
 
 add_executable(peerq_ways_exit exit.cpp)

@@ -3,8 +3,7 @@
 find_package(CLI11 REQUIRED CONFIG)
 
 file(GLOB sources CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/*.cpp")
-add_executable(example_demo ${sources})
+add_executable(example_demo)
+peerq_add_program_units(example_demo sources)
 peerq_target(example_demo)
-target_compile_options(example_demo PRIVATE ${PEERQ_COLD_OPTIONS})
-peerq_unity(example_demo ${sources})
 target_link_libraries(example_demo PRIVATE peerq::peerq fmt::fmt CLI11::CLI11 Sodium::Sodium)

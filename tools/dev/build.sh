@@ -69,11 +69,12 @@ configure() {
 part_is_needed() {
   case $1-$command-$2 in
     TESTS-test-* | TESTS-check-* | TESTS-soak-*) return 0 ;;
-    ALL_EXAMPLES-test-release | ALL_EXAMPLES-test-plants | ALL_EXAMPLES-check-lint) return 0 ;;
+    ALL_EXAMPLES-test-dev | ALL_EXAMPLES-test-plants) [ -n "$all$full$filter" ] ;;
+    ALL_EXAMPLES-check-lint) return 0 ;;
     *-separate) return 0 ;;
     ALL_EXAMPLES-example-*) [ "$(groups_of_example "$name")" = examples ] ;;
     MQTT_EXAMPLE-example-*) [ "$name" = mqtt ] ;;
-    MQTT_EXAMPLE-soak-release) [ -n "${builds_mqtt:-}" ] ;;
+    MQTT_EXAMPLE-soak-dev | MQTT_EXAMPLE-soak-release) [ -n "${builds_mqtt:-}" ] ;;
     MQTT_EXAMPLE-check-lint) return 0 ;;
     BENCHMARKS-check-lint | BENCHMARKS-bench-release) return 0 ;;
     *) return 1 ;;

@@ -63,7 +63,7 @@ prepare() {
 soak() {
   name=$1
   shift
-  ./run soak --only "$name" $(soak_options "$*" "$(soak_amount "$name" 3)")
+  ./run soak --release --only "$name" $(soak_options "$*" "$(soak_amount "$name" 3)")
 }
 
 # The rest of the step uses a release tree of its own, which has the LMDB and libraft of the packages.
@@ -218,13 +218,14 @@ try_packages() {
   echo "packages: images $tests wheels 1 debian_packages $(ls "$made"/*.deb | wc -l)"
 }
 
-# run_in_bare_root COMMAND: ./run COMMAND in the root's clone. Its output is also in $bare_root/COMMAND.log.
+# run_in_bare_root COMMAND [OPTION]: ./run in the root's clone. Its output is also in $bare_root/COMMAND.log.
 run_in_bare_root() {
   PEERQ_ROOT_CCACHE=$(ccache --get-config cache_dir) tests/platforms/bare_root.sh run "$bare_root" \
-    bash -o pipefail -c "cd /peerq && ./run $1 2>&1 | tee /$1.log"
+    bash -o pipefail -c "cd /peerq && ./run $* 2>&1 | tee /$1.log"
 }
 
-# readme_in_bare_root SUITE: the README's two commands, in a clone of the commit, on a system with only git.
+# readme_in_bare_root SUITE: the README's two commands and the other tests of their tree, in a clone of the
+# commit, on a system with only git.
 readme_in_bare_root() {
   make_bare_root "$1" git
   in_git bundle create --quiet "$bare_root/peerq.bundle" HEAD
@@ -232,6 +233,7 @@ readme_in_bare_root() {
   run_in_bare_root demo
   tail -n 1 "$bare_root/demo.log" | grep -x 'lost 0'
   run_in_bare_root test
+  run_in_bare_root test --full
   demo=$(grep -E '^(records|lost) ' "$bare_root/demo.log" | xargs)
   tests=$(sed -n 's/^100% tests passed.* out of //p' "$bare_root/test.log" | tail -n 1 | grep .)
   remove_bare_root

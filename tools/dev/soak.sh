@@ -8,7 +8,8 @@ simulated_soaks="sim raft node model"
 soak_names() { sed -n 's/^\([a-z]*\) *|.*/\1/p' "$soak_table"; }
 
 # The tree that a program is built in.
-soak_preset() { if [ "$1" = fuzz ]; then echo fuzz; else preset_for release; fi; }
+soak_tree=dev
+soak_preset() { if [ "$1" = fuzz ]; then echo fuzz; else preset_for $soak_tree; fi; }
 
 # soak_amount NAME COLUMN: the options for the long soak (2), the release check (3) or the quick soak (4).
 soak_amount() { awk -F'|' -v name="$1" -v column="$2" '$1 ~ "^" name " *$" { print $column }' "$soak_table"; }
@@ -27,7 +28,7 @@ soak_options() {
 # The programs that soak_upgrade starts: those of this tree, and those of the releases from number $oldest on.
 build_all_versions() {
   need released
-  build release peerq_peerq compatibility
+  build $soak_tree peerq_peerq compatibility
   export PEERQ_RELEASED="$builds/released"
   mkdir -p "$PEERQ_RELEASED"
   for commit in $(echo $released_commits | cut -d ' ' -f "$oldest-"); do
@@ -43,6 +44,7 @@ run_soak() {
     case $1 in
       --only) [ $# -ge 2 ] || wrong_usage "--only needs a name"; only=$2; shift ;;
       --quick) quick=1 ;;
+      --release) soak_tree=release ;;
       --no-simulations) left_out=$simulated_soaks ;;
       --faults)
         case ${2:-} in '' | *[!a-z_,]*) wrong_usage "--faults needs names, separated by commas" ;; esac
@@ -105,7 +107,7 @@ soak_planted() {
   exec "$root/tools/dev/planted.sh" "$root" "$(bin_dir plants)" $(plants_of_this_version)
 }
 
-# Adds the example mqtt to the release tree, and its broker to the path.
+# Adds the example mqtt to the tree, and its broker to the path.
 with_mqtt() {
   need mqtt
   unpack_mosquitto
@@ -131,8 +133,8 @@ soak_matrix() {
   with_mqtt
   command -v micromamba >/dev/null || { echo "run: the matrix needs micromamba on the path" >&2; exit 1; }
   tests=0 && failed=0
-  build release
-  count_tests release -L matrix
+  build $soak_tree
+  count_tests $soak_tree -L matrix
   for sanitizer in tsan_full asan_full; do
     build $sanitizer
     count_tests $sanitizer
@@ -159,7 +161,7 @@ write_quick_soak() {
   for name in "$@"; do
     case $(soak_amount "$name" 4) in *--*) ;; *) continue ;; esac
     printf 'add_test("soak %s" "%s" "%s" %s %s)\n' \
-      "$name" "$root/tools/dev/soak_one.sh" "$(bin_dir release)" "$name" "$(soak_amount "$name" 4)"
+      "$name" "$root/tools/dev/soak_one.sh" "$(bin_dir $soak_tree)" "$name" "$(soak_amount "$name" 4)"
     echo "set_tests_properties(\"soak $name\" PROPERTIES LABELS soak TIMEOUT $timeout PROCESSORS 2)"
     # The longest one starts first.
     [ "$name" != sim ] || echo 'set_tests_properties("soak sim" PROPERTIES COST 100)'
@@ -174,7 +176,7 @@ write_quick_soak() {
 soak_quick() {
   [ -z "$plant" ] || wrong_usage "with a planted bug, soak needs --only"
   need network
-  build release peerq_soak peerq_preloads
+  build $soak_tree peerq_soak peerq_preloads
   write_quick_soak "$builds/soak_quick" 900 $(soak_names | grep -vxF "$(printf '%s\n' $left_out)")
   run_ctest "$builds/soak_quick"
 }
@@ -189,7 +191,7 @@ soak_simulations_when_idle() {
 soak_long() {
   [ -z "$plant" ] || wrong_usage "with a planted bug, soak needs --only"
   need clang network
-  build release peerq_soak peerq_preloads
+  build $soak_tree peerq_soak peerq_preloads
   build plants peerq_soak peerq_preloads
   build fuzz soak_fuzz
   build_all_versions

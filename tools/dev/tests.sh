@@ -2,8 +2,13 @@
 
 # The least number of random commands that ./run test --all gives the model.
 steps_min=1000000
+# The tests that count instructions and system calls. They measure what is shipped, so only the release tree
+# has them.
+cost_tests=release/tests/cost
+with_rights=with_mounts
 
-# join_trees DIRECTORY PRESET...: makes DIRECTORY a ctest directory with the tests of these presets.
+# join_trees DIRECTORY TREE...: makes DIRECTORY a ctest directory with the tests of these presets, or of
+# folders in their trees.
 join_trees() {
   directory=$1
   shift
@@ -15,7 +20,7 @@ join_trees() {
 # the time and count 2, so three of them run on two cores.
 run_ctest() {
   tested=$1
-  with_mounts ctest --test-dir "$@" --output-on-failure --no-tests=error -j $((3 * jobs)) || return 1
+  $with_rights ctest --test-dir "$@" --output-on-failure --no-tests=error -j $((3 * jobs)) || return 1
 }
 
 # Runs a command as the same user, but allowed to mount and to make networks, which only it can see.
@@ -45,15 +50,6 @@ with_mounts() {
   fi
 }
 
-# The filter as a regular expression if it selects anything as one, else as plain text.
-filter_expression() {
-  if ctest --test-dir "$1" -N -R "$2" 2>/dev/null | grep -q 'Total Tests: [1-9]'; then
-    printf '%s\n' "$2"
-  else
-    printf '%s\n' "$2" | sed 's/[][\.*^$+?(){}|]/\\&/g'
-  fi
-}
-
 # test_directory DIRECTORY ARGUMENTS...: runs ctest, and adds the result to $status, $steps, $failures and
 # $summaries.
 test_directory() {
@@ -64,14 +60,43 @@ test_directory() {
   summaries=$(echo "$summaries" && summary "$1/report")
 }
 
-# A filter also reaches the tests that a plain run leaves out.
+# selects DIRECTORY ARGUMENTS...: whether these arguments of ctest select a test.
+selects() { ctest --test-dir "$@" -N 2>/dev/null | grep -q 'Total Tests: [1-9]'; }
+
+# The filter as a regular expression if it selects anything as one, else as plain text.
+filter_expression() {
+  if selects "$1" -R "$2"; then
+    printf '%s\n' "$2"
+  else
+    printf '%s\n' "$2" | sed 's/[][\.*^$+?(){}|]/\\&/g'
+  fi
+}
+
+test_quick() {
+  with_rights=
+  build dev peerq_quick
+  join_trees "$builds/test" dev
+  test_directory "$builds/test" -L '^quick$' --no-label-summary
+  scope="This was the quick set. ./run test --all adds the other unit and integration tests, the simulations,
+full disks, the documentation, earlier releases, packaging, outside clients and the sanitizers.
+./run test FILTER selects from all tests by name."
+}
+
+test_full() {
+  build "$(preset_for dev)"
+  join_trees "$builds/test" "$(preset_for dev)"
+  test_directory "$builds/test" -LE '^(matrix|packaging|loop_device|clients)$'
+}
+
+# A filter reaches every test, also those that --all leaves out.
 test_filtered() {
-  for sanitizer in ${all:+$sanitizers}; do build "$sanitizer"; done
-  join_trees "$builds/test" "$(preset_for release)" ${all:+$sanitizers}
+  for preset in "$(preset_for dev)" ${all:+$sanitizers}; do build "$preset"; done
+  [ -n "$plant" ] || configure release
+  join_trees "$builds/test" "$(preset_for dev)" ${all:+$sanitizers} $([ -n "$plant" ] || echo $cost_tests)
   set -- -R "$(filter_expression "$builds/test" "$filter")"
-  ctest --test-dir "$builds/test" -N -L loop_device "$@" | grep -q 'Total Tests: 0' || need file_systems
-  ctest --test-dir "$builds/test" -N -L clients "$@" | grep -q 'Total Tests: 0' ||
-    { need clients; unpack_prometheus; }
+  ! selects "$builds/test" -L loop_device "$@" || need file_systems
+  ! selects "$builds/test" -L clients "$@" || { need clients; unpack_prometheus; }
+  ! selects "$builds/test" -L cost "$@" || build release peerq_cost
   test_directory "$builds/test" "$@"
 }
 
@@ -84,20 +109,22 @@ keep_test_files_in_memory() {
   [ "$free_gib" -lt 4 ] || export TMPDIR=/dev/shm
 }
 
-# Many tests mostly wait, so the sanitized trees and the soak programs are built beside them, and the
-# simulations run beside them.
+# Many tests mostly wait, so the other trees and the soak programs are built beside them, and the simulations
+# run beside them.
 test_everything() {
   keep_test_files_in_memory
+  build dev
   (
     niceness=15
     for sanitizer in $sanitizers; do build "$sanitizer"; done
   ) >/dev/null 2>&1 &
   sanitized_builds=$!
-  join_trees "$builds/test" release
+  join_trees "$builds/test" dev
   test_directory "$builds/test" -LE '^matrix$'
   (
     niceness=19
-    build release peerq_soak
+    build release peerq_cost
+    build dev peerq_soak
     [ -z "$simulations" ] || soak_simulations_when_idle
   ) >"$builds/test_soak.log" 2>&1 &
   soak_work=$!
@@ -105,6 +132,9 @@ test_everything() {
   for sanitizer in $sanitizers; do build "$sanitizer"; done
   join_trees "$builds/test_sanitized" $sanitizers
   test_directory "$builds/test_sanitized" -LE '^matrix$'
+  build release peerq_cost
+  join_trees "$builds/test_cost" $cost_tests
+  test_directory "$builds/test_cost"
   wait "$soak_work" && soak_status=0 || soak_status=1
   cat "$builds/test_soak.log"
   if [ "$soak_status" -ne 0 ]; then
@@ -115,9 +145,11 @@ test_everything() {
 
 run_test() {
   all= && filter= && simulations= && sanitizers="asan tsan"
+  full=$plant # any test may be the one that finds it
   while [ $# -gt 0 ]; do
     case $1 in
       --all) all=1 ;;
+      --full) full=1 ;;
       --no-tsan) sanitizers=asan ;;
       --simulations) simulations=1 ;;
       --fast) ;; # the default
@@ -129,24 +161,26 @@ run_test() {
   [ -z "$all" ] || [ -z "$plant" ] || wrong_usage "test: --all takes no planted bug"
   [ -z "$simulations" ] || [ "$all:$filter" = 1: ] ||
     wrong_usage "test: --simulations needs --all, and no FILTER"
-  need build test examples ${all:+clang file_systems package clients}
+  need build test $([ -z "$all$full$filter" ] || echo examples) ${all:+clang file_systems package clients}
   [ -z "$all" ] || unpack_prometheus
-  status=0 && steps=0 && failures= && summaries=
-  build "$(preset_for release)"
+  status=0 && steps=0 && failures= && summaries= && scope=
   if [ -n "$filter" ]; then
     test_filtered
   elif [ -n "$all" ]; then
     test_everything
+  elif [ -n "$full" ]; then
+    test_full
   else
-    join_trees "$builds/test" "$(preset_for release)"
-    test_directory "$builds/test" -LE '^(matrix|packaging|loop_device|clients)$'
+    test_quick
   fi
   [ "$steps" -eq 0 ] || echo "random command steps $steps"
   if [ -n "$all" ] && [ -z "$filter" ] && [ "$steps" -lt "$steps_min" ]; then
     echo "run: a run of all tests has at least $steps_min random command steps" >&2
     status=1
   fi
-  [ "$steps" -eq 0 ] && [ -z "$failures" ] || echo "$failures$summaries"
+  [ -z "$failures" ] || echo "$failures"
+  [ -z "$scope" ] || printf '\n%s\n' "$scope"
+  [ "$steps$failures$scope" = 0 ] || echo "$summaries"
   return $status
 }
 

@@ -1,7 +1,5 @@
 # The command line tool: `peerq`, installed with its manual page and completion, which the program makes.
 set_target_properties(${program} PROPERTIES OUTPUT_NAME peerq)
-peerq_lower_optimization(options -O1) # not cold: import and export handle every message
-target_compile_options(${program} PRIVATE ${options})
 target_include_directories(${program} PRIVATE "${PROJECT_SOURCE_DIR}")
 target_link_libraries(${program} PRIVATE nlohmann_json::nlohmann_json)
 if(PEERQ_WITH_HTTP)

@@ -1,2 +1,2 @@
 # The in-process transport. It needs no third-party library.
-peerq_folder(peerq_inproc ${PEERQ_ADAPTER_OPTIONS})
+peerq_folder(peerq_inproc)

@@ -1,5 +1,5 @@
 if(PEERQ_WITH_CLUSTER)
-  peerq_folder(peerq_core ${PEERQ_ADAPTER_OPTIONS})
+  peerq_folder(peerq_core)
   target_sources(peerq_core PRIVATE raft_engine.c)
   peerq_use_library(peerq_core Raft)
 else()

@@ -1,2 +1,2 @@
-peerq_folder(peerq_core ${PEERQ_ADAPTER_OPTIONS})
+peerq_folder(peerq_core)
 target_link_libraries(peerq_core PRIVATE Sodium::Sodium)

@@ -1,4 +1,4 @@
-peerq_folder(peerq_core ${PEERQ_ADAPTER_OPTIONS})
+peerq_folder(peerq_core)
 target_link_libraries(peerq_core PRIVATE CapnProto::capnp)
 
 # Only this folder may include the generated code; the layer check enforces that.

@@ -6,7 +6,7 @@ set_target_properties(peerq_c PROPERTIES EXPORT_NAME c SOVERSION 1 VERSION 1.0.0
   PEERQ_EXPORTS "${CMAKE_CURRENT_SOURCE_DIR}/exports.map")
 peerq_target(peerq_c)
 set_property(TARGET peerq_c PROPERTY INTERFACE_COMPILE_FEATURES "") # its users need no C++ compiler
-peerq_folder(peerq_c ${PEERQ_ADAPTER_OPTIONS})
+peerq_folder(peerq_c)
 target_include_directories(peerq_c
   PUBLIC $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>
   PRIVATE ${PEERQ_PRIVATE_ROOTS})

@@ -87,7 +87,7 @@ std::uint64_t data_bytes(const std::string& directory) {
 
 }  // namespace
 
-TEST_CASE("a disk of 4 MiB is filled, drained and filled again, through restarts") {
+TEST_CASE("a disk of 4 MiB is filled, drained and filled again, through restarts", "[not_quick]") {
   SmallDisk disk("size=4m");
   const std::string body(GENERATE(100, 1000, 20'000), 'b');
   StoreDriver driver(disk / "data");
@@ -110,7 +110,8 @@ TEST_CASE("a disk of 4 MiB is filled, drained and filled again, through restarts
   }
 }
 
-TEST_CASE("on a disk that others filled to the last byte, what was accepted is received and deleted") {
+TEST_CASE("on a disk that others filled to the last byte, what was accepted is received and deleted",
+          "[not_quick]") {
   SmallDisk disk("size=16m");
   StoreDriver driver(disk / "data");
   REQUIRE(driver.open().has_value());
@@ -130,7 +131,8 @@ TEST_CASE("on a disk that others filled to the last byte, what was accepted is r
   CHECK(driver.store().usage().accepts_sends);
 }
 
-TEST_CASE("a store shrinks on a disk that others filled to the last byte, and keeps its reserve") {
+TEST_CASE("a store shrinks on a disk that others filled to the last byte, and keeps its reserve",
+          "[not_quick]") {
   SmallDisk disk("size=24m");
   StoreDriver driver(disk / "data");
   REQUIRE(driver.open().has_value());
@@ -171,7 +173,7 @@ TEST_CASE("the limit of the options holds for all files together") {
   }
 }
 
-TEST_CASE("records in the journal keep their space in the log when others fill the disk") {
+TEST_CASE("records in the journal keep their space in the log when others fill the disk", "[not_quick]") {
   SmallDisk disk("size=64m");
   StoreDriver driver(disk / "data", 0, 256 << 20);
   REQUIRE(driver.open().has_value());
@@ -203,7 +205,8 @@ TEST_CASE("records in the journal keep their space in the log when others fill t
   CHECK(fs::file_size(disk / "data/log/data.mdb") > last.value * 2'100);
 }
 
-TEST_CASE("the reserves grow before a send is admitted, and before a follower commits a record (S54)") {
+TEST_CASE("the reserves grow before a send is admitted, and before a follower commits a record (S54)",
+          "[not_quick]") {
   const bool is_follower = GENERATE(false, true);
   CAPTURE(is_follower);
   constexpr std::size_t size = 4 << 20;
@@ -250,7 +253,8 @@ TEST_CASE("when the state has outgrown the limit, the log still commits, and sen
   CHECK(space.prepare(storage::DataFile::log, 4 << 20));
 }
 
-TEST_CASE("as the state fills the disk, data, notes, leases and checkpoints are refused in turn (S54)") {
+TEST_CASE("as the state fills the disk, data, notes, leases and checkpoints are refused in turn (S54)",
+          "[not_quick]") {
   SmallDisk disk("size=12m");
   const storage::Descriptor log(open((disk / "log").c_str(), O_CREAT | O_RDWR | O_CLOEXEC, 0600));
   const storage::Descriptor state(open((disk / "state").c_str(), O_CREAT | O_RDWR | O_CLOEXEC, 0600));
@@ -286,7 +290,8 @@ TEST_CASE("as the state fills the disk, data, notes, leases and checkpoints are 
   CHECK(space.measure_room(0).is_log_exhausted);
 }
 
-TEST_CASE("an admitted send keeps its space in the log, whoever takes the rest of the disk (S54)") {
+TEST_CASE("an admitted send keeps its space in the log, whoever takes the rest of the disk (S54)",
+          "[not_quick]") {
   using storage::DataFile;
   const std::string rival = GENERATE("state", "sessions", "program", "program after a shrink");
   const std::uint64_t free_kib = GENERATE(0, 340, 700, 1'000, 2'000);
@@ -327,7 +332,7 @@ TEST_CASE("an admitted send keeps its space in the log, whoever takes the rest o
   CHECK(space.prepare(DataFile::log, (send_kib + commit_kib) << 10));
 }
 
-TEST_CASE("an upgrade on a full disk is refused before it changes the data") {
+TEST_CASE("an upgrade on a full disk is refused before it changes the data", "[not_quick]") {
   SmallDisk disk("size=16m");
   fs::copy(test::source_dir() + "tests/integration/golden/format_2", disk / "data",
            fs::copy_options::recursive);
@@ -358,7 +363,7 @@ TEST_CASE("an upgrade on a full disk is refused before it changes the data") {
   CHECK(storage::read_short_file(disk / "data/FORMAT").value() == "peerq 5\n");
 }
 
-TEST_CASE("a log commit without room changes nothing and works again when there is room") {
+TEST_CASE("a log commit without room changes nothing and works again when there is room", "[not_quick]") {
   SmallDisk disk("size=4m");
   StoreDriver driver(disk / "data");
   REQUIRE(driver.open().has_value());
@@ -378,7 +383,8 @@ TEST_CASE("a log commit without room changes nothing and works again when there 
   CHECK(driver.store().log().state(interval_shard)->last == LogIndex(2));
 }
 
-TEST_CASE("a state that finds no room is given up: the old one goes on, and has its room back") {
+TEST_CASE("a state that finds no room is given up: the old one goes on, and has its room back",
+          "[not_quick]") {
   SmallDisk disk("size=24m");
   StoreDriver driver(disk / "data");
   REQUIRE(driver.open().has_value());

@@ -212,7 +212,7 @@ TEST_CASE("a disk without room for a new directory is refused and nothing is wri
   CHECK_FALSE(fs::exists(scratch / "data"));
 }
 
-TEST_CASE("a read-only mount is refused, whether the directory is there or not") {
+TEST_CASE("a read-only mount is refused, whether the directory is there or not", "[not_quick]") {
   ScratchDirectory scratch;
   StoreDriver driver(scratch / "data");
   REQUIRE(driver.open().has_value());

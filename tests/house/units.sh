@@ -1,0 +1,97 @@
+#!/bin/sh
+# How cmake/PeerqUnits.cmake joins sources and takes edited ones out, in a small project that is really built.
+# Usage: units.sh SOURCE_DIR CXX
+set -eu
+source_dir=$1
+compiler=$2
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+cd "$work"
+unset CMAKE_BUILD_PARALLEL_LEVEL
+failures=0
+
+# check TITLE EXPECTED ACTUAL
+check() {
+  [ "$2" != "$3" ] || return 0
+  echo "FAILED: $1: expected '$2', got '$3'"
+  failures=$((failures + 1))
+}
+
+mkdir 'a project'
+cd 'a project'
+cat >CMakeLists.txt <<'TEXT'
+cmake_minimum_required(VERSION 3.25)
+project(small CXX)
+include("${UNITS}")
+add_library(small STATIC)
+file(GLOB part *.cpp)
+peerq_add_units(small part)
+if(DEFINED CORES)
+  peerq_plan_units(${CORES} ${MIB} size compilers)
+  message("plan ${size} ${compilers}")
+endif()
+TEXT
+for name in a b c d e f g h i j k l; do echo "int $name() { return 0; }" >$name.cpp; done
+
+configure() {
+  cmake -G Ninja -B build "-DCMAKE_CXX_COMPILER=$compiler" "-DUNITS=$source_dir/cmake/PeerqUnits.cmake" \
+    "$@" 2>&1
+}
+
+# Builds, and prints the files that were compiled.
+compiled() {
+  cmake --build build | sed -n 's|.*Building CXX object .*/\([a-z_0-9]*\)\.c..\.o$|\1|p' | sort | xargs
+}
+
+edit() {
+  sleep 1 # some file systems keep only seconds
+  for name in "$@"; do echo "// edited" >>"$name.cpp"; done
+}
+
+configure -DPEERQ_UNITY_SIZE=5 -DPEERQ_SPLIT_EDITED=ON >/dev/null
+check "a first build" "part_0 part_1 part_2" "$(compiled)"
+check "nothing has changed" "" "$(compiled)"
+edit f
+check "a first edit leaves the other units alone" "f part_1" "$(compiled)"
+edit f
+check "a second edit" "f" "$(compiled)"
+edit a
+check "another source" "a part_0" "$(compiled)"
+edit a f
+check "both stay apart" "a f" "$(compiled)"
+check "each source is compiled once" 12 "$(nm build/libsmall.a | grep -c ' T ')"
+edit b c d e g h i j k
+check "after many edits, all return" "part_0 part_1 part_2" "$(compiled)"
+
+edit a b e f g i j k
+check "eight stay apart" "a b e f g h i j k l part_0" "$(compiled)"
+edit c
+check "the ninth sends one back" "c d part_2" "$(compiled)"
+configure -DPEERQ_EDITED_SOURCES= >/dev/null
+check "all are sent back by hand" "part_0 part_1 part_2" "$(compiled)"
+
+configure -DPEERQ_SPLIT_EDITED=OFF >/dev/null
+edit a
+check "without the option" "part_0" "$(compiled)"
+
+rm -r build
+configure -DPEERQ_UNITY=none >/dev/null
+check "no units" "a b c d e f g h i j k l" "$(compiled)"
+
+size() {
+  rm -r build
+  configure "$@" >/dev/null
+  sed -n 's/^PEERQ_UNITY_SIZE:STRING=//p' build/CMakeCache.txt
+}
+export CMAKE_BUILD_PARALLEL_LEVEL=64
+check "the size follows the jobs of the build" 24 "$(size)"
+check "an explicit size wins" 300 "$(size -DPEERQ_UNITY_SIZE=300)"
+
+plan() { configure "-DCORES=$1" "-DMIB=$2" | sed -n 's/^plan //p'; }
+check "two cores" "200 6" "$(plan 2 24000)"
+check "eight cores" "50 20" "$(plan 8 32000)"
+check "two cores with little memory" "84 2" "$(plan 2 4000)"
+check "more cores than memory" "24 6" "$(plan 64 8000)"
+check "hardly any memory" "24 1" "$(plan 2 500)"
+
+[ $failures -eq 0 ]
