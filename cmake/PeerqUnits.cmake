@@ -37,17 +37,18 @@ function(peerq_available_mib variable)
   set(${variable} ${mib} PARENT_SCOPE)
 endfunction()
 
-# peerq_plan_units(<cores> <MiB> <size variable> <compilers variable>): the largest size of a unit that gives
-# each core a part of the library and fits into its share of the memory, and how many compilers the memory
-# holds at that size.
-function(peerq_plan_units cores mib size_variable compilers_variable)
+# The memory that a compiler needs for the headers, and for each source.
+set(peerq_compiler_mib 900)
+set(peerq_source_mib 13)
+
+# peerq_default_unit_size(<variable> <cores> <MiB>): the largest size that gives each core a part of the
+# library, and fits into the core's share of the memory.
+function(peerq_default_unit_size variable cores mib)
   set(library_sources 400)
   set(smallest 24) # below this, most of a unit's time goes to the headers
   set(largest 200)
-  set(compiler_mib 900) # what a compiler needs for the headers, and for each source
-  set(source_mib 13)
   math(EXPR size "${library_sources} / ${cores}")
-  math(EXPR fitting "(${mib} / ${cores} - ${compiler_mib}) / ${source_mib}")
+  math(EXPR fitting "(${mib} / ${cores} - ${peerq_compiler_mib}) / ${peerq_source_mib}")
   foreach(bound ${fitting} ${largest})
     if(size GREATER bound)
       set(size ${bound})
@@ -56,17 +57,32 @@ function(peerq_plan_units cores mib size_variable compilers_variable)
   if(size LESS smallest)
     set(size ${smallest})
   endif()
-  math(EXPR compilers "${mib} / (${compiler_mib} + ${size} * ${source_mib})")
+  set(${variable} ${size} PARENT_SCOPE)
+endfunction()
+
+# Keeps Ninja from starting more of peerq's compilers than the memory holds, whatever its number of jobs.
+function(peerq_limit_compilers mib)
+  set(sources ${PEERQ_UNITY_SIZE})
+  if(PEERQ_UNITY STREQUAL "none")
+    set(sources 1)
+  elseif(sources GREATER 270) # no list is longer
+    set(sources 270)
+  endif()
+  math(EXPR compilers "${mib} / (${peerq_compiler_mib} + ${sources} * ${peerq_source_mib})")
   if(compilers EQUAL 0)
     set(compilers 1)
   endif()
-  set(${size_variable} ${size} PARENT_SCOPE)
-  set(${compilers_variable} ${compilers} PARENT_SCOPE)
+  get_property(pools GLOBAL PROPERTY JOB_POOLS)
+  if(NOT pools) # the property hides this variable
+    set(pools ${CMAKE_JOB_POOLS})
+  endif()
+  set_property(GLOBAL PROPERTY JOB_POOLS ${pools} peerq_compilers=${compilers})
+  set(CMAKE_JOB_POOL_COMPILE peerq_compilers PARENT_SCOPE)
 endfunction()
 
 peerq_available_cores(peerq_cores)
 peerq_available_mib(peerq_mib)
-peerq_plan_units(${peerq_cores} ${peerq_mib} peerq_unit_size peerq_compilers)
+peerq_default_unit_size(peerq_unit_size ${peerq_cores} ${peerq_mib})
 
 set(PEERQ_UNITY all CACHE STRING "Sources that are compiled in groups: all, tests or none")
 set(PEERQ_UNITY_SIZE ${peerq_unit_size} CACHE STRING
@@ -74,9 +90,8 @@ set(PEERQ_UNITY_SIZE ${peerq_unit_size} CACHE STRING
 option(PEERQ_SPLIT_EDITED "Take a source out of its group when it is edited" OFF)
 set(PEERQ_EDITED_SOURCES "" CACHE STRING "The sources that PEERQ_SPLIT_EDITED has taken out, newest first")
 
-if(peerq_compilers LESS peerq_cores AND NOT CMAKE_JOB_POOL_COMPILE)
-  set_property(GLOBAL APPEND PROPERTY JOB_POOLS peerq_compilers=${peerq_compilers})
-  set(CMAKE_JOB_POOL_COMPILE peerq_compilers)
+if(NOT CMAKE_JOB_POOL_COMPILE)
+  peerq_limit_compilers(${peerq_mib})
 endif()
 
 # With PEERQ_SPLIT_EDITED, this file lists the sources that share a unit. An edit of one makes the build run

@@ -13,7 +13,7 @@ namespace peerq::conformance {
 
 inline std::uint64_t seed() { return test::number_from_environment("PEERQ_SEED", Catch::getSeed()); }
 
-/// With a sanitizer a quarter: it needs each kind of step, the release tree finds the rare orders.
+/// With a sanitizer a quarter: it needs each kind of step; the other trees find the rare orders.
 constexpr std::size_t steps(std::size_t all) noexcept { return test::is_sanitized ? all / 4 : all; }
 
 }  // namespace peerq::conformance

@@ -369,7 +369,7 @@ ten finds\nraft_half detect\nraft_half finds\nraft_whole finds\nraft_whole finds
 
 # A copy of ./run that installs no packages.
 copy_run() {
-  cp "$source_dir/run" .
+  cp "$source_dir/run" "$source_dir/CMakePresets.json" .
   copy_tools
   echo 'need() { :; }; unpack_prometheus() { :; }' >>tools/dev/packages.sh
   # At a low priority, the commands would hardly run on a busy machine.

@@ -10,10 +10,11 @@ cd "$work"
 failures=0
 
 mkdir tools utilities
-cp "$source_dir/run" .
+cp "$source_dir/run" "$source_dir/CMakePresets.json" .
 cp -r "$source_dir/tools/dev" tools/
 echo "etc=$work/system/etc system_prefixes=$work/system/usr" >>tools/dev/packages.sh
-for name in awk cat cut dirname env flock grep head mkdir nice nproc printenv sed sh tail tr wc xargs; do
+for name in awk cat cmp cp cut dirname env flock grep head mkdir nice nproc printenv sed sh tail tr wc xargs
+do
   ln -s "$(command -v $name)" utilities/
 done
 

@@ -9,6 +9,7 @@ import sys
 import tempfile
 import time
 import unittest
+from collections import Counter
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -194,13 +195,22 @@ class Steps(unittest.TestCase):
             self.assertEqual(before, "with_bundled; ")
             self.assertEqual("--seed $seed" in options, name != "transfer")
 
-    def test_each_matrix_test_is_in_one_step(self):
+    @staticmethod
+    def registered(*selection):
         # From another directory, because ctest would overwrite the log of the run that this test is in.
         with tempfile.TemporaryDirectory() as directory:
             tree = os.environ["PEERQ_TEST_BUILD_DIR"]
             Path(directory, "CTestTestfile.cmake").write_text(f'subdirs("{tree}")\n')
-            listing = subprocess.check_output(["ctest", "-N", "-L", "matrix"], cwd=directory, text=True)
-        names = re.findall(r"^ *Test +#\d+: (.*)", listing, re.M)
+            listing = subprocess.check_output(["ctest", "-N", *selection], cwd=directory, text=True)
+        return re.findall(r"^ *Test +#\d+: (.*)", listing, re.M)
+
+    def test_no_test_is_registered_twice(self):
+        counts = Counter(self.registered())
+        self.assertEqual([name for name, count in counts.items() if count > 1], [])
+        self.assertTrue(counts)
+
+    def test_each_matrix_test_is_in_one_step(self):
+        names = self.registered("-L", "matrix")
         expressions = re.findall(r"\bmatrix '([^']*)'", self.commands)
         for name in names:
             self.assertEqual(sum(bool(re.search(one, name)) for one in expressions), 1, name)

@@ -27,8 +27,12 @@ add_library(small STATIC)
 file(GLOB part *.cpp)
 peerq_add_units(small part)
 if(DEFINED CORES)
-  peerq_plan_units(${CORES} ${MIB} size compilers)
-  message("plan ${size} ${compilers}")
+  peerq_default_unit_size(PEERQ_UNITY_SIZE ${CORES} ${MIB})
+  set_property(GLOBAL PROPERTY JOB_POOLS "")
+  peerq_limit_compilers(${MIB})
+  get_property(pool GLOBAL PROPERTY JOB_POOLS)
+  string(REPLACE "peerq_compilers=" "" compilers "${pool}")
+  message("plan ${PEERQ_UNITY_SIZE} ${compilers}")
 endif()
 TEXT
 for name in a b c d e f g h i j k l; do echo "int $name() { return 0; }" >$name.cpp; done
@@ -75,7 +79,9 @@ edit a
 check "without the option" "part_0" "$(compiled)"
 
 rm -r build
-configure -DPEERQ_UNITY=none >/dev/null
+configure -DPEERQ_UNITY=none -DCMAKE_JOB_POOLS=link=1 -DCMAKE_JOB_POOL_LINK=link >/dev/null
+pools=$(cat build/build.ninja build/CMakeFiles/rules.ninja | sed -n 's/^pool //p' | xargs)
+check "the user's pools stay" "link peerq_compilers" "$pools"
 check "no units" "a b c d e f g h i j k l" "$(compiled)"
 
 size() {

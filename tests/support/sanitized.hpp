@@ -1,6 +1,6 @@
 #pragma once
 // Whether a sanitizer watches the tests. It looks at each line that runs, several times slower; cases without
-// end are for the release tree.
+// end are for the trees without a sanitizer.
 
 namespace peerq::test {
 

@@ -50,7 +50,9 @@ configure() {
     grep -q "^PEERQ_BUILD_$part:[A-Z]*=$setting" "$tree/CMakeCache.txt" 2>/dev/null ||
       wanted="$wanted -DPEERQ_BUILD_$part=$setting"
   done
-  [ -z "$wanted" ] && [ -f "$tree/build.ninja" ] && return 0
+  # CMake runs itself again for all of its files but the presets.
+  [ -z "$wanted" ] && [ -f "$tree/build.ninja" ] && cmp -s "$root/CMakePresets.json" "$tree/presets.json" &&
+    return 0
   case $1 in
     clang | asan | asan_full | tsan | tsan_full | fuzz | lint | separate)
       command -v clang++-16 >/dev/null ||
@@ -64,6 +66,7 @@ configure() {
   fi
   mkdir -p "$tree"
   (cd "$root" && logged "$tree.configure.log" flock "$tree.lock" cmake --preset "$1" -B "$tree" $wanted)
+  cp "$root/CMakePresets.json" "$tree/presets.json"
 }
 
 part_is_needed() {

@@ -63,7 +63,8 @@ prepare() {
 soak() {
   name=$1
   shift
-  ./run soak --release --only "$name" $(soak_options "$*" "$(soak_amount "$name" 3)")
+  ./run soak $([ "$name" = fuzz ] || echo --release) --only "$name" \
+    $(soak_options "$*" "$(soak_amount "$name" 3)")
 }
 
 # The rest of the step uses a release tree of its own, which has the LMDB and libraft of the packages.
@@ -99,6 +100,15 @@ matrix() {
   build release "${@:-build.ninja}"
   # With the output of the tests that pass, the log shows the clients' versions and any skipped case.
   count_tests release -L matrix -R "$expression" --verbose
+  report_tests
+}
+
+# The tests that CI runs in the development tree, on the optimized code that is shipped.
+optimized_tests() {
+  keep_test_files_in_memory
+  unpack_prometheus
+  build release
+  count_tests release -LE '^matrix$'
   report_tests
 }
 

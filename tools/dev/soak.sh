@@ -72,6 +72,11 @@ run_soak() {
   [ -z "$left_out" ] || [ "$quick:$only" = 1: ] || wrong_usage "--no-simulations needs --quick, and no --only"
   [ "$only$plant" = "$only" ] || [ "$only" != fuzz ] || wrong_usage "planted bugs are not fuzzed"
   [ -z "$plant" ] || [ "$only" != upgrade ] || wrong_usage "the soak upgrade takes no planted bug"
+  case $soak_tree:$only:$plant in
+    release:planted:* | release:fuzz:* | release:separate:* | release:*:?*)
+      wrong_usage "planted bugs, fuzz and separate have trees of their own, and take no --release"
+      ;;
+  esac
   case "$only: $options " in
     sim:*) ;;
     *" --spread-seeds "*) wrong_usage "only sim takes --spread-seeds" ;;
@@ -217,7 +222,8 @@ soak_long() {
   done
   for name in matrix separate; do
     verdict=held
-    "$root/run" soak --only $name >"$builds/soak_$name.log" 2>&1 || { verdict=FAILED; status=1; }
+    "$root/run" soak --only $name $([ $name:$soak_tree != matrix:release ] || echo --release) \
+      >"$builds/soak_$name.log" 2>&1 || { verdict=FAILED; status=1; }
     printf '%-9s %-7s %s\n' "$name" $verdict "$(tail -n 1 "$builds/soak_$name.log")"
   done
   rm -rf "$results"

@@ -1,8 +1,6 @@
-// Part of every suite: stops a test that asserts in a thread of its own.
-//
-// Catch2's assertions are for one thread: two at a time abort the program, once in some thousand runs. What a
-// thread finds goes to the test's own thread first, as with std::async and what its future gives.
+// The main function of every suite.
 
+#include <catch2/catch_session.hpp>
 #include <catch2/reporters/catch_reporter_event_listener.hpp>
 #include <catch2/reporters/catch_reporter_registrars.hpp>
 #include <cstdio>
@@ -11,6 +9,9 @@
 
 namespace {
 
+/// Stops a test that asserts in a thread of its own. Catch2's assertions are for one thread: two at a time
+/// abort the program, once in some thousand runs. Pass a thread's result to the test's thread, as std::async
+/// does.
 class OneThread : public Catch::EventListenerBase {
  public:
   using EventListenerBase::EventListenerBase;
@@ -29,3 +30,10 @@ class OneThread : public Catch::EventListenerBase {
 }  // namespace
 
 CATCH_REGISTER_LISTENER(OneThread)
+
+int main(int argc, char** argv) {
+  Catch::Session session;
+  // ctest runs the sources of the quick set in another program, and excludes them here by these tags.
+  session.configData().filenamesAsTags = true;
+  return session.run(argc, argv);
+}
