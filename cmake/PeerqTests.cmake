@@ -125,11 +125,6 @@ function(peerq_add_test_sources target list)
   peerq_add_program_units(${target} others)
   peerq_target(${target})
   target_link_libraries(${target} PRIVATE ${ARGN} peerq_test_main)
-  # The libraries and the helpers have these checks, and the engine that tests use is made there
-  # (support/naive_engine.hpp). In the tests themselves those at every access of memory cost a third.
-  if(PEERQ_SANITIZE MATCHES "undefined")
-    target_compile_options(${target} PRIVATE -fno-sanitize=null,alignment,vptr,object-size)
-  endif()
 endfunction()
 
 # peerq_suite_programs(<suite> <sources> <libraries>): ${suite_program} has all of the suite's test cases. If
