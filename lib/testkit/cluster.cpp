@@ -158,6 +158,8 @@ struct SimCluster::Machine {
   std::optional<Node> ended;
   std::weak_ptr<port::PeerListener> listener;
   engine::EntryVersions versions;
+  /// What the peer has saved beside its store.
+  node::PeerRecord::Contents record;
   std::string zone;
   /// Raised when a process ends: what was said to it is lost.
   std::uint64_t life = 0;
@@ -356,6 +358,10 @@ Result<void> SimCluster::start(std::size_t peer) {
   parts.call_timeout = options_.node.call_timeout;
   parts.log_cache_bytes = options_.log_cache_bytes;
   parts.entry_versions = machine.versions;
+  parts.peer_record = std::make_shared<node::PeerRecord>(machine.record, [&machine](const auto& contents) {
+    machine.record = contents;
+    return Result<void>();
+  });
   parts.zone = machine.zone;
   if (options_.spread) {
     parts.spread = machine.replicas->start_process();

@@ -110,6 +110,18 @@ struct StatusReport {
   /// From a leader that wants to confirm its leadership: a number that a follower in the same term returns.
   /// 0 = none, as from all versions before 0.4.0.
   std::uint64_t round = 0;
+
+  // Only for the catalog, and not set by versions before 0.5.0.
+
+  /// The entry version that the sender knows the cluster to have reached; 0 = none.
+  std::uint16_t cluster_version = 0;
+  /// The sender has joined the cluster, and has not been ready yet.
+  bool is_new = false;
+  /// The sender's address is in its own `ClusterOptions::peers`.
+  bool lists_itself = false;
+  /// A vote or a replica may still move to the receiver, whose start is therefore not complete. Only the
+  /// leader can rule that out.
+  bool awaits_takeover = false;
 };
 
 /// One message between peers about a shard.

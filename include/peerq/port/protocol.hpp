@@ -178,6 +178,9 @@ struct BootstrapStatus {
   /// far as the sender knows, the cluster has not been formed.
   std::optional<Identity> identity = {};
   std::vector<Server> members = {};
+  /// In an answer with an `identity`, the entry version that the cluster has reached. In another answer, the
+  /// one that the sender would start a cluster with. 0 = unknown, as from all versions before 0.5.0.
+  std::uint16_t entry_version = 0;
 };
 /// Its name in earlier releases.
 using Founding = BootstrapStatus;

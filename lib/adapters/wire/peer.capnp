@@ -50,6 +50,16 @@ struct Founding {
   members @4 :List(PeerWelcome.Peer);
 }
 
+# A `Founding` with a version. It is written only if that is not 0.
+struct VersionedFounding {
+  peer @0 :UInt64;
+  firstQueue @1 :UInt64;
+  cluster @2 :Data;
+  receiptKey @3 :Data;
+  members @4 :List(PeerWelcome.Peer);
+  entryVersion @5 :UInt16;
+}
+
 # Stands before the frame of a call.
 struct Forwarded {
   principal @0 :UInt64;
@@ -180,7 +190,11 @@ struct Word {
     roomMib @19 :UInt16;
     # The last pointer. A report without a zone is written without it.
     zone @20 :Text;
-    # The last data word. A report without a round is written without it.
+    # The last two data words. Those at the end that are 0 are not written.
     round @21 :UInt64;
+    clusterVersion @22 :UInt16;
+    isNew @23 :Bool;
+    listsItself @24 :Bool;
+    awaitsTakeover @25 :Bool;
   }
 }

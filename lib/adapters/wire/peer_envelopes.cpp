@@ -27,16 +27,26 @@ std::uint32_t payload_size(const SharedBytes& bytes) {
   return static_cast<std::uint32_t>(bytes.size());
 }
 
-/// Without a zone the report lacks its last pointer, and without a round its last word, as in older versions.
-Word::Standing::Builder init_report(Word::Builder word, const std::string& zone, std::uint64_t round) {
-  const auto data_words = static_cast<std::uint16_t>(schema_words<Word::Standing> - (round == 0 ? 3 : 2));
+/// The report lacks its last pointer and its last two words unless it needs them, as in older versions.
+Word::Standing::Builder init_report(Word::Builder word, const port::StatusReport& report) {
+  constexpr std::uint16_t pointers = 2;
+  const bool has_last_word =
+      report.cluster_version != 0 || report.is_new || report.lists_itself || report.awaits_takeover;
+  const bool has_round = has_last_word || report.round != 0;
+  const auto data_words = static_cast<std::uint16_t>(schema_words<Word::Standing> - pointers -
+                                                     (has_last_word ? 0 : 1) - (has_round ? 0 : 1));
   word.adoptStanding({});  // selects the member of the union
   auto out = capnp::toAny(word)
                  .getPointerSection()[0]
-                 .initAsAnyStruct(data_words, zone.empty() ? 1 : 2)
+                 .initAsAnyStruct(data_words, report.zone.empty() ? pointers - 1 : pointers)
                  .as<Word::Standing>();
-  if (!zone.empty()) out.setZone(to_text(zone));
-  if (round != 0) out.setRound(round);
+  if (!report.zone.empty()) out.setZone(to_text(report.zone));
+  if (has_round) out.setRound(report.round);
+  if (!has_last_word) return out;
+  out.setClusterVersion(report.cluster_version);
+  out.setIsNew(report.is_new);
+  out.setListsItself(report.lists_itself);
+  out.setAwaitsTakeover(report.awaits_takeover);
   return out;
 }
 
@@ -110,7 +120,7 @@ struct WordWriter {
     out.setBytes(payload_size(chunk.bytes));
   }
   void operator()(const port::StatusReport& standing) {
-    auto out = init_report(to, standing.zone, standing.round);
+    auto out = init_report(to, standing);
     out.setMayLead(standing.may_lead);
     out.setEntryVersion(standing.entry_version);
     out.setComparedAt(standing.compared_at.value);
@@ -193,6 +203,10 @@ port::StatusReport read_status_report(Word::Standing::Reader from, std::size_t w
                               .is_replicated = from.getReplicated(),
                               .zone = std::string(from_text(from.getZone()))};
   standing.round = from.getRound();
+  standing.cluster_version = from.getClusterVersion();
+  standing.is_new = from.getIsNew();
+  standing.lists_itself = from.getListsItself();
+  standing.awaits_takeover = from.getAwaitsTakeover();
   if (from.hasView()) read_cluster(from.getView(), words, standing.view.emplace());
   if (from.getHasDisk())
     standing.disk = {from.getWriteMs(), from.getRoomMib(), from.getDiskSlow(), from.getDiskLow()};

@@ -88,8 +88,10 @@ void read_members(capnp::List<schema::PeerWelcome::Peer>::Reader from, std::size
   }
 }
 
-void read_founding(schema::Founding::Reader from, std::size_t words, port::BootstrapStatus& founding) {
+void read_founding(schema::VersionedFounding::Reader from, std::size_t words,
+                   port::BootstrapStatus& founding) {
   founding.peer = PeerId(from.getPeer());
+  founding.entry_version = from.getEntryVersion();
   read_members(from.getMembers(), words, founding.members);
   if (!from.hasCluster()) return;
   port::Identity& identity = founding.identity.emplace();
@@ -323,7 +325,7 @@ void MessageDecoder::read(const Frame& frame) {
       return read_peer_envelopes(head.root<schema::ReplicaWords>(), words, frame.rest,
                                  message_.emplace<port::PeerEnvelopes>());
     case FrameKind::founding:
-      return read_founding(head_alone<schema::Founding>(head, frame), words,
+      return read_founding(head_alone<schema::VersionedFounding>(head, frame), words,
                            message_.emplace<port::BootstrapStatus>());
     case FrameKind::forwarded:
       return read_forwarded(PrincipalId(head.root<schema::Forwarded>().getPrincipal()), frame.rest);

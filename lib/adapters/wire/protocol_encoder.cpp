@@ -359,13 +359,18 @@ struct Encoder {
   }
   std::vector<SharedBytes> operator()(const port::BootstrapStatus& founding) const {
     const std::size_t blobs = 64 + bytes_of(founding.members);
-    return head_only<schema::Founding>(FrameKind::founding, blobs, [&](auto to) {
+    const auto write = [&founding](auto to) {
       to.setPeer(founding.peer.value);
       write_members(to.initMembers(list_size(founding.members)), founding.members);
       if (!founding.identity) return;
       to.setFirstQueue(founding.identity->first_queue.value);
       to.setCluster(to_data(founding.identity->cluster.bytes));
       to.setReceiptKey(to_data(founding.identity->receipt_key));
+    };
+    if (founding.entry_version == 0) return head_only<schema::Founding>(FrameKind::founding, blobs, write);
+    return head_only<schema::VersionedFounding>(FrameKind::founding, blobs, [&](auto to) {
+      write(to);
+      to.setEntryVersion(founding.entry_version);
     });
   }
 };

@@ -190,6 +190,9 @@ Result<Node> open_peer(const ClusterOptions& options, port::StoreOptions store_o
   if (auto found = peer->bootstrap(parts, store_options); !found) return found.error();
   if (auto opened = open_directory(store_options, parts, environment); !opened) return opened.error();
   storage::remove_bootstrap_id(store_options.directory);
+  auto record = detail::open_peer_record(store_options.directory);
+  if (!record) return std::move(record).error();
+  parts.peer_record = std::move(*record);
   if (auto prepared = peer->prepare(*parts.store); !prepared) return prepared.error();
   if (auto joined = peer->join(parts); !joined) return joined.error();
   auto node = detail::assemble(std::move(parts));
@@ -279,7 +282,9 @@ Result<Node> assemble(NodeDependencies parts) {
   resources.network = std::move(parts.network);
   resources.election_timeout = parts.election_timeout;
   resources.zone = std::move(parts.zone);
+  resources.listed_peers = std::move(parts.listed_peers);
   resources.entry_versions = parts.entry_versions;
+  resources.peer_record = parts.peer_record;
   resources.has_replica_stores = parts.spread.has_value();
   resources.budgets = parts.budgets;
   resources.clock_records = std::move(parts.clock_records);

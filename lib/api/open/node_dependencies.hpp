@@ -5,9 +5,12 @@
 #include <memory>
 #include <optional>
 #include <stop_token>
+#include <string>
 #include <string_view>
+#include <vector>
 
 #include "call/node_budgets.hpp"
+#include "call/peer_record.hpp"
 #include "os/testkit_api.hpp"
 #include "peerq/base/bytes.hpp"
 #include "peerq/base/unique_function.hpp"
@@ -74,6 +77,10 @@ struct NodeDependencies {
   Milliseconds election_timeout{300};
   /// See `ClusterOptions::zone`.
   std::string zone = {};
+  /// See `ClusterOptions::peers`.
+  std::vector<std::string> listed_peers = {};
+  /// It is never null.
+  std::shared_ptr<node::PeerRecord> peer_record = std::make_shared<node::PeerRecord>();
   /// Bytes of each shard's log that are cached in memory for followers that are slightly behind.
   std::size_t log_cache_bytes = std::size_t{16} * 1024 * 1024;
   /// Lets tests simulate peers of other versions.

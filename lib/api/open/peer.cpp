@@ -30,6 +30,8 @@
 #include "security/receipt_sealer.hpp"
 #include "storage/bootstrap_id.hpp"
 #include "storage/data_directory.hpp"
+#include "storage/directory_lock.hpp"
+#include "storage/peer_file.hpp"
 #include "wire/codec.hpp"
 #include "wire/protocol.hpp"
 
@@ -152,6 +154,18 @@ Result<LogMembers> members_of(port::Log& log) {
     out.peers = std::move(*decoded);
   }
   return out;
+}
+
+Result<std::shared_ptr<node::PeerRecord>> open_peer_record(const std::string& directory) {
+  const auto stored = storage::read_peer_file(directory);
+  if (!stored) return stored.error();
+  const auto write = [held = storage::HeldDirectory(directory)](const node::PeerRecord::Contents& contents) {
+    const auto path = held.locate();
+    if (!path) return Result<void>(path.error());
+    return storage::write_peer_file(*path, {contents.cluster_version, contents.is_new});
+  };
+  return std::make_shared<node::PeerRecord>(
+      node::PeerRecord::Contents{stored->cluster_version, stored->is_new}, write);
 }
 
 struct PeerOpening::Joined {
@@ -280,7 +294,7 @@ Result<void> PeerOpening::bootstrap(const NodeDependencies& parts, port::StoreOp
       store.identity = formed->identity;
       store.identity->peer = *id;
       store.initial_configuration = replication::encode_configuration(formed->members);
-      return {};
+      return storage::write_peer_file(store.directory, {.cluster_version = formed->entry_version});
     }
     if (!setup_.options.auto_join || formed.error() != errc::peer_rejected) return formed.error();
     // The id may be that of an initial member, which nobody can confirm any more. Such an id cannot join.
@@ -295,7 +309,8 @@ Result<void> PeerOpening::bootstrap(const NodeDependencies& parts, port::StoreOp
   store.initial_configuration =
       replication::encode_configuration({{*id, std::string(joining_address), port::ServerRole::standby}});
   join_reply_ = std::move(*admitted);
-  return {};
+  return storage::write_peer_file(store.directory,
+                                  {.cluster_version = join_reply_->entry_version, .is_new = true});
 }
 
 Result<void> PeerOpening::prepare(port::Store& store) const {
@@ -346,14 +361,16 @@ Result<void> PeerOpening::join(NodeDependencies& parts) {
   // second one.
   port::BootstrapStatus answer{.peer = joined.identity.peer,
                                .identity = joined.identity,
-                               .members = std::move(members->initial_members)};
+                               .members = std::move(members->initial_members),
+                               .entry_version = parts.peer_record->cluster_version()};
   if (setup_.is_listed()) joined.bootstrap = make_bootstrap_peer(setup_, std::move(answer));
   auto joining_peers = std::make_shared<remote::KnownPeers>();
   joined.joining = std::make_shared<remote::JoinConfig>(remote::JoinConfig{
       .authenticator = std::make_shared<remote::PeerAuthenticator>(
           setup_.provisional_rules(remote::joining_cluster(), remote::provisional_id(setup_.options.address)),
           joining_peers),
-      .identity = joined.identity});
+      .identity = joined.identity,
+      .record = parts.peer_record});
   joined.authenticator = std::make_shared<remote::PeerAuthenticator>(
       setup_.rules(joined.identity.cluster, joined.identity.peer), joined.known);
   const auto links = std::make_shared<remote::PeerLinks>(
@@ -369,6 +386,7 @@ Result<void> PeerOpening::join(NodeDependencies& parts) {
   parts.network = links;
   parts.election_timeout = setup_.options.election_timeout;
   parts.zone = setup_.options.zone;
+  parts.listed_peers = setup_.options.peers;
   parts.forwarding = forwarding(parts);
   parts.connections = joined.connections =
       std::make_shared<PeerConnections>(joined.known, links, setup_.transports);

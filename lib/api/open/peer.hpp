@@ -37,6 +37,10 @@ struct LogMembers {
 
 PEERQ_TESTKIT_API Result<LogMembers> members_of(port::Log& log);
 
+/// Reads the record from the data directory, and saves it there.
+/// **Errors** data_dir_unsupported, limit_exceeded.
+PEERQ_TESTKIT_API Result<std::shared_ptr<node::PeerRecord>> open_peer_record(const std::string& directory);
+
 /// The steps of opening a peer. Call the methods in the order of their declaration.
 class PEERQ_TESTKIT_API PeerOpening {
  public:
@@ -47,7 +51,7 @@ class PEERQ_TESTKIT_API PeerOpening {
   static OptionError check_options(const ClusterOptions& options);
 
   /// If there is no data directory yet, waits for the other initial members, or for admission to an existing
-  /// cluster. Then sets the identity and the initial configuration in `store`.
+  /// cluster. Then sets the identity and the initial configuration in `store`, and stores the peer's record.
   /// **Errors** timeout, peer_rejected; invalid_argument: the certificate is another peer's; in_use,
   /// config_insecure: as port::Transport::listen.
   Result<void> bootstrap(const NodeDependencies& parts, port::StoreOptions& store);

@@ -56,6 +56,7 @@ void ClusterManager::poll() {
   leadership_.poll_transfers();
   quarantine_.poll();
   feature_admission_.poll();
+  if (context_.is_clustered()) record_saver_.poll();
   if (!heartbeat_.take_due(context_.now) || !leads_any()) return;
   catalog_.view.update_raft();
   if (!catalog_.view.can_lead()) return leadership_.leave_if_stopped();

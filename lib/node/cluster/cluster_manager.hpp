@@ -7,6 +7,7 @@
 #include "cluster/feature_admission.hpp"
 #include "cluster/heartbeat_timer.hpp"
 #include "cluster/membership_reconciler.hpp"
+#include "cluster/record_saver.hpp"
 #include "cluster/snapshots/quarantine.hpp"
 
 namespace peerq::node {
@@ -37,6 +38,7 @@ class ClusterManager {
   Quarantine quarantine_;
   HeartbeatTimer heartbeat_;
   FeatureAdmission feature_admission_;
+  RecordSaver record_saver_{catalog_};
 };
 
 }  // namespace peerq::node

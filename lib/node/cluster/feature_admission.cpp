@@ -124,17 +124,18 @@ bool FeatureAdmission::admit(const std::shared_ptr<CommandRequest>& request) {
   return false;
 }
 
-/// A new leader has no status reports yet. If the catalog already uses a feature, every peer supports it.
+/// Releases before 0.5.0 do not record the cluster's version. But if the catalog already uses a feature,
+/// every peer supports it.
 std::uint16_t known_entry_version(ShardRunner& catalog) {
-  std::uint16_t& version = catalog.replica.raft.entry_version;
+  Replica& replica = catalog.replica;
   const CatalogView& view = catalog.view.catalog();
-  if (view.shards->is_used()) version = std::max(version, engine::entry_version_shards);
-  if (view.has_topics) version = std::max(version, engine::entry_version_topics);
+  if (view.shards->is_used()) replica.raise_entry_version(engine::entry_version_shards);
+  if (view.has_topics) replica.raise_entry_version(engine::entry_version_topics);
   if (catalog.access.current().has_access_keys())
-    version = std::max(version, engine::entry_version_access_keys);
+    replica.raise_entry_version(engine::entry_version_access_keys);
   if (std::ranges::any_of(view.members, [](const auto& member) { return member.row.is_extended(); }))
-    version = std::max(version, engine::entry_version_zones);
-  return version;
+    replica.raise_entry_version(engine::entry_version_zones);
+  return replica.entry_version();
 }
 
 std::optional<FeatureAdmission::Obstacle> FeatureAdmission::find_obstacle(const Request& request) {
@@ -156,7 +157,7 @@ std::optional<FeatureAdmission::Obstacle> FeatureAdmission::check_versions(const
   Replica& catalog = catalog_.replica;
   if (request.scope == Scope::users &&
       std::ranges::any_of(catalog_.access.current().users(), has_monitor_right))
-    catalog.raft.entry_version = std::max(catalog.raft.entry_version, engine::entry_version_monitor_right);
+    catalog.raise_entry_version(engine::entry_version_monitor_right);
   const std::uint16_t version = known_entry_version(catalog_);
   if (catalog.group == nullptr || version >= needed) return std::nullopt;
   if (context_.entry_versions.newest < needed) return Obstacle{context_.self, true};
@@ -171,7 +172,7 @@ std::optional<FeatureAdmission::Obstacle> FeatureAdmission::check_versions(const
       return Obstacle{server.id, true};
     }
   }
-  if (!silent) catalog.raft.entry_version = needed;
+  if (!silent) catalog.raise_entry_version(needed);
   return silent;
 }
 

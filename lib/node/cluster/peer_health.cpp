@@ -204,7 +204,7 @@ PeerProblem PeerHealth::reported_by(PeerId peer) const {
   const port::StatusReport& report = newest->status;
   if (report.problem != PeerProblem::none) return report.problem;
   // An older version names no problem.
-  if (report.entry_version != 0 && report.entry_version < data_.raft.entry_version)
+  if (report.entry_version != 0 && report.entry_version < data_.entry_version())
     return PeerProblem::version_too_old;
   if (!report.may_lead) return PeerProblem::shard_stopped;
   return report.is_full ? PeerProblem::disk_full_or_stalled : PeerProblem::none;

@@ -60,7 +60,10 @@ port::StatusReport StatusExchange::own_report() const {
                          .wall = context_.clock->wall(),
                          .problem = health_.own_problem(),
                          .disk = shard_.services.storage.report(context_.now)};
-  if (replica_.id == catalog_shard) own.zone = context_.zone;
+  if (replica_.id == catalog_shard) {
+    own.zone = context_.zone;
+    own.cluster_version = context_.peer_record->cluster_version();
+  }
   // The catalog's progress is for the `AccessBarrier`. Peers of older versions never get it.
   if (replica_.id == data_shard || shard_.view.catalog().shards->is_used())
     own.view.emplace().progress = replica_.progress();
@@ -137,7 +140,7 @@ void StatusExchange::send_reports(std::uint64_t round) {
 bool StatusExchange::awaits_versions(const ClusterMembers& members) {
   if (replica_.queues == nullptr) return false;  // `FeatureAdmission` holds the commands of the catalog
   raise_entry_version();
-  if (replica_.raft.entry_version >= context_.entry_versions.newest) return false;
+  if (replica_.entry_version() >= context_.entry_versions.automatic()) return false;
   const auto is_awaited = [&](const port::Server& server) {
     return server.id != context_.self && replica_.raft.peers.report_of(server.id) == nullptr &&
            members.is_heard(server.id);
@@ -152,19 +155,20 @@ bool StatusExchange::awaits_versions(const ClusterMembers& members) {
 }
 
 void StatusExchange::raise_entry_version() {
-  std::uint16_t common_version = context_.entry_versions.newest;
+  std::uint16_t common_version = context_.entry_versions.automatic();
   for (const port::Server& server : replica_.group->members()) {
     if (server.id == context_.self) continue;
     const auto* report = replica_.raft.peers.report_of(server.id);
     common_version = std::min(
         common_version, report != nullptr ? report->status.entry_version : context_.entry_versions.common);
   }
-  replica_.raft.entry_version = std::max(replica_.raft.entry_version, common_version);
+  replica_.raise_entry_version(common_version);
 }
 
 void StatusExchange::on_report(PeerId from, const port::StatusReport& report) {
   replica_.raft.peers.reports[from] = {report, context_.now};
   replica_.raft.has_news = true;
+  context_.peer_record->raise_cluster_version(report.cluster_version);
   if (from != replica_.group->leader()) return;
   health_.take_view(report);
   if (detect_old_copy(report)) return;

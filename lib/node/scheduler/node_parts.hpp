@@ -6,8 +6,10 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "call/node_budgets.hpp"
+#include "call/peer_record.hpp"
 #include "call/service.hpp"
 #include "peerq/port/clock_records.hpp"
 #include "peerq/port/consensus.hpp"
@@ -35,7 +37,11 @@ struct NodeResources : Environment {
   Milliseconds election_timeout{300};
   /// See `ClusterOptions::zone`.
   std::string zone = {};
+  /// See `ClusterOptions::peers`.
+  std::vector<std::string> listed_peers = {};
   engine::EntryVersions entry_versions = {};
+  /// The root and its replicas share it. It is never null.
+  std::shared_ptr<PeerRecord> peer_record = std::make_shared<PeerRecord>();
   std::uint64_t max_waiting_bytes = limits::max_waiting_bytes_default;
   /// Null for a root.
   std::shared_ptr<const SpreadReplica> spread = nullptr;

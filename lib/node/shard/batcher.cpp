@@ -137,7 +137,7 @@ bool Batcher::propose() {
   ticker_.stamped_at = context.now;
   timers_.convert(commands_, replica_.stamper->stamped_offset());
   header.version = std::max(engine::version_needed(commands_), rules_version);
-  if (replica_.group != nullptr) header.version = std::min(header.version, replica_.raft.entry_version);
+  if (replica_.group != nullptr) header.version = std::min(header.version, replica_.entry_version());
   if (is_written) entry.bytes = context.codec->encode_entry(header, commands_);
   replica_.propose(std::move(entry));
   building_bytes.set(0);

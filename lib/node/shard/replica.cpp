@@ -12,7 +12,6 @@ Replica::Replica(ShardId shard, ShardParts&& parts, const ShardServices& service
       name(parts.name),
       services_(services),
       decoder_(services.context.codec->make_decoder()) {
-  raft.entry_version = services.context.entry_versions.common;
   adopt(std::move(parts));
   attach_machine();
   services.storage.unapplied_bytes.watch(id, log.bytes());
@@ -162,7 +161,7 @@ Result<void> Replica::apply_replicated(const InFlightEntry& entry, const engine:
     const std::uint16_t version = view->header.version;
     Error error = engine::check_entry_version(version, services_.context.entry_versions.newest);
     if (error != errc::ok) return error;
-    raft.entry_version = std::max(raft.entry_version, version);  // all peers read it, or must be upgraded
+    raise_entry_version(version);  // all peers read it, or must be upgraded
   }
   if (auto applied = apply_to_machine(entry, view); !applied) return applied;
   raft.digest_check.observe(*machine);
@@ -176,6 +175,12 @@ Result<void> Replica::apply_replicated(const InFlightEntry& entry, const engine:
   if (id == catalog_shard && std::ranges::any_of(effects.replies, changes_queue))
     unsaved.changes_access = true;
   return {};
+}
+
+void Replica::raise_entry_version(std::uint16_t version) noexcept {
+  if (version <= entry_version_) return;
+  entry_version_ = version;
+  if (!services_.context.is_spread()) services_.context.peer_record->raise_cluster_version(version);
 }
 
 bool Replica::takes_part() const noexcept {

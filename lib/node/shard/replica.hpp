@@ -136,8 +136,6 @@ struct RaftState {
   bool is_idle = false;
   /// An entry that every member is known to have.
   LogIndex replicated;
-  /// The newest entry version that all peers read. It only rises.
-  std::uint16_t entry_version = 0;
   /// Records to read from the log for followers.
   std::vector<port::RecordsWanted> records_wanted;
   /// Followers that need a snapshot.
@@ -219,9 +217,18 @@ class Replica {
     return std::max(group->last(), raft.repair.lost_through.value_or(LogIndex()));
   }
   port::PeerProgress progress() const { return {group->term(), machine->applied(), machine->digest()}; }
+  /// The newest entry version that the leader may write, because all members read it. It only rises.
+  std::uint16_t entry_version() const noexcept {
+    const Context& context = services_.context;
+    return std::max(entry_version_,
+                    std::min(context.peer_record->cluster_version(), context.entry_versions.newest));
+  }
+  /// Notes that all members read this version. The members of a root's shard are the whole cluster, so the
+  /// peer then remembers it.
+  void raise_entry_version(std::uint16_t version) noexcept;
   /// Whether every peer can read the entries that follow a step of the clock.
   bool can_log_clock_steps() const noexcept {
-    return group == nullptr || raft.entry_version >= engine::entry_version_clock_steps;
+    return group == nullptr || entry_version() >= engine::entry_version_clock_steps;
   }
   /// Whether the next entry must record the stamper's lag (S64).
   bool must_log_lag() const noexcept {
@@ -286,6 +293,8 @@ class Replica {
   /// For `propose` and `persisted`, and empty between their calls. A field only to keep its memory.
   port::ReplicatorUpdate update_;
   Error log_damage_;
+  /// What this shard has learned in this run.
+  std::uint16_t entry_version_ = services_.context.entry_versions.common;
 };
 
 }  // namespace peerq::node

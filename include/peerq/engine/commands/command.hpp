@@ -31,6 +31,11 @@ struct EntryVersions {
   /// Assumed of every peer, including one that has not reported its version yet.
   std::uint16_t common = 3;
   std::uint16_t newest = entry_version;
+
+  /// The version that a cluster of such peers has until it uses a newer feature.
+  constexpr std::uint16_t automatic() const noexcept {
+    return newest < entry_version_automatic ? newest : entry_version_automatic;
+  }
 };
 
 constexpr bool reads_entry_version(std::uint16_t version, std::uint16_t newest = entry_version) noexcept {

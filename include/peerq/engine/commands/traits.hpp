@@ -14,6 +14,9 @@ inline namespace v1 {
 /// The newest version of the state machine's rules. A rule may change only under a new version, and an entry
 /// of a version above this one is refused (S53).
 inline constexpr std::uint16_t entry_version = 9;
+/// The newest version that a cluster reaches just by being upgraded. It takes a later one only at the first
+/// use of a feature that needs it, so that it can be rolled back until then. This never rises.
+inline constexpr std::uint16_t entry_version_automatic = 9;
 /// The version of an entry that needs no newer rule (`version_needed`), so that older releases can read it.
 inline constexpr std::uint16_t entry_version_base = 3;
 /// From this version on, a redrive is refunded for a message that its target refuses.

@@ -151,8 +151,8 @@ Result<void> check_links(const std::string& directory) {
     if (auto checked = check_link(directory); !checked) return checked;
   }
   for (const char* name :
-       {"/LOCK", "/FORMAT", "/CLOCK", "/FOUNDER", "/RESERVE", "/REPLICAS", "/shards", "/log", "/log/data.mdb",
-        "/log/lock.mdb", "/log/journal", "/state", "/state/data.mdb", "/state/lock.mdb"}) {
+       {"/LOCK", "/FORMAT", "/CLOCK", "/FOUNDER", "/PEER", "/RESERVE", "/REPLICAS", "/shards", "/log",
+        "/log/data.mdb", "/log/lock.mdb", "/log/journal", "/state", "/state/data.mdb", "/state/lock.mdb"}) {
     if (auto checked = check_link(directory + name); !checked) return checked;
   }
   return {};

@@ -56,8 +56,7 @@ Error admit_pasts(ShardRunner& shard, SendRequest& send) {
   const CatalogView& catalog = shard.view.catalog();
   const std::string& name = shard.replica.queues->config(send.queue)->name;
   if (Error error = users.check(user, Right::manage, name); error != errc::ok) return error;
-  if (shard.replica.group != nullptr &&
-      shard.replica.raft.entry_version < engine::entry_version_message_pasts)
+  if (shard.replica.group != nullptr && shard.replica.entry_version() < engine::entry_version_message_pasts)
     return {errc::not_supported, "importing the past of messages needs an upgrade of every peer"};
   for (std::size_t i = 0; i < send.items.size(); ++i) {
     engine::SendItem& item = send.items[i];
@@ -178,7 +177,7 @@ bool adds_note(const CommandRequest& command) {
 Error check_peers_read(ShardRunner& shard, const engine::Feature& feature) {
   Replica& replica = shard.replica;
   if (replica.group == nullptr) return {};
-  if (feature.version <= std::max(replica.raft.entry_version, engine::entry_version_base)) return {};
+  if (feature.version <= std::max(replica.entry_version(), engine::entry_version_base)) return {};
   // Otherwise the reports would count only from the next heartbeat on.
   const Context& context = shard.services.context;
   std::uint16_t common = context.entry_versions.newest;
@@ -197,7 +196,7 @@ Error check_peers_read(ShardRunner& shard, const engine::Feature& feature) {
                         "not reported its version; start or remove it",
                         feature.name)};
   }
-  replica.raft.entry_version = common;
+  replica.raise_entry_version(std::max(feature.version, std::min(common, engine::entry_version_automatic)));
   return {};
 }
 

@@ -238,10 +238,12 @@ class ClusterDiscovery {
     if (config_.self->rules().auto_join && is_refused_by_member(results))
       return Error(errc::peer_rejected, "a listed peer belongs to a cluster that this one can join");
     bool may_missing_peer_run = false;
+    std::uint16_t version = config_.self->status().entry_version;
     for (std::size_t i = 0; i < listed_.size(); ++i) {
       if (listed_[i].id == provisional_id_) continue;
       if (results[i]) {
         members[i].id = results[i]->peer;
+        version = std::min(version, results[i]->entry_version);
         continue;
       }
       const Error& why = results[i].error();
@@ -267,7 +269,7 @@ class ClusterDiscovery {
                    "two initial members have the same peer id because one data directory is a "
                    "copy of the other; start one of them with an empty directory");
     missing_ = obstacle_to_creation(asked_at);
-    if (missing_.empty()) return create_cluster(std::move(members));
+    if (missing_.empty()) return create_cluster(std::move(members), version);
     return std::nullopt;
   }
   /// The same for a joining peer, which is not listed itself. Any listed peer can admit it.
@@ -369,8 +371,11 @@ class ClusterDiscovery {
     return is_early ? "nobody, but the peers are still listening for members of an existing cluster" : "";
   }
 
-  port::BootstrapStatus create_cluster(std::vector<port::Server> members) const {
-    return {.peer = self_, .identity = port::new_identity(*config_.entropy), .members = std::move(members)};
+  port::BootstrapStatus create_cluster(std::vector<port::Server> members, std::uint16_t version) const {
+    return {.peer = self_,
+            .identity = port::new_identity(*config_.entropy),
+            .members = std::move(members),
+            .entry_version = version};
   }
 
   const BootstrapConfig& config_;

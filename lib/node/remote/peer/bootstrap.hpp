@@ -12,7 +12,7 @@
 //    `tls://`, the certificate must name the id that its owner sends next.
 // 3. Both sides send a `founding` frame with their id. A peer that has a directory adds the cluster id, the
 //    receipt key, the first queue id and the members. On plain `tcp://` an eavesdropper learns the receipt
-//    key, like everything else.
+//    key, like everything else. The cluster starts with the lowest entry version that the answers name.
 // 4. A peer adopts that data only if the members include its id. Otherwise the cluster was formed without it:
 //    a lost directory has lost its id, and must not vote as its former self. A peer whose log no longer has
 //    the initial members answers with none, which refuses everyone.

@@ -29,6 +29,7 @@
 #include <string_view>
 #include <vector>
 
+#include "call/peer_record.hpp"
 #include "os/checksum/checksum.hpp"
 #include "peerq/port/membership.hpp"
 #include "peerq/port/store.hpp"
@@ -63,6 +64,8 @@ struct JoinConfig {
   std::shared_ptr<const PeerAuthenticator> authenticator;
   /// The identity that a joining peer starts from. Its `peer` field is ignored.
   port::Identity identity;
+  /// Has the version that a joining peer is told.
+  std::shared_ptr<const node::PeerRecord> record;
 };
 
 /// Queries the members that `config.self` knows until one admits this peer. Blocks.

@@ -66,8 +66,10 @@ class PeerAdmission final : public std::enable_shared_from_this<PeerAdmission> {
       return channel_->refuse(error, request_.is_automatic ? RefusalKind::transient : RefusalKind::fault);
     const ServerConfig& server = channel_->config();
     // This member may itself have just joined, and know the others only from their reports.
-    channel_->send(port::BootstrapStatus{
-        .peer = server.peer, .identity = server.joining->identity, .members = server.peers->known().all()});
+    channel_->send(port::BootstrapStatus{.peer = server.peer,
+                                         .identity = server.joining->identity,
+                                         .members = server.peers->known().all(),
+                                         .entry_version = server.joining->record->cluster_version()});
   }
 
   void submit(engine::ChangeMembers change, Step next) {

@@ -110,7 +110,7 @@ struct SimInstances::Process {
 };
 
 struct SimInstances::Volume {
-  /// Holds only the id that is drawn before the simulated disk is first opened.
+  /// Holds only the files that are beside the store: the id that the peer has drawn, and its record.
   std::string directory;
   std::shared_ptr<testkit::SimDisk> disk;
   std::shared_ptr<testkit::SimReplicas> replicas;
@@ -233,6 +233,7 @@ void SimInstances::open_store(Machine& machine, Process& process) {
   if (!passes(store)) return;
   process.parts.store = std::move(*store);
   machine.volume.identity = process.parts.store->identity();
+  process.parts.peer_record = detail::open_peer_record(options.directory).value();
   if (passes(process.opening->prepare(*process.parts.store))) passes(process.opening->join(process.parts));
 }
 

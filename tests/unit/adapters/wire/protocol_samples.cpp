@@ -45,7 +45,7 @@ PEERQ_FIELDS(engine::GroupInfo, a, b, c, d, e, f, g, h)
 PEERQ_FIELDS(engine::GroupPage, a, b)
 PEERQ_FIELDS(engine::UserSummary, a, b, c, d, e, f, g)
 PEERQ_FIELDS(port::PeerEnvelopes, a)
-PEERQ_FIELDS(port::BootstrapStatus, a, b, c)
+PEERQ_FIELDS(port::BootstrapStatus, a, b, c, d)
 PEERQ_FIELDS(port::Server, a, b, c)
 PEERQ_FIELDS(port::LogRecord, a, b, c, d)
 PEERQ_FIELDS(port::SnapshotMeta, a, b, c, d, e)
@@ -58,7 +58,7 @@ PEERQ_FIELDS(port::SnapshotOffer, a, b, c, d)
 PEERQ_FIELDS(port::SnapshotRequest, a, b)
 PEERQ_FIELDS(port::SnapshotChunk, a, b, c)
 PEERQ_FIELDS(StateDigest, a, b)
-PEERQ_FIELDS(port::StatusReport, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q)
+PEERQ_FIELDS(port::StatusReport, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r, s, t, u)
 PEERQ_FIELDS(port::DiskReport, a, b, c, d)
 PEERQ_FIELDS(port::PeerProgress, a, b, c)
 PEERQ_FIELDS(port::DiskUsage, a, b, c)
@@ -189,13 +189,22 @@ class Filler {
     LogIndex index = value.previous;
     for (auto& record : value.records) record.index = index = next(index);
   }
-  /// The golden frames have no `is_idle`, `is_replicated`, disk, zone or round.
+  /// The golden frames have no `is_idle`, `is_replicated`, disk, zone or round, and none of the later fields.
   void fill(port::StatusReport& value) {
     const auto fill_all = [&](auto&... field) { (fill(field), ...); };
     fill_all(value.may_lead, value.entry_version, value.compared_at, value.digest, value.is_agreed,
              value.is_full, value.wall, value.view, value.problem, value.term, value.last,
              value.acknowledged);
-    if (!full_) fill_all(value.is_idle, value.is_replicated, value.disk, value.zone, value.round);
+    if (full_) return;
+    fill_all(value.is_idle, value.is_replicated, value.disk, value.zone, value.round, value.cluster_version,
+             value.is_new, value.lists_itself, value.awaits_takeover);
+  }
+  /// The golden frames have no version.
+  void fill(port::BootstrapStatus& value) {
+    fill(value.peer);
+    fill(value.identity);
+    fill(value.members);
+    if (!full_) fill(value.entry_version);
   }
   /// The golden frames have no condition of a disk, no cut links and no zones.
   void fill(port::PeerView& peer) {
