@@ -15,8 +15,9 @@ namespace peerq::port {
 enum class MemberStep : std::uint8_t {
   /// The membership is the desired one.
   done,
-  /// Waiting until the last change is committed and stored by every remaining voter, until this term has
-  /// committed an entry, or until a majority of the new voters is reachable (R20).
+  /// Waiting until the last change is committed, or until this term has committed an entry. Any change but an
+  /// addition also waits until every remaining voter has stored the last one, and until a majority of the new
+  /// voters is reachable (R20).
   settling,
   adding,
   catching_up,

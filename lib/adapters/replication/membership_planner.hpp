@@ -45,19 +45,25 @@ class MembershipPlanner {
     // because it must transfer leadership.
     const auto rank = [&](PeerId peer) { return std::pair(peer == self_, followers_.is_reachable(peer)); };
     std::stable_sort(leaving_.begin(), leaving_.end(), [&](PeerId a, PeerId b) { return rank(a) < rank(b); });
+    // A learner at a free address can be added even while another step has to wait.
+    for (const Server& server : desired) {
+      if (find_server(members, server.id) == nullptr &&
+          std::ranges::count(members, server.address, &Server::address) == 0)
+        return add(server, members);
+    }
     bool awaits_voter = false;
     for (const Server& server : desired) {
       const Server* const member = find_server(members, server.id);
       if (member == nullptr) return add(server, members);
       if (is_voter(*member) || !is_voter(server)) continue;
       // The match index is not enough: while the log is idle, even a dead learner has all of it.
-      if (followers_.is_reachable(server.id)) return promote(server.id, members);
+      if (followers_.is_reachable(server.id)) return promote(server.id, members, desired);
       awaits_voter = true;
     }
     // An unreachable learner may be the replacement of a leaving voter, which therefore stays.
     for (const PeerId peer : leaving_) {
       if (awaits_voter && is_voter(*find_server(members, peer))) continue;
-      return find_server(desired, peer) == nullptr ? remove(peer, members) : demote(peer, members);
+      return retire(peer, members, desired);
     }
     return MembershipPlan{awaits_voter ? port::MemberStep::catching_up : port::MemberStep::done};
   }
@@ -99,14 +105,25 @@ class MembershipPlanner {
     return when_safe({port::MemberStep::removing, peer, std::move(members)});
   }
 
+  /// The step for a member of `leaving_`.
+  MembershipPlan retire(PeerId peer, const std::vector<Server>& members,
+                        const std::vector<Server>& desired) const {
+    return find_server(desired, peer) == nullptr ? remove(peer, members) : demote(peer, members);
+  }
+
   /// A learner becomes a voter once it has finished a round in less than an election timeout, or has the
   /// whole log. **Source** Ongaro's dissertation, section 4.2.1.
-  MembershipPlan promote(PeerId peer, std::vector<Server> members) {
+  MembershipPlan promote(PeerId peer, std::vector<Server> members, const std::vector<Server>& desired) {
     const Round fresh{peer, log_.last(), raft_.now_ms()};
     // The target of a round from an earlier term may have been truncated since.
     if (!round_ || round_->learner != peer || round_->target > log_.last()) round_ = fresh;
     if (raft_.match(peer) >= round_->target && raft_.timed_out(round_->begun_ms)) round_ = fresh;
     if (raft_.match(peer) < round_->target) return {port::MemberStep::catching_up};
+    // If an unreachable voter stayed, the majority would need the learner, whose crash would stop the group.
+    for (const PeerId leaver : leaving_) {
+      if (leaver != self_ && is_voter(*find_server(members, leaver)) && !followers_.is_reachable(leaver))
+        return retire(leaver, members, desired);
+    }
     for (Server& member : members) {
       if (member.id == peer) member.role = ServerRole::voter;
     }
@@ -115,23 +132,28 @@ class MembershipPlanner {
 
   /// Returns `change` if it may be proposed now, and otherwise a plan to wait.
   MembershipPlan when_safe(MembershipPlan change) const {
+    // The addition of a learner changes no majority, so it waits for no particular voter.
+    const bool is_addition = change.step == port::MemberStep::adding;
+    const bool may_change = is_committed() && (is_addition || is_stored_by_voters());
     // libraft begins a term with an entry of its own only if earlier ones are uncommitted.
-    if (!is_settled() && !PEERQ_PLANTED(raft_members_change_unsettled))
+    if (!may_change && !PEERQ_PLANTED(raft_members_change_unsettled))
       return {.step = port::MemberStep::settling, .needs_barrier = log_.term_at(log_.last()) != raft_.term()};
     // A configuration takes effect as soon as it is in the log, and cannot be undone without its majority.
-    if (change.step != port::MemberStep::adding && !reaches_majority_of(change.configuration))
-      return {port::MemberStep::settling};
+    if (!is_addition && !reaches_majority_of(change.configuration)) return {port::MemberStep::settling};
     return change;
   }
 
-  /// Whether this term has committed an entry, the last change is committed, and every voter that stays has
-  /// stored it. A voter that leaves may be dead.
-  bool is_settled() const {
-    const auto newest = log_.confirmed_configuration();
-    if (log_.term_at(log_.committed()) != raft_.term() || !newest) return false;
+  /// Whether this term has committed an entry, and the last change is committed.
+  bool is_committed() const {
+    return log_.term_at(log_.committed()) == raft_.term() && log_.confirmed_configuration().has_value();
+  }
+
+  /// Whether every voter that stays has stored the last change. A voter that leaves may be dead.
+  bool is_stored_by_voters() const {
+    const LogIndex newest = log_.confirmed_configuration().value_or(LogIndex());
     const auto members = log_.members();
     return std::all_of(members.begin(), members.end(), [&](const Server& member) {
-      return !is_voter(member) || is_leaving(member.id) || raft_.match(member.id) >= *newest;
+      return !is_voter(member) || is_leaving(member.id) || raft_.match(member.id) >= newest;
     });
   }
 

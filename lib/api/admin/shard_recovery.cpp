@@ -41,7 +41,7 @@ Result<engine::ReplicaPlace> choose_survivor(const port::ShardView& shard, const
     const port::PeerView* const peer = node::row_of(cluster, id);
     return peer != nullptr && peer->reachability != port::Reachability::unreachable;
   };
-  if (shard.leader != PeerId() || engine::keeps_majority(place, is_up))
+  if (shard.leader != PeerId() || !engine::may_lack_majority(place, is_up))
     return node::has_majority_error(shard.id);
   if (options.give_up) return engine::ReplicaPlace();
   const auto survivors = engine::survivors_of(place, is_up);

@@ -55,7 +55,7 @@ bool is_under_repair(const engine::ShardPlace& shard, const std::vector<port::Se
 
 }  // namespace
 
-bool awaits_missing_voters(const node::LocalNode& peer, bool is_new) {
+bool awaits_missing_voters(const node::LocalNode& peer, bool started_without_log) {
   if (!peer.is_clustered()) return false;
   const auto root = peer.root()->board()->get(catalog_shard);
   const auto data = peer.root()->board()->get(data_shard);
@@ -66,7 +66,7 @@ bool awaits_missing_voters(const node::LocalNode& peer, bool is_new) {
 
   const SteadyTime now = peer.environment().clock->steady();
   const auto waited = now - root->caught_up_at.value_or(now);
-  if (!is_new && waited >= repair_start_patience) {
+  if (!started_without_log && waited >= repair_start_patience) {
     return waited < repair_end_patience &&
            std::ranges::any_of(catalog.shards->shards, [&](const engine::ShardPlace& shard) {
              return is_under_repair(shard, root->raft->members, self);

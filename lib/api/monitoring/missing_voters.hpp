@@ -6,8 +6,8 @@
 
 namespace peerq::detail {
 
-/// Whether the peer has to wait. `is_new` means that it started without a log. It must have caught up, so
-/// that its catalog includes its own admission. Never blocks. **Thread** any.
-bool awaits_missing_voters(const node::LocalNode& peer, bool is_new);
+/// Whether the peer has to wait. It must have caught up, so that its catalog includes its own admission.
+/// Never blocks. **Thread** any.
+bool awaits_missing_voters(const node::LocalNode& peer, bool started_without_log);
 
 }  // namespace peerq::detail

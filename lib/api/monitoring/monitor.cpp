@@ -1,6 +1,7 @@
 #include "api/monitoring/monitor.hpp"
 
 #include <algorithm>
+#include <chrono>
 #include <map>
 #include <string>
 
@@ -9,6 +10,8 @@
 #include "api/monitoring/missing_voters.hpp"
 #include "api/node_state.hpp"
 #include "call/meters.hpp"
+#include "call/tasks.hpp"
+#include "cluster/takeover.hpp"
 #include "os/cancellation.hpp"
 #include "peerq/node_access.hpp"
 #include "shard/shard_runner.hpp"
@@ -128,11 +131,19 @@ Readiness readiness_of_node(const NodeState& state) {
   if (health == Health::no_quorum || !state.core().reaches_leader()) return lacks_quorum(no_quorum);
   if (health == Health::catching_up)
     return not_ready("catching up: this peer is behind the leader of a shard");
-  if (state.monitor()->awaits_voters())
-    return not_ready("a shard lacks a voter until its replica is replaced; see peerq cluster status");
+  if (const char* const obstacle = state.monitor()->obstacle_to_start()) return not_ready(obstacle);
   if (!state.pending_declarations().empty())
     return not_ready("this peer is repeating the declarations that it accepted without a quorum");
+  state.monitor()->peer_record().mark_ready();
   return {.alive = true, .ready = true};
+}
+
+void watch_first_readiness(NodeState& state) {
+  constexpr auto interval = std::chrono::milliseconds(250);
+  state.call_at(state.core().clock().steady() + interval, node::while_alive(state, [](NodeState& alive) {
+                  if (readiness_of_node(alive).alive && alive.monitor()->peer_record().is_new())
+                    watch_first_readiness(alive);
+                }));
 }
 
 bool is_starting_peer(const NodeState& state) {
@@ -226,12 +237,18 @@ node::Health NodeMonitor::health() {
   return gravest;
 }
 
-bool NodeMonitor::awaits_voters() {
+const char* NodeMonitor::obstacle_to_start() {
   PEERQ_ASSERT(has_caught_up_.load());
-  if (has_awaited_voters_.load()) return false;
-  if (awaits_missing_voters(*parts_.node, parts_.is_new_peer)) return true;
-  has_awaited_voters_.store(true);
-  return false;
+  const node::LocalNode& peer = *parts_.node;
+  if (has_started_.load() || !peer.is_clustered()) return nullptr;
+  // The leader's report comes first: the catalog that is read afterwards has the changes that led to it.
+  const bool awaits_takeover = node::awaits_takeover(*peer.root()->board()->get(catalog_shard), peer.self());
+  if (awaits_missing_voters(peer, parts_.started_without_log))
+    return "a shard lacks a voter until its replica is replaced; see peerq cluster status";
+  if (awaits_takeover)
+    return "this peer is about to take over a vote or replicas from another; see peerq cluster status";
+  has_started_.store(true);
+  return nullptr;
 }
 
 }  // namespace detail

@@ -267,7 +267,7 @@ Result<Node> assemble(NodeDependencies parts) {
   const port::Identity identity = parts.store->identity();
   auto sealer = security::make_receipt_sealer(identity.receipt_key);
   const auto catalog_log = parts.store->log().state(catalog_shard);
-  const bool is_new_peer = catalog_log && catalog_log->last == LogIndex();
+  const bool started_without_log = catalog_log && catalog_log->last == LogIndex();
   node::NodeResources resources;
   resources.clock = std::move(parts.clock);
   resources.meters = std::make_shared<node::Meters>(resources.clock);
@@ -283,6 +283,7 @@ Result<Node> assemble(NodeDependencies parts) {
   resources.election_timeout = parts.election_timeout;
   resources.zone = std::move(parts.zone);
   resources.listed_peers = std::move(parts.listed_peers);
+  resources.lists_itself = parts.lists_itself;
   resources.entry_versions = parts.entry_versions;
   resources.peer_record = parts.peer_record;
   resources.has_replica_stores = parts.spread.has_value();
@@ -297,7 +298,8 @@ Result<Node> assemble(NodeDependencies parts) {
                                                         .measure_host = std::move(parts.measure_host),
                                                         .waiting_bytes = parts.budgets.waiting_bytes,
                                                         .check_directory = std::move(parts.check_directory),
-                                                        .is_new_peer = is_new_peer});
+                                                        .peer_record = parts.peer_record,
+                                                        .started_without_log = started_without_log});
   auto service = node::make_guarded_service(*made);
   auto state = std::make_shared<NodeState>(NodeStateDependencies{.core = std::move(service),
                                                                  .executor = std::move(parts.executor),
@@ -317,6 +319,7 @@ Result<Node> assemble(NodeDependencies parts) {
     state->discard();
     return std::move(recovered).error();
   }
+  if (parts.peer_record->is_new()) watch_first_readiness(*state);
   return Access::node(std::move(state));
 }
 

@@ -77,8 +77,9 @@ struct NodeDependencies {
   Milliseconds election_timeout{300};
   /// See `ClusterOptions::zone`.
   std::string zone = {};
-  /// See `ClusterOptions::peers`.
+  /// See `node::NodeResources`.
   std::vector<std::string> listed_peers = {};
+  bool lists_itself = false;
   /// It is never null.
   std::shared_ptr<node::PeerRecord> peer_record = std::make_shared<node::PeerRecord>();
   /// Bytes of each shard's log that are cached in memory for followers that are slightly behind.

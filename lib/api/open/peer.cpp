@@ -387,6 +387,7 @@ Result<void> PeerOpening::join(NodeDependencies& parts) {
   parts.election_timeout = setup_.options.election_timeout;
   parts.zone = setup_.options.zone;
   parts.listed_peers = setup_.options.peers;
+  parts.lists_itself = setup_.is_listed();
   parts.forwarding = forwarding(parts);
   parts.connections = joined.connections =
       std::make_shared<PeerConnections>(joined.known, links, setup_.transports);

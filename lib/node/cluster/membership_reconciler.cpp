@@ -94,7 +94,27 @@ void MembershipReconciler::admit(const std::shared_ptr<CommandRequest>& request)
   if (change.verb == MemberVerb::set_zone || change.verb == MemberVerb::pass_vote)
     return context_.results.finish(request,
                                    Error(errc::invalid_argument, "only the leader makes this change"));
+  if (change.verb == MemberVerb::remove && members_.votes_on(catalog_shard, change.peer) &&
+      members_.is_reachable(change.peer))
+    planner_.note_leave_request();
+  if (change.verb == MemberVerb::add) make_room_for(change);
   push(request);
+}
+
+/// Instances that come and go under new names would otherwise use up all places.
+void MembershipReconciler::make_room_for(const engine::ChangeMembers& addition) {
+  Members members = desired_after_changes();
+  if (engine::apply_change(addition, members) != errc::limit_exceeded ||
+      context_.network->check(std::string(addition.address)) != errc::ok)
+    return;
+  if (const auto removal = planner_.remove_dead_standby(members)) push_own(removal);
+}
+
+/// Returns whether the change is in flight.
+bool MembershipReconciler::push_own(const std::shared_ptr<CommandRequest>& request) {
+  request->is_forwarded = true;  // so that no other leader gets it
+  push(request);
+  return request->stage == Stage::pending;
 }
 
 void MembershipReconciler::push(const std::shared_ptr<CommandRequest>& request) {
@@ -121,6 +141,13 @@ std::vector<const engine::ChangeMembers*> MembershipReconciler::changes_in_fligh
   return changes;
 }
 
+/// The desired members once the changes in flight are applied. One that fails changes nothing.
+MembershipReconciler::Members MembershipReconciler::desired_after_changes() const {
+  Members after = members_.desired();
+  for (const engine::ChangeMembers* change : changes_in_flight()) (void)engine::apply_change(*change, after);
+  return after;
+}
+
 /// Checks only what the catalog cannot. The rest goes through its log, because a deposed leader's copy may be
 /// old.
 Error MembershipReconciler::check(const engine::ChangeMembers& change, const Servers& actual) const {
@@ -140,10 +167,8 @@ Error MembershipReconciler::check(const engine::ChangeMembers& change, const Ser
   if (is_automatic_replacement(change)) {
     if (Error error = check_automatic_replacement(change.peer); error != errc::ok) return error;
   }
-  auto after = members_.desired();
-  // Two changes that are each safe may not be safe together. One that fails changes nothing.
-  for (const engine::ChangeMembers* earlier : changes_in_flight())
-    (void)engine::apply_change(*earlier, after);
+  // Two changes that are each safe may not be safe together.
+  Members after = desired_after_changes();
   if (engine::apply_change(change, after) != errc::ok) return {};
   const bool stops = change.verb == MemberVerb::drain || change.verb == MemberVerb::replace;
   if (!stops || is_voter(*peer)) {
@@ -257,7 +282,7 @@ Error MembershipReconciler::check_majority(const engine::ChangeMembers& change, 
 }
 
 void MembershipReconciler::poll() {
-  planner_.publish_known_zones();
+  planner_.publish();
   if (leadership_.retry_transfer()) return;
   // A voter leaves only after its successor is chosen, so the logs wait for the changes in flight.
   const bool is_decided = changes_in_flight().empty() && !propose_own_change();
@@ -275,10 +300,7 @@ void MembershipReconciler::poll() {
 /// Returns whether the planner has a change, which is now in flight. If it is lost, it is planned again.
 bool MembershipReconciler::propose_own_change() {
   const auto request = planner_.next_change();
-  if (request == nullptr) return false;
-  request->is_forwarded = true;  // so that no other leader gets it
-  push(request);
-  return request->stage == Stage::pending;
+  return request != nullptr && push_own(request);
 }
 
 void MembershipReconciler::reconcile() {

@@ -34,7 +34,10 @@ class MembershipReconciler {
   using Members = std::vector<engine::MemberInfo>;
 
   std::vector<const engine::ChangeMembers*> changes_in_flight() const;
+  Members desired_after_changes() const;
+  void make_room_for(const engine::ChangeMembers& addition);
   void push(const std::shared_ptr<CommandRequest>& request);
+  bool push_own(const std::shared_ptr<CommandRequest>& request);
   Error check(const engine::ChangeMembers& change, const Servers& actual) const;
   Error check_automatic_replacement(PeerId predecessor) const;
   Error check_majority(const engine::ChangeMembers& change, const Servers& actual,

@@ -69,7 +69,7 @@ Error admit_recovery(ShardRunner& catalog, const ClusterMembers& members, engine
   if (shard == nullptr || shard->version != change.version)
     return {errc::in_use, fmt::format("shard {} has changed meanwhile", change.shard.value)};
   const auto is_reachable = [&members](PeerId peer) { return members.is_reachable(peer); };
-  if (engine::keeps_majority(*shard, is_reachable)) return has_majority_error(change.shard);
+  if (!engine::may_lack_majority(*shard, is_reachable)) return has_majority_error(change.shard);
   const auto survivors = engine::survivors_of(*shard, is_reachable);
   if (change.replica == ReplicaId()) {
     change.peer = choose_peer_for_empty_shard(catalog, members);

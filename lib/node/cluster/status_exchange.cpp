@@ -8,6 +8,7 @@
 
 #include "cluster/disk_room.hpp"
 #include "cluster/peer_problems.hpp"
+#include "cluster/takeover.hpp"
 #include "peerq/port/replica_stores.hpp"
 
 namespace peerq::node {
@@ -63,6 +64,9 @@ port::StatusReport StatusExchange::own_report() const {
   if (replica_.id == catalog_shard) {
     own.zone = context_.zone;
     own.cluster_version = context_.peer_record->cluster_version();
+    own.is_new = context_.peer_record->is_new();
+    own.lists_itself = context_.lists_itself;
+    own.awaits_takeover = true;
   }
   // The catalog's progress is for the `AccessBarrier`. Peers of older versions never get it.
   if (replica_.id == data_shard || shard_.view.catalog().shards->is_used())
@@ -132,6 +136,8 @@ void StatusExchange::send_reports(std::uint64_t round) {
   for (const port::Server& server : servers) {
     if (server.id == context_.self) continue;
     own.acknowledged = replica_.group->match(server.id);
+    if (replica_.id == catalog_shard)
+      own.awaits_takeover = is_takeover_pending(shard_.view[catalog_shard], own.term, server.id);
     context_.send(server.id, {replica_.id, own});
   }
   raise_entry_version();

@@ -4,75 +4,31 @@
 
 #include <algorithm>
 #include <chrono>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
 
 #include "cluster/feature_admission.hpp"
+#include "cluster/takeover.hpp"
 #include "peerq/engine/catalog/members.hpp"
 
 namespace peerq::node {
 namespace {
 
-using VoterCandidates = std::span<const VoterCandidate>;
+/// How long a member is unreachable before any standby takes its vote, or before it may lose its place.
+constexpr auto member_gone_after = std::chrono::minutes(10);
+/// `Node::leave_cluster` repeats a refused request much more often.
+constexpr auto leave_request_time = std::chrono::seconds(3);
 
-/// How long a voter is unreachable before a reserve takes its vote.
-constexpr auto voter_gone_after = std::chrono::minutes(10);
-
-/// How many voters other than `except` would be lost together with `member`.
-std::ptrdiff_t voters_beside(const VoterCandidate& member, VoterCandidates members, PeerId except) {
-  return std::ranges::count_if(members, [&](const VoterCandidate& other) {
-    return other.row.votes && other.peer != except && engine::is_same_zone(other.row.zone, member.row.zone);
-  });
-}
-
-/// The fit learner with `quality` whose zone has the fewest voters other than `except`, or null.
-const VoterCandidate* best_learner(VoterCandidates members, bool engine::MemberRow::*quality, PeerId except) {
-  const VoterCandidate* best = nullptr;
-  for (const VoterCandidate& one : members) {
-    if (one.row.votes || !(one.row.*quality) || one.fitness != Fitness::fit) continue;
-    if (best == nullptr || voters_beside(one, members, except) < voters_beside(*best, members, except))
-      best = &one;
-  }
-  return best;
-}
-
-/// Each change lowers the sum of the squared numbers of voters per zone, so they end. It can wait, and does
-/// while any voter is unfit, such as the one that the last change has promoted.
-std::optional<VoterChange> spread_voters(VoterCandidates members, PeerId leader) {
-  const VoterCandidate* crowded = nullptr;
-  std::ptrdiff_t most = 0;
-  for (const VoterCandidate& one : members) {
-    if (!one.row.votes) continue;
-    if (one.fitness != Fitness::fit) return std::nullopt;
-    const std::ptrdiff_t others = voters_beside(one, members, one.peer);
-    if (one.peer == leader || others <= most) continue;
-    crowded = &one;
-    most = others;
-  }
-  if (crowded == nullptr) return std::nullopt;
-  const VoterCandidate* const learner =
-      best_learner(members, &engine::MemberRow::holds_shards, crowded->peer);
-  if (learner == nullptr || voters_beside(*learner, members, crowded->peer) >= most) return std::nullopt;
-  return VoterChange{learner->peer, crowded->peer};
+/// The peers that are the only store of a queue.
+std::set<PeerId> homes_in(const CatalogView& catalog) {
+  std::set<PeerId> homes;
+  catalog.queues.visit_keys([&](QueueId id) { homes.insert(catalog.queues.find(id)->home); });
+  return homes;
 }
 
 }  // namespace
-
-std::optional<VoterChange> plan_voters(std::span<const VoterCandidate> members, std::size_t replicas,
-                                       PeerId leader) {
-  const auto votes = [](const VoterCandidate& one) { return one.row.votes; };
-  const auto voters = static_cast<std::size_t>(std::ranges::count_if(members, votes));
-  const auto gone = std::ranges::find_if(
-      members, [&](const auto& one) { return votes(one) && one.fitness == Fitness::gone; });
-  // Four voters survive no more failures than three.
-  if (gone != members.end() || voters < replicas || voters == 4) {
-    const PeerId voter = gone != members.end() ? gone->peer : PeerId();
-    if (const VoterCandidate* const reserve = best_learner(members, &engine::MemberRow::is_reserve, voter))
-      return VoterChange{reserve->peer, voter};
-  }
-  return spread_voters(members, leader);
-}
 
 const std::string* reported_zone(const ShardRunner& catalog, PeerId peer) {
   const Context& context = catalog.services.context;
@@ -92,6 +48,43 @@ bool has_unrecorded_zone(ShardRunner& catalog, const ClusterMembers& members, Pe
          known_entry_version(catalog) >= engine::entry_version_zones;
 }
 
+void VoterPlanner::publish() {
+  publish_known_zones();
+  publish_takeovers();
+}
+
+void VoterPlanner::publish_takeovers() {
+  if (members_.desired().empty()) return;
+  const auto members = candidates();
+  const VoteSituation situation = situation_of(members);
+  Takeovers found{.term = term_};
+  for (const port::Server& server : catalog_.view.raft(catalog_shard).members) {
+    const auto member = std::ranges::find(members, server.id, &VoterCandidate::peer);
+    if (member != members.end()) {
+      if (member->is_new) found.new_peers.insert(server.id);
+      const bool is_being_promoted =
+          member->row.votes && member->row.is_reserve && members_.stage_of(server) != port::PeerStage::member;
+      if (is_being_promoted || expects_vote(situation, *member) || expects_replica(*member)) continue;
+    }
+    found.ruled_out.insert(server.id);
+  }
+  if (found != catalog_.view[catalog_shard].takeovers) catalog_.view.edit().takeovers = std::move(found);
+}
+
+/// Whether a replica on an unreachable peer is going to move to this member, or is moving to it. That
+/// includes a shard that has no majority now, because it could lose that for good if the next peer were
+/// stopped.
+bool VoterPlanner::expects_replica(const VoterCandidate& member) const {
+  if (!member.is_new || !holds_shards(members_.desired(), member.peer)) return false;
+  return std::ranges::any_of(catalog_.view.catalog().shards->shards, [&](const engine::ShardPlace& shard) {
+    const bool has_replica = shard.on(member.peer) != nullptr;
+    const auto is_taken_over = [&](const engine::ReplicaPlace& replica) {
+      return !members_.is_reachable(replica.peer) && replica.stays() != has_replica;
+    };
+    return std::ranges::any_of(shard.replicas, is_taken_over);
+  });
+}
+
 void VoterPlanner::publish_known_zones() {
   if (catalog_.view.catalog().shards->shards.empty()) return;
   std::set<PeerId> known;
@@ -104,8 +97,6 @@ void VoterPlanner::publish_known_zones() {
 }
 
 std::shared_ptr<CommandRequest> VoterPlanner::next_change() {
-  const Term term = catalog_.replica.group->term();
-  if (std::exchange(term_, term) != term) leads_since_ = context_.now;
   if (known_entry_version(catalog_) < engine::entry_version_zones) return nullptr;
   auto request = record_zone();
   return request != nullptr ? request : change_voters();
@@ -125,33 +116,87 @@ std::shared_ptr<CommandRequest> VoterPlanner::change_voters() {
   const auto& desired = members_.desired();
   if (std::ranges::none_of(desired, [](const auto& member) { return member.row.is_extended(); }))
     return nullptr;
-  const auto servers = desired_servers(desired);
-  std::vector<VoterCandidate> candidates;
-  for (const port::Server& server : servers) {
-    const engine::MemberRow& row =
-        std::ranges::find(desired, server.address, &engine::MemberInfo::address)->row;
-    // The row of a peer that is being replaced at its address belongs to its successor.
-    candidates.push_back({server.id, row, row.peer == server.id ? fitness_of(server) : Fitness::unfit});
-  }
-  const auto change =
-      plan_voters(candidates, catalog_.view.catalog().shards->options.replicas, context_.self);
+  const auto members = candidates();
+  const auto change = plan_voters(situation_of(members));
   if (!change) return nullptr;
   if (change->voter == PeerId()) {
     auto request =
         make_command(engine::ChangeMembers{.verb = engine::MemberVerb::promote, .peer = change->learner});
-    request->on_outcome = log_if_applied(
-        fmt::format("promoting peer {}, because the cluster needs another voter", change->learner.value));
+    request->on_outcome =
+        log_if_applied(fmt::format("promoting peer {}, {}", change->learner.value, change->reason));
     return request;
   }
+  const auto servers = desired_servers(desired);
   auto request =
       make_command(engine::ChangeMembers{.verb = engine::MemberVerb::pass_vote,
                                          .peer = change->voter,
                                          .address = find_server(servers, change->learner)->address});
-  const char* const reason =
-      members_.is_heard(change->voter) ? "to spread the voters over the zones" : "which is unreachable";
-  request->on_outcome = log_if_applied(fmt::format("peer {} becomes a voter in place of peer {}, {}",
-                                                   change->learner.value, change->voter.value, reason));
+  request->on_outcome =
+      log_if_applied(fmt::format("peer {} becomes a voter in place of peer {}, {}", change->learner.value,
+                                 change->voter.value, change->reason));
   return request;
+}
+
+void VoterPlanner::note_leave_request() noexcept {
+  leave_requested_until_ = context_.now + leave_request_time;
+}
+
+std::shared_ptr<CommandRequest> VoterPlanner::remove_dead_standby(
+    const std::vector<engine::MemberInfo>& members) {
+  const CatalogView& catalog = catalog_.view.catalog();
+  if (!catalog_.view[catalog_shard].has_all_queues) return nullptr;
+  std::optional<std::set<PeerId>> homes;
+  for (const VoterCandidate& one : candidates()) {
+    const auto is_it = [&one](const engine::MemberInfo& member) { return member.row == one.row; };
+    if (one.row.votes || !one.row.is_reserve || one.is_listed || one.fitness != Fitness::gone ||
+        catalog.shards->names(one.peer) || std::ranges::none_of(members, is_it))
+      continue;
+    if (!homes) homes = homes_in(catalog);
+    if (homes->contains(one.peer)) continue;
+    auto request = make_command(engine::ChangeMembers{.verb = engine::MemberVerb::remove, .peer = one.peer});
+    request->on_outcome = log_if_applied(
+        fmt::format("removing peer {} to make room for a new peer, because it has been unreachable for 10 "
+                    "minutes and nothing needs it",
+                    one.peer.value));
+    return request;
+  }
+  return nullptr;
+}
+
+/// A member that has not reported yet may be new.
+std::vector<VoterCandidate> VoterPlanner::candidates() {
+  const Term term = catalog_.replica.group->term();
+  if (std::exchange(term_, term) != term) leads_since_ = context_.now;
+  const auto& desired = members_.desired();
+  std::vector<VoterCandidate> out;
+  for (const port::Server& server : desired_servers(desired)) {
+    const engine::MemberRow& row =
+        std::ranges::find(desired, server.address, &engine::MemberInfo::address)->row;
+    const PeerReport* const report = catalog_.replica.raft.peers.report_of(server.id);
+    const bool is_self = server.id == context_.self;
+    // The row of a peer that is being replaced at its address belongs to its successor.
+    out.push_back(
+        {.peer = server.id,
+         .row = row,
+         .fitness = row.peer == server.id ? fitness_of(server) : Fitness::unfit,
+         .is_new = is_self ? context_.peer_record->is_new() : report == nullptr || report->status.is_new,
+         .is_listed = std::ranges::count(context_.listed_peers, server.address) != 0,
+         .lists_itself = report != nullptr && report->status.lists_itself});
+  }
+  return out;
+}
+
+VoteSituation VoterPlanner::situation_of(const std::vector<VoterCandidate>& members) const {
+  const auto is_leaving_voter = [&](const port::Server& server) {
+    return is_voter(server) && members_.is_reachable(server.id) &&
+           std::ranges::count(members, server.id, &VoterCandidate::peer) == 0;
+  };
+  return {
+      .members = members,
+      .replicas = catalog_.view.catalog().shards->options.replicas,
+      .leader = context_.self,
+      .is_voter_leaving = context_.now < leave_requested_until_ ||
+                          std::ranges::any_of(catalog_.view.raft(catalog_shard).members, is_leaving_voter)};
 }
 
 UniqueFunction<void(const CommandRequest&)> VoterPlanner::log_if_applied(std::string line) const {
@@ -161,9 +206,11 @@ UniqueFunction<void(const CommandRequest&)> VoterPlanner::log_if_applied(std::st
 }
 
 Fitness VoterPlanner::fitness_of(const port::Server& server) const {
-  if (!members_.is_heard(server.id)) {
-    const SteadyTime since = std::max(leads_since_, members_.heard_at(server.id).value_or(leads_since_));
-    return context_.now - since >= voter_gone_after ? Fitness::gone : Fitness::unfit;
+  if (!members_.is_reachable(server.id)) {
+    const auto silence =
+        context_.now - std::max(leads_since_, members_.heard_at(server.id).value_or(leads_since_));
+    if (silence >= member_gone_after) return Fitness::gone;
+    return silence >= takeover_after ? Fitness::replaceable : Fitness::unreachable;
   }
   const PeerReport* const report = members_.recent_report(catalog_shard, server.id);
   const bool is_healthy = server.id == context_.self || (report != nullptr && report->status.may_lead &&

@@ -1,45 +1,16 @@
 #pragma once
-// The changes of the desired members that the leader makes by itself (docs/cluster.md, zones): it
-// records the zones that the peers report, and chooses the voters.
+// The changes of the desired members that the leader makes by itself (docs/cluster.md, zones): it records the
+// zones that the peers report, chooses the voters, and removes a dead standby if a new peer needs its place.
 
-#include <cstddef>
-#include <cstdint>
 #include <memory>
-#include <optional>
-#include <span>
 #include <string>
 #include <vector>
 
 #include "cluster/cluster_members.hpp"
+#include "cluster/vote_rules.hpp"
 #include "shard/shard_runner.hpp"
 
 namespace peerq::node {
-
-enum class Fitness : std::uint8_t {
-  fit,    ///< It is reachable, has its desired role in the logs, has no problem and is not drained.
-  unfit,  ///< Any of that is not so.
-  gone    ///< It has been unreachable for long.
-};
-
-/// A desired member that has joined.
-struct VoterCandidate {
-  PeerId peer;
-  engine::MemberRow row;
-  Fitness fitness = Fitness::fit;
-};
-
-/// `learner` becomes a voter. `voter` becomes a learner, unless it is 0.
-struct VoterChange {
-  PeerId learner;
-  PeerId voter = {};
-
-  friend bool operator==(const VoterChange&, const VoterChange&) = default;
-};
-
-/// The next change, if any. `replicas` is that of the `ShardOptions`: the voters should survive as many
-/// failures as a shard. `leader` keeps its vote. It is a pure function.
-std::optional<VoterChange> plan_voters(std::span<const VoterCandidate> members, std::size_t replicas,
-                                       PeerId leader);
 
 /// On the catalog's leader: the zone that the peer has recently reported, or null. Empty means that it has
 /// none.
@@ -57,12 +28,21 @@ class VoterPlanner {
   /// The `engine::ChangeMembers` to propose now, or null. Only for the active leader, with no change in
   /// flight.
   std::shared_ptr<CommandRequest> next_change();
-  /// Updates `ShardStatus::peers_with_known_zone`. Only for the active leader.
-  void publish_known_zones();
+  /// Updates `peers_with_known_zone` and `takeovers` of the `ShardStatus`. Only for the active leader.
+  void publish();
+  /// A running voter has asked to leave, whether or not that is granted.
+  void note_leave_request() noexcept;
+  /// The removal of one of `members` that nothing needs any more, or null. Only for the active leader.
+  std::shared_ptr<CommandRequest> remove_dead_standby(const std::vector<engine::MemberInfo>& members);
 
  private:
+  void publish_known_zones();
+  void publish_takeovers();
   std::shared_ptr<CommandRequest> record_zone();
   std::shared_ptr<CommandRequest> change_voters();
+  std::vector<VoterCandidate> candidates();
+  VoteSituation situation_of(const std::vector<VoterCandidate>& members) const;
+  bool expects_replica(const VoterCandidate& member) const;
   UniqueFunction<void(const CommandRequest&)> log_if_applied(std::string line) const;
   Fitness fitness_of(const port::Server& server) const;
 
@@ -72,6 +52,8 @@ class VoterPlanner {
   /// The term in which this peer last led, and since when. Earlier silence of a peer does not count.
   Term term_;
   SteadyTime leads_since_;
+  /// Until then, the last request of a voter to leave counts.
+  SteadyTime leave_requested_until_;
 };
 
 }  // namespace peerq::node

@@ -11,6 +11,7 @@
 #include "cluster/cluster_members.hpp"
 #include "cluster/peer_health.hpp"
 #include "cluster/shard_recovery.hpp"
+#include "cluster/takeover.hpp"
 #include "peerq/engine/catalog/shard_changes.hpp"
 #include "routing/node_queries.hpp"
 
@@ -26,6 +27,12 @@ constexpr double load_rounds = 60;
 constexpr double weight_unit = 1'000;
 constexpr double mean_load_min = 200;
 constexpr double mean_bytes_min = 256 << 20;
+
+Presence presence_after(std::chrono::nanoseconds silence) {
+  if (silence >= gone_after) return Presence::gone;
+  if (silence >= node::takeover_after) return Presence::replaceable;
+  return silence >= absent_after ? Presence::absent : Presence::silent;
+}
 
 /// Empty for a step that is not worth a line in the log.
 std::string describe(const engine::ChangeShards& step, const engine::ShardPlace& shard) {
@@ -128,7 +135,7 @@ void Balancer::recover_unused(const port::ClusterView& cluster, const node::Cata
     const engine::ShardPlace* const shard = catalog.shards->find(id);
     if (shard == nullptr || now - history.led_at < recover_unused_after) continue;
     history.led_at = now;
-    if (engine::keeps_majority(*shard, may_return) || !node::queues_on(catalog, id).empty()) continue;
+    if (!engine::may_lack_majority(*shard, may_return) || !node::queues_on(catalog, id).empty()) continue;
     const auto survivors = engine::survivors_of(*shard, is_reachable);
     if (survivors.empty() && !engine::survivors_of(*shard, may_return).empty()) continue;
     const engine::ReplicaPlace origin = survivors.empty() ? engine::ReplicaPlace() : survivors.front();
@@ -197,17 +204,15 @@ std::vector<PlannedPeer> Balancer::planned_peers(const port::ClusterView& cluste
     const bool is_reachable = peer.reachability == port::Reachability::reachable;
     SteadyTime& reached_at = reached_at_.try_emplace(id, now).first->second;
     if (is_reachable) reached_at = now;
-    const Presence missing = now - reached_at >= gone_after     ? Presence::gone
-                             : now - reached_at >= absent_after ? Presence::absent
-                                                                : Presence::silent;
     peers.push_back({.id = id,
-                     .presence = is_reachable ? Presence::reachable : missing,
+                     .presence = is_reachable ? Presence::reachable : presence_after(now - reached_at),
                      .is_drained = peer.drained,
                      .is_unfit = peer.problem != port::PeerProblem::none ||
                                  peer.stage != port::PeerStage::member ||
                                  !root.peers_with_known_zone.contains(id),
                      .lacks_space = avoided_until_.contains(id),
-                     .zone = std::string(engine::zone_of(catalog.members, id))});
+                     .zone = std::string(engine::zone_of(catalog.members, id)),
+                     .is_new = root.takeovers.new_peers.contains(id)});
   }
   // The number of peers decides the number of replicas, so it must not dip during a replacement. The status
   // may be older than the catalog, and a peer that is awaited at the old one's address has no id yet.
@@ -271,7 +276,7 @@ Weights Balancer::judge_weights(const std::vector<PlannedPeer>& peers) {
   return now - in_service_since_ >= weights_settle_after ? Weights::settled : Weights::uncertain;
 }
 
-/// The time in which nothing is watched must not count as absence or disuse.
+/// Resets the timers, so that a pause of the balancer makes no peer look dead and no shard idle.
 void Balancer::forget() {
   reached_at_.clear();
   full_since_.clear();

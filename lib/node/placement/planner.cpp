@@ -117,11 +117,25 @@ class Planner {
     return is_live(replica) && peer(replica.peer)->lacks_space &&
            (replica.stage == ReplicaStage::joining || std::ranges::any_of(reports_, awaits));
   }
-  bool must_go(const ReplicaPlace& replica) const {
+  static bool takes_replicas(const PlannedPeer& one) {
+    return one.presence == Presence::reachable && !one.is_unfit && !one.lacks_space;
+  }
+  /// Whether the replica must go, whichever peer is available.
+  bool is_given_up(const ReplicaPlace& replica) const {
     const PlannedPeer* const own = peer(replica.peer);
     const Presence limit = replica.stage == ReplicaStage::joining ? Presence::absent : Presence::gone;
-    return replica.stays() &&
-           (is_still_lost(replica) || own == nullptr || own->presence >= limit || lacks_space(replica));
+    return is_still_lost(replica) || own == nullptr || own->presence >= limit || lacks_space(replica);
+  }
+  /// Whether the replica goes only because a new peer is there to take it.
+  bool is_taken_over(const ShardPlace& shard, const ReplicaPlace& replica) const {
+    const auto is_successor = [&shard](const PlannedPeer& one) {
+      return one.is_new && takes_replicas(one) && shard.on(one.id) == nullptr;
+    };
+    return !is_given_up(replica) && peer(replica.peer)->presence == Presence::replaceable &&
+           std::ranges::any_of(peers_, is_successor);
+  }
+  bool must_go(const ShardPlace& shard, const ReplicaPlace& replica) const {
+    return replica.stays() && (is_given_up(replica) || is_taken_over(shard, replica));
   }
   bool is_steady(const ShardPlace& shard) const {
     return !shard.is_moving() &&
@@ -135,7 +149,7 @@ class Planner {
   Zones zones_of(const ShardPlace& shard, const ReplicaPlace* except) const {
     Zones zones;
     for (const ReplicaPlace& replica : shard.replicas) {
-      if (&replica != except && replica.stays() && !must_go(replica))
+      if (&replica != except && replica.stays() && !must_go(shard, replica))
         zones.names.push_back(peer(replica.peer)->zone);
     }
     return zones;
@@ -145,6 +159,7 @@ class Planner {
   /// the fewest of the other replicas. A drained one is chosen only if there is no other.
   const PlannedPeer* target_for(const ShardPlace& shard, const ReplicaPlace* source) {
     const PlannedPeer* best = nullptr;
+    const bool needs_new_peer = source != nullptr && is_taken_over(shard, *source);
     const Zones others = zones_of(shard, source);
     const auto rank = [&](const PlannedPeer& one) {
       return std::tuple(one.is_drained, others.shared_with(one), loads_[one.id].stored);
@@ -152,7 +167,7 @@ class Planner {
     for (const PlannedPeer& one : peers_) {
       const ReplicaPlace* const occupant = shard.on(one.id);
       const bool is_free = occupant == nullptr || (occupant == source && source->is_lost);
-      if (is_free && one.presence == Presence::reachable && !one.is_unfit && !one.lacks_space &&
+      if (is_free && takes_replicas(one) && (one.is_new || !needs_new_peer) &&
           (best == nullptr || rank(one) < rank(*best)))
         best = &one;
     }
@@ -173,14 +188,15 @@ class Planner {
 
   /// Raft changes its members only when all that stay answer, so a replica that must go also blocks a move.
   Step repair(const ShardPlace& shard) {
-    const auto bad = std::ranges::find_if(shard.replicas, [this](const auto& one) { return must_go(one); });
+    const auto bad =
+        std::ranges::find_if(shard.replicas, [&](const auto& one) { return must_go(shard, one); });
     if (bad == shard.replicas.end()) return {};
     for (const ReplicaPlace& replica : shard.replicas) {
       if (!replica.stays() && is_live(replica) && !lacks_space(replica) && shard.on(replica.peer) == &replica)
         return step(ShardVerb::keep, shard, replica.id);
     }
     const auto doomed =
-        std::ranges::count_if(shard.replicas, [this](const auto& one) { return must_go(one); });
+        std::ranges::count_if(shard.replicas, [&](const auto& one) { return must_go(shard, one); });
     const std::size_t remaining = staying(shard) - static_cast<std::size_t>(doomed);
     if (remaining < factor_) {
       if (const PlannedPeer* const target = target_for(shard, &*bad)) return move(shard, &*bad, target);
@@ -266,7 +282,8 @@ class Planner {
     }
     if (best == nullptr || best->peer == shard.leader || shard.is_moving()) return {};
     const ReplicaPlace* const current = shard.on(shard.leader);
-    const bool must_change = current == nullptr || must_go(*current) || peer(current->peer)->is_drained;
+    const bool must_change =
+        current == nullptr || must_go(shard, *current) || peer(current->peer)->is_drained;
     const bool is_better =
         is_worth_moving(reports_.at(shard.id).weight, loads_[shard.leader].led, loads_[best->peer].led);
     return must_change || is_better ? step(ShardVerb::lead, shard, {}, best->peer) : Step();

@@ -22,9 +22,10 @@ namespace peerq::placement {
 /// How long a peer has been unreachable.
 enum class Presence : std::uint8_t {
   reachable,
-  silent,  ///< It gets no new replica, and its shards make no move that can wait.
-  absent,  ///< A move to it is given up.
-  gone,    ///< Its replicas are replaced.
+  silent,       ///< It gets no new replica, and its shards make no move that can wait.
+  absent,       ///< A move to it is given up.
+  replaceable,  ///< New peers take over its replicas.
+  gone,         ///< Its replicas are replaced.
 };
 
 /// A peer that is to store replicas. Those of any other peer are moved.
@@ -40,6 +41,8 @@ struct PlannedPeer {
   bool lacks_space = false;
   /// Empty if it shares its zone with no other peer.
   std::string zone = {};
+  /// It has joined and has not been ready yet (cluster/takeover.hpp).
+  bool is_new = false;
 };
 
 /// What the leader of a shard has reported. A shard without a report has no leader, and is left alone.

@@ -37,8 +37,9 @@ struct NodeResources : Environment {
   Milliseconds election_timeout{300};
   /// See `ClusterOptions::zone`.
   std::string zone = {};
-  /// See `ClusterOptions::peers`.
+  /// `ClusterOptions::peers`, and whether this peer's own address is among them.
   std::vector<std::string> listed_peers = {};
+  bool lists_itself = false;
   engine::EntryVersions entry_versions = {};
   /// The root and its replicas share it. It is never null.
   std::shared_ptr<PeerRecord> peer_record = std::make_shared<PeerRecord>();

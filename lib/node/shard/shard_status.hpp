@@ -139,6 +139,18 @@ struct SessionInfo {
   Milliseconds idle;
 };
 
+/// What the catalog's leader has found out about takeovers (cluster/takeover.hpp).
+struct Takeovers {
+  /// The term in which this was found.
+  Term term;
+  /// The members to which no vote and no replica is going to move.
+  std::set<PeerId> ruled_out = {};
+  /// The members that are new, or have not reported yet.
+  std::set<PeerId> new_peers = {};
+
+  friend bool operator==(const Takeovers&, const Takeovers&) = default;
+};
+
 struct ShardStatus {
   Role role;
   /// The error of `Role::stopped`.
@@ -156,6 +168,7 @@ struct ShardStatus {
   std::shared_ptr<const CatalogView> catalog = std::make_shared<const CatalogView>();
   /// Of the catalog's leader, if there are spread shards: the peers that report the zone that `catalog` has.
   std::set<PeerId> peers_with_known_zone;
+  Takeovers takeovers;
   /// Of a shard of queues: those that it knows, and the number of their schedules.
   SharedMap<QueueId, std::monostate> queues;
   std::uint64_t schedules = 0;

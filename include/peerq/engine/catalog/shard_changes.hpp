@@ -58,8 +58,7 @@ VoterCount count_voters(const ShardPlace& shard, const auto& is_up) {
 }
 
 /// Whether a majority of the shard is available however far Raft has got with a move: before it, with both
-/// the old and the new replicas as voters, and after it. Only a shard for which this is false may be
-/// recovered.
+/// the old and the new replicas as voters, and after it.
 bool keeps_majority(const ShardPlace& shard, const auto& is_up) {
   VoterCount both;
   VoterCount after;
@@ -69,6 +68,18 @@ bool keeps_majority(const ShardPlace& shard, const auto& is_up) {
     if (replica.stays()) after = {after.total + 1, after.available + available};
   }
   return count_voters(shard, is_up).has_majority() && both.has_majority() && after.has_majority();
+}
+
+/// Whether the shard may be recovered. Beside the cases of `keeps_majority`, Raft may have removed an
+/// unreachable replica and not promoted its successor (R38).
+bool may_lack_majority(const ShardPlace& shard, const auto& is_up) {
+  VoterCount unmoved;
+  for (const ReplicaPlace& replica : shard.replicas) {
+    if (replica.stage != ReplicaStage::member) continue;
+    ++unmoved.total;
+    if (!replica.is_lost && is_up(replica.peer)) ++unmoved.available;
+  }
+  return !keeps_majority(shard, is_up) || (unmoved.total != 0 && !unmoved.has_majority());
 }
 
 /// The available replicas from which the shard can be recovered. A joining one may have no data yet.

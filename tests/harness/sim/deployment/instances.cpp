@@ -324,6 +324,7 @@ std::string SimInstances::describe() const {
   constexpr std::size_t lines_max = 15;
   std::string text = fmt::format("seed {}, at {} ms\n", scheduler_.seed(), scheduler_.now().ns / 1'000'000);
   for (const auto& machine : machines_) {
+    if (machine->log->lines.empty()) continue;
     text += fmt::format(
         "instance {}, peer {}: {}\n", machine->number,
         machine->volume.identity ? machine->volume.identity->peer.value : 0,

@@ -422,6 +422,38 @@ TEST_CASE("R20: the members change when the term has committed something, not be
   CHECK(peer.reconcile_members(wanted).value() == replication::MemberStep::removing);
 }
 
+TEST_CASE("R19, R20: a learner joins while a voter is down, and is promoted after that voter is demoted") {
+  constexpr PeerId successor{4};
+  Peer peer(4);
+  peer.lead();
+  const auto acknowledge = [&peer](PeerId from) {
+    peer.sync_all();
+    REQUIRE(peer.receive(from, peer.replicator().term().value,
+                         AppendResult{peer.replicator().last(), LogIndex(0)}));
+  };
+  const auto voters = [&peer] {
+    return std::ranges::count(peer.replicator().members(), ServerRole::voter, &port::Server::role);
+  };
+  std::vector<port::Server> wanted{{self, "a"}, {second_peer, "b"}, {third_peer, "c"}, {successor, "d"}};
+  CHECK(peer.reconcile_members(wanted).value() == replication::MemberStep::settling);
+  acknowledge(second_peer);
+  CHECK(peer.reconcile_members(wanted).value() == replication::MemberStep::adding);
+  acknowledge(second_peer);
+  wanted[2].role = ServerRole::standby;
+  CHECK(peer.reconcile_members(wanted).value() == replication::MemberStep::catching_up);
+  CHECK(voters() == 3);
+  acknowledge(successor);
+  CHECK(peer.reconcile_members(wanted).value() == replication::MemberStep::removing);
+  CHECK(voters() == 2);
+  acknowledge(second_peer);
+  acknowledge(successor);
+  CHECK(peer.reconcile_members(wanted).value() == replication::MemberStep::promoting);
+  // The successor crashes now.
+  const LogIndex last = peer.propose();
+  acknowledge(second_peer);
+  CHECK(peer.committed() == last);
+}
+
 TEST_CASE("a learner gets the first entry of a term after the voters have committed it") {
   constexpr PeerId listener{4};
   Peer peer;

@@ -218,6 +218,37 @@ TEST_CASE("planner: a silent peer keeps its replicas until it is gone") {
   cluster.check_whole();
 }
 
+TEST_CASE("planner: only a new peer takes the replicas of one that has been silent for 30 s") {
+  PlannedCluster cluster(5, 10);
+  cluster.settle();
+  cluster.peers[0].presence = Presence::replaceable;
+  cluster.settle();
+  CHECK(cluster.stored(PeerId(1)) == 6);
+  const PeerId successor = cluster.add_peer();
+  cluster.peers.back().is_new = true;
+  cluster.plan_all();
+  // The first moves are those of the silent peer's replicas, and they go nowhere else.
+  CHECK(cluster.moves == placement::moves_per_peer_max);
+  for (const ShardPlace& shard : cluster.map.shards)
+    CHECK(shard.is_moving() == (shard.on(PeerId(1)) != nullptr && shard.on(successor) != nullptr));
+  cluster.settle();
+  CHECK(cluster.stored(PeerId(1)) == 0);
+  cluster.check_whole();
+}
+
+TEST_CASE("a shard may be recovered if it can have stopped between a removal and a promotion (R38)") {
+  PlannedCluster cluster(3, 1);
+  const ShardPlace& shard = cluster.map.shards.front();
+  const auto all_but_third = [](PeerId peer) { return peer != PeerId(3); };
+  CHECK_FALSE(engine::may_lack_majority(shard, all_but_third));
+  cluster.peers[0].presence = Presence::gone;
+  cluster.add_peer();
+  cluster.plan_all();
+  REQUIRE(shard.is_moving());
+  CHECK_FALSE(engine::may_lack_majority(shard, [](PeerId) { return true; }));
+  CHECK(engine::may_lack_majority(shard, all_but_third));
+}
+
 TEST_CASE("planner: a rolling restart with drains moves leaders and no replica") {
   PlannedCluster cluster(5, 10);
   cluster.settle();

@@ -1,6 +1,6 @@
 // The choice of the cluster's voters, as a pure function.
 
-#include "cluster/voter_planner.hpp"
+#include "cluster/vote_rules.hpp"
 
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>
@@ -31,13 +31,13 @@ struct PlannedVoters {
   /// Applies the changes until there is none. Returns `v` for each voter and `.` for each learner.
   std::string settle(std::size_t replicas = 3) {
     std::size_t changes = 0;
-    while (const auto change = plan_voters(members, replicas, PeerId(1))) {
+    while (const auto change = plan_voters(situation(replicas))) {
       REQUIRE(++changes <= 2 * members.size());
       VoterCandidate& learner = members.at(change->learner.value - 1);
       REQUIRE((!learner.row.votes && learner.row.holds_shards && learner.fitness == Fitness::fit));
       learner.row.votes = true;
       if (change->voter == PeerId()) continue;
-      REQUIRE(change->voter != PeerId(1));
+      REQUIRE((change->voter != PeerId(1) || learner.lists_itself));
       engine::MemberRow& voter = members.at(change->voter.value - 1).row;
       REQUIRE(voter.votes);
       voter.votes = false;
@@ -49,7 +49,18 @@ struct PlannedVoters {
     return roles;
   }
 
+  VoteSituation situation(std::size_t replicas = 3) const {
+    return {
+        .members = members, .replicas = replicas, .leader = PeerId(1), .is_voter_leaving = is_voter_leaving};
+  }
+  bool expects(std::size_t member) const { return expects_vote(situation(), members.at(member)); }
+  /// Sets the leader's `peers`: one letter for each member, and `p` for those in it.
+  void list(std::string_view peers) {
+    for (std::size_t i = 0; i < peers.size(); ++i) members.at(i).is_listed = peers[i] == 'p';
+  }
+
   std::vector<VoterCandidate> members;
+  bool is_voter_leaving = false;
 };
 
 TEST_CASE("voters: only reserves are promoted, up to the number of replicas and from four to five") {
@@ -68,6 +79,60 @@ TEST_CASE("voters: a fit reserve takes the vote of a voter that is gone, in any 
   CHECK(cluster.settle() == "vv..v");
   cluster.members[2].fitness = Fitness::fit;
   CHECK(cluster.settle() == "vvv..");
+}
+
+TEST_CASE("voters: only a new standby takes the vote of a voter that has been silent for 30 s") {
+  PlannedVoters cluster("vvvrrh");
+  cluster.members[4].is_new = cluster.members[5].is_new = true;
+  CHECK_FALSE(cluster.expects(4));
+  cluster.members[2].fitness = Fitness::unreachable;
+  CHECK(cluster.settle() == "vvv...");
+  CHECK_FALSE(cluster.expects(3));
+  CHECK(cluster.expects(4));
+  CHECK_FALSE(cluster.expects(5));
+  cluster.members[2].fitness = Fitness::replaceable;
+  cluster.members[4].fitness = Fitness::unfit;
+  CHECK(cluster.settle() == "vvv...");
+  CHECK(cluster.expects(4));
+  cluster.members[4].fitness = Fitness::fit;
+  CHECK(cluster.settle() == "vv..v.");
+}
+
+TEST_CASE("voters: while a voter leaves, any standby takes the vote of an unreachable one at once") {
+  PlannedVoters cluster("vvvr");
+  cluster.is_voter_leaving = true;
+  cluster.members[2].fitness = Fitness::unfit;
+  CHECK(cluster.settle() == "vvv.");
+  cluster.members[2].fitness = Fitness::unreachable;
+  CHECK(cluster.expects(3));
+  CHECK(cluster.settle() == "vv.v");
+}
+
+TEST_CASE("voters: a standby in the leader's peers takes the vote of a voter that is not") {
+  PlannedVoters cluster("vvvr", "abcc");
+  cluster.list("p--p");
+  SECTION("unless the zones forbid it") {
+    CHECK(cluster.expects(3));
+    CHECK(cluster.settle() == "vv.v");
+  }
+  SECTION("of an unreachable one first") {
+    for (VoterCandidate& member : cluster.members) member.row.zone.clear();
+    cluster.members[2].fitness = Fitness::unreachable;
+    CHECK(cluster.settle() == "vv.v");
+  }
+  SECTION("not of a running one while another voter is down") {
+    cluster.list("pp-p");
+    cluster.members[1].fitness = Fitness::unreachable;
+    CHECK_FALSE(cluster.expects(3));
+    CHECK(cluster.settle() == "vvv.");
+  }
+  SECTION("of the leader only if the standby lists itself") {
+    cluster.members[3].row.zone = "a";
+    cluster.list("-ppp");
+    CHECK(cluster.settle() == "vvv.");
+    cluster.members[3].lists_itself = true;
+    CHECK(cluster.settle() == ".vvv");
+  }
 }
 
 TEST_CASE("voters: votes pass to other zones only while all voters are fit, and never to a plain learner") {
@@ -90,6 +155,7 @@ TEST_CASE("voters: for any roles and zones the changes end, and no learner's zon
       zones += std::string_view("aabbc-")[random() % 6];
     }
     PlannedVoters cluster(roles, zones);
+    for (VoterCandidate& member : cluster.members) member.is_listed = random() % 3 == 0;
     CHECK(std::ranges::count(cluster.settle(), 'v') >= std::ranges::count(roles, 'v'));
     std::map<std::string, int> voters;
     int most = 0;

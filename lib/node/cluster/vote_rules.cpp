@@ -1,0 +1,132 @@
+#include "cluster/vote_rules.hpp"
+
+#include <algorithm>
+
+#include "peerq/engine/catalog/members.hpp"
+
+namespace peerq::node {
+namespace {
+
+using VoterCandidates = std::span<const VoterCandidate>;
+
+constexpr const char* because_unreachable = "which is unreachable";
+
+bool is_unreachable_voter(const VoterCandidate& member) {
+  return member.row.votes && member.fitness >= Fitness::unreachable;
+}
+
+bool is_standby(const VoterCandidate& member) { return !member.row.votes && member.row.is_reserve; }
+
+/// How many voters other than `except` would be lost together with `member`.
+std::ptrdiff_t voters_beside(const VoterCandidate& member, VoterCandidates members, PeerId except) {
+  return std::ranges::count_if(members, [&](const VoterCandidate& other) {
+    return other.row.votes && other.peer != except && engine::is_same_zone(other.row.zone, member.row.zone);
+  });
+}
+
+/// Of the fit learners that `is_eligible` accepts, the one whose zone has the fewest voters other than
+/// `except`. Null if there is none.
+const VoterCandidate* best_learner(VoterCandidates members, const auto& is_eligible, PeerId except) {
+  const VoterCandidate* best = nullptr;
+  for (const VoterCandidate& one : members) {
+    if (one.row.votes || one.fitness != Fitness::fit || !is_eligible(one)) continue;
+    if (best == nullptr || voters_beside(one, members, except) < voters_beside(*best, members, except))
+      best = &one;
+  }
+  return best;
+}
+
+/// The state that a voter must have reached before this standby takes its vote. A voter that leaves cannot
+/// wait, because the others may have no majority without it.
+Fitness fitness_that_yields_to(const VoterCandidate& standby, const VoteSituation& situation) {
+  if (situation.is_voter_leaving) return Fitness::unreachable;
+  return standby.is_new ? Fitness::replaceable : Fitness::gone;
+}
+
+std::optional<VoterChange> replace_unreachable_voter(const VoteSituation& situation) {
+  for (const VoterCandidate& voter : situation.members) {
+    if (!is_unreachable_voter(voter)) continue;
+    const auto may_take_over = [&](const VoterCandidate& one) {
+      return is_standby(one) && voter.fitness >= fitness_that_yields_to(one, situation);
+    };
+    if (const VoterCandidate* const standby = best_learner(situation.members, may_take_over, voter.peer))
+      return VoterChange{standby->peer, voter.peer, because_unreachable};
+  }
+  return std::nullopt;
+}
+
+std::optional<VoterChange> add_voter(const VoteSituation& situation) {
+  const auto votes = [](const VoterCandidate& one) { return one.row.votes; };
+  const auto voters = static_cast<std::size_t>(std::ranges::count_if(situation.members, votes));
+  // Four voters survive no more failures than three.
+  if (voters >= situation.replicas && voters != 4) return std::nullopt;
+  const VoterCandidate* const standby = best_learner(situation.members, is_standby, PeerId());
+  if (standby == nullptr) return std::nullopt;
+  return VoterChange{standby->peer, PeerId(), "because the cluster needs another voter"};
+}
+
+/// The instances in `peers` are the ones that outlast a scale-in, so they should have the votes. Returns the
+/// voter outside `peers` whose vote this learner should take, or null.
+///
+/// A running voter keeps its vote while another is unreachable, which would hold up the change (R20). The
+/// leader gives its own vote last, and only to a peer that lists itself. Otherwise peers that each list all
+/// the others would pass it around for ever.
+const VoterCandidate* unlisted_voter_for(const VoterCandidate& learner, const VoteSituation& situation) {
+  if (!is_standby(learner) || !learner.is_listed || learner.fitness != Fitness::fit) return nullptr;
+  const VoterCandidates members = situation.members;
+  const bool is_any_unreachable = std::ranges::any_of(members, is_unreachable_voter);
+  const VoterCandidate* leader = nullptr;
+  for (const VoterCandidate& one : members) {
+    if (!one.row.votes || one.is_listed || is_unreachable_voter(one) != is_any_unreachable) continue;
+    if (voters_beside(learner, members, one.peer) > voters_beside(one, members, one.peer)) continue;
+    if (one.peer != situation.leader) return &one;
+    leader = &one;
+  }
+  return learner.lists_itself ? leader : nullptr;
+}
+
+std::optional<VoterChange> prefer_listed_peers(const VoteSituation& situation) {
+  for (const VoterCandidate& learner : situation.members) {
+    if (const VoterCandidate* const voter = unlisted_voter_for(learner, situation))
+      return VoterChange{learner.peer, voter->peer, "which is not in the leader's list of peers"};
+  }
+  return std::nullopt;
+}
+
+/// Each change lowers the sum of the squared numbers of voters per zone, so they end. It can wait, and does
+/// while any voter is unfit, such as the one that the last change has promoted.
+std::optional<VoterChange> spread_voters(VoterCandidates members, PeerId leader) {
+  const VoterCandidate* crowded = nullptr;
+  std::ptrdiff_t most = 0;
+  for (const VoterCandidate& one : members) {
+    if (!one.row.votes) continue;
+    if (one.fitness != Fitness::fit) return std::nullopt;
+    const std::ptrdiff_t others = voters_beside(one, members, one.peer);
+    if (one.peer == leader || others <= most) continue;
+    crowded = &one;
+    most = others;
+  }
+  if (crowded == nullptr) return std::nullopt;
+  const auto holds_shards = [](const VoterCandidate& one) { return one.row.holds_shards; };
+  const VoterCandidate* const learner = best_learner(members, holds_shards, crowded->peer);
+  if (learner == nullptr || voters_beside(*learner, members, crowded->peer) >= most) return std::nullopt;
+  return VoterChange{learner->peer, crowded->peer, "to spread the voters over the zones"};
+}
+
+}  // namespace
+
+std::optional<VoterChange> plan_voters(const VoteSituation& situation) {
+  for (const auto rule : {replace_unreachable_voter, add_voter, prefer_listed_peers}) {
+    if (const auto change = rule(situation)) return change;
+  }
+  return spread_voters(situation.members, situation.leader);
+}
+
+bool expects_vote(const VoteSituation& situation, const VoterCandidate& learner) {
+  if (!is_standby(learner) || learner.row.drained) return false;
+  const bool is_urgent = learner.is_new || situation.is_voter_leaving;
+  return (is_urgent && std::ranges::any_of(situation.members, is_unreachable_voter)) ||
+         unlisted_voter_for(learner, situation) != nullptr;
+}
+
+}  // namespace peerq::node

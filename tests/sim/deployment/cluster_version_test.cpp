@@ -1,0 +1,93 @@
+// A cluster never forgets the entry version that it has reached, whichever of its members are down.
+
+#include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
+#include <chrono>
+
+#include "sim/deployment/deployed_service.hpp"
+
+namespace peerq::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+/// Unique keys need entry version 9, and nothing in the catalog shows that the cluster has it.
+errc send_with_unique_key(Node& node) {
+  const auto queue = node.declare_queue("unique", {.deduplication_mode = DeduplicationMode::keep_last});
+  return queue ? queue->send("job", {.unique_key = "key"}).error().code : queue.error().code;
+}
+
+void start_all_peers(testkit::SimCluster& cluster, const engine::EntryVersions& versions) {
+  for (std::size_t peer = 0; peer < cluster.size(); ++peer) {
+    if (cluster.runs(peer)) REQUIRE(cluster.close(peer));
+    cluster.set_versions(peer, versions);
+    REQUIRE(cluster.start(peer));
+    cluster.scheduler().run_for(2s);
+  }
+}
+
+}  // namespace
+
+TEST_CASE("cluster version: it outlasts a restart of all peers while a member stays down") {
+  DeployedService service(1, 4);
+  service.add(3);
+  service.await_ready(3);
+  for (std::size_t i = 4; i-- > 0;) service.close(i);
+  const std::size_t restarted = GENERATE(2U, 3U);
+  for (std::size_t i = 0; i < restarted; ++i) service.start(i);
+  REQUIRE(service.run_until([&] { return service.is_ready(0); }));
+  CHECK(send_with_unique_key(*service.node(0)) == errc::ok);
+}
+
+TEST_CASE("cluster version: a leader that joined later has it, although it never met one of the members") {
+  DeployedService service(2, 4);
+  service.kill(0);
+  service.add(3);
+  service.await_ready(3);
+  service.make_leader(3);
+  CHECK(send_with_unique_key(*service.node(3)) == errc::ok);
+}
+
+TEST_CASE("cluster version: a new cluster has it even if an initial member stops before its first report") {
+  SimInstances instances(3, 3);
+  for (std::size_t i = 0; i < 3; ++i) instances.start(i);
+  while (!instances.identity(0)) instances.run_for(1ms);
+  REQUIRE_FALSE(instances.identity(2));
+  instances.kill(2);
+  REQUIRE(instances.run_until([&] { return instances.is_ready(0) && instances.node(1) != nullptr; }));
+  CHECK(send_with_unique_key(*instances.node(0)) == errc::ok);
+}
+
+TEST_CASE("cluster version: followers remember what an upgrade has reached") {
+  testkit::SimCluster cluster({.peers = 3, .full_stack = true});
+  start_all_peers(cluster, {.newest = engine::entry_version_unique_keys - 1});
+  CHECK(send_with_unique_key(cluster.node(0)) == errc::not_supported);
+  start_all_peers(cluster, {});
+  const std::size_t leader = cluster.leader().value();
+  for (std::size_t peer = 0; peer < 3; ++peer) cluster.kill(peer);
+  for (const std::size_t step : {1U, 2U}) REQUIRE(cluster.start((leader + step) % 3));
+  CHECK(send_with_unique_key(cluster.node((leader + 1) % 3)) == errc::ok);
+}
+
+TEST_CASE("cluster version: a later release does not raise it by itself, so a peer can be rolled back") {
+  testkit::SimCluster cluster({.peers = 3, .full_stack = true});
+  start_all_peers(cluster, {.newest = engine::entry_version_automatic + 1});
+  REQUIRE(send_with_unique_key(cluster.node(0)) == errc::ok);
+  const std::size_t follower = (cluster.leader().value() + 1) % 3;
+  REQUIRE(cluster.close(follower));
+  cluster.set_versions(follower, {.newest = engine::entry_version_automatic});
+  REQUIRE(cluster.start(follower));
+  std::uint16_t highest = 0;
+  cluster.overhear([&highest](std::size_t, const port::PeerEnvelope& message) {
+    if (const auto* report = std::get_if<port::StatusReport>(&message.what))
+      highest = std::max(highest, report->cluster_version);
+  });
+  cluster.scheduler().run_for(2s);
+  CHECK(highest == 9);
+  CHECK(send_with_unique_key(cluster.node(follower)) == errc::ok);
+  for (const PeerStatus& peer : cluster.node(follower).cluster_status().value().peers)
+    CHECK(peer.problem == PeerProblem::none);
+  cluster.overhear(nullptr);
+}
+
+}  // namespace peerq::test

@@ -1,0 +1,213 @@
+// Instances with new names and empty disks take over from those that stop, with no administrator (R43).
+
+#include <algorithm>
+#include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
+#include <catch2/matchers/catch_matchers_string.hpp>
+#include <chrono>
+#include <string>
+
+#include "api/calls.hpp"
+#include "sim/deployment/deployed_service.hpp"
+
+namespace peerq::test {
+namespace {
+
+using namespace std::chrono_literals;
+using Catch::Matchers::ContainsSubstring;
+
+void add_spread_queue(DeployedService& service) {
+  REQUIRE(service.sender().configure_shards({.replicas_per_peer = 3}));
+  service.add_queue("events", {.partitions = 3, .placement = QueuePlacement::spread});
+}
+
+std::ptrdiff_t replicas_of_instance(DeployedService& service, std::size_t instance) {
+  std::ptrdiff_t count = 0;
+  for (const ShardSummary& shard : service.sender().cluster_status().value().shards)
+    count += std::ranges::count(shard.replicas, service.id(instance), &ReplicaSummary::peer);
+  return count;
+}
+
+/// All get their signal at once, ask to leave until that is done, and then exit.
+void leave_together(DeployedService& service, const InstanceSet& instances) {
+  service.leavers = instances;
+  service.await([&] {
+    std::erase_if(service.leavers, [&](std::size_t instance) {
+      if (!service.node(instance)->leave_cluster(100ms)) return false;
+      service.close(instance);
+      return true;
+    });
+    return service.leavers.empty();
+  });
+}
+
+/// Records a standby that has joined and stopped at once. Its id is 1000 plus its number.
+Error add_dead_standby(Node& node, std::size_t number) {
+  const std::string address = "sim://" + std::to_string(number);
+  detail::NodeState& state = *detail::Access::state(node);
+  const auto added = detail::execute(
+      state,
+      engine::ChangeMembers{.address = address, .votes = false, .holds_shards = true, .is_reserve = true});
+  if (!added) return added.error();
+  return detail::execute(state, engine::ChangeMembers{.verb = engine::MemberVerb::claim,
+                                                      .peer = PeerId(1'000 + number),
+                                                      .address = address})
+      .error();
+}
+
+}  // namespace
+
+TEST_CASE("takeover: the replacement of a lost voter is ready when it has the vote and the replicas") {
+  const bool loses_leader = GENERATE(true, false);
+  CAPTURE(loses_leader);
+  DeployedService service(1, 4);
+  add_spread_queue(service);
+  service.make_leader(loses_leader ? 0 : 1);
+  service.isolate(0);
+  service.kill(0);
+  service.add(3);
+  service.pass(10s);
+  REQUIRE(service.node(3) != nullptr);
+  CHECK_THAT(service.readiness(3).reason, ContainsSubstring("take over"));
+  CHECK(service.node(3)->open_queue("orders").value().statistics());
+  service.pass(15s);
+  CHECK(service.voters() == InstanceSet{0, 1, 2});
+  CHECK(service.await_ready(3) < 15s);
+  CHECK(service.voters() == InstanceSet{1, 2, 3});
+  CHECK(replicas_of_instance(service, 0) == 0);
+  CHECK(replicas_of_instance(service, 3) == 3);
+  service.kill(1);
+  service.pass(2s);
+  service.check_messages();
+}
+
+TEST_CASE("takeover: an instance stays new across a restart, until it is first ready") {
+  DeployedService service(2, 4);
+  SECTION("it restarts while it waits") {
+    service.kill(0);
+    service.add(3);
+    service.pass(10s);
+    service.kill(3);
+    service.start(3);
+    service.await_ready(3);
+    CHECK(service.voters() == InstanceSet{1, 2, 3});
+  }
+  SECTION("it has been ready, although nobody asked") {
+    service.add(3);
+    service.run_for(10s);
+    service.kill(0);
+    service.kill(3);
+    service.start(3);
+    CHECK(service.await_ready(3) < 5s);
+    service.pass(45s);
+    CHECK(service.voters() == InstanceSet{0, 1, 2});
+  }
+  service.check_messages();
+}
+
+TEST_CASE("takeover: a voter that restarts within 30 s keeps its vote, and the new instance is then ready") {
+  DeployedService service(3, 4);
+  service.close(0);
+  service.add(3);
+  service.pass(20s);
+  CHECK_FALSE(service.is_ready(3));
+  service.start(0);
+  CHECK(service.await_ready(3) < 5s);
+  service.pass(20s);
+  CHECK(service.voters() == InstanceSet{0, 1, 2});
+}
+
+TEST_CASE("takeover: a listed instance that was slow to restart gets its vote back before it is ready") {
+  const bool successor_leads = GENERATE(false, true);
+  CAPTURE(successor_leads);
+  DeployedService service(4, 4);
+  service.close(0);
+  service.start(3);
+  service.await_ready(3);
+  REQUIRE(service.voters() == InstanceSet{1, 2, 3});
+  service.make_leader(successor_leads ? 3 : 1);
+  service.start(0);
+  service.await_ready(0);
+  CHECK(service.voters().contains(0));
+  service.await_voters({0, 1, 2});
+  // A scale-in and a crash.
+  service.close(3);
+  service.kill(1);
+  service.pass(2s);
+  service.check_messages();
+}
+
+TEST_CASE("takeover: surge deploys of a program that only closes keep the sends going", "[heavy]") {
+  const bool spreads = GENERATE(false, true);
+  CAPTURE(spreads);
+  constexpr std::size_t instances = 3 + 3 * 3;
+  DeployedService service(5, instances);
+  if (spreads) add_spread_queue(service);
+  for (std::size_t next = 3; next < instances; ++next) {
+    service.add(next);
+    service.await_ready(next);
+    service.close(next - 3);
+  }
+  service.pass(2s);
+  service.check_messages();
+}
+
+TEST_CASE("takeover: in a blue-green deploy the old instances leave at once, even if one is killed") {
+  const std::size_t killed = GENERATE(0U, 1U, 3U);  // the leader, a follower or none
+  CAPTURE(killed);
+  DeployedService service(6, 6);
+  service.make_leader(0);
+  for (std::size_t next = 3; next < 6; ++next) service.add(next);
+  for (std::size_t next = 3; next < 6; ++next) service.await_ready(next);
+  InstanceSet old{0, 1, 2};
+  if (old.erase(killed) != 0) service.kill(killed);
+  const SteadyTime began = service.scheduler().now();
+  leave_together(service, old);
+  CHECK(service.scheduler().now() - began < 10s);
+  service.await_voters({3, 4, 5});
+  service.check_messages();
+}
+
+TEST_CASE("takeover: a voter that is leaving does not wait for one that is killed afterwards") {
+  DeployedService service(7, 5);
+  service.make_leader(0);
+  for (const std::size_t next : {3U, 4U}) service.add(next);
+  for (const std::size_t next : {3U, 4U}) service.await_ready(next);
+  REQUIRE(service.sender().remove_peer(service.id(1)));
+  service.kill(2);
+  CHECK(service.await_voters({0, 3, 4}) < 10s);
+  service.check_messages();
+}
+
+TEST_CASE("takeover: at the limit of peers, a standby makes room if it is long dead and nothing needs it",
+          "[heavy]") {
+  constexpr std::size_t home = 3;
+  constexpr std::size_t listed_standby = 4;
+  constexpr std::size_t last = 5;
+  DeployedService service(8, last + 1);
+  service.options(0).peers.push_back(service.options(listed_standby).address);
+  service.kill(0);
+  service.start(0);
+  for (const std::size_t instance : {home, listed_standby}) {
+    service.start(instance);
+    service.await_ready(instance);
+  }
+  REQUIRE(service.node(home)->create_queue("cache", {.durability = Durability::memory}));
+  service.close(home);
+  service.close(listed_standby);
+  service.make_leader(0);
+  Node& leader = *service.node(0);
+  REQUIRE(add_dead_standby(leader, 500) == errc::ok);
+  service.run_for(9min + 50s);
+  for (std::size_t i = 6; i < limits::peers_max; ++i) REQUIRE(add_dead_standby(leader, 500 + i) == errc::ok);
+  CHECK(add_dead_standby(leader, 600) == errc::limit_exceeded);
+  service.run_for(15s);
+  service.add(last);
+  CHECK(service.await_ready(last) < 10s);
+  CHECK(add_dead_standby(leader, 600) == errc::limit_exceeded);
+  const auto peers = leader.cluster_status().value().peers;
+  CHECK(peers.size() == limits::peers_max);
+  CHECK(std::ranges::count(peers, 1'500U, &PeerStatus::id) == 0);
+}
+
+}  // namespace peerq::test
