@@ -2,8 +2,8 @@
 // that are slow, full or lost, pauses, calendars that jump, peers that come and go. Each life is from one
 // seed and in a process of its own, so that one that dies is told too. A run of many must have met every
 // situation that harness/sim/sometimes.hpp names. Further lives have their queues on spread shards, or
-// instances that join and leave by themselves, or topics and unique messages. Every run begins with a
-// scripted drill for a situation that random faults hardly reach.
+// instances that join and leave by themselves, or topics and unique messages, or the deploys of a
+// service. Every run begins with a scripted drill for a situation that random faults hardly reach.
 //
 // `--seeds 0` runs that drill alone.
 
@@ -24,6 +24,7 @@
 #include "harness/crash/soak_program.hpp"
 #include "harness/sim/cluster_life.hpp"
 #include "harness/sim/deployment/deployment_life.hpp"
+#include "harness/sim/deployment/service_life.hpp"
 #include "harness/sim/send_order_drill.hpp"
 #include "harness/sim/spread/spread_life.hpp"
 #include "harness/sim/topics/topic_life.hpp"
@@ -57,9 +58,9 @@ std::string again(std::uint64_t seed, const Wanted& wanted) {
   const auto count = [&wanted](RunKind kind) { return wanted.kind == kind ? 1 : 0; };
   return fmt::format(
       "again with: ./run soak --only sim --seeds {} --spread-seeds {} --deployment-seeds {} "
-      "--topic-seeds {} --seed {} --peers {} --steps {}",
+      "--topic-seeds {} --service-seeds {} --seed {} --peers {} --steps {}",
       count(RunKind::shared), count(RunKind::spread), count(RunKind::deployment), count(RunKind::topics),
-      seed, wanted.peers, wanted.steps);
+      count(RunKind::service), seed, wanted.peers, wanted.steps);
 }
 
 template <class Life>
@@ -76,6 +77,7 @@ test::ClusterFacts live(std::uint64_t seed, const Wanted& wanted) {
 }
 
 test::ClusterFacts live_as_wanted(std::uint64_t seed, const Wanted& wanted) {
+  if (wanted.kind == RunKind::service) return live<test::ServiceLife>(seed, wanted);
   if (wanted.kind == RunKind::topics) return live<test::TopicLife>(seed, wanted);
   if (wanted.kind == RunKind::deployment) return live<test::DeploymentLife>(seed, wanted);
   if (wanted.kind == RunKind::spread) return live<test::SpreadLife>(seed, wanted);
@@ -197,6 +199,10 @@ int run(int count, char** arguments) {
   std::optional<std::uint64_t> chosen_topic_seeds;
   program.options().add_option("--topic-seeds", chosen_topic_seeds,
                                "how many runs with topics and unique messages; left out: as above");
+  std::optional<std::uint64_t> chosen_service_seeds;
+  program.options().add_option(
+      "--service-seeds", chosen_service_seeds,
+      "how many runs with deploys and instances that come and go; left out: as above");
   program.options()
       .add_option("--steps", wanted.steps, "how many faults and repairs each run has")
       ->check(CLI::PositiveNumber);
@@ -211,11 +217,13 @@ int run(int count, char** arguments) {
   const std::uint64_t deployment_seeds =
       chosen_deployment_seeds.value_or(chosen_spread_seeds ? 0 : usual_seeds);
   const std::uint64_t topic_seeds = chosen_topic_seeds.value_or(chosen_spread_seeds ? 0 : usual_seeds);
+  const std::uint64_t service_seeds = chosen_service_seeds.value_or(chosen_spread_seeds ? 0 : usual_seeds);
   test::ClusterFacts sum;
   bool is_complete = true;
   for (const auto& [kind, lives] :
        {std::pair(RunKind::shared, seeds), std::pair(RunKind::spread, spread_seeds),
-        std::pair(RunKind::deployment, deployment_seeds), std::pair(RunKind::topics, topic_seeds)}) {
+        std::pair(RunKind::deployment, deployment_seeds), std::pair(RunKind::topics, topic_seeds),
+        std::pair(RunKind::service, service_seeds)}) {
     wanted.kind = kind;
     const test::ClusterFacts facts = live_all(lives, wanted, program);
     is_complete = is_enough(lives, facts, kind, program) && is_complete;
@@ -223,13 +231,14 @@ int run(int count, char** arguments) {
   }
   const std::chrono::duration<double, std::ratio<60>> took = std::chrono::steady_clock::now() - began;
   const std::string words = fmt::format(
-      "seeds {} spread_seeds {} deployment_seeds {} topic_seeds {} messages {} deliveries {} crashes {} "
+      "seeds {} spread_seeds {} deployment_seeds {} topic_seeds {} service_seeds {} messages {} deliveries {} crashes {} "
       "leaders {} checkpoints {} states {} moves {} node_hours_per_minute {:.1f}",
-      seeds, spread_seeds, deployment_seeds, topic_seeds, sum.acknowledged, sum.deliveries, sum.crashes,
-      sum.leaders, sum.checkpoints, sum.states,
+      seeds, spread_seeds, deployment_seeds, topic_seeds, service_seeds, sum.acknowledged, sum.deliveries,
+      sum.crashes, sum.leaders, sum.checkpoints, sum.states,
       sum.met[static_cast<std::size_t>(test::Sometimes::replica_moved)],
       static_cast<double>(sum.node_seconds) / 3600 / took.count());
-  const bool has_worked = sum.acknowledged > 0 || seeds + spread_seeds + deployment_seeds + topic_seeds == 0;
+  const bool has_worked =
+      sum.acknowledged > 0 || seeds + spread_seeds + deployment_seeds + topic_seeds + service_seeds == 0;
   return program.finish(words, sum.violations + failed_drills, has_worked && is_complete);
 }
 

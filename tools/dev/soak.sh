@@ -52,7 +52,8 @@ run_soak() {
         shift
         ;;
       --cycles | --images | --steps | --runs | --seeds | --spread-seeds | --seed | --stride | \
-        --deployment-seeds | --topic-seeds | --gib | --minutes | --peers | --messages | --backlog | --oldest)
+        --deployment-seeds | --topic-seeds | --service-seeds | --gib | --minutes | --peers | --messages | \
+        --backlog | --oldest)
         case ${2:-} in '' | *[!0-9.]*) wrong_usage "$1 needs a number" ;; esac
         [ "$1" != --oldest ] || oldest=$2
         options="$options $1 $2"
@@ -82,6 +83,7 @@ run_soak() {
     *" --spread-seeds "*) wrong_usage "only sim takes --spread-seeds" ;;
     *" --deployment-seeds "*) wrong_usage "only sim takes --deployment-seeds" ;;
     *" --topic-seeds "*) wrong_usage "only sim takes --topic-seeds" ;;
+    *" --service-seeds "*) wrong_usage "only sim takes --service-seeds" ;;
   esac
   case "$only: $options " in
     partition:*) ;;

@@ -38,7 +38,9 @@ namespace peerq::test {
   X(started_without_volumes) \
   X(publish_repeated) X(publish_during_change) X(publish_refused_by_subscriber) \
   X(unanswered_publish_stored) X(unanswered_publish_dropped) X(subscription_change_repeated) \
-  X(holder_kept) X(holder_replaced) X(holder_listed)
+  X(holder_kept) X(holder_replaced) X(holder_listed) \
+  X(instance_only_closed) X(machine_lost) X(returned_after_takeover) X(all_old_instances_left) \
+  X(killed_while_others_leave) X(fault_while_joining)
 // clang-format on
 
 enum class Sometimes : std::uint8_t {
@@ -48,11 +50,12 @@ enum class Sometimes : std::uint8_t {
       count
 };
 
-/// The runs of `ClusterLife`, `SpreadLife`, `DeploymentLife` and `TopicLife`.
-enum class RunKind : std::uint8_t { shared, spread, deployment, topics };
+/// The runs of `ClusterLife`, `SpreadLife`, `DeploymentLife`, `TopicLife` and `ServiceLife`.
+enum class RunKind : std::uint8_t { shared, spread, deployment, topics, service };
 
 /// The kind of run that must reach the situation.
 constexpr RunKind run_kind_of(Sometimes situation) noexcept {
+  if (situation >= Sometimes::instance_only_closed) return RunKind::service;
   if (situation >= Sometimes::publish_repeated) return RunKind::topics;
   if (situation >= Sometimes::instance_joined) return RunKind::deployment;
   return situation >= Sometimes::replica_moved ? RunKind::spread : RunKind::shared;

@@ -17,10 +17,9 @@ constexpr auto deployment_patience = std::chrono::seconds(20);
 
 }  // namespace
 
-void DeploymentLoad::create_queues(Node& node) {
-  const std::array<QueueOptions, 2> options{
-      QueueOptions{.placement = QueuePlacement::shared},
-      QueueOptions{.partitions = 3, .placement = QueuePlacement::spread}};
+void DeploymentLoad::create_queues(Node& node, QueuePlacement second) {
+  const std::array<QueueOptions, 2> options{QueueOptions{.placement = QueuePlacement::shared},
+                                            QueueOptions{.partitions = 3, .placement = second}};
   for (std::size_t i = 0; i < options.size(); ++i) {
     // The calls of these instances time out sooner than new shards may take to elect their leaders.
     const auto create = [&] { return node.create_queue(deployment_queues[i], options[i]).has_value(); };

@@ -19,8 +19,8 @@ class DeploymentLoad {
   DeploymentLoad(SimInstances& instances, std::vector<std::string>& violations)
       : instances_(instances), violations_(violations) {}
 
-  /// Nothing is sent before this.
-  void create_queues(Node& node);
+  /// Nothing is sent before this. `second` is the placement of the second queue.
+  void create_queues(Node& node, QueuePlacement second = QueuePlacement::spread);
   /// Starts a send through the instance, if it is ready. The send may fail.
   void send_through(std::size_t instance);
   /// Sends to each queue through the instance, which must succeed.
