@@ -246,7 +246,7 @@ const char* NodeMonitor::obstacle_to_start() {
   if (awaits_missing_voters(peer, parts_.started_without_log))
     return "a shard lacks a voter until its replica is replaced; see peerq cluster status";
   if (awaits_takeover)
-    return "this peer is about to take over a vote or replicas from another; see peerq cluster status";
+    return "this peer may have to take over a vote or replicas from another; see peerq cluster status";
   has_started_.store(true);
   return nullptr;
 }

@@ -16,7 +16,7 @@ class PeerContacts {
  public:
   void note_heard(PeerId peer, SteadyTime at) {
     const std::lock_guard lock(mutex_);
-    SteadyTime& heard = heard_at_[peer];
+    SteadyTime& heard = heard_at_.try_emplace(peer, at).first->second;
     heard = std::max(heard, at);
   }
   std::optional<SteadyTime> heard_at(PeerId peer) const {

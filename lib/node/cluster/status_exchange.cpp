@@ -16,8 +16,6 @@ namespace {
 
 /// How long the leader asks for the digest at one entry. Followers may have yet to apply it.
 constexpr auto digest_check_time = std::chrono::seconds(1);
-/// The leader's word that it has heard a peer is worth nothing if that is longer ago.
-constexpr auto hearsay_max = std::chrono::seconds(1);
 
 Error state_differs(const DigestCheck& check) {
   return {errc::corrupt, "the state of this peer differs from that of the majority at entry " +
@@ -179,10 +177,11 @@ void StatusExchange::on_report(PeerId from, const port::StatusReport& report) {
   health_.take_view(report);
   if (detect_old_copy(report)) return;
   if (report.is_replicated) replica_.raft.replicated = report.last;
-  // If this peer leads next, it knows from the start which peers it can count on.
+  // If this peer leads next, it knows from the start which peers it can count on, and for how long
+  // the others have been silent.
   for (std::size_t i = 0; report.view && i < report.view->peers.size(); ++i) {
     const port::PeerView& peer = report.view->peers[i];
-    if (peer.server.id != context_.self && peer.silent_for && *peer.silent_for <= hearsay_max)
+    if (peer.server.id != context_.self && peer.silent_for)
       contacts_.note_heard(peer.server.id, context_.now + (-*peer.silent_for));
   }
   DigestCheck& check = replica_.raft.digest_check;

@@ -18,6 +18,8 @@ namespace {
 
 /// How long a member is unreachable before any standby takes its vote, or before it may lose its place.
 constexpr auto member_gone_after = std::chrono::minutes(10);
+/// By then a new leader has heard from every member that runs.
+constexpr auto reconnect_time = std::chrono::seconds(5);
 /// `Node::leave_cluster` repeats a refused request much more often.
 constexpr auto leave_request_time = std::chrono::seconds(3);
 
@@ -148,7 +150,7 @@ std::shared_ptr<CommandRequest> VoterPlanner::remove_dead_standby(
   std::optional<std::set<PeerId>> homes;
   for (const VoterCandidate& one : candidates()) {
     const auto is_it = [&one](const engine::MemberInfo& member) { return member.row == one.row; };
-    if (one.row.votes || !one.row.is_reserve || one.is_listed || one.fitness != Fitness::gone ||
+    if (one.row.votes || !one.row.is_reserve || one.is_listed || !is_long_dead(one) ||
         catalog.shards->names(one.peer) || std::ranges::none_of(members, is_it))
       continue;
     if (!homes) homes = homes_in(catalog);
@@ -161,6 +163,12 @@ std::shared_ptr<CommandRequest> VoterPlanner::remove_dead_standby(
     return request;
   }
   return nullptr;
+}
+
+/// In a series of deploys no peer leads for ten minutes, so the silence that earlier leaders saw counts too.
+bool VoterPlanner::is_long_dead(const VoterCandidate& member) const {
+  if (member.fitness < Fitness::unreachable || context_.now - leads_since_ < reconnect_time) return false;
+  return context_.now - members_.heard_at(member.peer).value_or(leads_since_) >= member_gone_after;
 }
 
 /// A member that has not reported yet may be new.

@@ -183,31 +183,33 @@ TEST_CASE("takeover: at the limit of peers, a standby makes room if it is long d
           "[heavy]") {
   constexpr std::size_t home = 3;
   constexpr std::size_t listed_standby = 4;
-  constexpr std::size_t last = 5;
+  constexpr std::size_t unneeded = 5;
+  constexpr std::size_t last = 6;
   DeployedService service(8, last + 1);
-  service.options(0).peers.push_back(service.options(listed_standby).address);
-  service.kill(0);
-  service.start(0);
-  for (const std::size_t instance : {home, listed_standby}) {
-    service.start(instance);
-    service.await_ready(instance);
+  for (std::size_t i = 0; i < SimInstances::listed; ++i) {
+    service.options(i).peers.push_back(service.options(listed_standby).address);
+    service.close(i);
+    service.start(i);
+    service.await_ready(i);
   }
+  for (const std::size_t instance : {home, listed_standby, unneeded}) service.add(instance);
+  for (const std::size_t instance : {home, listed_standby, unneeded}) service.await_ready(instance);
   REQUIRE(service.node(home)->create_queue("cache", {.durability = Durability::memory}));
-  service.close(home);
-  service.close(listed_standby);
+  for (const std::size_t instance : {home, listed_standby, unneeded}) service.close(instance);
+  service.make_leader(1);
+  service.run_for(9min + 40s);
   service.make_leader(0);
-  Node& leader = *service.node(0);
-  REQUIRE(add_dead_standby(leader, 500) == errc::ok);
-  service.run_for(9min + 50s);
-  for (std::size_t i = 6; i < limits::peers_max; ++i) REQUIRE(add_dead_standby(leader, 500 + i) == errc::ok);
-  CHECK(add_dead_standby(leader, 600) == errc::limit_exceeded);
+  Node& node = *service.node(0);
+  for (std::size_t i = last; i < limits::peers_max; ++i) REQUIRE(add_dead_standby(node, 500 + i) == errc::ok);
+  service.run_for(6s);
+  CHECK(add_dead_standby(node, 600) == errc::limit_exceeded);
   service.run_for(15s);
   service.add(last);
   CHECK(service.await_ready(last) < 10s);
-  CHECK(add_dead_standby(leader, 600) == errc::limit_exceeded);
-  const auto peers = leader.cluster_status().value().peers;
+  CHECK(add_dead_standby(node, 600) == errc::limit_exceeded);
+  const auto peers = node.cluster_status().value().peers;
   CHECK(peers.size() == limits::peers_max);
-  CHECK(std::ranges::count(peers, 1'500U, &PeerStatus::id) == 0);
+  CHECK(std::ranges::count(peers, service.id(unneeded), &PeerStatus::id) == 0);
 }
 
 }  // namespace peerq::test

@@ -64,6 +64,8 @@ void ServiceLife::run(std::uint64_t steps) {
 void ServiceLife::prove() {
   if (violations_.empty()) scale_out(1);
   if (!violations_.empty()) return;
+  // The links recover from the last partition, in much less time than a takeover needs.
+  pass_time(std::chrono::seconds(5));
   const auto status = checks_.leader_status();
   const std::string lack = status ? lack_of_redundancy(*status) : "";
   if (!lack.empty())
