@@ -5,7 +5,7 @@ foreach(script IN LISTS scripts)
   get_filename_component(stem "${script}" NAME_WE)
   string(REGEX REPLACE "^test_" "clients: " name "${stem}")
   add_test(NAME "${name}" COMMAND /usr/bin/python3 -B "${script}" $<TARGET_FILE:peerq_peerq>)
-  set_tests_properties("${name}" PROPERTIES LABELS clients TIMEOUT 600 PROCESSORS 2
+  set_tests_properties("${name}" PROPERTIES LABELS clients TIMEOUT 600 PROCESSORS 2 COST ${starts_early}
     ENVIRONMENT "PEERQ_TEST_BUILD_DIR=${CMAKE_CURRENT_BINARY_DIR}")
 endforeach()
 

@@ -16,7 +16,8 @@ function(peerq_python_test name labels interpreter script)
     set(timeout 7200)
   endif()
   set_tests_properties("python: ${name}" PROPERTIES
-    LABELS "python;${labels}" TIMEOUT ${timeout} PROCESSORS 2 ENVIRONMENT "${environment}")
+    LABELS "python;${labels}" TIMEOUT ${timeout} PROCESSORS 2 COST ${starts_early}
+    ENVIRONMENT "${environment}")
 endfunction()
 
 peerq_python_test("queues, messages, batches and transactions" "" python3 test_api.py)

@@ -24,7 +24,7 @@ function(peerq_ways_test name class)
     "PEERQ_TEST_CPP_WORKER=$<TARGET_FILE:peerq_ways_cpp>" "PEERQ_TEST_C_WORKER=$<TARGET_FILE:peerq_ways_c>"
     "PEERQ_TEST_EXIT=$<TARGET_FILE:peerq_ways_exit>")
   set_tests_properties("ways: ${name}" PROPERTIES
-    LABELS python TIMEOUT 600 ENVIRONMENT "${environment}" ${ARGN})
+    LABELS python TIMEOUT 600 COST ${starts_early} ENVIRONMENT "${environment}" ${ARGN})
 endfunction()
 
 peerq_ways_test("failing and cancelled jobs, a full disk, stops, a deleted queue and topics"
@@ -33,4 +33,4 @@ peerq_ways_test("the same cases on three peers whose leader fails" BusyCluster P
 peerq_ways_test("30 workers outlive a leader that is paused, cut off and killed (S22)" Failover PROCESSORS 3)
 peerq_ways_test("stages whose next queue is full (S94, S112)" Stages PROCESSORS 2)
 peerq_ways_test("an exit without close" Exit PROCESSORS 2)
-peerq_ways_test("an idle minute" Idle COST 100) # It only sleeps, so it should start early.
+peerq_ways_test("an idle minute" Idle)
