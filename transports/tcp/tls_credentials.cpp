@@ -16,7 +16,7 @@
 #include "address.hpp"
 #include "certificate_hosts.hpp"
 #include "os/cancellation.hpp"
-#include "os/net/tls_context.hpp"
+#include "os/net/tls_cluster_certificate.hpp"
 #include "os/net/tls_validity.hpp"
 #include "peerq/base/credentials_file.hpp"
 #include "peerq/engine/wording.hpp"
@@ -27,29 +27,14 @@ namespace peerq::tcp {
 
 namespace {
 
+using os::BioPointer;
+using os::CertificatePointer;
+using os::ClusterCertificates;
+using os::decode_credentials;
+using os::KeyPointer;
 using peerq::detail::credentials_error;
-using peerq::detail::CredentialsFile;
-
-using BioPointer = std::unique_ptr<BIO, os::OpenSslDeleter<BIO_free>>;
-using CertificatePointer = std::unique_ptr<X509, os::OpenSslDeleter<X509_free>>;
-using KeyPointer = std::unique_ptr<EVP_PKEY, os::OpenSslDeleter<EVP_PKEY_free>>;
-
-/// The decoded PEM blocks of a `CredentialsFile`.
-struct ClusterCertificates {
-  CertificatePointer certificate;
-  CertificatePointer authority;
-  KeyPointer certificate_key;
-  KeyPointer authority_key;
-};
 
 Error cannot_issue() { return {errc::limit_exceeded, "cannot create a certificate: " + last_tls_text()}; }
-
-/// Returns null if `read` fails.
-template <class Read>
-auto from_pem(const std::string& text, Read read) {
-  const BioPointer bio(BIO_new_mem_buf(text.data(), static_cast<int>(text.size())));
-  return bio ? read(bio.get(), nullptr, os::refuse_tls_password, nullptr) : nullptr;
-}
 
 /// Returns an empty text if `write` fails.
 template <class Write, class... Arguments>
@@ -63,21 +48,6 @@ std::string to_pem(Write write, Arguments... arguments) {
 
 std::string key_to_pem(const KeyPointer& key) {
   return to_pem(PEM_write_bio_PrivateKey, key.get(), nullptr, nullptr, 0, nullptr, nullptr);
-}
-
-Result<ClusterCertificates> decode_credentials(const std::string& path, const CredentialsFile& file) {
-  ClusterCertificates parts{CertificatePointer(from_pem(file.certificate, PEM_read_bio_X509)),
-                            CertificatePointer(from_pem(file.authority, PEM_read_bio_X509)),
-                            KeyPointer(from_pem(file.certificate_key, PEM_read_bio_PrivateKey)),
-                            KeyPointer(from_pem(file.authority_key, PEM_read_bio_PrivateKey))};
-  const bool is_intact = parts.certificate && parts.authority && parts.certificate_key &&
-                         parts.authority_key &&
-                         X509_check_private_key(parts.certificate.get(), parts.certificate_key.get()) == 1 &&
-                         X509_verify(parts.authority.get(), parts.authority_key.get()) == 1 &&
-                         X509_verify(parts.certificate.get(), parts.authority_key.get()) == 1;
-  ERR_clear_error();
-  if (!is_intact) return credentials_error(path, "has a corrupt certificate or key; copy it again");
-  return parts;
 }
 
 std::string certificate_time_text(const ASN1_TIME* time) {
@@ -260,7 +230,7 @@ Result<CredentialsSummary> renew_cluster_credentials(const std::string& path,
   const auto issue = [&](const detail::CredentialsFile& file) -> Result<std::string> {
     const os::OpenSslUse openssl;
     if (!openssl) return os::OpenSslUse::refusal();
-    const auto parts = tcp::decode_credentials(path, file);
+    const auto parts = os::decode_credentials(path, file);
     if (!parts) return parts.error();
     if (const auto valid = tcp::check_authority_valid_now(path, *parts); !valid) return valid.error();
     std::vector<std::string> hosts = tcp::identity_of(parts->certificate.get()).certificate_hosts;

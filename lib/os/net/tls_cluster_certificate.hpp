@@ -2,15 +2,57 @@
 // The certificate of a cluster's credentials file, as tls:// and https:// both see it.
 // The caller of each function holds an `OpenSslUse`.
 
+#include <openssl/err.h>
+#include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
 #include <memory>
+#include <string>
 #include <string_view>
 
 #include "os/net/tls_exit.hpp"
 #include "peerq/base/credentials_file.hpp"
 
 namespace peerq::os {
+
+using BioPointer = std::unique_ptr<BIO, OpenSslDeleter<BIO_free>>;
+using CertificatePointer = std::unique_ptr<X509, OpenSslDeleter<X509_free>>;
+using KeyPointer = std::unique_ptr<EVP_PKEY, OpenSslDeleter<EVP_PKEY_free>>;
+
+/// The decoded PEM blocks of a `CredentialsFile`.
+struct ClusterCertificates {
+  CertificatePointer certificate;
+  CertificatePointer authority;
+  KeyPointer certificate_key;
+  KeyPointer authority_key;
+};
+
+/// A password callback. Without one, OpenSSL would ask on the terminal for the password of an encrypted key.
+inline int refuse_tls_password(char*, int, int, void*) noexcept { return -1; }
+
+/// Returns null if `read` fails.
+template <class Read>
+auto from_pem(const std::string& text, Read read) {
+  const BioPointer bio(BIO_new_mem_buf(text.data(), static_cast<int>(text.size())));
+  return bio ? read(bio.get(), nullptr, refuse_tls_password, nullptr) : nullptr;
+}
+
+inline Result<ClusterCertificates> decode_credentials(const std::string& path,
+                                                      const peerq::detail::CredentialsFile& file) {
+  ClusterCertificates parts{CertificatePointer(from_pem(file.certificate, PEM_read_bio_X509)),
+                            CertificatePointer(from_pem(file.authority, PEM_read_bio_X509)),
+                            KeyPointer(from_pem(file.certificate_key, PEM_read_bio_PrivateKey)),
+                            KeyPointer(from_pem(file.authority_key, PEM_read_bio_PrivateKey))};
+  const bool is_intact = parts.certificate && parts.authority && parts.certificate_key &&
+                         parts.authority_key &&
+                         X509_check_private_key(parts.certificate.get(), parts.certificate_key.get()) == 1 &&
+                         X509_verify(parts.authority.get(), parts.authority_key.get()) == 1 &&
+                         X509_verify(parts.certificate.get(), parts.authority_key.get()) == 1;
+  ERR_clear_error();
+  if (!is_intact)
+    return peerq::detail::credentials_error(path, "has a corrupt certificate or key; copy it again");
+  return parts;
+}
 
 using AlternativeNames = std::unique_ptr<GENERAL_NAMES, OpenSslDeleter<GENERAL_NAMES_free>>;
 

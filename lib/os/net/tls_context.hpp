@@ -24,9 +24,6 @@
 
 namespace peerq::os {
 
-/// A password callback. Without one, OpenSSL would ask on the terminal for the password of an encrypted key.
-inline int refuse_tls_password(char*, int, int, void*) noexcept { return -1; }
-
 /// Whether a key file with this status is protected from other users.
 inline bool is_protected_key(const std::string& file, const struct stat& status) {
   return peerq::detail::input::is_private_mode(status.st_mode, status.st_uid == ::geteuid()) ||
