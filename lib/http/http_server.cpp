@@ -12,7 +12,6 @@
 #include "http/handler.hpp"
 #include "http/monitoring/monitoring_handler.hpp"
 #include "http/public_path.hpp"
-#include "http/server/https_certificate.hpp"
 #include "http/server/web_server.hpp"
 #include "http/sqs/sqs_handler.hpp"
 #include "http/worker_pool.hpp"
@@ -221,12 +220,8 @@ class Module {
   /// It needs both the listeners and the node, which come in either order.
   void watch_certificate() {
     if (!server_ || !context_) return;
-    for (const std::string& address : server_->addresses()) {
-      if (!address.starts_with("https://")) continue;
-      auto certificate = server::make_https_certificate(address, options_.tls);
+    if (auto certificate = server_->certificate())
       certificate_watch_ = peerq::detail::watch_certificate(context_->node.as({}), std::move(certificate));
-      return;  // all addresses have the same certificate
-    }
   }
 
   const pid_t process_ = os::process_id();

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Tests peerq cluster credentials and --credentials-file, on a network that has only a loopback device.
 # Usage: credentials.sh PEERQ STEP
-# steps: files refusals cluster conversion single_server_expiry
+# steps: files refusals cluster conversion single_server_expiry single_server_renewal
 if [ -z "${PEERQ_OWN_NETWORK:-}" ]; then
   export PEERQ_OWN_NETWORK=1
   if unshare --net true 2>/dev/null; then exec unshare --net "$0" "$@"; fi
@@ -81,7 +81,7 @@ cluster() {
   expect 0 '' "$tool" send orders one
   soon 0 one "$tool" --server "$third" receive orders --wait 30s
   soon 0 127.0.0.2 at socket cluster status
-  soon 0 'expires within 2 h' cat a.log
+  ! grep expires a.log || fail 'a warning about a certificate that renews itself'
   expect 0 'audit: the owner: log in with the credentials file' cat c.log
   kill -HUP $configured
   soon 0 'reloaded conf' cat b.log
@@ -126,10 +126,28 @@ conversion() {
 count_voters() { "$tool" --server localhost:7401 cluster status | grep -cE ' (leader|voter) +member '; }
 
 single_server_expiry() {
-  "$tool" cluster credentials --renew cluster.pem --valid-for 2h >/dev/null
-  options='--cert-file cluster.pem --cert-key-file cluster.pem'
+  "$tool" cluster credentials --renew cluster.pem --valid-for 1s >/dev/null
+  # Without the authority's key, the certificate cannot be renewed.
+  openssl x509 -in cluster.pem -out certificate
+  openssl pkey -in cluster.pem -out key
+  options='--cert-file certificate --cert-key-file key'
+  sleep 1
   serve tls://127.0.0.1:7400
-  soon 0 'expires within 2 h' cat log
+  soon 0 'has expired, so new connections fail' cat log
+}
+
+# The file's certificate has expired before the server starts, and its successor expires while it runs.
+single_server_renewal() {
+  "$tool" cluster credentials --renew cluster.pem --valid-for 2s >/dev/null
+  sleep 2
+  options='--cert-file cluster.pem --cert-key-file cluster.pem --client-ca-file cluster.public.pem'
+  serve tls://127.0.0.1:7400
+  sleep 2
+  # The handshake succeeds, with a renewed certificate on each side. Only a peer would let the tool log in.
+  set -- "$tool" --credentials-file cluster.pem --server localhost:7400
+  expect 4 'only at the own address of a peer' "$@" queue list
+  expect 0 'renewed the certificate of cluster.pem in memory' cat log
+  ! grep expire log || fail 'a warning about a certificate that renews itself'
 }
 
 "$step"

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Tests peerq serve --http. Usage: http.sh PEERQ STEP
-# steps: alone configuration refusals
+# steps: renewal alone configuration refusals
 . "$(dirname "$0")/common.sh"
 
 # start PATTERN ARGUMENT...: runs peerq serve until it has printed the pattern.
@@ -19,6 +19,38 @@ get() {
 connection = http.client.HTTPConnection("127.0.0.1", int(sys.argv[1]))
 connection.request("GET", sys.argv[2])
 print(connection.getresponse().read().decode())' "$(sed -n 's|^listening on http://.*:||p' served)" "$1"
+}
+
+# scrape_https [CERTIFICATE]: compares the certificate of the https:// address with the metric of its expiry.
+scrape_https() {
+  python3 -c 'import http.client, re, ssl, sys
+context = ssl.create_default_context(cafile="cluster.public.pem")
+if sys.argv[2:]: context.load_cert_chain(sys.argv[2])
+connection = http.client.HTTPSConnection("127.0.0.1", int(sys.argv[1]), context=context)
+connection.connect()
+shown = ssl.cert_time_to_seconds(connection.sock.getpeercert()["notAfter"])
+connection.request("GET", "/metrics")
+page = connection.getresponse().read().decode()
+metric = float(re.search(r"^peerq_certificate_expiry_timestamp_seconds (.*)", page, re.M)[1])
+print("the same expiry" if shown == metric else f"{metric}, not {shown}")' \
+    "$(sed -n 's|^listening on https://.*:||p' served)" "$@" 2>&1
+}
+
+# The certificate of a credentials file expires while https:// uses it.
+renewal() {
+  "$tool" cluster credentials lasting.pem 127.0.0.1 >/dev/null
+  mv lasting.public.pem cluster.public.pem
+  cp lasting.pem cluster.pem
+  "$tool" cluster credentials --renew cluster.pem --valid-for 4s >/dev/null
+  start '^listening on https' data --http https://127.0.0.1:0 --insecure --require-client-cert \
+    --cert-file cluster.pem --cert-key-file ./cluster.pem --client-ca-file cluster.public.pem
+  sleep 5 # the interval at which the metric is updated
+  soon 0 'the same expiry' scrape_https lasting.pem
+  # The client's certificate is checked as before the renewal.
+  expect 1 'ssl.SSL\|Connection' scrape_https
+  expect 1 'ssl.SSL\|Connection' scrape_https cluster.pem
+  soon 0 'TLS handshake.*did not return a certificate' cat log
+  ! grep 'in its chain' log || fail 'a warning about a certificate that renews itself'
 }
 
 alone() {

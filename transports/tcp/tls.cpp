@@ -154,14 +154,20 @@ bool expect_host(SSL* ssl, const std::string& host) {
   return SSL_set1_host(ssl, host.c_str()) == 1 && SSL_set_tlsext_host_name(ssl, host.c_str()) == 1;
 }
 
-os::LoadedTls load_tls_context(const TlsOptions& options) {
-  const os::OpenSslUse openssl;
-  if (!openssl) return {.failure = {os::OpenSslUse::refusal()}};
+std::shared_ptr<SSL_CTX> create_tls_context() {
   auto context = os::new_ssl_context(TLS_method(), TLS1_3_VERSION);
-  if (!context) return {.failure = {Error(errc::limit_exceeded, "cannot set up TLS: " + last_tls_text())}};
+  if (!context) return nullptr;
   // A busy connection reads several records at once.
   SSL_CTX_set_read_ahead(context.get(), 1);
   SSL_CTX_set_default_read_buffer_len(context.get(), std::size_t{64} * 1024);
+  return context;
+}
+
+os::LoadedTls load_tls_context(const TlsOptions& options) {
+  const os::OpenSslUse openssl;
+  if (!openssl) return {.failure = {os::OpenSslUse::refusal()}};
+  auto context = create_tls_context();
+  if (!context) return {.failure = {Error(errc::limit_exceeded, "cannot set up TLS: " + last_tls_text())}};
   if (auto failure = use_tls_files(context.get(), options); failure.error != errc::ok)
     return {.failure = failure};
   build_chain_once(context.get());
@@ -181,6 +187,7 @@ OptionError check_listener_options(const TlsOptions& options) {
 }
 
 constexpr os::TlsContext::Profile tls_profile{
+    .create = create_tls_context,
     .load = load_tls_context,
     .reloaded_text = "reloaded the TLS files; new connections use them",
     .reload_failed_text = "cannot reload the TLS files, the previous ones stay in use: "};
@@ -190,9 +197,7 @@ constexpr os::TlsContext::Profile tls_profile{
 Tls::Tls(TlsOptions options) : options_(std::move(options)), context_(options_, tls_profile) {}
 
 void Tls::log_to(const std::shared_ptr<Observer>& observer) {
-  if (!observer) return;
-  const std::lock_guard lock(mutex_);
-  context_.log_to(observer);
+  if (observer) context_.log_to(observer);
 }
 
 Result<void> Tls::check_for_listening() {
@@ -249,10 +254,7 @@ Result<std::unique_ptr<Stream>> Tls::connect(int socket, const std::string& host
   return make_tls_stream(socket, std::move(ssl));
 }
 
-Result<std::shared_ptr<SSL_CTX>> Tls::context() {
-  const std::lock_guard lock(mutex_);
-  return context_.current();
-}
+Result<std::shared_ptr<SSL_CTX>> Tls::context() { return context_.current(); }
 
 }  // namespace peerq::tcp
 

@@ -41,9 +41,9 @@ class Tls {
   Result<std::shared_ptr<SSL_CTX>> context();
 
   const TlsOptions options_;
+  os::TlsContext context_;
   /// Guards the fields below.
   std::mutex mutex_;
-  os::TlsContext context_;
   /// The cached result of `validity`, and the context from which it was computed.
   std::optional<port::CertificateValidity> validity_;
   std::weak_ptr<SSL_CTX> validity_context_;

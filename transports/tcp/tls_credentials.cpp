@@ -57,22 +57,23 @@ std::string certificate_time_text(const ASN1_TIME* time) {
                      fields.tm_mday, fields.tm_hour, fields.tm_min, fields.tm_sec);
 }
 
-/// `remedy` is the advice for an expired certificate.
-Result<void> check_valid_now(const std::string& path, const X509* certificate, std::string_view remedy) {
-  if (const ASN1_TIME* const from = X509_get0_notBefore(certificate); X509_cmp_current_time(from) > 0) {
-    return credentials_error(
-        path,
-        fmt::format("is not valid before {}; check the clock of this machine and of the one that wrote it",
-                    certificate_time_text(from)));
-  }
-  if (const ASN1_TIME* const until = X509_get0_notAfter(certificate); X509_cmp_current_time(until) < 0)
-    return credentials_error(path, fmt::format("expired at {}; {}", certificate_time_text(until), remedy));
-  return {};
+Result<void> check_has_begun(const std::string& path, const X509* certificate) {
+  const ASN1_TIME* const from = X509_get0_notBefore(certificate);
+  if (X509_cmp_current_time(from) <= 0) return {};
+  return credentials_error(
+      path,
+      fmt::format("is not valid before {}; check the clock of this machine and of the one that wrote it",
+                  certificate_time_text(from)));
 }
 
 Result<void> check_authority_valid_now(const std::string& path, const ClusterCertificates& parts) {
-  return check_valid_now(path, parts.authority.get(),
-                         "its authority cannot be renewed, so check the clock or change to a new file");
+  if (auto begun = check_has_begun(path, parts.authority.get()); !begun) return begun;
+  const ASN1_TIME* const until = X509_get0_notAfter(parts.authority.get());
+  if (X509_cmp_current_time(until) >= 0) return {};
+  return credentials_error(
+      path, fmt::format(
+                "expired at {}; its authority cannot be renewed, so check the clock or change to a new file",
+                certificate_time_text(until)));
 }
 
 bool set_time_from_now(ASN1_TIME* time, std::chrono::milliseconds offset) {
@@ -185,8 +186,7 @@ Result<void> use_credentials_file(SSL_CTX* context, const std::string& path) {
   const auto parts = decode_credentials(path, *file);
   if (!parts) return parts.error();
   if (auto valid = check_authority_valid_now(path, *parts); !valid) return valid;
-  const std::string remedy = fmt::format("run `peerq cluster credentials --renew {}`", path);
-  if (auto valid = check_valid_now(path, parts->certificate.get(), remedy); !valid) return valid;
+  if (auto begun = check_has_begun(path, parts->certificate.get()); !begun) return begun;
   if (SSL_CTX_use_certificate(context, parts->certificate.get()) != 1 ||
       SSL_CTX_use_PrivateKey(context, parts->certificate_key.get()) != 1 ||
       X509_STORE_add_cert(SSL_CTX_get_cert_store(context), parts->authority.get()) != 1)

@@ -33,7 +33,9 @@ const char* credentials_advice(const SSL* ssl) {
     case X509_V_ERR_IP_ADDRESS_MISMATCH:
       return "; its credentials file does not cover this host, "
              "which `peerq cluster credentials --renew` adds";
-    case X509_V_ERR_CERT_HAS_EXPIRED: return "; renew its file with `peerq cluster credentials --renew`";
+    case X509_V_ERR_CERT_HAS_EXPIRED:
+      return "; check the clocks of both machines, or renew its file with "
+             "`peerq cluster credentials --renew`";
     case X509_V_ERR_CERT_NOT_YET_VALID: return "; check this machine's clock";
     default: return "";
   }

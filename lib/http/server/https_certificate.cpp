@@ -1,10 +1,8 @@
 #include "http/server/https_certificate.hpp"
 
-#include <mutex>
 #include <optional>
 #include <utility>
 
-#include "http/server/tls_profile.hpp"
 #include "os/net/tls_validity.hpp"
 
 namespace peerq::http::server {
@@ -13,29 +11,27 @@ namespace {
 
 class HttpsCertificate final : public port::Listener {
  public:
-  HttpsCertificate(std::string address, const TlsOptions& options)
-      : address_(std::move(address)), tls_(options, https_profile()) {}
+  HttpsCertificate(std::string address, std::shared_ptr<os::TlsContext> tls)
+      : address_(std::move(address)), tls_(std::move(tls)) {}
 
   const std::string& address() const noexcept override { return address_; }
 
   std::optional<port::CertificateValidity> certificate_validity() const override {
-    const std::lock_guard lock(mutex_);
-    const auto context = tls_.current();
+    const auto context = tls_->current();
     if (!context) return std::nullopt;
     return os::shortest_validity(context->get());
   }
 
  private:
   const std::string address_;
-  mutable std::mutex mutex_;
-  /// The listeners' context belongs to their thread. This one logs no reloads, because that one does.
-  mutable os::TlsContext tls_;
+  const std::shared_ptr<os::TlsContext> tls_;
 };
 
 }  // namespace
 
-std::unique_ptr<port::Listener> make_https_certificate(std::string address, const TlsOptions& options) {
-  return std::make_unique<HttpsCertificate>(std::move(address), options);
+std::unique_ptr<port::Listener> make_https_certificate(std::string address,
+                                                       std::shared_ptr<os::TlsContext> tls) {
+  return std::make_unique<HttpsCertificate>(std::move(address), std::move(tls));
 }
 
 }  // namespace peerq::http::server

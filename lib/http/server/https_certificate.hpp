@@ -4,12 +4,14 @@
 #include <memory>
 #include <string>
 
+#include "os/net/tls_context.hpp"
 #include "peerq/port/transport.hpp"
-#include "peerq/transports/tcp.hpp"
 
 namespace peerq::http::server {
 
-/// The result has no socket. It follows the files as the listeners do, also while no client connects.
-std::unique_ptr<port::Listener> make_https_certificate(std::string address, const TlsOptions& options);
+/// The result has no socket. `tls` is the listeners' context, which it keeps current while no client
+/// connects.
+std::unique_ptr<port::Listener> make_https_certificate(std::string address,
+                                                       std::shared_ptr<os::TlsContext> tls);
 
 }  // namespace peerq::http::server

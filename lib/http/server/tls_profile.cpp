@@ -58,6 +58,14 @@ OptionError load_authority(SSL_CTX* context, const TlsOptions& options) {
 
 /// TLS 1.2 is allowed, unlike on tls://, because older SDKs have nothing newer. Its ciphers are limited to
 /// those with forward secrecy and authenticated encryption.
+std::shared_ptr<SSL_CTX> create_https_context() {
+  auto context = os::new_ssl_context(TLS_server_method(), TLS1_2_VERSION);
+  if (!context) return nullptr;
+  SSL_CTX_set_cipher_list(context.get(), "ECDHE+AESGCM:ECDHE+CHACHA20");
+  SSL_CTX_set_mode(context.get(), SSL_MODE_ENABLE_PARTIAL_WRITE);
+  return context;
+}
+
 os::LoadedTls load_https_context(const TlsOptions& options) {
   if (options.certificate_file.empty() || options.key_file.empty())
     return {.failure = {Error(errc::invalid_argument,
@@ -65,10 +73,8 @@ os::LoadedTls load_https_context(const TlsOptions& options) {
   os::reserve_standard_descriptors();
   const os::OpenSslUse openssl;
   if (!openssl) return {.failure = {os::OpenSslUse::refusal()}};
-  auto context = os::new_ssl_context(TLS_server_method(), TLS1_2_VERSION);
+  auto context = create_https_context();
   if (!context) return {.failure = {Error(errc::limit_exceeded, "OpenSSL cannot create a TLS context")}};
-  SSL_CTX_set_cipher_list(context.get(), "ECDHE+AESGCM:ECDHE+CHACHA20");
-  SSL_CTX_set_mode(context.get(), SSL_MODE_ENABLE_PARTIAL_WRITE);
   if (auto failure = load_identity(context.get(), options); failure.error != errc::ok)
     return {.failure = failure};
   if (auto failure = load_authority(context.get(), options); failure.error != errc::ok)
@@ -79,7 +85,8 @@ os::LoadedTls load_https_context(const TlsOptions& options) {
 }  // namespace
 
 os::TlsContext::Profile https_profile() noexcept {
-  return {.load = load_https_context,
+  return {.create = create_https_context,
+          .load = load_https_context,
           .reloaded_text = "reloaded the TLS files for https://",
           .reload_failed_text = "https:// keeps using the previous TLS files: "};
 }

@@ -3,10 +3,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <optional>
 #include <thread>
 #include <utility>
 
+#include "http/server/https_certificate.hpp"
 #include "http/server/listener.hpp"
 #include "http/server/tls_profile.hpp"
 #include "os/resource_limits.hpp"
@@ -84,6 +84,14 @@ class AsioWebServer final : public WebServer {
   const std::vector<std::string>& addresses() const noexcept override { return addresses_; }
   std::size_t connections() const noexcept override { return shared_->connections; }
 
+  std::unique_ptr<port::Listener> certificate() const override {
+    for (const std::string& address : addresses_) {
+      // All addresses have the same certificate.
+      if (address.starts_with("https://")) return make_https_certificate(address, tls_);
+    }
+    return nullptr;
+  }
+
   void close() override {
     if (threads_.empty()) return;
     // From the listeners' thread, so that each loop has started all its connections before it stops.
@@ -115,12 +123,13 @@ class AsioWebServer final : public WebServer {
 
   Result<void> add_listener(const ListenAddress& address, const HttpOptions& options) {
     if (address.is_tls && !tls_) {
-      tls_.emplace(options.tls, https_profile());
+      tls_ = std::make_shared<os::TlsContext>(options.tls, https_profile());
       tls_->log_to(shared_->log);
       if (auto loaded = tls_->current(); !loaded) return std::move(loaded).error();
     }
     const bool checks_host = options.insecure && address.endpoint.address().is_loopback();
-    listeners_.push_back(std::make_unique<Listener>(loops_, address.is_tls ? &*tls_ : nullptr, checks_host));
+    listeners_.push_back(
+        std::make_unique<Listener>(loops_, address.is_tls ? tls_.get() : nullptr, checks_host));
     auto bound = listeners_.back()->bind(address);
     if (!bound) return std::move(bound).error();
     addresses_.push_back(std::move(*bound));
@@ -130,7 +139,7 @@ class AsioWebServer final : public WebServer {
   const std::shared_ptr<SharedState> shared_;
   std::vector<std::shared_ptr<IoLoop>> loops_;
   std::vector<std::thread> threads_;
-  std::optional<os::TlsContext> tls_;
+  std::shared_ptr<os::TlsContext> tls_;
   std::vector<std::unique_ptr<Listener>> listeners_;
   std::vector<std::string> addresses_;
 };

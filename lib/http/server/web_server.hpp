@@ -10,6 +10,7 @@
 #include "http/server/limits.hpp"
 #include "peerq/http.hpp"
 #include "peerq/port/observer.hpp"
+#include "peerq/port/transport.hpp"
 
 namespace peerq::http {
 
@@ -26,6 +27,9 @@ class WebServer {
 
   virtual const std::vector<std::string>& addresses() const noexcept = 0;
   virtual std::size_t connections() const noexcept = 0;
+  /// Returns what reports the certificate of the https:// addresses, or null if there are none. It may
+  /// outlive the server.
+  virtual std::unique_ptr<port::Listener> certificate() const = 0;
   /// Triggers every `Request::stop`, and returns when all requests are answered and all connections closed.
   /// **Thread** one at a time, and not from the handler.
   virtual void close() = 0;

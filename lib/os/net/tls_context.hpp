@@ -1,5 +1,6 @@
 #pragma once
-// An OpenSSL context that is reloaded when its certificate, key or authority file changes.
+// An OpenSSL context that is reloaded when its certificate, key or authority file changes. If the
+// certificate is that of a cluster's credentials file, the context also renews it before it expires.
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>
@@ -10,11 +11,15 @@
 #include <chrono>
 #include <cstdint>
 #include <memory>
+#include <mutex>
+#include <optional>
 #include <string>
 #include <utility>
 
+#include "os/certificate_warning.hpp"
 #include "os/net/tls_cluster_certificate.hpp"
 #include "os/net/tls_exit.hpp"
+#include "os/net/tls_renewal.hpp"
 #include "peerq/base/input.hpp"
 #include "peerq/base/option_error.hpp"
 #include "peerq/base/result.hpp"
@@ -52,11 +57,14 @@ struct LoadedTls {
   peerq::detail::OptionError failure = {};
 };
 
-/// **Thread** one at a time.
+/// **Thread** any.
 class TlsContext {
  public:
   /// What differs between tls:// and https://.
   struct Profile {
+    /// Creates a context with the settings that depend on no file or option. Returns null on failure.
+    /// The caller holds an `OpenSslUse`.
+    std::shared_ptr<SSL_CTX> (*create)();
     /// Creates a context from the files.
     LoadedTls (*load)(const TlsOptions&);
     const char* reloaded_text;
@@ -67,12 +75,16 @@ class TlsContext {
   TlsContext(TlsOptions options, Profile profile) noexcept
       : options_(std::move(options)), profile_(profile) {}
 
-  /// Sets where reloads are logged. The observer is not kept alive.
-  void log_to(const std::shared_ptr<Observer>& observer) noexcept { observer_ = observer; }
+  /// Sets where reloads and renewals are logged. The observer is not kept alive.
+  void log_to(const std::shared_ptr<Observer>& observer) {
+    const std::lock_guard lock(mutex_);
+    observer_ = observer;
+  }
 
   /// Returns the context for a new connection. While changed files are unusable, that is the previous one.
   /// **Errors** those of `Profile::load`, but never after a call has succeeded.
   Result<std::shared_ptr<SSL_CTX>> current() {
+    const std::lock_guard lock(mutex_);
     const Versions versions{version_of(options_.certificate_file), version_of(options_.key_file),
                             version_of(options_.authority_file)};
     if (!context_) {
@@ -82,6 +94,7 @@ class TlsContext {
     } else if (std::chrono::steady_clock::now() >= next_reload_) {
       reload(versions);
     }
+    if (renewal_) renew_if_due();
     return context_;
   }
 
@@ -106,12 +119,20 @@ class TlsContext {
   Result<void> load(const Versions& versions) {
     LoadedTls loaded = profile_.load(options_);
     if (!loaded.context) return std::move(loaded.failure.error);
-    if (const OpenSslUse openssl; openssl && context_) {
+    const OpenSslUse openssl;
+    if (!openssl) return OpenSslUse::refusal();
+    auto renewal = read_renewal(SSL_CTX_get0_certificate(loaded.context.get()));
+    if (!renewal) return std::move(renewal).error();
+    if (*renewal) {
+      if (auto next = renewed(loaded.context.get(), **renewal)) loaded.context = std::move(next);
+    }
+    if (context_) {
       const std::string_view obstacle = obstacle_to_reload(SSL_CTX_get0_certificate(context_.get()),
                                                            SSL_CTX_get0_certificate(loaded.context.get()));
       if (!obstacle.empty()) return peerq::detail::credentials_error(options_.certificate_file, obstacle);
     }
     context_ = std::move(loaded.context);
+    renewal_ = std::move(*renewal);
     versions_ = versions;
     reload_error_.clear();
     return {};
@@ -127,15 +148,78 @@ class TlsContext {
     log(LogLevel::warning, profile_.reload_failed_text + reload_error_);
   }
 
+  /// Returns nothing unless the loaded certificate comes from a credentials file.
+  Result<std::optional<CertificateRenewal>> read_renewal(const X509* loaded) const {
+    if (!is_cluster_certificate(loaded)) return std::optional<CertificateRenewal>();
+    auto renewal = CertificateRenewal::read(options_.certificate_file, loaded);
+    if (renewal) return std::optional(std::move(*renewal));
+    // A cluster's certificate may have been copied out of its file. It works then until it expires.
+    if (!renewal_ && renewal.error() != errc::limit_exceeded) return std::optional<CertificateRenewal>();
+    return std::move(renewal).error();
+  }
+
+  /// Returns a copy of `context` with a new certificate, or null if none is due or can be made. The context
+  /// itself must not change, because other threads create connections from it.
+  std::shared_ptr<SSL_CTX> renewed(SSL_CTX* context, const CertificateRenewal& renewal) const {
+    const CertificatePointer certificate =
+        renewal.successor_of(SSL_CTX_get0_certificate(context), wall_now());
+    if (!certificate) return nullptr;
+    std::shared_ptr<SSL_CTX> copy = profile_.create();
+    STACK_OF(X509)* chain = nullptr;
+    SSL_CTX_get0_chain_certs(context, &chain);
+    EVP_PKEY* const key = SSL_CTX_get0_privatekey(context);
+    if (!copy || SSL_CTX_use_cert_and_key(copy.get(), certificate.get(), key, chain, 1) != 1) {
+      ERR_clear_error();
+      return nullptr;
+    }
+    SSL_CTX_set1_cert_store(copy.get(), SSL_CTX_get_cert_store(context));
+    SSL_CTX_set_verify(copy.get(), SSL_CTX_get_verify_mode(context), nullptr);
+    SSL_CTX_set_mode(copy.get(), SSL_CTX_get_mode(context));
+    return copy;
+  }
+
+  void renew_if_due() {
+    const OpenSslUse openssl;
+    if (!openssl) return;
+    if (auto next = renewed(context_.get(), *renewal_)) {
+      context_ = std::move(next);
+      log(LogLevel::info, "renewed the certificate of " + options_.certificate_file + " in memory");
+    }
+    warn_of_authority(renewal_->authority());
+  }
+
+  /// The server's warning follows the certificate that expires first, which may hide the authority until its
+  /// last minutes.
+  void warn_of_authority(const port::CertificateValidity& authority) {
+    const WallTime now = wall_now();
+    const Milliseconds left = authority.until - now;
+    if (left > certificate_warning_period(authority.until - authority.from)) return;
+    if (now < next_authority_warning_ || observer_.expired()) return;
+    next_authority_warning_ = now + certificate_warning_interval;
+    log(LogLevel::warning, "the authority in the credentials file " + options_.certificate_file + " " +
+                               certificate_expiry_text(left) +
+                               "; it cannot be renewed, so change to a new file");
+  }
+
+  /// OpenSSL judges certificates by the system's clock, whichever clock the node has.
+  static WallTime wall_now() {
+    return {std::chrono::floor<Milliseconds>(std::chrono::system_clock::now().time_since_epoch()).count()};
+  }
+
   void log(LogLevel level, const std::string& line) const {
     if (const auto observer = observer_.lock()) observer->log(level, line);
   }
 
   const TlsOptions options_;
   const Profile profile_;
+  /// Guards the fields below.
+  std::mutex mutex_;
   std::weak_ptr<Observer> observer_;
   /// Never null after the first successful load.
   std::shared_ptr<SSL_CTX> context_;
+  /// Set if `context_` was loaded from a credentials file.
+  std::optional<CertificateRenewal> renewal_;
+  WallTime next_authority_warning_;
   /// The versions just before `context_` was loaded, so that a change during the load causes another one.
   Versions versions_;
   /// Why the last reload failed, so that each cause is logged once. Empty while the current files are in use.

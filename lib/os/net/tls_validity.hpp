@@ -9,7 +9,9 @@
 #include <memory>
 #include <optional>
 
+#include "os/net/tls_cluster_certificate.hpp"
 #include "os/net/tls_exit.hpp"
+#include "peerq/base/limits.hpp"
 #include "peerq/port/transport.hpp"
 
 namespace peerq::os {
@@ -18,6 +20,14 @@ inline WallTime wall_time_of_asn1(const ASN1_TIME* time) {
   std::tm fields{};
   if (ASN1_TIME_to_tm(time, &fields) != 1) return {};
   return {std::int64_t{::timegm(&fields)} * 1'000};
+}
+
+/// For the certificate of a credentials file, the period begins at its signing. With the backdating, a short
+/// certificate would spend its whole life in the warning period. The caller holds an `OpenSslUse`.
+inline port::CertificateValidity validity_of(const X509* certificate) {
+  WallTime from = wall_time_of_asn1(X509_get0_notBefore(certificate));
+  if (is_cluster_certificate(certificate)) from = from + limits::certificate_backdating;
+  return {from, wall_time_of_asn1(X509_get0_notAfter(certificate))};
 }
 
 /// Follows the chain as far as this side knows it, so an authority counts only if it has signed that chain.
@@ -36,10 +46,11 @@ inline std::optional<port::CertificateValidity> shortest_validity(SSL_CTX* conte
   const STACK_OF(X509)* const chain = X509_STORE_CTX_get0_chain(search.get());
   std::optional<port::CertificateValidity> shortest;
   for (int i = 0; i < sk_X509_num(chain); ++i) {
-    const X509* const certificate = sk_X509_value(chain, i);
-    const port::CertificateValidity own{wall_time_of_asn1(X509_get0_notBefore(certificate)),
-                                        wall_time_of_asn1(X509_get0_notAfter(certificate))};
-    if (!shortest || own.until < shortest->until) shortest = own;
+    const port::CertificateValidity own = validity_of(sk_X509_value(chain, i));
+    // A certificate that ends with its authority cannot be renewed, so the authority's period counts.
+    const bool ends_with_authority =
+        shortest && own.until == shortest->until && is_cluster_certificate(SSL_CTX_get0_certificate(context));
+    if (!shortest || own.until < shortest->until || ends_with_authority) shortest = own;
   }
   return shortest;
 }

@@ -1,11 +1,15 @@
 // A cluster's credentials file, through the C++ interface. tests/tool/credentials.sh covers the tool, and
 // tests/deployment/examples.py peers on separate networks.
 
+#include <openssl/pem.h>
+#include <openssl/ssl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
 #include <catch2/matchers/catch_matchers_string.hpp>
+#include <ctime>
 #include <filesystem>
 #include <fstream>
 #include <future>
@@ -15,8 +19,13 @@
 #include <thread>
 #include <vector>
 
+#include "integration/support/recorded_log.hpp"
 #include "integration/support/temporary_directory.hpp"
+#include "os/net/tls_renewal.hpp"
+#include "peerq/base/credentials_file.hpp"
+#include "peerq/node_access.hpp"
 #include "peerq/peerq.hpp"
+#include "peerq/server.hpp"
 #include "support/certificates.hpp"
 #include "support/net/local_peers.hpp"
 
@@ -126,6 +135,97 @@ struct Site {
   std::vector<Node> nodes;
 };
 
+using Parts = peerq::detail::CredentialsFile;
+using Certificate = std::shared_ptr<X509>;
+using Bio = std::unique_ptr<BIO, void (*)(BIO*)>;
+constexpr std::time_t minute = 60;
+constexpr std::time_t hour = 60 * minute;
+constexpr std::time_t day = 24 * hour;
+
+Parts parts_of(const std::string& path) { return peerq::detail::read_credentials_file(path).value(); }
+
+Certificate parse_certificate(const std::string& text) {
+  const Bio bio(BIO_new_mem_buf(text.c_str(), -1), BIO_free_all);
+  return {PEM_read_bio_X509(bio.get(), nullptr, nullptr, nullptr), X509_free};
+}
+
+std::time_t seconds_of(const ASN1_TIME* time) {
+  std::tm fields{};
+  REQUIRE(ASN1_TIME_to_tm(time, &fields) == 1);
+  return ::timegm(&fields);
+}
+
+std::time_t begin_of(const Certificate& one) { return seconds_of(X509_get0_notBefore(one.get())); }
+std::time_t end_of(const Certificate& one) { return seconds_of(X509_get0_notAfter(one.get())); }
+
+/// Rewrites a certificate in the file as if it had been signed `age` seconds ago, for `lifetime` seconds.
+Certificate redate(const std::string& path, std::string Parts::*part, std::time_t age, std::time_t lifetime) {
+  const Parts parts = parts_of(path);
+  Certificate certificate = parse_certificate(parts.*part);
+  const std::time_t signed_at = std::time(nullptr) - age;
+  ASN1_TIME_set(X509_getm_notBefore(certificate.get()), signed_at - day);
+  ASN1_TIME_set(X509_getm_notAfter(certificate.get()), signed_at + lifetime);
+  const Bio key_text(BIO_new_mem_buf(parts.authority_key.c_str(), -1), BIO_free_all);
+  const std::shared_ptr<EVP_PKEY> key(PEM_read_bio_PrivateKey(key_text.get(), nullptr, nullptr, nullptr),
+                                      EVP_PKEY_free);
+  REQUIRE(X509_sign(certificate.get(), key.get(), EVP_sha256()) > 0);
+  const Bio written(BIO_new(BIO_s_mem()), BIO_free_all);
+  REQUIRE(PEM_write_bio_X509(written.get(), certificate.get()) == 1);
+  char* data = nullptr;
+  const auto size = static_cast<std::size_t>(BIO_get_mem_data(written.get(), &data));
+  std::string text = contents(path);
+  write_private(path, text.replace(text.find(parts.*part), (parts.*part).size(), data, size));
+  return certificate;
+}
+
+/// Whether the certificates have the same names, key and extensions.
+bool differ_only_in_period(const Certificate& a, const Certificate& b) {
+  bool is_same = X509_subject_name_cmp(a.get(), b.get()) == 0 &&
+                 X509_issuer_name_cmp(a.get(), b.get()) == 0 &&
+                 EVP_PKEY_eq(X509_get0_pubkey(a.get()), X509_get0_pubkey(b.get())) == 1 &&
+                 X509_get_ext_count(a.get()) == X509_get_ext_count(b.get());
+  for (int i = 0; is_same && i < X509_get_ext_count(a.get()); ++i) {
+    X509_EXTENSION* const of_a = X509_get_ext(a.get(), i);
+    X509_EXTENSION* const of_b = X509_get_ext(b.get(), i);
+    is_same = X509_EXTENSION_get_critical(of_a) == X509_EXTENSION_get_critical(of_b) &&
+              ASN1_STRING_cmp(X509_EXTENSION_get_data(of_a), X509_EXTENSION_get_data(of_b)) == 0;
+  }
+  return is_same;
+}
+
+/// A single node with a server that presents the certificate of the site's file.
+struct ServedFile {
+  explicit ServedFile(const Site& site)
+      : public_file(site.public_file),
+        node(Node::open({.data_dir = site.directory.inside("single"), .observer = log}).value()),
+        server(Server::start(node, {"tls://127.0.0.1:0"}, {.tls = credentials_tls(site.file)}).value()) {}
+
+  /// The certificate that a plain OpenSSL client gets, and has verified with the public file.
+  Certificate shown() const {
+    const std::shared_ptr<SSL_CTX> context(SSL_CTX_new(TLS_client_method()), SSL_CTX_free);
+    REQUIRE(SSL_CTX_load_verify_file(context.get(), public_file.c_str()) == 1);
+    const Bio connection(BIO_new_ssl_connect(context.get()), BIO_free_all);
+    const std::string target = server.addresses().front().substr(std::string_view("tls://").size());
+    BIO_set_conn_hostname(connection.get(), target.c_str());
+    REQUIRE(BIO_do_handshake(connection.get()) == 1);
+    SSL* ssl = nullptr;
+    BIO_get_ssl(connection.get(), &ssl);
+    CHECK(SSL_get_verify_result(ssl) == X509_V_OK);
+    return {SSL_get1_peer_certificate(ssl), X509_free};
+  }
+
+  std::time_t metric() const { return NodeAccess(node).certificate_expiry().ms / 1'000; }
+
+  std::string public_file;
+  std::shared_ptr<RecordedLog> log = std::make_shared<RecordedLog>();
+  Node node;
+  Server server;
+};
+
+void sleep_past(std::time_t second) {
+  std::this_thread::sleep_until(std::chrono::system_clock::from_time_t(second) + Milliseconds(50));
+}
+
 }  // namespace
 
 TEST_CASE("credentials file: S117 it forms a cluster and administers it, and nothing less gives a right") {
@@ -225,10 +325,13 @@ TEST_CASE("credentials file: a wrong file or option is named before the data dir
   options.transports = all_transports();
   refused("credentials_tls");
 
-  REQUIRE(renew_cluster_credentials(site.file, {}, {.valid_for = limits::certificate_lifetime_min}));
-  REQUIRE(becomes_true([&] { return !hosts_in(site.file); }));
+  const std::string usable = contents(site.file);
+  redate(site.file, &Parts::certificate, -2 * day, day);
+  refused("cluster.pem is not valid before 2");
+  redate(site.file, &Parts::certificate, 2 * day, day);
+  redate(site.file, &Parts::authority, 2 * day, day);
   refused("cluster.pem expired at 2");
-  REQUIRE(renew_cluster_credentials(site.file));
+  write_private(site.file, usable);
   CHECK(hosts_in(site.file));
   fs::permissions(site.file, fs::perms::others_read, fs::perm_options::add);
   refused("chmod 600");
@@ -361,7 +464,140 @@ TEST_CASE("credentials file: S117 a listener takes a renewed file, and none that
   CHECK(becomes_true([&] { return presented(*transport).value() == third.hosts; }));
   const port::CertificateValidity validity = listener->certificate_validity().value();
   CHECK(validity.until - WallTime() == third.expires_at.time_since_epoch());
-  CHECK(validity.until - validity.from >= std::chrono::hours(25));
+  CHECK(std::chrono::floor<std::chrono::minutes>(validity.until - validity.from) == std::chrono::hours(1));
+
+  const Hosts fourth = renew_cluster_credentials(site.file, {"fourth"}).value().hosts;
+  redate(site.file, &Parts::certificate, 2 * day, hour);
+  mount(contents(site.file));
+  CHECK(presented(*transport).value() == fourth);
+  CHECK(listener->certificate_validity().value().until.ms / 1'000 > std::time(nullptr));
+}
+
+TEST_CASE("credentials file: S117 its certificate is served until the warning period, and then a new one") {
+  const auto [age, lifetime, is_renewed] =
+      GENERATE(table<std::time_t, std::time_t, bool>({{44 * minute, hour, false},
+                                                      {45 * minute + 1, hour, true},
+                                                      {700 * day - minute, 730 * day, false},
+                                                      {700 * day + 1, 730 * day, true},
+                                                      {3'000 * day, 730 * day, true}}));
+  CAPTURE(age, lifetime);
+  const Site site;
+  const Certificate original = redate(site.file, &Parts::certificate, age, lifetime);
+  const std::string text = contents(site.file);
+  const std::time_t started = std::time(nullptr);
+  const ServedFile served(site);
+  const Certificate shown = served.shown();
+  CHECK((X509_cmp(shown.get(), original.get()) != 0) == is_renewed);
+  CHECK(differ_only_in_period(shown, original));
+  CHECK(end_of(shown) - begin_of(shown) == day + lifetime);
+  if (is_renewed) {
+    CHECK(end_of(shown) >= started + lifetime);
+    CHECK(end_of(shown) <= std::time(nullptr) + lifetime + 1);  // `time` lags behind by a tick
+    CHECK(X509_issuer_and_serial_cmp(shown.get(), original.get()) != 0);
+  }
+  CHECK(X509_cmp(served.shown().get(), shown.get()) == 0);
+  CHECK(served.metric() == end_of(shown));
+  CHECK(served.log->count(LogLevel::warning, "expires") == 0);
+  CHECK(contents(site.file) == text);
+}
+
+TEST_CASE("credentials file: a renewal follows a corrected clock, and works with the shortest lifetime") {
+  const Site site;
+  const Certificate original = redate(site.file, &Parts::certificate, 0, 1);
+  const auto renewal = os::CertificateRenewal::read(site.file, original.get()).value();
+  const std::time_t now = end_of(original) + 10;
+  const auto successor = [&renewal](const Certificate& current, std::time_t second, int milliseconds = 0) {
+    return Certificate(renewal.successor_of(current.get(), {second * 1'000 + milliseconds}));
+  };
+  const Certificate first = successor(original, now, 749);
+  REQUIRE(end_of(first) == now + 1);
+  CHECK(successor(first, now, 749) == nullptr);
+  const Certificate second = successor(first, now, 750);
+  REQUIRE(second != nullptr);
+  CHECK(end_of(second) == now + 2);
+
+  const Certificate corrected = successor(successor(original, now + 2 * day), now);
+  REQUIRE(corrected != nullptr);
+  CHECK(end_of(corrected) == now + 1);
+  // The others accept the file's certificate, but none that is signed by a clock that is behind.
+  CHECK(successor(original, now - 2 * day) == nullptr);
+}
+
+TEST_CASE("credentials file: S117 a running server renews its certificate, also while the file is gone") {
+  const Site site;
+  const Certificate original = redate(site.file, &Parts::certificate, 0, 4);
+  const ServedFile served(site);
+  fs::remove(site.file);
+  Certificate previous = original;
+  for (int round = 0; round < 2; ++round) {
+    sleep_past(end_of(previous));
+    const Certificate shown = served.shown();
+    CHECK(end_of(shown) > end_of(previous));
+    CHECK(end_of(shown) - begin_of(shown) == day + 4);
+    previous = shown;
+  }
+  CHECK(served.metric() > end_of(original));
+  CHECK(served.log->count(LogLevel::info, "renewed the certificate of " + site.file) >= 2);
+  CHECK(served.log->count(LogLevel::warning, "expires") + served.log->count(LogLevel::error, "expired") == 0);
+}
+
+TEST_CASE("credentials file: S117 peers outlive their certificate, and restart after it has expired") {
+  Site site;
+  const Certificate original = redate(site.file, &Parts::certificate, 8, 12);
+  site.start();
+  const ClientOptions owner = with_cluster_credentials(site.file).value();
+  sleep_past(end_of(original));
+  // Each restarted peer dials, and is dialled by, peers that have run since before the expiry.
+  for (std::size_t peer = 0; peer < 3; ++peer) {
+    REQUIRE(site.nodes[peer].close());
+    site.nodes[peer] = Node::open(site.peers[peer]).value();
+    REQUIRE(site.connect(peer, owner).value().declare_queue("jobs", {}).value().send(std::to_string(peer)));
+    const std::time_t expiry = NodeAccess(site.nodes[peer]).certificate_expiry().ms / 1'000;
+    CHECK(expiry > end_of(original));
+    CHECK(expiry <= std::time(nullptr) + 13);
+  }
+  site.nodes.clear();
+  site.start();
+  Client client = site.connect(0, owner).value();
+  const Queue queue = client.declare_queue("jobs", {}).value();
+  CHECK(queue.receive({.max_messages = 10}).value().size() == 3);
+}
+
+TEST_CASE("credentials file: S117 nobody accepts its expired certificate") {
+  const Site site;
+  redate(site.file, &Parts::certificate, 2 * day, day);
+  // Without the authority's key, it cannot be renewed.
+  const std::string copy = site.directory.inside("copy.pem");
+  write_private(copy, parts_of(site.file).certificate + parts_of(site.file).certificate_key);
+  const TlsOptions expired{copy, copy, site.public_file};
+
+  const ServedFile served(site);
+  CHECK_THAT(Client::connect(served.server.addresses(), {.tls = expired}).error().detail,
+             ContainsSubstring("rejected the TLS connection") && ContainsSubstring("certificate expired"));
+  const Server stale = Server::start(served.node, {"tls://127.0.0.1:0"}, {.tls = expired}).value();
+  CHECK_THAT(Client::connect(stale.addresses(), {.tls = credentials_tls(site.file)}).error().detail,
+             ContainsSubstring("certificate has expired; check the clocks"));
+  CHECK(served.log->count(LogLevel::error, "has expired") == 1);
+}
+
+TEST_CASE("credentials file: S117 no certificate outlives the authority, whose end is announced") {
+  const Site site;
+  const Certificate authority = redate(site.file, &Parts::authority, 1'000 * day, 1'010 * day);
+  SECTION("the last certificate") {
+    redate(site.file, &Parts::certificate, 800 * day, 730 * day);
+    const ServedFile served(site);
+    const Certificate shown = served.shown();
+    CHECK(end_of(shown) == end_of(authority));
+    CHECK(X509_cmp(served.shown().get(), shown.get()) == 0);
+    CHECK(served.metric() == end_of(authority));
+    CHECK(served.log->count(LogLevel::warning, "or one in its chain, expires in 10 days") == 1);
+  }
+  SECTION("a short certificate") {
+    redate(site.file, &Parts::certificate, day, hour);
+    const ServedFile served(site);
+    CHECK(served.metric() == end_of(served.shown()));
+    CHECK(served.log->count(LogLevel::warning, "expires in 10 days; it cannot be renewed") == 1);
+  }
 }
 
 }  // namespace peerq::test::credentials

@@ -465,6 +465,7 @@ void write_credentials(const Common& common, const CredentialsRequest& wanted) {
                   fmt::join(done.hosts, ", "), until),
       result);
   if (wanted.renews) return say(common, "copy it to every peer; they need no restart, and clients no change");
+  say(common, "peers and this tool renew the certificate by themselves, in memory");
   say(common, "keep it private, and copy it to every peer, for --credentials-file");
   say(common, fmt::format("give {} to clients, for --ca-file", done.public_file));
 }
@@ -483,7 +484,8 @@ void add_credentials(CLI::App& cluster, const Common& common) {
   command->add_flag(
       "--renew", wanted->renews,
       "Replace only the certificate in an existing file. It keeps its hosts, and gains the given ones");
-  take_time(command->add_option("--valid-for", wanted->valid_for_ms, "The certificate's lifetime"))
+  take_time(command->add_option("--valid-for", wanted->valid_for_ms,
+                                "The lifetime of the certificate, and of each renewed one"))
       ->default_str(duration_text(Milliseconds(wanted->valid_for_ms)));
   examples(command, {"peerq cluster credentials cluster.pem a.example b.example 10.0.0.3",
                      "peerq cluster credentials cluster.pem '*.queue.example'",

@@ -1,0 +1,87 @@
+#pragma once
+// Signs the successors of the certificate in a cluster's credentials file, with the authority's key from the
+// same file. They exist only in memory. The caller of each function holds an `OpenSslUse`.
+
+#include <openssl/err.h>
+#include <openssl/rand.h>
+#include <openssl/x509v3.h>
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <string>
+#include <utility>
+
+#include "os/certificate_warning.hpp"
+#include "os/net/tls_cluster_certificate.hpp"
+#include "os/net/tls_validity.hpp"
+#include "peerq/base/limits.hpp"
+
+namespace peerq::os {
+
+/// It keeps the authority's key, so that renewals go on while the file is missing or unusable.
+class CertificateRenewal {
+ public:
+  /// `loaded` is the certificate that the caller has read from the file.
+  /// **Errors** as `read_credentials_file`; invalid_argument also if the file has another certificate now.
+  static Result<CertificateRenewal> read(const std::string& path, const X509* loaded) {
+    const auto file = peerq::detail::read_credentials_file(path);
+    if (!file) return file.error();
+    auto parts = decode_credentials(path, *file);
+    if (!parts) return parts.error();
+    if (X509_cmp(parts->certificate.get(), loaded) != 0)
+      return peerq::detail::credentials_error(path, "has changed while it was read");
+    return CertificateRenewal(std::move(*parts));
+  }
+
+  /// Returns the certificate that replaces `current`, which is the file's or an earlier result. Returns null
+  /// if none is due, if the authority expires too soon for a better one, or if signing fails.
+  CertificatePointer successor_of(const X509* current, WallTime now) const {
+    const port::CertificateValidity validity = validity_of(current);
+    // The clock was far ahead when this process signed it, and has been corrected since.
+    const bool is_from_future = now < wall_time_of_asn1(X509_get0_notBefore(current)) &&
+                                X509_cmp(current, parts_.certificate.get()) != 0;
+    if (!is_from_future && !is_due(validity.until, now)) return nullptr;
+    // Certificates count whole seconds, so the shortest lifetime may have to begin with the next one.
+    WallTime signed_at{now.ms - now.ms % 1'000};
+    if (is_due(signed_at + lifetime_, now)) signed_at = signed_at + std::chrono::seconds(1);
+    const WallTime until = std::min(signed_at + lifetime_, authority_.until);
+    if (!is_from_future && until <= validity.until) return nullptr;
+    return sign_copy(signed_at + (-limits::certificate_backdating), until);
+  }
+
+  const port::CertificateValidity& authority() const noexcept { return authority_; }
+
+ private:
+  explicit CertificateRenewal(ClusterCertificates parts) : parts_(std::move(parts)) {
+    const port::CertificateValidity original = validity_of(parts_.certificate.get());
+    lifetime_ = std::max<Milliseconds>(original.until - original.from, limits::certificate_lifetime_min);
+    authority_ = validity_of(parts_.authority.get());
+  }
+
+  bool is_due(WallTime until, WallTime now) const {
+    return until - now <= certificate_warning_period(lifetime_);
+  }
+
+  /// The copy differs from the file's certificate only in its serial number and its period.
+  CertificatePointer sign_copy(WallTime from, WallTime until) const {
+    CertificatePointer copy(X509_dup(parts_.certificate.get()));
+    std::uint64_t serial = 0;
+    const bool is_signed = copy &&
+                           RAND_bytes(reinterpret_cast<unsigned char*>(&serial), sizeof serial) == 1 &&
+                           ASN1_INTEGER_set_uint64(X509_get_serialNumber(copy.get()), serial) == 1 &&
+                           ASN1_TIME_set(X509_getm_notBefore(copy.get()), from.ms / 1'000) != nullptr &&
+                           ASN1_TIME_set(X509_getm_notAfter(copy.get()), until.ms / 1'000) != nullptr &&
+                           X509_sign(copy.get(), parts_.authority_key.get(), EVP_sha256()) > 0;
+    ERR_clear_error();
+    if (!is_signed) return nullptr;
+    return copy;
+  }
+
+  ClusterCertificates parts_;
+  /// The lifetime of the file's certificate, from its signing.
+  Milliseconds lifetime_{};
+  port::CertificateValidity authority_{};
+};
+
+}  // namespace peerq::os
