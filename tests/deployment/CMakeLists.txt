@@ -5,3 +5,8 @@ foreach(example kubernetes systemd credentials)
     COMMAND python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/examples.py" $<TARGET_FILE:peerq_peerq> ${example})
   set_tests_properties("deployment: ${example}" PROPERTIES LABELS matrix TIMEOUT 600 PROCESSORS 4)
 endforeach()
+
+# Certificates that last 30 s, for five minutes. The tests of the credentials file have the short version.
+add_test(NAME "deployment: short certificates"
+  COMMAND python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/short_certificates.py" $<TARGET_FILE:peerq_peerq> 30 300)
+set_tests_properties("deployment: short certificates" PROPERTIES LABELS matrix TIMEOUT 600 PROCESSORS 2)
