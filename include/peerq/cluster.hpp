@@ -32,15 +32,17 @@ struct ClusterOptions {
   /// The address to listen on; defaults to `address`. Needed if `address` has a host name or is translated,
   /// except with `credentials_file`.
   std::string listen = {};
-  /// The initial or existing members. Used only until this peer's log records the membership.
+  /// The initial or existing members. Once this peer's log records the membership, it uses that instead.
   /// - To create a cluster, list all initial members, including this peer. Each lists the same addresses, in
   ///   any order.
   /// - To join a cluster, list some members, spelled as in their own `address`, but not this peer. It then
   ///   waits until it is added with `QueueService::add_peer`.
   /// - To make a single node the first peer of a cluster, keeping its data, list only its own address. Then
   ///   add the other peers. A node with `interval` or `memory` queues is refused with `invalid_argument`.
-  /// - With `auto_join`, list the initial members, at least three, on every instance. Only a single node that
-  ///   is converted with a `credentials_file` may list just itself.
+  /// - With `auto_join`, the initial members list each other, at least three. Only a single node that is
+  ///   converted with a `credentials_file` may list just itself. Any other instance lists one or more
+  ///   addresses that lead to a running member, such as a name with several records or a load balancer, and
+  ///   never forms a cluster. A member that cannot reach the voters it knows also asks at these addresses.
   std::vector<std::string> peers = {};
   /// Maps the `address` of each peer on this machine, including this one, to an additional address that it
   /// listens on: `{{"tcp://10.0.0.1:7401", "shm:///run/app/a"}, ...}`. Only these peers use the additional

@@ -101,6 +101,9 @@ class NodeService final : public node::Service,
   std::size_t standing_receives() const noexcept override;
   bool is_outsider() const override { return forwards() && connections_->known->is_outsider(); }
   bool was_member() const override { return connections_ != nullptr && connections_->known->was_member(); }
+  const char* removal_notice() const override {
+    return connections_ != nullptr ? connections_->links->removal_notice() : nullptr;
+  }
   bool has_rival() const override {
     return connections_ != nullptr && connections_->known->has_rival(clock().steady());
   }

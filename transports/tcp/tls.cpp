@@ -147,11 +147,16 @@ void build_chain_once(SSL_CTX* context) {
   ERR_clear_error();
 }
 
-/// Sets the host that the server's certificate must match. A name is also sent to the server (SNI).
+/// Sends a host name to the server (SNI), which a load balancer may need.
+bool announce_host(SSL* ssl, const std::string& host) {
+  return parse_ip(host) || SSL_set_tlsext_host_name(ssl, host.c_str()) == 1;
+}
+
+/// Sets the host that the server's certificate must match.
 bool expect_host(SSL* ssl, const std::string& host) {
   if (parse_ip(host)) return X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), host.c_str()) == 1;
   SSL_set_hostflags(ssl, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
-  return SSL_set1_host(ssl, host.c_str()) == 1 && SSL_set_tlsext_host_name(ssl, host.c_str()) == 1;
+  return SSL_set1_host(ssl, host.c_str()) == 1;
 }
 
 std::shared_ptr<SSL_CTX> create_tls_context() {
@@ -241,13 +246,13 @@ Result<std::unique_ptr<Stream>> Tls::accept(int socket) {
   return make_tls_stream(socket, std::move(ssl));
 }
 
-Result<std::unique_ptr<Stream>> Tls::connect(int socket, const std::string& host) {
+Result<std::unique_ptr<Stream>> Tls::connect(int socket, const std::string& host, bool accepts_any_host) {
   const auto context = this->context();
   if (!context) return context.error();
   const os::OpenSslUse openssl;
   if (!openssl) return os::OpenSslUse::refusal();
   SslPointer ssl(SSL_new(context->get()));
-  if (!ssl || !expect_host(ssl.get(), host))
+  if (!ssl || !announce_host(ssl.get(), host) || (!accepts_any_host && !expect_host(ssl.get(), host)))
     return Error(errc::limit_exceeded, "cannot set up TLS: " + last_tls_text());
   SSL_set_connect_state(ssl.get());
   SSL_set_verify(ssl.get(), SSL_VERIFY_PEER, nullptr);

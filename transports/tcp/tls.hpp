@@ -34,8 +34,9 @@ class Tls {
 
   /// Creates the server's stream. **Errors** as above.
   Result<std::unique_ptr<Stream>> accept(int socket);
-  /// Creates the client's stream. The server's certificate must match `host`, a name or an IP address.
-  Result<std::unique_ptr<Stream>> connect(int socket, const std::string& host);
+  /// Creates the client's stream. The server's certificate must match `host`, a name or an IP address,
+  /// unless `accepts_any_host` is set.
+  Result<std::unique_ptr<Stream>> connect(int socket, const std::string& host, bool accepts_any_host = false);
 
  private:
   Result<std::shared_ptr<SSL_CTX>> context();

@@ -34,59 +34,66 @@ class Dialler : public std::enable_shared_from_this<Dialler> {
       : resolver_(std::move(resolver)), tls_(std::move(tls)), keepalive_time_(keepalive_time) {}
 
   /// Any failure ends the link.
-  void dial(const std::shared_ptr<Link>& link, const std::string& address, Link::Duration timeout);
+  void dial(const std::shared_ptr<Link>& link, const std::string& address, const port::DialOptions& options);
 
  private:
-  void connect(const std::shared_ptr<Link>& link, const Address& address, const Resolver::Addresses& found);
-  void connected(const std::shared_ptr<Link>& link, const Address& address, Link::Socket socket);
+  struct Target {
+    Address address;
+    bool accepts_any_host = false;
+  };
+
+  void connect(const std::shared_ptr<Link>& link, const Target& target, const Resolver::Addresses& found);
+  void connected(const std::shared_ptr<Link>& link, const Target& target, Link::Socket socket);
 
   const std::shared_ptr<Resolver> resolver_;
   const std::shared_ptr<Tls> tls_;
   const std::chrono::seconds keepalive_time_;
 };
 
-void Dialler::dial(const std::shared_ptr<Link>& link, const std::string& address, Link::Duration timeout) {
+void Dialler::dial(const std::shared_ptr<Link>& link, const std::string& address,
+                   const port::DialOptions& options) {
   if (link->has_ended()) return;
   const auto parsed = parse_address(address);
   if (!parsed) return link->end(parsed.error());
-  link->set_deadline(timeout);
-  if (const auto ip = parse_ip(parsed->host)) return connect(link, *parsed, {*ip});
+  link->set_deadline(std::max(options.timeout, std::chrono::milliseconds(1)));
+  const Target target{*parsed, options.accepts_any_host};
+  if (const auto ip = parse_ip(options.record.empty() ? parsed->host : options.record))
+    return connect(link, target, {*ip});
   link->set_timeout_text("the host name was not resolved");
-  resolver_->resolve(parsed->host, link,
-                     [self = shared_from_this(), weak = std::weak_ptr(link),
-                      address = *parsed](Result<Resolver::Addresses> found) mutable {
-                       const auto waiting = weak.lock();
-                       if (!waiting) return;
-                       boost::asio::post(waiting->context(), [self, weak, address = std::move(address),
-                                                              found = std::move(found)] {
-                         const auto resolved = weak.lock();
-                         if (!resolved || resolved->has_ended()) return;
-                         if (!found) return resolved->fail(found.error());
-                         self->connect(resolved, address, *found);
-                       });
-                     });
+  resolver_->resolve(
+      parsed->host, link,
+      [self = shared_from_this(), weak = std::weak_ptr(link), target](Result<Resolver::Addresses> found) {
+        const auto waiting = weak.lock();
+        if (!waiting) return;
+        boost::asio::post(waiting->context(), [self, weak, target, found = std::move(found)] {
+          const auto resolved = weak.lock();
+          if (!resolved || resolved->has_ended()) return;
+          if (!found) return resolved->fail(found.error());
+          self->connect(resolved, target, *found);
+        });
+      });
 }
 
-void Dialler::connect(const std::shared_ptr<Link>& link, const Address& address,
+void Dialler::connect(const std::shared_ptr<Link>& link, const Target& target,
                       const Resolver::Addresses& found) {
   link->set_timeout_text("no connection");
   const auto connector = std::make_shared<Connector>(
-      link->context(), Connector::interleave_families(found, address.port),
-      [self = shared_from_this(), weak = std::weak_ptr(link), address](Result<Link::Socket> socket) {
+      link->context(), Connector::interleave_families(found, target.address.port),
+      [self = shared_from_this(), weak = std::weak_ptr(link), target](Result<Link::Socket> socket) {
         const auto connecting = weak.lock();
         if (!connecting) return;
         if (!socket) return connecting->fail(socket.error());
-        self->connected(connecting, address, std::move(*socket));
+        self->connected(connecting, target, std::move(*socket));
       });
   link->set_cancel_connect([connector] { connector->cancel(); });
   connector->start();
 }
 
-void Dialler::connected(const std::shared_ptr<Link>& link, const Address& address, Link::Socket socket) {
+void Dialler::connected(const std::shared_ptr<Link>& link, const Target& target, Link::Socket socket) {
   const int handle = socket.native_handle();
   set_options(handle, keepalive_time_);
-  auto stream = address.is_tls ? tls_->connect(handle, address.host)
-                               : Result<std::unique_ptr<Stream>>(make_plain_stream(handle));
+  auto stream = target.address.is_tls ? tls_->connect(handle, target.address.host, target.accepts_any_host)
+                                      : Result<std::unique_ptr<Stream>>(make_plain_stream(handle));
   if (!stream) return link->fail(stream.error());
   link->set_timeout_text("no TLS handshake");
   link->begin(std::move(socket), std::move(*stream));
@@ -145,8 +152,10 @@ class TcpTransport final : public port::Transport {
     link->set_handler(std::move(handler));
     tls_->log_to(options.observer);
     loop_->add(link);
-    const auto timeout = std::max(options.timeout, std::chrono::milliseconds(1));
-    boost::asio::post(loop_->context(), [=, dialler = dialler_] { dialler->dial(link, address, timeout); });
+    // The task must not own the observer.
+    const port::DialOptions used{
+        .timeout = options.timeout, .record = options.record, .accepts_any_host = options.accepts_any_host};
+    boost::asio::post(loop_->context(), [=, dialler = dialler_] { dialler->dial(link, address, used); });
     return link->user_handle();
   }
 
@@ -183,6 +192,22 @@ class TcpTransport final : public port::Transport {
     if (!parsed || !parsed->is_tls) return {};
     os::reserve_standard_descriptors();
     return tls_->check_own_certificate(role);
+  }
+
+  void look_up_records(const std::string& address, const std::weak_ptr<const void>& owner,
+                       OnRecordsFound done) override {
+    const auto parsed = parse_address(address);
+    if (!parsed || parse_ip(parsed->host)) return done({});
+    resolver_->resolve(parsed->host, owner,
+                       [done = std::move(done)](Result<Resolver::Addresses> found) mutable {
+                         std::vector<std::string> records;
+                         if (!found) return done({});
+                         for (const auto& ip : *found) {
+                           if (std::ranges::count(records, ip.to_string()) == 0)
+                             records.push_back(ip.to_string());
+                         }
+                         done(std::move(records));
+                       });
   }
 
  private:

@@ -216,6 +216,12 @@ struct DialOptions {
   /// the connection. A busy server then gets more time than a host that does not answer. The transport may
   /// extend it on a link with a long round trip.
   std::chrono::milliseconds handshake_timeout{0};
+  /// If not empty, one of the records that `Transport::look_up_records` found for the address. Only it is
+  /// dialled.
+  std::string record = {};
+  /// The server's certificate need not cover the host of the address, but must still come from a trusted
+  /// authority. The caller checks `Connection::peer` itself. A transport may ignore this.
+  bool accepts_any_host = false;
 };
 
 /// The end of a connection that presents a certificate.
@@ -265,6 +271,16 @@ class Transport {
   /// will that have the same authorities and the same time as this side.
   virtual Result<void> check_own_certificate(const std::string& /*address*/, CertificateRole /*role*/) {
     return {};
+  }
+
+  /// Receives the records of an address, such as the IP addresses of its host name.
+  using OnRecordsFound = UniqueFunction<void(std::vector<std::string>)>;
+  /// Finds the servers that `address` stands for, so that each can be dialled with `DialOptions::record`.
+  /// Optional; does not block. Calls `done` once, on any thread or before it returns, but may drop it once
+  /// `owner` has expired. If it reports no records, also after a failure, the caller dials the address as is.
+  virtual void look_up_records(const std::string& /*address*/, const std::weak_ptr<const void>& /*owner*/,
+                               OnRecordsFound done) {
+    done({});
   }
 };
 

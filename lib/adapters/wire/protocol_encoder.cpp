@@ -258,7 +258,8 @@ struct Encoder {
                                          : head_only<schema::JoiningLogin>(FrameKind::login, blobs, write);
   }
   std::vector<SharedBytes> operator()(const port::Welcome& welcome) const {
-    if (!welcome.proof.empty() || !welcome.peers.empty()) return encode_peer_welcome(welcome);
+    if (!welcome.proof.empty() || !welcome.peers.empty() || welcome.peers_as_of != LogIndex())
+      return encode_peer_welcome(welcome);
     return head_only<schema::Welcome>(FrameKind::welcome, 0, [&](auto to) { write_welcome(to, welcome); });
   }
   std::vector<SharedBytes> operator()(const port::Refusal& refusal) const {

@@ -77,7 +77,7 @@ Result<void> Node::leave_cluster(Milliseconds timeout) {
     const bool is_listed = self != status->peers.end();
     if (is_listed && self->stage == PeerStage::leaving) obstacle = {};
     if (core.is_outsider() && core.was_member()) {
-      if (obstacle == errc::ok || !is_listed) return {};
+      if (obstacle == errc::ok || !is_listed || core.removal_notice() != nullptr) return {};
       return Error(errc::peer_rejected,
                    "the other peers reject this one, but its removal is not confirmed; keep its directory "
                    "until the cluster status of another peer no longer lists it");

@@ -127,6 +127,7 @@ Readiness readiness_of_node(const NodeState& state) {
         "members of another cluster expect one of their peers at this address, so the cluster was formed "
         "twice; the log says what to do");
   }
+  if (const char* const removal = state.core().removal_notice()) return not_ready(removal);
   if (state.core().is_outsider()) return not_ready("this peer is not a member of the cluster");
   if (health == Health::no_quorum || !state.core().reaches_leader()) return lacks_quorum(no_quorum);
   if (health == Health::catching_up)

@@ -209,8 +209,9 @@ Result<port::BootstrapStatus> request_join(const PeerSetup& setup, const NodeDep
   if (options.auto_join) rules.joining_address = options.address;
   auto others = options.peers;
   std::erase(others, options.address);
-  const auto config = discovery_config(
+  auto config = discovery_config(
       setup, parts, provisional_peer(std::move(rules), remote::provisional_members(others), {.peer = self}));
+  config.lists_services = options.auto_join && !setup.is_listed();
   config.on_waiting(remote::Awaited::admission, {});
   if (options.auto_join) {
     parts.observer->log(LogLevel::info, "joining the cluster as peer " + std::to_string(self.value) + " at " +

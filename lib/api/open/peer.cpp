@@ -79,6 +79,12 @@ class LocalTransport final : public port::Transport {
     return remote::transport_for(transports_, address)->check_own_certificate(address, role);
   }
 
+  void look_up_records(const std::string& address, const std::weak_ptr<const void>& owner,
+                       OnRecordsFound done) override {
+    const std::string& to = dial_address(address);
+    remote::transport_for(transports_, to)->look_up_records(to, owner, std::move(done));
+  }
+
  private:
   const std::string& dial_address(const std::string& address) const {
     const auto local = local_addresses_.find(address);
@@ -132,8 +138,26 @@ Error check_auto_join(const ClusterOptions& options) {
     return {
         errc::config_insecure,
         "cluster: auto_join needs a key_file or a credentials_file, which proves that an instance is a peer"};
+  // An instance that does not list itself never forms a cluster.
+  if (std::ranges::count(options.peers, options.address) == 0) return {};
   if (options.peers.size() >= auto_join_peers_min || converts_with_credentials(options)) return {};
   return too_few_auto_join_peers(options);
+}
+
+/// Where a member asks for the others when it has lost them.
+std::vector<std::string> service_addresses(const ClusterOptions& options) {
+  if (!options.auto_join) return {};
+  std::vector<std::string> addresses = options.peers;
+  std::erase(addresses, options.address);
+  return addresses;
+}
+
+/// Returns the index of a membership that has included this peer, or 0 if none is known. A new peer may have
+/// replicated only memberships from before its time. Any other was a member until the one that lacks it.
+LogIndex last_inclusion(const LogMembers& members, PeerId self, bool is_new) {
+  if (std::ranges::count(members.peers, self, &port::Server::id) != 0) return members.index;
+  if (is_new || members.is_empty || members.index == LogIndex()) return {};
+  return LogIndex(members.index.value - 1);
 }
 
 }  // namespace
@@ -152,6 +176,7 @@ Result<LogMembers> members_of(port::Log& log) {
     if (!decoded) return std::move(decoded).error();
     if (record.index == LogIndex(1)) out.initial_members = *decoded;
     out.peers = std::move(*decoded);
+    out.index = record.index;
   }
   return out;
 }
@@ -352,6 +377,7 @@ Result<void> PeerOpening::join(NodeDependencies& parts) {
     join_reply_ = std::move(*join_reply);
   }
   if (join_reply_) joined.known->set_reported(join_reply_->peer, join_reply_->members);
+  joined.known->note_included(last_inclusion(*members, joined.identity.peer, parts.peer_record->is_new()));
   for (const auto& member : members->peers) {
     if (member.id == joined.identity.peer && member.address != setup_.options.address)
       return refuse("data_dir", "this directory belongs to the peer at " + member.address +
@@ -382,7 +408,8 @@ Result<void> PeerOpening::join(NodeDependencies& parts) {
                                        .election_timeout = setup_.options.election_timeout},
                               .executor = parts.executor,
                               .transports = setup_.transports,
-                              .joining_peers = std::move(joining_peers)});
+                              .joining_peers = std::move(joining_peers),
+                              .service_addresses = service_addresses(setup_.options)});
   parts.network = links;
   parts.election_timeout = setup_.options.election_timeout;
   parts.zone = setup_.options.zone;

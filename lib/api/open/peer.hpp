@@ -27,6 +27,8 @@ struct LogMembers {
   bool is_empty = false;
   /// Set if a record is unreadable, and so may hide a later configuration.
   Error damage = {};
+  /// The index of the latest configuration.
+  LogIndex index = {};
 
   /// The node is not in a cluster.
   bool is_standalone() const { return peers.size() == 1 && peers.front().address == standalone_address; }

@@ -85,6 +85,8 @@ class Service {
   virtual bool is_outsider() const { return false; }
   /// For an outsider: it was removed. Otherwise it is new and has not been admitted yet.
   virtual bool was_member() const { return false; }
+  /// If a member has confirmed that this peer was removed, says so and what to do. Otherwise null.
+  virtual const char* removal_notice() const { return nullptr; }
   /// Members of another cluster with the same key expect one of their peers at this address (R41).
   virtual bool has_rival() const { return false; }
   /// The peer to which this one forwards requests; none if it is the leader or knows of none.

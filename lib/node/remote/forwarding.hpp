@@ -50,6 +50,11 @@ static_assert((feature_entry_version_9 & port::features_supported) == 0);
 inline constexpr std::uint64_t feature_lone_server = std::uint64_t{1} << 12;
 static_assert((feature_lone_server & port::features_supported) == 0);
 
+/// Feature bit, only in a hello: a peer that is refused because it is not a member first gets a welcome
+/// without members, if it has authenticated (`PeerAuthenticator::exclusion`).
+inline constexpr std::uint64_t feature_exclusion = std::uint64_t{1} << 13;
+static_assert((feature_exclusion & port::features_supported) == 0);
+
 /// The number in a `CancelCall` with which a peer starts over on a connection whose calls are all answered.
 /// The server then treats the next calls as those of a new connection. No forwarded call has this number.
 inline constexpr std::uint64_t restart_forwarding = 0;

@@ -574,11 +574,13 @@ void add_cluster_options(CLI::App& command, Serve& wanted) {
       .add_option("--zone", wanted.zone,
                   "This peer's failure domain; replicas and voters are spread over zones")
       ->type_name("NAME");
-  command.add_flag("--auto-join", wanted.auto_join,
-                   "Let every instance use the same options: a new one joins by itself, one with an empty "
-                   "directory replaces its former self, and all may share a certificate. Needs "
-                   "--credentials-file (see peerq help cluster credentials) or --cluster-key-file, and at "
-                   "least three initial members in --peer");
+  command.add_flag(
+      "--auto-join", wanted.auto_join,
+      "Let every instance use the same options: a new one joins by itself, one with an empty "
+      "directory replaces its former self, and all may share a certificate. Needs "
+      "--credentials-file (see peerq help cluster credentials) or --cluster-key-file, and at "
+      "least three initial members in --peer. A later instance may list only a service name that "
+      "leads to a member");
   take_time(command.add_option("--election-timeout", wanted.election_timeout_ms,
                                "Elect a new leader if the current one is silent for this long"))
       ->default_str(duration_text(Milliseconds(wanted.election_timeout_ms)));

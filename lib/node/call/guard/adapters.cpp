@@ -107,6 +107,7 @@ class GuardedService final : public Service, public port::PeerListener {
   bool accepts_coalesced(const engine::Send& send) const override { return inner_->accepts_coalesced(send); }
   bool is_outsider() const override { return inner_->is_outsider(); }
   bool was_member() const override { return inner_->was_member(); }
+  const char* removal_notice() const override { return inner_->removal_notice(); }
   bool has_rival() const override { return inner_->has_rival(); }
   std::optional<port::Server> leader() const override { return inner_->leader(); }
   bool reaches_leader() const override { return !guard_.has_failed() && inner_->reaches_leader(); }

@@ -49,6 +49,46 @@ struct QueryPath {
   std::chrono::nanoseconds round_trip{0};
   /// When the peer last sent something, or the first round began.
   SteadyTime progress_at;
+  /// For a service address: which of its records this path leads to, if it has any.
+  std::string record = {};
+};
+
+/// Resolves several addresses at once.
+class RecordLookup final : public std::enable_shared_from_this<RecordLookup> {
+ public:
+  RecordLookup(const std::shared_ptr<port::Executor>& executor, std::size_t count)
+      : executor_(executor), records_(count), unanswered_(count) {}
+
+  /// Blocks. Returns the records of each of `peers`: none for a name that has not been resolved in time.
+  std::vector<std::vector<std::string>> run(const BootstrapConfig& config,
+                                            const std::vector<port::Server>& peers, SteadyTime deadline) {
+    for (std::size_t i = 0; i < peers.size(); ++i) {
+      auto done = [weak = weak_from_this(), i](std::vector<std::string> records) {
+        if (const auto self = weak.lock()) self->finish(i, std::move(records));
+      };
+      transport_for(config.transports, peers[i].address)
+          ->look_up_records(peers[i].address, weak_from_this(), std::move(done));
+    }
+    node::await_flag(*config.executor, *config.clock, is_complete_, deadline, config.stop);
+    const std::lock_guard lock(mutex_);
+    return records_;
+  }
+
+ private:
+  void finish(std::size_t index, std::vector<std::string> records) {
+    const std::lock_guard lock(mutex_);
+    records_[index] = std::move(records);
+    if (--unanswered_ != 0) return;
+    if (const auto executor = executor_.lock()) node::raise_flag(*executor, is_complete_);
+  }
+
+  /// A transport's thread may be the last owner of this object.
+  const std::weak_ptr<port::Executor> executor_;
+  /// Guards `records_` and `unanswered_`.
+  std::mutex mutex_;
+  std::vector<std::vector<std::string>> records_;
+  std::size_t unanswered_;
+  std::atomic<std::uint32_t> is_complete_{0};
 };
 
 /// Queries all listed peers at once, each on a connection of its own. A link's id is the peer's index.
@@ -73,6 +113,7 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
     std::unique_lock lock(mutex_);
     for (std::size_t i = 0; i < peers.size(); ++i) {
       if (peers[i].id == config_.self->rules().self) continue;
+      queries_[i].address = peers[i].address;
       ++unanswered_;
       queries_[i].connection = dial(i, peers[i], *transport_for(transports, peers[i].address));
     }
@@ -103,6 +144,7 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
 
  private:
   struct Query {
+    std::string address;
     std::shared_ptr<port::Connection> connection;
     /// Used only by the connection's callbacks.
     bool is_logged_in = false;
@@ -129,15 +171,21 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
 
   std::shared_ptr<port::Connection> dial(std::uint64_t link, const port::Server& peer,
                                          port::Transport& transport) {
-    DialHandler::Config handler{
-        .link = link,
-        .hello = {.cluster = config_.self->rules().cluster},
-        .identification = make_peer_identification(config_.self->authenticator(), peer.id),
-        .clock = config_.clock,
-        .frame_bytes_max = bootstrap_bytes_max,
-        .accepts_peer_frames = true};
+    const auto& authenticator = config_.self->authenticator();
+    DialHandler::Config handler{.link = link,
+                                .hello = {.cluster = config_.self->rules().cluster},
+                                .identification = config_.lists_services
+                                                      ? make_service_identification(authenticator)
+                                                      : make_peer_identification(authenticator, peer.id),
+                                .clock = config_.clock,
+                                .frame_bytes_max = bootstrap_bytes_max,
+                                .accepts_peer_frames = true};
     const auto timeout = std::chrono::ceil<Milliseconds>(os::stall_time(timeout_, paths_[link].round_trip));
-    return transport.dial(peer.address, {.timeout = timeout, .handshake_timeout = 2 * timeout},
+    const port::DialOptions options{.timeout = timeout,
+                                    .handshake_timeout = 2 * timeout,
+                                    .record = paths_[link].record,
+                                    .accepts_any_host = config_.lists_services};
+    return transport.dial(peer.address, options,
                           std::make_shared<DialHandler>(weak_from_this(), std::move(handler),
                                                         *config_.protocol, *config_.entropy));
   }
@@ -168,6 +216,11 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
             check_certified_id(connection->peer(), status->peer, config_.self->rules().certificates());
         error.code != errc::ok)
       return error;
+    if (config_.lists_services) {
+      Error error =
+          check_certified_service(connection->peer(), queries_[link].address, status->peer, status->members);
+      if (error != errc::ok) return error;
+    }
     finish(link, std::move(*status));
     connection->close();
     return {};
@@ -206,11 +259,6 @@ constexpr std::string_view former_members_connect =
     "members of an existing cluster connect to this address; to keep its data, list its running members in "
     "peers or run `peerq cluster recover` on one; otherwise stop them";
 
-std::string describe_failure(const port::Server& member, const Error& error, std::string_view rejection) {
-  const bool is_rejection = error.code == errc::peer_rejected && error.detail.empty();
-  return fmt::format("{} ({})", member.address, is_rejection ? std::string(rejection) : error.text());
-}
-
 bool are_distinct(std::vector<port::Server> members) {
   std::ranges::sort(members, {}, &port::Server::id);
   return std::ranges::adjacent_find(members, {}, &port::Server::id) == members.end();
@@ -247,7 +295,7 @@ class ClusterDiscovery {
         continue;
       }
       const Error& why = results[i].error();
-      note_missing(describe_failure(listed_[i], why, rejected_at_bootstrap));
+      note_missing(describe_failure(i, why, rejected_at_bootstrap));
       // With `auto_join`, a peer that has no cluster closes without a refusal.
       if (why == errc::closed && config_.self->rules().auto_join)
         missing_ += ", which may have a different list of peers";
@@ -276,6 +324,7 @@ class ClusterDiscovery {
   std::optional<Result<port::BootstrapStatus>> join_round() {
     missing_.clear();
     awaited_ = Awaited::admission;
+    if (config_.lists_services) resolve_services();
     auto results = query_all();
     for (std::size_t i = 0; i < listed_.size(); ++i) {
       if (results[i] && results[i]->identity) return std::move(results[i]);
@@ -284,7 +333,7 @@ class ClusterDiscovery {
       if (why == errc::in_use) awaited_ = Awaited::shard_majority;
       if (why == errc::no_quorum && awaited_ == Awaited::admission) awaited_ = Awaited::quorum;
       note_missing(describe_failure(
-          listed_[i], why, config_.self->rules().auto_join ? rejected_at_auto_join : rejected_at_join));
+          i, why, config_.self->rules().auto_join ? rejected_at_auto_join : rejected_at_join));
     }
     return std::nullopt;
   }
@@ -292,7 +341,7 @@ class ClusterDiscovery {
   std::optional<Result<port::BootstrapStatus>> own_address_round() {
     auto results = query_all();
     if (results.front()) return std::move(results.front());
-    missing_ = describe_failure(listed_.front(), results.front().error(), "another server answers there");
+    missing_ = describe_failure(0, results.front().error(), "another server answers there");
     return std::nullopt;
   }
   const std::string& missing() const noexcept { return missing_; }
@@ -301,6 +350,36 @@ class ClusterDiscovery {
  private:
   bool is_creator() const { return listed_.front().id == provisional_id_; }
   void note_missing(const std::string& text) { missing_.append(missing_.empty() ? "" : "; ").append(text); }
+
+  std::string describe_failure(std::size_t index, const Error& error, std::string_view rejection) const {
+    const bool is_rejection = error.code == errc::peer_rejected && error.detail.empty();
+    const std::string& record = paths_[index].record;
+    return fmt::format("{}{}{} ({})", listed_[index].address, record.empty() ? "" : " at ", record,
+                       is_rejection ? std::string(rejection) : error.text());
+  }
+
+  /// Lists each address once for every record that it has now. A record that stays keeps its path.
+  void resolve_services() {
+    const auto services = config_.self->authenticator()->known().committed().servers;
+    const auto lookup = std::make_shared<RecordLookup>(config_.executor, services.size());
+    // As for queries, every fourth round allows for a slow answer.
+    const auto timeout = rounds_ % 4 == 3 ? busy_query_timeout : query_timeout;
+    const SteadyTime began = config_.clock->steady();
+    auto records =
+        lookup->run(config_, services, std::clamp(deadline_, began + query_timeout, began + timeout));
+    const auto former = std::exchange(listed_, {});
+    const auto former_paths = std::exchange(paths_, {});
+    for (std::size_t i = 0; i < services.size(); ++i) {
+      if (records[i].empty()) records[i].emplace_back();
+      for (const std::string& record : records[i]) {
+        listed_.push_back(services[i]);
+        paths_.push_back({.progress_at = config_.clock->steady(), .record = record});
+        for (std::size_t k = 0; k < former.size(); ++k) {
+          if (former[k] == services[i] && former_paths[k].record == record) paths_.back() = former_paths[k];
+        }
+      }
+    }
+  }
 
   port::Server& own(std::vector<port::Server>& peers) const {
     return *std::ranges::find(peers, provisional_id_, &port::Server::id);

@@ -76,6 +76,8 @@ struct BootstrapConfig {
   std::function<void(Awaited, const std::string& responses)> on_waiting = {};
   /// Ends every wait with `cancelled`.
   std::stop_token stop = {};
+  /// For a joining peer with `auto_join`: each known address may lead to any members, or to none.
+  bool lists_services = false;
 };
 
 /// Queries the other initial members until the cluster's identity and members are known. Blocks.

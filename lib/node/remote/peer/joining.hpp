@@ -18,7 +18,9 @@
 //    once a hello has named another one. An instance that finds a cluster formed without it draws a new id.
 // 2. It logs in at its own address, under a random cluster id that only its own listener has. This proves
 //    that the address leads to it.
-// 3. It joins through the other listed peers, and states its `address` in its login.
+// 3. It joins through the other listed peers, and states its `address` in its login. If it is not listed,
+//    these are *service addresses*, which need only lead to a member. Each round resolves them and queries
+//    every record. Any provisional id may answer there, with a certificate for that address or for its own.
 // 4. If the claim is refused, the member first adds the address as a reserve that holds shards, or replaces
 //    the *predecessor*: the member that had the address when the hello arrived. It refuses while it is still
 //    connected to that one, and the leader refuses with `in_use` while a shard needs it (R39). Each command

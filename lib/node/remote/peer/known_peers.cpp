@@ -91,11 +91,13 @@ bool KnownPeers::has_connected_after(std::string_view address, SteadyTime time) 
 }
 
 bool KnownPeers::is_outsider() const {
+  const bool is_removal_certain = is_excluded();
   // Reports count too: after a restart, the log does not yet know that its last change is committed.
   const auto peers = all();
   const std::lock_guard lock(mutex_);
   const auto rejected = [](const auto& login) { return login.second.result == LoginResult::rejected; };
-  if (std::all_of(login_results_.begin(), login_results_.end(), rejected)) return !login_results_.empty();
+  if (std::all_of(login_results_.begin(), login_results_.end(), rejected))
+    return !login_results_.empty() || is_removal_certain;
   std::size_t voters = 0;
   std::size_t rejecting = 0;
   for (const port::Server& peer : peers) {
@@ -105,6 +107,32 @@ bool KnownPeers::is_outsider() const {
     if (result != login_results_.end() && rejected(*result)) ++rejecting;
   }
   return rejecting > 0 && 2 * rejecting >= voters;
+}
+
+bool KnownPeers::reaches_majority(PeerId self) const {
+  std::size_t voters = 0;
+  std::size_t reached = 0;
+  for (const port::Server& peer : all()) {
+    if (peer.role != port::ServerRole::voter) continue;
+    ++voters;
+    if (peer.id == self || is_connected(peer.id)) ++reached;
+  }
+  return 2 * reached > voters;
+}
+
+void KnownPeers::note_included(LogIndex index) {
+  const std::lock_guard lock(mutex_);
+  included_at_ = std::max(included_at_, index);
+}
+
+void KnownPeers::note_excluded(LogIndex index) {
+  const std::lock_guard lock(mutex_);
+  excluded_at_ = std::max(excluded_at_, index);
+}
+
+bool KnownPeers::is_excluded() const {
+  const std::lock_guard lock(mutex_);
+  return included_at_ != LogIndex() && included_at_ < excluded_at_;
 }
 
 bool KnownPeers::was_member() const {

@@ -47,8 +47,18 @@ class KnownPeers {
   bool has_connected_after(std::string_view address, SteadyTime time) const;
   /// Whether this peer is outside the cluster, whatever its own log says; the log may never learn of the
   /// removal. That is so if some peer rejects it and none accepts it. It is also so if half of the voters
-  /// reject it, because other removed peers would still accept it.
+  /// reject it, because other removed peers would still accept it, and if it `is_excluded`.
   bool is_outsider() const;
+  /// Whether a majority of the known voters are connected. `self` counts as connected.
+  bool reaches_majority(PeerId self) const;
+
+  /// Records that the membership of the log entry `index` includes this peer.
+  void note_included(LogIndex index);
+  /// Records that a member has refused this peer, because its committed membership of `index` lacks it.
+  void note_excluded(LogIndex index);
+  /// Whether this peer has been removed for certain: a membership without it is later than all that include
+  /// it. A member that has yet to learn of this peer's addition has an earlier one.
+  bool is_excluded() const;
   /// Whether a committed membership has ever had several peers. That is false for a peer that is still
   /// joining.
   bool was_member() const;
@@ -73,6 +83,9 @@ class KnownPeers {
   mutable std::mutex mutex_;
   port::Membership committed_;
   bool was_member_ = false;
+  /// The highest indexes given to `note_included` and `note_excluded`.
+  LogIndex included_at_;
+  LogIndex excluded_at_;
   std::optional<SteadyTime> rival_called_at_;
   std::map<PeerId, port::Membership> reported_;
   /// Ids are never reused (S51).

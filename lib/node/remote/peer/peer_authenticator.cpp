@@ -1,5 +1,6 @@
 #include "remote/peer/peer_authenticator.hpp"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 #include <vector>
@@ -18,11 +19,14 @@ std::string peer_name(PeerId peer) { return "peer " + std::to_string(peer.value)
 
 class PeerIdentification final : public Identification {
  public:
-  PeerIdentification(std::shared_ptr<const PeerAuthenticator> authenticator, PeerId expected) noexcept
+  PeerIdentification(std::shared_ptr<const PeerAuthenticator> authenticator,
+                     std::optional<PeerId> expected) noexcept
       : authenticator_(std::move(authenticator)), expected_(expected) {}
 
   Result<port::Login> login(const Handshake& handshake, const port::PeerIdentity& server) const override {
-    return authenticator_->login(handshake, server, expected_);
+    if (!expected_ && handshake.greeting.peer == authenticator_->rules().self)
+      return rejected("the server at this address has the same id as this peer");
+    return authenticator_->login(handshake, server, expected_.value_or(handshake.greeting.peer));
   }
   Error check(const Handshake& handshake, const port::PeerIdentity& server,
               const port::Welcome& welcome) const override {
@@ -31,7 +35,8 @@ class PeerIdentification final : public Identification {
 
  private:
   const std::shared_ptr<const PeerAuthenticator> authenticator_;
-  const PeerId expected_;
+  /// Unset if any other peer may answer, even one that is not known.
+  const std::optional<PeerId> expected_;
 };
 
 }  // namespace
@@ -92,6 +97,47 @@ port::Welcome PeerAuthenticator::welcome(const Handshake& handshake, const port:
   welcome.peers_as_of = committed.index;
   if (needs_key(other)) welcome.proof = sign(facts(handshake, other, caller), port::PeerSide::dialled);
   return welcome;
+}
+
+/// The host in the certificate is not checked, because the caller's address is no longer known.
+std::optional<port::Welcome> PeerAuthenticator::exclusion(const Handshake& handshake,
+                                                          const port::PeerIdentity& other,
+                                                          const port::Login& login) const {
+  if ((handshake.hello.features & feature_exclusion) == 0) return std::nullopt;
+  if (check_transport(other, login.peer) != errc::ok) return std::nullopt;
+  if (needs_key(other) &&
+      check_signature(facts(handshake, other, login.peer), port::PeerSide::dialling, login.proof) != errc::ok)
+    return std::nullopt;
+  port::Welcome out = welcome(handshake, other, login.peer);
+  // The caller may have been added since it was looked up.
+  if (out.peers_as_of == LogIndex() || std::ranges::count(out.peers, login.peer, &port::Server::id) != 0)
+    return std::nullopt;
+  out.peers.clear();
+  return out;
+}
+
+bool PeerAuthenticator::learn_from(PeerId from, const port::Welcome& welcome) const {
+  if (welcome.peers.empty() && welcome.peers_as_of != LogIndex()) {
+    known_->note_excluded(welcome.peers_as_of);
+    return false;
+  }
+  const auto includes = [&](PeerId id) {
+    return std::ranges::count(welcome.peers, id, &port::Server::id) != 0;
+  };
+  if (includes(rules_.self)) known_->note_included(welcome.peers_as_of);
+  // The list may contain peers that this one does not know yet. But a peer that has just joined has none, or
+  // one from before its time, which must not replace what it reported when it admitted this one.
+  if (includes(from)) known_->set_reported(from, welcome.peers, welcome.peers_as_of);
+  return true;
+}
+
+const char* PeerAuthenticator::removal_notice() const {
+  if (!known_->is_excluded()) return nullptr;
+  if (rules_.auto_join)
+    return "this peer has left the cluster or was removed; it joins again if it is started with an empty "
+           "directory";
+  return "this peer has left the cluster or was removed; to join again, start it with an empty directory and "
+         "with only other members in peers, and add it with peerq cluster add";
 }
 
 port::PeerLoginContext PeerAuthenticator::facts(const Handshake& handshake, const port::PeerIdentity& other,
@@ -169,6 +215,12 @@ Error PeerAuthenticator::check_signature(const port::PeerLoginContext& facts, po
 std::shared_ptr<const Identification> make_peer_identification(
     std::shared_ptr<const PeerAuthenticator> authenticator, PeerId expected) {
   return std::make_shared<PeerIdentification>(std::move(authenticator), expected);
+}
+
+std::shared_ptr<const Identification> make_service_identification(
+    std::shared_ptr<const PeerAuthenticator> authenticator) {
+  PEERQ_ASSERT(authenticator->rules().key != nullptr);
+  return std::make_shared<PeerIdentification>(std::move(authenticator), std::nullopt);
 }
 
 }  // namespace peerq::remote

@@ -9,6 +9,9 @@
 // 4. The welcome carries the listener's proof, its list of members and the log index of that list
 //    (`KnownPeers`).
 //
+// A refusal gives no reason and proves nothing. So a dialler that passes step 3 but is not a member first
+// gets an *exclusion*: a welcome with the proof and the log index, but without members.
+//
 // A *rival* is a member of another cluster that has the same key, and that expects one of its own peers at
 // this address. It signs a text that is valid for no login, and is then refused (R41).
 
@@ -81,6 +84,16 @@ class PeerAuthenticator {
   bool is_rival(const Handshake& handshake, const port::PeerIdentity& other, const port::Login& login) const;
   /// Accepting side: creates the welcome after a successful login.
   port::Welcome welcome(const Handshake& handshake, const port::PeerIdentity& other, PeerId caller) const;
+  /// Accepting side, for a caller that is not a member. Returns nothing unless the hello has asked for an
+  /// exclusion and the login has a valid proof.
+  std::optional<port::Welcome> exclusion(const Handshake& handshake, const port::PeerIdentity& other,
+                                         const port::Login& login) const;
+  /// Dialling side, after `check`: records what the welcome of the member `from` says about the membership.
+  /// Returns false for an exclusion, which a refusal follows.
+  bool learn_from(PeerId from, const port::Welcome& welcome) const;
+
+  /// See `Service::removal_notice`.
+  const char* removal_notice() const;
 
  private:
   port::PeerLoginContext facts(const Handshake& handshake, const port::PeerIdentity& other,
@@ -101,5 +114,10 @@ class PeerAuthenticator {
 /// Logs in as a peer. `expected` is as for `PeerAuthenticator::login`.
 std::shared_ptr<const Identification> make_peer_identification(
     std::shared_ptr<const PeerAuthenticator> authenticator, PeerId expected = {});
+
+/// Logs in at whichever other peer answers, for an address that may lead to any of them. Requires the cluster
+/// key, which then is the only proof that the server is a member.
+std::shared_ptr<const Identification> make_service_identification(
+    std::shared_ptr<const PeerAuthenticator> authenticator);
 
 }  // namespace peerq::remote

@@ -85,4 +85,12 @@ Error check_certified_host(const port::PeerIdentity& identity, std::string_view 
           fmt::format("the certificate{} does not match the peer's address {}", owner, address)};
 }
 
+Error check_certified_service(const port::PeerIdentity& identity, std::string_view address, PeerId peer,
+                              const std::vector<port::Server>& members) {
+  Error error = check_certified_host(identity, address, PeerCertificates::shared);
+  const auto member = std::ranges::find(members, peer, &port::Server::id);
+  if (error == errc::ok || member == members.end()) return error;
+  return check_certified_host(identity, member->address, PeerCertificates::shared);
+}
+
 }  // namespace peerq::remote

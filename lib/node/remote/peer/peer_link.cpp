@@ -51,8 +51,6 @@ static_assert((unsent_frames_max + 1) * peer_frame_bytes_max + 2 * control_allow
 /// A batch is split into frames of about this size, so that the receiver writes one while the next is in
 /// flight.
 constexpr std::size_t frame_bytes_target = 1024 * 1024;
-/// A welcome lists all members of the cluster.
-constexpr std::size_t welcome_bytes_max = 1024 * 1024;
 
 /// The approximate size of a message in a frame.
 std::size_t bytes_of(const port::PeerEnvelope& message) {
@@ -186,13 +184,13 @@ void PeerLink::dial(SteadyTime now) {
   dialled_at_ = now;
   progress_.restart(now);
   silence_max_ = timeout + peer_handshake_timeout;
-  DialHandler::Config handler{
-      .link = ++link_id_,
-      .hello = {.features = port::Hello().features | feature_avoided_parts | feature_rival_login,
-                .cluster = config_.authenticator->rules().cluster},
-      .identification = make_peer_identification(config_.authenticator, to_.id),
-      .clock = config_.clock,
-      .frame_bytes_max = welcome_bytes_max};
+  DialHandler::Config handler{.link = ++link_id_,
+                              .hello = {.features = port::Hello().features | feature_avoided_parts |
+                                                    feature_rival_login | feature_exclusion,
+                                        .cluster = config_.authenticator->rules().cluster},
+                              .identification = make_peer_identification(config_.authenticator, to_.id),
+                              .clock = config_.clock,
+                              .frame_bytes_max = welcome_bytes_max};
   connection_ =
       transport_->dial(to_.address, {.timeout = timeout, .handshake_timeout = peer_handshake_timeout},
                        std::make_shared<DialHandler>(weak_from_this(), std::move(handler), *config_.protocol,
@@ -261,16 +259,12 @@ void PeerLink::on_welcome(std::uint64_t id, port::Welcome& welcome, SteadyTime l
   {
     const std::lock_guard lock(mutex_);
     if (id != link_id_ || stage_ != Stage::connecting) return;
+    if (!config_.authenticator->learn_from(to_.id, welcome)) return;
     stage_ = Stage::ready;
     welcomed_at_ = pinged_at_ = config_.clock->steady();
     progress_.add_exchange(welcomed_at_ - login_sent_at);
     was_down = std::exchange(logged_error_, errc::ok) != errc::ok;
-    KnownPeers& known = config_.authenticator->known();
-    known.set_login_result(to_.id, KnownPeers::LoginResult::accepted, welcomed_at_);
-    // The list may contain peers that this one does not know yet. But a peer that has just joined has none,
-    // or one from before its time, which must not replace what it reported when it admitted this one.
-    if (std::ranges::count(welcome.peers, to_.id, &port::Server::id) != 0)
-      known.set_reported(to_.id, std::move(welcome.peers), welcome.peers_as_of);
+    config_.authenticator->known().set_login_result(to_.id, KnownPeers::LoginResult::accepted, welcomed_at_);
     alarm_(welcomed_at_);
   }
   if (was_down) log(LogLevel::info, "connected");

@@ -23,6 +23,9 @@
 
 namespace peerq::remote {
 
+/// A welcome lists all members of the cluster.
+inline constexpr std::size_t welcome_bytes_max = 1024 * 1024;
+
 /// The dependencies that all links of a peer share.
 struct PeerLinkConfig {
   std::shared_ptr<port::Clock> clock;

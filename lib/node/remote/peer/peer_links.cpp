@@ -11,11 +11,13 @@ namespace peerq::remote {
 void PeerLinks::connect(const port::Membership& members, const std::vector<port::Server>& coming) {
   KnownPeers& known = config_.link.authenticator->known();
   known.set_login_callback([weak = weak_from_this()](PeerId peer) {
-    const auto self = weak.lock();
-    if (const auto link = self == nullptr ? nullptr : self->find(peer)) link->dial_now();
+    const auto links = weak.lock();
+    if (const auto link = links == nullptr ? nullptr : links->find(peer)) link->dial_now();
   });
   known.set_committed(members.servers, members.index);
-  known.set_reported(config_.link.authenticator->rules().self, coming);
+  const PeerId self = config_.link.authenticator->rules().self;
+  if (std::ranges::count(members.servers, self, &port::Server::id) != 0) known.note_included(members.index);
+  known.set_reported(self, coming);
   arm(config_.link.clock->steady());
 }
 
@@ -71,7 +73,26 @@ void PeerLinks::poll() {
   }
   SteadyTime next = SteadyTime::never();
   for (const auto& [id, link] : update_links()) next = std::min(next, link->poll());
-  arm(next);
+  arm(std::min(next, poll_search()));
+}
+
+SteadyTime PeerLinks::poll_search() {
+  std::shared_ptr<MemberSearch> search;
+  {
+    const std::lock_guard lock(mutex_);
+    if (closed_ || config_.service_addresses.empty()) return SteadyTime::never();
+    if (search_ == nullptr)
+      search_ = std::make_shared<MemberSearch>(config_.link, config_.service_addresses, config_.transports,
+                                               make_alarm());
+    search = search_;
+  }
+  return search->poll();
+}
+
+PeerLink::Alarm PeerLinks::make_alarm() {
+  return [weak = weak_from_this()](SteadyTime at) {
+    if (const auto self = weak.lock()) self->arm(at);
+  };
 }
 
 /// Adds and closes links to match the known peers, and returns them. A changed address gets a new link.
@@ -105,22 +126,22 @@ std::shared_ptr<PeerLink> PeerLinks::make_link(const port::Server& peer) {
     config_.link.observer->log(
         LogLevel::error, "peer " + std::to_string(peer.id.value) + ": " + no_transport_text(peer.address));
   }
-  return std::make_shared<PeerLink>(config_.link, peer, std::move(transport),
-                                    [weak = weak_from_this()](SteadyTime at) {
-                                      if (const auto self = weak.lock()) self->arm(at);
-                                    });
+  return std::make_shared<PeerLink>(config_.link, peer, std::move(transport), make_alarm());
 }
 
 void PeerLinks::close() {
   Links links;
+  std::shared_ptr<MemberSearch> search;
   std::vector<std::shared_ptr<port::Transport>> transports;
   {
     const std::lock_guard lock(mutex_);
     closed_ = true;
     links.swap(links_);
+    search.swap(search_);
     transports.swap(config_.transports);
   }
   for (const auto& [id, link] : links) link->close();
+  if (search != nullptr) search->close();
 }
 
 }  // namespace peerq::remote

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "peerq/port/executor.hpp"
+#include "remote/peer/member_search.hpp"
 #include "remote/peer/peer_link.hpp"
 
 namespace peerq::remote {
@@ -20,6 +21,8 @@ struct PeerLinksConfig {
   std::vector<std::shared_ptr<port::Transport>> transports;
   /// Updated with the peers that were added and may now join, by their provisional ids. May be null.
   std::shared_ptr<KnownPeers> joining_peers = nullptr;
+  /// Where to ask for the members if too few of the known ones answer (`MemberSearch`).
+  std::vector<std::string> service_addresses = {};
 };
 
 /// Keeps a connection to each known peer, and sends messages on it. Incoming messages arrive at the server
@@ -36,6 +39,8 @@ class PeerLinks final : public port::PeerNetwork, public std::enable_shared_from
   std::optional<std::size_t> unsent_bytes(PeerId peer) const override;
   /// Whether every other peer has offered the feature when it was last connected.
   bool all_have(std::uint64_t feature) const;
+  /// See `Service::removal_notice`.
+  const char* removal_notice() const { return config_.link.authenticator->removal_notice(); }
   /// Ends all connections. Must not be called from a transport's thread.
   void close();
 
@@ -44,6 +49,8 @@ class PeerLinks final : public port::PeerNetwork, public std::enable_shared_from
 
   void arm(SteadyTime at);
   void poll();
+  SteadyTime poll_search();
+  PeerLink::Alarm make_alarm();
   Links update_links();
   std::shared_ptr<PeerLink> make_link(const port::Server& peer);
   std::shared_ptr<PeerLink> find(PeerId peer) const;
@@ -52,6 +59,8 @@ class PeerLinks final : public port::PeerNetwork, public std::enable_shared_from
   mutable std::mutex mutex_;
   bool closed_ = false;
   Links links_;
+  /// Null before the first poll, after `close`, and without service addresses.
+  std::shared_ptr<MemberSearch> search_;
   /// Guards `armed_at_`. It is separate from `mutex_`, because links set their alarms while they are polled.
   std::mutex timer_mutex_;
   SteadyTime armed_at_ = SteadyTime::never();

@@ -97,6 +97,8 @@ void InboundPeer::on_login(const Handshake& handshake, const port::Login& login)
            "a new peer is waiting to join, but its address has not been added to the cluster"},
           RefusalKind::transient);
     }
+    const port::PeerIdentity& caller = channel_->connection().peer();
+    if (const auto exclusion = authenticator->exclusion(handshake, caller, login)) channel_->send(*exclusion);
     if (authenticator->known().was_removed(login.peer))
       return channel_->refuse(removed_peer_error(login.peer), RefusalKind::transient);
   }

@@ -105,11 +105,16 @@ void Server::poll() {
                              fmt::format("{} more clients were rejected or disconnected", suppressed));
   // A peer outside its cluster cannot forward calls, so its clients would only time out.
   const bool is_outsider = service().is_outsider();
+  const char* const removal = service().removal_notice();
+  if (!context_.has_removal_notice.exchange(removal != nullptr) && removal != nullptr)
+    service().observer().log(LogLevel::warning, removal);
   if (!context_.is_outsider.exchange(is_outsider) && is_outsider) {
-    service().observer().log(
-        LogLevel::warning,
-        "the other peers reject this peer, because it has been removed from the cluster, or its key or "
-        "certificate does not match theirs; disconnecting its clients");
+    if (removal == nullptr) {
+      service().observer().log(
+          LogLevel::warning,
+          "the other peers reject this peer, because it has been removed from the cluster, or its key or "
+          "certificate does not match theirs; disconnecting its clients");
+    }
     disconnect_clients();
   }
   schedule_poll();

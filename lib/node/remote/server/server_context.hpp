@@ -155,6 +155,8 @@ struct ServerContext {
   std::atomic<bool> is_retired{false};
   /// `Service::is_outsider` as of the server's last poll.
   std::atomic<bool> is_outsider{false};
+  /// Whether `Service::removal_notice` had a text at the server's last poll.
+  std::atomic<bool> has_removal_notice{false};
 };
 
 }  // namespace peerq::remote

@@ -96,6 +96,40 @@ class InstanceLog final : public Observer {
   const testkit::SimScheduler& scheduler_;
 };
 
+/// Adds `SimInstances::service` and `SimInstances::balancer` to a simulated transport.
+class ServiceTransport final : public port::Transport {
+ public:
+  using Records = std::function<std::vector<std::string>()>;
+
+  ServiceTransport(std::shared_ptr<port::Transport> inner, Records records)
+      : inner_(std::move(inner)), records_(std::move(records)) {}
+
+  bool has_scheme(std::string_view scheme) const noexcept override { return inner_->has_scheme(scheme); }
+  Result<std::unique_ptr<port::Listener>> listen(const std::string& address,
+                                                 const port::ListenOptions& options,
+                                                 port::Acceptor acceptor) override {
+    return inner_->listen(address, options, std::move(acceptor));
+  }
+  std::shared_ptr<port::Connection> dial(const std::string& address, const port::DialOptions& options,
+                                         std::shared_ptr<port::ConnectionHandler> handler) override {
+    std::string to = options.record.empty() ? address : options.record;
+    if (address == SimInstances::balancer) {
+      const auto records = records_();
+      if (!records.empty()) to = records[turn_++ % records.size()];
+    }
+    return inner_->dial(to, options, std::move(handler));
+  }
+  void look_up_records(const std::string& address, const std::weak_ptr<const void>&,
+                       OnRecordsFound done) override {
+    done(address == SimInstances::service ? records_() : std::vector<std::string>());
+  }
+
+ private:
+  const std::shared_ptr<port::Transport> inner_;
+  const Records records_;
+  std::size_t turn_ = 0;
+};
+
 struct SimInstances::Process {
   /// Must outlive the store.
   std::shared_ptr<testkit::SimDisk> disk;
@@ -198,6 +232,14 @@ void SimInstances::set_frozen(std::size_t instance, bool frozen) {
   machines_.at(instance)->process->transport->set_frozen(frozen);
 }
 
+std::vector<std::string> SimInstances::started_addresses() const {
+  std::vector<std::string> addresses;
+  for (const auto& machine : machines_) {
+    if (machine->process != nullptr) addresses.push_back(testkit::SimCluster::address(machine->number));
+  }
+  return addresses;
+}
+
 void SimInstances::launch(Machine& machine) {
   machine.process = std::make_unique<Process>();
   Process& process = *machine.process;
@@ -212,7 +254,8 @@ void SimInstances::launch(Machine& machine) {
   process.parts.entropy = machine.entropy;
   process.parts.call_timeout = call_timeout_;
   ClusterOptions options = machine.options;
-  options.transports = {process.transport};
+  options.transports = {
+      std::make_shared<ServiceTransport>(process.transport, [this] { return started_addresses(); })};
   options.on_waiting = [&process](const Readiness& now) { process.while_waiting = now; };
   process.opening = detail::PeerOpening::begin(options).value();
   process.executor->begin([this, &machine, &process] { open_store(machine, process); });
@@ -318,6 +361,11 @@ const Error& SimInstances::failure(std::size_t instance) const { return machines
 
 std::size_t SimInstances::replica_count(std::size_t instance) const {
   return machines_.at(instance)->volume.replicas->names().size();
+}
+
+std::size_t SimInstances::count_logged(std::size_t instance, const std::string& text) const {
+  const auto has_text = [&](const std::string& line) { return line.find(text) != std::string::npos; };
+  return static_cast<std::size_t>(std::ranges::count_if(machines_.at(instance)->log->lines, has_text));
 }
 
 std::string SimInstances::describe() const {

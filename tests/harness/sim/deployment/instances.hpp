@@ -21,6 +21,10 @@ namespace peerq::test {
 class SimInstances {
  public:
   static constexpr std::size_t listed = 3;
+  /// A name with one record for each instance that is started, whether or not it listens or is a member.
+  static constexpr const char* service = "sim://service";
+  /// A load balancer, which gives an instance's connections to the started instances in turn.
+  static constexpr const char* balancer = "sim://balancer";
 
   SimInstances(std::uint64_t seed, std::size_t count, Milliseconds call_timeout = limits::timeout_default);
   ~SimInstances();
@@ -62,6 +66,8 @@ class SimInstances {
   /// Why it last failed to open.
   const Error& failure(std::size_t instance) const;
   std::size_t replica_count(std::size_t instance) const;
+  /// How many lines of its log, in all of its runs, contain `text`.
+  std::size_t count_logged(std::size_t instance, const std::string& text) const;
   /// The latest log lines of all instances.
   std::string describe() const;
 
@@ -70,6 +76,7 @@ class SimInstances {
   struct Process;
   struct Volume;
 
+  std::vector<std::string> started_addresses() const;
   void launch(Machine& machine);
   void open_store(Machine& machine, Process& process);
   void finish_opening(Machine& machine);
