@@ -81,6 +81,8 @@ class Commands(ControlCase):
             return {name: service.open_queue(name).statistics().sent
                     for name in service.list_queues() if name != "kombu.owners"}
 
+        # Celery discards an event that a thread of the pool adds while the hub publishes the earlier ones.
+        self.pool = "solo"
         settings = {"task_serializer": "pickle", "accept_content": ["json", "pickle"],
                     "event_exchange": "shop.events", "event_queue_prefix": "monitor"}
         worker = self.worker("--heartbeat-interval=1", waits_for_removals=True, **settings)
