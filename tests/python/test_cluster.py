@@ -1,9 +1,11 @@
 """The Python package as a cluster peer, and as a client of a server."""
 
 import os
+import re
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
+from pathlib import Path
 from unittest import mock
 
 from support import PATIENCE, Case, bodies_in, free_addresses, wait_until
@@ -67,6 +69,40 @@ class Cluster(Case):
         self.assertIn(str(expected), peers[0].output())
         run(peers[1], "send_from_child()")
         self.assertIn("use peerq.connect in a forked child", peers[1].output())
+
+    def test_killed_peers_do_not_hold_their_log_in_memory_when_they_restart(self):
+        addresses = free_addresses(3)
+
+        def start():
+            peers = [self.start(TOOL, "serve", f"peer{index}", "--auto-join", "--cluster-key-file", "key",
+                                "--listen", address, "--address", address, "--peer", ",".join(addresses))
+                     for index, address in enumerate(addresses)]
+            for index, peer in enumerate(peers):
+                peer.wait_for("listening on")
+                with peerq.open(self.directory / f"peer{index}") as service:
+                    wait_until(lambda: service.readiness().ready, "a quorum")
+            return peers
+
+        def peak_bytes(peer):
+            """Without the pages of mapped files, which the kernel can reclaim."""
+            sizes = dict(re.findall(r"(\w+):\s*(\d+) kB", Path(f"/proc/{peer.pid}/status").read_text()))
+            return 1_024 * (int(sizes["VmHWM"]) - int(sizes["RssFile"]) - int(sizes["RssShmem"]))
+
+        peerq.create_key(self.directory / "key")
+        peers = start()
+        with peerq.open(self.directory / "peer0", call_timeout=PATIENCE) as service:
+            jobs = service.queue("jobs")
+            for _ in range(240):  # The queue stays empty, and 60 MB of log cause no checkpoint.
+                jobs.send(bytes(250_000))
+                jobs.receive().ack()
+            running = max(map(peak_bytes, peers))
+            for peer in peers:
+                peer.kill()
+        peers = start()
+        with peerq.open(self.directory / "peer0", call_timeout=PATIENCE) as service:
+            statistics = service.open_queue("jobs").statistics()
+        self.assertEqual((statistics.sent, statistics.deleted), (240, 240))
+        self.assertLess(max(map(peak_bytes, peers)), running + 10_000_000)
 
     def test_a_credentials_file_is_all_that_encrypted_peers_and_their_owner_need(self):
         file = self.directory / "cluster.pem"

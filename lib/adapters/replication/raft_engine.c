@@ -46,18 +46,25 @@ static struct raft_snapshot_metadata metadata_of(const RaftEngineSnapshot* snaps
 }
 
 /* Entries as the engine wants them. All share one token as their batch, which is what it frees. */
-static struct raft_entry* entries_of(const RaftEngineEntry* entries, size_t count) {
+static struct raft_entry* new_entries(size_t count) {
   if (count == 0) return NULL;
   struct raft_entry* out = raft_calloc(count, sizeof(*out));
   void* token = raft_malloc(1);
   if (out == NULL || token == NULL) abort();
-  for (size_t i = 0; i < count; ++i) {
-    out[i].term = entries[i].term;
-    out[i].type = (enum raft_entry_type)entries[i].type;
-    out[i].buf.base = (void*)entries[i].body;
-    out[i].buf.len = entries[i].body_size;
-    out[i].batch = token;
-  }
+  for (size_t i = 0; i < count; ++i) out[i].batch = token;
+  return out;
+}
+
+static void set_entry(struct raft_entry* to, const RaftEngineEntry* from) {
+  to->term = from->term;
+  to->type = (enum raft_entry_type)from->type;
+  to->buf.base = (void*)from->body;
+  to->buf.len = from->body_size;
+}
+
+static struct raft_entry* entries_of(const RaftEngineEntry* entries, size_t count) {
+  struct raft_entry* out = new_entries(count);
+  for (size_t i = 0; i < count; ++i) set_entry(&out[i], &entries[i]);
   return out;
 }
 
@@ -171,8 +178,8 @@ void raft_engine_close(RaftEngine* engine) {
 }
 
 int raft_engine_start(RaftEngine* engine, uint64_t now, uint64_t term, uint64_t vote,
-                      const RaftEngineSnapshot* snapshot, uint64_t first, const RaftEngineEntry* entries,
-                      size_t entry_count, RaftEngineUpdate* update) {
+                      const RaftEngineSnapshot* snapshot, uint64_t first, const RaftEngineRun* runs,
+                      size_t run_count, RaftEngineUpdate* update) {
   struct raft_snapshot_metadata metadata;
   struct raft_event event = event_of(RAFT_START);
   event.start.term = term;
@@ -182,9 +189,14 @@ int raft_engine_start(RaftEngine* engine, uint64_t now, uint64_t term, uint64_t 
     event.start.metadata = &metadata;
   }
   event.start.start_index = first;
-  event.start.entries = entries_of(entries, entry_count);
+  size_t entry_count = 0;
+  for (size_t run = 0; run < run_count; ++run) entry_count += runs[run].count;
+  struct raft_entry* const given = new_entries(entry_count);
+  for (size_t run = 0, at = 0; run < run_count; ++run) {
+    for (size_t i = 0; i < runs[run].count; ++i) set_entry(&given[at++], &runs[run].entry);
+  }
+  event.start.entries = given;
   event.start.n_entries = (unsigned)entry_count;
-  struct raft_entry* const given = event.start.entries;
   const int status = step(engine, now, &event, update);
   /* After an error the engine has freed them. */
   if (status == 0 && given != NULL) {

@@ -99,10 +99,16 @@ bool raft_engine_is_supported(void);
 RaftEngine* raft_engine_open(uint64_t id, unsigned seed, unsigned election_timeout_ms);
 void raft_engine_close(RaftEngine* engine);
 
+/* Consecutive entries of the log that are alike. */
+typedef struct {
+  RaftEngineEntry entry;
+  size_t count;
+} RaftEngineRun;
+
 /* The first event. `snapshot` may be null. */
 int raft_engine_start(RaftEngine* engine, uint64_t now, uint64_t term, uint64_t vote,
-                      const RaftEngineSnapshot* snapshot, uint64_t first, const RaftEngineEntry* entries,
-                      size_t entry_count, RaftEngineUpdate* update);
+                      const RaftEngineSnapshot* snapshot, uint64_t first, const RaftEngineRun* runs,
+                      size_t run_count, RaftEngineUpdate* update);
 int raft_engine_receive(RaftEngine* engine, uint64_t now, const RaftEngineMessage* message,
                         RaftEngineUpdate* update);
 int raft_engine_timeout(RaftEngine* engine, uint64_t now, RaftEngineUpdate* update);

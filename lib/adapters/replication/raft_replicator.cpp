@@ -124,18 +124,23 @@ std::unique_ptr<RaftReplicator> RaftReplicator::open_damaged(port::Log& log, con
 Result<void> RaftReplicator::start(port::Log& log, const port::ShardLogState& found, SteadyTime now,
                                    RaftUpdate& update) {
   raft_.advance(now);
-  std::vector<RaftEngineEntry> entries;
-  std::vector<port::LogRecord> changes;  // owns the bodies that `entries` points to
+  std::vector<RaftEngineRun> runs;
+  std::vector<port::LogRecord> changes;  // owns the bodies that `runs` points to
   auto read = log.read(options_.shard, found.first, found.last, [&](const port::LogRecord& record) {
     log_.track(record, found.snapshot.configuration_index);
-    entries.push_back({record.term.value, static_cast<int>(record.type), nullptr, 0});
-    if (record.type == port::EntryType::change)
-      entries.back() = to_engine_entry(changes.emplace_back(record));
+    const RaftEngineEntry entry{record.term.value, static_cast<int>(record.type), nullptr, 0};
+    if (record.type == port::EntryType::change) {
+      runs.push_back({to_engine_entry(changes.emplace_back(record)), 1});
+    } else if (runs.empty() || runs.back().entry.term != entry.term || runs.back().entry.type != entry.type) {
+      runs.push_back({entry, 1});
+    } else {
+      ++runs.back().count;
+    }
     return Result<void>();
   });
   if (!read) return read;
-  const bool has_configuration = found.first > LogIndex(1) || entries.empty() ||
-                                 (!changes.empty() && changes.front().index == LogIndex(1));
+  const bool has_configuration =
+      found.first > LogIndex(1) || runs.empty() || (!changes.empty() && changes.front().index == LogIndex(1));
   if (!has_configuration) return Error(errc::corrupt, "the log does not begin with a configuration");
   writes_.on_loaded();
 
@@ -146,7 +151,7 @@ Result<void> RaftReplicator::start(port::Log& log, const port::ShardLogState& fo
   const RaftEngineSnapshot snapshot = to_engine_snapshot(found.snapshot);
   auto step = raft_.step("start", raft_engine_start, hard.term.value, hard.vote.value,
                          found.snapshot.index > LogIndex(0) ? &snapshot : nullptr, found.first.value,
-                         entries.data(), entries.size());
+                         runs.data(), runs.size());
   if (!step) return stopped();
   step->hard_changed = step->hard_changed || alone;
   process(step, update);

@@ -132,8 +132,7 @@ void RaftDriver::receive_raft(port::PeerMessage&& message, SteadyTime now) {
 /// sends them again later. It must accept them if its own entries only wait to be committed.
 bool RaftDriver::is_overloaded() const {
   if (!replica_.has_too_much_unapplied()) return false;
-  return shard_.services.writer.has_writes_of(replica_.id) ||
-         replica_.log.entries().front().index <= replica_.committed;
+  return shard_.services.writer.has_writes_of(replica_.id) || replica_.log.first() <= replica_.committed;
 }
 
 /// A peer that has lost a shard, or votes on only one, campaigns only if nobody else is elected: it may have

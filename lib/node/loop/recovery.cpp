@@ -16,11 +16,10 @@ struct LastRecord {
   std::optional<CloseMark> close_mark;
 };
 
-/// Whether the entry changes users, rights or members. One that cannot be decoded might.
-bool changes_access(Replica& replica, const InFlightEntry& entry) {
-  if (replica.id != catalog_shard) return false;
+/// Whether the catalog's entry changes users, rights or members. One that cannot be decoded might.
+bool changes_access(Replica& replica, const port::LogRecord& entry) {
   if (entry.type != port::EntryType::command) return entry.type == port::EntryType::change;
-  const auto view = replica.decode(entry.bytes);
+  const auto view = replica.decode(entry.body);
   return !view ||
          std::any_of(view->commands.begin(), view->commands.end(), [](const engine::Command& command) {
            const Scope scope = engine::traits_of(command.body).scope;
@@ -73,16 +72,22 @@ Result<void> replay(port::Store& store, Replica& replica, Runners shards, LastRe
 }
 
 /// After a crash, any entry beyond the checkpoint may have been applied. A clean close records how many were.
-void find_horizon(Replica& replica, const std::optional<CloseMark>& mark) {
+void find_horizon(port::Log& log, Replica& replica, const std::optional<CloseMark>& mark) {
   RestartHorizon& horizon = replica.raft.horizon;
   if (replica.id == catalog_shard) horizon.await_membership();
   LogIndex highest = replica.group->last();
   if (mark) highest = std::min(highest, replica.id == catalog_shard ? mark->catalog : mark->data);
   const bool has_tables = replica.machine->damage() == errc::ok;
   if (replica.is_stopped() && (!has_tables || highest > replica.machine->applied())) horizon.await_snapshot();
-  for (const InFlightEntry& entry : replica.log.entries()) {
-    if (entry.index <= highest) horizon.include(entry.index, changes_access(replica, entry));
-  }
+  if (!replica.log.has_recovered()) return;
+  highest = std::min(highest, replica.log.last_recovered());
+  if (highest < replica.log.first()) return;
+  if (replica.id != catalog_shard) return horizon.include(highest, false);
+  const auto read = log.read(replica.id, replica.log.first(), highest, [&](const port::LogRecord& record) {
+    horizon.include(record.index, changes_access(replica, record));
+    return Result<void>();
+  });
+  if (!read) horizon.include(highest, true);  // what cannot be read might change access
 }
 
 /// The interval shard is stamped in every run, so it is the model for shards that have no times of their own.
@@ -126,7 +131,7 @@ Result<void> recover_shards(Runners shards) {
     Context& context = shard->services.context;
     context.now = context.clock->steady();
     if (replica.persistence == Persistence::memory) continue;
-    auto loaded = replica.group != nullptr ? replica.load_log()
+    auto loaded = replica.group != nullptr ? replica.recover_log()
                                            : replay(*context.store, replica, shards, last[replica.id.value]);
     replica.effects.clear();  // a grant keeps a read snapshot of the tables
     if (loaded) continue;
@@ -144,7 +149,8 @@ Result<void> recover_shards(Runners shards) {
     replica.committed = replica.machine->applied();
     replica.durable = replica.group == nullptr ? replica.committed : replica.replicator->last();
     replica.serves = replica.group == nullptr;
-    if (replica.group != nullptr) find_horizon(replica, last[interval_shard.value].close_mark);
+    if (replica.group != nullptr)
+      find_horizon(shard->services.context.store->log(), replica, last[interval_shard.value].close_mark);
   }
   for (ShardRunner* shard : shards) {
     if (shard->replica.persistence != Persistence::durable)

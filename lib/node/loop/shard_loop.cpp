@@ -400,6 +400,12 @@ bool ShardLoop::apply() {
       parts.strand.run_again();
       break;
     }
+    if (replica_.log.must_load()) {
+      if (auto loaded = replica_.load_recovered(); !loaded) {
+        runner_.stop(std::move(loaded).error());
+        break;
+      }
+    }
     const port::EntryType type = runner_.apply_next();
     if (!replica_.serves) replayed_commands_ += replica_.effects.replies.size();
     if (!replica_.is_stopped()) entry_applied(type);

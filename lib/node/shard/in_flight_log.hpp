@@ -1,6 +1,11 @@
 #pragma once
 // The entries of a shard that are in its log and not applied yet, with the requests that wait for them.
+//
+// A restarted peer can find far more of them than it ever held in memory, because it had applied them one by
+// one. These *recovered* entries come before all others. They stay on disk, and are read a few at a time when
+// their turn comes.
 
+#include <algorithm>
 #include <map>
 #include <utility>
 #include <vector>
@@ -47,13 +52,33 @@ struct InFlightEntry {
 /// **Thread** the strand.
 class InFlightLog {
  public:
-  /// In log order.
+  /// In log order, without the recovered entries. A shard that serves has none of those.
   const SlotQueue<InFlightEntry>& entries() const noexcept { return entries_; }
-  bool empty() const noexcept { return entries_.empty(); }
+  bool empty() const noexcept { return entries_.empty() && !has_recovered(); }
+  /// The index of the oldest entry. The log must not be empty.
+  LogIndex first() const noexcept { return has_recovered() ? recovered_first_ : entries_.front().index; }
   bool has_truncated() const noexcept { return !truncated_.empty(); }
-  /// It includes `copy_bytes`, because applying an entry takes that memory too.
+  /// What is in memory. It includes `copy_bytes`, because applying an entry takes that memory too.
   const Gauge& bytes() const noexcept { return bytes_; }
   const Gauge& copy_bytes() const noexcept { return copy_bytes_; }
+
+  /// Begins an empty log with the entries [first, last], which are on disk.
+  void recover(LogIndex first, LogIndex last) noexcept {
+    PEERQ_ASSERT(empty());
+    recovered_first_ = first;
+    recovered_end_ = next(last);
+  }
+  bool has_recovered() const noexcept { return recovered_first_ < recovered_end_; }
+  LogIndex last_recovered() const noexcept { return LogIndex(recovered_end_.value - 1); }
+  /// Whether the oldest entry is only on disk. It must then be given to `load` before `pop`.
+  bool must_load() const noexcept { return has_recovered() && loaded_.empty(); }
+  /// Takes the record of the oldest recovered entry that is not in memory.
+  void load(const port::LogRecord& record) {
+    PEERQ_ASSERT(record.index.value == recovered_first_.value + loaded_.size());
+    PEERQ_ASSERT(record.index < recovered_end_);
+    loaded_.append() = record;
+    bytes_ += record.body.size();
+  }
 
   /// Leaves `entry` vacant.
   void push(InFlightEntry&& entry) {
@@ -75,6 +100,7 @@ class InFlightLog {
 
   /// Moves the oldest entry into `entry`, which must be vacant.
   void pop(InFlightEntry& entry) noexcept {
+    if (has_recovered()) return pop_recovered(entry);
     entry.take(entries_.front());
     entries_.pop_front();
     subtract(entry);
@@ -90,6 +116,9 @@ class InFlightLog {
       const std::pair key(entry.term, entry.index);
       if (!entry.requests.empty()) truncated_[key].take(entry);
     }
+    recovered_end_ = std::min(recovered_end_, from);
+    for (; !loaded_.empty() && loaded_.back().index >= from; loaded_.pop_back())
+      bytes_ -= std::exchange(loaded_.back().body, {}).size();
   }
 
   /// Removes the truncated entries for which `is_decided` holds, and calls `visit` with their requests.
@@ -119,14 +148,33 @@ class InFlightLog {
     copy_bytes_.set(0);
     entries_.clear();
     truncated_.clear();
+    recovered_end_ = recovered_first_;
+    loaded_.clear();
   }
 
  private:
+  [[gnu::noinline]] void pop_recovered(InFlightEntry& entry) noexcept {
+    PEERQ_ASSERT(!loaded_.empty());
+    port::LogRecord& record = loaded_.front();
+    InFlightEntry oldest{.index = record.index,
+                         .term = record.term,
+                         .type = record.type,
+                         .bytes = std::exchange(record.body, {})};
+    entry.take(oldest);
+    loaded_.pop_front();
+    recovered_first_ = next(recovered_first_);
+    subtract(entry);
+  }
+
   void subtract(const InFlightEntry& entry) noexcept {
     bytes_ -= entry.bytes.size() + entry.copy_bytes;
     copy_bytes_ -= entry.copy_bytes;
   }
 
+  /// The recovered entries are [recovered_first_, recovered_end_), and `loaded_` has the oldest of them.
+  LogIndex recovered_first_;
+  LogIndex recovered_end_;
+  SlotQueue<port::LogRecord> loaded_;
   /// Its unused slots are vacant.
   SlotQueue<InFlightEntry> entries_;
   /// Entries of this peer that another leader has truncated. Their outcome is known once a later term

@@ -5,6 +5,12 @@
 #include "call/reply_queues.hpp"
 
 namespace peerq::node {
+namespace {
+
+/// A shard reads its recovered entries until they take this much memory.
+constexpr std::size_t loaded_bytes_aim = 512 * 1024;
+
+}  // namespace
 
 Replica::Replica(ShardId shard, ShardParts&& parts, const ShardServices& services)
     : id(shard),
@@ -31,7 +37,7 @@ void Replica::adopt(ShardParts&& parts) {
   log_damage_ = std::move(parts.damage);
 }
 
-Result<void> Replica::load_log() {
+Result<void> Replica::recover_log() {
   if (log_damage_ != errc::ok) return log_damage_;
   if (machine->damage() != errc::ok) return machine->damage();
   port::Log& stored = services_.context.store->log();
@@ -39,11 +45,24 @@ Result<void> Replica::load_log() {
   if (!state) return state.error();
   const LogIndex first = next(machine->applied());
   if (first > state->last) return {};
-  return stored.read(id, first, state->last, [this](const port::LogRecord& record) {
-    log.push({.index = record.index, .term = record.term, .type = record.type, .bytes = record.body});
+  // The replicator has read every record, but does not know whether they continue the tables.
+  auto continues = stored.read(id, first, first, [](const port::LogRecord&) { return Result<void>(); });
+  if (continues) log.recover(first, state->last);
+  return continues;
+}
+
+Result<void> Replica::load_recovered() {
+  std::size_t bytes = 0;
+  const auto load = [&](const port::LogRecord& record) -> Result<void> {
+    log.load(record);
     unsaved.log_bytes += record.body.size();
-    return Result<void>();
-  });
+    bytes += sizeof(record) + record.body.size();
+    if (bytes >= loaded_bytes_aim) return errc::cancelled;
+    return {};
+  };
+  auto read = services_.context.store->log().read(id, log.first(), log.last_recovered(), load);
+  if (read.error() == errc::cancelled) return {};
+  return read;
 }
 
 void Replica::start_group() {

@@ -155,9 +155,11 @@ class Replica {
   void attach_machine();
   /// Takes the replicator out of `parts`.
   void adopt(ShardParts&& parts);
-  /// For a replicated shard: loads the entries beyond the checkpoint. They are applied once a leader commits
-  /// them.
-  Result<void> load_log();
+  /// For a replicated shard: finds the entries beyond the checkpoint, and leaves them on disk. They are
+  /// applied once a leader commits them.
+  Result<void> recover_log();
+  /// Reads the next few of those entries, if `log.must_load()`. Blocks on the disk.
+  Result<void> load_recovered();
   /// Starts to take part in Raft.
   void start_group();
 
@@ -186,7 +188,7 @@ class Replica {
 
   /// Whether the next entry is committed and nothing holds it back.
   PEERQ_INLINE bool can_apply() const {
-    if (log.empty() || log.entries().front().index > committed) return false;
+    if (log.empty() || log.first() > committed) return false;
     if (is_stopped() || raft.installing) return false;
     // A follower over its memory budget waits for its checkpoint. A leader proposes nothing in that state.
     return group == nullptr || serves || !machine->over_budget();

@@ -68,8 +68,8 @@ class ShardRunner {
   /// shard. Then calls `then` on this strand, unless the node has ended.
   void call(const RequestPointer& request, UniqueFunction<void(const Request&)> then);
 
-  /// Applies the next entry, which `Replica::can_apply` must allow, and answers its requests. Returns its
-  /// type.
+  /// Applies the next entry, which `Replica::can_apply` must allow and which must be in memory, and answers
+  /// its requests. Returns its type.
   port::EntryType apply_next();
   /// Completes the request once its payloads are in memory.
   void finish_with_payloads(const RequestPointer& request);

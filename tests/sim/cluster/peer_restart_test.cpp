@@ -198,3 +198,57 @@ TEST_CASE("a peer that starts with a corrupt catalog log does not fall back to i
   CHECK(stage.users(stage.peer)->freshness() == Freshness::current);
   CHECK(stage.users(stage.peer)->find("eve") == nullptr);
 }
+
+TEST_CASE("a restarted peer applies a long log from its disk, without the entries that a leader replaces") {
+  RestartedPeer stage;
+  stage.peer = stage.cluster.leader().value();
+  const std::string body(200'000, 'x');
+  {
+    const Queue orders = stage.leader().open_queue("orders").value();
+    for (int i = 0; i < 10; ++i) REQUIRE(orders.send(body));
+    stage.isolate(stage.peer);
+    REQUIRE_FALSE(orders.send("never committed"));
+  }
+  stage.cluster.kill(stage.peer);
+  stage.restart_alone();
+  REQUIRE(stage.leader().open_queue("orders").value().send("last"));
+  stage.cluster.heal();
+  stage.run(3s);
+  const Queue orders = stage.cluster.node(stage.peer).open_queue("orders", {.stale_ok = true}).value();
+  CHECK(orders.peek({.with_body = false, .stale_ok = true}).value().messages.size() == 12);
+  CHECK(stage.cluster.observer(stage.peer).times(NodeEvent::state_received) == 0);
+  CHECK(stage.cluster.store(stage.peer)->queues(data_shard).digest() ==
+        stage.cluster.store(stage.cluster.leader().value())->queues(data_shard).digest());
+}
+
+TEST_CASE("a peer is rebuilt if a record becomes corrupt between its start and the record's turn") {
+  RestartedPeer stage;
+  REQUIRE(stage.leader().open_queue("orders").value().send("second"));
+  stage.run(1s);
+  const LogIndex last = stage.cluster.progress(stage.peer, data_shard).last;
+  stage.cluster.kill(stage.peer);
+  stage.restart_alone();
+  REQUIRE(stage.cluster.disk(stage.peer).damage_record(data_shard, last));
+  stage.cluster.heal();
+  stage.run(10s);
+  CHECK(stage.cluster.observer(stage.peer).times(NodeEvent::shard_rebuilt) == 1);
+  CHECK(stage.peek().value().messages.size() == 2);
+}
+
+TEST_CASE("a replicated shard is saved after 65,536 entries, however small they are") {
+  SimCluster cluster({.peers = 1});
+  REQUIRE(cluster.start(0));
+  REQUIRE(cluster.leader());
+  const Queue queue = cluster.node(0).create_queue("jobs").value();
+  cluster.scheduler().run_for(1s);
+  const auto checkpoints = [&] { return cluster.observer(0).times(NodeEvent::checkpoint_done); };
+  const auto write_up_to = [&](std::uint64_t last) {
+    while (cluster.progress(0, data_shard).last.value < last) queue.purge().value();
+    cluster.scheduler().run_for(100ms);
+  };
+  const auto before = checkpoints();
+  write_up_to(65'535);
+  CHECK(checkpoints() == before);
+  write_up_to(65'536);
+  CHECK(checkpoints() == before + 1);
+}

@@ -73,7 +73,7 @@ Result<void> ShardRepair::restart() {
   ShardParts parts;
   if (auto opened = reopen_(context, replica_.id, parts); !opened) return opened;
   replica_.adopt(std::move(parts));
-  if (auto loaded = replica_.load_log(); !loaded) return loaded;
+  if (auto recovered = replica_.recover_log(); !recovered) return recovered;
   request_at_ = {};
   replica_.stopped = {};
   replica_.raft.repair = {};

@@ -12,6 +12,9 @@ using CheckpointState = TableLock::Checkpoint;
 
 /// A shard is saved at the latest when its log has grown by this much.
 constexpr std::size_t unsaved_log_bytes_max = 64 * 1024 * 1024;
+/// A replicated shard is also saved after this many entries. At a start, libraft needs 40 bytes for each
+/// entry of the log, however small it is, and that must fit into the smallest memory budget.
+constexpr std::uint64_t unsaved_raft_entries_max = 65'536;
 constexpr auto checkpoint_retry = std::chrono::milliseconds(500);
 
 }  // namespace
@@ -85,9 +88,12 @@ bool Checkpointer::is_due() {
   // An interval shard is ahead of its log, so small checkpoints would make the writer sync without a pause.
   const bool may_be_small = (unsaved.reclaims || shard_.intake.wants_small_checkpoints()) &&
                             replica_.persistence == Persistence::durable;
+  const bool is_long = unsaved.log_bytes >= unsaved_log_bytes_max ||
+                       (replica_.group != nullptr &&
+                        machine.applied().value >= replica_.saved.index.value + unsaved_raft_entries_max);
   // Saving a change of access lets a peer that crashes check logins without a leader.
   const bool is_wanted = saves_all_ || unsaved.changes_access || (is_short && unsaved.log_bytes > 0) ||
-                         unsaved.log_bytes >= unsaved_log_bytes_max || machine.checkpoint_due() ||
+                         is_long || machine.checkpoint_due() ||
                          (may_be_small && machine.small_checkpoint_due());
   if (is_wanted && frozen_at_ != machine.applied()) return true;
   unsaved.has_changed = unsaved.is_pressed = false;

@@ -97,6 +97,35 @@ TEST_CASE("the forward queue keeps its order, and ends requests once the forward
   CHECK(request->error == errc::outcome_unknown);
 }
 
+TEST_CASE("recovered entries come first, take memory only once loaded, and can be truncated either way") {
+  InFlightLog log;
+  const SharedBytes body = SharedBytes::copy(as_bytes("body"));
+  const auto record = [&body](std::uint64_t index, std::uint64_t term) {
+    return port::LogRecord{LogIndex(index), Term(term), port::EntryType::command, body};
+  };
+  log.recover(LogIndex(5), LogIndex(20));
+  log.append(record(21, 1));
+  CHECK(log.first() == LogIndex(5));
+  CHECK(log.must_load());
+  CHECK(log.bytes().value() == body.size());
+  for (const std::uint64_t index : {5U, 6U, 7U}) log.load(record(index, 1));
+  log.truncate(LogIndex(10));
+  CHECK(log.last_recovered() == LogIndex(9));
+  CHECK(log.bytes().value() == 3 * body.size());
+  log.truncate(LogIndex(7));
+  log.append(record(7, 2));
+
+  std::vector<std::pair<std::uint64_t, std::uint64_t>> popped;
+  while (!log.empty()) {
+    REQUIRE_FALSE(log.must_load());
+    InFlightEntry entry;
+    log.pop(entry);
+    popped.emplace_back(entry.index.value, entry.term.value);
+  }
+  CHECK(popped == decltype(popped){{5, 1}, {6, 1}, {7, 2}});
+  CHECK(log.bytes().value() == 0);
+}
+
 TEST_CASE("a truncated entry gets its requests back if a later leader has it, and loses them otherwise") {
   InFlightLog log;
   GaugeSum node_bytes;
