@@ -35,7 +35,7 @@ class Service {
       : node_(peerq::Node::open({.data_dir = address.substr(address.rfind('/') + 1) + ".peerq",
                                  .cluster = peerq::ClusterOptions{.address = address, .peers = peers}})
                   .value()),
-        jobs_(node_.declare_queue("jobs", {.visibility_timeout = 5s}).value()),
+        jobs_(node_.declare_queue("jobs", {.visibility_timeout = 5s, .max_receives = 3}).value()),
         worker_(jobs_,
                 [work = std::move(work)](const peerq::Delivery& job) { work(std::string(job.body())); }) {}
 

@@ -135,7 +135,7 @@ void run(std::uint16_t port, peerq::NodeOptions options) {
   if (stopping.stop_requested()) return;
   const auto node = std::make_shared<peerq::Node>(std::move(opened).value());
   frontend.report_waiting({.alive = true, .reason = "waiting for a quorum"});
-  const auto jobs = node->declare_queue_when_ready("jobs", {}, options.stop);
+  const auto jobs = node->declare_queue_when_ready("jobs", {.max_receives = 3}, options.stop);
   if (stopping.stop_requested()) return;
   peerq::Consumer worker(jobs.value(),
                          [](const peerq::Delivery& job) { fmt::print("processed {:?}\n", job.body()); });

@@ -27,7 +27,7 @@ def open_database(directory: Path) -> sqlite3.Connection:
 
 def open_shipments(service: peerq.Service) -> peerq.Queue:
     # The window must be longer than the relay can be down.
-    return service.queue("shipments", deduplication_window="24h")
+    return service.queue("shipments", deduplication_window="24h", max_receives=5)
 
 
 def place_order(database: sqlite3.Connection, item: str, quantity: int) -> None:

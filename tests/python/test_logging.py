@@ -1,9 +1,13 @@
 """The library's warnings in `logging`. A host warns when it has restored a file that was removed."""
 
+import re
+import signal
 import textwrap
 import unittest
 
-from support import Case
+from support import PATIENCE, Case
+
+import peerq
 
 WARNING = "restored SOCKET"
 HELPERS = """
@@ -23,6 +27,20 @@ def set_up_logging():
     handler.emit = lambda record: (time.sleep(0.01), logged.set())
     logging.getLogger().addHandler(handler)
     return logged
+"""
+# The slow filter stands for a thread that gets no processor before the job has killed the process.
+DYING = """
+import asyncio, logging
+set_up_logging()
+logging.getLogger("peerq").addFilter(lambda record: time.sleep(0.2) or True)
+
+def die(message):
+    message.nack()  # Like a lapsed lease, it leaves no reason.
+    os.kill(os.getpid(), 9)
+
+async def die_async(message):
+    die(message)
+
 """
 
 
@@ -69,6 +87,35 @@ class Shared:
 
 
 class Threads(Shared, Case):
+    def test_a_job_that_kills_its_process_is_named_before_its_fourth_attempt(self):
+        ways = {"loop": "for message in jobs.consume(): die(message)",
+                "worker": "jobs.work(die, concurrency=2)",
+                "tasks": "asyncio.run(jobs.work_async(die_async))"}
+        for way, line in ways.items():
+            with self.subTest(way):
+                with peerq.open(self.directory / way) as service:
+                    jobs = service.queue("jobs")
+                    job = jobs.send("job").id
+                    for _ in range(2):
+                        jobs.receive(wait=PATIENCE).nack()
+                program = HELPERS + DYING + f"jobs = peerq.open('{way}').queue('jobs')\n{line}"
+                self.assertEqual(self.python(program).finish(-signal.SIGKILL), "")
+                self.assertRegex(self.python(program).finish(-signal.SIGKILL),
+                                 rf"\Apeerq WARNING .* jobs: starting attempt 4 of message {job};.*\n\Z")
+
+    def test_such_a_job_is_named_once_even_if_it_was_received_ahead(self):
+        output = self.output_of("""
+            jobs = peerq.open("data", log="warning").queue("jobs")
+            print(*(sent.id for sent in jobs.send_batch(["job"] * 20)))
+            for _ in range(3):
+                for message in list(jobs.receive_batch(20)):
+                    message.nack()
+            for message in jobs.consume(idle_timeout=0):
+                message.ack()
+        """)
+        self.assertCountEqual(re.findall(r"starting attempt 4 of message (\S+);", output),
+                              output.splitlines()[0].split())
+
     def test_the_option_log_keeps_its_effect(self):
         output = self.output_of("""
             set_up_logging()

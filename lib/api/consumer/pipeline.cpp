@@ -7,6 +7,7 @@
 #include <unordered_set>
 #include <utility>
 
+#include "api/consumer/failed_jobs.hpp"
 #include "api/queue/drain.hpp"
 #include "api/queue/receive.hpp"
 #include "call/batches.hpp"
@@ -343,6 +344,7 @@ void ConsumerPipeline::run_next() {
     ++activity_.handlers;
   }
   if (Access::state(held->delivery)->is_cancelled) return finished(held, {.outcome = done}, runner);
+  warn_if_job_may_crash(with_.queue, held->delivery);
   if (with_.host != nullptr) return run_coroutine(std::move(runner), held);
   run_function(std::move(runner), held);
 }

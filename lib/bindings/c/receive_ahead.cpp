@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <utility>
 
+#include "api/consumer/failed_jobs.hpp"
 #include "api/consumer/settlement.hpp"
 #include "api/queue/receive.hpp"
 #include "call/batches.hpp"
@@ -80,6 +81,7 @@ void ReceiveAhead::next(const std::stop_token& stop, UniqueFunction<void(Receive
     held_.reset();
     state_ = State::idle;
     lock.unlock();
+    detail::warn_if_job_may_crash(queue_, taken.front());
     return answer(std::move(taken));
   }
   lock.unlock();
@@ -87,6 +89,7 @@ void ReceiveAhead::next(const std::stop_token& stop, UniqueFunction<void(Receive
   options.stop = stop;
   auto note = [self = shared_from_this(), answer = std::move(answer)](Received received) mutable {
     if (received && !received->empty()) {
+      detail::warn_if_job_may_crash(self->queue_, received->front());
       const std::lock_guard noting(self->mutex_);
       self->current_ = received->front().id();
     }

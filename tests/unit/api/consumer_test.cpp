@@ -1,8 +1,10 @@
 // A consumer's bookkeeping, in virtual time or without a node.
 
+#include <algorithm>
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>
 #include <memory>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -87,6 +89,27 @@ TEST_CASE("a consumer whose executor drops its tasks releases their messages whe
   REQUIRE(queue.statistics().value().in_flight == 1);
   CHECK(consumer.stop_within(1s));
   CHECK(queue.statistics().value().ready == 1);
+}
+
+TEST_CASE("S94 a consumer names a job before each attempt after the third, unless it has a failure reason") {
+  testkit::Simulation simulation;
+  Node node = testkit::open_node(simulation).value();
+  const Queue queue = node.create_queue("jobs").value();
+  const std::string id = to_string(queue.send("job").value().id);
+  const auto warnings = [&] {
+    return std::ranges::count_if(simulation.observer()->lines(LogLevel::warning), [&](const auto& line) {
+      return line.starts_with("queue jobs: starting attempt ") &&
+             line.find(" of message " + id + ";") != std::string::npos;
+    });
+  };
+  std::vector<std::ptrdiff_t> seen_by_attempt;
+  const Consumer consumer(queue, [&](const Delivery& job) -> Outcome {
+    seen_by_attempt.push_back(warnings());
+    if (job.receive_count() == 7) return done;
+    return job.receive_count() == 5 ? retry("a reason") : retry();
+  });
+  simulation.run_for(1min);
+  CHECK(seen_by_attempt == std::vector<std::ptrdiff_t>{0, 0, 0, 1, 2, 2, 2});
 }
 
 }  // namespace

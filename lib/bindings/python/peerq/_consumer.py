@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterator
 from ._call import Call, Shutdown, quick_wait_ms
 from ._errors import Cancelled, Closed, Error, warn
 from ._fork import PerProcess
+from ._log import forward_unread_lines
 from ._message import Message, receive_quick, release_unseen
 from ._native import Handle, library
 from ._options import Duration
@@ -120,6 +121,13 @@ class Consumer:
             self._warning.moved_on(self._current)
 
     def _adopt(self, message: Message, native: Handle) -> Message:
+        try:
+            # The library may have warned that this job kills its process, so the line cannot wait.
+            if message.receive_count > 1:
+                forward_unread_lines()
+        except BaseException:  # Ctrl-C came while a logging handler was busy.
+            release_unseen(message._handle)
+            raise
         message._loop = weakref.ref(native)
         self._consumed.add(weakref.ref(message, self._consumed.discard))
         message._origin = self._open_loop

@@ -162,13 +162,18 @@ def _live_readers() -> list[LogReader]:
     return [reader for reference in _readers.copy() if (reader := reference())]
 
 
+def forward_unread_lines() -> None:
+    """Returns when `logging` has the library's lines, also those that the thread is passing on."""
+    for reader in _live_readers():
+        reader.forward()
+
+
 @atexit.register
 def _forward_last_lines() -> None:
     """Python aborts if a thread is writing to the standard error when the interpreter ends."""
     global _is_exiting
     _is_exiting = True
-    for reader in _live_readers():
-        reader.forward()
+    forward_unread_lines()
 
 
 def _leave_parents_logs() -> None:
