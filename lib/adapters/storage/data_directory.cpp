@@ -2,12 +2,15 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <pthread.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
 #include <cerrno>
 #include <cstring>
+#include <mutex>
+#include <new>
 #include <string_view>
 
 #include "os/descriptors.hpp"
@@ -42,6 +45,20 @@ Result<void> make_ancestors(const std::string& path) {
   return sync_name(parent);
 }
 
+Result<void> write_format_file(const std::string& directory, std::uint32_t format) {
+  const std::string text = fmt::format("{}{}\n", format_prefix, format);
+  if (auto written = write_short_file(directory + "/FORMAT", text); !written) return written;
+  return sync_path(directory);
+}
+
+/// A forked child gets a new mutex, because the thread that may hold this one does not exist there.
+std::mutex& format_file_mutex() {
+  static std::mutex mutex;
+  [[maybe_unused]] static const int registered =
+      ::pthread_atfork(nullptr, nullptr, [] { new (&mutex) std::mutex; });
+  return mutex;
+}
+
 }  // namespace
 
 Result<std::uint32_t> DataDirectory::format() const {
@@ -56,6 +73,7 @@ Result<std::uint32_t> DataDirectory::format_of_data() const {
   if (path_exists(path_ + "/" + backup_file) || path_exists(path_ + "/" + copying_file)) return stated;
   const auto found = inspect_store(path_, {});
   if (found.error() == errc::data_dir_locked) return directory_format;  // a running node keeps changing it
+  if (found.error() == errc::version_mismatch) return found.error();
   if (!found) return stated;
   if (found->identity) return found->identity->format;
   // Nothing is applied before the creation is complete, so the log of such a state is corrupt.
@@ -63,7 +81,8 @@ Result<std::uint32_t> DataDirectory::format_of_data() const {
   return stated;
 }
 
-Result<DirectoryStatus> DataDirectory::inspect(port::FileSystem& file_system) const {
+Result<DirectoryStatus> DataDirectory::inspect(port::FileSystem& file_system,
+                                               std::uint32_t newest_format) const {
   std::string nearest = path_;
   while (!path_exists(nearest) && nearest != "/" && nearest != ".") nearest = parent_of(nearest);
   struct stat found {};
@@ -99,11 +118,7 @@ Result<DirectoryStatus> DataDirectory::inspect(port::FileSystem& file_system) co
     out.disk_size = std::uint64_t{disk.f_blocks} * disk.f_frsize;
   out.is_on_fuse = facts->type == fuse_type;
   out.format = *found_format;
-  if (out.format > directory_format) {
-    return unsupported(
-        path_, fmt::format("the data has format {}, but this peerq reads up to {}; upgrade peerq", out.format,
-                           directory_format));
-  }
+  if (auto known = check_format(path_, out.format, newest_format); !known) return std::move(known).error();
   if (!out.complete() && out.free_bytes < new_directory_bytes_min) {
     return Error(
         errc::storage_full,
@@ -157,9 +172,15 @@ Result<void> DataDirectory::complete(std::uint32_t format) const {
   }
   if (auto synced = sync_path(path_); !synced) return synced;
   if (auto synced = sync_name(path_); !synced) return synced;
-  const std::string text = fmt::format("{}{}\n", format_prefix, format);
-  if (auto written = write_short_file(path_ + "/FORMAT", text); !written) return written;
-  return sync_path(path_);
+  return write_format_file(path_, format);
+}
+
+Result<void> DataDirectory::raise_format(std::uint32_t format) const {
+  const std::lock_guard lock(format_file_mutex());
+  const auto stated = this->format();
+  if (!stated) return stated.error();
+  // An equal number is written again, because an earlier attempt may have failed before its sync.
+  return *stated > format ? Result<void>() : write_format_file(path_, format);
 }
 
 Result<void> DataDirectory::allocate_lock_files() const {

@@ -1,8 +1,8 @@
 #pragma once
 // The layout of a data directory, and the checks that decide whether it can be used.
 //
-//   <directory>/FORMAT         "peerq 5\n"; written last, it marks the directory as complete
-//   <directory>/LOCK           locked while the directory is open; contains the holder's process id
+//   <directory>/FORMAT         "peerq 5\n" (store_format.hpp); written last, it marks the directory as
+//   complete <directory>/LOCK           locked while the directory is open; contains the holder's process id
 //   <directory>/SOCKET         where the holder of the lock serves other processes, if it does
 //   <directory>/BACKUP         in place of FORMAT in a backup, which must be restored (backup_directory.hpp)
 //   <directory>/COPYING        a backup or restore is in progress or was interrupted
@@ -27,6 +27,7 @@
 #include "peerq/port/file_system.hpp"
 #include "storage/directory_lock.hpp"
 #include "storage/log/log_record.hpp"
+#include "storage/store_format.hpp"
 
 namespace peerq::storage {
 
@@ -55,7 +56,8 @@ class DataDirectory {
 
   /// Checks that the path can hold a data directory. Writes nothing.
   /// **Errors** data_dir_unsupported, storage_full; the detail says what to do.
-  Result<DirectoryStatus> inspect(port::FileSystem& file_system) const;
+  Result<DirectoryStatus> inspect(port::FileSystem& file_system,
+                                  std::uint32_t newest_format = newest_directory_format) const;
 
   /// Creates the directory and any missing ancestors. The ancestors are durable on return.
   Result<void> make() const;
@@ -73,6 +75,10 @@ class DataDirectory {
   /// the format of its backup and is upgraded at its next open.
   /// **Durable** on return.
   Result<void> complete(std::uint32_t format = directory_format) const;
+
+  /// Rewrites the FORMAT of a complete directory, unless it has a higher number. **Durable** on return.
+  /// **Thread** any: the replicas of a node all raise the FORMAT of its root.
+  Result<void> raise_format(std::uint32_t format) const;
 
   /// Creates LMDB's lock files and allocates their blocks. LMDB writes them through a memory map, which would
   /// kill the process on a full disk. Never call this while they are in use: closing a file releases the

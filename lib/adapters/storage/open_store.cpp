@@ -66,11 +66,13 @@ class DirectoryStore final : public port::Store {
  public:
   DirectoryStore(const port::StoreOptions& options, port::FileSystem& file_system, MapPlan maps,
                  OpenNodeCount count, std::unique_ptr<DiskShare::Member> share,
-                 std::shared_ptr<DeltaShare> memory, ShrinkOptions shrink, std::function<void()> on_exception)
+                 std::shared_ptr<DeltaShare> memory, ShrinkOptions shrink, std::function<void()> on_exception,
+                 std::uint32_t newest_format)
       : directory_(options.directory),
         maps_(std::move(maps)),
         count_(std::move(count)),
         shrink_(shrink),
+        newest_format_(newest_format),
         on_exception_(std::move(on_exception)),
         memory_(std::move(memory)),
         space_(std::make_shared<DiskSpace>(DiskSpace::Options(), file_system)) {
@@ -134,6 +136,8 @@ class DirectoryStore final : public port::Store {
   Result<void> find_identity(const port::StoreOptions& options, std::uint32_t format, port::Entropy& entropy);
   Result<void> create(const port::StoreOptions& options, port::Entropy& entropy);
   Result<void> open_journal(std::uint64_t size_limit, Observer& observer);
+  Result<void> open_format();
+  Result<void> raise_format_files(std::uint32_t format) const;
   void watch_data_files();
   Result<SetsInUse> sets_in_use();
 
@@ -144,6 +148,7 @@ class DirectoryStore final : public port::Store {
   MapPlan maps_;
   OpenNodeCount count_;
   const ShrinkOptions shrink_;
+  const std::uint32_t newest_format_;
   const std::function<void()> on_exception_;
   const std::shared_ptr<DeltaShare> memory_;
   /// Shared with copiers, which may outlive the store.
@@ -226,6 +231,32 @@ Result<void> DirectoryStore::open_journal(std::uint64_t size_limit, Observer& ob
   return {};
 }
 
+/// The format is kept twice. FORMAT stops an older release before it touches a file. The identity outlasts
+/// the loss of FORMAT, and an older `salvage` reads only that.
+Result<void> DirectoryStore::open_format() {
+  const auto identity = log_->identity();
+  if (!identity) return identity.error();
+  const std::uint32_t format = (*identity)->format;
+  state_->format().open(format, newest_format_, [this](std::uint32_t raised) -> Result<void> {
+    const auto written = raise_format_files(raised);
+    if (written) return journal_->raise_identity_format(raised);
+    if (written.error() == errc::storage_full) return written;
+    return Error(errc::node_failed, written.error().detail);
+  });
+  journal_->raise_on_commit(state_->format());
+  return format > directory_format ? raise_format_files(format) : Result<void>();
+}
+
+/// A replica raises its root first, so that an older release refuses the whole directory.
+Result<void> DirectoryStore::raise_format_files(std::uint32_t format) const {
+  for (const HeldDirectory* held : {&*root_, &*held_}) {
+    const auto path = held->locate();
+    if (!path) return path.error();
+    if (auto raised = DataDirectory(*path).raise_format(format); !raised) return raised;
+  }
+  return {};
+}
+
 void DirectoryStore::watch_data_files() {
   const std::string log = directory_.log_folder();
   const std::string state = directory_.state_folder();
@@ -285,6 +316,7 @@ Result<void> DirectoryStore::open(const port::StoreOptions& options, const Direc
                                           : std::min(plan.journal_limit, plan.space.log_reserve / 4);
   if (auto found = find_identity(options, facts.format, entropy); !found) return found;
   if (auto recovered = open_journal(journal_limit, observer); !recovered) return recovered;
+  if (auto known = open_format(); !known) return known;
   // Nothing reports a change behind a FUSE driver, such as one by the host of a virtual machine.
   if (!facts.is_on_fuse) watch_data_files();
   auto machines = StoreMachines::open({.log = journal_.get(),
@@ -315,11 +347,7 @@ Result<void> DirectoryStore::find_identity(const port::StoreOptions& options, st
   if (!found) return std::move(found).error();
   if (!*found && format != 0) return Error(errc::corrupt, "log: the directory's identity is missing");
   if (!*found) return create(options, entropy);
-  if ((*found)->format > directory_format) {
-    return Error(errc::data_dir_unsupported,
-                 fmt::format("{}: the data has format {}, but this peerq reads up to {}; upgrade peerq",
-                             directory_.path(), (*found)->format, directory_format));
-  }
+  if (auto known = check_format(directory_.path(), (*found)->format, newest_format_); !known) return known;
   identity_ = (*found)->identity;
   if (format >= directory_format) return {};
   // An upgrade. The journal stays empty until FORMAT keeps older versions out.
@@ -430,10 +458,10 @@ Result<std::unique_ptr<port::Store>> open_store(const port::StoreOptions& option
                                                 Observer& observer, std::shared_ptr<DiskShare> share,
                                                 std::shared_ptr<DeltaShare> memory, ShrinkOptions shrink,
                                                 std::function<void()> on_exception, Sharing sharing,
-                                                const std::stop_token& stop) {
+                                                const std::stop_token& stop, std::uint32_t newest_format) {
   if (auto supported = check_lmdb_version(); !supported) return std::move(supported).error();
   const DataDirectory directory(options.directory);
-  auto facts = directory.inspect(file_system);
+  auto facts = directory.inspect(file_system, newest_format);
   if (!facts) return std::move(facts).error();
   // The log must be able to take over the records in the journal, which can need twice their size there.
   const DataFileSizes sizes{
@@ -463,7 +491,7 @@ Result<std::unique_ptr<port::Store>> open_store(const port::StoreOptions& option
   const bool is_limited = maps->is_limited();
   auto store = std::make_unique<DirectoryStore>(
       options, file_system, std::move(*maps), std::move(count), std::move(*member), std::move(memory),
-      supported_shrink(shrink, options, observer), std::move(on_exception));
+      supported_shrink(shrink, options, observer), std::move(on_exception), newest_format);
   if (auto opened = store->open(options, *facts, entropy, observer, sharing, stop); !opened)
     return std::move(opened).error();
   if (open_lock) open_lock.unlock();

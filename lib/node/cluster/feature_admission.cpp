@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "call/feature_errors.hpp"
 #include "call/reply_queues.hpp"
 #include "cluster/voter_planner.hpp"
 #include "peerq/engine/catalog/members.hpp"
@@ -177,17 +178,14 @@ std::optional<FeatureAdmission::Obstacle> FeatureAdmission::check_versions(const
 }
 
 void FeatureAdmission::refuse(const RequestPointer& request, const Obstacle& obstacle) {
+  const std::string peer = context_.name_of_member(obstacle.peer);
   if (obstacle.awaits_zone) {
-    const std::string peer = context_.name_of_member(obstacle.peer);
     return context_.results.finish(
         request, Error(errc::timeout, "the zone of " + peer + " is not recorded yet; try again"));
   }
-  const char* const reason = obstacle.is_older ? " has reported an older one; upgrade it"
-                                               : " has not reported its version; start or remove it";
-  const std::string feature(feature_of(*request).name);
+  const engine::Feature feature = feature_of(*request);
   context_.results.finish(
-      request, Error(errc::not_supported, feature + " need a version that supports them on every peer, but " +
-                                              context_.name_of_member(obstacle.peer) + reason));
+      request, obstacle.is_older ? older_member_error(feature, peer) : silent_member_error(feature, peer));
 }
 
 void FeatureAdmission::poll() {

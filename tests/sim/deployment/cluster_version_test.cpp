@@ -90,4 +90,33 @@ TEST_CASE("cluster version: a later release does not raise it by itself, so a pe
   cluster.overhear(nullptr);
 }
 
+TEST_CASE("cluster version: a refused feature names the peer in its way, and the remedy") {
+  const bool is_down = GENERATE(false, true);
+  const QueuePlacement placement = GENERATE(QueuePlacement::shared, QueuePlacement::spread);
+  CAPTURE(is_down, placement);
+  testkit::SimCluster cluster({.peers = 3, .full_stack = true, .spread = true});
+  cluster.set_versions(2, {.newest = engine::entry_version_unique_keys - 1});
+  for (std::size_t peer = 0; peer < 3; ++peer) REQUIRE(cluster.start(peer));
+  // The replicas of the second queue have other numbers than their peers.
+  for (const char* name : {"first", "second"}) {
+    const QueueOptions options{
+        .partitions = 3, .placement = placement, .deduplication_mode = DeduplicationMode::keep_last};
+    cluster.node(0).create_queue(name, options).value();
+  }
+  cluster.scheduler().run_for(2s);
+  if (is_down) {
+    for (std::size_t peer = 0; peer < 3; ++peer) cluster.kill(peer);
+    for (std::size_t peer = 0; peer < 2; ++peer) REQUIRE(cluster.start(peer));
+  }
+  const Queue queue = cluster.node(0).open_queue("second").value();
+  const std::string reason = is_down ? "peer 3 has not reported its version; start or remove it"
+                                     : "peer 3 has reported an older one; upgrade it";
+  for (const char* key : {"a", "b", "c", "d"}) {
+    SendOptions options;
+    options.unique_key = key;
+    CHECK(queue.send("", options).error().text() ==
+          "not_supported: unique keys need a version that supports them on every peer, but " + reason);
+  }
+}
+
 }  // namespace peerq::test

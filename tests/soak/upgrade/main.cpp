@@ -1,6 +1,7 @@
 // Each release together with this version: the client of one against the server of the other, rolling
-// upgrades of a cluster under load, and the growth of a single node into a cluster with a spread queue.
-// The trials of the bridge and the dead-letter commands always run, so --cycles 0 --runs 0 tests only those.
+// upgrades and rollbacks of a cluster under load, and the growth of a single node into a cluster with a
+// spread queue. The trials of the bridge and the dead-letter commands always run, so --cycles 0 --runs 0
+// tests only those.
 
 #include <fmt/format.h>
 
@@ -13,6 +14,7 @@
 #include "growth.hpp"
 #include "harness/crash/process.hpp"
 #include "harness/crash/soak_program.hpp"
+#include "harness/storage/newer_data.hpp"
 #include "rolling_upgrade.hpp"
 #include "stage.hpp"
 #include "support/net/local_peers.hpp"
@@ -120,10 +122,25 @@ void run_sharing_trial(const std::string& directory, const Version& host, const 
     throw std::runtime_error(host.name + " did not store the message of " + guest.name);
 }
 
+/// The release must refuse a directory that has stored an entry of a newer version, and its backup.
+void run_format_trial(const std::string& directory, const Version& released) {
+  const Stage stage(fmt::format("{}/format_{}", directory, released.name));
+  const std::uint16_t later = engine::entry_version + 1;
+  auto store = test::open_store_of_version(stage.directory() + "/data", later).value();
+  test::commit_entry_of_version(*store, later).value();
+  store->copier()->copy(stage.directory() + "/backup", {}).value();
+  store.reset();
+  const errc refusal = errc::data_dir_unsupported;
+  expect_refusal(stage, "open", {released.tool, "--dir", "data", "queue", "list"}, refusal);
+  expect_refusal(stage, "salvage", {released.tool, "salvage", "data", "new"}, refusal);
+  expect_refusal(stage, "restore", {released.tool, "restore", "backup", "new"}, refusal);
+}
+
 void run_directory_trials(const std::string& directory, const Version& released, const Version& current) {
   if (!released.shares_directories()) return run_lock_trial(directory, released, current);
   run_sharing_trial(directory, released, current);
   run_sharing_trial(directory, current, released);
+  if (released.allows_rollback()) run_format_trial(directory, released);
 }
 
 constexpr std::array released_commits{"fba3c0e", "c47ddd2", "a7d0634", "2178c950", "9579db96"};
@@ -149,11 +166,11 @@ const Version& release_to_grow(const std::vector<Version>& releases, std::uint64
 
 std::string words_of(const Counts& counts) {
   return fmt::format(
-      "upgraded_peers {} snapshots {} digest_checks {} released_aborts {} calls {} repeated {} "
-      "longest_send_ms {} failed {} lost {} duplicates {} reordered {}",
-      counts.upgraded_peers, counts.snapshots, counts.digest_checks, counts.released_aborts.load(),
-      counts.calls, counts.repeated, counts.longest_send_ms, counts.failed, counts.lost, counts.duplicates,
-      counts.reordered);
+      "upgraded_peers {} rolled_back_peers {} keyed_messages {} snapshots {} digest_checks {} "
+      "released_aborts {} calls {} repeated {} longest_send_ms {} failed {} lost {} duplicates {} reordered {}",
+      counts.upgraded_peers, counts.rolled_back_peers, counts.keyed_messages, counts.snapshots,
+      counts.digest_checks, counts.released_aborts.load(), counts.calls, counts.repeated,
+      counts.longest_send_ms, counts.failed, counts.lost, counts.duplicates, counts.reordered);
 }
 
 /// Returns the number of violations, 0 or 1.

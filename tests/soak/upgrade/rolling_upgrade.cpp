@@ -9,6 +9,7 @@
 #include <chrono>
 #include <fstream>
 #include <list>
+#include <mutex>
 #include <optional>
 #include <random>
 #include <sstream>
@@ -16,6 +17,7 @@
 #include <thread>
 
 #include "harness/storage/rebuilt.hpp"
+#include "keyed_load.hpp"
 #include "rule_trial.hpp"
 #include "spread_queue.hpp"
 #include "storage/inspect/inspected_store.hpp"
@@ -89,13 +91,13 @@ class Cluster {
   }
 
   /// Each installed snapshot raises the generation of the shard's tables.
-  bool has_installed_snapshot(std::size_t peer) const {
+  std::uint64_t snapshots_installed(std::size_t peer) const {
     Result<storage::InspectedStore> found = errc::data_dir_locked;
     wait_until(name_of_peer(peer) + " can be inspected", [&] {
       found = storage::inspect_store(directory_of(peer), {});
       return found.has_value();
     });
-    return found->shard[data_shard.value].log.snapshot.generation > 0;
+    return found->shard[data_shard.value].log.snapshot.generation;
   }
 
   /// Needs a cluster without load.
@@ -168,9 +170,24 @@ void add_summary(const std::string& output, Counts& counts) {
   }
 }
 
+/// What keeps the cluster busy.
+struct Clients {
+  Clients(const Stage& stage, const Version& released, const Version& current, const Cluster& cluster) {
+    for (const Version* version : {&released, &current}) {
+      std::vector<std::string> command{version->client, "load", version->name + "."};
+      command.insert(command.end(), cluster.addresses().begin(), cluster.addresses().end());
+      processes.emplace_back(stage.directory(), version->name + "_client", std::move(command));
+    }
+  }
+
+  std::list<Child> processes;
+  /// Only with a release that allows a rollback.
+  std::optional<KeyedLoad> keyed;
+};
+
 /// Lets each peer lead under load, and then compares the peers while the clients are frozen. `oldest` is the
 /// oldest version in the cluster.
-void exercise(Cluster& cluster, RuleTrial& rules, const std::list<Child>& clients, const Version& oldest) {
+void exercise(Cluster& cluster, RuleTrial& rules, Clients& clients, const Version& oldest) {
   for (std::size_t peer = 0; peer < peer_count; ++peer) {
     cluster.lead_with(peer);
     for (std::size_t asked = 0; oldest.is_first_release() && asked < peer_count; ++asked)
@@ -180,19 +197,40 @@ void exercise(Cluster& cluster, RuleTrial& rules, const std::list<Child>& client
     std::this_thread::sleep_for(time_per_leader);
     rules.check(oldest);
   }
-  for (const Child& client : clients) client.signal(SIGSTOP);
+  const auto paused = clients.keyed ? clients.keyed->pause() : std::unique_lock<std::mutex>();
+  for (const Child& client : clients.processes) client.signal(SIGSTOP);
   cluster.check_that_peers_agree();
-  for (const Child& client : clients) client.signal(SIGCONT);
+  for (const Child& client : clients.processes) client.signal(SIGCONT);
 }
 
 /// Restarts `peer` so far behind `leader` that it needs a snapshot.
 void restart_behind(Cluster& cluster, std::size_t peer, const Version& version, std::size_t leader) {
   cluster.lead_with(leader);
   cluster.take_down(peer);
+  const std::uint64_t before = cluster.snapshots_installed(peer);
   cluster.outrun_absent_peer();
   cluster.bring_up(peer, version);
-  if (!cluster.has_installed_snapshot(peer))
+  if (cluster.snapshots_installed(peer) == before)
     throw std::runtime_error(name_of_peer(peer) + " caught up without a snapshot");
+}
+
+/// Each peer returns to the release with its directory. It is taken down while it leads. The first one then
+/// installs a snapshot of this version.
+void roll_back(Cluster& cluster, RuleTrial& rules, Clients& clients, const Version& released,
+               const std::array<std::size_t, peer_count>& order, Counts& counts) {
+  for (const std::size_t peer : order) {
+    cluster.lead_with(peer);
+    cluster.take_down(peer);
+    cluster.bring_up(peer, released);
+    ++counts.rolled_back_peers;
+    if (peer == order.front()) {
+      restart_behind(cluster, peer, released, order.back());
+      ++counts.snapshots;
+    }
+    exercise(cluster, rules, clients, released);
+    check_spread_queue(cluster.connect(peer));
+    fill_spread_queue(cluster.connect(peer));
+  }
 }
 
 }  // namespace
@@ -205,13 +243,9 @@ void run_rolling_upgrade(const Stage& stage, const Version& released, const Vers
 
   Cluster cluster(stage, released, counts);
   RuleTrial rules(stage, released, current, cluster.addresses());
-  std::list<Child> clients;
-  for (const Version* version : {&released, &current}) {
-    std::vector<std::string> command{version->client, "load", version->name + "."};
-    command.insert(command.end(), cluster.addresses().begin(), cluster.addresses().end());
-    clients.emplace_back(stage.directory(), version->name + "_client", std::move(command));
-  }
+  Clients clients(stage, released, current, cluster);
   exercise(cluster, rules, clients, released);
+  if (released.allows_rollback()) clients.keyed.emplace(stage.connect_as_admin(cluster.addresses()).value());
   // If the release has spread queues, one holds messages during each step. They are checked through `peer`.
   const bool has_spread_queue = !released.is_first_release();
   const auto renew_spread_queue = [&](std::size_t peer) {
@@ -249,12 +283,14 @@ void run_rolling_upgrade(const Stage& stage, const Version& released, const Vers
     cluster.take_down(peer);
     cluster.bring_up(peer, current);
   }
+  if (released.allows_rollback()) roll_back(cluster, rules, clients, released, order, counts);
   check_spread_queue(cluster.connect(third));
   check_topic_with_release(stage, released, stage.local_address(name_of_peer(second)));
   check_topic(cluster.connect(third));
 
   std::ofstream(stage.directory() + "/stop").close();
-  for (Child& client : clients) add_summary(client.finish(), counts);
+  for (Child& client : clients.processes) add_summary(client.finish(), counts);
+  if (clients.keyed) counts.keyed_messages += clients.keyed->finish();
   cluster.check_that_peers_agree();
   cluster.stop_and_check_files();
 }

@@ -1,6 +1,6 @@
 #pragma once
 // Upgrades a cluster of three processes peer by peer, as docs/upgrading.md describes it, while a client of
-// each version keeps it busy.
+// each version keeps it busy. If the release allows that, the cluster is then rolled back to it.
 
 #include <atomic>
 #include <cstdint>
@@ -11,6 +11,9 @@ namespace peerq::upgrade {
 
 struct Counts {
   std::uint64_t upgraded_peers = 0;
+  std::uint64_t rolled_back_peers = 0;
+  /// Each was published twice, with a unique key (`KeyedLoad`).
+  std::uint64_t keyed_messages = 0;
   /// Installed from a leader of the other version.
   std::uint64_t snapshots = 0;
   /// How often all three peers were found to have the same state digest at the same entry.

@@ -30,6 +30,8 @@ struct Version {
   bool has_topics() const noexcept { return number >= 4; }
   /// It has unique keys, and follows the corrected rules of `RuleTrial`.
   bool has_corrected_rules() const noexcept { return number >= 5; }
+  /// A cluster can return to it from every later version, until it uses a newer feature.
+  bool allows_rollback() const noexcept { return number >= 5; }
 };
 
 using test::Child;

@@ -15,6 +15,7 @@
 #include "storage/data_directory.hpp"
 #include "storage/disk/files.hpp"
 #include "storage/shards/replica_directories.hpp"
+#include "storage/store_format.hpp"
 
 namespace peerq::storage {
 
@@ -96,10 +97,8 @@ Result<BackupManifest> BackupManifest::read(const std::string& directory) {
   }
   // Comparing the regenerated text validates the syntax and the checksum in one step.
   if (!in || manifest.text() != text) return Error(errc::corrupt, path + ": does not match its checksum");
-  if (manifest.format <= directory_format) return manifest;
-  return not_a_backup(directory,
-                      fmt::format("the data has format {}, but this peerq reads up to {}; upgrade peerq",
-                                  manifest.format, directory_format));
+  if (auto known = check_format(directory, manifest.format); !known) return std::move(known).error();
+  return manifest;
 }
 
 Result<std::string> make_replica_folders(const std::string& directory, port::ReplicaName name) {

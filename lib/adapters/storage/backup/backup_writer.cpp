@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <chrono>
 #include <optional>
 #include <utility>
@@ -118,11 +119,12 @@ class BackupWriter {
       done = finish(copy_file(copy, StoreFile::journal, "log/journal", limiter), limiter, out.journal);
     if (!done) return done;
     copy.source.reset();
+    // A replica can take a newer format after the root was pinned.
+    manifest_.format = std::max(manifest_.format, copy.files.format);
     if (!copy.is_root()) {
       manifest_.replicas.push_back(out);
       return done;
     }
-    manifest_.format = copy.files.format;
     manifest_.log = out.log;
     manifest_.state = out.state;
     if (has_journal) manifest_.journal = out.journal;

@@ -73,10 +73,10 @@ Result<ExternalCopier> make_external_copier(const std::string& path) {
   if (!found) return found.error();
   const std::uint32_t format = *found;
   if (format == 0) return wrong_directory_error(path, "not a data directory: it has no valid FORMAT file");
-  if (format < oldest_copied_format || format > directory_format) {
+  if (format < oldest_copied_format || format > newest_directory_format) {
     return Error(errc::data_dir_unsupported,
                  fmt::format("{}: the data has format {}, but this peerq backs up formats {} to {}", path,
-                             format, oldest_copied_format, directory_format));
+                             format, oldest_copied_format, newest_directory_format));
   }
   auto lock = DirectoryLock::take(path);
   if (!lock) {

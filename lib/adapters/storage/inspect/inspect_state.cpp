@@ -18,6 +18,7 @@
 #include "storage/integrity/row_checksum.hpp"
 #include "storage/runs/run_filter.hpp"
 #include "storage/runs/run_format.hpp"
+#include "storage/snapshot/table_formats.hpp"
 #include "storage/state/erased_rows.hpp"
 #include "storage/state/payload_parts.hpp"
 #include "storage/state/state_table_names.hpp"
@@ -25,6 +26,13 @@
 namespace peerq::storage {
 
 namespace {
+
+/// Whether a row that matches its checksum has fields that this version does not know. `format` is null for
+/// a table without rows of the engine.
+bool is_newer_row(const TableFormat* format, Bytes key, Bytes row) {
+  std::optional<MessageId> payload;
+  return format != nullptr && !format->check(format->has_single_row ? Bytes() : key, row, payload);
+}
 
 // Checks that the sorted runs of a shard agree with their manifests and filters (runs/run_format.hpp).
 
@@ -53,6 +61,9 @@ class RunCheck {
     return true;
   }
 
+  /// A table in which a row of a newer version was found.
+  std::optional<engine::TableId> newer_table() const noexcept { return newer_table_; }
+
  private:
   struct Run {
     RunInfo listed;
@@ -75,10 +86,13 @@ class RunCheck {
   bool add_block(const RunPartKey& part, std::string_view entries, Run& run) {
     const RunFilter filter = filter_of(part);
     if (!filter.is_valid()) return false;
+    const TableFormat* const format = find_streamed_table(part.table);
     do {
       const auto entry = RunEntry::take(entries);
       if (!entry || entry->key <= run.last) return false;
       if (filter.test(RunFilter::hash(entry->key)) != RunFilter::Answer::maybe) return false;
+      if (entry->row && is_newer_row(format, as_bytes(entry->key), as_bytes(*entry->row)))
+        newer_table_ = part.table;
       run.last = entry->key;
       ++(entry->row ? run.found.rows : run.found.tombstones);
       run.found.bytes += entry->size();
@@ -102,10 +116,11 @@ class RunCheck {
   TableReader filters_;
   /// The row at which `filters_` stands.
   std::optional<PageRow> filter_;
+  std::optional<engine::TableId> newer_table_;
 };
 
 /// `table` is the name of the shard's `runs_table`, whose pages and checksums must have been verified.
-/// **Errors** those of the progress callback.
+/// **Errors** version_mismatch; those of the progress callback.
 Result<void> inspect_runs(InspectedFile& file, ShardId shard, const std::string& table) {
   RunCheck check(file.silent_reader(table));
   std::optional<std::uint64_t> bad_page;
@@ -114,6 +129,7 @@ Result<void> inspect_runs(InspectedFile& file, ShardId shard, const std::string&
     if (!check.add(row.key, row.value.first(row.value.size() - row_checksum_size))) bad_page = row.page;
   });
   if (!read) return read;
+  if (check.newer_table()) return newer_row(shard, *check.newer_table());
   if (!bad_page && !check.is_complete()) bad_page = file.tree(table).root;
   if (bad_page) {
     file.damaged(*bad_page,
@@ -365,19 +381,24 @@ class StateInspection {
 
  private:
   /// Calls `visit` with the key and row of every readable row of a table.
+  /// **Errors** version_mismatch; those of the progress callback.
   template <class Row, class Visit>
   Result<void> each(ShardId shard, Visit visit) {
-    return file_->each(in_use(shard).name(Row::table), [&](const PageRow& found) {
+    bool is_newer = false;
+    auto read = file_->each(in_use(shard).name(Row::table), [&](const PageRow& found) {
       const auto bytes = verify_row(shard, Row::table, found.key, found.value);
       typename Row::Key key{};
       Row row;
       if (bytes && read_disk_key<Row>(found.key, key) && engine::decode_row<Row>(*bytes, row)) {
         visit(key, row);
+      } else if (bytes) {
+        is_newer = true;
       } else if (!file_->is_quiet()) {
-        file_->damaged(found.page,
-                       table_text(shard, Row::table) + ": a row does not match its checksum or layout");
+        file_->damaged(found.page, corrupt_row(shard, Row::table).detail);
       }
     });
+    if (is_newer) return newer_row(shard, Row::table);
+    return read;
   }
 
   Result<void> read_shard(ShardId shard) {
@@ -422,16 +443,20 @@ class StateInspection {
     for (const engine::TableId table : tables_of(shard)) {
       const std::string name = tables.name(table);
       PayloadCheck payloads(*file_, shard, corrupt_payloads_[shard.value]);
+      const TableFormat* const format = find_streamed_table(table);
+      bool is_newer = false;
       sums.begin_table();
       auto read = file_->each(name, [&](const PageRow& row) {
         if (table == engine::TableId::payloads) return payloads.add(row);
-        if (!verify_row(shard, table, row.key, row.value)) {
+        const auto bytes = verify_row(shard, table, row.key, row.value);
+        if (!bytes)
           file_->damaged(row.page, table_text(shard, table) + ": a row does not match its checksum");
-        }
+        if (bytes && is_newer_row(format, row.key, *bytes)) is_newer = true;
         if (table == bucket_table) return contents_.add(row.value);
         sums.add(table, row);
       });
       if (!read) return read;
+      if (is_newer) return newer_row(shard, table);
       payloads.end();
       if (bucket_size(table)) sums.end_table(table, file_->tree(name).root);
     }

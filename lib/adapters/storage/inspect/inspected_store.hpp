@@ -121,7 +121,8 @@ struct InspectStoreOptions {
 
 /// Corruption and unreadable data files are reported in the result, not as an error.
 /// **Errors** data_dir_unsupported: neither a data directory nor a backup; data_dir_locked: a running node
-/// changes the files too often for a consistent read; those of `options.look`.
+/// changes the files too often for a consistent read; version_mismatch: a row is of a newer version; those of
+/// `options.look`.
 Result<InspectedStore> inspect_store(const std::string& directory, InspectStoreOptions options);
 
 }  // namespace peerq::storage

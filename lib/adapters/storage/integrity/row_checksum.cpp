@@ -42,4 +42,9 @@ Error corrupt_row(ShardId shard, engine::TableId table) {
   return {errc::corrupt, table_text(shard, table) + ": a row does not match its checksum or layout"};
 }
 
+Error newer_row(ShardId shard, engine::TableId table) {
+  return {errc::version_mismatch,
+          table_text(shard, table) + ": a row is intact, but has fields of a newer version; upgrade peerq"};
+}
+
 }  // namespace peerq::storage

@@ -61,4 +61,8 @@ std::string table_text(ShardId shard, engine::TableId table);
 /// The error for a stored row that does not match its checksum or layout.
 Error corrupt_row(ShardId shard, engine::TableId table);
 
+/// The error for an engine's row that matches its checksum, but that this version cannot decode. It is as it
+/// was written, so it is not corrupt, and nothing may repair or drop it.
+Error newer_row(ShardId shard, engine::TableId table);
+
 }  // namespace peerq::storage

@@ -98,7 +98,7 @@ Result<void> JournalLog::create(LmdbLog& lmdb, std::uint64_t journal_id, Directo
   if (auto written = (*file)->write(0, block); !written) return written;
   if (auto synced = (*file)->sync(); !synced) return synced;
   if (auto synced = sync_path(folder); !synced) return synced;
-  identity.format = directory_format;
+  identity.format = std::max(identity.format, directory_format);
   identity.journal = JournalMark{.id = journal_id,
                                  .sequence = 1,
                                  .offset = journal_frames_begin,
@@ -172,6 +172,9 @@ Result<void> JournalLog::close(Closing closing) {
 }
 
 Result<void> JournalLog::commit(const std::vector<port::LogWrite>& writes) {
+  if (format_ != nullptr) {
+    if (auto raised = format_->raise_for(writes); !raised) return raised;
+  }
   const std::lock_guard committing(committing_);
   // A truncation must not overlap a move, which could copy the truncated records.
   const bool truncates =
@@ -185,6 +188,17 @@ Result<void> JournalLog::commit(const std::vector<port::LogWrite>& writes) {
   logged_bytes_.fetch_add(frame_size(writes), std::memory_order_relaxed);
   schedule_moves();
   return {};
+}
+
+Result<void> JournalLog::raise_identity_format(std::uint32_t format) {
+  if (mover_.is_forked()) return errc::forked;
+  const std::lock_guard moving(moving_);
+  std::unique_lock lock(mutex_);
+  if (failure_.code != errc::ok) return failure_;
+  const std::uint64_t first_kept = oldest_needed_sequence();
+  lock.unlock();
+  identity_.format = std::max(identity_.format, format);
+  return move_before(first_kept);
 }
 
 /// Every move stores the end in its mark. The end file is cheaper, unless a move has other work to do.

@@ -33,6 +33,7 @@
 #include "storage/journal/frame_buffer.hpp"
 #include "storage/journal/journal_reader.hpp"
 #include "storage/log/lmdb_log.hpp"
+#include "storage/store_format.hpp"
 
 namespace peerq::storage {
 
@@ -158,6 +159,11 @@ class JournalLog final : public port::Log {
   /// `paths` must watch the journal and every file that `LmdbEnvironment::check_not_removed` looks up. Call
   /// it before `start`.
   void watch_paths_with(PathWatch paths) noexcept { paths_ = std::move(paths); }
+  /// Each commit first raises `format` as far as its entries need. Call it before `start`.
+  void raise_on_commit(StoreFormat& format) noexcept { format_ = &format; }
+  /// Stores the format in the directory's identity, unless that has a higher one. **Durable** on return.
+  /// **Errors** those of `commit`. **Thread** any.
+  Result<void> raise_identity_format(std::uint32_t format);
 
   /// Whether the journal ends with an incomplete frame, which is not part of the log.
   bool is_torn() const noexcept { return is_torn_; }
@@ -208,8 +214,9 @@ class JournalLog final : public port::Log {
   LmdbLog* lmdb_;
   DiskSpace* space_;
   const std::unique_ptr<JournalFile> file_;
-  /// As at open. Each commit to the LMDB log stores it with a new mark.
-  const DirectoryIdentity identity_;
+  /// Each commit to the LMDB log stores it with a new mark. Only its format changes, with `moving_` held.
+  DirectoryIdentity identity_;
+  StoreFormat* format_ = nullptr;
   /// The size up to which the file may grow.
   const std::uint64_t size_limit_;
 

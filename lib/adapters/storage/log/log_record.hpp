@@ -33,8 +33,8 @@ inline constexpr std::size_t record_header_size = 24;
 inline constexpr std::size_t hard_state_size = 24;
 /// The size of snapshot metadata without the configuration.
 inline constexpr std::size_t snapshot_header_size = 40;
-/// The format of a new directory, to which older ones are upgraded at open; the newest that this version
-/// reads.
+/// The format of a new directory, to which older ones are upgraded at open. Only the use of a newer
+/// feature raises it further (store_format.hpp).
 inline constexpr std::uint32_t directory_format = 5;
 
 /// An upper bound of the space that a record with `encoded_size` bytes takes in the LMDB log.

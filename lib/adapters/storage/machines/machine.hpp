@@ -27,6 +27,8 @@ class Machine : public Port {
  public:
   Result<void> apply(LogIndex index, Term term, const engine::EntryView& entry,
                      engine::Effects& effects) override {
+    if (!engine::reads_entry_version(entry.header.version) && !is_poisoned())
+      return engine::check_entry_version(entry.header.version);
     auto done = guarded([&]() -> Result<void> {
       PEERQ_ASSERT(index == next(state_.applied()));
       state_.begin_entry(entry.bytes.bytes());
@@ -84,21 +86,16 @@ class Machine : public Port {
   explicit Machine(State state, EngineArguments... arguments)
       : state_(std::move(state)), engine_(state_.tables(), arguments...) {}
 
-  /// Runs `call`, which returns a Result. A TablesFailure is returned as the error and, unless it is a
-  /// version mismatch, poisons the machine.
+  /// Runs `call`, which returns a Result. A TablesFailure is returned as the error, and poisons the machine.
   template <class Call>
   auto guarded(Call call) -> decltype(call()) {
     if (is_poisoned()) return poison_;
     try {
       return call();
     } catch (const engine::TablesFailure& failure) {
-      note_failure(failure.error);
+      poison_ = failure.error;
       return failure.error;
     }
-  }
-
-  void note_failure(const Error& error) {
-    if (error != errc::version_mismatch) poison_ = error;
   }
 
   bool is_poisoned() const noexcept { return poison_.code != errc::ok; }
@@ -110,7 +107,7 @@ class Machine : public Port {
     try {
       return call();
     } catch (const engine::TablesFailure& failure) {
-      note_failure(failure.error);
+      poison_ = failure.error;
       return otherwise;
     }
   }

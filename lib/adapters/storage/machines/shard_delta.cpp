@@ -160,7 +160,7 @@ void ShardDelta::thaw() {
 std::unique_ptr<port::StateStream> ShardDelta::stream(std::size_t chunk_bytes) const {
   auto snapshot = store_->pin();
   if (!snapshot) return make_failed_stream(std::move(snapshot).error());
-  return make_snapshot_stream(shard_, std::move(*snapshot), chunk_bytes);
+  return make_snapshot_stream(shard_, std::move(*snapshot), chunk_bytes, store_->format().current());
 }
 
 }  // namespace peerq::storage

@@ -172,6 +172,7 @@ class StoreSalvage {
         }
         for (engine::UserInfo& user : catalog.users()) sink_.add_user(std::move(user));
       } catch (const engine::TablesFailure& failure) {
+        rethrow_if_newer(failure);
         sink_.add_loss({}, {}, "the rest of the catalog cannot be read: " + failure.error.detail);
       }
       return {};
@@ -270,12 +271,6 @@ Result<void> salvage_directory(const std::string& directory, port::EntryDecoder&
                                                    .damages_max = std::numeric_limits<std::size_t>::max(),
                                                    .look = std::move(look)});
   if (!found) return found.error();
-  const std::uint32_t format = found->root.identity ? found->root.identity->format : found->root.format;
-  if (format > directory_format) {
-    return Error(errc::data_dir_unsupported,
-                 fmt::format("{}: the data has format {}, but this peerq reads up to {}; upgrade peerq",
-                             directory, format, directory_format));
-  }
   for (const Damage& damage : found->damages.first()) {
     if (damage.message) continue;  // it is reported later, if the message still exists
     const std::string place = damage.offset != 0 ? fmt::format(", at byte {}", damage.offset) : "";

@@ -39,7 +39,7 @@ SalvagedMessage message_by_clock(SalvagedMessage message, Milliseconds lag) {
 
 }  // namespace
 
-/// Only a damaged sorted run, or a row that is intact but malformed, ends a table early.
+/// Only a damaged sorted run ends a table early.
 template <class Row, class Visit>
 void SalvagedTables::each(typename Row::Key from, const typename Row::Key& end, Visit visit) const {
   try {
@@ -51,6 +51,7 @@ void SalvagedTables::each(typename Row::Key from, const typename Row::Key& end, 
       step_past(from);
     }
   } catch (const engine::TablesFailure& failure) {
+    rethrow_if_newer(failure);
     sink_.add_loss({}, {}, "the rest of a table cannot be read: " + failure.error.detail);
   }
 }
@@ -100,6 +101,7 @@ void SalvagedTables::find_queues_with_messages() {
       from.queue = QueueId(found->key.queue.value + 1);
     }
   } catch (const engine::TablesFailure& failure) {
+    rethrow_if_newer(failure);
     sink_.add_loss({}, {}, "the rest of the messages cannot be read: " + failure.error.detail);
   }
 }
@@ -198,7 +200,8 @@ std::string SalvagedTables::held_id(const engine::MessageKey& key, const engine:
   std::optional<engine::MessageDeduplicationRow> held;
   try {
     held = tables_.find<engine::MessageDeduplicationRow>(key);
-  } catch (const engine::TablesFailure&) {
+  } catch (const engine::TablesFailure& failure) {
+    rethrow_if_newer(failure);
     held.reset();
   }
   if (held) return engine::id_as_sent(options->second, held->id);
@@ -212,7 +215,8 @@ std::string SalvagedTables::group_name(QueueId queue, std::uint64_t group, Messa
   std::optional<engine::GroupRow> row;
   try {
     row = tables_.find<engine::GroupRow>({queue, group});
-  } catch (const engine::TablesFailure&) {
+  } catch (const engine::TablesFailure& failure) {
+    rethrow_if_newer(failure);
     row.reset();
   }
   if (row) return row->name;

@@ -12,6 +12,11 @@
 
 namespace peerq::storage {
 
+/// A salvage goes on after corruption, but must not drop what a newer version can read.
+inline void rethrow_if_newer(const engine::TablesFailure& failure) {
+  if (failure.error == errc::version_mismatch) throw engine::TablesFailure{failure.error};
+}
+
 /// The arguments must outlive it. **Errors** those of the sink. **Thread** one at a time.
 class SalvagedTables {
  public:

@@ -8,6 +8,7 @@
 #include "storage/data_directory.hpp"
 #include "storage/disk/files.hpp"
 #include "storage/shards/replica_directories.hpp"
+#include "storage/store_format.hpp"
 
 namespace peerq::storage {
 
@@ -70,6 +71,12 @@ class DirectoryInspection {
     }
     auto found = inspect_store(store, std::move(own));
     bytes_before_ += bytes;
+    if (!found) return found;
+    const std::uint32_t format = std::max(found->format, found->identity ? found->identity->format : 0);
+    if (auto known = check_format(store, format); !known) {
+      is_newer_ = true;
+      return std::move(known).error();
+    }
     return found;
   }
 
@@ -78,7 +85,8 @@ class DirectoryInspection {
     const bool is_complete = is_backup_ || is_complete_directory(path);
     if (!is_complete && !std::ranges::binary_search(listing_.registered, name)) return {};  // being created
     auto found = inspect_next(path);
-    if (!found && found.error() == errc::cancelled) return std::move(found).error();
+    if (is_newer_ || found.error() == errc::version_mismatch || found.error() == errc::cancelled)
+      return std::move(found).error();
     if (!path_exists(path)) return {};  // a running node has deleted it meanwhile
     if (!found) {
       if (found.error() == errc::data_dir_locked || found.error() == errc::limit_exceeded)
@@ -111,6 +119,8 @@ class DirectoryInspection {
   /// In a backup, the manifest takes the place of the register.
   ReplicaListing listing_;
   bool is_backup_ = false;
+  /// A store has a format that this version does not read, so its findings would mean nothing.
+  bool is_newer_ = false;
   InspectedDirectory out_;
   /// The sizes of the stores before and after the one that is being inspected.
   std::uint64_t bytes_before_ = 0;

@@ -105,18 +105,22 @@ class CatalogReader {
   Result<void> load(InspectedFile& file) {
     const char* const name = std::ranges::find(state_table_names, Row::table, &StateTableName::id)->name;
     const TableSet set = set_of(catalog_.log.snapshot.generation);
-    return file.each(state_table_name(catalog_shard, set, name), [&](const PageRow& stored) {
+    bool is_newer = false;
+    auto done = file.each(state_table_name(catalog_shard, set, name), [&](const PageRow& stored) {
       const auto bytes = verify_row(catalog_shard, Row::table, stored.key, stored.value);
       typename Row::Key key{};
       Row row;
       const bool is_good =
           bytes && read_disk_key<Row>(stored.key, key) && engine::decode_row<Row>(*bytes, row);
+      is_newer = is_newer || (bytes && !is_good);
       if (is_good && !tables_->find<Row>(key)) {
         tables_->insert<Row>(key, row);
       } else {
         file.damaged(stored.page, name);
       }
     });
+    if (is_newer) return newer_row(catalog_shard, Row::table);
+    return done;
   }
 
   template <class Visit>

@@ -37,12 +37,12 @@ SharedBytes ChunkWriter::finish(const ChunkHeader& header) const {
   return chunk;
 }
 
-Result<ChunkReader> ChunkReader::open(Bytes chunk) {
+Result<ChunkReader> ChunkReader::open(Bytes chunk, std::uint32_t newest_format) {
   ChunkHeader header;
   engine::RowReader format_reader(chunk);
   format_reader.field(header.format);
   // Check the format first: a newer one may use a different checksum.
-  if (format_reader.ok() && header.format > ChunkHeader::current_format)
+  if (format_reader.ok() && header.store_format() > newest_format)
     return Error(errc::version_mismatch,
                  "received snapshot: its format is newer than this peerq reads; upgrade this peer");
 

@@ -1,12 +1,13 @@
 #pragma once
 // A chunk of a snapshot in transit: rows with their keys, under one checksum.
 //
-//   chunk  | format 2 =1 | shard 4 | applied 8 | number 8 | last 1 | rows ... | sum 8 |
+//   chunk  | format 2 | shard 4 | applied 8 | number 8 | last 1 | rows ... | sum 8 |
 //   row    | table 1 | size 4 | key ... | size 4 | fields ... |
 //   sum    X(X(0x706565727163686b, the 23 bytes before the rows), rows), where X(seed, bytes) is XXH3-64
 //
 // Tables come one after another, in key order. Each row of `messages` or `moving` is followed by its payload
-// (table 6), and the `shard` row comes last.
+// (table 6), and the `shard` row comes last. The format is 1, and rises with the directory format of the
+// sender's rows (store_format.hpp).
 
 #include <cstddef>
 #include <cstdint>
@@ -18,12 +19,19 @@
 #include "peerq/base/result.hpp"
 #include "peerq/engine/rows/layout.hpp"
 #include "peerq/engine/rows/rows.hpp"
+#include "storage/store_format.hpp"
 
 namespace peerq::storage {
 
 /// Identifies a chunk and its stream. The chunks of one stream differ only in `number` and `last`.
 struct ChunkHeader {
   static constexpr std::uint16_t current_format = 1;
+
+  static constexpr std::uint16_t format_for(std::uint32_t store_format) noexcept {
+    return static_cast<std::uint16_t>(current_format + store_format - directory_format);
+  }
+  /// The directory format that the snapshot's rows need.
+  std::uint32_t store_format() const noexcept { return directory_format + format - current_format; }
 
   std::uint16_t format = current_format;
   ShardId shard;
@@ -69,9 +77,9 @@ class ChunkWriter {
 class ChunkReader {
  public:
   /// `chunk` must outlive the reader.
-  /// **Errors** corrupt: the chunk is too short or its checksum does not match; version_mismatch: its format
-  /// is newer.
-  static Result<ChunkReader> open(Bytes chunk);
+  /// **Errors** corrupt: the chunk is too short or its checksum does not match; version_mismatch: it needs a
+  /// directory format above `newest_format`.
+  static Result<ChunkReader> open(Bytes chunk, std::uint32_t newest_format = newest_directory_format);
 
   const ChunkHeader& header() const noexcept { return header_; }
   /// The next row; none after the last. **Errors** corrupt.

@@ -1,6 +1,5 @@
 #include "storage/snapshot/snapshot_receiver.hpp"
 
-#include <algorithm>
 #include <utility>
 
 #include "storage/integrity/row_checksum.hpp"
@@ -15,7 +14,7 @@ Error bad_snapshot(const char* what) { return {errc::corrupt, std::string("recei
 }  // namespace
 
 Result<void> SnapshotDecoder::put(Bytes chunk, ReceivedRows& out) {
-  auto reader = ChunkReader::open(chunk);
+  auto reader = ChunkReader::open(chunk, newest_format_);
   if (!reader) return reader.error();
   if (auto fits = check(reader->header()); !fits) return fits;
   while (true) {
@@ -32,7 +31,10 @@ Result<void> SnapshotDecoder::put(Bytes chunk, ReceivedRows& out) {
 
 Result<void> SnapshotDecoder::check(const ChunkHeader& header) {
   if (shard_row_) return bad_snapshot("a chunk follows the last one");
-  if (header.number == 0) expected_.applied = header.applied;
+  if (header.number == 0) {
+    expected_.format = header.format;
+    expected_.applied = header.applied;
+  }
   expected_.number = next_number_++;
   expected_.last = header.last;
   if (header != expected_)
@@ -44,12 +46,9 @@ Result<void> SnapshotDecoder::put_row(ChunkRow row, ReceivedRows& out) {
   if (shard_row_) return bad_snapshot("a row follows the last one");
   if (row.table == engine::TableId::payloads || awaited_payload_) return put_payload(std::move(row), out);
   if (row.table == engine::TableId::shard) return put_shard_row(std::move(row), out);
-  const auto formats = streamed_tables();
-  const auto format = std::find_if(formats.begin(), formats.end(),
-                                   [&](const TableFormat& one) { return one.table == row.table; });
-  if (format == formats.end()) return bad_snapshot("a row belongs to an unknown table");
-  if (!format->check(as_bytes(row.key), as_bytes(row.row), awaited_payload_))
-    return bad_snapshot("a row is malformed");
+  const TableFormat* const format = find_streamed_table(row.table);
+  if (format == nullptr || !format->check(as_bytes(row.key), as_bytes(row.row), awaited_payload_))
+    return newer_row(expected_.shard, row.table);
   if (is_in_runs(row.table) && RunEntry{row.key, row.row}.size() > RunEntry::size_max)
     return bad_snapshot("a row is too large");
   const bool is_new_table = seen_.insert(row.table).second;
@@ -62,8 +61,9 @@ Result<void> SnapshotDecoder::put_row(ChunkRow row, ReceivedRows& out) {
 
 Result<void> SnapshotDecoder::put_shard_row(ChunkRow row, ReceivedRows& out) {
   engine::ShardRow decoded;
-  if (!row.key.empty() || !engine::decode_row<engine::ShardRow>(as_bytes(row.row), decoded))
-    return bad_snapshot("a row is malformed");
+  if (!row.key.empty()) return bad_snapshot("a row is malformed");
+  if (!engine::decode_row<engine::ShardRow>(as_bytes(row.row), decoded))
+    return newer_row(expected_.shard, row.table);
   shard_row_ = std::move(decoded);
   out.add(std::move(row));
   return {};
@@ -83,7 +83,7 @@ SnapshotReceiver::SnapshotReceiver(Options options, StagingStateStore& store)
     : options_(std::move(options)),
       store_(&store),
       rows_(options_.shard, options_.page_size),
-      decoder_(options_.shard) {}
+      decoder_(options_.shard, store.format().newest()) {}
 
 Result<void> SnapshotReceiver::put(Bytes chunk) {
   if (failed_.code != errc::ok) return failed_;
@@ -97,6 +97,7 @@ Result<void> SnapshotReceiver::put(Bytes chunk) {
 
 Result<void> SnapshotReceiver::take(Bytes chunk) {
   if (auto put = decoder_.put(chunk, rows_); !put) return put;
+  if (auto raised = store_->format().raise(decoder_.store_format()); !raised) return raised;
   // The shard row is in the last commit, so tables without it are known to be incomplete.
   if (!decoder_.complete() && rows_.memory() < options_.write_bytes) return {};
   rows_.append_to(runs_);

@@ -20,11 +20,17 @@ namespace peerq::storage {
 /// Takes the chunks of one stream in order. It must not be used after an error. **Thread** one at a time.
 class SnapshotDecoder {
  public:
-  explicit SnapshotDecoder(ShardId shard) { expected_.shard = shard; }
+  explicit SnapshotDecoder(ShardId shard, std::uint32_t newest_format = newest_directory_format)
+      : newest_format_(newest_format) {
+    expected_.shard = shard;
+  }
 
   /// Adds the chunk's rows to `out`. **Errors** corrupt: the chunk is damaged, belongs to another shard or
-  /// stream, is out of order, or has a row that fits no table; version_mismatch.
+  /// stream, or is out of order; version_mismatch: its format, a table or a row is newer.
   Result<void> put(Bytes chunk, ReceivedRows& out);
+
+  /// The directory format that the rows need; known once a chunk has been accepted.
+  std::uint32_t store_format() const noexcept { return expected_.store_format(); }
 
   /// The shard row; set once the last chunk has been accepted.
   const std::optional<engine::ShardRow>& complete() const noexcept { return shard_row_; }
@@ -35,6 +41,7 @@ class SnapshotDecoder {
   Result<void> put_shard_row(ChunkRow row, ReceivedRows& out);
   Result<void> put_payload(ChunkRow row, ReceivedRows& out);
 
+  std::uint32_t newest_format_;
   ChunkHeader expected_;
   std::uint64_t next_number_ = 0;
   /// The table and key of the last row, and all tables seen so far.

@@ -26,8 +26,10 @@ class FailedStream final : public port::StateStream {
 
 class SnapshotStream final : public port::StateStream {
  public:
-  SnapshotStream(ShardId shard, std::shared_ptr<Snapshot> snapshot, std::size_t chunk_bytes)
+  SnapshotStream(ShardId shard, std::shared_ptr<Snapshot> snapshot, std::size_t chunk_bytes,
+                 std::uint32_t format)
       : snapshot_(std::move(snapshot)), chunk_bytes_(chunk_bytes) {
+    header_.format = ChunkHeader::format_for(format);
     header_.shard = shard;
   }
 
@@ -52,7 +54,7 @@ class SnapshotStream final : public port::StateStream {
   void read_shard_row() {
     engine::ShardRow row;
     const auto bytes = find(engine::TableId::shard, single_row_key);
-    if (bytes && !engine::decode_row<engine::ShardRow>(*bytes, row)) fail(engine::TableId::shard);
+    if (bytes && !engine::decode_row<engine::ShardRow>(*bytes, row)) fail_as_newer(engine::TableId::shard);
     header_.applied = row.applied;
     engine::encode_row<engine::ShardRow>(row, shard_row_);
   }
@@ -86,7 +88,7 @@ class SnapshotStream final : public port::StateStream {
 
   void add(const TableFormat& format, std::string_view key, Bytes row, ChunkWriter& chunk) {
     std::optional<MessageId> owned;
-    if (!format.check(as_bytes(key), row, owned)) fail(format.table);
+    if (!format.check(as_bytes(key), row, owned)) fail_as_newer(format.table);
     chunk.add(format.table, key, as_text(row));
     if (!owned) return;
     const auto payload = snapshot_->payload(header_.shard, *owned);
@@ -106,6 +108,10 @@ class SnapshotStream final : public port::StateStream {
     throw engine::TablesFailure{corrupt_row(header_.shard, table)};
   }
 
+  [[noreturn]] void fail_as_newer(engine::TableId table) const {
+    throw engine::TablesFailure{newer_row(header_.shard, table)};
+  }
+
   std::shared_ptr<Snapshot> snapshot_;
   std::size_t chunk_bytes_;
   ChunkHeader header_;
@@ -121,8 +127,8 @@ class SnapshotStream final : public port::StateStream {
 }  // namespace
 
 std::unique_ptr<port::StateStream> make_snapshot_stream(ShardId shard, std::shared_ptr<Snapshot> snapshot,
-                                                        std::size_t chunk_bytes) {
-  return std::make_unique<SnapshotStream>(shard, std::move(snapshot), chunk_bytes);
+                                                        std::size_t chunk_bytes, std::uint32_t format) {
+  return std::make_unique<SnapshotStream>(shard, std::move(snapshot), chunk_bytes, format);
 }
 
 std::unique_ptr<port::StateStream> make_failed_stream(Error error) {

@@ -12,9 +12,11 @@
 
 namespace peerq::storage {
 
+/// `format` is the directory format that the rows need.
 /// **Thread** any, one at a time. Nothing else may use `snapshot`.
 std::unique_ptr<port::StateStream> make_snapshot_stream(ShardId shard, std::shared_ptr<Snapshot> snapshot,
-                                                        std::size_t chunk_bytes);
+                                                        std::size_t chunk_bytes,
+                                                        std::uint32_t format = directory_format);
 
 /// A stream that only returns `error`.
 std::unique_ptr<port::StateStream> make_failed_stream(Error error);

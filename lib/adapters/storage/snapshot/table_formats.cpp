@@ -1,5 +1,6 @@
 #include "storage/snapshot/table_formats.hpp"
 
+#include <algorithm>
 #include <array>
 #include <type_traits>
 
@@ -41,6 +42,12 @@ constexpr auto formats_of(RowList<engine::ShardRow, Rows...>) {
 std::span<const TableFormat> streamed_tables() {
   static constexpr auto formats = formats_of(OrderedRows{});
   return formats;
+}
+
+const TableFormat* find_streamed_table(engine::TableId table) {
+  const auto formats = streamed_tables();
+  const auto found = std::ranges::find(formats, table, &TableFormat::table);
+  return found != formats.end() ? &*found : nullptr;
 }
 
 }  // namespace peerq::storage

@@ -25,4 +25,7 @@ struct TableFormat {
 /// The tables in the order in which a snapshot sends them, excluding the payloads and the shard row.
 std::span<const TableFormat> streamed_tables();
 
+/// Null for a table that is not among them.
+const TableFormat* find_streamed_table(engine::TableId table);
+
 }  // namespace peerq::storage

@@ -10,6 +10,7 @@
 #include "peerq/base/ids.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/engine/rows/rows.hpp"
+#include "storage/store_format.hpp"
 
 namespace peerq::storage {
 
@@ -86,6 +87,12 @@ class StateStore {
   /// **Errors** node_failed.
   /// **Thread** any.
   virtual Result<std::shared_ptr<Snapshot>> pin() = 0;
+
+  /// The format that the rows need. The store's log shares it. **Thread** any.
+  StoreFormat& format() noexcept { return format_; }
+
+ private:
+  StoreFormat format_;
 };
 
 /// A state store that also has a staging set of tables for each shard (table_set.hpp).

@@ -54,4 +54,6 @@ void DiskBase::damaged(engine::TableId table) const {
   throw engine::TablesFailure{corrupt_row(shard_, table)};
 }
 
+void DiskBase::newer(engine::TableId table) const { throw engine::TablesFailure{newer_row(shard_, table)}; }
+
 }  // namespace peerq::storage

@@ -21,8 +21,8 @@ namespace peerq::storage {
 
 /// One shard's tables on disk.
 /// **Thread** the shard's strand.
-/// **Errors** throws engine::TablesFailure: corrupt, node_failed; not_supported for an option of a newer
-/// version.
+/// **Errors** throws engine::TablesFailure: corrupt, node_failed; version_mismatch for a field or a queue
+/// option of a newer version.
 class DiskBase {
  public:
   DiskBase(ShardId shard, const StateStore& store);
@@ -35,10 +35,10 @@ class DiskBase {
     const auto bytes = read_row(snapshot, Row::table);
     if (!bytes) return std::nullopt;
     Row row;
-    if (!engine::decode_row<Row>(*bytes, row)) damaged(Row::table);
+    if (!engine::decode_row<Row>(*bytes, row)) newer(Row::table);
     if constexpr (requires { row.config.options; }) {
       if (Error error = peerq::detail::check_options_known(row.config.options); error != errc::ok)
-        throw engine::TablesFailure{std::move(error)};
+        throw engine::TablesFailure{Error(errc::version_mismatch, std::move(error.detail))};
     }
     return row;
   }
@@ -114,6 +114,7 @@ class DiskBase {
   std::optional<Bytes> read_row(Snapshot& snapshot, engine::TableId table) const;
   std::optional<Bytes> next_key(Snapshot& snapshot, engine::TableId table, bool after) const;
   [[noreturn]] void damaged(engine::TableId table) const;
+  [[noreturn]] void newer(engine::TableId table) const;
 
   ShardId shard_;
   const StateStore* store_;

@@ -10,6 +10,7 @@
 
 #include "call/confirmed_read.hpp"
 #include "call/content_ids.hpp"
+#include "call/feature_errors.hpp"
 #include "call/inline.hpp"
 #include "call/replies.hpp"
 #include "peerq/engine/commands/partition.hpp"
@@ -24,6 +25,36 @@
 
 namespace peerq::node {
 namespace {
+
+/// In a spread shard, a member is a replica, and its address is the id of the peer that has it.
+std::string peer_with(const Context& context, const port::Server& member) {
+  return "peer " + (context.is_spread() ? member.address : std::to_string(member.id.value));
+}
+
+/// **Errors** not_supported: a peer is too old for the feature, or may be.
+Error check_peers_read(ShardRunner& shard, const engine::Feature& feature) {
+  Replica& replica = shard.replica;
+  if (replica.group == nullptr) return {};
+  if (feature.version <= std::max(replica.entry_version(), engine::entry_version_base)) return {};
+  // Otherwise the reports would count only from the next heartbeat on.
+  const Context& context = shard.services.context;
+  std::uint16_t common = context.entry_versions.newest;
+  std::string silent;
+  for (const port::Server& server : replica.group->members()) {
+    std::uint16_t version = context.entry_versions.newest;
+    if (server.id != context.self) {
+      const PeerReport* const report = replica.raft.peers.report_of(server.id);
+      if (report == nullptr) silent = peer_with(context, server);
+      if (report != nullptr) version = report->status.entry_version;
+    }
+    if (version < feature.version) return older_member_error(feature, peer_with(context, server));
+    common = std::min(common, version);
+  }
+  if (common < feature.version) return older_member_error(feature, "the leader");  // it is being removed
+  if (!silent.empty()) return silent_member_error(feature, silent);
+  replica.raise_entry_version(std::max(feature.version, std::min(common, engine::entry_version_automatic)));
+  return {};
+}
 
 // The checks of a send whose messages have a past (`send_with_pasts`).
 
@@ -56,8 +87,7 @@ Error admit_pasts(ShardRunner& shard, SendRequest& send) {
   const CatalogView& catalog = shard.view.catalog();
   const std::string& name = shard.replica.queues->config(send.queue)->name;
   if (Error error = users.check(user, Right::manage, name); error != errc::ok) return error;
-  if (shard.replica.group != nullptr && shard.replica.entry_version() < engine::entry_version_message_pasts)
-    return {errc::not_supported, "importing the past of messages needs an upgrade of every peer"};
+  if (Error error = check_peers_read(shard, engine::features::message_pasts); error != errc::ok) return error;
   for (std::size_t i = 0; i < send.items.size(); ++i) {
     engine::SendItem& item = send.items[i];
     if (item.past.empty()) continue;
@@ -171,33 +201,6 @@ bool adds_note(const CommandRequest& command) {
   const auto* change = std::get_if<engine::ChangeGroup>(&command.body);
   if (change == nullptr) return std::holds_alternative<engine::StartRedrive>(command.body);
   return change->verb == engine::GroupVerb::pause || change->verb == engine::GroupVerb::park;
-}
-
-/// **Errors** not_supported: a peer is too old for the feature, or may be.
-Error check_peers_read(ShardRunner& shard, const engine::Feature& feature) {
-  Replica& replica = shard.replica;
-  if (replica.group == nullptr) return {};
-  if (feature.version <= std::max(replica.entry_version(), engine::entry_version_base)) return {};
-  // Otherwise the reports would count only from the next heartbeat on.
-  const Context& context = shard.services.context;
-  std::uint16_t common = context.entry_versions.newest;
-  bool is_any_silent = false;
-  for (const port::Server& server : replica.group->members()) {
-    if (server.id == context.self) continue;
-    const PeerReport* const report = replica.raft.peers.report_of(server.id);
-    if (report != nullptr) common = std::min(common, report->status.entry_version);
-    is_any_silent = is_any_silent || report == nullptr;
-  }
-  if (common < feature.version)
-    return {errc::not_supported, fmt::format("{} need an upgrade of every peer", feature.name)};
-  if (is_any_silent) {
-    return {errc::not_supported,
-            fmt::format("{} need a version that supports them on every peer, but one has "
-                        "not reported its version; start or remove it",
-                        feature.name)};
-  }
-  replica.raise_entry_version(std::max(feature.version, std::min(common, engine::entry_version_automatic)));
-  return {};
 }
 
 /// A peer sends a new command only after the catalog has established that all peers read it.

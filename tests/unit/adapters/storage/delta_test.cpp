@@ -163,7 +163,7 @@ TEST_CASE("a stored queue option of a newer version is refused, and is not taken
   } catch (const engine::TablesFailure& failure) {
     error = failure.error;
   }
-  CHECK(error.text().starts_with("not_supported: the queue option with number 9000 is unknown"));
+  CHECK(error.text().starts_with("version_mismatch: the queue option with number 9000 is unknown"));
 }
 
 TEST_CASE("a checkpoint carries the last configuration to whoever opens next") {

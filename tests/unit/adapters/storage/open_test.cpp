@@ -14,6 +14,7 @@
 #include "harness/storage/whole_file.hpp"
 #include "replication/configuration.hpp"
 #include "storage/disk/system_file_system.hpp"
+#include "storage/store_format.hpp"
 
 using namespace peerq;
 using Catch::Matchers::ContainsSubstring;
@@ -172,11 +173,12 @@ TEST_CASE("a directory of a newer format is refused and stays as it was") {
   StoreDriver driver(scratch / "data");
   REQUIRE(driver.open().has_value());
   driver.close();
-  write_file(scratch / "data/FORMAT", "peerq 6\n");
+  const std::string newer = std::to_string(storage::newest_directory_format + 1);
+  write_file(scratch / "data/FORMAT", "peerq " + newer + '\n');
   const auto before = tree(scratch / "data");
   const Error error = refusal(driver);
   CHECK(error.code == errc::data_dir_unsupported);
-  CHECK_THAT(error.detail, ContainsSubstring("format 6") && ContainsSubstring("upgrade"));
+  CHECK_THAT(error.detail, ContainsSubstring("format " + newer) && ContainsSubstring("upgrade"));
   CHECK(tree(scratch / "data") == before);
 }
 

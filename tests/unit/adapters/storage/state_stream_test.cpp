@@ -155,10 +155,10 @@ TEST_CASE("chunks of a state with rows that no table can have are refused, check
     header.last = true;
     return Chunks{chunk.finish(header)};
   };
-  CHECK(refusal(one(static_cast<engine::TableId>(200), "key", "row")) == errc::corrupt);
-  CHECK(refusal(one(engine::TableId::messages, "key", "row")) == errc::corrupt);
+  CHECK(refusal(one(static_cast<engine::TableId>(200), "key", "row")) == errc::version_mismatch);
+  CHECK(refusal(one(engine::TableId::messages, "key", "row")) == errc::version_mismatch);
   CHECK(refusal(one(engine::TableId::payloads, std::string(16, 'k'), "payload")) == errc::corrupt);
-  CHECK(refusal(one(engine::TableId::shard, "", "short")) == errc::corrupt);
+  CHECK(refusal(one(engine::TableId::shard, "", "short")) == errc::version_mismatch);
 
   std::string key;
   engine::encode_key<engine::ReadyRow>({QueueId(1), Sequence{1}}, key);
@@ -170,7 +170,7 @@ TEST_CASE("chunks of a state with rows that no table can have are refused, check
 
 TEST_CASE("a chunk of a state in a newer format is refused with what to do") {
   storage::ChunkHeader header;
-  header.format = storage::ChunkHeader::current_format + 1;
+  header.format = storage::ChunkHeader::format_for(storage::newest_directory_format + 1);
   const auto opened = storage::ChunkReader::open(storage::ChunkWriter(1).finish(header).bytes());
   REQUIRE_FALSE(opened.has_value());
   CHECK(opened.error() == errc::version_mismatch);

@@ -1,0 +1,61 @@
+#pragma once
+// Keeps older releases away from data that they cannot read. Each entry version above
+// `engine::entry_version_automatic` has a directory format of its own. A store takes that format before it
+// stores the first entry or snapshot of the version, and rows come only from those two. Until then, every
+// release since 0.4.0 can open it. **Source** docs/internals/storage.md, newer entry versions.
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "peerq/base/result.hpp"
+#include "peerq/engine/commands/traits.hpp"
+#include "storage/log/log_record.hpp"
+
+namespace peerq::storage {
+
+constexpr std::uint32_t format_for_entry_version(std::uint16_t version) noexcept {
+  if (version <= engine::entry_version_automatic) return directory_format;
+  return directory_format + version - engine::entry_version_automatic;
+}
+
+/// The newest format that this version reads.
+inline constexpr std::uint32_t newest_directory_format = format_for_entry_version(engine::entry_version);
+
+/// **Errors** data_dir_unsupported: the data in `directory` has a format above `newest`.
+Result<void> check_format(const std::string& directory, std::uint32_t format,
+                          std::uint32_t newest = newest_directory_format);
+
+/// The format that the entries and rows of one store need. **Thread** any, apart from `open`.
+class StoreFormat {
+ public:
+  /// Makes a format durable, unless a higher one is already. **Errors** storage_full, node_failed.
+  using Record = std::function<Result<void>(std::uint32_t)>;
+
+  /// Call it before the store is used. A store without files need not.
+  void open(std::uint32_t current, std::uint32_t newest, Record record) {
+    current_ = current;
+    newest_ = newest;
+    record_ = std::move(record);
+  }
+
+  std::uint32_t current() const noexcept { return current_.load(); }
+  /// The newest format of a snapshot that the store accepts.
+  std::uint32_t newest() const noexcept { return newest_; }
+
+  /// Does nothing unless `format` is above the current one. **Durable** on return.
+  /// **Errors** storage_full, node_failed.
+  Result<void> raise(std::uint32_t format);
+  /// The same for the format that the entries of `writes` need.
+  Result<void> raise_for(const std::vector<port::LogWrite>& writes);
+
+ private:
+  std::atomic<std::uint32_t> current_{directory_format};
+  std::uint32_t newest_ = newest_directory_format;
+  Record record_;
+};
+
+}  // namespace peerq::storage

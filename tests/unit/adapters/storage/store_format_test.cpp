@@ -1,0 +1,121 @@
+// A store raises its format before it stores an entry or a snapshot that release 0.4.0 cannot read.
+
+#include "storage/store_format.hpp"
+
+#include <catch2/catch_test_macros.hpp>
+#include <filesystem>
+#include <string>
+
+#include "harness/storage/newer_data.hpp"
+#include "harness/storage/scratch_directory.hpp"
+#include "harness/storage/streamed_state.hpp"
+#include "harness/storage/whole_file.hpp"
+#include "peerq/peerq.hpp"
+#include "peerq/salvage.hpp"
+#include "storage/inspect/inspected_store.hpp"
+
+namespace peerq::test {
+namespace {
+
+std::string format_file_of(const std::string& directory) { return read_file(directory + "/FORMAT"); }
+
+std::uint32_t identity_format_of(const std::string& directory) {
+  return storage::inspect_store(directory, {}).value().identity.value().format;
+}
+
+/// A snapshot of a store whose only entry has this version. The entry is passed over, so any version will do.
+Chunks snapshot_of_version(const std::string& directory, std::uint16_t version) {
+  const auto store = open_store_of_version(directory, version).value();
+  commit_entry_of_version(*store, version).value();
+  port::QueueMachine& machine = store->queues(data_shard);
+  for (const std::uint64_t index : {1U, 2U}) machine.pass(LogIndex(index), Term(1), false, {}).value();
+  REQUIRE(machine.freeze(LogIndex(2)));
+  machine.write_checkpoint().value();
+  machine.finish_checkpoint().value();
+  return rest_of(*machine.stream(1 << 20));
+}
+
+}  // namespace
+
+TEST_CASE("store format: it stays 5 up to entry version 9, and rises with each later version") {
+  const ScratchDirectory scratch;
+  const std::string data = scratch / "data";
+  auto store = open_store_of_version(data, 11).value();
+  for (const auto& [version, format] : {std::pair(3, 5U), {9, 5U}, {10, 6U}, {9, 6U}, {11, 7U}, {10, 7U}}) {
+    CAPTURE(version);
+    commit_entry_of_version(*store, static_cast<std::uint16_t>(version)).value();
+    CHECK(format_file_of(data) == "peerq " + std::to_string(format) + '\n');
+    CHECK(identity_format_of(data) == format);
+  }
+  store.reset();
+  CHECK(open_store_of_version(data, 10).error() == errc::data_dir_unsupported);
+  CHECK(open_store_of_version(data, 11).value()->log().state(data_shard).value().last == LogIndex(7));
+  CHECK(format_file_of(data) == "peerq 7\n");
+
+  std::filesystem::remove(data + "/FORMAT");
+  CHECK(open_store_of_version(data, 9).error() == errc::data_dir_unsupported);
+  CHECK(open_store_of_version(data, 11).has_value());
+  CHECK(format_file_of(data) == "peerq 7\n");
+}
+
+TEST_CASE("store format: an entry is not stored if the format cannot be raised") {
+  const ScratchDirectory scratch;
+  const std::string data = scratch / "data";
+  const auto store = open_store_of_version(data, 10).value();
+  std::filesystem::remove(data + "/FORMAT");
+  std::filesystem::create_directory(data + "/FORMAT");
+  CHECK(commit_entry_of_version(*store, 10).error() == errc::node_failed);
+  CHECK(store->log().state(data_shard).value().last == LogIndex(1));
+}
+
+TEST_CASE("store format: a replica of a spread shard raises that of its root too") {
+  const ScratchDirectory scratch;
+  const std::string data = scratch / "data";
+  const auto root = open_store_of_version(data, 11).value();
+  const auto first = open_store_of_version(data + "/shards/4-1", 11, true).value();
+  const auto second = open_store_of_version(data + "/shards/5-2", 11, true).value();
+  commit_entry_of_version(*first, 11).value();
+  CHECK(format_file_of(data + "/shards/5-2") == "peerq 5\n");
+  commit_entry_of_version(*second, 10).value();
+  CHECK(format_file_of(data + "/shards/4-1") == "peerq 7\n");
+  CHECK(format_file_of(data + "/shards/5-2") == "peerq 6\n");
+  CHECK(format_file_of(data) == "peerq 7\n");
+}
+
+TEST_CASE("store format: a snapshot carries it, and an older peer refuses that") {
+  const ScratchDirectory scratch;
+  const auto older = open_store_of_version(scratch / "older", 9).value();
+  const auto newer = open_store_of_version(scratch / "newer", 10).value();
+  const Chunks raised = snapshot_of_version(scratch / "raised", 10);
+  CHECK(replace_state(*older, data_shard, raised).error() == errc::version_mismatch);
+  CHECK(replace_state(*older, data_shard, snapshot_of_version(scratch / "plain", 9)).error() == errc::ok);
+  CHECK(format_file_of(scratch / "older") == "peerq 5\n");
+
+  CHECK(replace_state(*newer, data_shard, raised).error() == errc::ok);
+  CHECK(format_file_of(scratch / "newer") == "peerq 6\n");
+  const Chunks passed_on = rest_of(*newer->queues(data_shard).stream(1 << 20));
+  CHECK(storage::ChunkReader::open(passed_on.at(0).bytes(), 5).error() == errc::version_mismatch);
+}
+
+TEST_CASE("store format: a backup carries it, and the tools of an older release refuse both") {
+  const ScratchDirectory scratch;
+  const std::uint16_t later = engine::entry_version + 1;
+  {
+    const auto store = open_store_of_version(scratch / "data", later).value();
+    commit_entry_of_version(*store, later).value();
+    store->copier()->copy(scratch / "backup", {}).value();
+  }
+  const std::string format = "format " + std::to_string(storage::newest_directory_format + 1);
+  for (const Error& error :
+       {Node::open({.data_dir = scratch / "data"}).error(), inspect(scratch / "data").error(),
+        salvage(scratch / "data", scratch / "new").error(), inspect(scratch / "backup").error(),
+        salvage(scratch / "backup", scratch / "new").error(),
+        restore(scratch / "backup", scratch / "new").error()}) {
+    CAPTURE(error.text());
+    CHECK(error == errc::data_dir_unsupported);
+    CHECK(error.detail.find(format) != std::string::npos);
+    CHECK(error.detail.ends_with("upgrade peerq"));
+  }
+}
+
+}  // namespace peerq::test
