@@ -207,6 +207,8 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
     send_on(link, port::BootstrapStatus{.peer = config_.self->status().peer});
   }
   Error on_message(std::uint64_t link, port::ProtocolMessage& message) override {
+    // A member pings this peer while the admission waits for a quorum.
+    if (std::holds_alternative<port::Ping>(message)) return {};
     auto* const status = std::get_if<port::BootstrapStatus>(&message);
     if (status == nullptr) return {errc::frame_invalid, "received a frame of an unexpected type"};
     if (!queries_[link].is_logged_in)
