@@ -37,6 +37,7 @@ foreach(release second third fourth fifth)
   peerq_compatibility_test("a backup of the ${release} release is restored whole"
     ${release} backup ${program})
 endforeach()
+peerq_compatibility_test("the features of the fifth release keep its format" fifth format ${program})
 
 if(PEERQ_BUILD_TOOLS)
   add_library(compatibility_clock MODULE clock_preload.cpp program/wall_clock.cpp)

@@ -1,7 +1,7 @@
 #!/bin/sh
 # One compatibility test, on a copy of an archive in golden/.
 # Usage: compatibility.sh RELEASE node|cluster PROGRAM
-#        compatibility.sh RELEASE backup PROGRAM
+#        compatibility.sh RELEASE backup|format PROGRAM
 #        compatibility.sh RELEASE export PROGRAM TOOL CLOCK_PRELOAD
 #        compatibility.sh RELEASE examples|joined COMPILER FLAGS...
 #        compatibility.sh RELEASE c COMPILER LIBRARY
@@ -29,6 +29,7 @@ trap 'rm -rf "$work"' EXIT
 cd "$work"
 case $name in
   c | python | joined) archive=examples ;;
+  format) archive=cluster ;;
   *) archive=$name ;;
 esac
 tar -xzf "$golden/$archive.tar.gz" --no-same-owner
@@ -79,6 +80,11 @@ elif [ "$name" = python ]; then
     if is_current $files; then continue; fi
     PEERQ_LIBRARY=$1 PEERQ_TEST_TOOL=$2 python3 -B tests/python/test_$script.py
   done
+elif [ "$name" = format ]; then
+  # This version stores all that the release could, and must not raise the format for any of it.
+  mkdir written
+  (cd written && "$1" "write${read#read}" cluster)
+  for peer in peer*; do cmp "$peer/FORMAT" "written/$peer/FORMAT"; done
 else
   [ "$name" != export ] || LD_PRELOAD=$3 "$2" --dir imported import export.jsonl
   # expected.txt is what the release printed for the same files.

@@ -1,8 +1,8 @@
 #pragma once
 // The layout of a data directory, and the checks that decide whether it can be used.
 //
-//   <directory>/FORMAT         "peerq 5\n" (store_format.hpp); written last, it marks the directory as
-//   complete <directory>/LOCK           locked while the directory is open; contains the holder's process id
+//   <directory>/FORMAT         "peerq 5\n"; written last, it marks the directory as complete
+//   <directory>/LOCK           locked while the directory is open; contains the holder's process id
 //   <directory>/SOCKET         where the holder of the lock serves other processes, if it does
 //   <directory>/BACKUP         in place of FORMAT in a backup, which must be restored (backup_directory.hpp)
 //   <directory>/COPYING        a backup or restore is in progress or was interrupted

@@ -1,0 +1,40 @@
+// A cluster can go back to 0.4.0 until it uses a feature that the upgrade page lists. So whatever a later
+// release adds to a command needs an entry version above `entry_version_automatic`.
+
+#include <catch2/catch_test_macros.hpp>
+#include <catch2/matchers/catch_matchers_string.hpp>
+#include <cstdint>
+#include <set>
+#include <string>
+
+#include "harness/storage/whole_file.hpp"
+#include "storage/store_format.hpp"
+#include "support/paths.hpp"
+#include "unit/adapters/wire/command_variants.hpp"
+#include "unit/adapters/wire/samples.hpp"
+
+namespace peerq::test {
+namespace {
+
+TEST_CASE("rollback: no command or field that 0.4.0 lacks is written under one of its entry versions") {
+  std::set<std::string> entries;
+  for (const CommandVariant& variant : command_variants()) {
+    const engine::Command command{{}, variant.body};
+    if (engine::feature_of(command.body).version <= engine::entry_version_automatic)
+      entries.emplace(as_text(codec().encode_entry({}, {&command, 1}).bytes()));
+  }
+  // Both are facts about 0.4.0. If this fails, give the new command or field a `Feature`.
+  CHECK(engine::entry_version_automatic == 9);
+  CHECK(entries.size() == 0);
+}
+
+TEST_CASE("rollback: the upgrade page lists what raises each directory format") {
+  const std::string page = read_file(source_dir() + "docs/upgrading.md");
+  for (std::uint16_t version = engine::entry_version_automatic; version <= engine::entry_version; ++version) {
+    const std::string row = "\n| " + std::to_string(storage::format_for_entry_version(version)) + " | ";
+    CHECK_THAT(page, Catch::Matchers::ContainsSubstring(row));
+  }
+}
+
+}  // namespace
+}  // namespace peerq::test
