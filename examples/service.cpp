@@ -1,7 +1,8 @@
 // A Boost.Beast service that embeds a peer. `POST /jobs` stores a job, which any instance may process.
 // `GET /readyz` and `GET /healthz` answer health probes, also while the cluster forms.
-// Usage: example_service [HTTP_PORT DIRECTORY [CREDENTIALS_FILE OWN_ADDRESS ALL_ADDRESSES...]]
-// Without addresses it is a single node. It runs until SIGINT or SIGTERM.
+// Usage: example_service [--leave] [HTTP_PORT DIRECTORY [CREDENTIALS_FILE OWN_ADDRESS PEER_ADDRESSES...]]
+// Without addresses it is a single node. It runs until SIGINT or SIGTERM. With --leave it then leaves its
+// cluster, as an instance should whose name and disk will not be used again.
 
 #include <fmt/format.h>
 
@@ -16,6 +17,7 @@
 #include <boost/beast/http.hpp>
 #include <charconv>
 #include <cstdio>
+#include <filesystem>
 #include <latch>
 #include <peerq/asio.hpp>
 #include <peerq/peerq.hpp>
@@ -123,7 +125,18 @@ class Frontend {
   std::optional<peerq::Queue> jobs_;
 };
 
-void run(std::uint16_t port, peerq::NodeOptions options) {
+/// If the leave fails, this directory may be needed for a quorum, or hold the only copy of the messages.
+void leave_and_close(peerq::Node& node, const std::string& directory) {
+  const auto left = node.leave_cluster(15s);
+  node.close().value();
+  if (left) {
+    std::filesystem::remove_all(directory);
+  } else {
+    fmt::print(stderr, "keeping {}, because the leave has failed: {}\n", directory, left.error().text());
+  }
+}
+
+void run(std::uint16_t port, peerq::NodeOptions options, bool leaves) {
   const std::stop_source stopping;
   std::latch stopped(1);
   const std::stop_callback on_stop(stopping.get_token(), [&] { stopped.count_down(); });
@@ -132,18 +145,19 @@ void run(std::uint16_t port, peerq::NodeOptions options) {
   options.stop = stopping.get_token();
   if (options.cluster) options.cluster->on_waiting = std::bind_front(&Frontend::report_waiting, &frontend);
   auto opened = peerq::Node::open(options);
-  if (stopping.stop_requested()) return;
+  if (!opened && stopping.stop_requested()) return;
   const auto node = std::make_shared<peerq::Node>(std::move(opened).value());
   frontend.report_waiting({.alive = true, .reason = "waiting for a quorum"});
   const auto jobs = node->declare_queue_when_ready("jobs", {.max_receives = 3}, options.stop);
-  if (stopping.stop_requested()) return;
-  peerq::Consumer worker(jobs.value(),
-                         [](const peerq::Delivery& job) { fmt::print("processed {:?}\n", job.body()); });
-  frontend.start_serving(node, *jobs);
-
-  stopped.wait();
-  frontend.finish();
-  worker.stop(10s);
+  if (!stopping.stop_requested()) {
+    peerq::Consumer worker(jobs.value(),
+                           [](const peerq::Delivery& job) { fmt::print("processed {:?}\n", job.body()); });
+    frontend.start_serving(node, *jobs);
+    stopped.wait();
+    frontend.finish();
+    worker.stop(10s);
+  }
+  if (leaves && options.cluster) return leave_and_close(*node, options.data_dir);
   node->close().value();
 }
 
@@ -151,12 +165,18 @@ void run(std::uint16_t port, peerq::NodeOptions options) {
 
 int main(int argc, char** argv) try {
   std::setvbuf(stdout, nullptr, _IOLBF, 0);
+  const bool leaves = argc > 1 && std::string_view(argv[1]) == "--leave";
+  if (leaves) {
+    --argc;
+    ++argv;
+  }
   const std::string_view port_text = argc > 1 ? argv[1] : "8080";
   std::uint16_t port = 0;
   const auto [end, problem] = std::from_chars(port_text.data(), port_text.data() + port_text.size(), port);
   if (problem != std::errc() || *end != '\0' || argc == 4 || argc == 5) {
     std::fputs(
-        "usage: example_service [HTTP_PORT DIRECTORY [CREDENTIALS_FILE OWN_ADDRESS ALL_ADDRESSES...]]\n",
+        "usage: example_service [--leave] [HTTP_PORT DIRECTORY [CREDENTIALS_FILE OWN_ADDRESS "
+        "PEER_ADDRESSES...]]\n",
         stderr);
     return 2;
   }
@@ -166,7 +186,7 @@ int main(int argc, char** argv) try {
     options.cluster = {
         .address = argv[4], .peers = {argv + 5, argv + argc}, .auto_join = true, .credentials_file = argv[3]};
   }
-  run(port, options);
+  run(port, options, leaves);
 } catch (const std::exception& failure) {
   fmt::print(stderr, "{}\n", failure.what());
   return 1;

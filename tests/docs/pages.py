@@ -101,7 +101,8 @@ def check_excerpts(page):
     """Yields a line number and a message for each C++ excerpt that differs from its program.
 
     Below "<!-- excerpt: PAGE -->", the lines must occur in the same order in the blocks of PAGE that are
-    built as files. Indentation does not count, and a line that begins with "// ..." marks an omission.
+    built as files, or in PAGE itself if it is a C++ source. Indentation does not count, and a line that
+    begins with "// ..." marks an omission.
     """
     for first_line, marker, block in page.cpp_blocks:
         if not marker.startswith("excerpt: "):
@@ -110,7 +111,10 @@ def check_excerpts(page):
         if not (ROOT / name).is_file():
             yield first_line, f"excerpt: there is no file {name}"
             continue
-        programs = [code for _, kind, code in Page(ROOT / name).cpp_blocks if kind.startswith("file: ")]
+        if name.endswith(".cpp"):
+            programs = [(ROOT / name).read_text()]
+        else:
+            programs = [code for _, kind, code in Page(ROOT / name).cpp_blocks if kind.startswith("file: ")]
         remaining = map(str.strip, "\n".join(programs).split("\n"))  # a search consumes it up to the match
         for line, text in enumerate(map(str.strip, block.split("\n")), first_line):
             if text and not text.startswith("// ...") and text not in remaining:

@@ -102,7 +102,7 @@ soak_only() {
   column=2
   [ -z "$quick" ] || column=4
   [ "$only" != fuzz ] || need clang
-  case $only in partition | bridge | links) need network ;; esac
+  case $only in partition | bridge | links | deploys) need network ;; esac
   build "$preset" "soak_$only" peerq_preloads
   [ "$only" != upgrade ] || build_all_versions
   options=$(soak_options "$options" "$(soak_amount "$only" $column)")

@@ -73,7 +73,7 @@ def check_call(result: int, what: str) -> None:
         raise OSError(f"cannot {what}: {os.strerror(ctypes.get_errno())}")
 
 
-def enter_sandbox() -> None:
+def enter_sandbox(needs_tun: bool = True) -> None:
     """Leaves the machine's network. Call it before the program starts a thread."""
     if libc.unshare(CLONE_NEWNET) != 0:
         user, group = os.geteuid(), os.getegid()
@@ -84,7 +84,7 @@ def enter_sandbox() -> None:
         Path("/proc/self/setgroups").write_text("deny")
         Path("/proc/self/uid_map").write_text(f"0 {user} 1")
         Path("/proc/self/gid_map").write_text(f"0 {group} 1")
-    if not os.access("/dev/net/tun", os.R_OK | os.W_OK):
+    if needs_tun and not os.access("/dev/net/tun", os.R_OK | os.W_OK):
         raise OSError("cannot use /dev/net/tun; run as root, and give a container that device")
     os.environ["PATH"] += ":/usr/sbin:/sbin"
 
@@ -98,10 +98,31 @@ def restoring_namespace() -> Iterator[None]:
             check_call(libc.setns(original.fileno(), CLONE_NEWNET), "return to a network namespace")
 
 
-class Host:
+class Namespace:
+    """A new network namespace, which lasts until `files` is closed."""
+
+    def __init__(self, files: ExitStack) -> None:
+        with restoring_namespace():
+            check_call(libc.unshare(CLONE_NEWNET), "create a network namespace (see user.max_net_namespaces)")
+            self.namespace = files.enter_context(open("/proc/thread-self/ns/net", "rb"))
+
+    def path(self) -> str:
+        """Names it for another process."""
+        return f"/proc/{os.getpid()}/fd/{self.namespace.fileno()}"
+
+    @contextmanager
+    def entered(self) -> Iterator[None]:
+        """The sockets, threads and processes that the calling thread creates meanwhile are in it."""
+        with restoring_namespace():
+            check_call(libc.setns(self.namespace.fileno(), CLONE_NEWNET), "enter a network namespace")
+            yield
+
+
+class Host(Namespace):
     """A network namespace, and its link to the relay."""
 
     def __init__(self, ip: str, shape: Shape, seed: int, congestion: str, files: ExitStack) -> None:
+        super().__init__(files)
         self.ip = ip
         self.uplink = Direction(shape, f"{seed} from {ip}")
         self.downlink = Direction(shape, f"{seed} to {ip}")
@@ -111,22 +132,13 @@ class Host:
         self.bytes = 0
         # The ports and first sequence number of each connection that this host has tried to open.
         self.dials: set[bytes] = set()
-        with restoring_namespace():
-            check_call(libc.unshare(CLONE_NEWNET), "create a network namespace (see user.max_net_namespaces)")
-            self.namespace = files.enter_context(open("/proc/thread-self/ns/net", "rb"))
+        with self.entered():
             self.tun = files.enter_context(open("/dev/net/tun", "r+b", buffering=0))
             fcntl.ioctl(self.tun, TUNSETIFF, struct.pack("16sH22x", b"tun0", IFF_TUN | IFF_NO_PI))
             algorithm = f"congctl {congestion}" if congestion else ""
             script = (f"link set dev lo up\nlink set dev tun0 mtu {MTU} up\naddress add {ip}/32 dev tun0\n"
                       f"route add 10.0.0.0/24 dev tun0 {algorithm}\n")
             subprocess.run(["ip", "-batch", "-"], input=script, text=True, check=True)
-
-    @contextmanager
-    def entered(self) -> Iterator[None]:
-        """The sockets, threads and processes that the calling thread creates meanwhile are on this host."""
-        with restoring_namespace():
-            check_call(libc.setns(self.namespace.fileno(), CLONE_NEWNET), "enter a network namespace")
-            yield
 
 
 class Network(ExitStack):

@@ -13,6 +13,7 @@ import tempfile
 import time
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
+from functools import partial
 from multiprocessing.connection import Connection
 from pathlib import Path
 
@@ -52,32 +53,46 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--congestion", default="", help="TCP's congestion control (default: the machine's)")
 
 
-def run_case(name: str, case: Case, settings: Settings, delay: float, results: Connection) -> None:
+def run_job(name: str, job: Callable[[Path], Figures], directory: Path, delay: float,
+            results: Connection) -> None:
     check_call(libc.prctl(PR_SET_PDEATHSIG, signal.SIGKILL), "tie a case to the program")
     signal.signal(signal.SIGINT, signal.SIG_DFL)
     time.sleep(delay)
     try:
-        with Site(settings, case.shape, case.peers) as site:
-            outcome = Outcome(name, case.scenario(site))
-        shutil.rmtree(settings.directory)
+        outcome = Outcome(name, job(directory))
+        shutil.rmtree(directory)
     except Exception as error:
-        outcome = Outcome(name, {}, f"{type(error).__name__}: {error} (logs and data: {settings.directory})")
+        outcome = Outcome(name, {}, f"{type(error).__name__}: {error} (logs and data: {directory})")
     results.send(outcome)
 
 
+def run_case(case: Case, options: argparse.Namespace, directory: Path) -> Figures:
+    tool = os.path.abspath(options.tool)
+    settings = Settings(tool, directory, options.seed, case.congestion or options.congestion)
+    with Site(settings, case.shape, case.peers) as site:
+        return case.scenario(site)
+
+
 def run_cases(cases: Mapping[str, Case], options: argparse.Namespace) -> Iterator[Outcome]:
-    """Yields the outcomes as the cases end. The directory of a failed case is kept."""
-    directory = Path(tempfile.mkdtemp(prefix="peerq-links-"))
+    jobs = {name: partial(run_case, case, options) for name, case in cases.items()}
+    return run_side_by_side(jobs, "peerq-links-", START_INTERVAL)
+
+
+def run_side_by_side(jobs: Mapping[str, Callable[[Path], Figures]], prefix: str,
+                     interval: float) -> Iterator[Outcome]:
+    """Starts the jobs `interval` seconds apart, and yields their outcomes as they end.
+
+    Each gets a process, and the path of a directory to create. The directory of a failed job is kept.
+    """
+    directory = Path(tempfile.mkdtemp(prefix=prefix))
     # With threads, each relay would have to wait for the others to release the interpreter's lock.
     processes = multiprocessing.get_context("fork")
-    tool = os.path.abspath(options.tool)
     pending = {}
-    for position, (name, case) in enumerate(cases.items()):
-        settings = Settings(tool, directory / name, options.seed, case.congestion or options.congestion)
+    for position, (name, job) in enumerate(jobs.items()):
         reader, writer = processes.Pipe(duplex=False)
         with writer:
-            arguments = (name, case, settings, position * START_INTERVAL, writer)
-            processes.Process(target=run_case, args=arguments, daemon=True).start()
+            arguments = (name, job, directory / name, position * interval, writer)
+            processes.Process(target=run_job, args=arguments, daemon=True).start()
         pending[reader] = name
     while pending:
         reader = select.select(list(pending), [], [])[0][0]

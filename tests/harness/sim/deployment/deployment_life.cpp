@@ -101,7 +101,7 @@ void DeploymentLife::wipe_zone() {
   if (lost.size() > 1) meet(Sometimes::zone_lost_directories);
 }
 
-/// A shard promotes a new replica before it drops a lost one. Losing the new one too would cost two of its
+/// A shard may promote a new replica before it drops the old one (R38). Losing both would cost two of its
 /// four votes, so an instance is wiped again only while it has no replica.
 void DeploymentLife::wipe_victim() {
   if (victims_.empty()) return;

@@ -1,0 +1,146 @@
+#!/usr/bin/env python3
+"""Deploys a service that embeds a cluster, with real processes, TLS, default options and no administrator.
+
+A case is a violation if an acknowledged job or a waiting message is lost, if the sends of a running instance
+pause for more than 3 s, or if an instance does not become ready or does not exit.
+"""
+
+import argparse
+import os
+import random
+import re
+import sys
+import time
+from functools import partial
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "harness"))
+
+from deploys.hosting import FOUNDERS, Platform, wait_until  # noqa: E402
+from slow_link import runner  # noqa: E402
+from slow_link.network import enter_sandbox  # noqa: E402
+
+
+def surge(platform, deploys):
+    """Starts a new instance before it stops an old one, and waits for the exit of that."""
+    for _ in range(deploys * FOUNDERS):
+        platform.add()
+        platform.stop(platform.running()[:1])
+
+
+def surge_with_spread_queue(platform):
+    bodies = [f"{number:05}".ljust(100_000, "x") for number in range(2000)]
+    platform.run_tool("queue", "create", "bulk", "--placement", "spread", "--partitions", "8")
+    platform.run_tool("send", "bulk", lines=bodies)
+    surge(platform, deploys=3)
+    assert sorted(platform.receive_all("bulk", len(bodies))) == bodies, "the spread queue has changed"
+
+
+def blue_green(platform, kills_voter):
+    old = platform.running()
+    new = platform.add(FOUNDERS)
+    if kills_voter:
+        platform.kill(old.pop(platform.random.randrange(FOUNDERS)))
+    platform.stop(old)
+    assert not any(instance.directory.exists() for instance in old), "a leave has failed"
+    wait_until(lambda: platform.working_voters() == new, "the new instances to vote")
+
+
+def scale(platform):
+    platform.add(7)
+    platform.stop(platform.random.sample(platform.running(), 7))
+    assert list(platform.members()) == platform.running(), "a leave has failed"
+    wait_until(lambda: platform.working_voters() == platform.running(), "the remaining instances to vote")
+
+
+def stop_all(platform):
+    platform.stop(platform.running())
+    remaining = [instance for instance in platform.instances if instance.directory.exists()]
+    assert remaining, "no directory remains"
+    for instance in remaining:
+        instance.start()
+    # One that was leaving may finish that now, so only the last voter is certain to become ready.
+    wait_until(lambda: any(instance.is_ready() for instance in remaining), "a ready instance")
+    time.sleep(3)
+    for instance in remaining:
+        if not instance.is_ready():
+            platform.kill(instance)
+
+
+def lose_leader(platform):
+    lost_at = time.monotonic()
+    platform.kill(platform.leader(), loses_machine=True)
+    platform.add()
+    assert platform.working_voters() == platform.running(), "the replacement is ready without a vote"
+    assert time.monotonic() - lost_at < 60, "the replacement took more than a minute"
+
+
+def restart_founders(platform):
+    """Five instances stop in any order, and the first three have a quorum again."""
+    platform.add(2)
+    for instance in platform.running():
+        instance.stop_sending()
+    for instance in platform.random.sample(platform.running(), 5):
+        platform.stop([instance])
+    platform.start(platform.instances[:FOUNDERS])
+
+
+# By name: whether the instances leave at SIGTERM, and the scenario.
+CASES = {
+    "closing_surge": (False, partial(surge, deploys=3)),
+    "closing_surge_spread": (False, surge_with_spread_queue),
+    "lost_leader": (False, lose_leader),
+    "restart_founders": (False, restart_founders),
+    "surge": (True, partial(surge, deploys=10)),
+    "blue_green": (True, partial(blue_green, kills_voter=False)),
+    "blue_green_killed": (True, partial(blue_green, kills_voter=True)),
+    "scale": (True, scale),
+    "stop_all": (True, stop_all),
+}
+SHORT_CASES = ["blue_green_killed"]
+
+
+def run_case(options, name, seed, directory):
+    leaves, scenario = CASES[name]
+    programs = os.path.abspath(options.tool), os.path.abspath(options.service)
+    with Platform(programs, directory, leaves, random.Random(seed)) as platform:
+        platform.found()
+        scenario(platform)
+        return platform.check()
+
+
+def main():
+    parser = argparse.ArgumentParser(prog="soak_deploys", description=__doc__)
+    parser.add_argument("--tool", required=True, help="the program peerq")
+    parser.add_argument("--service", required=True, help="the program example_service")
+    parser.add_argument("--seed", type=int, default=random.randrange(1 << 32),
+                        help="fixes which instances stop, but not the timing of processes")
+    parser.add_argument("--runs", type=int, default=1, help="how often each case runs, with the next seed")
+    parser.add_argument("--short", type=int, choices=[0, 1], default=0, help="1 takes a few seconds")
+    parser.add_argument("--cases", default="", help="a regular expression that selects cases by name")
+    options = parser.parse_args()
+    known = SHORT_CASES if options.short else CASES
+    names = [name for name in known if re.search(options.cases, name)]
+    if not names:
+        parser.error(f"--cases matches none of {', '.join(known)}")
+    if options.runs < 1:
+        parser.error("--runs must be at least 1")
+    try:
+        enter_sandbox(needs_tun=False)
+    except OSError as error:
+        sys.exit(f"deploys: {error}")
+
+    began = time.monotonic()
+    violations = 0
+    for seed in range(options.seed, options.seed + options.runs):
+        jobs = {name: partial(run_case, options, name, seed) for name in names}
+        for outcome in runner.run_side_by_side(jobs, "peerq-deploys-", interval=5):
+            print(outcome, flush=True)
+            violations += bool(outcome.failure)
+    print(f"deploys: cases {len(names) * options.runs} violations {violations} seed {options.seed} "
+          f"seconds {time.monotonic() - began:.0f}")
+    return 1 if violations else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
