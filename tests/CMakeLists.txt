@@ -11,8 +11,8 @@ include(sample.cmake)
 
 add_custom_target(peerq_quick) # what the tests with the label `quick` need
 
-# The COST of tests that mostly wait. They start first, while the other trees are built, so that a run does not
-# end with idle cores.
+# The COST of tests that mostly wait. They start first, while the other trees are built, so that a run does
+# not end with idle cores.
 set(starts_early 100)
 
 # Each sanitizer has the node and one transport. The transports' own tests cover all of them under both.

@@ -102,7 +102,7 @@ class Cluster(Case):
         with peerq.open(self.directory / "peer0", call_timeout=PATIENCE) as service:
             statistics = service.open_queue("jobs").statistics()
         self.assertEqual((statistics.sent, statistics.deleted), (240, 240))
-        self.assertLess(max(map(peak_bytes, peers)), running + 10_000_000)
+        self.assertLess(max(map(peak_bytes, peers)), min(running + 10_000_000, 64 << 20))
 
     def test_a_credentials_file_is_all_that_encrypted_peers_and_their_owner_need(self):
         file = self.directory / "cluster.pem"

@@ -5,7 +5,8 @@ peerq_programs(soak_ EXCLUDE_FROM_ALL LINK peerq_test_support rapidcheck)
 function(peerq_soak_script name arguments)
   file(GENERATE OUTPUT "$<TARGET_FILE_DIR:peerq_peerq>/soak_${name}"
     CONTENT "#!/bin/sh
-exec python3 -B '${CMAKE_CURRENT_SOURCE_DIR}/${name}.py' --tool '$<TARGET_FILE:peerq_peerq>' ${arguments} \"$@\"
+exec python3 -B '${CMAKE_CURRENT_SOURCE_DIR}/${name}.py' --tool '$<TARGET_FILE:peerq_peerq>' \
+${arguments} \"$@\"
 "
     FILE_PERMISSIONS OWNER_READ OWNER_WRITE OWNER_EXECUTE GROUP_READ GROUP_EXECUTE WORLD_READ WORLD_EXECUTE)
   add_custom_target(soak_${name})

@@ -231,8 +231,8 @@ int run(int count, char** arguments) {
   }
   const std::chrono::duration<double, std::ratio<60>> took = std::chrono::steady_clock::now() - began;
   const std::string words = fmt::format(
-      "seeds {} spread_seeds {} deployment_seeds {} topic_seeds {} service_seeds {} messages {} deliveries {} crashes {} "
-      "leaders {} checkpoints {} states {} moves {} node_hours_per_minute {:.1f}",
+      "seeds {} spread_seeds {} deployment_seeds {} topic_seeds {} service_seeds {} messages {} "
+      "deliveries {} crashes {} leaders {} checkpoints {} states {} moves {} node_hours_per_minute {:.1f}",
       seeds, spread_seeds, deployment_seeds, topic_seeds, service_seeds, sum.acknowledged, sum.deliveries,
       sum.crashes, sum.leaders, sum.checkpoints, sum.states,
       sum.met[static_cast<std::size_t>(test::Sometimes::replica_moved)],

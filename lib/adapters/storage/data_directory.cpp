@@ -2,15 +2,12 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <pthread.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
 #include <cerrno>
 #include <cstring>
-#include <mutex>
-#include <new>
 #include <string_view>
 
 #include "os/descriptors.hpp"
@@ -49,14 +46,6 @@ Result<void> write_format_file(const std::string& directory, std::uint32_t forma
   const std::string text = fmt::format("{}{}\n", format_prefix, format);
   if (auto written = write_short_file(directory + "/FORMAT", text); !written) return written;
   return sync_path(directory);
-}
-
-/// A forked child gets a new mutex, because the thread that may hold this one does not exist there.
-std::mutex& format_file_mutex() {
-  static std::mutex mutex;
-  [[maybe_unused]] static const int registered =
-      ::pthread_atfork(nullptr, nullptr, [] { new (&mutex) std::mutex; });
-  return mutex;
 }
 
 }  // namespace
@@ -176,7 +165,6 @@ Result<void> DataDirectory::complete(std::uint32_t format) const {
 }
 
 Result<void> DataDirectory::raise_format(std::uint32_t format) const {
-  const std::lock_guard lock(format_file_mutex());
   const auto stated = this->format();
   if (!stated) return stated.error();
   // An equal number is written again, because an earlier attempt may have failed before its sync.

@@ -77,7 +77,6 @@ class DataDirectory {
   Result<void> complete(std::uint32_t format = directory_format) const;
 
   /// Rewrites the FORMAT of a complete directory, unless it has a higher number. **Durable** on return.
-  /// **Thread** any: the replicas of a node all raise the FORMAT of its root.
   Result<void> raise_format(std::uint32_t format) const;
 
   /// Creates LMDB's lock files and allocates their blocks. LMDB writes them through a memory map, which would

@@ -67,12 +67,13 @@ class DirectoryStore final : public port::Store {
   DirectoryStore(const port::StoreOptions& options, port::FileSystem& file_system, MapPlan maps,
                  OpenNodeCount count, std::unique_ptr<DiskShare::Member> share,
                  std::shared_ptr<DeltaShare> memory, ShrinkOptions shrink, std::function<void()> on_exception,
-                 std::uint32_t newest_format)
+                 std::shared_ptr<FormatShare> formats)
       : directory_(options.directory),
         maps_(std::move(maps)),
         count_(std::move(count)),
         shrink_(shrink),
-        newest_format_(newest_format),
+        formats_(std::move(formats)),
+        is_replica_(options.has_only_data),
         on_exception_(std::move(on_exception)),
         memory_(std::move(memory)),
         space_(std::make_shared<DiskSpace>(DiskSpace::Options(), file_system)) {
@@ -81,6 +82,7 @@ class DirectoryStore final : public port::Store {
   DirectoryStore(const DirectoryStore&) = delete;
   DirectoryStore& operator=(const DirectoryStore&) = delete;
   ~DirectoryStore() override {
+    if (!is_replica_) formats_->set_root(nullptr);
     // Only a clean close, whose checkpoints leave the deltas empty, ends with writes: a node that is
     // destroyed without it must release the directory at once. The next open recovers what stays in the
     // journal.
@@ -137,7 +139,7 @@ class DirectoryStore final : public port::Store {
   Result<void> create(const port::StoreOptions& options, port::Entropy& entropy);
   Result<void> open_journal(std::uint64_t size_limit, Observer& observer);
   Result<void> open_format();
-  Result<void> raise_format_files(std::uint32_t format) const;
+  Result<void> raise_format_file(std::uint32_t format) const;
   void watch_data_files();
   Result<SetsInUse> sets_in_use();
 
@@ -148,7 +150,8 @@ class DirectoryStore final : public port::Store {
   MapPlan maps_;
   OpenNodeCount count_;
   const ShrinkOptions shrink_;
-  const std::uint32_t newest_format_;
+  const std::shared_ptr<FormatShare> formats_;
+  const bool is_replica_;
   const std::function<void()> on_exception_;
   const std::shared_ptr<DeltaShare> memory_;
   /// Shared with copiers, which may outlive the store.
@@ -237,24 +240,24 @@ Result<void> DirectoryStore::open_format() {
   const auto identity = log_->identity();
   if (!identity) return identity.error();
   const std::uint32_t format = (*identity)->format;
-  state_->format().open(format, newest_format_, [this](std::uint32_t raised) -> Result<void> {
-    const auto written = raise_format_files(raised);
+  state_->format().open(format, formats_->newest(), [this](std::uint32_t raised) -> Result<void> {
+    if (is_replica_) {
+      if (auto root = formats_->raise_root(raised); !root) return root;
+    }
+    const auto written = raise_format_file(raised);
     if (written) return journal_->raise_identity_format(raised);
     if (written.error() == errc::storage_full) return written;
     return Error(errc::node_failed, written.error().detail);
   });
   journal_->raise_on_commit(state_->format());
-  return format > directory_format ? raise_format_files(format) : Result<void>();
+  if (!is_replica_) formats_->set_root(&state_->format());
+  return format > directory_format ? raise_format_file(format) : Result<void>();
 }
 
-/// A replica raises its root first, so that an older release refuses the whole directory.
-Result<void> DirectoryStore::raise_format_files(std::uint32_t format) const {
-  for (const HeldDirectory* held : {&*root_, &*held_}) {
-    const auto path = held->locate();
-    if (!path) return path.error();
-    if (auto raised = DataDirectory(*path).raise_format(format); !raised) return raised;
-  }
-  return {};
+Result<void> DirectoryStore::raise_format_file(std::uint32_t format) const {
+  const auto path = held_->locate();
+  if (!path) return path.error();
+  return DataDirectory(*path).raise_format(format);
 }
 
 void DirectoryStore::watch_data_files() {
@@ -347,7 +350,8 @@ Result<void> DirectoryStore::find_identity(const port::StoreOptions& options, st
   if (!found) return std::move(found).error();
   if (!*found && format != 0) return Error(errc::corrupt, "log: the directory's identity is missing");
   if (!*found) return create(options, entropy);
-  if (auto known = check_format(directory_.path(), (*found)->format, newest_format_); !known) return known;
+  if (auto known = check_format(directory_.path(), (*found)->format, formats_->newest()); !known)
+    return known;
   identity_ = (*found)->identity;
   if (format >= directory_format) return {};
   // An upgrade. The journal stays empty until FORMAT keeps older versions out.
@@ -458,10 +462,12 @@ Result<std::unique_ptr<port::Store>> open_store(const port::StoreOptions& option
                                                 Observer& observer, std::shared_ptr<DiskShare> share,
                                                 std::shared_ptr<DeltaShare> memory, ShrinkOptions shrink,
                                                 std::function<void()> on_exception, Sharing sharing,
-                                                const std::stop_token& stop, std::uint32_t newest_format) {
+                                                const std::stop_token& stop,
+                                                std::shared_ptr<FormatShare> formats) {
   if (auto supported = check_lmdb_version(); !supported) return std::move(supported).error();
   const DataDirectory directory(options.directory);
-  auto facts = directory.inspect(file_system, newest_format);
+  if (formats == nullptr) formats = std::make_shared<FormatShare>();
+  auto facts = directory.inspect(file_system, formats->newest());
   if (!facts) return std::move(facts).error();
   // The log must be able to take over the records in the journal, which can need twice their size there.
   const DataFileSizes sizes{
@@ -491,7 +497,7 @@ Result<std::unique_ptr<port::Store>> open_store(const port::StoreOptions& option
   const bool is_limited = maps->is_limited();
   auto store = std::make_unique<DirectoryStore>(
       options, file_system, std::move(*maps), std::move(count), std::move(*member), std::move(memory),
-      supported_shrink(shrink, options, observer), std::move(on_exception), newest_format);
+      supported_shrink(shrink, options, observer), std::move(on_exception), std::move(formats));
   if (auto opened = store->open(options, *facts, entropy, observer, sharing, stop); !opened)
     return std::move(opened).error();
   if (open_lock) open_lock.unlock();

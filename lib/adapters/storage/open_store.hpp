@@ -26,8 +26,8 @@ struct DeltaShare;
 /// gets storage_full if the others leave no room for its reserves; an existing one opens in any case. Stores
 /// with the same `memory` keep their deltas within it together.
 ///
-/// If the store's background thread meets an exception, it calls `on_exception` from its catch block. A test
-/// passes `newest_format` to play a later release.
+/// If the store's background thread meets an exception, it calls `on_exception` from its catch block. The
+/// stores of one node have the same `formats`.
 ///
 /// **Errors** data_dir_locked, data_dir_unsupported, storage_full, corrupt: nothing was written, and the
 /// detail says what to do; node_failed; cancelled: `stop` has ended the wait for the lock.
@@ -38,6 +38,6 @@ Result<std::unique_ptr<port::Store>> open_store(
     Observer& observer, std::shared_ptr<DiskShare> share = nullptr,
     std::shared_ptr<DeltaShare> memory = nullptr, ShrinkOptions shrink = {},
     std::function<void()> on_exception = nullptr, Sharing sharing = Sharing::none,
-    const std::stop_token& stop = {}, std::uint32_t newest_format = newest_directory_format);
+    const std::stop_token& stop = {}, std::shared_ptr<FormatShare> formats = nullptr);
 
 }  // namespace peerq::storage

@@ -37,13 +37,13 @@ Result<void> check_format(const std::string& directory, std::uint32_t format, st
 }
 
 Result<void> StoreFormat::raise(std::uint32_t format) {
-  std::uint32_t before = current();
-  if (format <= before) return {};
+  if (format <= current()) return {};
+  const std::lock_guard lock(raising_);
+  if (format <= current()) return {};
   if (record_) {
     if (auto recorded = record_(format); !recorded) return recorded;  // durable:
   }
-  while (before < format && !current_.compare_exchange_weak(before, format)) {
-  }
+  current_ = format;
   return {};
 }
 
@@ -56,6 +56,17 @@ Result<void> StoreFormat::raise_for(const std::vector<port::LogWrite>& writes) {
     }
   }
   return raise(format_for_entry_version(version));
+}
+
+void FormatShare::set_root(StoreFormat* root) {
+  const std::lock_guard lock(mutex_);
+  root_ = root;
+}
+
+Result<void> FormatShare::raise_root(std::uint32_t format) {
+  const std::lock_guard lock(mutex_);
+  if (root_ == nullptr) return Error(errc::node_failed, "cannot raise the format of a closed directory");
+  return root_->raise(format);
 }
 
 }  // namespace peerq::storage

@@ -7,6 +7,7 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
+#include <mutex>
 #include <string>
 #include <utility>
 #include <vector>
@@ -53,9 +54,30 @@ class StoreFormat {
   Result<void> raise_for(const std::vector<port::LogWrite>& writes);
 
  private:
+  /// Held while a format is recorded.
+  std::mutex raising_;
   std::atomic<std::uint32_t> current_{directory_format};
   std::uint32_t newest_ = newest_directory_format;
   Record record_;
+};
+
+/// Lets the replicas of a node raise the format of its root store, so that an older release refuses the whole
+/// directory. **Thread** any.
+class FormatShare {
+ public:
+  /// A test passes `newest` to play a later release.
+  explicit FormatShare(std::uint32_t newest = newest_directory_format) noexcept : newest_(newest) {}
+
+  std::uint32_t newest() const noexcept { return newest_; }
+  /// The root passes null before it closes.
+  void set_root(StoreFormat* root);
+  /// **Errors** those of `StoreFormat::raise`; node_failed also if the root is closed.
+  Result<void> raise_root(std::uint32_t format);
+
+ private:
+  const std::uint32_t newest_;
+  std::mutex mutex_;
+  StoreFormat* root_ = nullptr;
 };
 
 }  // namespace peerq::storage

@@ -66,6 +66,7 @@ struct HostEnvironment {
   storage::ShrinkOptions shrink;
   std::function<void()> on_exception;
   storage::Sharing sharing = storage::Sharing::none;
+  std::shared_ptr<storage::FormatShare> formats = std::make_shared<storage::FormatShare>();
 };
 
 /// Resolves the symbolic links in the part of an absolute path that exists.
@@ -118,7 +119,8 @@ detail::SpreadDependencies spread_dependencies(const port::StoreOptions& options
   const auto open = [environment, entropy = parts.entropy,
                      observer = parts.observer](const port::StoreOptions& own) {
     return storage::open_store(own, environment->file_system, *entropy, *observer, environment->disk,
-                               environment->memory, environment->shrink, environment->on_exception);
+                               environment->memory, environment->shrink, environment->on_exception,
+                               storage::Sharing::none, {}, environment->formats);
   };
   const std::shared_ptr<runtime::ThreadPool> pool =
       environment->host == nullptr ? runtime::make_thread_pool(parts.observer) : nullptr;
@@ -149,9 +151,10 @@ void measure_host(const port::StoreOptions& options, const storage::HeldDirector
 
 Result<void> open_directory(const port::StoreOptions& options, detail::NodeDependencies& parts,
                             const std::shared_ptr<HostEnvironment>& environment) {
-  auto store = storage::open_store(options, environment->file_system, *parts.entropy, *parts.observer,
-                                   environment->disk, environment->memory, environment->shrink,
-                                   environment->on_exception, environment->sharing, parts.stop);
+  auto store =
+      storage::open_store(options, environment->file_system, *parts.entropy, *parts.observer,
+                          environment->disk, environment->memory, environment->shrink,
+                          environment->on_exception, environment->sharing, parts.stop, environment->formats);
   if (!store) return std::move(store).error();
   parts.store = std::move(*store);
   parts.keep_alive = environment;

@@ -22,10 +22,8 @@
 
 namespace peerq::test {
 
-/// Opens a store as a release whose newest entry version is `newest`.
-inline Result<std::unique_ptr<port::Store>> open_store_of_version(const std::string& directory,
-                                                                  std::uint16_t newest,
-                                                                  bool is_replica = false) {
+inline Result<std::unique_ptr<port::Store>> open_store_with_formats(
+    const std::string& directory, std::shared_ptr<storage::FormatShare> formats, bool is_replica = false) {
   static storage::SystemFileSystem file_system;
   static Observer silent;
   const port::StoreOptions options{
@@ -34,8 +32,14 @@ inline Result<std::unique_ptr<port::Store>> open_store_of_version(const std::str
       .initial_configuration = replication::encode_configuration({{PeerId(1), "local"}}),
       .has_only_data = is_replica};
   return storage::open_store(options, file_system, *security::make_system_entropy(), silent, nullptr, nullptr,
-                             {}, nullptr, storage::Sharing::none, {},
-                             storage::format_for_entry_version(newest));
+                             {}, nullptr, storage::Sharing::none, {}, std::move(formats));
+}
+
+/// Opens a store as a release whose newest entry version is `newest`.
+inline Result<std::unique_ptr<port::Store>> open_store_of_version(const std::string& directory,
+                                                                  std::uint16_t newest) {
+  return open_store_with_formats(
+      directory, std::make_shared<storage::FormatShare>(storage::format_for_entry_version(newest)));
 }
 
 /// Appends a tick of this version to the log of the data shard.

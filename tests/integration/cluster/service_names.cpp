@@ -190,8 +190,8 @@ TEST_CASE("removed peer: without auto_join, it is told that an administrator mus
   for (std::size_t i = 0; i < 3; ++i) nodes.push_back(Node::open(options(i)).value());
   CHECK(happens([&] {
     return nodes.back().readiness().reason ==
-           "this peer has left the cluster or was removed; to join again, start it with an empty directory and "
-           "with only other members in peers, and add it with peerq cluster add";
+           "this peer has left the cluster or was removed; to join again, start it with an empty directory "
+           "and with only other members in peers, and add it with peerq cluster add";
   }));
 }
 

@@ -105,7 +105,8 @@ TEST_CASE("removed instance: its readiness and its log say so, and an empty dire
   const bool leaves = GENERATE(true, false);
   CAPTURE(others, leaves);
   const std::string notice =
-      "this peer has left the cluster or was removed; it joins again if it is started with an empty directory";
+      "this peer has left the cluster or was removed; it joins again if it is started with an empty "
+      "directory";
   DeployedService service(5, 7);
   join_through(service, 3, SimInstances::service);
   if (leaves) REQUIRE(service.node(3)->leave_cluster(seconds(60)));

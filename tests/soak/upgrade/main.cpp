@@ -167,7 +167,8 @@ const Version& release_to_grow(const std::vector<Version>& releases, std::uint64
 std::string words_of(const Counts& counts) {
   return fmt::format(
       "upgraded_peers {} rolled_back_peers {} keyed_messages {} snapshots {} digest_checks {} "
-      "released_aborts {} calls {} repeated {} longest_send_ms {} failed {} lost {} duplicates {} reordered {}",
+      "released_aborts {} calls {} repeated {} longest_send_ms {} failed {} lost {} duplicates {} "
+      "reordered {}",
       counts.upgraded_peers, counts.rolled_back_peers, counts.keyed_messages, counts.snapshots,
       counts.digest_checks, counts.released_aborts.load(), counts.calls, counts.repeated,
       counts.longest_send_ms, counts.failed, counts.lost, counts.duplicates, counts.reordered);

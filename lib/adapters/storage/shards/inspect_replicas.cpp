@@ -72,7 +72,8 @@ class DirectoryInspection {
     auto found = inspect_store(store, std::move(own));
     bytes_before_ += bytes;
     if (!found) return found;
-    const std::uint32_t format = std::max(found->format, found->identity ? found->identity->format : 0);
+    // The identity has a checksum, and FORMAT has none.
+    const std::uint32_t format = found->identity ? found->identity->format : found->format;
     if (auto known = check_format(store, format); !known) {
       is_newer_ = true;
       return std::move(known).error();

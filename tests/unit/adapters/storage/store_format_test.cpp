@@ -71,15 +71,24 @@ TEST_CASE("store format: an entry is not stored if the format cannot be raised")
 TEST_CASE("store format: a replica of a spread shard raises that of its root too") {
   const ScratchDirectory scratch;
   const std::string data = scratch / "data";
-  const auto root = open_store_of_version(data, 11).value();
-  const auto first = open_store_of_version(data + "/shards/4-1", 11, true).value();
-  const auto second = open_store_of_version(data + "/shards/5-2", 11, true).value();
+  const auto formats = std::make_shared<storage::FormatShare>(7);
+  const auto root = open_store_with_formats(data, formats).value();
+  const auto first = open_store_with_formats(data + "/shards/4-1", formats, true).value();
+  const auto second = open_store_with_formats(data + "/shards/5-2", formats, true).value();
   commit_entry_of_version(*first, 11).value();
   CHECK(format_file_of(data + "/shards/5-2") == "peerq 5\n");
   commit_entry_of_version(*second, 10).value();
   CHECK(format_file_of(data + "/shards/4-1") == "peerq 7\n");
   CHECK(format_file_of(data + "/shards/5-2") == "peerq 6\n");
   CHECK(format_file_of(data) == "peerq 7\n");
+  CHECK(identity_format_of(data) == 7);
+}
+
+TEST_CASE("store format: a wrong digit in FORMAT does not prevent a salvage") {
+  const ScratchDirectory scratch;
+  Node::open({.data_dir = scratch / "data"}).value().create_queue("jobs").value().send("job").value();
+  write_file(scratch / "data/FORMAT", "peerq 7\n");
+  CHECK(salvage(scratch / "data", scratch / "saved").value().queues.at(0).messages == 1);
 }
 
 TEST_CASE("store format: a snapshot carries it, and an older peer refuses that") {

@@ -1,14 +1,17 @@
 // A cluster can go back to 0.4.0 until it uses a feature that the upgrade page lists. So whatever a later
-// release adds to a command needs an entry version above `entry_version_automatic`.
+// release adds to a command or a row needs an entry version above `entry_version_automatic`.
 
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/matchers/catch_matchers_string.hpp>
+#include <cstddef>
 #include <cstdint>
 #include <set>
 #include <string>
+#include <string_view>
 
 #include "harness/storage/whole_file.hpp"
 #include "storage/store_format.hpp"
+#include "storage/tables/row_list.hpp"
 #include "support/paths.hpp"
 #include "unit/adapters/wire/command_variants.hpp"
 #include "unit/adapters/wire/samples.hpp"
@@ -26,6 +29,32 @@ TEST_CASE("rollback: no command or field that 0.4.0 lacks is written under one o
   // Both are facts about 0.4.0. If this fails, give the new command or field a `Feature`.
   CHECK(engine::entry_version_automatic == 9);
   CHECK(entries.size() == 0);
+}
+
+/// Counts the fields of a row, also the last ones that are written only when they are used.
+struct FieldCounter {
+  static constexpr bool reading = false;
+
+  void field(const auto&) { ++count; }
+  void text(std::string_view) { ++count; }
+  void rest(std::string_view) { ++count; }
+  static bool more(bool) { return true; }
+
+  std::size_t count = 0;
+};
+
+TEST_CASE("rollback: the rows have only the fields that 0.4.0 reads") {
+  FieldCounter fields;
+  const auto count = [&fields]<class Row>() {
+    const Row row{};
+    Row::layout(fields, row);
+    return true;
+  };
+  count.operator()<engine::MessageRow>();
+  storage::OrderedRows::for_each(count);
+  // Only entries of a newer version may set a new field or fill a new table. Count those here, with that
+  // version, once a test shows it.
+  CHECK(fields.count == 0);
 }
 
 TEST_CASE("rollback: the upgrade page lists what raises each directory format") {
