@@ -32,7 +32,7 @@ struct ClusterOptions {
   /// The address to listen on; defaults to `address`. Needed if `address` has a host name or is translated,
   /// except with `credentials_file`.
   std::string listen = {};
-  /// The initial or existing members. Once this peer's log records the membership, it uses that instead.
+  /// The initial or existing members. Once this peer's log records the membership, it connects to those.
   /// - To create a cluster, list all initial members, including this peer. Each lists the same addresses, in
   ///   any order.
   /// - To join a cluster, list some members, spelled as in their own `address`, but not this peer. It then
@@ -42,7 +42,8 @@ struct ClusterOptions {
   /// - With `auto_join`, the initial members list each other, at least three. Only a single node that is
   ///   converted with a `credentials_file` may list just itself. Any other instance lists one or more
   ///   addresses that lead to a running member, such as a name with several records or a load balancer, and
-  ///   never forms a cluster. A member that cannot reach the voters it knows also asks at these addresses.
+  ///   never forms a cluster. A member that cannot reach the voters it knows also asks at these addresses,
+  ///   and a leader gives the votes to the members that it lists.
   std::vector<std::string> peers = {};
   /// Maps the `address` of each peer on this machine, including this one, to an additional address that it
   /// listens on: `{{"tcp://10.0.0.1:7401", "shm:///run/app/a"}, ...}`. Only these peers use the additional

@@ -16,7 +16,7 @@ enum class MemberStep : std::uint8_t {
   /// The membership is the desired one.
   done,
   /// Waiting until the last change is committed, or until this term has committed an entry. Any change but an
-  /// addition also waits until every remaining voter has stored the last one, and until a majority of the new
+  /// addition also waits until the remaining voters have stored the last one, and until a majority of the new
   /// voters is reachable (R20).
   settling,
   adding,

@@ -134,7 +134,8 @@ class MembershipPlanner {
   MembershipPlan when_safe(MembershipPlan change) const {
     // The addition of a learner changes no majority, so it waits for no particular voter.
     const bool is_addition = change.step == port::MemberStep::adding;
-    const bool may_change = is_committed() && (is_addition || is_stored_by_voters());
+    const bool may_change =
+        is_committed() && (is_addition || is_stored_by_voters(may_pass_over_absent(change)));
     // libraft begins a term with an entry of its own only if earlier ones are uncommitted.
     if (!may_change && !PEERQ_PLANTED(raft_members_change_unsettled))
       return {.step = port::MemberStep::settling, .needs_barrier = log_.term_at(log_.last()) != raft_.term()};
@@ -148,11 +149,19 @@ class MembershipPlanner {
     return log_.term_at(log_.committed()) == raft_.term() && log_.confirmed_configuration().has_value();
   }
 
+  /// Whether the change leaves the group at least as safe as it is, even if no unreachable voter returns. Two
+  /// dead voters would otherwise hold up each other's replacement.
+  bool may_pass_over_absent(const MembershipPlan& change) const {
+    if (change.step == port::MemberStep::removing) return !followers_.is_reachable(change.peer);
+    return reaches_majority_of(change.configuration, change.peer);
+  }
+
   /// Whether every voter that stays has stored the last change. A voter that leaves may be dead.
-  bool is_stored_by_voters() const {
+  bool is_stored_by_voters(bool only_reachable) const {
     const LogIndex newest = log_.confirmed_configuration().value_or(LogIndex());
     const auto members = log_.members();
     return std::all_of(members.begin(), members.end(), [&](const Server& member) {
+      if (only_reachable && member.id != self_ && !followers_.is_reachable(member.id)) return true;
       return !is_voter(member) || is_leaving(member.id) || raft_.match(member.id) >= newest;
     });
   }
@@ -161,9 +170,10 @@ class MembershipPlanner {
     return std::find(leaving_.begin(), leaving_.end(), peer) != leaving_.end();
   }
 
-  bool reaches_majority_of(const std::vector<Server>& servers) const {
-    const auto reachable = std::count_if(servers.begin(), servers.end(), [this](const Server& server) {
-      return is_voter(server) && (server.id == self_ || followers_.is_reachable(server.id));
+  bool reaches_majority_of(const std::vector<Server>& servers, PeerId without = {}) const {
+    const auto reachable = std::count_if(servers.begin(), servers.end(), [&](const Server& server) {
+      return is_voter(server) && server.id != without &&
+             (server.id == self_ || followers_.is_reachable(server.id));
     });
     return reachable > std::count_if(servers.begin(), servers.end(), is_voter) / 2;
   }

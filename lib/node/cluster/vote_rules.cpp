@@ -60,7 +60,12 @@ std::optional<VoterChange> add_voter(const VoteSituation& situation) {
   const auto voters = static_cast<std::size_t>(std::ranges::count_if(situation.members, votes));
   // Four voters survive no more failures than three.
   if (voters >= situation.replicas && voters != 4) return std::nullopt;
-  const VoterCandidate* const standby = best_learner(situation.members, is_standby, PeerId());
+  // A new standby waits for the vote of an unreachable voter instead.
+  const bool is_any_unreachable = std::ranges::any_of(situation.members, is_unreachable_voter);
+  const auto is_free = [&](const VoterCandidate& one) {
+    return is_standby(one) && !(one.is_new && is_any_unreachable);
+  };
+  const VoterCandidate* const standby = best_learner(situation.members, is_free, PeerId());
   if (standby == nullptr) return std::nullopt;
   return VoterChange{standby->peer, PeerId(), "because the cluster needs another voter"};
 }
@@ -125,8 +130,11 @@ std::optional<VoterChange> plan_voters(const VoteSituation& situation) {
 bool expects_vote(const VoteSituation& situation, const VoterCandidate& learner) {
   if (!is_standby(learner) || learner.row.drained) return false;
   const bool is_urgent = learner.is_new || situation.is_voter_leaving;
-  return (is_urgent && std::ranges::any_of(situation.members, is_unreachable_voter)) ||
-         unlisted_voter_for(learner, situation) != nullptr;
+  if (is_urgent && std::ranges::any_of(situation.members, is_unreachable_voter)) return true;
+  // A restarted learner gets the answer before the leader has its first report.
+  VoterCandidate returned = learner;
+  if (returned.fitness >= Fitness::unreachable) returned.fitness = Fitness::fit;
+  return unlisted_voter_for(returned, situation) != nullptr;
 }
 
 }  // namespace peerq::node

@@ -12,6 +12,7 @@
 #include "cluster/feature_admission.hpp"
 #include "cluster/takeover.hpp"
 #include "peerq/engine/catalog/members.hpp"
+#include "peerq/engine/catalog/shard_changes.hpp"
 
 namespace peerq::node {
 namespace {
@@ -66,7 +67,8 @@ void VoterPlanner::publish_takeovers() {
       if (member->is_new) found.new_peers.insert(server.id);
       const bool is_being_promoted =
           member->row.votes && member->row.is_reserve && members_.stage_of(server) != port::PeerStage::member;
-      if (is_being_promoted || expects_vote(situation, *member) || expects_replica(*member)) continue;
+      if (is_being_promoted || expects_vote(situation, *member) || expects_replica(*member, members))
+        continue;
     }
     found.ruled_out.insert(server.id);
   }
@@ -75,10 +77,16 @@ void VoterPlanner::publish_takeovers() {
 
 /// Whether a replica on an unreachable peer is going to move to this member, or is moving to it. That
 /// includes a shard that has no majority now, because it could lose that for good if the next peer were
-/// stopped.
-bool VoterPlanner::expects_replica(const VoterCandidate& member) const {
+/// stopped. But once its peers are gone, such a shard must not keep every new peer unready.
+bool VoterPlanner::expects_replica(const VoterCandidate& member,
+                                   const std::vector<VoterCandidate>& members) const {
   if (!member.is_new || !holds_shards(members_.desired(), member.peer)) return false;
+  const auto may_return = [&](PeerId peer) {
+    const auto found = std::ranges::find(members, peer, &VoterCandidate::peer);
+    return found != members.end() ? found->fitness != Fitness::gone : members_.is_reachable(peer);
+  };
   return std::ranges::any_of(catalog_.view.catalog().shards->shards, [&](const engine::ShardPlace& shard) {
+    if (!engine::count_voters(shard, may_return).has_majority()) return false;
     const bool has_replica = shard.on(member.peer) != nullptr;
     const auto is_taken_over = [&](const engine::ReplicaPlace& replica) {
       return !members_.is_reachable(replica.peer) && replica.stays() != has_replica;

@@ -43,7 +43,7 @@ class VoterPlanner {
   std::vector<VoterCandidate> candidates();
   VoteSituation situation_of(const std::vector<VoterCandidate>& members) const;
   bool is_long_dead(const VoterCandidate& member) const;
-  bool expects_replica(const VoterCandidate& member) const;
+  bool expects_replica(const VoterCandidate& member, const std::vector<VoterCandidate>& members) const;
   UniqueFunction<void(const CommandRequest&)> log_if_applied(std::string line) const;
   Fitness fitness_of(const port::Server& server) const;
 

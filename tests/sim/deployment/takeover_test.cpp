@@ -81,6 +81,47 @@ TEST_CASE("takeover: the replacement of a lost voter is ready when it has the vo
   service.check_messages();
 }
 
+TEST_CASE("takeover: a cluster that wants more voters still gives a dead one's vote to its replacement") {
+  DeployedService service(9, 4);
+  REQUIRE(service.sender().configure_shards({.replicas = 5}));
+  service.kill(0);
+  service.add(3);
+  service.await_ready(3);
+  CHECK(service.voters() == InstanceSet{1, 2, 3});
+  service.check_messages();
+}
+
+TEST_CASE("takeover: two dead voters of five are replaced one after the other") {
+  DeployedService service(10, 7);
+  REQUIRE(service.sender().configure_shards({.replicas = 5}));
+  for (const std::size_t next : {3U, 4U}) service.add(next);
+  service.await_voters({0, 1, 2, 3, 4});
+  for (const std::size_t next : {3U, 4U}) service.await_ready(next);
+  for (const std::size_t lost : {3U, 4U}) service.kill(lost);
+  for (const std::size_t next : {5U, 6U}) {
+    service.add(next);
+    service.await_ready(next);
+  }
+  CHECK(service.voters() == InstanceSet{0, 1, 2, 5, 6});
+  service.check_messages();
+}
+
+TEST_CASE("takeover: a shard without a majority holds up a new instance only until its peers are gone") {
+  DeployedService service(11, 7);
+  REQUIRE(service.sender().configure_shards({.replicas_per_peer = 3}));
+  for (const std::size_t next : {3U, 4U, 5U}) service.add(next);
+  for (const std::size_t next : {3U, 4U, 5U}) service.await_ready(next);
+  REQUIRE(service.sender().create_queue("events", {.partitions = 6, .placement = QueuePlacement::spread}));
+  service.pass(20s);
+  for (const std::size_t lost : {3U, 4U, 5U}) service.kill(lost);
+  service.add(6);
+  service.run_for(9min);
+  REQUIRE_THAT(service.readiness(6).reason, ContainsSubstring("take over"));
+  service.run_for(50s);
+  service.await_ready(6);
+  service.check_messages();
+}
+
 TEST_CASE("takeover: an instance stays new across a restart, until it is first ready") {
   DeployedService service(2, 4);
   SECTION("it restarts while it waits") {

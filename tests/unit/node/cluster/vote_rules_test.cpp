@@ -81,6 +81,14 @@ TEST_CASE("voters: a fit reserve takes the vote of a voter that is gone, in any 
   CHECK(cluster.settle() == "vvv..");
 }
 
+TEST_CASE("voters: a listed standby that restarts expects its vote before the leader has its report") {
+  PlannedVoters cluster("vvvr");
+  cluster.list("pp.p");
+  cluster.members[3].fitness = Fitness::replaceable;
+  CHECK(cluster.expects(3));
+  CHECK(cluster.settle() == "vvv.");
+}
+
 TEST_CASE("voters: only a new standby takes the vote of a voter that has been silent for 30 s") {
   PlannedVoters cluster("vvvrrh");
   cluster.members[4].is_new = cluster.members[5].is_new = true;
