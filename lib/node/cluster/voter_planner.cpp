@@ -61,10 +61,16 @@ void VoterPlanner::publish_takeovers() {
   const auto members = candidates();
   const VoteSituation situation = situation_of(members);
   Takeovers found{.term = term_};
+  std::map<PeerId, SteadyTime> new_since;
   for (const port::Server& server : catalog_.view.raft(catalog_shard).members) {
     const auto member = std::ranges::find(members, server.id, &VoterCandidate::peer);
     if (member != members.end()) {
-      if (member->is_new) found.new_peers.insert(server.id);
+      if (member->is_new) {
+        found.new_peers.insert(server.id);
+        const SteadyTime since = new_since_.try_emplace(server.id, context_.now).first->second;
+        new_since.emplace(server.id, since);
+        if (may_have_stopped_by(since)) continue;
+      }
       const bool is_being_promoted =
           member->row.votes && member->row.is_reserve && members_.stage_of(server) != port::PeerStage::member;
       if (is_being_promoted || expects_vote(situation, *member) || expects_replica(*member, members))
@@ -72,7 +78,17 @@ void VoterPlanner::publish_takeovers() {
     }
     found.ruled_out.insert(server.id);
   }
+  new_since_ = std::move(new_since);
   if (found != catalog_.view[catalog_shard].takeovers) catalog_.view.edit().takeovers = std::move(found);
+}
+
+/// Whether a member that still counts as reachable has been silent since `time`. A lost machine closes no
+/// connection, and its replacement can join before the silence is noticed.
+bool VoterPlanner::may_have_stopped_by(SteadyTime time) const {
+  return std::ranges::any_of(catalog_.view.raft(catalog_shard).members, [&](const port::Server& server) {
+    return server.id != context_.self && members_.is_reachable(server.id) &&
+           members_.heard_at(server.id).value_or(time) < time;
+  });
 }
 
 /// Whether a replica on an unreachable peer is going to move to this member, or is moving to it. That

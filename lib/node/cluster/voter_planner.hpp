@@ -2,6 +2,7 @@
 // The changes of the desired members that the leader makes by itself (docs/cluster.md, zones): it records the
 // zones that the peers report, chooses the voters, and removes a dead standby if a new peer needs its place.
 
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -42,6 +43,7 @@ class VoterPlanner {
   std::shared_ptr<CommandRequest> change_voters();
   std::vector<VoterCandidate> candidates();
   VoteSituation situation_of(const std::vector<VoterCandidate>& members) const;
+  bool may_have_stopped_by(SteadyTime time) const;
   bool is_long_dead(const VoterCandidate& member) const;
   bool expects_replica(const VoterCandidate& member, const std::vector<VoterCandidate>& members) const;
   UniqueFunction<void(const CommandRequest&)> log_if_applied(std::string line) const;
@@ -53,6 +55,8 @@ class VoterPlanner {
   /// The term in which this peer last led, and since when. Earlier silence of a peer does not count.
   Term term_;
   SteadyTime leads_since_;
+  /// When this leader first saw each peer that is still new.
+  std::map<PeerId, SteadyTime> new_since_;
   /// Until then, the last request of a voter to leave counts.
   SteadyTime leave_requested_until_;
 };
