@@ -6,6 +6,7 @@ a node without queues or users. A line above a block changes that:
   <!-- declarations -->   the block is at namespace scope
   <!-- compile -->        the block is compiled but not run; this also works on the other pages
   <!-- file: NAME -->     the block is a program of its own, and is left out; see CMakeLists.txt
+  <!-- excerpt: NAME -->  the block is part of another program, and is left out
 
 In a public header, an example is an indented block after an empty comment line. It runs in a coroutine, with
 the variables of HEADER_EXAMPLE.
@@ -97,7 +98,7 @@ def program():
         if is_guide:
             calls.append("reset(node);")
         for line, marker, block in page.cpp_blocks:
-            if marker.startswith("file:") or not (is_guide or marker == "compile"):
+            if marker.startswith(("file:", "excerpt:")) or not (is_guide or marker == "compile"):
                 continue
             code = f'#line {line} "{page.path.relative_to(ROOT)}"\n{block}'
             name = f"example_{len(parts)}"

@@ -35,7 +35,6 @@ set_up_logging()
 logging.getLogger("peerq").addFilter(lambda record: time.sleep(0.2) or True)
 
 def die(message):
-    message.nack()  # Like a lapsed lease, it leaves no reason.
     os.kill(os.getpid(), 9)
 
 async def die_async(message):
@@ -98,7 +97,8 @@ class Threads(Shared, Case):
                     job = jobs.send("job").id
                     for _ in range(2):
                         jobs.receive(wait=PATIENCE).nack()
-                program = HELPERS + DYING + f"jobs = peerq.open('{way}').queue('jobs')\n{line}"
+                opening = f"jobs = peerq.open('{way}').queue('jobs', visibility_timeout=1)\n"
+                program = HELPERS + DYING + opening + line
                 self.assertEqual(self.python(program).finish(-signal.SIGKILL), "")
                 self.assertRegex(self.python(program).finish(-signal.SIGKILL),
                                  rf"\Apeerq WARNING .* jobs: starting attempt 4 of message {job};.*\n\Z")

@@ -193,11 +193,12 @@ class Platform(ExitStack):
             instance.is_stopping.set()
             instance.process.kill()
             instance.process.wait()
+            instance.stop_sending()
 
     def members(self):
         """The rows of `cluster status`, by instance."""
-        status = json.loads(self.run_tool("cluster", "status", "--json"))
-        rows = {row["address"]: row for row in status["peers"]}
+        status = map(json.loads, self.run_tool("cluster", "status", "--json").splitlines())
+        rows = {row["address"]: row for row in status}
         return {instance: rows[instance.address] for instance in self.instances if instance.address in rows}
 
     def leader(self):

@@ -13,6 +13,7 @@
 
 #include "integration/support/temporary_directory.hpp"
 #include "peerq/peerq.hpp"
+#include "peerq/server.hpp"
 #include "remote/peer/peer_certificate.hpp"
 #include "support/net/local_peers.hpp"
 
@@ -130,7 +131,7 @@ TEST_CASE("service names: each round resolves the name again and tries every rec
   auto opening = std::async(std::launch::async, &Node::open, service.options(4));
   REQUIRE(happens([&] { return service.look_ups() >= before + 2; }));
   service.set_records({9, 8, 7, 4, 2});
-  const Node joined = opening.get().value();
+  Node joined = opening.get().value();
   CHECK(joined.open_queue("orders").value().statistics().value().ready == 1);
 
   // A client still needs a certificate for the name that it dials.
@@ -159,7 +160,9 @@ TEST_CASE("service names: a member whose peers were all replaced finds the new o
 }
 
 TEST_CASE("service names: a member's certificate must cover the name or the member's own address") {
-  const port::PeerIdentity shown{.is_private = true, .certificate_hosts = {"*.peers.test"}};
+  port::PeerIdentity shown;
+  shown.is_private = true;
+  shown.certificate_hosts = {"*.peers.test"};
   const std::vector<port::Server> members{{PeerId(1), "tls://a.peers.test:1"}, {PeerId(2), "tls://b.test:1"}};
   const auto check = [&](const char* address, std::uint64_t peer) {
     return remote::check_certified_service(shown, address, PeerId(peer), members).code;

@@ -198,6 +198,8 @@ TEST_CASE("S116: a declaration waits for a peer that has yet to report its versi
   const auto log = std::make_shared<RecordedLog>();
   for (std::size_t peer = 0; peer < 2; ++peer) {
     NodeOptions options = cluster.options(peer);
+    // As in a directory of 0.4.0, nothing records the cluster's version.
+    REQUIRE(std::filesystem::remove(options.data_dir + "/PEER"));
     options.observer = log;
     REQUIRE(cluster.open(peer, options));
   }

@@ -199,7 +199,10 @@ TEST_CASE("a consumer without on_error logs a repeated error once in a while") {
   const Consumer consumer(jobs, [](const Delivery&) { return retry_in(Milliseconds::max()); });
   simulation.run_for(15s);
   CHECK(consumer.statistics().handled > 10);
-  const std::vector<std::string> lines = simulation.observer()->lines(LogLevel::warning);
+  std::vector<std::string> lines = simulation.observer()->lines(LogLevel::warning);
+  // The lapsed leases leave no reason, so each further attempt is announced too.
+  std::erase_if(lines,
+                [](const std::string& line) { return line.starts_with("queue jobs: starting attempt"); });
   REQUIRE(lines.size() == 2);
   CHECK(lines.front().starts_with("queue jobs: the consumer met an error: "));
 }

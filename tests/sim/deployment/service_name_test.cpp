@@ -73,7 +73,8 @@ TEST_CASE("service name: instances never form a cluster, and join once there is 
   for (std::size_t i = 3; i < 6; ++i) {
     CHECK_FALSE(instances.identity(i));
     CHECK(instances.readiness(i).reason == "this peer is waiting to join the cluster");
-    CHECK_THAT(instances.failure(i).detail, ContainsSubstring("sim://service at sim://4 (unreachable"));
+    for (const std::string record : {"sim://3", "sim://4", "sim://5"})
+      CHECK_THAT(instances.failure(i).detail, ContainsSubstring("sim://service at " + record));
   }
   for (std::size_t i = 0; i < 3; ++i) instances.start(i);
   for (std::size_t i = 3; i < 6; ++i) {

@@ -84,11 +84,10 @@ TEST_CASE("takeover: the replacement of a lost voter is ready when it has the vo
 TEST_CASE("takeover: a replacement that joins before the loss of a machine is noticed still takes over") {
   DeployedService service(12, 4);
   service.make_leader(1);
-  service.set_frozen(0, true);
+  service.isolate(0);
   service.options(3).peers = {service.options(1).address};
   service.start(3);
   REQUIRE(service.run_until([&] { return service.is_ready(3); }, 60s));
-  service.leavers = {0};
   CHECK(service.voters() == InstanceSet{1, 2, 3});
 }
 

@@ -2,10 +2,12 @@
 
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
+#include <catch2/matchers/catch_matchers_string.hpp>
 #include <chrono>
 #include <filesystem>
 #include <future>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "harness/storage/newer_data.hpp"
@@ -21,6 +23,7 @@
 namespace peerq::test {
 namespace {
 
+using Catch::Matchers::ContainsSubstring;
 using engine::TableId;
 
 void check_is_newer(const Error& error) {
@@ -68,17 +71,20 @@ TEST_CASE("newer rows: a node and the tools ask for an upgrade, and salvage refu
   check_is_newer(salvage(scratch / "data", scratch / "saved").error());
   CHECK_FALSE(std::filesystem::exists(scratch / "saved"));
   check_is_newer(backup(scratch / "data", scratch / "backup").error());
-  check_is_newer(first_error_in(scratch / "data"));
+  // A call that meets the row after it was logged has an unknown outcome.
+  const std::string text = first_error_in(scratch / "data").text();
+  CHECK_THAT(text, ContainsSubstring("version_mismatch: ") && ContainsSubstring("upgrade peerq") &&
+                       !ContainsSubstring("salvage"));
 }
 
 TEST_CASE("newer rows: a backup that has one is not restored") {
   const ScratchDirectory scratch;
   make_directory_with_job(scratch / "data");
-  add_fields_to_row(scratch / "data", data_shard, TableId::lanes);
+  add_fields_to_row(scratch / "data", data_shard, TableId::messages);
   const auto store = open_store_of_version(scratch / "data", engine::entry_version).value();
   store->copier()->copy(scratch / "backup", {.check = false}).value();
   check_is_newer(restore(scratch / "backup", scratch / "restored").error());
-  check_is_newer(inspect(scratch / "backup").error());
+  check_is_newer(inspect(scratch / "backup", {.check = true}).error());
 }
 
 TEST_CASE("newer rows: one in a replica of a spread shard stops a check and a salvage") {

@@ -145,7 +145,8 @@ TEST_CASE("call dispatcher: blocking sends are coalesced only if many calls are 
     test.dispatcher.add(send);
   }
   test.open_session();
-  const CallBatch batch = test.dispatcher.take_batch({.features = feature_entry_version_9}, false, test.done);
+  const CallBatch batch =
+      test.dispatcher.take_batch({.address = {}, .features = feature_entry_version_9}, false, test.done);
   CHECK(batch.calls.size() == frames);
 }
 
