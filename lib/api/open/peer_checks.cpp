@@ -95,9 +95,14 @@ bool transport_verifies_nobody(const PeerSetup& setup, const NodeDependencies& p
   };
   const std::string& place = peer_listen_address(setup.options);
   const auto transport = remote::transport_for(setup.transports, place);
-  auto accept = [accepted = std::make_shared<Accepted>()](std::shared_ptr<port::Connection> connection) {
-    const std::lock_guard lock(accepted->mutex);
-    accepted->connections.push_back(std::move(connection));  // releasing it would cancel it
+  // The acceptor must not own the connections: a transport may destroy it while holding a lock that their
+  // destructors take. This owner outlives the listener.
+  const auto owner = std::make_shared<Accepted>();
+  auto accept = [weak = std::weak_ptr(owner)](std::shared_ptr<port::Connection> connection) {
+    if (const auto accepted = weak.lock()) {
+      const std::lock_guard lock(accepted->mutex);
+      accepted->connections.push_back(std::move(connection));  // releasing it would cancel it
+    }
     return std::make_shared<OpeningProbe>(nullptr);
   };
   const auto listener = transport->listen(place, {}, std::move(accept));

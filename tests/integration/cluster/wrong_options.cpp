@@ -1,14 +1,20 @@
 // A peer names a mistake in its options at once, but starts with any options that can work.
 
+#include <array>
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 #include <catch2/matchers/catch_matchers_string.hpp>
+#include <future>
 #include <memory>
+#include <mutex>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "integration/support/clustered.hpp"
+#include "integration/support/eventually.hpp"
 #include "integration/support/recorded_log.hpp"
+#include "peerq/server.hpp"
 #include "peerq/transports/inproc.hpp"
 
 namespace peerq::test {
@@ -36,6 +42,71 @@ class OwnSchemeTransport final : public port::Transport {
  private:
   const std::shared_ptr<port::Transport> real_;
   const std::string scheme_;
+};
+
+/// A transport whose one mutex is held while an acceptor is destroyed, and is taken by the destructor of each
+/// accepted connection. The mutex is recursive, so that a deadlock is counted instead of hanging the test.
+class OneMutexTransport final : public port::Transport {
+ public:
+  int deadlocks() const {
+    const std::lock_guard lock(shared_->mutex);
+    return shared_->deadlocks;
+  }
+
+  bool has_scheme(std::string_view scheme) const noexcept override { return real_.has_scheme(scheme); }
+  Result<std::unique_ptr<port::Listener>> listen(const std::string& address,
+                                                 const port::ListenOptions& options,
+                                                 port::Acceptor acceptor) override {
+    auto listener = std::make_unique<LockingListener>(shared_, address, std::move(acceptor));
+    auto real = real_.listen(address, options, [own = listener.get()](std::shared_ptr<port::Connection> one) {
+      return own->accept(std::move(one));
+    });
+    if (!real) return real;
+    listener->real = std::move(*real);
+    return std::unique_ptr<port::Listener>(std::move(listener));
+  }
+  std::shared_ptr<port::Connection> dial(const std::string& address, const port::DialOptions& options,
+                                         std::shared_ptr<port::ConnectionHandler> handler) override {
+    return real_.dial(address, options, std::move(handler));
+  }
+
+ private:
+  struct Shared {
+    std::recursive_mutex mutex;
+    bool is_destroying_acceptor = false;
+    int deadlocks = 0;
+  };
+
+  struct LockingListener final : port::Listener {
+    LockingListener(std::shared_ptr<Shared> state, std::string at, port::Acceptor accept)
+        : shared(std::move(state)), place(std::move(at)), acceptor(std::move(accept)) {}
+    ~LockingListener() override {
+      real.reset();
+      const std::lock_guard lock(shared->mutex);
+      shared->is_destroying_acceptor = true;
+      acceptor = port::Acceptor();
+      shared->is_destroying_acceptor = false;
+    }
+
+    const std::string& address() const noexcept override { return place; }
+    std::shared_ptr<port::ConnectionHandler> accept(std::shared_ptr<port::Connection> connection) {
+      port::Connection* const pointer = connection.get();
+      auto destroy = [state = shared, owner = std::move(connection)](port::Connection*) mutable {
+        owner.reset();
+        const std::lock_guard lock(state->mutex);
+        if (state->is_destroying_acceptor) ++state->deadlocks;
+      };
+      return acceptor(std::shared_ptr<port::Connection>(pointer, std::move(destroy)));
+    }
+
+    const std::shared_ptr<Shared> shared;
+    const std::string place;
+    port::Acceptor acceptor;
+    std::unique_ptr<port::Listener> real;
+  };
+
+  const std::shared_ptr<Shared> shared_ = std::make_shared<Shared>();
+  OwnSchemeTransport real_{make_inproc_transport(), "inproc"};
 };
 
 /// `timeout` means that the peer has accepted its options, and has looked for the others.
@@ -128,6 +199,30 @@ TEST_CASE("options of a peer: an own transport needs a key only if it authentica
              ContainsSubstring("config_insecure") && ContainsSubstring("key_file"));
   peer.insecure = true;
   CHECK(first_error_of_peer(options) == errc::timeout);
+}
+
+TEST_CASE("an own transport may hold its mutex while it destroys an acceptor") {
+  const TemporaryDirectory directory;
+  const auto transport = std::make_shared<OneMutexTransport>();
+  {
+    const std::vector<std::string> peers{"own://a", "own://b", "own://c"};
+    const auto open = [&](std::size_t peer) {
+      ClusterOptions cluster{.address = peers[peer], .peers = peers};
+      cluster.transports = {transport};
+      return Node::open({.data_dir = directory.inside(std::to_string(peer)), .cluster = cluster}).value();
+    };
+    auto second = std::async(std::launch::async, open, 1);
+    auto third = std::async(std::launch::async, open, 2);
+    const std::array<Node, 3> nodes{open(0), second.get(), third.get()};
+    const auto server = Server::start(nodes[0], {"own://clients"}, {.transports = {transport}}).value();
+    auto client = Client::connect(server.addresses(), {.transports = {transport}}).value();
+    // A catalog change that meets the first leadership transfer may end with outcome_unknown.
+    REQUIRE(eventually([&] { return client.declare_queue("jobs").has_value(); }));
+    const Queue jobs = client.open_queue("jobs").value();
+    REQUIRE(jobs.send("carried"));
+    CHECK(next_body(jobs) == "carried");
+  }
+  CHECK(transport->deadlocks() == 0);
 }
 
 }  // namespace peerq::test
