@@ -17,6 +17,7 @@
 #include "storage/disk/system_file_system.hpp"
 #include "storage/inspect/inspected_store.hpp"
 #include "storage/journal/journal_file.hpp"
+#include "storage/journal/journal_frame.hpp"
 #include "storage/lmdb/lmdb_environment.hpp"
 
 namespace peerq::storage {
@@ -63,8 +64,9 @@ Result<std::uint32_t> DataDirectory::format_of_data() const {
   const auto found = inspect_store(path_, {});
   if (found.error() == errc::data_dir_locked) return directory_format;  // a running node keeps changing it
   if (found.error() == errc::version_mismatch) return found.error();
+  if (found && found->identity) return found->identity->format;
+  if (has_journal_frames()) return directory_format;
   if (!found) return stated;
-  if (found->identity) return found->identity->format;
   // Nothing is applied before the creation is complete, so the log of such a state is corrupt.
   if (found->shard[catalog_shard.value].state.applied != LogIndex()) return directory_format;
   return stated;
@@ -134,6 +136,10 @@ Result<void> DataDirectory::make_folders() const {
     os::give_to_owner_of_parent(folder);
   }
   return {};
+}
+
+bool DataDirectory::has_journal_frames() const {
+  return file_size(journal_path(log_folder())) > journal_frames_begin;
 }
 
 bool DataDirectory::holds_data() const { return data_bytes() > partial_bytes_max; }

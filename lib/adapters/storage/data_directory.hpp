@@ -65,6 +65,10 @@ class DataDirectory {
   /// Creates the folders of the two environments.
   Result<void> make_folders() const;
 
+  /// Whether the journal has had a commit since the last clean close. That happens only in a complete
+  /// directory, so such a one is never new, whichever files it has lost.
+  bool has_journal_frames() const;
+
   /// Whether the data files are too large to be the remains of an interrupted creation.
   bool holds_data() const;
 

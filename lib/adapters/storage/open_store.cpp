@@ -52,6 +52,19 @@ Result<void> reserve_upgrade_space(const DataDirectory& directory) {
   return written;
 }
 
+/// Creates what LMDB needs before it opens the files. The caller holds the directory's lock.
+Result<void> prepare_files(const DataDirectory& directory, const DirectoryStatus& facts) {
+  if (!facts.complete()) {
+    const std::string log = directory.log_folder() + "/data.mdb";
+    if (directory.has_journal_frames() && !path_exists(log))
+      return Error(errc::corrupt, log + ": is missing, but the journal beside it has been used");
+    if (auto made = directory.make_folders(); !made) return made;
+  }
+  if (auto allocated = directory.allocate_lock_files(); !allocated) return allocated;
+  if (facts.complete() && facts.format < directory_format) return reserve_upgrade_space(directory);
+  return {};
+}
+
 void warn_if_unmarked(const DirectoryLock& lock, const port::StoreOptions& options, Observer& observer) {
   if (lock.mark_error() == 0 || options.has_only_data) return;
   const Error cause =
@@ -167,6 +180,9 @@ class DirectoryStore final : public port::Store {
   std::unique_ptr<StoreShrinker> shrinker_;
   /// Held while corrupt files are copied as they are, which a truncation would break.
   std::mutex quarantining_;
+  /// Null for a replica, which is below the locked folder `shards`.
+  std::unique_ptr<LockableFile> log_folder_lock_;
+  std::unique_ptr<LockableFile> state_folder_lock_;
 };
 
 std::string DirectoryStore::capacity_limit() {
@@ -296,13 +312,7 @@ Result<void> DirectoryStore::open(const port::StoreOptions& options, const Direc
   if (*format != facts.format)
     return Error(errc::data_dir_locked,
                  directory_.path() + " was being created or upgraded by another process; try again");
-  if (!facts.complete()) {
-    if (auto made = directory_.make_folders(); !made) return made;
-  }
-  if (auto allocated = directory_.allocate_lock_files(); !allocated) return allocated;
-  if (facts.complete() && facts.format < directory_format) {
-    if (auto reserved = reserve_upgrade_space(directory_); !reserved) return reserved;
-  }
+  if (auto prepared = prepare_files(directory_, facts); !prepared) return prepared;
   auto opened = open_environments(facts.format, *lock);
   const bool may_be_unfinished = !opened && !facts.complete() && !directory_.holds_data();
   if (may_be_unfinished && opened.error() != errc::limit_exceeded && !is_data_directory(directory_.path())) {
@@ -340,6 +350,11 @@ Result<void> DirectoryStore::open(const port::StoreOptions& options, const Direc
                                                                   .budget = budget_.get(),
                                                                   .surplus_min = plan.surplus_min,
                                                                   .options = shrink_});
+  // These come last, so that a shortage of descriptors costs only the locks.
+  if (!options.has_only_data) {
+    log_folder_lock_ = protect_from_cleaners(directory_.log_folder());
+    state_folder_lock_ = protect_from_cleaners(directory_.state_folder());
+  }
   space_->end_reservation();
   return {};
 }
@@ -348,7 +363,8 @@ Result<void> DirectoryStore::find_identity(const port::StoreOptions& options, st
                                            port::Entropy& entropy) {
   auto found = log_->identity();
   if (!found) return std::move(found).error();
-  if (!*found && format != 0) return Error(errc::corrupt, "log: the directory's identity is missing");
+  if (!*found && (format != 0 || directory_.has_journal_frames()))
+    return Error(errc::corrupt, "log: the directory's identity is missing");
   if (!*found) return create(options, entropy);
   if (auto known = check_format(directory_.path(), (*found)->format, formats_->newest()); !known)
     return known;

@@ -153,6 +153,28 @@ TEST_CASE("removed files: a client takes over a directory without its FORMAT", "
   CHECK(guest.close());
 }
 
+TEST_CASE("removed files: the folders with data have the lock that systemd-tmpfiles respects", "[process]") {
+  const Scene scene;
+  const auto is_skipped = [&scene](const char* folder) {
+    const storage::LockableFile cleaner(scene.path + folder, O_RDONLY | O_DIRECTORY);
+    return cleaner.lock_file(LOCK_EX) == EWOULDBLOCK;
+  };
+  Node node = Node::open({.data_dir = scene.path}).value();
+  REQUIRE(
+      node.create_queue("jobs", {.partitions = 2, .placement = QueuePlacement::spread}).value().send("0"));
+  for (const char* folder : {"/log", "/state", "/shards"}) {
+    CAPTURE(folder);
+    CHECK(is_skipped(folder));
+  }
+  CHECK_FALSE(is_skipped(""));  // whoever creates SOCKET takes this lock
+  REQUIRE(node.close());
+  for (const char* folder : {"/log", "/state"}) CHECK_FALSE(is_skipped(folder));
+
+  const storage::LockableFile cleaner(scene.path + "/log", O_RDONLY | O_DIRECTORY);
+  REQUIRE(cleaner.lock_file(LOCK_EX) == 0);
+  CHECK(Node::open({.data_dir = scene.path}).value().close());
+}
+
 TEST_CASE("removed files: a file in the place of SOCKET is named until it is gone", "[process]") {
   const Scene scene;
   ForkedProcess host([&] { scene.host_until_step_2(); });

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -93,5 +94,13 @@ class LockableFile {
   const int open_error_;
   const pid_t process_ = ::getpid();
 };
+
+/// Until the result is destroyed, systemd-tmpfiles removes nothing below the folder: it skips those that have
+/// an `flock`. Returns null if the folder cannot be locked.
+inline std::unique_ptr<LockableFile> protect_from_cleaners(const std::string& folder) {
+  auto locked = std::make_unique<LockableFile>(folder, O_RDONLY | O_DIRECTORY);
+  if (locked->lock_file(LOCK_SH) != 0) return nullptr;
+  return locked;
+}
 
 }  // namespace peerq::storage

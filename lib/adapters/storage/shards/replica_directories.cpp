@@ -8,6 +8,7 @@
 #include <charconv>
 #include <cstdio>
 #include <filesystem>
+#include <mutex>
 #include <optional>
 #include <sstream>
 #include <string_view>
@@ -87,7 +88,9 @@ class ReplicaDirectories final : public port::ReplicaStores {
         !kept)
       return std::move(kept).error();
     auto store = open_(options);
-    if (!store || is_registered) return store;
+    if (!store) return store;
+    protect_folder(*root);
+    if (is_registered) return store;
     root = directory_.locate();  // creating a store takes several syncs
     if (!root) return root.error();
     if (auto registered = register_replicas(*root, {name}); !registered) return std::move(registered).error();
@@ -147,8 +150,17 @@ class ReplicaDirectories final : public port::ReplicaStores {
     return root + '/' + replica_path(name);
   }
 
+  /// One lock covers all replicas, which saves two descriptors for each.
+  void protect_folder(const std::string& root) {
+    const std::lock_guard lock(mutex_);
+    if (folder_lock_ == nullptr) folder_lock_ = protect_from_cleaners(root + "/shards");
+  }
+
   const HeldDirectory directory_;
   const OpenStore open_;
+  /// Guards `folder_lock_`.
+  std::mutex mutex_;
+  std::unique_ptr<LockableFile> folder_lock_;
 };
 
 }  // namespace

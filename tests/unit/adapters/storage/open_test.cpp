@@ -13,6 +13,7 @@
 #include "harness/storage/store_driver.hpp"
 #include "harness/storage/whole_file.hpp"
 #include "replication/configuration.hpp"
+#include "storage/data_directory.hpp"
 #include "storage/disk/system_file_system.hpp"
 #include "storage/store_format.hpp"
 
@@ -275,6 +276,25 @@ TEST_CASE("a lost FORMAT does not cost the data") {
   fs::remove(scratch / "data/FORMAT");
   REQUIRE(driver.open().has_value());
   CHECK(driver.drain().value() == 10);
+}
+
+TEST_CASE("a directory whose journal has frames is never taken for new") {
+  ScratchDirectory scratch;
+  const std::string data = scratch / "copy";
+  StoreDriver running(scratch / "data");
+  REQUIRE(running.open().has_value());
+  REQUIRE(running.create_queue().has_value());
+  REQUIRE(running.send(10, "only in the journal").has_value());
+  fs::copy(scratch / "data", data, fs::copy_options::recursive);
+  for (const char* name : {"/FORMAT", "/log/data.mdb", "/state/data.mdb"}) fs::remove(data + name);
+  SECTION("the log is missing") {}
+  SECTION("the log is empty") { write_file(data + "/log/data.mdb", ""); }
+  SECTION("the log is zeros") { write_file(data + "/log/data.mdb", std::string(8192, '\0')); }
+  const std::string journal = read_file(data + "/log/journal");
+  CHECK(storage::is_data_directory(data));
+  StoreDriver driver(data);
+  for (int attempt = 0; attempt < 2; ++attempt) CHECK(refusal(driver).code == errc::corrupt);
+  CHECK((read_file(data + "/log/journal") == journal));
 }
 
 TEST_CASE("a state that does not belong to the log is refused") {
