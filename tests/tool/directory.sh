@@ -1,6 +1,6 @@
 #!/bin/sh
 # --dir on a data directory that other processes have open.
-# steps: beside_server beside_peer many_at_once server_takes_over beside_root
+# steps: beside_server beside_peer many_at_once server_takes_over beside_root new_volume
 . "$(dirname "$0")/common.sh"
 
 here() { "$tool" --dir data "$@"; }
@@ -70,6 +70,22 @@ beside_root() {
   other=
   grep -qx admitted received || fail "received: $(cat received)"
   [ -z "$(find data ! -uid 12345)" ] || fail "files of root: $(find data ! -uid 12345)"
+}
+
+# The root of a new ext4 volume is empty but for lost+found.
+new_volume() {
+  for volume in data copy restored salvaged failed used; do mkdir -p "$volume/lost+found"; done
+  expect 0 orders "$tool" --dir data queue create orders
+  expect 0 '' "$tool" --dir data send orders kept
+  expect 0 '' "$tool" --dir data backup --output copy
+  expect 0 '' "$tool" restore copy restored
+  expect 0 '' "$tool" salvage data salvaged
+  for volume in restored salvaged; do expect 0 '^kept$' "$tool" --dir $volume receive orders; done
+  touch used/other
+  expect 2 'not an empty directory' "$tool" restore copy used
+  truncate -s 4096 copy/state/data.mdb
+  ! "$tool" restore copy failed 2>errors || fail 'a corrupt backup was restored'
+  [ "$(ls failed)" = lost+found ] || fail "a failed restore has left: $(ls failed)"
 }
 
 "$step"

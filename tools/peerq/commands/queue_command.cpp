@@ -46,10 +46,17 @@ CLI::App* add_queue_command(CLI::App& parent, const char* name, const char* desc
 void create_directory_if_new(const Common& common) {
   namespace fs = std::filesystem;
   const fs::path directory = common.directory;
-  // Another process may be creating it. Its first file is the lock.
-  const auto is_new = [&directory] {
+  const auto is_unused = [&directory] {
     std::error_code error;
-    return !fs::exists(directory, error) || fs::is_empty(directory, error) ||
+    fs::directory_iterator entries(directory, error);
+    // The root of a new ext4 volume has this folder.
+    if (entries != end(entries) && entries->path().filename() == "lost+found") entries.increment(error);
+    return !error && entries == end(entries);
+  };
+  // Another process may be creating it. Its first file is the lock.
+  const auto is_new = [&directory, &is_unused] {
+    std::error_code error;
+    return !fs::exists(directory, error) || is_unused() ||
            (fs::exists(directory / "LOCK", error) && !detail::has_data_directory(directory.string()));
   };
   const auto deadline = std::chrono::steady_clock::now() + common.timeout.value_or(limits::timeout_default);

@@ -37,6 +37,18 @@ std::istream& operator>>(std::istream& in, CopiedFile& file) {
   return in >> file.bytes >> std::hex >> file.checksum >> std::dec;
 }
 
+/// The root of a new ext4 volume has this folder, which belongs to fsck.
+bool is_lost_and_found(const std::filesystem::directory_entry& entry) {
+  return entry.path().filename() == "lost+found";
+}
+
+bool is_unused_directory(const std::string& path) {
+  std::error_code failed;
+  std::filesystem::directory_iterator entries(path, failed);
+  if (entries != end(entries) && is_lost_and_found(*entries)) entries.increment(failed);
+  return !failed && entries == end(entries);
+}
+
 }  // namespace
 
 std::vector<port::ReplicaName> BackupManifest::replica_names() const {
@@ -112,9 +124,8 @@ Result<std::string> make_replica_folders(const std::string& directory, port::Rep
 }
 
 Result<CopyTarget> CopyTarget::make(const std::string& path) {
-  std::error_code failed;
   const bool exists = path_exists(path);
-  if (exists && (!std::filesystem::is_directory(path, failed) || !std::filesystem::is_empty(path, failed))) {
+  if (exists && !is_unused_directory(path)) {
     return Error(errc::invalid_argument,
                  path + ": already exists and is not an empty directory; choose a new or empty one");
   }
@@ -142,7 +153,8 @@ CopyTarget::~CopyTarget() {
 void CopyTarget::remove() const noexcept try {
   std::error_code ignored;
   for (const auto& entry : std::filesystem::directory_iterator(path_, ignored)) {
-    if (entry.path().filename() != copying_file) std::filesystem::remove_all(entry.path(), ignored);
+    if (entry.path().filename() != copying_file && !is_lost_and_found(entry))
+      std::filesystem::remove_all(entry.path(), ignored);
   }
   std::filesystem::remove(path_ + "/" + copying_file, ignored);
   if (made_) std::filesystem::remove(path_, ignored);
