@@ -102,7 +102,7 @@ void DirectoryWatch::stop() noexcept {
     const std::lock_guard lock(mutex_);
     is_stopped_ = true;
     // This causes an event, which ends `await_event`.
-    if (subscription_ >= 0) ::inotify_rm_watch(events_.number(), subscription_);
+    if (subscription_ >= 0) ::inotify_rm_watch(events_.descriptor(), subscription_);
   }
   stopped_.notify_one();
   thread_.join();
@@ -132,24 +132,19 @@ bool DirectoryWatch::pause(std::chrono::milliseconds time) {
 /// Called before every wait, because the kernel ends the subscription when the directory is removed.
 bool DirectoryWatch::subscribe() {
   const std::lock_guard lock(mutex_);
-  if (is_stopped_) return false;
-  if (events_.number() < 0) {
-    os::reserve_standard_descriptors();
-    close_on_fork_ = os::CloseOnFork::of_new([] { return ::inotify_init1(IN_CLOEXEC); });
-    events_ = storage::Descriptor(close_on_fork_.descriptor());
-  }
+  if (is_stopped_ || !events_.open(0)) return false;
   // The directory gets no event when a folder above it is renamed.
   for (std::string above = storage::parent_of(directory_); above.size() > 1;
        above = storage::parent_of(above))
-    ::inotify_add_watch(events_.number(), above.c_str(), IN_MOVE_SELF | IN_MASK_ADD);
+    ::inotify_add_watch(events_.descriptor(), above.c_str(), IN_MOVE_SELF | IN_MASK_ADD);
   subscription_ =
-      ::inotify_add_watch(events_.number(), directory_.c_str(), IN_DELETE | IN_MOVE | IN_MOVE_SELF);
+      ::inotify_add_watch(events_.descriptor(), directory_.c_str(), IN_DELETE | IN_MOVE | IN_MOVE_SELF);
   return subscription_ >= 0;
 }
 
 bool DirectoryWatch::await_event() const {
   std::array<char, 4096> ignored{};
-  return ::read(events_.number(), ignored.data(), ignored.size()) > 0;
+  return ::read(events_.descriptor(), ignored.data(), ignored.size()) > 0;
 }
 
 std::shared_ptr<const remote::Identification> make_yielding_identification() {

@@ -11,12 +11,12 @@
 #include <string_view>
 #include <thread>
 
-#include "os/close_on_fork.hpp"
 #include "peerq/node.hpp"
 #include "peerq/port/clock.hpp"
 #include "peerq/port/transport.hpp"
 #include "storage/directory_lock.hpp"
 #include "storage/disk/files.hpp"
+#include "storage/disk/path_watch.hpp"
 
 namespace peerq::remote {
 class Identification;
@@ -54,8 +54,7 @@ class DirectoryWatch {
   std::mutex mutex_;
   std::condition_variable stopped_;
   bool is_stopped_ = false;
-  storage::Descriptor events_;
-  os::CloseOnFork close_on_fork_;
+  storage::InotifyInstance events_;
   /// Inotify's number for the directory; negative if there is none.
   int subscription_ = -1;
   std::thread thread_;

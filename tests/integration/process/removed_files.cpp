@@ -7,11 +7,13 @@
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 #include <catch2/matchers/catch_matchers_string.hpp>
+#include <deque>
 #include <filesystem>
 #include <fstream>
 #include <string>
 #include <vector>
 
+#include "api/open/directory_server.hpp"
 #include "integration/support/shared_scene.hpp"
 #include "storage/lmdb/lmdb_environment.hpp"
 
@@ -173,6 +175,40 @@ TEST_CASE("removed files: the folders with data have the lock that systemd-tmpfi
   const storage::LockableFile cleaner(scene.path + "/log", O_RDONLY | O_DIRECTORY);
   REQUIRE(cleaner.lock_file(LOCK_EX) == 0);
   CHECK(Node::open({.data_dir = scene.path}).value().close());
+}
+
+int inotify_instances() {
+  int count = 0;
+  for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd")) {
+    std::error_code closed_meanwhile;
+    if (std::filesystem::read_symlink(entry, closed_meanwhile) == "anon_inode:inotify") ++count;
+  }
+  return count;
+}
+
+TEST_CASE("removed files: a process has at most 16 inotify instances, and further watches poll",
+          "[process]") {
+  const TemporaryDirectory directory;
+  const std::string file = std::filesystem::canonical(directory.path()) / "file";
+  std::ofstream(file).close();
+  std::deque<storage::PathEvents> journals(20);
+  for (storage::PathEvents& events : journals) events.watch(file);
+  CHECK(inotify_instances() == 16);
+
+  std::atomic<int> checks = 0;
+  std::atomic<bool> is_repaired = false;
+  const auto needs_repair = [&] {
+    const bool is_missing = !storage::path_exists(file);
+    ++checks;
+    return is_missing;
+  };
+  const detail::DirectoryWatch watch(directory.path(), needs_repair, [&] { is_repaired = true; });
+  await([&] { return checks > 0; });
+  CHECK(inotify_instances() == 16);
+  std::filesystem::remove(file);
+  await([&] { return is_repaired.load(); });
+  journals.clear();
+  await([] { return inotify_instances() == 1; });
 }
 
 TEST_CASE("removed files: a file in the place of SOCKET is named until it is gone", "[process]") {

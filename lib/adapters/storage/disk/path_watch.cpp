@@ -1,11 +1,13 @@
 #include "storage/disk/path_watch.hpp"
 
+#include <pthread.h>
 #include <sys/inotify.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <cerrno>
 #include <climits>
 
@@ -13,18 +15,42 @@
 
 namespace peerq::storage {
 
+namespace {
+
+std::atomic<int>& inotify_instance_count() {
+  static std::atomic<int> count{0};
+  [[maybe_unused]] static const int registered = ::pthread_atfork(nullptr, nullptr, [] { count = 0; });
+  return count;
+}
+
+}  // namespace
+
+InotifyInstance::~InotifyInstance() {
+  descriptor_ = {};
+  if (process_ == ::getpid()) --inotify_instance_count();
+}
+
+bool InotifyInstance::open(int flags) {
+  if (descriptor_) return true;
+  std::atomic<int>& count = inotify_instance_count();
+  // If the system refuses, this object keeps its place in the share for the next attempt.
+  for (int seen = count; process_ == 0;) {
+    if (seen >= per_process_max) return false;
+    if (count.compare_exchange_weak(seen, seen + 1)) process_ = ::getpid();
+  }
+  os::reserve_standard_descriptors();
+  descriptor_ = os::Descriptor::closed_on_fork([flags] { return inotify_init1(flags | IN_CLOEXEC); });
+  return static_cast<bool>(descriptor_);
+}
+
 /// A folder cannot be removed or replaced while it has the file, so only its renames matter. The folders are
 /// watched from the top, so that none can move unnoticed while the next is looked up.
 bool PathEvents::watch(const std::string& file) {
   if (!file.starts_with('/')) return false;
   const std::lock_guard lock(mutex_);
-  if (!inotify_) {
-    os::reserve_standard_descriptors();
-    inotify_ = os::Descriptor::closed_on_fork([] { return inotify_init1(IN_NONBLOCK | IN_CLOEXEC); });
-    if (!inotify_) return false;
-  }
+  if (!inotify_.open(IN_NONBLOCK)) return false;
   const auto add = [this](const std::string& path, std::uint32_t mask) {
-    return inotify_add_watch(inotify_.number(), path.c_str(), mask | IN_MOVE_SELF | IN_DONT_FOLLOW) >= 0;
+    return inotify_add_watch(inotify_.descriptor(), path.c_str(), mask | IN_MOVE_SELF | IN_DONT_FOLLOW) >= 0;
   };
   for (auto end = file.find('/', 1); end != std::string::npos; end = file.find('/', end + 1)) {
     if (!add(file.substr(0, end), IN_ONLYDIR)) return false;
@@ -36,9 +62,9 @@ bool PathEvents::watch(const std::string& file) {
 
 std::uint64_t PathEvents::count() noexcept {
   const std::lock_guard lock(mutex_);
-  if (!inotify_) return count_;
+  if (inotify_.descriptor() < 0) return count_;
   std::array<char, sizeof(inotify_event) + NAME_MAX + 1> events;
-  while (::read(inotify_.number(), events.data(), events.size()) > 0) ++count_;
+  while (::read(inotify_.descriptor(), events.data(), events.size()) > 0) ++count_;
   if (errno != EAGAIN) ++count_;  // events may be waiting
   return count_;
 }

@@ -1,6 +1,8 @@
 #pragma once
 // Saves a busy commit the look-ups of its files' paths (S89). They take a tenth of its time on a fast disk.
 
+#include <sys/types.h>
+
 #include <chrono>
 #include <cstdint>
 #include <memory>
@@ -12,6 +14,28 @@
 #include "os/descriptor.hpp"
 
 namespace peerq::storage {
+
+/// One of the process's inotify instances. A user may have only 128 by default, which other programs need
+/// too, so peerq takes at most `per_process_max`. **Thread** one at a time.
+class InotifyInstance {
+ public:
+  static constexpr int per_process_max = 16;
+
+  InotifyInstance() = default;
+  InotifyInstance(const InotifyInstance&) = delete;
+  InotifyInstance& operator=(const InotifyInstance&) = delete;
+  ~InotifyInstance();
+
+  /// Creates the instance unless it exists. Returns false if none is available.
+  bool open(int flags);
+  /// Negative until `open` has succeeded.
+  int descriptor() const noexcept { return descriptor_.number(); }
+
+ private:
+  os::Descriptor descriptor_;
+  /// The process whose share includes this instance, or 0. A forked child starts with a share of its own.
+  pid_t process_ = 0;
+};
 
 /// Counts removals and renames with inotify. A user has few inotify instances, so all journals of a directory
 /// share one, which is created by the first `watch`. **Thread** any.
@@ -26,7 +50,7 @@ class PathEvents {
 
  private:
   std::mutex mutex_;
-  os::Descriptor inotify_;
+  InotifyInstance inotify_;
   std::uint64_t count_ = 0;
 };
 
