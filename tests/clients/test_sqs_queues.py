@@ -51,6 +51,17 @@ class Queues(ActionTest):
             self.set(url, DelaySeconds=5, QueueArn="x")
         self.assertEqual(self.attributes(url)["DelaySeconds"], "0")
 
+    def test_the_queues_own_name_is_ignored_among_the_attributes(self):
+        url = self.queue("named", QueueName="named", DelaySeconds=5)
+        self.assertEqual(self.queue("named", QueueName="named", DelaySeconds=5), url)
+        self.set(url, QueueName="named", VisibilityTimeout=7)
+        found = self.attributes(url)
+        self.assertEqual((found["DelaySeconds"], found["VisibilityTimeout"]), ("5", "7"))
+        self.assertNotIn("QueueName", found)
+        for name in ("named", "new"):
+            with self.refused("InvalidAttributeName"):
+                self.queue(name, QueueName="other")
+
     def test_fifo_attributes(self):
         given = {"FifoQueue": "true", "ContentBasedDeduplication": "true",
                  "DeduplicationScope": "messageGroup", "FifoThroughputLimit": "perMessageGroupId"}

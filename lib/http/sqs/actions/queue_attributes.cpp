@@ -251,11 +251,12 @@ MaybeError check_tag_key(std::string_view key) {
   return std::nullopt;
 }
 
-/// Like SQS emulators, it allows spaces after a name.
-SqsResult<AttributeValues> given_attributes(const nlohmann::json& attributes) {
+/// Like SQS emulators, it allows spaces after a name, and the queue's own name as the attribute QueueName.
+SqsResult<AttributeValues> given_attributes(const nlohmann::json& attributes, std::string_view queue) {
   AttributeValues values;
   for (auto given = attributes.begin(); given != attributes.end(); ++given) {
     const std::string name = given.key().substr(0, given.key().find_last_not_of(' ') + 1);
+    if (name == "QueueName" && given->get_ref<const std::string&>() == queue) continue;
     if (!is_settable_attribute(name)) {
       return SqsError{ErrorCode::invalid_attribute_name,
                       quoted_input(given.key()) + " is not an attribute that can be set"};
@@ -344,7 +345,8 @@ bool is_settable_attribute(std::string_view name) noexcept {
 }
 
 MaybeError apply_attributes(const Call& call, std::string_view queue, QueueOptions& options) {
-  const auto given = given_attributes(member_of(call.input, "Attributes"));
+  const auto given = given_attributes(member_of(call.input, "Attributes"),
+                                      queue.empty() ? string_of(call.input, "QueueName") : queue);
   if (!given) return given.error();
   const AttributeValues current = read_attributes(options, call.region);
   QueueSettings settings = settings_of(options);
