@@ -1,6 +1,6 @@
 #!/bin/sh
 # Tests peerq serve --http. Usage: http.sh PEERQ STEP
-# steps: renewal alone configuration refusals
+# steps: renewal alone configuration refusals indented_credentials
 . "$(dirname "$0")/common.sh"
 
 # start PATTERN ARGUMENT...: runs peerq serve until it has printed the pattern.
@@ -51,6 +51,19 @@ renewal() {
   expect 1 'ssl.SSL\|Connection' scrape_https cluster.pem
   soon 0 'TLS handshake.*did not return a certificate' cat log
   ! grep 'in its chain' log || fail 'a warning about a certificate that renews itself'
+}
+
+indented_credentials() {
+  "$tool" cluster credentials cluster.pem 127.0.0.1 >/dev/null
+  (umask 077 && sed 's/^/    /' cluster.pem >indented.pem)
+  start '^listening on https' data --http https://127.0.0.1:0 --insecure --require-client-cert \
+    --cert-file indented.pem --cert-key-file indented.pem --client-ca-file indented.pem
+  soon 0 'the same expiry' scrape_https cluster.pem
+  expect 1 'ssl.SSL\|Connection' scrape_https
+  stop TERM
+  sed -i '$d' indented.pem
+  expect 2 'credentials file indented.pem is incomplete' "$tool" serve data --log-level error --insecure \
+    --http https://127.0.0.1:0 --cert-file indented.pem --cert-key-file indented.pem
 }
 
 alone() {

@@ -26,9 +26,43 @@ OptionError unusable_file(const char* option, const std::string& file, const cha
   return {{errc::invalid_argument, fmt::format("{} {}: {}", option, file, detail)}, option};
 }
 
+/// OpenSSL cannot read a credentials file that an editor or a secret store has indented, but peerq can.
+Result<os::ClusterCertificates> read_cluster_certificates(const std::string& path) {
+  ERR_clear_error();
+  const auto file = peerq::detail::read_credentials_file(path);
+  if (!file) return file.error();
+  return os::decode_credentials(path, *file);
+}
+
+OptionError load_chain(SSL_CTX* context, const std::string& file) {
+  if (SSL_CTX_use_certificate_chain_file(context, file.c_str()) == 1) return {};
+  if (peerq::detail::is_credentials_file(file)) {
+    const auto parts = read_cluster_certificates(file);
+    if (!parts) return {parts.error(), "credentials_file"};
+    if (SSL_CTX_use_certificate(context, parts->certificate.get()) == 1 &&
+        SSL_CTX_clear_chain_certs(context) == 1 &&
+        SSL_CTX_add1_chain_cert(context, parts->authority.get()) == 1)
+      return {};
+  }
+  return unusable_file("certificate_file", file, "not a PEM certificate");
+}
+
+bool load_key(SSL_CTX* context, const std::string& file) {
+  if (SSL_CTX_use_PrivateKey_file(context, file.c_str(), SSL_FILETYPE_PEM) == 1) return true;
+  if (!peerq::detail::is_credentials_file(file)) return false;
+  const auto parts = read_cluster_certificates(file);
+  return parts && SSL_CTX_use_PrivateKey(context, parts->certificate_key.get()) == 1;
+}
+
+bool load_trusted(SSL_CTX* context, const std::string& file) {
+  if (SSL_CTX_load_verify_file(context, file.c_str()) == 1) return true;
+  if (!peerq::detail::is_credentials_file(file)) return false;
+  const auto parts = read_cluster_certificates(file);
+  return parts && X509_STORE_add_cert(SSL_CTX_get_cert_store(context), parts->authority.get()) == 1;
+}
+
 OptionError load_identity(SSL_CTX* context, const TlsOptions& options) {
-  if (SSL_CTX_use_certificate_chain_file(context, options.certificate_file.c_str()) != 1)
-    return unusable_file("certificate_file", options.certificate_file, "not a PEM certificate");
+  if (auto failure = load_chain(context, options.certificate_file); failure.error != errc::ok) return failure;
   struct stat key {};
   if (::stat(options.key_file.c_str(), &key) == 0 && !os::is_protected_key(options.key_file, key))
     return {
@@ -36,8 +70,7 @@ OptionError load_identity(SSL_CTX* context, const TlsOptions& options) {
               fmt::format("other users have access to the TLS key_file {} (mode {:04o}); run chmod 600 on it",
                           options.key_file, key.st_mode & 07777)),
         "key_file"};
-  if (SSL_CTX_use_PrivateKey_file(context, options.key_file.c_str(), SSL_FILETYPE_PEM) != 1 ||
-      SSL_CTX_check_private_key(context) != 1)
+  if (!load_key(context, options.key_file) || SSL_CTX_check_private_key(context) != 1)
     return unusable_file("key_file", options.key_file, "not the certificate's unencrypted PEM key");
   return {};
 }
@@ -48,7 +81,7 @@ OptionError load_authority(SSL_CTX* context, const TlsOptions& options) {
     return {Error(errc::config_insecure, "require_client_certificate needs authority_file"),
             "require_client_certificate"};
   }
-  if (SSL_CTX_load_verify_file(context, options.authority_file.c_str()) != 1)
+  if (!load_trusted(context, options.authority_file))
     return unusable_file("authority_file", options.authority_file, "not a PEM certificate");
   // A certificate is not a credential here, and asking for an optional one makes browsers show a dialog.
   if (options.require_client_certificate)
