@@ -1,6 +1,6 @@
 #!/bin/sh
 # Tests peerq serve --http. Usage: http.sh PEERQ STEP
-# steps: renewal alone configuration refusals indented_credentials
+# steps: renewal alone configuration refusals indented_credentials impossible_port
 . "$(dirname "$0")/common.sh"
 
 # start PATTERN ARGUMENT...: runs peerq serve until it has printed the pattern.
@@ -85,6 +85,15 @@ configuration() {
   expect 0 '>https://queues.invalid/[0-9]*/orders<' get '/?Action=CreateQueue&QueueName=orders'
   stop TERM
   ! grep 'certificate options' log || fail "https:// uses the certificate"
+}
+
+impossible_port() {
+  for port in 99999 0 65535; do
+    start '^listening on http' data --http http://127.0.0.1:0 --http-public-url "http://localhost:$port"
+    stop TERM
+    sed -n 's/.*warning.*--http-public-url) has the port \([0-9]*\),.*/\1/p' log >>ports
+  done
+  expect 0 '^99999 0$' paste -sd' ' ports
 }
 
 refusals() {

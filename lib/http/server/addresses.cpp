@@ -44,6 +44,15 @@ Result<std::string> public_host_of(const std::string& public_url) {
                fmt::format("public_url must be like https://queues.example.com, not \"{}\"", public_url));
 }
 
+std::string public_url_warning(const std::string& public_url) {
+  const auto url = os::Url::parse(public_url);
+  if (!url || url->port.empty() || url->port_number().value_or(0) != 0) return {};
+  return fmt::format(
+      "public_url (--http-public-url) has the port {}, so no client can use the URLs that this server gives "
+      "out; a port must be between 1 and 65535",
+      url->port);
+}
+
 bool is_trusted_host(std::string_view host_header, std::string_view public_host) {
   if (host_header.starts_with('[')) return true;  // IPv6; a name cannot have brackets
   const std::string_view host = host_header.substr(0, host_header.find(':'));

@@ -22,6 +22,8 @@ Result<ListenAddress> parse_listen_address(const std::string& text);
 
 /// Returns the host of `HttpOptions::public_url`, which may be empty. **Errors** invalid_argument.
 Result<std::string> public_host_of(const std::string& public_url);
+/// Returns why a `public_url` that is accepted cannot work, or an empty text.
+std::string public_url_warning(const std::string& public_url);
 
 /// Whether a `Host` header is an IP address, a name without dots, a name under `localhost`, or `public_host`.
 /// Any other name could be one that a web site has pointed at this machine (DNS rebinding).

@@ -170,6 +170,8 @@ Result<std::unique_ptr<WebServer>> WebServer::start(const std::vector<std::strin
   shared->public_host = *public_host;
   auto web_server = std::make_unique<server::AsioWebServer>(shared);
   if (const auto opened = web_server->open(*parsed, options); !opened) return opened.error();
+  if (const std::string warning = server::public_url_warning(options.public_url); !warning.empty())
+    shared->log->log(LogLevel::warning, warning);
   if (shared->max_connections < options.max_connections)
     shared->log->log(LogLevel::info, fmt::format("HTTP is limited to {} connections, because {}",
                                                  shared->max_connections, os::limit_text(RLIMIT_NOFILE)));
