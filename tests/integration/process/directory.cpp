@@ -20,6 +20,31 @@ namespace {
 
 using Catch::Matchers::ContainsSubstring;
 
+TEST_CASE("process: a data directory below \"~\" keeps its meaning, and gets a warning", "[process]") {
+  const TemporaryDirectory directory;
+  const auto warnings_for = [&](const std::string& path, bool is_client) {
+    return in_child([&] {
+      std::filesystem::current_path(directory.path());
+      const auto log = std::make_shared<WarningLog>();
+      const NodeOptions options{.data_dir = path, .observer = log};
+      if (is_client) {
+        Client::open(options).value().close().value();
+      } else {
+        Node::open(options).value().close().value();
+      }
+      return log->warnings();
+    });
+  };
+  const std::string folder = std::filesystem::canonical(directory.path()) / "~/notes";
+  const std::string warning =
+      "the data directory ~/notes is " + folder +
+      ", because only a shell expands \"~\"; give the full path of the home directory\n";
+  CHECK(warnings_for("~/notes", false) == warning);
+  CHECK(warnings_for("~/notes", true) == warning);
+  CHECK(std::filesystem::exists(folder + "/FORMAT"));
+  CHECK(warnings_for("./~/notes", false).empty());
+}
+
 TEST_CASE("process: directories can be created below a parent that cannot be listed", "[process]") {
   constexpr uid_t nobody = 65'534;
   const bool is_root = ::geteuid() == 0;
