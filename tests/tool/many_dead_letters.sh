@@ -1,7 +1,7 @@
 #!/bin/sh
 # The dead-letter commands. Usage: many_dead_letters.sh PEERQ STEP
 # steps: reasons many_reasons searching showing changing leftovers mistakes confirming interrupting rights
-# steps: directory codes long_reasons parked full_source waiting_redrive
+# steps: directory codes long_reasons parked full_source waiting_redrive no_match
 . "$(dirname "$0")/common.sh"
 
 where= # --dir and its value, if no server runs
@@ -89,6 +89,21 @@ codes() {
   dead 'order 2 is late' second
   expect 0 '^deleted 1 of 1 ' peerq dead-letter delete failed --exact-reason 'order 1 is late' --yes
   bodies 'busy gone second' list failed
+}
+
+no_match() {
+  start
+  dead 'HTTPError: 404' gone --attribute peerq.subject=paid
+  note="# stands for no error code.*--reason-id $(reason_id),"
+  expect 0 "$note" peerq dead-letter list failed --reason 'HTTPError: #'
+  expect 0 "$note" peerq dead-letter reasons failed --reason 'HTTPError: #'
+  expect 0 "$note" peerq dead-letter delete failed --reason 'HTTPError: #' --yes
+  expect 0 "use --text 'paid'" peerq dead-letter list failed --attribute peerq.subject=paid
+  bodies gone dead-letter list failed --text paid
+  for filter in '--reason=order #' --attribute=colour; do
+    peerq dead-letter list failed "$filter" 2>errors
+    [ ! -s errors ] || fail "a note: $(cat errors)"
+  done
 }
 
 long_reasons() {

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Tests topics in the tool. Usage: topics.sh PEERQ STEP
 # steps: commands publishing refusals configuration bad_configuration copies recovery bad_exports
-# steps: declared_subscriber doubtful_subjects subscribers_first interrupted_import
+# steps: declared_subscriber doubtful_subjects subscribers_first interrupted_import omitted_dead_letters
 . "$(dirname "$0")/common.sh"
 
 peerq() { "$tool" "$@"; }
@@ -234,6 +234,20 @@ recovery() {
   serve "shm://$work/socket"
   expect 0 '^published 1$' peerq publish orders after
   holds mail 'before after'
+}
+
+omitted_dead_letters() {
+  serve "shm://$work/socket"
+  peerq topic create orders >/dev/null
+  peerq queue create mail --dead-letter-queue failed >/dev/null
+  peerq topic subscribe orders mail >/dev/null
+  peerq export orders >/dev/null 2>notes
+  peerq send failed one >/dev/null
+  peerq export orders failed >/dev/null 2>>notes
+  [ ! -s notes ] || fail "a note: $(cat notes)"
+  for name in orders mail; do
+    expect 0 'lacks the dead-letter queue failed, which has 1 message; .* add failed' peerq export $name
+  done
 }
 
 bad_exports() {

@@ -8,8 +8,10 @@
 #include <set>
 #include <sstream>
 
+#include "peerq/bridge.hpp"
 #include "peerq/engine/commands/partition.hpp"
 #include "peerq/enum_words.hpp"
+#include "peerq/message_display.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 #include "tools/peerq/input/interrupts.hpp"
 
@@ -206,10 +208,52 @@ bool DeadLetterScan::finish_step(const DeadLetterProgress& progress, std::uint64
   if (is_first_step && matched == 0) warn_of_failures_elsewhere();
   start_.cursor = progress.snapshot;
   progress_ = progress;
+  if (progress.next.empty() && matched == 0) {
+    warn_of_coarse_reason();
+    warn_of_own_attribute();
+  }
   if (progress.next.empty() || was_interrupted()) return false;
   show_progress(
       fmt::format("examined {} of about {} messages (Ctrl-C cancels)", progress.examined, progress.total));
   return true;
+}
+
+/// Release 0.3.0 printed patterns that also replaced error codes, and that were cut at a fixed length.
+void DeadLetterScan::warn_of_coarse_reason() const {
+  const std::string reason = filter().reason.value_or("");
+  if (reason.find('#') == std::string::npos && reason.size() < limits::reason_pattern_size_max / 2) return;
+  DeadLetterOptions options = start_;
+  options.filter.reason.reset();
+  DeadLetterCounts counts;
+  do {
+    auto step = count_dead_letters(queue_, options, counts);
+    if (!step || was_interrupted()) return;
+    counts = std::move(*step);
+    options.cursor = counts.progress.next;
+  } while (!options.cursor.empty());
+  std::vector<std::string> ids;
+  for (const DeadLetterGroup& group : counts.groups) {
+    if (detail::coarse_reason_pattern(group.example) == reason) ids.push_back(reason_id_of(group));
+  }
+  if (ids.empty()) return;
+  end_progress();
+  warn(common_,
+       fmt::format("--reason must be the whole reason, and # stands for no error code; for the reasons "
+                   "that resemble it, use --reason-id {}, which `peerq dead-letter reasons {}{}` shows",
+                   fmt::join(ids, " or "), queue_.name(), filter().parked ? " --parked" : ""));
+}
+
+void DeadLetterScan::warn_of_own_attribute() const {
+  const std::string& name = filter().attribute;
+  const bool is_subject = name == subject_attribute;
+  if (!is_subject && name != bridge_sent_at_attribute && name != detail::sqs_metadata_attribute) return;
+  end_progress();
+  std::string text =
+      fmt::format("--attribute matches only the sender's own attributes, and {} is peerq's", name);
+  if (is_subject)
+    text +=
+        fmt::format("; to search subjects, use --text '{}'", filter().attribute_value.value_or("SUBJECT"));
+  warn(common_, text);
 }
 
 void DeadLetterScan::warn_of_failures_elsewhere() const {

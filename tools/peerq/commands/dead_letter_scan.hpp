@@ -66,6 +66,9 @@ class DeadLetterScan {
   /// Returns whether to take another step.
   bool finish_step(const DeadLetterProgress& progress, std::uint64_t matched);
   void warn_of_failures_elsewhere() const;
+  /// These explain why a scan has matched nothing, if the filter is the cause.
+  void warn_of_coarse_reason() const;
+  void warn_of_own_attribute() const;
 
   const Common& common_;
   const Queue& queue_;

@@ -294,6 +294,26 @@ class Exporter {
   std::uint64_t moving_ = 0;
 };
 
+/// A dead-letter queue is exported only if it is named, even if a topic has selected its sources.
+void warn_of_omitted_dead_letters(const Common& common, QueueService& service,
+                                  const std::vector<QueueDescription>& queues) {
+  std::set<std::string> omitted;
+  for (const QueueDescription& queue : queues) omitted.insert(queue.options.dead_letter_queue);
+  for (const QueueDescription& queue : queues) omitted.erase(queue.name);
+  omitted.erase("");
+  for (const std::string& name : omitted) {
+    const auto queue = service.open_queue(name);
+    if (!queue) continue;  // the user may lack the right
+    const auto now = queue->statistics();
+    const std::uint64_t count = now ? now->ready + now->delayed + now->in_flight + now->parked : 0;
+    if (count == 0) continue;
+    warn(common,
+         fmt::format("the export lacks the dead-letter queue {0}, which has {1}; to include it, add {0} "
+                     "to the names",
+                     name, count_with_noun(count, "message")));
+  }
+}
+
 void export_queues(const Common& common, const std::vector<std::string>& names, const std::string& path) {
   Reached service = reach(common);
   const std::vector<TopicDescription> topics = topics_to_export(service, names);
@@ -314,6 +334,7 @@ void export_queues(const Common& common, const std::vector<std::string>& names, 
 
   end_progress();
   exporter.print_warnings(common);
+  warn_of_omitted_dead_letters(common, service, queues);
   if (path == "-" || path == "/dev/stdout") return;
   std::string defined = count_with_noun(queues.size(), "queue");
   Json json{{"file", path}, {"queues", queues.size()}, {"messages", exporter.messages()}};
