@@ -70,7 +70,8 @@ def run_case(case: Case, options: argparse.Namespace, directory: Path) -> Figure
     tool = os.path.abspath(options.tool)
     settings = Settings(tool, directory, options.seed, case.congestion or options.congestion)
     with Site(settings, case.shape, case.peers) as site:
-        return case.scenario(site)
+        figures = case.scenario(site)
+    return figures
 
 
 def run_cases(cases: Mapping[str, Case], options: argparse.Namespace) -> Iterator[Outcome]:
