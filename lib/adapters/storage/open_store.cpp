@@ -260,7 +260,7 @@ Result<void> DirectoryStore::open_format() {
     if (is_replica_) {
       if (auto root = formats_->raise_root(raised); !root) return root;
     }
-    const auto written = raise_format_file(raised);
+    auto written = raise_format_file(raised);
     if (written) return journal_->raise_identity_format(raised);
     if (written.error() == errc::storage_full) return written;
     return Error(errc::node_failed, written.error().detail);

@@ -96,9 +96,9 @@ bool transport_verifies_nobody(const PeerSetup& setup, const NodeDependencies& p
   const std::string& place = peer_listen_address(setup.options);
   const auto transport = remote::transport_for(setup.transports, place);
   // The acceptor must not own the connections: a transport may destroy it while holding a lock that their
-  // destructors take. This owner outlives the listener.
-  const auto owner = std::make_shared<Accepted>();
-  auto accept = [weak = std::weak_ptr(owner)](std::shared_ptr<port::Connection> connection) {
+  // destructors take. This pointer outlives the listener.
+  const auto kept = std::make_shared<Accepted>();
+  auto accept = [weak = std::weak_ptr(kept)](std::shared_ptr<port::Connection> connection) {
     if (const auto accepted = weak.lock()) {
       const std::lock_guard lock(accepted->mutex);
       accepted->connections.push_back(std::move(connection));  // releasing it would cancel it
