@@ -54,6 +54,8 @@ peerq_python_test("the kombu transport" clients /usr/bin/python3 test_kombu.py)
 peerq_python_test("Celery's pools" clients /usr/bin/python3 test_celery.py Prefork Threads Solo Gevent)
 peerq_python_test("Celery's workers" clients /usr/bin/python3 test_celery.py Workers Scale)
 peerq_python_test("Celery with crashes and outages" clients /usr/bin/python3 test_celery_faults.py)
+peerq_python_test("Celery's chains, chords and retries in an outage" clients /usr/bin/python3
+  test_celery_outages.py)
 peerq_python_test("kombu's fan-out exchanges and mailboxes" clients /usr/bin/python3 test_fanout.py)
 peerq_python_test("Celery's remote control" clients /usr/bin/python3 test_celery_control.py)
 peerq_python_test("moving Celery from Redis" clients /usr/bin/python3 test_celery_manual.py)
@@ -65,5 +67,7 @@ peerq_python_test("memory after 10,000 failed jobs" matrix python3 test_worker_f
 peerq_python_test("gunicorn through many reloads and kills" matrix /usr/bin/python3 test_gunicorn.py)
 peerq_python_test("Celery with 200 kills and 100,000 delayed tasks" matrix /usr/bin/python3
   test_celery.py Scale)
+peerq_python_test("Celery's pools through outages of 4 s and 60 s" matrix /usr/bin/python3
+  test_celery_outages.py Orders)
 peerq_python_test("remote control of 300 workers" matrix /usr/bin/python3 test_fanout.py -k more_workers)
 peerq_python_test("pip builds the package from a git URL" matrix /usr/bin/python3 test_install.py Git)

@@ -16,6 +16,7 @@ elif "--pool=eventlet" in sys.argv:
 
 import contextlib
 import ctypes
+import functools
 import importlib
 import json
 import os
@@ -69,6 +70,22 @@ def work(number):
     note(number)
 
 
+def step(number, name, until=None):
+    """A step of an order, which returns the order's number. The body of a chord gets a list of them."""
+    if until:
+        hold(f"{name} {number}", until)
+    number = number[0] if isinstance(number, list) else number
+    note(f"{name} {number}")
+    return number
+
+
+def step_after_retry(task, number, name, until=None):
+    if not task.request.retries:
+        hold(f"{name} {number}", until or os.curdir)
+        raise task.retry(countdown=0.1)
+    return step(number, name)
+
+
 def refuse():
     raise Reject(requeue=False)
 
@@ -96,11 +113,12 @@ def make_app(**settings):
     app.conf.update({"broker_url": "peerq://data", "task_acks_late": True, "broker_connection_timeout": 120,
                      "beat_schedule": {"tick": {"task": "note", "schedule": 0.5, "args": ["tick"]}},
                      "worker_proc_alive_timeout": 120, **settings})
-    for function in (note, add, now, work, refuse, requeue):
+    for function in (note, add, now, work, step, refuse, requeue):
         app.task(function, name=function.__name__, shared=False)
     for function in (hold, crash, crash_in_shutdown):
         app.task(function, name=function.__name__, shared=False, Request=ReportedRequest)
-    app.task(succeed_at_third_try, name="succeed_at_third_try", bind=True, shared=False)
+    for function in (succeed_at_third_try, step_after_retry):
+        app.task(function, name=function.__name__, bind=True, shared=False)
     return app
 
 
@@ -129,6 +147,12 @@ def apply_control_settings(app):
     if app.conf.get("waits_for_neighbour"):  # A starting worker's one second is too short on a busy machine.
         inspect = app.control.inspect
         app.control.inspect = lambda **options: inspect(**{**options, "limit": 1, "timeout": 120})
+
+
+def shorten_default_timeout(seconds):
+    """A short outage then outlasts the calls, as a long one would. The transport sees no `call_timeout`."""
+    settings = importlib.import_module("peerq.celery._settings")
+    settings.connect = functools.partial(settings.connect, call_timeout=seconds)
 
 
 def count_calls():
@@ -181,6 +205,8 @@ if __name__ == "__main__":
     apply_control_settings(application)
     if application.conf.get("counts_calls"):
         count_calls()
+    if application.conf.get("default_timeout"):
+        shorten_default_timeout(application.conf.default_timeout)
     if sys.argv[2:]:
         application.start(sys.argv[2:])
     else:

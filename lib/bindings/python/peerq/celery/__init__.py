@@ -29,6 +29,7 @@ from ._control import enable_mingle
 from ._inboxes import Inboxes
 from ._keeper import Purpose
 from ._loop import Loop
+from ._patience import outlasting_outage
 from ._queues import MISSING, OUTAGES, RENEWAL_SECONDS, Declaration
 from ._receiver import Receiver, Subscription
 from ._requeues import report_lost_tasks
@@ -137,7 +138,8 @@ class Channel(_VirtualChannel):  # type: ignore[misc]
         inboxes = self._link.inboxes
         name = inboxes.name_of(queue)
         declaration = None
-        self._link.broker.require_server()
+        broker = self._link.broker
+        broker.require_server()
         if not passive:
             declaration = _read_declaration(options, self._has_just_declared_fanout)
             self._has_just_declared_fanout = False
@@ -146,11 +148,14 @@ class Channel(_VirtualChannel):  # type: ignore[misc]
             if (inbox := inboxes.find(queue)) and inbox.lifetime is not None:
                 declaration = inbox.declaration
             else:
-                self._link.broker.keeper.wait_for_removal(name)
-                self._link.broker.queues.declare(name, declaration)
+                broker.keeper.wait_for_removal(name)
+                broker.patiently(broker.queues.declare, name, declaration)
         self._link.finish_settlements(self)
         try:
-            count = self._link.broker.queues.count_ready(name, declaration)
+            if passive:
+                count = broker.queues.count_ready(name, None)
+            else:
+                count = broker.patiently(broker.queues.count_ready, name, declaration)
         except MISSING as error:
             raise _exceptions.ChannelError(f"NOT_FOUND - no queue {queue!r}", (50, 10),
                                            "Channel.queue_declare", "404") from error
@@ -188,9 +193,10 @@ class Channel(_VirtualChannel):  # type: ignore[misc]
         if not exchange:
             return
         broker = self._link.broker
-        binding = self._binding(queue, exchange, routing_key)
-        if not self._link.inboxes.bind(queue, binding, broker.queues.declaration_of(binding.queue)):
-            broker.bindings.add(binding)
+        binding = broker.patiently(self._binding, queue, exchange, routing_key)
+        declaration = broker.queues.declaration_of(binding.queue)
+        if not broker.patiently(self._link.inboxes.bind, queue, binding, declaration):
+            broker.patiently(broker.bindings.add, binding)
 
     def queue_unbind(self, queue: str, exchange: str | None = None, routing_key: str = "",
                      arguments: object = None, **_: object) -> None:
@@ -433,9 +439,12 @@ class Transport(_VirtualTransport):  # type: ignore[misc]
     def link(self) -> _Link:
         """Connects at the first use in each process."""
         if self._link is None or self._link.process != os.getpid():
-            with _logging_in():
-                self._link = _Link(self._settings)
+            self._link = outlasting_outage(self._settings, self._connect)
         return self._link
+
+    def _connect(self) -> _Link:
+        with _logging_in():
+            return _Link(self._settings)
 
     def establish_connection(self) -> Transport:
         """The connections of a process share one service, which stays open while its server is down."""

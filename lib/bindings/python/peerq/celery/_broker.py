@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import math
 import os
 import sys
 import time
 import weakref
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from datetime import datetime, timezone
-from typing import Any
+from typing import Any, TypeVar
 
 from .._errors import Error, InvalidArgument, QueueNotFound, Timeout, Unreachable
+from .._queue import Queue
 from .._service import Service
 from ._bindings import Bindings, implicit_binding
 from ._checker import Checker
@@ -21,9 +23,11 @@ from ._control import (is_automatic_command, is_control_exchange, is_event_excha
 from ._fanout import Fanout
 from ._keeper import Keeper
 from ._notices import Notice, Notices, send_reply
+from ._patience import OUTAGE_SECONDS_MAX, is_send_of_task, outlasting_outage
 from ._queues import MISSING, Queues, queue_name
 from ._settings import Settings
 
+T = TypeVar("T")
 _UNUSED_PREFIX = "kombu.check."
 _PRIORITY_MAX = 9
 _TRANSIENT = 1  # a delivery mode of AMQP
@@ -74,9 +78,14 @@ class Broker:
         self._settings = settings
         self._has_failed_check = False
         self._answer_timeout = settings.answer_timeout()
+        self._has_call_timeout = settings.call_timeout() is not None
         self._answered_at = -math.inf
         self._server_checker = Checker(Service.readiness)
         self._leader_checker = Checker(lambda asked: asked.list_queues(_UNUSED_PREFIX))  # It needs no right.
+
+    def patiently(self, action: Callable[..., T], *arguments: object) -> T:
+        """Calls `action`. If it is part of a task's send, it is repeated until an outage is over."""
+        return outlasting_outage(self._settings, functools.partial(action, *arguments))
 
     def require_server(self) -> None:
         """Raises unless a server answers within Celery's connection timeout.
@@ -84,7 +93,7 @@ class Broker:
         A call cannot have that timeout itself: it may have to wait for room, an election or a slow link, and
         giving it up would leave its outcome unknown. A worker waits, because a failed send breaks a chain.
         """
-        if self._answer_timeout is None or self.is_worker or sys.is_finalizing():
+        if self._answer_timeout is None or self.is_worker or sys.is_finalizing() or is_send_of_task():
             return
         if time.monotonic() > self._answered_at + _RECENT_ANSWER_SECONDS:
             try:
@@ -138,12 +147,19 @@ class Broker:
                 self.fanout.publish(exchange, body, options)
             except Error as error:
                 self.keeper.warn_of_no_control(error)
-        elif exchange_type == "fanout" or (exchange_type is None and self.fanout.exists(exchange)):
-            if self.fanout.publish(exchange, body, options) == 0 and mandatory:
+        elif self._is_fanout(exchange, exchange_type):
+            if self._needs_long_timeout():  # A subscriber never makes a publish wait for room.
+                options["timeout"] = OUTAGE_SECONDS_MAX
+            if self.patiently(self.fanout.publish, exchange, body, options) == 0 and mandatory:
                 raise QueueNotFound(f"no queue is bound to the exchange {exchange!r}, so the message was "
                                     "not sent")
         else:
             self._send(body, message, exchange, routing_key, mandatory, options)
+
+    def _is_fanout(self, exchange: str, declared_type: str | None) -> bool:
+        if declared_type is None:
+            return self.patiently(self.fanout.exists, exchange)
+        return declared_type == "fanout"
 
     def _send(self, body: str, message: Mapping[str, Any], exchange: str, routing_key: str, mandatory: bool,
               options: Mapping[str, Any]) -> None:
@@ -152,10 +168,10 @@ class Broker:
         # A result or an event for a program that has gone must not bring its queue back.
         may_create = needs_queue or properties.get("delivery_mode") != _TRANSIENT
         is_stored = False
-        for name in self._route(exchange, routing_key):
+        for name in self.patiently(self._route, exchange, routing_key):
             try:
-                self.queues.use(name, lambda queue: queue.send(body, **options),
-                                self.queues.declaration_of(name) if may_create else None)
+                self.patiently(self.queues.use, name, lambda queue: self._send_to(queue, body, options),
+                               self.queues.declaration_of(name) if may_create else None)
                 is_stored = True
                 self._answered_at = time.monotonic()
             except InvalidArgument as error:
@@ -171,6 +187,15 @@ class Broker:
         if needs_queue and not is_stored:
             raise QueueNotFound(f"no queue is bound to the exchange {exchange!r} with the routing key "
                                 f"{routing_key!r}, so the message was not sent")
+
+    def _send_to(self, queue: Queue, body: str, options: Mapping[str, Any]) -> None:
+        if self._needs_long_timeout() and not self.queues.may_block(queue):
+            options = {**options, "timeout": OUTAGE_SECONDS_MAX}
+        queue.send(body, **options)
+
+    def _needs_long_timeout(self) -> bool:
+        """The library can repeat a send within one call. A second call might store the message twice."""
+        return not self._has_call_timeout and is_send_of_task()
 
     def _route(self, exchange: str, routing_key: str) -> list[str]:
         if not exchange:

@@ -33,6 +33,7 @@ EXPIRY_TAG = "kombu.expires_at"
 # It covers the time between renewals, and differences between clocks.
 _EXPIRY_MARGIN_SECONDS = 3_600
 _RECOUNT_SECONDS = 1
+_REREAD_SECONDS = 60
 
 
 def digest(text: str) -> str:
@@ -89,6 +90,8 @@ class Queues:
         self._renewed_at: dict[str, float] = {}
         # For each temporary queue: its number of ready messages, and until when that may be reported.
         self._counts: dict[str, tuple[int, float]] = {}
+        # For each queue: whether a send can wait for room, and until when that may be reported.
+        self._blocking: dict[str, tuple[bool, float]] = {}
 
     def open(self, name: str, declaration: Declaration | None = None) -> Queue:
         """Creates a missing queue if there is a declaration, and raises QueueNotFound otherwise."""
@@ -149,6 +152,15 @@ class Queues:
             return None
         return int(limit) or None
 
+    def may_block(self, queue: Queue) -> bool:
+        """Whether a send may have to wait for room. A recent answer is reused."""
+        blocks, valid_until = self._blocking.get(queue.name, (True, 0))
+        if time.monotonic() >= valid_until:
+            with contextlib.suppress(PermissionDenied):
+                blocks = queue.options()["overflow"] == "block"
+            _remember(self._blocking, queue.name, (blocks, time.monotonic() + _REREAD_SECONDS))
+        return blocks
+
     def declaration_of(self, name: str) -> Declaration:
         return self._declarations.get(name) or Declaration()
 
@@ -156,6 +168,7 @@ class Queues:
         self._opened.pop(name, None)
         self._renewed_at.pop(name, None)
         self._counts.pop(name, None)
+        self._blocking.pop(name, None)
 
     def delete(self, name: str) -> None:
         self.forget(name)

@@ -15,6 +15,7 @@ from ._background import BackgroundCall
 from ._control import is_automatic_command
 from ._keeper import REFUSALS, Inbox, Keeper, Purpose
 from ._loop import Loop
+from ._patience import OUTAGE_SECONDS_MAX
 from ._queues import MISSING, RENEWAL_SECONDS, Declaration, Queues
 from ._requeues import Requeues
 from ._suspects import Suspect, isolation_seconds
@@ -25,8 +26,6 @@ _REMEMBERED_ACKS = 1_000
 _RETRY_PAUSE_SECONDS = 1
 # Each call has a descriptor.
 _RUNNING_SETTLEMENTS_MAX = 128
-# The library repeats a settlement for this long, so a task that ends during an outage is still acknowledged.
-_SETTLEMENT_TIMEOUT = "1h"
 _SETTLEMENT_PATIENCE_SECONDS = 10
 _SETTLEMENT_POLL_SECONDS = 0.02
 _NOT_SETTLED = "a message was not settled, so its task may run again: %s"
@@ -49,7 +48,8 @@ class Settlements:
         else:
             self.finish(0)
         try:
-            call = Batch(messages)._settle(action, reason=reason, timeout=_SETTLEMENT_TIMEOUT, **options)
+            # The library repeats the call, so a task that ends during an outage is still acknowledged.
+            call = Batch(messages)._settle(action, reason=reason, timeout=OUTAGE_SECONDS_MAX, **options)
             self._calls.append(call)
         except Error as error:
             warn(_NOT_SETTLED, error)

@@ -44,7 +44,7 @@ def _own_options(connection: Any) -> dict[str, Any]:
     return {name: value for name, value in options.items() if name not in _KOMBU_OPTIONS}
 
 
-def _is_pool_child() -> bool:
+def is_pool_child() -> bool:
     billiard = sys.modules.get("billiard.process")
     return billiard is not None and billiard.current_process()._parent_pid is not None
 
@@ -88,10 +88,15 @@ class Settings:
     def has_server(self) -> bool:
         return bool(self._addresses)
 
+    def call_timeout(self) -> float | None:
+        """Returns None unless the program has set that option."""
+        timeout = self._options.get("call_timeout")
+        return None if timeout is None else duration_seconds(timeout, "call_timeout")
+
     def answer_timeout(self) -> float | None:
         """Returns how long the server may take to answer a check, or None if only `call_timeout` applies."""
         timeout = self._options.get("connect_timeout")
-        if not self.has_server or not timeout or self._options.get("call_timeout") or _is_pool_child():
+        if not self.has_server or not timeout or self._options.get("call_timeout") or is_pool_child():
             return None
         return duration_seconds(timeout, "connect_timeout")
 
@@ -99,7 +104,7 @@ class Settings:
         if self._directory is None:
             return connect(self._addresses, **self._options)
         # A time limit can kill a pool's child, and every process would then wait for a recovery.
-        return open(self._directory, **{"yield_host": _is_pool_child(), **self._options})
+        return open(self._directory, **{"yield_host": is_pool_child(), **self._options})
 
     def _drop_redis_options(self) -> None:
         names = sorted(self._options.keys() & _REDIS_OPTIONS)
