@@ -58,6 +58,7 @@ peerq_python_test("Celery's chains, chords and retries in an outage" clients /us
   test_celery_outages.py)
 peerq_python_test("kombu's fan-out exchanges and mailboxes" clients /usr/bin/python3 test_fanout.py)
 peerq_python_test("Celery's remote control" clients /usr/bin/python3 test_celery_control.py)
+peerq_python_test("no secret in any output" clients /usr/bin/python3 test_secrets.py)
 peerq_python_test("moving Celery from Redis" clients /usr/bin/python3 test_celery_manual.py)
 peerq_python_test("pip installs the self-contained wheel" packaging /usr/bin/python3 test_install.py Wheel)
 

@@ -92,11 +92,15 @@ class Process:
 
         wait_until(printed, repr(text))
 
+    def wait(self, timeout=PATIENCE):
+        """Ends the program's input, and returns its exit status."""
+        self._process.stdin.close()
+        return self._process.wait(timeout)
+
     def finish(self, status=0, timeout=PATIENCE):
         """Ends the program's input, waits for this exit status, and returns the output."""
-        self._process.stdin.close()
         try:
-            ended = self._process.wait(timeout)
+            ended = self.wait(timeout)
         except subprocess.TimeoutExpired:
             ended = "still running"
         assert ended == status, f"the exit status is {ended}, not {status}:\n{self.output()}"

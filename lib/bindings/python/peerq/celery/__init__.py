@@ -22,6 +22,7 @@ from .. import __version__
 from .._call import quick_wait_ms
 from .._errors import Closed, Error, NotSupported, PermissionDenied, Unreachable, warn
 from .._message import Message
+from .._passwords import hide_password
 from .._queue import Queue
 from ._bindings import Binding
 from ._broker import broker_of
@@ -33,7 +34,8 @@ from ._patience import outlasting_outage
 from ._queues import MISSING, OUTAGES, RENEWAL_SECONDS, Declaration
 from ._receiver import Receiver, Subscription
 from ._requeues import report_lost_tasks
-from ._settings import Settings, hide_password, settings_of
+from ._secrets import hide_passwords_in_reports
+from ._settings import Settings, settings_of
 
 __all__ = ["Channel", "Transport"]
 
@@ -431,6 +433,7 @@ class Transport(_VirtualTransport):  # type: ignore[misc]
 
     def __init__(self, client: Any, **options: object) -> None:
         super().__init__(client, **options)
+        hide_passwords_in_reports()
         self._settings = settings_of(client)
         self._link: _Link | None = None
         client.cycle = None  # The library gets all addresses, so kombu must not switch between them.

@@ -10,6 +10,7 @@ from urllib.parse import parse_qsl, unquote
 
 from .._errors import InvalidArgument, warn
 from .._options import duration_seconds
+from .._passwords import hide_password
 from .._service import Service, _absolute, connect, open
 
 # kombu does not remove this prefix from the URLs of a list.
@@ -18,8 +19,6 @@ _SERVER = re.compile(r"(?:peerq\+|peerq://)?(tcp|tls|shm)://(.*)", re.I | re.S)
 _DIRECTORY = re.compile(r"peerq://(.*)", re.I | re.S)
 # A port or a login, where the name of a directory should begin.
 _HOST = re.compile(r"[^/]*:(\d+(/|$)|.*@)")
-_PASSWORD_IN_LOGIN = re.compile(rf"^((?:{_TRANSPORT})?(?:[\w+]+://)+[^:/]*:)(?!//).*(?=@)", re.S)
-_PASSWORD_IN_QUERY = re.compile(r"([?&]password=)[^&]*")
 # kombu itself reads these options, or they ask for what this transport always does.
 _KOMBU_OPTIONS = frozenset("""callback confirm_publish connect_retries_timeout errback interval_max
     interval_start interval_step max_retries on_revive polling_interval retry_errors retry_policy""".split())
@@ -30,12 +29,6 @@ _REDIS_OPTIONS = frozenset("""ack_emulation client_name fanout_patterns fanout_p
     unacked_index_key unacked_key unacked_mutex_expire unacked_mutex_key unacked_restore_limit""".split())
 _LEASE_HOURS_MAX = 12
 _SSL_FILES = {"ca_certs": "tls_authority", "certfile": "tls_certificate", "keyfile": "tls_key"}
-
-
-def hide_password(url: str, mask: str = "**") -> str:
-    for pattern in (_PASSWORD_IN_QUERY, _PASSWORD_IN_LOGIN):
-        url = pattern.sub(lambda found: found[1] + mask, url)
-    return url
 
 
 def _own_options(connection: Any) -> dict[str, Any]:
@@ -68,6 +61,9 @@ class Settings:
         self._addresses: list[str] = []
         self._options: dict[str, Any] = {"user": connection.userid, "password": connection.password}
         urls = list(dict.fromkeys(connection.alt or [connection.hostname or ""]))
+        if any("@" in url and "://" not in url for url in urls[1:]):  # Both halves would be shown otherwise.
+            raise InvalidArgument("the broker URL has an @ after a ;, but no further URL begins there; write "
+                                  "%3B for a ; in a password")
         for url in urls:
             self._read_url(url)
         if self._directory is not None and len(urls) > 1:
