@@ -159,6 +159,22 @@ class Workers(CeleryCase):
         self.assertEqual(result.result, 3)
         self.assertIn("not a kombu message", worker.output())
 
+    def test_events_expire_only_with_another_time_than_celerys_default(self):
+        def declare(**options):
+            queue = app.events.Receiver(connection, **options).queue(connection.default_channel)
+            queue.declare()
+            queue.declare()
+            return service.open_queue(queue.name)
+
+        app = self.app()
+        service = self.open()
+        with app.connection() as connection:
+            queues = [declare(), declare(queue_ttl=600)]
+            app.events.Dispatcher(connection).send("task-succeeded")
+            events = [queue.list()[0] for queue in queues]
+        self.assertEqual([each.expires_at and (each.expires_at - each.sent_at).seconds for each in events],
+                         [None, 600])
+
     def test_a_monitor_gets_the_events_of_a_task(self):
         self.worker("--task-events")
         app = self.app()

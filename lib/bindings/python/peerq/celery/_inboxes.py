@@ -21,6 +21,8 @@ _GENERATED_NAME = re.compile(r"(.*\.|amq\.gen-)[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9
 # A consumer that is stuck or dead must neither fill the disk nor make a publish fail for the others.
 _LIMITS = {"overflow": "drop_oldest", "max_messages": 10_000, "max_bytes": "64MiB",
            "max_message_size": "16MiB", "max_lease_time": "7d"}
+# Celery's default `event_queue_ttl`, with which a monitor that stalls briefly would miss events.
+_DEFAULT_EVENT_TTL = "5000ms"
 
 
 class Inboxes:
@@ -124,6 +126,8 @@ class Inboxes:
             options = {} if holds_tasks else dict(_LIMITS)
             # The reminder replaces the slow expiry of other temporary queues.
             options.update(declaration.options, tags={AUTO_DELETE_TAG: "true", EXPIRY_TAG: ""})
+            if purpose is Purpose.EVENTS and options.get("time_to_live") == _DEFAULT_EVENT_TTL:
+                options["time_to_live"] = "none"  # The limits above already bound the queue.
             declaration = declaration._replace(options=options, lifetime=None)
         inbox = self._inboxes[queue] = Inbox(name, purpose, declaration, lifetime, self._on_restored)
         return inbox
