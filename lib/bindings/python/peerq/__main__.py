@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import contextlib
+import os
 import random
 import re
 import resource
@@ -11,6 +12,7 @@ import signal
 import sys
 import time
 from pathlib import Path
+from types import FrameType
 
 from . import Duration, Error, InvalidArgument, Service, Unreachable, __version__, _service
 from ._consumer import _TEMPORARY
@@ -137,7 +139,15 @@ def _allow_descriptors(slots: int) -> None:
         resource.setrlimit(resource.RLIMIT_NOFILE, (min(soft + 4 * slots, hard), hard))
 
 
+def _end_by_signal(number: int, frame: FrameType | None) -> None:
+    """Stands in for the default action, which the kernel skips for process 1."""
+    if frame is not None:  # Otherwise `stop_signals` is passing on a signal that the supervisor has obeyed.
+        os._exit(128 + number)
+
+
 def main() -> None:
+    if os.getpid() == 1 and signal.getsignal(signal.SIGTERM) == signal.SIG_DFL:
+        signal.signal(signal.SIGTERM, _end_by_signal)
     arguments, settings = _parse_arguments()
     configure_logging()
     _allow_descriptors(arguments.processes * arguments.concurrency)

@@ -114,6 +114,10 @@ class Child:
             self._process.wait()
         self._disconnect()  # A daemon that a job has forked may still hold the other ends.
         self.ended.set()
+        # Process 1 inherits the programs that were killed with the child, and nobody else reaps them.
+        with contextlib.suppress(ChildProcessError):
+            while True:
+                os.waitid(os.P_PGID, self.pid, os.WEXITED)
 
 
 class Suspects:

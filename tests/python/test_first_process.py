@@ -1,0 +1,72 @@
+"""The long-running commands as process 1, which inherits orphans and gets no default action of a signal."""
+
+import os
+import signal
+import socket
+import sys
+import unittest
+from pathlib import Path
+
+from support import PATIENCE, Case, wait_until
+
+WORK = (sys.executable, "-m", "peerq", "work")
+KILLED = 128 + signal.SIGTERM
+TASKS = """
+import ctypes
+
+def run(message):
+    ctypes.PyDLL(None).system(b"sleep 600 & sleep 600")
+"""
+
+
+def children_of(pid):
+    """Maps each child to its state, which is Z for a zombie."""
+    children = {}
+    for path in Path("/proc").glob("[0-9]*/stat"):
+        try:
+            state, parent = path.read_text().rpartition(") ")[2].split()[:2]
+        except (OSError, ValueError):
+            continue
+        if int(parent) == pid:
+            children[int(path.parent.name)] = state
+    return children
+
+
+class FirstProcess(Case):
+    def setUp(self):
+        super().setUp()
+        (self.directory / "tasks.py").write_text(TASKS)
+        self.jobs = self.open().queue("jobs", max_receives=1)
+
+    def start_first(self, *command):
+        """Returns the process of `unshare`, which passes on the exit status, and the id of the command."""
+        as_root = ["--map-root-user"] if os.getuid() else []
+        outer = self.start("unshare", *as_root, "--pid", "--fork", "--kill-child", *command)
+        (first,) = wait_until(lambda: children_of(outer.pid), "the command")
+        return outer, first
+
+    def terminate(self, outer, first, status):
+        os.kill(first, signal.SIGTERM)
+        return outer.finish(status)
+
+    def test_a_worker_reaps_the_programs_of_a_job_that_it_has_killed(self):
+        self.jobs.send("job")
+        worker, first = self.start_first(*WORK, "data", "jobs", "tasks:run", "--timeout=1")
+        worker.wait_for("is working on", 2)
+        wait_until(lambda: len(children_of(first)) == 1, "the end of the zombies")
+        self.terminate(worker, first, 0)
+
+    def test_commands_end_while_they_wait_for_a_silent_server(self):
+        with socket.create_server(("127.0.0.1", 0)) as listener:
+            listener.settimeout(PATIENCE)
+            address = f"tcp://127.0.0.1:{listener.getsockname()[1]}"
+            work = (*WORK, address, "jobs", "tasks:run", "--option=connect_timeout=1h")
+            for command, status in [(work, KILLED), ((*work, "--wait-for-server"), 0)]:
+                with self.subTest(command):
+                    started = self.start_first(*command)
+                    with listener.accept()[0]:
+                        self.terminate(*started, status)
+
+
+if __name__ == "__main__":
+    unittest.main()
