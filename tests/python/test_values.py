@@ -2,6 +2,7 @@
 
 import asyncio
 import pickle
+import re
 import unittest
 import uuid
 from datetime import datetime, timedelta, timezone
@@ -53,15 +54,24 @@ class Values(Case):
         jobs = self.open().queue("jobs")
         self.assertRaisesRegex(TypeError, "body .* not dict.*json.dumps", jobs.send, {"user": "ann"})
 
-    def test_text_returns_a_str_with_escaped_bytes_as_it_was_sent(self):
-        jobs = self.open().queue("names")
+    def test_text_returns_a_str_with_escaped_bytes_as_it_was_sent_and_warns_once(self):
+        service = self.open()
+        jobs = service.queue("names")
         name = b"caf\xe9.txt".decode(errors="surrogateescape")
         sent = jobs.send_request(name)
-        self.assertEqual(jobs.peek()[0].text, name)
-        message = jobs.receive()
-        self.assertEqual(message.text, name)
-        message.done(name)
-        self.assertEqual(jobs.outcome(sent).text, name)
+        other = service.queue("other")
+        other.send_batch(["caf\u00e9", name])
+        with self.assertLogs("peerq") as logs:
+            self.assertEqual(jobs.peek()[0].text, name)
+            message = jobs.receive()
+            self.assertEqual([message.text, message.text], [name, name])
+            self.assertEqual(other.receive().text, "caf\u00e9")
+            message.done(name)
+            self.assertEqual(jobs.outcome(sent).text, name)
+            self.assertEqual(other.receive().text, name)
+        self.assertEqual(re.findall(r"of (.*) is not UTF-8.*`(\w+)\.decode\(\)`", "\n".join(logs.output)),
+                         [("a listed message", "body"), ("a message in the queue names", "body"),
+                          ("a request", "result"), ("a message in the queue other", "body")])
 
 
 class Many(Case):

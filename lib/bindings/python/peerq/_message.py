@@ -18,6 +18,7 @@ from ._native import ID_SIZE, Handle, decode, invoke, invoke_quick, library, rea
 from ._options import Body, Duration, Option, make_options, to_bytes
 from ._record import Record
 from ._results import BorrowedMessage, Outcomes, ReceivedMessages
+from ._text import text_of
 from ._turns import turns_of
 from ._unsettled import Marks
 
@@ -337,8 +338,11 @@ class Message(Leased):
 
     @property
     def text(self) -> str:
-        """The body, decoded as UTF-8. Other bytes are escaped as by `surrogateescape`, as in `send`."""
-        return decode(self.body)
+        """The body, decoded as UTF-8. `body.decode()` is the strict form.
+
+        Other bytes are escaped as by `surrogateescape`, as in `send`, and a warning is logged.
+        """
+        return text_of(self.body, "body", lambda: f"a message in the queue {self.queue_name}")
 
     @property
     def attributes(self) -> dict[str, str]:

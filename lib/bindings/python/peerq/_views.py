@@ -14,6 +14,7 @@ from datetime import datetime, timedelta
 from ._lazy import Generic, T, json, typing
 from ._native import decode
 from ._record import Record
+from ._text import text_of
 
 _SHOWN_BYTES = 60
 _SHOWN_ITEMS = 10
@@ -123,8 +124,11 @@ class MessageSummary:
 
     @property
     def text(self) -> str:
-        """The body, decoded as UTF-8. Other bytes are escaped as by `surrogateescape`, as in `send`."""
-        return decode(self.body)
+        """The body, decoded as UTF-8. `body.decode()` is the strict form.
+
+        Other bytes are escaped as by `surrogateescape`, as in `send`, and a warning is logged.
+        """
+        return text_of(self.body, "body", lambda: "a listed message")
 
     @property
     def attributes(self) -> dict[str, str]:
@@ -248,8 +252,11 @@ class RequestOutcome:
 
     @property
     def text(self) -> str:
-        """The result, decoded as UTF-8. Other bytes are escaped as by `surrogateescape`, as in `send`."""
-        return decode(self.result)
+        """The result, decoded as UTF-8. `result.decode()` is the strict form.
+
+        Other bytes are escaped as by `surrogateescape`, as in `send`, and a warning is logged.
+        """
+        return text_of(self.result, "result", lambda: "a request")
 
     @property
     def attributes(self) -> dict[str, str]:
