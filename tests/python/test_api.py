@@ -1,5 +1,6 @@
 """The blocking calls of the Python package, in one process."""
 
+import copy
 import ctypes
 import os
 import pickle
@@ -154,6 +155,16 @@ class Sending(QueueCase):
             with self.subTest(text):
                 self.assertRaisesRegex(kind, text, call)
         self.assertEqual((self.jobs.statistics().sent, self.service.list_queues()), (0, ["jobs"]))
+
+    def test_a_refused_pickle_says_what_to_do(self):
+        jobs = self.service.queue("jobs")
+        jobs.send("job")
+        with peerq.temporary() as temporary:
+            for each in (self.service, temporary, jobs, self.service.topic("news"), jobs.consume(),
+                         self.service.transaction(), jobs.receive()):
+                with self.subTest(type(each).__name__):
+                    self.assertRaisesRegex(TypeError, "open the service in the child", pickle.dumps, each)
+        self.assertEqual(copy.copy(self.service).list_queues(), self.service.list_queues())
 
     def test_an_error_has_its_code_and_can_be_pickled(self):
         small = self.service.queue("small", max_messages=1)

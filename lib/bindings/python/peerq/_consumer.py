@@ -30,9 +30,11 @@ class Consumer:
 
     def __init__(self, open_loop: Callable[[Duration], Handle], is_closed: Callable[[], bool],
                  idle_timeout: Duration | None, consumed: set[weakref.ref[Message]]) -> None:
-        self._open_loop = functools.partial(open_loop, _LONG_POLL if idle_timeout is None else idle_timeout)
+        open_with_wait = functools.partial(open_loop, _LONG_POLL if idle_timeout is None else idle_timeout)
         # The native consumer. Only this object owns it, so that its end releases a message received ahead.
-        self._native = PerProcess(None, self._open_loop)
+        # It comes first, so that pickle raises its error.
+        self._native = PerProcess(None, open_with_wait)
+        self._open_loop = open_with_wait
         self._is_closed = is_closed
         self._consumed = consumed
         self._idle_timeout = idle_timeout

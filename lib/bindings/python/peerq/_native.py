@@ -101,7 +101,8 @@ class NotCopyable:
 
     def __reduce__(self) -> typing.NoReturn:
         raise TypeError("peerq's objects cannot be pickled or copied, except that multiprocessing can pass "
-                        "a service, queue or topic; for a message, pass its body and its receipt")
+                        "a service, queue or topic; open the service in the child process, and for a "
+                        "message, pass its body and its receipt")
 
 
 class Handle(NotCopyable):

@@ -76,12 +76,13 @@ class Service:
                 raise Closed("the service is closed")
             return reopen()
 
+        # It comes first, so that pickle raises the handle's error, and not that of a lock.
+        self._handle = PerProcess(handle, reopen_unless_closed)
         self._name = name
         self._closed = closed
         self._waiting_sends: dict[int, WaitingSends] = {}  # by process id
         # The messages of consumer loops, as long as the program refers to them.
         self._consumed: set[weakref.ref[Message]] = set()
-        self._handle = PerProcess(handle, reopen_unless_closed)
         # None for a cluster peer, which no other process can open.
         self._opener = reopen if isinstance(reopen, _Opener) else None
         self._call_timeout: object = self._opener.options.get("call_timeout") if self._opener else None
