@@ -9,6 +9,7 @@ from pathlib import Path
 
 from support import PATIENCE, Case, wait_until
 
+TOOL = os.environ["PEERQ_TEST_TOOL"]
 WORK = (sys.executable, "-m", "peerq", "work")
 KILLED = 128 + signal.SIGTERM
 TASKS = """
@@ -56,16 +57,41 @@ class FirstProcess(Case):
         wait_until(lambda: len(children_of(first)) == 1, "the end of the zombies")
         self.terminate(worker, first, 0)
 
+    def test_a_bridge_reaps_what_its_command_leaves(self):
+        self.jobs.send("job")
+        command = """sleep 600 & sleep 600 & sed 's/}$/,"verdict":"stored"}/'"""
+        bridge, first = self.start_first(TOOL, "--dir", "data", "bridge", "jobs", "--exec", command)
+        self.jobs.wait_until_empty(timeout=PATIENCE)
+        wait_until(lambda: not children_of(first), "the end of the zombies")
+        self.terminate(bridge, first, 0)
+
     def test_commands_end_while_they_wait_for_a_silent_server(self):
         with socket.create_server(("127.0.0.1", 0)) as listener:
             listener.settimeout(PATIENCE)
             address = f"tcp://127.0.0.1:{listener.getsockname()[1]}"
             work = (*WORK, address, "jobs", "tasks:run", "--option=connect_timeout=1h")
-            for command, status in [(work, KILLED), ((*work, "--wait-for-server"), 0)]:
+            tool = (TOOL, "--server", address, "--timeout", "1h")
+            for command, status in [(work, KILLED), ((*work, "--wait-for-server"), 0),
+                                    ((*tool, "bridge", "jobs", "--exec", "true"), KILLED)]:
                 with self.subTest(command):
                     started = self.start_first(*command)
                     with listener.accept()[0]:
                         self.terminate(*started, status)
+
+    def test_the_tool_ends_with_the_status_that_a_shell_would_report(self):
+        self.jobs.send("hello")
+        for command, text in [("stats --watch 1", "jobs"), ("receive jobs --follow", "hello")]:
+            with self.subTest(command):
+                outer, first = self.start_first(TOOL, "--dir", "data", *command.split())
+                outer.wait_for(text)
+                self.terminate(outer, first, KILLED)
+
+    def test_an_interrupted_backup_removes_its_files_first(self):
+        self.jobs.send_batch([os.urandom(100_000) for _ in range(20)])
+        started = self.start_first(TOOL, "backup", "data", "copy", "--bytes-per-second", "64KB")
+        wait_until(lambda: list(self.directory.glob("copy*/*")), "the first file")
+        self.terminate(*started, KILLED)
+        self.assertEqual(list(self.directory.glob("copy*/*")), [])
 
 
 if __name__ == "__main__":

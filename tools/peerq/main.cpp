@@ -3,6 +3,7 @@
 #include <iostream>
 
 #include "tools/peerq/cli/command_line.hpp"
+#include "tools/peerq/input/interrupts.hpp"
 
 namespace peerq::tool {
 
@@ -127,6 +128,7 @@ Exit run(int argc, char** argv) {
 }  // namespace peerq::tool
 
 int main(int argc, char** argv) {
+  peerq::tool::let_interrupts_end_process();
   try {
     return static_cast<int>(peerq::tool::run(argc, argv));
   } catch (const std::exception& error) {

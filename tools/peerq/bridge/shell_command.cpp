@@ -84,6 +84,11 @@ class ShellProcess {
   ~ShellProcess() {
     signal_group(SIGKILL);
     ::waitpid(id_, nullptr, 0);
+    // Process 1 inherits the shell's descendants, and nobody else reaps them. It does not wait for those that
+    // it has no right to kill, because they may never end.
+    while (::kill(-id_, 0) == 0) {
+      if (::waitpid(-id_, nullptr, 0) < 0 && errno != EINTR) break;
+    }
   }
 
   void signal_group(int number) const noexcept { ::kill(-id_, number); }

@@ -10,6 +10,7 @@
 #include "peerq/salvage.hpp"
 #include "peerq/tool_support.hpp"
 #include "tools/peerq/commands/topics.hpp"
+#include "tools/peerq/input/interrupts.hpp"
 #include "tools/peerq/tool.hpp"
 
 namespace peerq::tool {
@@ -43,7 +44,7 @@ template <class Options, class Copy>
 auto run_copy(std::string_view activity, const CopyArguments& wanted, Options options, Copy copy) {
   const auto note = [](int number) {
     copy_interrupted_by = number;
-    std::signal(number, SIG_DFL);
+    use_default_action(number);
   };
   for (const int number : {SIGINT, SIGTERM}) {
     if (std::signal(number, note) == SIG_IGN) std::signal(number, SIG_IGN);

@@ -15,6 +15,7 @@
 #include <utility>
 
 #include "peerq/base/secret_file.hpp"
+#include "tools/peerq/input/interrupts.hpp"
 #include "tools/peerq/input/values.hpp"
 
 namespace peerq::tool {
@@ -49,7 +50,6 @@ class HiddenTyping {
     ::tcgetattr(file, &settings);
     struct sigaction action {};
     action.sa_handler = &restore_and_raise;
-    action.sa_flags = static_cast<int>(SA_RESETHAND);
     for (std::size_t i = 0; i < signals.size(); ++i) {
       ::sigaction(signals[i], nullptr, &previous_[i]);
       if (previous_[i].sa_handler != SIG_IGN) ::sigaction(signals[i], &action, nullptr);
@@ -70,6 +70,7 @@ class HiddenTyping {
  private:
   static void restore_and_raise(int signal) {
     ::tcsetattr(terminal, TCSANOW, &settings);
+    use_default_action(signal);
     ::raise(signal);
   }
 
