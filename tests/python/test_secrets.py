@@ -103,7 +103,10 @@ class Secrets(CeleryCase):
         self.start(TOOL, *f"{remote} --password-file password bridge outbox --status".split()).wait()
         self.tool(f"{remote} --password-file wrong queue list", 4)
         for mistake in (f"{remote} --key-file password queue list", f"{remote} --password={PASSWORD} stats",
-                        f"{remote} --key-file ann.key --ca-file tls.key stats", "serve --config ann.key"):
+                        f"{remote} --key-file ann.key --ca-file tls.key stats", "serve --config ann.key",
+                        f"--server {self.url} queue list", f"--server peerq+{self.url} health",
+                        f"--server {self.address}?password={PASSWORD} --json health",
+                        f"--dir data bridge outbox --until-empty --to peerq+{self.url}"):
             self.assertNotEqual(self.start(TOOL, *mistake.split()).wait(), 0, mistake)
 
     def use_dashboard(self):

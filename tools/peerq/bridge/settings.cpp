@@ -123,7 +123,7 @@ BridgeOptions bridge_options_of(const BridgeSettings& settings, const CLI::App& 
                         .device = settings.device};
   const Common& target = settings.target;
   for (const std::string& address : target.servers)
-    options.addresses.push_back(CLI::detail::trim_copy(address));
+    options.addresses.push_back(without_password(CLI::detail::trim_copy(address)));
   options.client.credentials = bridge_credentials(target);
   options.client.tls = {.certificate_file = target.certificate_file,
                         .key_file = target.certificate_key_file,

@@ -154,7 +154,7 @@ void resolve_global_options(const CLI::App& app, Common& common) {
     common.user = environment_variable("PEERQ_USER");
   if (app.count("--server") == 0)
     common.servers = CLI::detail::split(environment_variable("PEERQ_SERVER"), ',');
-  for (std::string& address : common.servers) CLI::detail::trim(address);
+  for (std::string& address : common.servers) address = without_password(CLI::detail::trim_copy(address));
   std::erase(common.servers, "");
   if (can_use_credentials_variable(command, common))
     common.credentials_file = environment_variable("PEERQ_CREDENTIALS_FILE");
