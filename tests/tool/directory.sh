@@ -77,7 +77,7 @@ new_volume() {
   for volume in data copy restored salvaged failed used; do mkdir -p "$volume/lost+found"; done
   expect 0 orders "$tool" --dir data queue create orders
   expect 0 '' "$tool" --dir data send orders kept
-  expect 0 '' "$tool" --dir data backup --output copy
+  expect 0 '' "$tool" backup data copy
   expect 0 '' "$tool" restore copy restored
   expect 0 '' "$tool" salvage data salvaged
   for volume in restored salvaged; do expect 0 '^kept$' "$tool" --dir $volume receive orders; done
