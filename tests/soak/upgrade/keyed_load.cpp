@@ -37,9 +37,10 @@ void expect_numbers(const Queue& queue, std::uint64_t first, std::uint64_t end) 
 KeyedLoad::KeyedLoad(Client client)
     : client_(std::move(client)),
       topic_(client_.declare_topic("feed").value()),
-      all_(topic_.subscribe("feed.all", {.queue = {.deduplication_window = std::chrono::hours(1)}}).value()),
+      all_(topic_.subscribe("feed.all").value()),
       latest_(topic_.subscribe("feed.keyed", {.queue = {.deduplication_mode = DeduplicationMode::keep_last}})
                   .value()),
+      repeated_(client_.declare_queue("repeated", {.deduplication_window = std::chrono::hours(1)}).value()),
       published_(std::async(std::launch::async, [this] { return publish_until_stopped(); })) {}
 
 std::uint64_t KeyedLoad::publish_until_stopped() {
@@ -48,9 +49,10 @@ std::uint64_t KeyedLoad::publish_until_stopped() {
     std::this_thread::sleep_for(std::chrono::milliseconds(20));
     const std::lock_guard lock(publishing_);
     const std::string text = std::to_string(number);
-    SendOptions options{.deduplication_id = "id" + text};
+    SendOptions options;
     options.unique_key = "key" + std::to_string(number % key_count);
-    for (int copy = 0; copy < 2; ++copy) topic_.publish(text, options).value();
+    topic_.publish(text, options).value();
+    for (int copy = 0; copy < 2; ++copy) repeated_.send(text, {.deduplication_id = text}).value();
   }
   return number;
 }
@@ -58,8 +60,9 @@ std::uint64_t KeyedLoad::publish_until_stopped() {
 std::uint64_t KeyedLoad::finish() {
   is_stopped_ = true;
   const std::uint64_t count = published_.get();
-  if (const std::uint64_t counted = all_.duplicates().value(); counted != count)
-    throw std::runtime_error(fmt::format("feed.all has counted {} of {} duplicates", counted, count));
+  if (const std::uint64_t counted = repeated_.duplicates().value(); counted != count)
+    throw std::runtime_error(fmt::format("the queue has counted {} of {} duplicates", counted, count));
+  expect_numbers(repeated_, 0, count);
   expect_numbers(all_, 0, count);
   expect_numbers(latest_, count - key_count, count);
   client_.close().value();

@@ -1,6 +1,6 @@
 #pragma once
-// Publishes numbered messages to a topic, each twice and with a unique key, so that the peers keep storing
-// what the fifth release was the first to store.
+// Publishes numbered messages with unique keys to a topic, and sends each twice to a queue that drops
+// duplicates. So the peers keep storing what the fifth release was the first to store.
 
 #include <atomic>
 #include <cstdint>
@@ -21,8 +21,8 @@ class KeyedLoad {
   /// Nothing is published while the result exists.
   std::unique_lock<std::mutex> pause() { return std::unique_lock(publishing_); }
 
-  /// Ends the load, and returns the number of messages. Throws if a publish has failed, or unless the plain
-  /// subscriber has each message once and has counted each duplicate, and the other has the last of each key.
+  /// Ends the load, and returns the number of messages. Throws if a call has failed, or a queue has other
+  /// messages or another count of duplicates than it should.
   std::uint64_t finish();
 
  private:
@@ -32,6 +32,7 @@ class KeyedLoad {
   const Topic topic_;
   const Queue all_;
   const Queue latest_;
+  const Queue repeated_;
   std::mutex publishing_;
   std::atomic<bool> is_stopped_ = false;
   std::future<std::uint64_t> published_;

@@ -12,7 +12,7 @@ namespace peerq::upgrade {
 struct Counts {
   std::uint64_t upgraded_peers = 0;
   std::uint64_t rolled_back_peers = 0;
-  /// Each was published twice, with a unique key (`KeyedLoad`).
+  /// Those of `KeyedLoad`.
   std::uint64_t keyed_messages = 0;
   /// Installed from a leader of the other version.
   std::uint64_t snapshots = 0;
