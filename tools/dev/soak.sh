@@ -174,8 +174,10 @@ write_quick_soak() {
     [ "$name" != sim ] || echo 'set_tests_properties("soak sim" PROPERTIES COST 100)'
     # It mostly waits, so it starts early and runs beside the others.
     [ "$name" != links ] || echo 'set_tests_properties("soak links" PROPERTIES COST 50 PROCESSORS 1)'
-    # It checks limits on real time.
-    [ "$name" != partition ] || echo 'set_tests_properties("soak partition" PROPERTIES RUN_SERIAL TRUE)'
+    # These check limits on real time.
+    case $name in
+      partition | deploys) echo "set_tests_properties(\"soak $name\" PROPERTIES RUN_SERIAL TRUE)" ;;
+    esac
   done >"$directory/CTestTestfile.cmake"
 }
 
