@@ -69,8 +69,21 @@ class Intent {
   bool can_make_room(const Job& job) const {
     if (options_.overflow != Overflow::drop_oldest || (!options_.max_messages && !options_.max_bytes))
       return false;
-    return any_later(job, [&](const Job& other) { return other.options.priority >= job.options.priority; }) ||
-           any_earlier(job, [&](const Job& other) { return other.options.priority > job.options.priority; });
+    const auto is_as_urgent = [&](const Job& other) {
+      return other.options.priority >= job.options.priority;
+    };
+    const auto displaces = [&](const Job& earlier) {
+      return earlier.options.priority > job.options.priority ||
+             (is_as_urgent(earlier) && may_have_overtaken(job, earlier));
+    };
+    return any_later(job, is_as_urgent) || any_earlier(job, displaces);
+  }
+
+  /// A bridge sends a message again if the target was full, and the next batch may arrive meanwhile. The
+  /// target then takes the earlier job for the newer one, because it goes by arrival (S15).
+  bool may_have_overtaken(const Job& job, const Job& earlier) const {
+    return record_.setup.send_way == SendWay::bridge && !earlier.sightings.empty() &&
+           earlier.sightings.front().at >= job.plan.now;
   }
 
   using Condition = std::function<bool(const Job&)>;
