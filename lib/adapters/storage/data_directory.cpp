@@ -14,6 +14,7 @@
 #include "os/resource_limits.hpp"
 #include "storage/backup/backup_directory.hpp"
 #include "storage/disk/files.hpp"
+#include "storage/disk/reserve_file.hpp"
 #include "storage/disk/system_file_system.hpp"
 #include "storage/inspect/inspected_store.hpp"
 #include "storage/journal/journal_file.hpp"
@@ -25,6 +26,8 @@ namespace peerq::storage {
 namespace {
 
 constexpr std::uint64_t new_directory_bytes_min = 512 * 1024;
+/// What a quota must leave for the lock files and the first commits.
+constexpr std::uint64_t opening_bytes = 512 * 1024;
 constexpr std::uint64_t partial_bytes_max = 1024 * 1024;
 /// The `statfs` type of every FUSE file system, and of virtiofs.
 constexpr std::uint64_t fuse_type = 0x65735546;
@@ -32,6 +35,31 @@ constexpr std::string_view format_prefix = "peerq ";
 
 Error unsupported(const std::string& path, std::string_view what) {
   return {errc::data_dir_unsupported, fmt::format("{}: {}", path, what)};
+}
+
+/// On a copy-on-write file system, even a lock file with all its blocks needs space for each write. Releases
+/// as much of the reserve as that takes.
+Result<void> make_room_for_lock_files(const DataDirectory& directory) {
+  const Descriptor folder(os::open_file(directory.log_folder(), O_RDONLY | O_DIRECTORY));
+  const auto lacks_room = [&] {
+    // A quota that is nearly used up would let the lock files be written now, but not after the first commit.
+    if (copies_on_write(folder.number()) && probe_space(directory.path(), opening_bytes) == EDQUOT)
+      return true;
+    return would_mapped_write_fail(directory.log_folder() + "/lock.mdb") ||
+           would_mapped_write_fail(directory.state_folder() + "/lock.mdb");
+  };
+  if (!lacks_room()) return {};
+  const std::string path = directory.path() + "/RESERVE";
+  ReserveFile reserve;
+  reserve.open(path, file_size(path));
+  while (reserve.release(2 * opening_bytes)) {
+    ::syncfs(folder.number());  // the blocks become free when the file system commits
+    if (!lacks_room()) return {};
+  }
+  return Error(errc::storage_full,
+               directory.path() +
+                   ": the disk is full or a quota is reached, and no reserve is left to open it with; "
+                   "free disk space, delete snapshots of the file system, or raise the quota");
 }
 
 /// Durably creates the missing ancestors of `path`.
@@ -178,6 +206,7 @@ Result<void> DataDirectory::raise_format(std::uint32_t format) const {
 }
 
 Result<void> DataDirectory::allocate_lock_files() const {
+  if (auto made = make_room_for_lock_files(*this); !made) return made;
   for (const std::string& folder : {log_folder(), state_folder()}) {
     const std::string path = folder + "/lock.mdb";
     const Descriptor file(os::open_file(path, O_RDWR | O_CREAT));

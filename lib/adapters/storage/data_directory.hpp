@@ -84,8 +84,8 @@ class DataDirectory {
   Result<void> raise_format(std::uint32_t format) const;
 
   /// Creates LMDB's lock files and allocates their blocks. LMDB writes them through a memory map, which would
-  /// kill the process on a full disk. Never call this while they are in use: closing a file releases the
-  /// process's locks on it.
+  /// kill the process on a full disk. It releases a part of RESERVE if they need that. Never call this while
+  /// they are in use: closing a file releases the process's locks on it.
   /// **Errors** corrupt: a folder is missing; data_dir_unsupported, storage_full, limit_exceeded.
   Result<void> allocate_lock_files() const;
 

@@ -22,6 +22,9 @@ constexpr std::uint64_t capacity_min = std::uint64_t{16} << 10;
 constexpr std::uint64_t capacity_max = std::uint64_t{1} << 41;
 /// Holes are filled if they take at most the free disk space divided by this.
 constexpr std::uint64_t holes_divisor = 4;
+/// A trial allocation may take at most the free disk space divided by this.
+constexpr std::uint64_t trial_divisor = 4;
+constexpr std::chrono::seconds regain_interval{1};
 /// What a store claims for its folders, its lock files and the file system's extent blocks.
 constexpr std::uint64_t small_files_bytes = std::uint64_t{128} << 10;
 
@@ -138,6 +141,7 @@ void DiskSpace::allocate_reserve(Options options, const std::string& reserve_pat
   fill_holes();
   for (File& file : files_) top_up(file, 0);
   reserve_file_.open(reserve_path, outside_bytes(steps_));
+  if (reserve_file_.missing() == 0) confirm_room(reserves());
   refill_reserve_file();
   update_claim();
 }
@@ -277,15 +281,53 @@ void DiskSpace::fill_holes() {
 }
 
 void DiskSpace::refill_reserve_file() {
-  if (reserve_file_.missing() == 0 || disk_left() < reserve_file_.missing() + reserves()) return;
+  const std::uint64_t needed = reserve_file_.missing() + reserves();
+  if (reserve_file_.missing() == 0 || disk_left() < needed || !confirm_room(needed)) return;
   reserve_file_.fill();
   cached_queries_left_ = 0;
+}
+
+/// The blocks of a trial count as used until the file system commits, so a disk that is low gets none.
+bool DiskSpace::confirm_room(std::uint64_t bytes) {
+  if (!has_copy_on_write_file() || bytes == 0 || bytes > disk_left() / trial_divisor) return true;
+  unreported_ += bytes;
+  if (reserve_file_.has_room_beside(bytes)) return true;
+  unusable_ = reported_left();
+  cached_queries_left_ = 0;
+  return false;
+}
+
+void DiskSpace::maybe_regain_unusable() {
+  if (unusable_ == 0) return;
+  const auto now = std::chrono::steady_clock::now();
+  if (now < next_regain_at_) return;
+  next_regain_at_ = now + regain_interval;
+  const std::uint64_t reported = reported_left();
+  const std::uint64_t usable = reported - std::min(reported, unusable_);
+  const std::uint64_t more = std::max(usable, reserves());
+  if (usable >= ample_bytes) {
+    unusable_ = 0;
+  } else if (usable + more <= reported && reserve_file_.has_room_beside(usable + more)) {
+    unusable_ = reported - usable - more / 2;  // the other half is a margin for the file system's metadata
+    syncfs(files_[0].descriptor);              // frees the blocks of the trial
+  }
+  cached_queries_left_ = 0;
+}
+
+void DiskSpace::note_refused_write() {
+  std::unique_lock lock(mutex_);
+  if (!has_copy_on_write_file()) return;
+  sync_free_space(lock);
+  unusable_ = reported_left();
+  next_regain_at_ = std::chrono::steady_clock::now() + regain_interval;
+  lock.unlock();
+  free_blocks_for(0);
 }
 
 /// A copy-on-write file system reports its free space as of its own last commit, which may be 30 s old.
 void DiskSpace::sync_free_space(std::unique_lock<std::mutex>& lock) {
   unreported_ = 0;
-  if (!files_[0].copies_on_write && !files_[1].copies_on_write) return;
+  if (!has_copy_on_write_file()) return;
   lock.unlock();
   syncfs(files_[0].descriptor);
   lock.lock();
@@ -356,15 +398,21 @@ std::uint64_t DiskSpace::shared_limit_left(const File& file) const noexcept {
   return max_bytes_ - std::min(max_bytes_, counted_size()) + (counted_size(file) - file.end);
 }
 
+/// It asks by descriptor: a relative path would be wrong after the process changes its working directory.
+std::uint64_t DiskSpace::reported_left() const {
+  const int descriptor = files_[0].descriptor >= 0 ? files_[0].descriptor : files_[1].descriptor;
+  const std::uint64_t free = file_system_->free_bytes(descriptor).value_or(0);
+  return has_copy_on_write_file() ? std::min(free, subvolume_quota_left(descriptor).value_or(free)) : free;
+}
+
 std::uint64_t DiskSpace::disk_left() {
   if (cached_queries_left_ > 0 && disk_left_ >= ample_bytes) {
     --cached_queries_left_;
     return disk_left_;
   }
-  // Query by descriptor: a relative path would be wrong after the process changes its working directory.
   cached_queries_left_ = cached_queries;
-  const int descriptor = files_[0].descriptor >= 0 ? files_[0].descriptor : files_[1].descriptor;
-  disk_left_ = file_system_->free_bytes(descriptor).value_or(0);
+  disk_left_ = reported_left();
+  disk_left_ -= std::min(disk_left_, unusable_);
   if (share_ != nullptr) disk_left_ -= std::min(disk_left_, share_->withheld_bytes());
   is_ample_.store(disk_left_ >= ample_bytes, std::memory_order_relaxed);
   return disk_left_;
@@ -501,6 +549,7 @@ std::uint64_t DiskSpace::capacity(std::uint64_t reserve_divisor, std::uint64_t d
 port::StoreUsage DiskSpace::measure_room(std::uint64_t unwritten) {
   const std::lock_guard lock(mutex_);
   unwritten_.store(unwritten, std::memory_order_relaxed);
+  maybe_regain_unusable();
   update_claim();
   const std::uint64_t steps = wanted_steps(0);
   if (steps < steps_) set_steps(steps);

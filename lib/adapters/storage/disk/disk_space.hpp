@@ -28,12 +28,16 @@
 // Such a file is charged for every write, returns the blocks of its free pages when the disk runs low, and
 // keeps its reserve in a ReserveFile.
 //
+// A quota can refuse a write although the file system reports free space. After such a refusal, the space
+// that was reported then counts as *unusable*, until trial allocations show that more of it can be had.
+//
 // The journal has no reserve. Its file counts against the limit, and its records count as if they were in the
 // log already, so that they can always be moved there.
 
 #include <algorithm>
 #include <array>
 #include <atomic>
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -107,6 +111,10 @@ class DiskSpace {
   /// Allocates blocks for `bytes` more in the file, and returns whether the disk and the file's own limit
   /// allow them. The caller must not have a write transaction on either file.
   bool prepare(DataFile file, std::uint64_t bytes);
+
+  /// Call it after the file system has refused a write for lack of space. On a copy-on-write file system, it
+  /// releases a part of the reserve, whatever free space is reported. The precondition of `prepare` applies.
+  void note_refused_write();
 
   /// Records the file's size after a commit: the bytes up to its last page, and how many of them are in use.
   void committed(DataFile file, std::uint64_t end_bytes, std::uint64_t live_bytes);
@@ -230,6 +238,15 @@ class DiskSpace {
   void fill_holes();
   void free_blocks_for(std::uint64_t bytes);
   void refill_reserve_file();
+  /// Whether `bytes` really fit on a disk that reports them as free. If not, its free space becomes unusable.
+  bool confirm_room(std::uint64_t bytes);
+  /// Lowers `unusable_` if more can be allocated than `disk_left` says. It tries once a second at most.
+  void maybe_regain_unusable();
+  /// The free space according to the file system and its visible quota.
+  std::uint64_t reported_left() const;
+  bool has_copy_on_write_file() const noexcept {
+    return files_[0].copies_on_write || files_[1].copies_on_write;
+  }
   void sync_free_space(std::unique_lock<std::mutex>& lock);
   std::uint64_t reserves() const noexcept { return files_[0].reserve + files_[1].reserve; }
   std::uint64_t log_size_min() const noexcept { return options_.log_reserve + options_.log_reserve / 2; }
@@ -315,6 +332,9 @@ class DiskSpace {
   ReserveFile reserve_file_;
   /// Bytes written since `sync_free_space`.
   std::uint64_t unreported_ = 0;
+  /// The part of `reported_left` that cannot be had. It is 0 unless a file is copy-on-write.
+  std::uint64_t unusable_ = 0;
+  std::chrono::steady_clock::time_point next_regain_at_;
   /// The cached result of `disk_left`, and how many more calls may use it.
   std::uint64_t disk_left_ = 0;
   unsigned cached_queries_left_ = 0;

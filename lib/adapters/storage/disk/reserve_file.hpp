@@ -24,10 +24,21 @@ class ReserveFile {
 
   /// Extends the file to its full size, as far as the disk allows.
   void fill();
-  /// Returns up to `bytes` to the file system. The result is false if nothing was released.
+  /// Returns up to `bytes` to the file system, or all if it is too full to truncate a file. The result is
+  /// false if nothing was released.
   bool release(std::uint64_t bytes);
 
+  /// Whether `bytes` can be allocated beside the file. It is true if that cannot be found out.
+  bool has_room_beside(std::uint64_t bytes) const;
+
  private:
+  /// Where the file is now, or is to be created; empty if its folder cannot be found.
+  std::string current_path() const;
+
+  Descriptor folder_;
+  FilePlace folder_place_;
+  std::string name_;
+  /// Closed while the file is removed.
   Descriptor file_;
   std::uint64_t size_ = 0;
   std::uint64_t held_ = 0;

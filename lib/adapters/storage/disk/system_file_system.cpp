@@ -2,9 +2,11 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <linux/btrfs.h>
 #include <linux/fiemap.h>
 #include <linux/fs.h>
 #include <sys/ioctl.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/vfs.h>
@@ -16,6 +18,10 @@
 #include <span>
 #include <vector>
 
+#include "os/descriptors.hpp"
+#include "os/resource_limits.hpp"
+#include "storage/disk/files.hpp"
+
 namespace peerq::storage {
 
 namespace {
@@ -25,6 +31,33 @@ std::uint64_t free_of(const struct statvfs& portable) {
 }
 
 constexpr std::uint32_t btrfs_type = 0x9123683e;
+
+/// What a btrfs quota must leave for the file system's own metadata, which counts against it too.
+constexpr std::uint64_t quota_metadata_bytes = std::uint64_t{1} << 20;
+/// MADV_POPULATE_WRITE, which older C libraries do not define.
+constexpr int populate_write_advice = 23;
+
+bool is_on_btrfs(int descriptor) {
+  struct statfs system {};
+  return fstatfs(descriptor, &system) == 0 && static_cast<std::uint32_t>(system.f_type) == btrfs_type;
+}
+
+/// The folder in /sys for the quota group of the file's subvolume; empty if the file is not on btrfs.
+std::string quota_group_folder(int descriptor) {
+  constexpr std::uint64_t subvolume_root = 256;  // looking up this inode needs no privilege
+  btrfs_ioctl_fs_info_args volume{};
+  btrfs_ioctl_ino_lookup_args subvolume{};
+  subvolume.objectid = subvolume_root;
+  if (!is_on_btrfs(descriptor) || ioctl(descriptor, BTRFS_IOC_FS_INFO, &volume) != 0 ||
+      ioctl(descriptor, BTRFS_IOC_INO_LOOKUP, &subvolume) != 0)
+    return {};
+  std::string uuid;
+  for (std::size_t i = 0; i < BTRFS_FSID_SIZE; ++i) {
+    if (i == 4 || i == 6 || i == 8 || i == 10) uuid += '-';
+    uuid += fmt::format("{:02x}", volume.fsid[i]);
+  }
+  return fmt::format("/sys/fs/btrfs/{}/qgroups/0_{}/", uuid, subvolume.treeid);
+}
 
 bool is_copy_on_write_type(std::uint32_t type) noexcept {
   constexpr std::uint32_t zfs = 0x2fc12fc1;
@@ -114,6 +147,11 @@ Result<port::FileSystemInfo> SystemFileSystem::facts(const std::string& path) {
   facts.network = network_file_system(facts.type) != nullptr;
   facts.read_only = (portable.f_flag & ST_RDONLY) != 0;
   facts.free_bytes = free_of(portable);
+  if (facts.type == btrfs_type) {
+    const Descriptor folder(os::open_file(path, O_RDONLY | O_DIRECTORY));
+    if (const auto left = subvolume_quota_left(folder.number()))
+      facts.free_bytes = std::min(facts.free_bytes, *left);
+  }
   return facts;
 }
 
@@ -143,8 +181,7 @@ bool copies_on_write(int descriptor) {
 }
 
 void overwrite_lock_file_in_place(int descriptor) {
-  struct statfs system {};
-  if (fstatfs(descriptor, &system) != 0 || static_cast<std::uint32_t>(system.f_type) != btrfs_type) return;
+  if (!is_on_btrfs(descriptor)) return;
   int flags = 0;
   if (ioctl(descriptor, FS_IOC_GETFLAGS, &flags) != 0 || (flags & FS_NOCOW_FL) != 0) return;
   // Every user of the file locks its first byte. The lock ends when the descriptor is closed.
@@ -156,6 +193,47 @@ void overwrite_lock_file_in_place(int descriptor) {
   if (fcntl(descriptor, F_SETLK, &lock) != 0 || ftruncate(descriptor, 0) != 0) return;
   flags = (flags & ~(FS_COMPR_FL | FS_NOCOMP_FL)) | FS_NOCOW_FL;
   ioctl(descriptor, FS_IOC_SETFLAGS, &flags);
+}
+
+std::optional<std::uint64_t> subvolume_quota_left(int descriptor) {
+  const std::string group = quota_group_folder(descriptor);
+  if (group.empty()) return std::nullopt;
+  const auto read = [&group](const std::string& name) {
+    return number_after<std::uint64_t>(read_short_file(group + name).value_or(""), "");
+  };
+  std::optional<std::uint64_t> least;
+  for (const std::string kind : {"referenced", "exclusive"}) {
+    const std::uint64_t limit = read("max_" + kind);
+    if (limit == 0) continue;
+    // A commit of the file system moves bytes from the first figure to the second. In this order, they may
+    // count twice, but are never missed.
+    const std::uint64_t uncommitted = read("rsv_data");
+    const std::uint64_t used = uncommitted + read(kind) + quota_metadata_bytes;
+    least = std::min(least.value_or(limit), limit - std::min(limit, used));
+  }
+  return least;
+}
+
+int probe_space(const std::string& folder, std::uint64_t bytes) {
+  bytes = std::min(bytes, os::resource_limit(RLIMIT_FSIZE).value_or(bytes));  // more would raise SIGXFSZ
+  const Descriptor file(os::open_file(folder, O_WRONLY | O_TMPFILE));
+  if (file && fallocate(file.number(), 0, 0, static_cast<off_t>(bytes)) == 0) return 0;
+  return errno == ENOSPC || errno == EDQUOT ? errno : 0;
+}
+
+bool would_mapped_write_fail(const std::string& path) {
+  const Descriptor file(os::open_file(path, O_RDWR));
+  const std::uint64_t size = file_size(file.number());
+  if (size == 0 || !copies_on_write(file.number())) return false;
+  // Each new map needs space for a moment, in addition to what the dirty pages of an earlier one hold.
+  for (int round = 0; round < 2; ++round) {
+    void* const start = mmap(nullptr, size, PROT_READ | PROT_WRITE, MAP_SHARED, file.number(), 0);
+    if (start == MAP_FAILED) return false;
+    const bool has_failed = madvise(start, size, populate_write_advice) != 0 && errno == EFAULT;
+    munmap(start, size);
+    if (has_failed) return true;
+  }
+  return false;
 }
 
 bool is_allocated(int descriptor, std::uint64_t size) { return gaps_of(descriptor, size).empty(); }

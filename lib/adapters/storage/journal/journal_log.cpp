@@ -313,7 +313,10 @@ Result<JournalLog::Appended> JournalLog::append(const std::vector<port::LogWrite
   const auto written =
       write_durably(address, file_size > journal_.file_size ? file_size - *offset : size, writes);
   is_torn_ = written.error() == errc::storage_full;
-  if (is_torn_) return Appended::needs_bypass;
+  if (is_torn_) {
+    space_->note_refused_write();
+    return Appended::needs_bypass;
+  }
   if (!written) return fail(written.error());
 
   lock.lock();

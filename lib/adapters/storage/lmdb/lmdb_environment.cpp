@@ -19,6 +19,7 @@
 #include "peerq/base/plant.hpp"
 #include "storage/disk/files.hpp"
 #include "storage/disk/lockable_file.hpp"
+#include "storage/disk/system_file_system.hpp"
 #include "storage/integrity/commit_record.hpp"
 #include "storage/lmdb/lmdb_version.hpp"
 #include "storage/lmdb/page_file.hpp"
@@ -203,6 +204,11 @@ Result<std::shared_ptr<LmdbEnvironment>> LmdbEnvironment::join(const Options& op
   // This closes a descriptor of the lock file, which would release the locks of a reader table.
   if (auto readable = check_lock_file_is_readable(options.folder); !readable)
     return std::move(readable).error();
+  if (would_mapped_write_fail(options.folder + "/lock.mdb")) {
+    // A caller that holds the directory's lock needs no protection from a writer.
+    if (options.keep_alive != nullptr) return open_with(options, MDB_RDONLY | MDB_NOLOCK);
+    return file_error(ENOSPC, options.folder + "/lock.mdb", "cannot be written");
+  }
   auto readers = ReaderTable::join(options.folder);
   // Without a lock file there is no writer. LMDB would create one through a map, which raises SIGBUS if the
   // disk is full.

@@ -261,7 +261,10 @@ Result<void> LmdbLog::commit_with(const std::vector<port::LogWrite>& writes,
   Error error;
   const CommitOutcome end =
       environment_->commit(std::move(*transaction), *sum, error);  // durable: the only LMDB commit
-  if (end == CommitOutcome::full) return Error(errc::storage_full, error.detail);
+  if (end == CommitOutcome::full) {
+    space_->note_refused_write();
+    return Error(errc::storage_full, error.detail);
+  }
   if (end == CommitOutcome::failed) return Error(errc::node_failed, error.detail);
   tails_ = tails;
   has_trimmed_records_ =

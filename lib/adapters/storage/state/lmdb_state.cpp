@@ -104,7 +104,7 @@ Result<void> LmdbState::change(ShardId shard, TableSet set,
       root_checksum_ = sums;
       report_pages();
       return space_->is_low() ? release_pages() : Result<void>();
-    case CommitOutcome::full: return Error(errc::storage_full, error.detail);
+    case CommitOutcome::full: space_->note_refused_write(); return Error(errc::storage_full, error.detail);
     case CommitOutcome::failed: break;
   }
   failed_ = true;
