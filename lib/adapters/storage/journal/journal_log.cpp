@@ -77,7 +77,8 @@ class JournalLog::ExceptionFence {
  public:
   explicit ExceptionFence(JournalLog& log) noexcept : log_(log) {}
   ~ExceptionFence() {
-    if (std::uncaught_exceptions() > exceptions_) log_.fail(errc::node_failed);
+    // Only allocations throw here. The text is short enough to need none.
+    if (std::uncaught_exceptions() > exceptions_) log_.fail(Error(errc::node_failed, "out of memory"));
   }
   ExceptionFence(const ExceptionFence&) = delete;
   ExceptionFence& operator=(const ExceptionFence&) = delete;
