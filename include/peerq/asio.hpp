@@ -17,11 +17,16 @@
 // - A receive or a query gets its result or `cancelled` within the same time.
 // - `async_receive_and_delete` stops waiting for messages, but always waits for its result (S69).
 // - A settlement and `async_stop` complete regardless.
+// - If the program discards a cancelled receive's result unread, as `||` does, its leased messages return.
+//
+// Destroying an execution context destroys its pending handlers without calling them (S115). Their receives
+// and queries are stopped, and their messages return. Sends and settlements continue.
 //
 // A `Consumer`'s handler may return `boost::asio::awaitable<T>`. Up to `concurrency` such coroutines run at
 // once, each on its own strand. They use the executor bound with `boost::asio::bind_executor`, else
-// `ConsumerOptions::executor`, else one thread that the consumer starts. A bound executor must outlive the
-// consumer, which holds work on it until it stops. Stopping a handler's token also cancels what it awaits.
+// `ConsumerOptions::executor`, else one thread that the consumer starts. The consumer holds work on a bound
+// executor until it stops, and ends with `closed` if that executor's context is destroyed first. Stopping a
+// handler's token also cancels what it awaits.
 #include "peerq/base/header_begin.ipp"
 
 #include <memory>
@@ -105,7 +110,7 @@ auto async_publish_batch(const Topic& topic, std::vector<Message> messages, Batc
 template <class Token = detail::DefaultToken>
 auto async_receive(const Queue& queue, ReceiveOptions options, Token&& token = {}) {
   return detail::initiate<std::vector<Delivery>>(
-      detail::CancellationPolicy::for_receive(queue), std::move(options),
+      detail::CancellationPolicy::for_read(), std::move(options),
       [queue](const ReceiveOptions& all, auto answer) {
         queue.receive_async(all, std::move(answer), RunOn::any_thread);
       },
@@ -127,10 +132,8 @@ auto async_receive_and_delete(const Queue& queue, ReceiveOptions options, Token&
 template <class Token = detail::DefaultToken>
 auto async_receive_from(QueueService& node, std::vector<WeightedQueue> queues, ReceiveOptions options,
                         Token&& token = {}) {
-  detail::CancellationPolicy policy;
-  if (!queues.empty()) policy = detail::CancellationPolicy::for_receive(queues.front().queue);
   return detail::initiate<std::vector<Delivery>>(
-      std::move(policy), std::move(options),
+      detail::CancellationPolicy::for_read(), std::move(options),
       [&node, queues = std::move(queues)](const ReceiveOptions& all, auto answer) {
         node.receive_from_async(queues, all, std::move(answer), RunOn::any_thread);
       },
@@ -452,7 +455,8 @@ template <class Which, class Token = detail::DefaultToken>
 void async_reject(const Queue&, Which, detail::PointerPair, Token&& = {}) = delete;
 
 /// Returns an executor that runs a node's work on Asio: `quick` (such as an io_context) for tasks that never
-/// block, `blocking` (a thread_pool) for disk I/O. Both must outlive the node. **Thread** any.
+/// block, `blocking` (a thread_pool) for disk I/O. Both must run until the node is closed. The node fails
+/// with `node_failed` if it needs one whose context was destroyed. **Thread** any.
 template <class Quick, class Blocking>
 std::shared_ptr<HostExecutor> make_asio_executor(Quick quick, Blocking blocking) {
   return std::make_shared<AsioExecutor<Quick, Blocking>>(std::move(quick), std::move(blocking));

@@ -25,6 +25,7 @@
 #include <type_traits>
 #include <utility>
 
+#include "peerq/asio_context.ipp"
 #include "peerq/consumer.hpp"
 #include "peerq/host_executor.hpp"
 #include "peerq/queue.hpp"
@@ -69,59 +70,99 @@ class TaskExecutor {
   std::weak_ptr<boost::asio::io_context> owner_;
 };
 
-class AsioHost final : public CoroutineHost {
+class AsioHost final : public CoroutineHost, public std::enable_shared_from_this<AsioHost> {
  public:
   /// `bound` is the handler's associated executor, or empty.
-  explicit AsioHost(boost::asio::any_io_executor bound) : executor_(std::move(bound)) {}
+  explicit AsioHost(const boost::asio::any_io_executor& bound)
+      : values_(bound ? detail::values_of(bound) : std::make_shared<ContextValues>()),
+        target_(values_, std::make_shared<Target>(bound)) {}
+  ~AsioHost() override {
+    // The last owner may be a thread of the node, while the application destroys the context.
+    target_.use([](Target& target) {
+      target.on_loss = {};
+      target.work = nullptr;
+      target.executor = nullptr;
+    });
+  }
 
   Task start(std::function<void(Task)>& executor) override {
     Task loop;
-    if (executor_) {
-      work_ = boost::asio::prefer(executor_, boost::asio::execution::outstanding_work_t::tracked);
-    } else {
+    target_.use([&](Target& target) {
+      if (target.executor) {
+        target.work =
+            boost::asio::prefer(target.executor, boost::asio::execution::outstanding_work_t::tracked);
+        return;
+      }
       context_ = std::make_shared<boost::asio::io_context>();
-      executor_ = context_->get_executor();
-      if (executor) executor_ = TaskExecutor(std::move(executor), context_);
+      target.executor = context_->get_executor();
+      if (executor) target.executor = TaskExecutor(std::move(executor), context_);
       loop = [context = context_] {
         const auto work = boost::asio::make_work_guard(*context);
         context->run();
       };
-    }
-    executor = [target = executor_](Task task) { boost::asio::post(target, std::move(task)); };
+    });
+    executor = [self = shared_from_this()](Task task) {
+      self->target_.use([&task](Target& target) { boost::asio::post(target.executor, std::move(task)); });
+    };
     return loop;
+  }
+
+  void on_context_destroyed(Task task) override {
+    target_.use([&task](Target& target) { target.on_loss = std::move(task); });
   }
 
   bool can_resume() const override {
     const std::lock_guard lock(mutex_);
     if (threads_.contains(std::this_thread::get_id())) return false;
     if (stopped_) return true;  // the executor may be gone, or was never set
-    // The scheduler behind both io_context and thread_pool; the latter has no public `stopped()`.
-    using Scheduler = boost::asio::detail::io_context_impl;
-    auto& context = boost::asio::query(executor_, boost::asio::execution::context);
-    return !boost::asio::has_service<Scheduler>(context) ||
-           !boost::asio::use_service<Scheduler>(context).stopped();
+    bool is_running = false;
+    target_.use([&is_running](const Target& target) {
+      // The scheduler behind both io_context and thread_pool; the latter has no public `stopped()`.
+      using Scheduler = boost::asio::detail::io_context_impl;
+      auto& context = boost::asio::query(target.executor, boost::asio::execution::context);
+      is_running = !boost::asio::has_service<Scheduler>(context) ||
+                   !boost::asio::use_service<Scheduler>(context).stopped();
+    });
+    return is_running;
   }
 
   void stop() override {
     const std::lock_guard lock(mutex_);
     stopped_ = true;
-    work_ = nullptr;
+    target_.use([](Target& target) { target.work = nullptr; });
     if (context_ != nullptr) context_->stop();
   }
 
-  /// A strand for a new coroutine. **Thread** one of the executor's.
+  /// A strand for a new coroutine. **Thread** one of the executor's, so its context exists.
   auto make_strand() {
     const std::lock_guard lock(mutex_);
     threads_.insert(std::this_thread::get_id());
-    return boost::asio::make_strand(executor_);
+    boost::asio::any_io_executor executor;
+    target_.use([&executor](const Target& target) { executor = target.executor; });
+    return boost::asio::make_strand(executor);
   }
 
+  /// The values that end with the context of the bound executor.
+  const std::shared_ptr<ContextValues>& values() const noexcept { return values_; }
+
  private:
+  struct Target {
+    explicit Target(boost::asio::any_io_executor bound) : executor(std::move(bound)) {}
+    ~Target() {
+      if (on_loss) on_loss();
+    }
+
+    boost::asio::any_io_executor executor;
+    boost::asio::any_io_executor work;
+    Task on_loss;
+  };
+
   /// Null if the handler is bound to an executor.
   std::shared_ptr<boost::asio::io_context> context_;
-  boost::asio::any_io_executor executor_;
+  const std::shared_ptr<ContextValues> values_;
+  ContextBound<Target> target_;
+  /// Guards the fields below, and the target's `work`.
   mutable std::mutex mutex_;
-  boost::asio::any_io_executor work_;
   bool stopped_ = false;
   /// The threads known to run the executor.
   std::set<std::thread::id> threads_;
@@ -136,10 +177,13 @@ class Runner<Form, F, boost::asio::awaitable<T>> final : public HandlerRunner {
   explicit Runner(F handler)
       : host_(std::make_shared<AsioHost>(
             boost::asio::get_associated_executor(handler, boost::asio::any_io_executor()))),
-        handler_(std::move(handler)) {}
+        handler_(host_->values(),
+                 std::make_shared<std::shared_ptr<F>>(std::make_shared<F>(std::move(handler)))) {}
 
   void run(const Delivery& delivery, std::stop_token stop, Finish finish) override {
     const auto strand = host_->make_strand();
+    std::shared_ptr<F> handler;
+    handler_.use([&handler](const std::shared_ptr<F>& shared) { handler = shared; });
     const auto call = std::make_shared<Call>();
     auto ended = [call, finish = std::move(finish)](std::exception_ptr exception, Verdict verdict) {
       call->on_stop.reset();
@@ -151,9 +195,9 @@ class Runner<Form, F, boost::asio::awaitable<T>> final : public HandlerRunner {
         if (live != nullptr && live->on_stop) live->signal.emit(boost::asio::cancellation_type::terminal);
       });
     };
-    boost::asio::dispatch(strand, [=, this, ended = std::move(ended)]() mutable {
+    boost::asio::dispatch(strand, [=, handler = std::move(handler), ended = std::move(ended)]() mutable {
       call->on_stop.emplace(stop, cancel);
-      boost::asio::co_spawn(strand, handle(delivery, stop),
+      boost::asio::co_spawn(strand, handle(std::move(handler), delivery, stop),
                             boost::asio::bind_cancellation_slot(call->signal.slot(), std::move(ended)));
     });
   }
@@ -168,17 +212,19 @@ class Runner<Form, F, boost::asio::awaitable<T>> final : public HandlerRunner {
     std::optional<std::stop_callback<std::function<void()>>> on_stop;
   };
 
-  /// Its frame keeps alive the arguments that the handler takes by reference.
-  boost::asio::awaitable<Verdict> handle(Delivery delivery, std::stop_token stop) {
+  /// Its frame keeps alive the handler, and the arguments that the handler takes by reference.
+  // NOLINTNEXTLINE(performance-unnecessary-value-param)
+  static boost::asio::awaitable<Verdict> handle(std::shared_ptr<F> handler, Delivery delivery,
+                                                std::stop_token stop) {
     std::string thrown;
     const auto value = Form::decode(delivery, thrown);
     Verdict verdict;
     if (!value) {
       verdict.outcome = reject(undecodable_reason(thrown));
     } else if constexpr (std::is_void_v<T>) {
-      co_await Form::call(handler_, *value, delivery, stop);
+      co_await Form::call(*handler, *value, delivery, stop);
     } else {
-      T returned = co_await Form::call(handler_, *value, delivery, stop);
+      T returned = co_await Form::call(*handler, *value, delivery, stop);
       verdict = verdict_of(std::move(returned));
     }
     co_return verdict;
@@ -186,7 +232,8 @@ class Runner<Form, F, boost::asio::awaitable<T>> final : public HandlerRunner {
 
   /// Outlives the handler, which may own sockets and timers of the host's context.
   std::shared_ptr<AsioHost> host_;
-  F handler_;
+  /// A bound handler holds its executor, and so it must not outlive the context.
+  ContextBound<std::shared_ptr<F>> handler_;
 };
 
 #endif  // BOOST_ASIO_HAS_CO_AWAIT
@@ -197,14 +244,22 @@ class Runner<Form, F, boost::asio::awaitable<T>> final : public HandlerRunner {
 template <class Quick, class Blocking>
 class AsioExecutor final : public HostExecutor {
  public:
-  AsioExecutor(Quick quick, Blocking blocking) : quick_(std::move(quick)), blocking_(std::move(blocking)) {}
+  AsioExecutor(Quick quick, Blocking blocking)
+      : quick_(detail::values_of(quick), std::make_shared<Quick>(quick)),
+        blocking_(detail::values_of(blocking), std::make_shared<Blocking>(blocking)) {}
 
-  void post(Task task) override { boost::asio::post(quick_, Run(std::move(task))); }
-  void post_blocking(Task task) override { boost::asio::post(blocking_, Run(std::move(task))); }
+  void post(Task task) override {
+    use(quick_, [&task](Quick& quick) { boost::asio::post(quick, Run(std::move(task))); });
+  }
+  void post_blocking(Task task) override {
+    use(blocking_, [&task](Blocking& blocking) { boost::asio::post(blocking, Run(std::move(task))); });
+  }
   void post_after(std::chrono::nanoseconds delay, Task task) override {
-    auto timer = std::make_shared<boost::asio::steady_timer>(quick_, delay);
-    timer->async_wait([timer, run = Run(std::move(task))](const boost::system::error_code& error) mutable {
-      if (!error) run();
+    use(quick_, [&](Quick& quick) {
+      auto timer = std::make_shared<boost::asio::steady_timer>(quick, delay);
+      timer->async_wait([timer, run = Run(std::move(task))](const boost::system::error_code& error) mutable {
+        if (!error) run();
+      });
     });
   }
 
@@ -215,8 +270,16 @@ class AsioExecutor final : public HostExecutor {
     std::shared_ptr<Task> task;
   };
 
-  Quick quick_;
-  Blocking blocking_;
+  /// The exception stops the node, which reports it.
+  template <class Executor, class Work>
+  static void use(const detail::ContextBound<Executor>& executor, Work work) {
+    if (executor.use(std::move(work))) return;
+    detail::throw_bad_result(
+        {errc::closed, "the Asio context that it runs on was destroyed; close the node or client first"});
+  }
+
+  detail::ContextBound<Quick> quick_;
+  detail::ContextBound<Blocking> blocking_;
 };
 
 }  // namespace peerq

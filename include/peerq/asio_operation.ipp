@@ -34,6 +34,7 @@
 #include <utility>
 #include <vector>
 
+#include "peerq/asio_context.ipp"
 #include "peerq/base/limits.hpp"
 #include "peerq/queue.hpp"
 
@@ -49,8 +50,6 @@ struct CancellationPolicy {
   Type abandons = Type::none;
   /// Whether the outcome of an abandoned call is unknown. Otherwise it counts as cancelled.
   bool writes = false;
-  /// Releases the messages that an abandoned receive gets later.
-  std::optional<Queue> releaser = {};
 
   /// A `total` cancellation must leave no effect. So it abandons no write, and stops only an atomic one.
   static CancellationPolicy for_write(bool is_atomic = true) {
@@ -58,11 +57,11 @@ struct CancellationPolicy {
     return {.stops = is_atomic ? Type::all : allow_effects, .abandons = allow_effects, .writes = true};
   }
   static CancellationPolicy for_read() { return {.stops = Type::all, .abandons = Type::all}; }
-  static CancellationPolicy for_receive(const Queue& queue) {
-    return {.stops = Type::all, .abandons = Type::all, .releaser = queue};
-  }
   /// It is never abandoned, because its result has the only copy of the messages (S69).
   static CancellationPolicy for_deleting_receive() { return {.stops = Type::all}; }
+
+  /// Whether the call is stopped when the handler's context is destroyed. A write is left to finish.
+  bool stops_with_context() const { return stops != Type::none && !writes; }
 };
 
 /// Stopped by the caller's token or by a cancellation slot, whichever comes first.
@@ -83,12 +82,6 @@ class EitherStop {
 /// The default of newer versions of Asio is an inline executor, to which nothing can be posted.
 template <class Handler>
 using ExecutorOf = boost::asio::associated_executor_t<Handler, boost::asio::system_executor>;
-
-/// True for the executors of a plain callback and of `use_future`, which run several tasks at once.
-template <class Executor>
-inline constexpr bool uses_system_threads = std::is_same_v<Executor, boost::asio::system_executor>;
-template <class... Parameters>
-inline constexpr bool uses_system_threads<boost::asio::detail::promise_executor<Parameters...>> = true;
 
 /// Whether the application has given the handler an executor that can run timers.
 template <class Handler>
@@ -112,7 +105,32 @@ inline boost::asio::any_io_executor fallback_timer_executor() {
   return thread.get_executor();
 }
 
-/// A callback that posts the result to the handler's executor, and keeps that executor running until then.
+/// A result on its way to a handler. If it is destroyed before it gets there, its messages are released.
+template <class T>
+class PendingResult {
+ public:
+  explicit PendingResult(Result<T> result) : result_(std::move(result)) {}
+  PendingResult(PendingResult&&) noexcept = default;
+  PendingResult& operator=(PendingResult&&) = delete;
+  ~PendingResult() { expect_discard(); }
+
+  /// After a cancellation the program may discard the result, as `||` does with that of the loser.
+  Result<T> take(bool is_cancelled) {
+    if (is_cancelled) expect_discard();
+    return std::move(result_);
+  }
+
+ private:
+  void expect_discard() noexcept {
+    if constexpr (std::is_same_v<T, std::vector<Delivery>>) {
+      if (result_ && !result_->empty()) detail::release_if_unread(*result_);
+    }
+  }
+
+  Result<T> result_;
+};
+
+/// Posts the result to the handler's executor, and keeps that executor running until then.
 template <class T, class Handler>
 class PostedHandler {
  public:
@@ -124,15 +142,17 @@ class PostedHandler {
         stop_(std::move(stop)) {}
 
   const Handler& handler() const noexcept { return handler_; }
+  ExecutorOf<Handler> executor() const noexcept { return work_.get_executor(); }
 
-  void operator()(Result<T> result) {
+  void operator()(PendingResult<T> result) {
     auto run = [handler = std::move(handler_), stop = std::move(stop_),
                 result = std::move(result)]() mutable {
       // Without an executor, the application has no way to keep its signal from racing with this.
       if (HasIoExecutor<Handler> && stop != nullptr)
         boost::asio::get_associated_cancellation_slot(handler).clear();
+      const bool is_cancelled = stop != nullptr && stop->source().stop_requested();
       stop.reset();
-      std::move(handler)(std::move(result));
+      std::move(handler)(result.take(is_cancelled));
     };
     post(std::move(run));
     work_.reset();
@@ -156,70 +176,90 @@ class PostedHandler {
   boost::asio::executor_work_guard<ExecutorOf<Handler>> work_;
   /// Runs the timer of `cancel_after`, which must not fire while the handler runs. Empty if there is none.
   boost::asio::any_io_executor time_limit_executor_;
-  /// Null if the slot is unused. It is destroyed on the handler's executor, because the result may arrive
-  /// from inside its stop callback.
+  /// Null if the call cannot be stopped. It is destroyed on the handler's executor, because the result may
+  /// arrive from inside its stop callback.
   std::unique_ptr<EitherStop> stop_;
 };
 
-/// A call whose handler has a cancellation slot. The handler gets the call's result, unless the grace period
-/// after a cancellation ends first. An abandoned call can outlive the handler's executor, so this object then
-/// holds nothing of Asio's. **Thread** any.
+/// A call in flight. Its handler gets the result, unless the grace period after a cancellation ends first, or
+/// the handler's context is destroyed. The call can outlive that context, so this object then holds nothing
+/// of Asio's. **Thread** any.
 template <class T, class Handler>
-class CancellableCall : public std::enable_shared_from_this<CancellableCall<T, Handler>> {
+class PendingCall : public std::enable_shared_from_this<PendingCall<T, Handler>> {
  public:
-  CancellableCall(PostedHandler<T, Handler> handler, CancellationPolicy policy, std::stop_source stop)
-      : policy_(std::move(policy)), stop_(std::move(stop)), handler_(std::move(handler)) {}
+  using Posted = PostedHandler<T, Handler>;
 
-  void cancel(boost::asio::cancellation_type type) {
-    if ((type & policy_.stops) != boost::asio::cancellation_type::none) stop_.request_stop();
-    if ((type & policy_.abandons) != boost::asio::cancellation_type::none) start_grace_period();
-  }
+  PendingCall(std::shared_ptr<ContextValues> context, Posted handler, CancellationPolicy policy,
+              const std::stop_source& stop)
+      : policy_(policy),
+        waiter_(std::move(context), std::make_shared<Waiter>(std::move(handler), policy, stop)) {}
 
-  void on_result(Result<T> result) {
-    if (auto handler = take_handler()) return (*handler)(std::move(result));
-    if constexpr (std::is_same_v<T, std::vector<Delivery>>) {
-      if (!result) return;
-      PEERQ_ASSERT(policy_.releaser.has_value());
-      for (const Delivery& delivery : *result)
-        policy_.releaser->release_async(delivery, {}, RunOn::any_thread);
-    }
-  }
-
- private:
   void start_grace_period() {
-    const std::lock_guard lock(mutex_);
-    if (!handler_ || timer_ != nullptr) return;
-    timer_ = std::make_unique<boost::asio::steady_timer>(detail::timer_executor_for(handler_->handler()),
-                                                         limits::cancellation_grace);
-    timer_->async_wait([weak = this->weak_from_this()](const boost::system::error_code&) {
-      if (const auto call = weak.lock()) call->abandon();
+    waiter_.use([this](Waiter& waiter) {
+      const std::lock_guard lock(mutex_);
+      if (!waiter.handler || waiter.timer != nullptr) return;
+      waiter.timer = std::make_unique<boost::asio::steady_timer>(
+          detail::timer_executor_for(waiter.handler->handler()), limits::cancellation_grace);
+      waiter.timer->async_wait([weak = this->weak_from_this()](const boost::system::error_code&) {
+        if (const auto call = weak.lock()) call->abandon();
+      });
     });
   }
 
-  void abandon() {
-    auto handler = take_handler();
-    if (!handler) return;
-    if (!policy_.writes) return (*handler)(errc::cancelled);
-    (*handler)(Error(errc::outcome_unknown,
-                     "the call was cancelled, but got no answer in time; it may still take effect"));
+  /// Only the first result reaches the handler.
+  void complete(Result<T> result) {
+    PendingResult<T> pending(std::move(result));
+    waiter_.use([&](Waiter& waiter) {
+      if (auto handler = take_handler(waiter)) (*handler)(std::move(pending));
+    });
   }
 
-  /// Only the first caller gets it.
-  std::optional<PostedHandler<T, Handler>> take_handler() {
+ private:
+  struct Waiter {
+    Waiter(Posted posted, CancellationPolicy policy, const std::stop_source& source)
+        : handler(std::move(posted)) {
+      if (policy.stops_with_context()) stop = source;
+    }
+    ~Waiter() {
+      if (handler) stop.request_stop();
+    }
+
+    std::optional<Posted> handler;
+    std::unique_ptr<boost::asio::steady_timer> timer;
+    std::stop_source stop{std::nostopstate};
+  };
+
+  void abandon() {
+    if (!policy_.writes) return complete(errc::cancelled);
+    complete(Error(errc::outcome_unknown,
+                   "the call was cancelled, but got no answer in time; it may still take effect"));
+  }
+
+  std::optional<Posted> take_handler(Waiter& waiter) {
     const std::lock_guard lock(mutex_);
-    auto taken = std::move(handler_);
-    handler_.reset();
-    timer_.reset();
+    auto taken = std::move(waiter.handler);
+    waiter.handler.reset();
+    waiter.timer.reset();
     return taken;
   }
 
   const CancellationPolicy policy_;
-  std::stop_source stop_;
-  /// Guards the fields below.
+  /// Guards the waiter's fields.
   std::mutex mutex_;
-  std::optional<PostedHandler<T, Handler>> handler_;
-  std::unique_ptr<boost::asio::steady_timer> timer_;
+  ContextBound<Waiter> waiter_;
 };
+
+template <class T, class Handler>
+auto make_call(PostedHandler<T, Handler> handler, CancellationPolicy policy = {},
+               const std::stop_source& stop = std::stop_source(std::nostopstate)) {
+  auto context = detail::values_of(handler.executor());
+  return std::make_shared<PendingCall<T, Handler>>(std::move(context), std::move(handler), policy, stop);
+}
+
+template <class T, class Handler>
+auto callback_of(std::shared_ptr<PendingCall<T, Handler>> call) {
+  return [call = std::move(call)](Result<T> result) { call->complete(std::move(result)); };
+}
 
 /// The arguments of a call that has no stop token.
 struct NoArguments {
@@ -242,7 +282,7 @@ class Initiation {
   using executor_type = boost::asio::any_io_executor;
 
   Initiation(CancellationPolicy policy, Arguments arguments, Start start)
-      : policy_(std::move(policy)), arguments_(std::move(arguments)), start_(std::move(start)) {}
+      : policy_(policy), arguments_(std::move(arguments)), start_(std::move(start)) {}
 
   /// Tells `cancel_after` where to run its timer. The default is made on demand, because it starts a thread.
   executor_type get_executor() const {
@@ -263,18 +303,27 @@ class Initiation {
     using Posted = PostedHandler<T, Handler>;
     auto slot = boost::asio::get_associated_cancellation_slot(handler);
     auto* const token = detail::stop_token_in(arguments_);
-    if (!slot.is_connected() || policy_.stops == boost::asio::cancellation_type::none || token == nullptr)
-      return start_(arguments_, Posted(std::move(handler), std::move(executor_), nullptr));
+    const bool obeys_slot = slot.is_connected() && policy_.stops != CancellationPolicy::Type::none;
+    if (token == nullptr || (!obeys_slot && !policy_.stops_with_context())) {
+      auto call = detail::make_call(Posted(std::move(handler), std::move(executor_), nullptr));
+      return start_(arguments_, detail::callback_of(std::move(call)));
+    }
 
     auto stop = std::make_unique<EitherStop>(*token);
     const std::stop_source source = stop->source();
     *token = source.get_token();
-    Posted posted(std::move(handler), std::move(executor_), std::move(stop));
-    auto call = std::make_shared<CancellableCall<T, Handler>>(std::move(posted), std::move(policy_), source);
-    slot.assign([weak = std::weak_ptr(call)](boost::asio::cancellation_type type) {
-      if (const auto alive = weak.lock()) alive->cancel(type);
-    });
-    start_(arguments_, [call = std::move(call)](Result<T> result) { call->on_result(std::move(result)); });
+    auto call =
+        detail::make_call(Posted(std::move(handler), std::move(executor_), std::move(stop)), policy_, source);
+    if (obeys_slot) {
+      // The source is stopped even if the call has ended, so that a result that is already posted knows it.
+      slot.assign([weak = std::weak_ptr(call), source, policy = policy_](CancellationPolicy::Type type) {
+        // Copies, because a handler on another thread may clear the slot as soon as the call is stopped.
+        const auto alive = (type & policy.abandons) != CancellationPolicy::Type::none ? weak.lock() : nullptr;
+        if ((type & policy.stops) != CancellationPolicy::Type::none) std::stop_source(source).request_stop();
+        if (alive != nullptr) alive->start_grace_period();
+      });
+    }
+    start_(arguments_, detail::callback_of(std::move(call)));
   }
 
  private:
@@ -330,7 +379,8 @@ struct InitiateWithTimeLimit {
       // The start, the timer and the result must not run concurrently. A new strand runs the start at once.
       const auto strand = boost::asio::make_strand(boost::asio::system_executor());
       const auto slot = boost::asio::get_associated_cancellation_slot(handler);
-      PostedHandler<T, Handler> posted(std::move(handler), {}, nullptr);
+      auto posted =
+          detail::callback_of(detail::make_call(PostedHandler<T, Handler>(std::move(handler), {}, nullptr)));
       auto bound =
           boost::asio::bind_executor(strand, boost::asio::bind_cancellation_slot(slot, std::move(posted)));
       boost::asio::dispatch(strand,
@@ -344,7 +394,7 @@ struct InitiateWithTimeLimit {
 /// Calls `start` with the arguments and a callback that completes the token's operation with a `Result<T>`.
 template <class T, class Arguments, class Start, class Token>
 auto initiate(CancellationPolicy policy, Arguments arguments, Start start, Token&& token) {
-  Initiation<T, Arguments, Start> initiation(std::move(policy), std::move(arguments), std::move(start));
+  Initiation<T, Arguments, Start> initiation(policy, std::move(arguments), std::move(start));
   if constexpr (HasTimeLimit<Token>) {
     auto [limit, inner] = detail::split_time_limit(std::forward<Token>(token));
     return boost::asio::async_initiate<decltype(inner), void(Result<T>)>(InitiateWithTimeLimit<T>(), inner,
@@ -358,7 +408,7 @@ auto initiate(CancellationPolicy policy, Arguments arguments, Start start, Token
 template <class T, class Start, class Token>
 auto initiate(Start start, Token&& token, CancellationPolicy policy = {}) {
   auto call = [start = std::move(start)](const NoArguments&, auto answer) { start(std::move(answer)); };
-  return detail::initiate<T>(std::move(policy), NoArguments(), std::move(call), std::forward<Token>(token));
+  return detail::initiate<T>(policy, NoArguments(), std::move(call), std::forward<Token>(token));
 }
 
 template <class T, class Which>

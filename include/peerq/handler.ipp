@@ -205,6 +205,8 @@ class CoroutineHost {
   /// Replaces `executor`, which is `ConsumerOptions::executor`, by one that posts to this host. Returns an
   /// event loop that needs a thread until `stop`, or an empty task.
   virtual Task start(std::function<void(Task)>& executor) = 0;
+  /// Runs `task` if the application destroys the executor's context before this object.
+  virtual void on_context_destroyed(Task task) = 0;
   /// False if suspended coroutines would not resume while the calling thread blocks.
   virtual bool can_resume() const = 0;
   /// No coroutine is running and none will start.

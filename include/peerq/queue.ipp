@@ -1,9 +1,11 @@
 #pragma once
-// The deleted overloads of `Queue`; pointer_pair.hpp explains them. Not part of the API.
+// The deleted overloads of `Queue`, which pointer_pair.hpp explains, and what peerq/asio.hpp needs of the
+// library. Not part of the API.
 #include "peerq/base/header_begin.ipp"
 
 #include <span>
 #include <string_view>
+#include <vector>
 
 #include "peerq/base/export.hpp"
 #include "peerq/delivery.hpp"
@@ -13,6 +15,10 @@
 #include "peerq/run_on.hpp"
 
 namespace peerq::detail {
+
+/// Makes the leased messages of one receive return unseen (S110) when the last copy of these deliveries is
+/// destroyed, unless the program has read or settled any of them by then. **Thread** any.
+PEERQ_API void release_if_unread(std::vector<Delivery>& deliveries) noexcept;
 
 // A namespace of its own, so that argument-dependent lookup on a `Queue` does not reach `detail`.
 namespace refused {

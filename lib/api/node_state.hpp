@@ -410,6 +410,8 @@ struct DeliveryState {
   std::atomic<OwnSettlement> own_settlement{OwnSettlement::none};
   /// See `detail::was_cancelled`.
   std::atomic<bool> is_cancelled{false};
+  /// Whether an accessor of the `Delivery` was called; see `release_if_unread`.
+  std::atomic<bool> is_read{false};
   /// Written by the transactions of its job.
   BackPressureRecord back_pressure;
 

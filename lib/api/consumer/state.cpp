@@ -80,6 +80,7 @@ void ConsumerState::start() {
   if (!can_start_) return;
   node_->add(shared_from_this());
   watch_for_failure();
+  if (host_ != nullptr) watch_context();
   if (!node_->contain([this] { pipeline_->start(); })) pipeline_->stop(errc::node_failed);
 }
 
@@ -93,6 +94,18 @@ void ConsumerState::watch_for_failure() {
     if (const auto pipeline = weak.lock()) pipeline->stop_after_failure();
   };
   guard->run([&] { guard->track(failure_watch_); });
+}
+
+/// Without its context, the consumer would keep leasing messages that no handler can take.
+void ConsumerState::watch_context() {
+  host_->on_context_destroyed([weak = std::weak_ptr(pipeline_), node = node_] {
+    const auto pipeline = weak.lock();
+    if (pipeline == nullptr || node->forked() || pipeline->is_stopping()) return;
+    node->contain([&pipeline] {
+      pipeline->stop(
+          {errc::closed, "the Asio context of its handler was destroyed; stop the consumer first"});
+    });
+  });
 }
 
 void ConsumerState::end_failure_watch() {

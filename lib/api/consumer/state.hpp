@@ -38,6 +38,7 @@ class ConsumerState : public std::enable_shared_from_this<ConsumerState> {
 
  private:
   void watch_for_failure();
+  void watch_context();
   void end_failure_watch();
   void shut_down();
   Result<bool> is_running() const;

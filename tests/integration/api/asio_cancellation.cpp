@@ -5,7 +5,10 @@
 #include <boost/asio/bind_cancellation_slot.hpp>
 #include <boost/asio/bind_executor.hpp>
 #include <boost/asio/cancellation_signal.hpp>
+#include <boost/asio/co_spawn.hpp>
+#include <boost/asio/experimental/awaitable_operators.hpp>
 #include <boost/asio/io_context.hpp>
+#include <boost/asio/use_awaitable.hpp>
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 #include <deque>
@@ -302,6 +305,72 @@ TEST_CASE("cancelled reads from a frozen server end, and lose no message (S115, 
   CHECK(operations.all().at(1).code == errc::ok);
   REQUIRE(eventually([&] { return direct.statistics().value().ready == 2; }));
   CHECK(direct.receive().value().at(0).receive_count() == 1);
+}
+
+/// Receives from the queues, and cancels the receive when it has leased all their messages.
+std::vector<Delivery> receive_despite_cancellation(QueueService& service, const std::vector<Queue>& queues) {
+  asio::io_context io;
+  asio::cancellation_signal signal;
+  std::vector<Delivery> deliveries;
+  const auto keep = [&](Result<std::vector<Delivery>> result) { deliveries = std::move(result).value(); };
+  std::vector<WeightedQueue> sources;
+  for (const Queue& queue : queues) sources.push_back({queue});
+  async_receive_from(service, sources, {.max_messages = 10},
+                     asio::bind_cancellation_slot(signal.slot(), asio::bind_executor(io, keep)));
+  for (const Queue& queue : queues)
+    REQUIRE(eventually([&] { return queue.statistics().value().ready == 0; }));
+  signal.emit(Type::terminal);
+  io.run();
+  return deliveries;
+}
+
+TEST_CASE("the result of a cancelled receive returns only if all of it is discarded unread (S115, S110)",
+          "[api][asio]") {
+  OpenedNode opened;
+  const std::vector queues{opened.node.create_queue("a", {.visibility_timeout = 1h}).value(),
+                           opened.node.create_queue("b", {.visibility_timeout = 1h}).value()};
+  for (const Queue& queue : queues) REQUIRE(queue.send("job"));
+  auto deliveries = receive_despite_cancellation(opened.node, queues);
+  REQUIRE(deliveries.size() == 2);
+  std::optional<Delivery> copy = deliveries.back();
+  deliveries.clear();
+  std::uint64_t returned = 0;
+  SECTION("unread") { returned = 2; }
+  SECTION("read") { CHECK(copy->body() == "job"); }
+  SECTION("known by its receipt") { CHECK_FALSE(copy->receipt().empty()); }
+  SECTION("deleted") { CHECK(copy->erase()); }
+  copy.reset();
+  std::uint64_t received = 0;
+  for (const Queue& queue : queues) {
+    for (const Delivery& again : queue.receive({.wait = returned > 0 ? 10s : 20ms}).value())
+      received += again.receive_count();
+    CHECK(queue.statistics().value().redelivered == 0);
+  }
+  CHECK(received == returned);
+}
+
+TEST_CASE("a receive that loses against a timer leaves no message leased (S115)", "[api][asio][ways]") {
+  using namespace asio::experimental::awaitable_operators;
+  constexpr int races = 200;
+  Opened opened;
+  const Queue queue = opened.node.create_queue("jobs", {.visibility_timeout = 1h}).value();
+  REQUIRE(queue.send_all(std::vector<Message>(races)));
+  const auto race = [&]() -> asio::awaitable<void> {
+    for (int i = 0; i < races; ++i) {
+      asio::steady_timer timer(co_await asio::this_coro::executor, std::chrono::microseconds(2 * i));
+      const auto winner =
+          co_await (async_receive(queue, asio::use_awaitable) || timer.async_wait(asio::use_awaitable));
+      if (winner.index() != 0) continue;
+      for (const Delivery& delivery : std::get<0>(winner).value()) CHECK(delivery.erase());
+    }
+  };
+  asio::io_context io;
+  auto ended = asio::co_spawn(io, race(), asio::use_future);
+  io.run();
+  ended.get();
+  eventually([&] { return queue.statistics().value().in_flight == 0; });
+  CHECK(queue.statistics().value().in_flight == 0);
+  CHECK(queue.statistics().value().redelivered == 0);
 }
 
 /// Cancels groups of writes after a delay that grows, so that they are caught at different stages.
