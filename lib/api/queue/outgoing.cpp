@@ -49,6 +49,15 @@ Error missing_group_error(const QueueHandle& queue) {
   attributes.push_back({subject_attribute, as_bytes(subject)});
 }
 
+/// A topic is left alone, because its subscribers may have different modes.
+[[gnu::noinline]] void warn_if_key_is_ignored(const QueueHandle& queue) {
+  if (queue.is_topic || queue.deduplication_mode != DeduplicationMode::window || queue.node->forked()) return;
+  queue.node->warn_once(fmt::format(
+      "queue {}: a message has a unique_key, which this queue ignores; to keep one waiting message "
+      "for each key, create the queue with the deduplication_mode keep_first or keep_last",
+      queue.name));
+}
+
 }  // namespace
 
 Error check_message(const QueueHandle& queue, std::string_view body, const SendOptions& options) {
@@ -69,6 +78,7 @@ void reserve(node::Outgoing& to, std::size_t messages) {
   attributes.reserve(options.attributes.size());
   for (const auto& [key, value] : options.attributes) attributes.push_back({key, as_bytes(value)});
   if (!options.subject.empty()) set_subject(options.subject, attributes);
+  if (!options.unique_key.empty()) warn_if_key_is_ignored(queue);
   const port::MessageParts parts{.body = as_bytes(body),
                                  .attributes = attributes,
                                  .reply_to = options.reply_to,

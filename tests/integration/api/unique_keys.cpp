@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "integration/support/opened.hpp"
+#include "integration/support/recorded_log.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/testkit/cluster.hpp"
 #include "peerq/testkit/node.hpp"
@@ -45,6 +46,30 @@ TEST_CASE("S109 a unique key takes nothing from a subscriber of another mode", "
   CHECK_FALSE(last.cancel_by_key("page").value().already_gone);
   opened.reopen();
   CHECK(opened.node.open_queue("first").value().duplicates().value() == 4);
+}
+
+TEST_CASE("S109 a key that is sent directly to a queue without a unique mode is logged once", "[api]") {
+  const auto log = std::make_shared<RecordedLog>();
+  const TemporaryDirectory directory;
+  Node node = Node::open({.data_dir = directory.inside("data"), .observer = log}).value();
+  const Topic topic = node.declare_topic("edits").value();
+  const Queue plain = topic.subscribe("plain").value();
+  REQUIRE(topic.publish("", with_key()));
+  REQUIRE(plain.send(""));
+  REQUIRE(node.create_queue("unique", {.deduplication_mode = keep_first}).value().send("", with_key()));
+  CHECK(log->count(LogLevel::warning, "unique_key") == 0);
+
+  for (int i = 0; i < 2; ++i) {
+    const auto queue = [&node](std::string_view name) { return node.declare_queue(name).value(); };
+    CHECK_FALSE(queue("single").send("", with_key()).value().deduplicated);
+    REQUIRE(queue("batch").send_all(std::vector<Message>{{"", with_key()}}));
+    REQUIRE(node.transact(Transaction().send(queue("transaction"), "", with_key())));
+    REQUIRE(queue("request").send_request("", {.message = with_key()}));
+    REQUIRE(queue("schedule").put_schedule("daily", {.specification = "@daily", .message = with_key()}));
+  }
+  for (const std::string name : {"single", "batch", "transaction", "request", "schedule"})
+    CHECK(log->count(LogLevel::warning, "queue " + name + ": a message has a unique_key") == 1);
+  CHECK(log->count(LogLevel::warning, "deduplication_mode keep_first or keep_last") == 5);
 }
 
 TEST_CASE("S109 a waiting job shows its key, and can be cancelled by it", "[api][ways]") {
