@@ -1,6 +1,6 @@
 #pragma once
-// Stream output for errors and message ids. No other header includes this one, so it cannot conflict with a
-// program's own operators.
+// Stream output for errors, their codes and message ids. No other header includes this one, so it cannot
+// conflict with a program's own operators. Errors and ids also print without it; see peerq/message.hpp.
 #include "peerq/base/header_begin.ipp"
 
 #include <ostream>

@@ -1,5 +1,5 @@
 #pragma once
-// The whole embedded API. Separate headers add Asio completion tokens (peerq/asio.hpp) and printing
+// The whole embedded API. Separate headers add Asio completion tokens (peerq/asio.hpp) and more printing
 // (peerq/ostream.hpp, peerq/fmt.hpp).
 
 #include "peerq/backup.hpp"

@@ -51,24 +51,38 @@ std::optional<T> decode_body(std::string_view body, [[maybe_unused]] std::string
 #endif
 }
 
-/// The forms are tried in this order, and a generic handler is instantiated only for the first that fits.
+// The forms are tried in this order, and a generic handler is instantiated only for the first that fits.
+
+template <class F, class T>
+concept TakesValueDeliveryAndToken = std::is_invocable_v<F&, const T&, const Delivery&, std::stop_token>;
+
+template <class F, class T>
+concept TakesValueWithoutToken =
+    std::is_invocable_v<F&, const T&> || std::is_invocable_v<F&, const T&, const Delivery&>;
+
 template <class F, class T>
 concept TakesValueAndOptionalDeliveryAndStopToken =
-    std::is_invocable_v<F&, const T&, const Delivery&, std::stop_token> ||
-    std::is_invocable_v<F&, const T&> || std::is_invocable_v<F&, const T&, const Delivery&>;
+    TakesValueDeliveryAndToken<F, T> || TakesValueWithoutToken<F, T> ||
+    std::is_invocable_v<F&, const T&, std::stop_token>;
+
+/// A concept, because its later terms are not instantiated once the result is known.
+template <class F, class T>
+concept TakesValueWithToken = TakesValueDeliveryAndToken<F, T> || !TakesValueWithoutToken<F, T>;
 
 /// Calls handlers of decoded values; see `DeliveryForm`.
 template <class T, class Codec, class F>
 struct TypedForm {
-  static constexpr bool takes_token = std::is_invocable_v<F&, const T&, const Delivery&, std::stop_token>;
+  static constexpr bool takes_token = TakesValueWithToken<F, T>;
 
   static std::optional<T> decode(const Delivery& delivery, std::string& thrown) {
     return decode_body<T, Codec>(delivery.body(), thrown);
   }
 
   static decltype(auto) call(F& handler, const T& value, const Delivery& delivery, std::stop_token& stop) {
-    if constexpr (takes_token) {
+    if constexpr (TakesValueDeliveryAndToken<F, T>) {
       return std::invoke(handler, value, delivery, std::move(stop));
+    } else if constexpr (takes_token) {
+      return std::invoke(handler, value, std::move(stop));
     } else if constexpr (std::is_invocable_v<F&, const T&>) {
       return std::invoke(handler, value);
     } else {
@@ -154,9 +168,10 @@ class TypedQueue : private detail::refused::TypedQueueCalls<T> {
     return queue_.wait_until_empty(options);
   }
 
-  /// Starts a consumer whose handler takes (const T&, const Delivery&, std::stop_token), (const T&) or
-  /// (const T&, const Delivery&); the first form that fits is used. The handler may return anything that the
-  /// handler of a `Consumer` may. Keep the result: destroying it stops the consumer.
+  /// Starts a consumer whose handler takes (const T&, const Delivery&, std::stop_token), (const T&),
+  /// (const T&, const Delivery&) or (const T&, std::stop_token); the first form that fits is used. The
+  /// handler may return anything that the handler of a `Consumer` may. Keep the result: destroying it stops
+  /// the consumer.
   template <detail::TakesValueAndOptionalDeliveryAndStopToken<T> F>
     requires detail::ReturnsNoUnstartedWork<F, detail::TypedForm<T, Codec, F>>
   [[nodiscard]] Consumer consume(ConsumerOptions options, F handler) const {

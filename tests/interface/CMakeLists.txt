@@ -30,6 +30,10 @@ add_test(NAME "interface: every C++ form of every release compiles"
 add_test(NAME "interface: the error for a wrong handler is short and names the accepted forms"
   COMMAND python3 -B "${here}/wrong_handlers.py" "${CMAKE_CXX_COMPILER}" "${PROJECT_SOURCE_DIR}/include")
 
+add_test(NAME "interface: errors print to a stream, unless the program has its own operator"
+  COMMAND "${CMAKE_CXX_COMPILER}" -std=c++20 -fsyntax-only "-I${PROJECT_SOURCE_DIR}/include"
+    -x c++ "${here}/printing.inc")
+
 if(PEERQ_BUILD_TOOLS)
   set(name "interface: the tool has the JSON keys of every release")
   add_test(NAME "${name}" COMMAND python3 -B "${here}/json_pins.py" $<TARGET_FILE:peerq_peerq> ${json_pins})

@@ -12,7 +12,7 @@ import sys
 CASES = [
     ("peerq::Consumer consumer(typed.queue(), [](int) {});", "TakesDeliveryAndOptionalStopToken"),
     ("auto consumer = typed.consume([](int) {});", "TakesValueAndOptionalDeliveryAndStopToken"),
-    ("auto consumer = typed.consume({}, [](const std::string&, std::stop_token) {});",
+    ("auto consumer = typed.consume({}, [](std::stop_token, const std::string&) {});",
      "TakesValueAndOptionalDeliveryAndStopToken"),
     ("auto consumer = typed.consume([](const std::string&) { return [] {}; });", "ReturnsNoUnstartedWork"),
 ]
