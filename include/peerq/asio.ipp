@@ -202,6 +202,7 @@ class Runner<Form, F, boost::asio::awaitable<T>> final : public HandlerRunner {
     });
   }
   bool is_interruptible() const noexcept override { return true; }
+  bool takes_token() const noexcept override { return Form::takes_token; }
   std::shared_ptr<CoroutineHost> host() const override { return host_; }
 
  private:

@@ -67,7 +67,9 @@ struct ConsumerStatistics {
 /// A message is deleted only if its handler succeeded; `Outcome` lists what each return type means. If the
 /// handler settles the message itself (nack, release, reject, delete or a transaction), its return value does
 /// not change that. A handler that takes the token and returns `void` after the token was stopped may not
-/// have finished, so its message is returned to the queue; return `done` to delete it anyway.
+/// have finished, so its message is returned to the queue; return `done` to delete it anyway. If the
+/// consumer's stop has stopped the token, a failure without a reason, such as `false`, uses no attempt
+/// either.
 ///
 /// In a FIFO queue, the messages of a group are handled one at a time, in order (S42): each starts when the
 /// delete or reject of the previous one is durable. If a message is retried or released, loses its lease or

@@ -224,6 +224,8 @@ class HandlerRunner {
   virtual void run(const Delivery& delivery, std::stop_token stop, Finish finish) = 0;
   /// Whether a stopped token can make the handler end early.
   virtual bool is_interruptible() const noexcept = 0;
+  /// Whether the handler has a parameter for the token. A coroutine is interruptible without one.
+  virtual bool takes_token() const noexcept = 0;
   /// Null unless the handler is a coroutine.
   virtual std::shared_ptr<CoroutineHost> host() const { return nullptr; }
 };
@@ -273,6 +275,7 @@ class Runner final : public HandlerRunner {
     finish(std::move(verdict));
   }
   bool is_interruptible() const noexcept override { return Form::takes_token; }
+  bool takes_token() const noexcept override { return Form::takes_token; }
 
  private:
   Verdict handle(const Delivery& delivery, std::stop_token& stop) {

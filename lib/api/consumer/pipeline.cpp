@@ -384,13 +384,14 @@ void ConsumerPipeline::run_coroutine(std::shared_ptr<HandlerRunner> runner, cons
 void ConsumerPipeline::finished(const HeldPtr& held, const Verdict& verdict,
                                 std::shared_ptr<HandlerRunner>& runner) {
   if (verdict.ignored_number != 0) contain([&] { warn_of_number(verdict.ignored_number); });
-  Interruption interruption = Interruption::none;
+  HandlerEnd end{.is_coroutine = with_.host != nullptr};
   if (held->stop.stop_requested()) {
     const std::lock_guard lock(mutex_);
-    interruption = stopping_ ? Interruption::consumer_stopped : Interruption::lease_lost;
+    end.interruption = stopping_ ? Interruption::consumer_stopped : Interruption::lease_lost;
+    end.was_told_to_stop = stopping_ && !held->lost && runner->takes_token();
   }
   Decision decision{.outcome = release, .own = OwnSettlement::none};
-  contain([&] { decision = decide(held->delivery, verdict, interruption, with_.host != nullptr); });
+  contain([&] { decision = decide(held->delivery, verdict, end); });
   bool lends_thread = false;
   {
     const std::lock_guard lock(mutex_);

@@ -111,15 +111,15 @@ void apply_outcome(const Queue& queue, const Delivery& delivery, const Decision&
 
 }  // namespace
 
-Decision decide(const Delivery& delivery, const Verdict& verdict, Interruption interruption,
-                bool is_coroutine) {
+Decision decide(const Delivery& delivery, const Verdict& verdict, const HandlerEnd& end) {
+  const Interruption interruption = end.interruption;
   Decision decision{.outcome = {}, .own = Access::state(delivery)->own_settlement.load()};
   if (was_cancelled(delivery)) {
     decision.outcome = done;  // the message is gone, so the delete changes nothing
     return decision;
   }
   // Cancellation ends a coroutine with an exception, which is not the handler's fault.
-  const bool was_stopped = is_coroutine && interruption == Interruption::consumer_stopped;
+  const bool was_stopped = end.is_coroutine && interruption == Interruption::consumer_stopped;
   if (verdict.exception && !was_stopped) {
     decision.outcome = retry(text_of_exception(verdict.exception));
   } else {
@@ -134,6 +134,7 @@ Decision decide(const Delivery& delivery, const Verdict& verdict, Interruption i
     const bool is_stopping = interruption == Interruption::consumer_stopped ||
                              Access::state(delivery)->queue->consumer_stop.stop_requested();
     if (is_stopping && (decision.is_held_back || is_interrupted_call(error.code))) decision.outcome = release;
+    if (end.was_told_to_stop && verdict.is_unexplained) decision.outcome = release;
   }
   const bool is_reported = verdict.outcome || verdict.exception || decision.own <= OwnSettlement::receipt;
   decision.failed = (is_reported && is_failure(decision.outcome) && !decision.is_held_back) ||

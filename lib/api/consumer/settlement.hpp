@@ -9,6 +9,14 @@ namespace peerq::detail {
 /// Why a handler may have ended before its work was done.
 enum class Interruption : std::uint8_t { none, lease_lost, consumer_stopped };
 
+/// The circumstances in which a handler ended.
+struct HandlerEnd {
+  Interruption interruption = Interruption::none;
+  bool is_coroutine = false;
+  /// The handler takes a stop token, and the consumer stopped that token while the lease was intact.
+  bool was_told_to_stop = false;
+};
+
 struct Decision {
   /// Applies unless the handler has settled the message itself.
   Outcome outcome;
@@ -21,8 +29,7 @@ struct Decision {
 
 /// The outcome is `done` only if the handler succeeded and did not try to keep the message, or if the
 /// message was cancelled (S98).
-Decision decide(const Delivery& delivery, const Verdict& verdict, Interruption interruption,
-                bool is_coroutine);
+Decision decide(const Delivery& delivery, const Verdict& verdict, const HandlerEnd& end);
 
 /// Whether the decision is carried out by one request that takes the message out of its queue.
 inline bool removes_message(const Decision& decision) noexcept {

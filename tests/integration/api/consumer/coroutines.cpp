@@ -1,6 +1,7 @@
 // Asio coroutines as a consumer's handlers.
 
 #include <atomic>
+#include <boost/asio/as_tuple.hpp>
 #include <boost/asio/bind_executor.hpp>
 #include <boost/asio/deferred.hpp>
 #include <boost/asio/thread_pool.hpp>
@@ -126,6 +127,32 @@ TEST_CASE("an asynchronous stop cancels a coroutine after the grace period and k
   REQUIRE(again.size() == 1);
   CHECK(again.front().receive_count() == 1);
   CHECK(async_stop(consumer, 10ms, asio::use_future).get());
+}
+
+TEST_CASE("a stopped coroutine that returns false uses no attempt if it takes the token (S94)",
+          "[api][consumer][asio]") {
+  Opened opened;
+  auto queue = opened.node.create_queue("jobs").value();
+  REQUIRE(queue.send("job"));
+  std::atomic<bool> begun = false;
+  const auto work = [&](const Delivery&) -> asio::awaitable<bool> {
+    begun = true;
+    asio::steady_timer timer(co_await asio::this_coro::executor, 1h);
+    const auto [error] = co_await timer.async_wait(asio::as_tuple(asio::use_awaitable));
+    co_return !error;
+  };
+  std::optional<Consumer> consumer;
+  std::uint32_t next_count = 1;
+  SECTION("with the token") {
+    consumer.emplace(queue, [&](const Delivery& job, const std::stop_token&) { return work(job); });
+  }
+  SECTION("without it") {
+    consumer.emplace(queue, work);
+    next_count = 2;
+  }
+  REQUIRE(eventually([&] { return begun.load(); }));
+  consumer->stop(0ms);
+  CHECK(queue.receive({.wait = 10s}).value().at(0).receive_count() == next_count);
 }
 
 TEST_CASE("a consumer is destroyed while its coroutine cannot resume", "[api][consumer][asio][ways]") {

@@ -231,6 +231,76 @@ TEST_CASE("a handler that returns nothing after its token was stopped keeps its 
   CHECK(again.front().receive_count() == 1);
 }
 
+/// Runs the consumer that `consume` starts until its handler has called `await_stop`, and then stops it.
+/// Returns how many attempts the queue's message has used.
+template <class Consume>
+std::uint32_t attempts_after_stop(Consume consume) {
+  Opened opened;
+  const Queue queue = opened.node.create_queue("jobs").value();
+  REQUIRE(queue.send("job"));
+  std::atomic<bool> has_begun = false;
+  const auto await_stop = [&has_begun](const std::stop_token& stop) {
+    has_begun = true;
+    while (!stop.stop_requested()) std::this_thread::sleep_for(1ms);
+  };
+  Consumer consumer = consume(queue, await_stop);
+  REQUIRE(eventually([&] { return has_begun.load(); }));
+  consumer.stop(0ms);
+  return queue.receive({.wait = 10s}).value().at(0).receive_count() - 1;
+}
+
+template <class R>
+std::uint32_t attempts_after_stop_with(const R& result) {
+  return attempts_after_stop([&result](const Queue& queue, const auto& await_stop) {
+    return Consumer(queue, [&](const Delivery&, const std::stop_token& stop) {
+      await_stop(stop);
+      return result;
+    });
+  });
+}
+
+TEST_CASE("a failure without a reason uses no attempt after the consumer has stopped the token (S94)",
+          "[api][consumer]") {
+  CHECK(attempts_after_stop_with(false) == 0);
+  CHECK(attempts_after_stop_with(std::optional<int>()) == 0);
+  CHECK(attempts_after_stop_with(HandlerStatus{false}) == 0);
+  CHECK(attempts_after_stop_with(retry()) == 1);
+  CHECK(attempts_after_stop_with(Error(errc::timeout)) == 1);
+}
+
+TEST_CASE("a failure counts if a stopping consumer has not stopped the token (S94)", "[api][consumer]") {
+  Opened opened;
+  const Queue queue = opened.node.create_queue("jobs").value();
+  REQUIRE(queue.send("job"));
+  std::atomic<bool> has_begun = false;
+  std::atomic<bool> is_stopping = false;
+  Consumer consumer(queue, [&](const Delivery&, const std::stop_token&) {
+    has_begun = true;
+    return !eventually([&] { return is_stopping.load(); });
+  });
+  REQUIRE(eventually([&] { return has_begun.load(); }));
+  consumer.stop_async(1h, {});
+  is_stopping = true;
+  CHECK(queue.receive({.wait = 10s}).value().at(0).receive_count() == 2);
+}
+
+TEST_CASE("a typed handler can take a value and a stop token", "[api][typed]") {
+  using Names = TypedQueue<std::string, StringCodec>;
+  CHECK(attempts_after_stop([](const Queue& queue, const auto& await_stop) {
+          return Names(queue).consume([&](const std::string& name, const std::stop_token& stop) {
+            await_stop(stop);
+            return name != "job";
+          });
+        }) == 0);
+
+  // A generic handler still gets the delivery, and is not compiled for a token.
+  Opened opened;
+  const Names names(opened.node.create_queue("names").value());
+  REQUIRE(names.send("name"));
+  auto consumer = names.consume([](const auto& name, const auto& from) { return from.body() == name; });
+  CHECK(consumer.drain({.timeout = 10s}));
+}
+
 struct LazyTask {
   struct promise_type;  // NOLINT(readability-identifier-naming): the language's name
 };
