@@ -8,6 +8,7 @@
 // The options and the token may be left out; the default token is `deferred`. Each operation completes with
 // one `Result<...>` on the handler's associated executor. With g++ 12, pass options and other structs as
 // named variables in a `co_await` expression, because it corrupts braced temporaries (GCC bug 99576).
+// A compiler warning points out temporary options.
 //
 // The handler's cancellation slot, which `||` and `cancel_after` use, ends an operation (S115):
 // - A send, publish, request or transaction that gets `cancelled` was not stored. If it is too late for that,
@@ -29,6 +30,7 @@
 // handler's token also cancels what it awaits.
 #include "peerq/base/header_begin.ipp"
 
+#include <concepts>
 #include <memory>
 #include <string>
 #include <type_traits>
@@ -46,10 +48,11 @@
 namespace peerq {
 
 /// `Queue::send`. **Thread** any.
-template <class Token = detail::DefaultToken>
-auto async_send(const Queue& queue, std::string body, SendOptions options, Token&& token = {}) {
+template <class Token = detail::DefaultToken, std::convertible_to<SendOptions> Options = SendOptions>
+auto async_send(const Queue& queue, std::string body, Options&& options, Token&& token = {}) {
   return detail::initiate<Sent>(
-      detail::CancellationPolicy::for_write(), std::move(options),
+      detail::CancellationPolicy::for_write(),
+      detail::take_options<SendOptions, Token>(std::forward<Options>(options)),
       [queue, body = std::move(body)](const SendOptions& all, auto answer) {
         queue.send_async(body, all, std::move(answer), RunOn::any_thread);
       },
@@ -68,18 +71,20 @@ auto async_send(const Queue& queue, std::vector<Message> messages, BatchOptions 
 }
 
 /// `TypedQueue::send`. The value is encoded before this function returns.
-template <class T, class Codec, class Token = detail::DefaultToken>
-auto async_send(const TypedQueue<T, Codec>& queue, const std::type_identity_t<T>& value, SendOptions options,
+template <class T, class Codec, class Token = detail::DefaultToken,
+          std::convertible_to<SendOptions> Options = SendOptions>
+auto async_send(const TypedQueue<T, Codec>& queue, const std::type_identity_t<T>& value, Options&& options,
                 Token&& token = {}) {
-  return peerq::async_send(queue.queue(), Codec::encode(value), std::move(options),
+  return peerq::async_send(queue.queue(), Codec::encode(value), std::forward<Options>(options),
                            std::forward<Token>(token));
 }
 
 /// `Topic::publish`.
-template <class Token = detail::DefaultToken>
-auto async_publish(const Topic& topic, std::string body, SendOptions options, Token&& token = {}) {
+template <class Token = detail::DefaultToken, std::convertible_to<SendOptions> Options = SendOptions>
+auto async_publish(const Topic& topic, std::string body, Options&& options, Token&& token = {}) {
   return detail::initiate<Published>(
-      detail::CancellationPolicy::for_write(), std::move(options),
+      detail::CancellationPolicy::for_write(),
+      detail::take_options<SendOptions, Token>(std::forward<Options>(options)),
       [topic, body = std::move(body)](const SendOptions& all, auto answer) {
         topic.publish_async(body, all, std::move(answer), RunOn::any_thread);
       },
@@ -87,10 +92,11 @@ auto async_publish(const Topic& topic, std::string body, SendOptions options, To
 }
 
 /// `TypedTopic::publish`. The value is encoded before this function returns.
-template <class T, class Codec, class Token = detail::DefaultToken>
-auto async_publish(const TypedTopic<T, Codec>& topic, const std::type_identity_t<T>& value,
-                   SendOptions options, Token&& token = {}) {
-  return peerq::async_publish(topic.topic(), Codec::encode(value), std::move(options),
+template <class T, class Codec, class Token = detail::DefaultToken,
+          std::convertible_to<SendOptions> Options = SendOptions>
+auto async_publish(const TypedTopic<T, Codec>& topic, const std::type_identity_t<T>& value, Options&& options,
+                   Token&& token = {}) {
+  return peerq::async_publish(topic.topic(), Codec::encode(value), std::forward<Options>(options),
                               std::forward<Token>(token));
 }
 
@@ -107,10 +113,11 @@ auto async_publish_batch(const Topic& topic, std::vector<Message> messages, Batc
 }
 
 /// `Queue::receive`.
-template <class Token = detail::DefaultToken>
-auto async_receive(const Queue& queue, ReceiveOptions options, Token&& token = {}) {
+template <class Token = detail::DefaultToken, std::convertible_to<ReceiveOptions> Options = ReceiveOptions>
+auto async_receive(const Queue& queue, Options&& options, Token&& token = {}) {
   return detail::initiate<std::vector<Delivery>>(
-      detail::CancellationPolicy::for_read(), std::move(options),
+      detail::CancellationPolicy::for_read(),
+      detail::take_options<ReceiveOptions, Token>(std::forward<Options>(options)),
       [queue](const ReceiveOptions& all, auto answer) {
         queue.receive_async(all, std::move(answer), RunOn::any_thread);
       },
@@ -118,10 +125,11 @@ auto async_receive(const Queue& queue, ReceiveOptions options, Token&& token = {
 }
 
 /// `Queue::receive_and_delete`.
-template <class Token = detail::DefaultToken>
-auto async_receive_and_delete(const Queue& queue, ReceiveOptions options, Token&& token = {}) {
+template <class Token = detail::DefaultToken, std::convertible_to<ReceiveOptions> Options = ReceiveOptions>
+auto async_receive_and_delete(const Queue& queue, Options&& options, Token&& token = {}) {
   return detail::initiate<std::vector<Delivery>>(
-      detail::CancellationPolicy::for_deleting_receive(), std::move(options),
+      detail::CancellationPolicy::for_deleting_receive(),
+      detail::take_options<ReceiveOptions, Token>(std::forward<Options>(options)),
       [queue](const ReceiveOptions& all, auto answer) {
         queue.receive_and_delete_async(all, std::move(answer), RunOn::any_thread);
       },
@@ -129,11 +137,12 @@ auto async_receive_and_delete(const Queue& queue, ReceiveOptions options, Token&
 }
 
 /// `QueueService::receive_from`. The node or client must exist until the operation has started.
-template <class Token = detail::DefaultToken>
-auto async_receive_from(QueueService& node, std::vector<WeightedQueue> queues, ReceiveOptions options,
+template <class Token = detail::DefaultToken, std::convertible_to<ReceiveOptions> Options = ReceiveOptions>
+auto async_receive_from(QueueService& node, std::vector<WeightedQueue> queues, Options&& options,
                         Token&& token = {}) {
   return detail::initiate<std::vector<Delivery>>(
-      detail::CancellationPolicy::for_read(), std::move(options),
+      detail::CancellationPolicy::for_read(),
+      detail::take_options<ReceiveOptions, Token>(std::forward<Options>(options)),
       [&node, queues = std::move(queues)](const ReceiveOptions& all, auto answer) {
         node.receive_from_async(queues, all, std::move(answer), RunOn::any_thread);
       },
@@ -141,11 +150,11 @@ auto async_receive_from(QueueService& node, std::vector<WeightedQueue> queues, R
 }
 
 /// `QueueService::transact`. The node or client must exist until the operation has started.
-template <class Token = detail::DefaultToken>
-auto async_transact(QueueService& node, Transaction transaction, TransactOptions options,
-                    Token&& token = {}) {
+template <class Token = detail::DefaultToken, std::convertible_to<TransactOptions> Options = TransactOptions>
+auto async_transact(QueueService& node, Transaction transaction, Options&& options, Token&& token = {}) {
   return detail::initiate<std::vector<Sent>>(
-      detail::CancellationPolicy::for_write(), std::move(options),
+      detail::CancellationPolicy::for_write(),
+      detail::take_options<TransactOptions, Token>(std::forward<Options>(options)),
       [&node, transaction = std::move(transaction)](const TransactOptions& all, auto answer) {
         node.transact_async(transaction, all, std::move(answer), RunOn::any_thread);
       },
@@ -153,10 +162,11 @@ auto async_transact(QueueService& node, Transaction transaction, TransactOptions
 }
 
 /// `Queue::request`.
-template <class Token = detail::DefaultToken>
-auto async_request(const Queue& queue, std::string body, RequestOptions options, Token&& token = {}) {
+template <class Token = detail::DefaultToken, std::convertible_to<RequestOptions> Options = RequestOptions>
+auto async_request(const Queue& queue, std::string body, Options&& options, Token&& token = {}) {
   return detail::initiate<RequestOutcome>(
-      detail::CancellationPolicy::for_write(), std::move(options),
+      detail::CancellationPolicy::for_write(),
+      detail::take_options<RequestOptions, Token>(std::forward<Options>(options)),
       [queue, body = std::move(body)](const RequestOptions& all, auto answer) {
         queue.request_async(body, all, std::move(answer), RunOn::any_thread);
       },
@@ -164,10 +174,11 @@ auto async_request(const Queue& queue, std::string body, RequestOptions options,
 }
 
 /// `Queue::send_request`.
-template <class Token = detail::DefaultToken>
-auto async_send_request(const Queue& queue, std::string body, RequestOptions options, Token&& token = {}) {
+template <class Token = detail::DefaultToken, std::convertible_to<RequestOptions> Options = RequestOptions>
+auto async_send_request(const Queue& queue, std::string body, Options&& options, Token&& token = {}) {
   return detail::initiate<Sent>(
-      detail::CancellationPolicy::for_write(), std::move(options),
+      detail::CancellationPolicy::for_write(),
+      detail::take_options<RequestOptions, Token>(std::forward<Options>(options)),
       [queue, body = std::move(body)](const RequestOptions& all, auto answer) {
         queue.send_request_async(body, all, std::move(answer), RunOn::any_thread);
       },
@@ -175,10 +186,11 @@ auto async_send_request(const Queue& queue, std::string body, RequestOptions opt
 }
 
 /// `Queue::outcome`.
-template <class Token = detail::DefaultToken>
-auto async_outcome(const Queue& queue, MessageId id, OutcomeOptions options, Token&& token = {}) {
+template <class Token = detail::DefaultToken, std::convertible_to<OutcomeOptions> Options = OutcomeOptions>
+auto async_outcome(const Queue& queue, MessageId id, Options&& options, Token&& token = {}) {
   return detail::initiate<RequestOutcome>(
-      detail::CancellationPolicy::for_read(), std::move(options),
+      detail::CancellationPolicy::for_read(),
+      detail::take_options<OutcomeOptions, Token>(std::forward<Options>(options)),
       [queue, id](const OutcomeOptions& all, auto answer) {
         queue.outcome_async(id, all, std::move(answer), RunOn::any_thread);
       },
@@ -246,10 +258,12 @@ auto async_erase(const Queue& queue, Which which, Token&& token = {}) {
 }
 
 /// `Delivery::nack`, `Queue::nack`.
-template <detail::Deliveries Which, class Token = detail::DefaultToken>
-auto async_nack(const Queue& queue, Which which, NackOptions options, Token&& token = {}) {
+template <detail::Deliveries Which, class Token = detail::DefaultToken,
+          std::convertible_to<NackOptions> Options = NackOptions>
+auto async_nack(const Queue& queue, Which which, Options&& options, Token&& token = {}) {
   return detail::initiate<detail::Settled<Returned, Which>>(
-      [queue, which = std::move(which), options = std::move(options)](auto answer) {
+      [queue, which = std::move(which),
+       options = detail::take_options<NackOptions, Token>(std::forward<Options>(options))](auto answer) {
         queue.nack_async(which, options, std::move(answer), RunOn::any_thread);
       },
       std::forward<Token>(token));
@@ -290,7 +304,7 @@ auto async_extend(const Queue& queue, Which which, Milliseconds duration, Token&
 template <class Next = detail::NoOptions, class... Rest>
   requires detail::OmitsOptions<SendOptions, Next, Rest...>
 auto async_send(const Queue& queue, std::string body, Next&& next = {}, Rest&&... rest) {
-  return peerq::async_send(queue, std::move(body), SendOptions(),
+  return peerq::async_send(queue, std::move(body), detail::Defaults<SendOptions>(),
                            detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
 }
 
@@ -305,14 +319,14 @@ template <class T, class Codec, class Next = detail::NoOptions, class... Rest>
   requires detail::OmitsOptions<SendOptions, Next, Rest...>
 auto async_send(const TypedQueue<T, Codec>& queue, const std::type_identity_t<T>& value, Next&& next = {},
                 Rest&&... rest) {
-  return peerq::async_send(queue, value, SendOptions(),
+  return peerq::async_send(queue, value, detail::Defaults<SendOptions>(),
                            detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
 }
 
 template <class Next = detail::NoOptions, class... Rest>
   requires detail::OmitsOptions<SendOptions, Next, Rest...>
 auto async_publish(const Topic& topic, std::string body, Next&& next = {}, Rest&&... rest) {
-  return peerq::async_publish(topic, std::move(body), SendOptions(),
+  return peerq::async_publish(topic, std::move(body), detail::Defaults<SendOptions>(),
                               detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
 }
 
@@ -320,7 +334,7 @@ template <class T, class Codec, class Next = detail::NoOptions, class... Rest>
   requires detail::OmitsOptions<SendOptions, Next, Rest...>
 auto async_publish(const TypedTopic<T, Codec>& topic, const std::type_identity_t<T>& value, Next&& next = {},
                    Rest&&... rest) {
-  return peerq::async_publish(topic, value, SendOptions(),
+  return peerq::async_publish(topic, value, detail::Defaults<SendOptions>(),
                               detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
 }
 
@@ -336,7 +350,7 @@ auto async_publish_batch(const Topic& topic, std::vector<Message> messages, Next
 template <class Next = detail::NoOptions, class... Rest>
   requires detail::OmitsOptions<ReceiveOptions, Next, Rest...>
 auto async_receive(const Queue& queue, Next&& next = {}, Rest&&... rest) {
-  return peerq::async_receive(queue, ReceiveOptions(),
+  return peerq::async_receive(queue, detail::Defaults<ReceiveOptions>(),
                               detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
 }
 
@@ -344,7 +358,8 @@ template <class Next = detail::NoOptions, class... Rest>
   requires detail::OmitsOptions<ReceiveOptions, Next, Rest...>
 auto async_receive_and_delete(const Queue& queue, Next&& next = {}, Rest&&... rest) {
   return peerq::async_receive_and_delete(
-      queue, ReceiveOptions(), detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
+      queue, detail::Defaults<ReceiveOptions>(),
+      detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
 }
 
 template <class Next = detail::NoOptions, class... Rest>
@@ -352,21 +367,21 @@ template <class Next = detail::NoOptions, class... Rest>
 auto async_receive_from(QueueService& node, std::vector<WeightedQueue> queues, Next&& next = {},
                         Rest&&... rest) {
   return peerq::async_receive_from(
-      node, std::move(queues), ReceiveOptions(),
+      node, std::move(queues), detail::Defaults<ReceiveOptions>(),
       detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
 }
 
 template <class Next = detail::NoOptions, class... Rest>
   requires detail::OmitsOptions<TransactOptions, Next, Rest...>
 auto async_transact(QueueService& node, Transaction transaction, Next&& next = {}, Rest&&... rest) {
-  return peerq::async_transact(node, std::move(transaction), TransactOptions(),
+  return peerq::async_transact(node, std::move(transaction), detail::Defaults<TransactOptions>(),
                                detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
 }
 
 template <class Next = detail::NoOptions, class... Rest>
   requires detail::OmitsOptions<RequestOptions, Next, Rest...>
 auto async_request(const Queue& queue, std::string body, Next&& next = {}, Rest&&... rest) {
-  return peerq::async_request(queue, std::move(body), RequestOptions(),
+  return peerq::async_request(queue, std::move(body), detail::Defaults<RequestOptions>(),
                               detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
 }
 
@@ -374,14 +389,14 @@ template <class Next = detail::NoOptions, class... Rest>
   requires detail::OmitsOptions<RequestOptions, Next, Rest...>
 auto async_send_request(const Queue& queue, std::string body, Next&& next = {}, Rest&&... rest) {
   return peerq::async_send_request(
-      queue, std::move(body), RequestOptions(),
+      queue, std::move(body), detail::Defaults<RequestOptions>(),
       detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
 }
 
 template <class Next = detail::NoOptions, class... Rest>
   requires detail::OmitsOptions<OutcomeOptions, Next, Rest...>
 auto async_outcome(const Queue& queue, MessageId id, Next&& next = {}, Rest&&... rest) {
-  return peerq::async_outcome(queue, id, OutcomeOptions(),
+  return peerq::async_outcome(queue, id, detail::Defaults<OutcomeOptions>(),
                               detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
 }
 
@@ -403,7 +418,7 @@ auto async_done(const Queue& queue, std::string receipt, std::string result, Nex
 template <detail::Deliveries Which, class Next = detail::NoOptions, class... Rest>
   requires detail::OmitsOptions<NackOptions, Next, Rest...>
 auto async_nack(const Queue& queue, Which which, Next&& next = {}, Rest&&... rest) {
-  return peerq::async_nack(queue, std::move(which), NackOptions(),
+  return peerq::async_nack(queue, std::move(which), detail::Defaults<NackOptions>(),
                            detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
 }
 

@@ -178,7 +178,9 @@ class Runner<Form, F, boost::asio::awaitable<T>> final : public HandlerRunner {
       : host_(std::make_shared<AsioHost>(
             boost::asio::get_associated_executor(handler, boost::asio::any_io_executor()))),
         handler_(host_->values(),
-                 std::make_shared<std::shared_ptr<F>>(std::make_shared<F>(std::move(handler)))) {}
+                 std::make_shared<std::shared_ptr<F>>(std::make_shared<F>(std::move(handler)))) {
+    check_for_error_code<T, F>();
+  }
 
   void run(const Delivery& delivery, std::stop_token stop, Finish finish) override {
     const auto strand = host_->make_strand();

@@ -18,6 +18,7 @@
 #include <boost/asio/strand.hpp>
 #include <boost/asio/system_executor.hpp>
 #include <boost/asio/thread_pool.hpp>
+#include <boost/asio/use_awaitable.hpp>
 #include <boost/asio/use_future.hpp>
 #include <boost/version.hpp>
 #if BOOST_VERSION >= 108600
@@ -36,6 +37,7 @@
 
 #include "peerq/asio_context.ipp"
 #include "peerq/base/limits.hpp"
+#include "peerq/compiler_warnings.ipp"
 #include "peerq/queue.hpp"
 
 namespace peerq::detail {
@@ -416,6 +418,35 @@ using Settled = std::conditional_t<std::is_same_v<Which, Delivery>, T, std::vect
 
 template <class Which>
 concept Deliveries = std::is_same_v<Which, Delivery> || std::is_same_v<Which, std::vector<Delivery>>;
+
+/// Whether the token is one that coroutines await, or an adapter of one, such as `as_tuple(use_awaitable)`.
+template <class Token>
+inline constexpr bool is_awaited = std::is_same_v<Token, DefaultToken>;
+template <template <class...> class Adapter, class... Inner>
+inline constexpr bool is_awaited<Adapter<Inner...>> = (is_awaited<Inner> || ...);
+template <class Executor>
+inline constexpr bool is_awaited<boost::asio::use_awaitable_t<Executor>> = true;
+#if BOOST_VERSION >= 108600
+template <class Clock, class Traits>
+inline constexpr bool is_awaited<boost::asio::partial_cancel_after<Clock, Traits>> = true;
+template <class Clock, class Traits>
+inline constexpr bool is_awaited<boost::asio::partial_cancel_at<Clock, Traits>> = true;
+#endif
+
+/// The options of a call that gives none. Unlike a temporary of the caller's, they need no warning.
+template <class Options>
+struct Defaults : Options {};
+
+/// Before version 13, g++ copies the members of a braced temporary in a `co_await` bit by bit, and destroys
+/// both copies. A library cannot repair that.
+template <class Options, class Token, class Given>
+Options take_options(Given&& given) {
+#if !defined(__clang__) && __GNUC__ < 13
+  if constexpr (std::is_same_v<Given, Options> && is_awaited<std::remove_cvref_t<Token>>)
+    detail::warn_of_temporary_options<Options>();
+#endif
+  return std::forward<Given>(given);
+}
 
 /// Matches `{}` better than an options struct does, which g++ 12 would corrupt inside a `co_await`.
 enum class NoOptions : std::uint8_t {};

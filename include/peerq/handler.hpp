@@ -26,8 +26,9 @@ namespace peerq {
 /// | `std::future<T>`; with peerq/asio.hpp, `boost::asio::awaitable<T>` | awaited, then read as `T` | |
 ///
 /// Other values count as `void`. That includes numbers and your own enums, so `return -1` deletes the
-/// message; a consumer logs a warning for the first such value other than 0. Other types that stand for work
-/// not yet done (coroutines, senders, callables) do not compile.
+/// message. The compiler warns of an integer or an enum, and a consumer logs a warning for the first number
+/// other than 0. Other types that stand for work not yet done (coroutines, senders, callables) do not
+/// compile.
 struct Outcome {
   enum class Kind : std::uint8_t { done, retry, reject, release };
   Kind kind = Kind::done;

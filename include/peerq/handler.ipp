@@ -17,6 +17,7 @@
 
 #include "peerq/base/errc.hpp"
 #include "peerq/base/unique_function.hpp"
+#include "peerq/compiler_warnings.ipp"
 #include "peerq/delivery.hpp"
 #include "peerq/handler.hpp"
 
@@ -100,6 +101,19 @@ constexpr bool is_eager() {
     return is_eager<decltype(std::declval<R&>().value())>();
   } else {
     return !LazyValue<R>;
+  }
+}
+
+/// Warns if a handler's result looks like an error code, but is not read as one. A number in a `Result` or an
+/// `optional` is a value, such as the count that `Queue::purge` returns.
+template <class Returned, class Handler>
+constexpr void check_for_error_code() {
+  using R = std::remove_cvref_t<Returned>;
+  if constexpr (FutureValue<R>) {
+    check_for_error_code<decltype(std::declval<R&>().get()), Handler>();
+  } else if constexpr (std::is_integral_v<R> || std::is_enum_v<R>) {
+    if constexpr (!std::is_same_v<R, bool> && !std::is_same_v<R, Outcome::Kind> && !ErrorValue<R>)
+      warn_of_ignored_result<Handler>();
   }
 }
 
@@ -268,7 +282,7 @@ class Runner final : public HandlerRunner {
  public:
   static constexpr bool is_supported = is_eager<R>();
 
-  explicit Runner(F handler) : handler_(std::move(handler)) {}
+  explicit Runner(F handler) : handler_(std::move(handler)) { check_for_error_code<R, F>(); }
 
   void run(const Delivery& delivery, std::stop_token stop, Finish finish) override {
     Verdict verdict = handle(delivery, stop);

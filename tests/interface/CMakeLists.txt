@@ -30,6 +30,11 @@ add_test(NAME "interface: every C++ form of every release compiles"
 add_test(NAME "interface: the error for a wrong handler is short and names the accepted forms"
   COMMAND python3 -B "${here}/wrong_handlers.py" "${CMAKE_CXX_COMPILER}" "${PROJECT_SOURCE_DIR}/include")
 
+add_test(NAME "interface: a mistake that compiles gets a warning, which is never an error"
+  COMMAND python3 -B "${here}/compiler_warnings.py" "${CMAKE_CXX_COMPILER}" "${PROJECT_SOURCE_DIR}/include"
+    "$<TARGET_PROPERTY:Boost::headers,INTERFACE_INCLUDE_DIRECTORIES>"
+  COMMAND_EXPAND_LISTS)
+
 add_test(NAME "interface: errors print to a stream, unless the program has its own operator"
   COMMAND "${CMAKE_CXX_COMPILER}" -std=c++20 -fsyntax-only "-I${PROJECT_SOURCE_DIR}/include"
     -x c++ "${here}/printing.inc")

@@ -195,8 +195,8 @@ TEST_CASE("a return value that means success, or nothing, deletes the message", 
   CHECK(fate_after(opened, [] { return std::error_code(); }) == "deleted");
   CHECK(fate_after(opened, [] { return std::optional<Error>(); }) == "deleted");
   CHECK(fate_after(opened, [] { return HandlerStatus{true}; }) == "deleted");
-  CHECK(fate_after(opened, [] { return 0; }) == "deleted");
-  CHECK(fate_after(opened, [] { return 7; }) == "deleted");
+  CHECK(fate_after(opened, [] { return 0.0; }) == "deleted");
+  CHECK(fate_after(opened, [] { return Result<int>(7); }) == "deleted");
   CHECK(fate_after(opened, [] { return std::string("text"); }) == "deleted");
   CHECK(fate_after(opened, [] { return std::async([] {}); }) == "deleted");
 }

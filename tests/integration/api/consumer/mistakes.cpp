@@ -70,9 +70,13 @@ TEST_CASE("the first number other than 0 that a handler returns is logged", "[ap
   for (const char* body : {"0", "-1", "-1"}) REQUIRE(test.queue.send(body));
   const auto number = [](const Delivery& job) { return std::stoi(std::string(job.body())); };
   std::optional<Consumer> consumer;
-  SECTION("an integer") { consumer.emplace(test.queue, number); }
+  // A bare integer or enumerator would get a compiler warning.
+  SECTION("a number") {
+    consumer.emplace(test.queue, [&](const Delivery& job) { return static_cast<double>(number(job)); });
+  }
   SECTION("an enumerator") {
-    consumer.emplace(test.queue, [&](const Delivery& job) { return static_cast<JobStatus>(number(job)); });
+    consumer.emplace(test.queue,
+                     [&](const Delivery& job) { return std::optional(static_cast<JobStatus>(number(job))); });
   }
   SECTION("in a result") {
     consumer.emplace(test.queue, [&](const Delivery& job) { return Result<int>(number(job)); });
