@@ -397,6 +397,13 @@ int peerq_queue_kick(peerq_queue* queue, char const* const* ids, size_t count, c
 /** Kicks up to `max_messages` (an option, at most and by default 1,000) parked messages. */
 int peerq_queue_kick_all(peerq_queue* queue, const peerq_options* options, uint64_t* kicked,
                          peerq_error** error);
+/** Ends the retry delays of any number of messages, which keep their receive counts. Other messages are
+ * skipped, also those that their sender has delayed. `timeout` applies to each batch of 1,000. */
+int peerq_queue_retry_now(peerq_queue* queue, char const* const* ids, size_t count,
+                          const peerq_options* options, uint64_t* retried, peerq_error** error);
+/** Ends all retry delays of the queue. */
+int peerq_queue_retry_all_now(peerq_queue* queue, const peerq_options* options, uint64_t* retried,
+                              peerq_error** error);
 /** Removes a message that is not in flight. `*removed` is 0 if it was already gone. */
 int peerq_queue_cancel(peerq_queue* queue, const char* id, const peerq_options* options, int* removed,
                        peerq_error** error);

@@ -167,6 +167,14 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
   Result<std::uint64_t> kick(std::span<const MessageId> ids) const;
   /// Kicks up to `max_messages` (1 to 1,000) parked messages and returns their number.
   Result<std::uint64_t> kick_all(std::uint32_t max_messages = 1'000) const;
+  /// Ends the retry delays of these messages, and returns how many had one (S124). They keep their receive
+  /// counts. Other messages are skipped, also those that their sender has delayed. Batches are as for `kick`.
+  /// Its first use ends the rollback to 0.4.0. **Errors** as `kick`; not_supported: the server or a peer is
+  /// too old.
+  Result<std::uint64_t> retry_now(std::span<const MessageId> ids) const;
+  /// As `retry_now`, for all messages. It reads through the queue's listing, so a user needs the rights
+  /// `look` and `manage`. The timeout applies to each step. It cannot be a session request.
+  Result<std::uint64_t> retry_all_now() const;
   /// Removes a delayed, ready or parked message and forgets its deduplication id (S66).
   /// **Errors** lease_held: the message is in flight.
   Result<Deleted> cancel(const MessageId& id) const;

@@ -97,6 +97,8 @@ static void check_queue_calls(peerq_queue* of, const peerq_options* options, con
   INVALID(problem, peerq_queue_explain(of, id, options, &record, E));
   INVALID(problem, peerq_queue_kick(of, &id, 1, options, NULL, E));
   INVALID(problem, peerq_queue_kick_all(of, options, NULL, E));
+  INVALID(problem, peerq_queue_retry_now(of, &id, 1, options, NULL, E));
+  INVALID(problem, peerq_queue_retry_all_now(of, options, NULL, E));
   INVALID(problem, peerq_queue_cancel(of, id, options, NULL, E));
   INVALID(problem, peerq_queue_cancel_running(of, id, options, NULL, E));
   INVALID(problem, peerq_queue_cancel_by_key(of, "k", 1, options, NULL, E));

@@ -84,7 +84,25 @@ void test_inspecting(void) {
   peerq_queue_free(queue);
 }
 
+static void check_early_retries(void) {
+  peerq_queue* const queue = open_queue("slow", NULL);
+  char id[PEERQ_ID_SIZE];
+  for (int i = 0; i < 3; ++i) {
+    OK(peerq_send(queue, "job", 3, NULL, id, E));
+    peerq_message* const message = next_message(queue);
+    OK(peerq_settle(message, PEERQ_NACK, WITH("delay", "1h"), E));
+    peerq_message_free(message);
+  }
+  uint64_t retried = 0;
+  OK(peerq_queue_retry_now(queue, (const char* const[]){id}, 1, NULL, &retried, E));
+  CHECK(retried == 1 && counter(queue, "ready") == 1);
+  OK(peerq_queue_retry_all_now(queue, NULL, &retried, E));
+  CHECK(retried == 2 && counter(queue, "ready") == 3);
+  peerq_queue_free(queue);
+}
+
 void test_dead_letters(void) {
+  check_early_retries();
   peerq_queue* const failed = open_queue("failed", NULL);
   peerq_queue* const jobs = open_queue("jobs", WITH("dead_letter_queue", "failed", "max_receives", "5"));
   char id[PEERQ_ID_SIZE];

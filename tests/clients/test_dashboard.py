@@ -302,6 +302,20 @@ class SingleNode(BrowserTest):
         self.find("dialog button", "Resume").click()
         receiver.wait_for_output("one")
 
+    def test_retry_delays_are_ended(self):
+        self.create("slow", bodies=["one", "two"])
+        for _ in range(2):
+            receipt = json.loads(self.server.tool("--json", "receive", "slow", "--keep"))["receipt"]
+            self.server.tool("nack", "slow", receipt, "--delay", "1h")
+        self.open("queues/slow")
+        self.find("[data-key=messages] button.link").click()
+        self.find("dialog button", "Retry now").click()
+        self.find(".tiles [data-key=Ready]", "1")
+        self.find("main .actions button", "Retry now").click()
+        self.find("dialog button", "Retry now").click()
+        self.find("#toast", "Ended 1 retry delay")
+        self.assertEqual(self.server.stats("slow")["ready"], 2)
+
     def test_purge_needs_the_name(self):
         self.create("old", bodies=["one", "two"])
         self.open("queues/old")

@@ -169,6 +169,11 @@ void add_ways(std::vector<Feature>& features) {
   consume("prefetch", ConsumeWay::prefetch);
   consume("bridge", ConsumeWay::bridge);
   features.push_back({"failover", [](Setup& setup) { setup.has_failover = true; }});
+  // The delay is longer than a trial, so only the early retry lets the failing job finish.
+  const auto slow_retries = [](Setup& setup) {
+    if (setup.queue.retry.base == 0ms) setup.queue.retry.base = 10min;
+  };
+  features.push_back({"retry_now", [](Setup& setup) { setup.retries_early = true; }, slow_retries});
 }
 
 }  // namespace

@@ -54,6 +54,8 @@ struct Setup {
   ConsumeWay consume_way = ConsumeWay::receive;
   /// The calls go to one of three peers, whose leader pauses during the first job.
   bool has_failover = false;
+  /// An operator ends the retry delays whenever the worker is idle.
+  bool retries_early = false;
 
   bool is_unique() const { return queue.deduplication_mode != DeduplicationMode::window; }
   /// A bridge has its own threads and clock, and does not run in the test kit.

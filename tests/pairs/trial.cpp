@@ -149,6 +149,7 @@ class Trial : public Application {
       }
       if (producer_->flush() && pending_messages(queue_) == 0) return;
       resume_parked_groups();
+      if (record_.setup.retries_early) queue_.retry_all_now().value();
       environment_.wait(pause);
       pause = std::min<Milliseconds>(2 * pause, 300ms);
     }

@@ -101,6 +101,15 @@ class Retrying(JobsCase):
         self.reject_all()
         self.assertEqual([self.jobs.kick_all(2), self.jobs.kick_all(), self.jobs.kick_all()], [2, 1_003, 0])
 
+    def test_retry_delays_are_ended_and_the_delays_of_senders_stay(self):
+        first, *_ = self.jobs.send_many(["a", "b", "c"])
+        planned = self.jobs.send("planned", delay="1h")
+        for message in self.jobs.receive_batch(3):
+            message.nack(delay="1h")
+        self.assertEqual([self.jobs.retry_now(first), self.jobs.retry_now([first, planned])], [1, 0])
+        self.assertEqual(self.jobs.retry_all_now(), 2)
+        self.assertEqual([message.receive_count for message in self.jobs.receive_batch(4)], [2, 2, 2])
+
     def test_dead_letters_are_read_retried_and_redriven(self):
         failed, other = self.service.queue("failed"), self.service.queue("other")
         self.service.queue("jobs", dead_letter_queue=failed).send_many(list("abc"))

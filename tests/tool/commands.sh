@@ -163,6 +163,12 @@ settling() {
   expect 0 '^{"kicked":1}$' peerq --json kick q "$id"
   expect 0 '^nacked 1$' peerq nack q "$(receipt)" --delay 1h --reason busy
   expect 0 '"state":"delayed".*"last_error":"busy","receives":1' peerq --json get q "$id"
+  expect 2 'or --all' peerq retry-now q
+  expect 0 '^retried 1$' peerq retry-now q "$id"
+  expect 6 'has no retry delay' peerq retry-now q "$id"
+  expect 0 '^nacked 1$' peerq nack q "$(receipt)" --delay 1h
+  expect 0 '^{"retried":1}$' peerq --json retry-now q --all
+  expect 0 '"state":"ready".*"receives":2' peerq --json get q "$id"
   expect 2 '' peerq cancel q "$id" mistyped
   expect 0 '^{"cancelled":1}$' peerq --json cancel q "$id"
   expect 6 "queue q has no message $id" peerq cancel q "$id"

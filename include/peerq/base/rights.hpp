@@ -15,7 +15,7 @@ namespace peerq {
 enum class Right : std::uint8_t {
   send = 1,
   receive = 2,  ///< receive and settle
-  manage = 4,   ///< create, update, delete, purge, pause, kick, redrive, cancel, groups, schedules
+  manage = 4,   ///< create, update, delete, purge, pause, kick, retry, redrive, cancel, groups, schedules
   look = 8,     ///< peek, list, statistics, explain
   monitor = 16  ///< statistics and metrics, but no messages; `look` includes it
 };

@@ -22,6 +22,7 @@
 #            (`CreateSubscribedTopic`). Five rules: queues count duplicates, a replacement keeps the time that
 #            it names (S97), a full subscriber prefers a copy to its older messages (S101), a bulk retry
 #            limits its moves for each destination (S108), and messages can return unseen (S110).
+#   10       Row kind 10 (`RetryNow`).
 @0x85d25a62806e87d8;
 
 using Cxx = import "/capnp/c++.capnp";

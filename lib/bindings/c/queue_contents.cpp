@@ -165,6 +165,23 @@ int peerq_queue_kick_all(peerq_queue* queue, const peerq_options* options, uint6
   });
 }
 
+int peerq_queue_retry_now(peerq_queue* queue, const char* const* ids, size_t count,
+                          const peerq_options* options, uint64_t* retried, peerq_error** error) {
+  store_optional(retried, 0);
+  return guarded(error, [&] {
+    const Queue of = queue_for("retry_now", queue, options);
+    store_optional(retried, of.retry_now(read_message_ids(ids, count)).value());
+  });
+}
+
+int peerq_queue_retry_all_now(peerq_queue* queue, const peerq_options* options, uint64_t* retried,
+                              peerq_error** error) {
+  store_optional(retried, 0);
+  return guarded(error, [&] {
+    store_optional(retried, queue_for("retry_all_now", queue, options).retry_all_now().value());
+  });
+}
+
 int peerq_queue_cancel(peerq_queue* queue, const char* id, const peerq_options* options, int* removed,
                        peerq_error** error) {
   store_optional(removed, 0);

@@ -271,6 +271,20 @@ class ApiCall {
     return Json::object();
   }
 
+  Json retry_now() {
+    const MessageId id = parse_message_id(text("id")).value();
+    if (open().retry_now(std::span(&id, 1)).value() == 0)
+      throw BadResult({errc::message_not_found, "the message has no retry delay"});
+    return Json::object();
+  }
+
+  Json retry_all_now() {
+    const std::uint64_t retried = open().retry_all_now().value();
+    Json reply;
+    reply["retried"] = std::to_string(retried);
+    return reply;
+  }
+
   Json cancel() {
     const MessageId id = parse_message_id(text("id")).value();
     const Queue opened = open();
@@ -394,6 +408,8 @@ constexpr std::array api_routes{ApiRoute{"overview", &ApiCall::overview, false},
                                 ApiRoute{"retry_dead_letters", &ApiCall::retry_dead_letters},
                                 ApiRoute{"delete_dead_letters", &ApiCall::delete_dead_letters},
                                 ApiRoute{"kick", &ApiCall::kick},
+ApiRoute{"retry_now", &ApiCall::retry_now},
+ApiRoute{"retry_all_now", &ApiCall::retry_all_now},
                                 ApiRoute{"cancel", &ApiCall::cancel},
                                 ApiRoute{"resume_group", &ApiCall::resume_group},
                                 ApiRoute{"unpark_group", &ApiCall::unpark_group},

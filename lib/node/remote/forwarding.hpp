@@ -55,6 +55,10 @@ static_assert((feature_lone_server & port::features_supported) == 0);
 inline constexpr std::uint64_t feature_exclusion = std::uint64_t{1} << 13;
 static_assert((feature_exclusion & port::features_supported) == 0);
 
+/// Feature bit: the server knows `engine::RetryNow`.
+inline constexpr std::uint64_t feature_early_retries = std::uint64_t{1} << 14;
+static_assert((feature_early_retries & port::features_supported) == 0);
+
 /// The number in a `CancelCall` with which a peer starts over on a connection whose calls are all answered.
 /// The server then treats the next calls as those of a new connection. No forwarded call has this number.
 inline constexpr std::uint64_t restart_forwarding = 0;

@@ -115,6 +115,11 @@ struct ShowCommand {
     for (const auto& id : kick.ids) out += " " + show(id);
     return out;
   }
+  std::string operator()(const engine::RetryNow& retry) const {
+    std::string out = "retry now " + show(retry.queue);
+    for (const auto& id : retry.ids) out += " " + show(id);
+    return out;
+  }
   std::string operator()(const engine::Purge& purge) const { return "purge " + show(purge.queue); }
   std::string operator()(const engine::Configure& configure) const {
     const auto& c = configure.config;

@@ -103,7 +103,8 @@ void LogMaker::add(Dice& dice) {
   if (with_unique_jobs_ && dice.chance(15)) return add_send(dice);
   const auto roll = dice.below(100);
   if (roll < 26) return add_send(dice);
-  if (roll < 54) return add_receive(dice);
+  if (roll < 52) return add_receive(dice);
+  if (roll < 54) return add_retry_now(dice);
   if (roll < 82) return add_settle(dice);
   if (roll < 85) return add_kick(dice);
   if (roll < 87) return add_cancel(dice);

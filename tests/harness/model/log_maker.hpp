@@ -59,6 +59,7 @@ class LogMaker {
   const Receipt& newest_receipt(Dice& dice);
   engine::LeaseRef some_lease(Dice& dice, QueueId queue);
   void add_kick(Dice& dice);
+  void add_retry_now(Dice& dice);
   void add_redrive(Dice& dice);
   void add_bulk_action(Dice& dice, QueueId queue, QueueId target);
   void add_arrive(Dice& dice);

@@ -175,4 +175,16 @@ void LogMaker::add_kick(Dice& dice) {
   push(dice, kick);
 }
 
+void LogMaker::add_retry_now(Dice& dice) {
+  const QueueId queue = some_queue(dice);
+  const auto known = model_.queues.find(queue);
+  if (known == model_.queues.end()) return add_receive(dice);
+  auto& ids = ids_.emplace_back();
+  for (const auto& [position, message] : known->second.messages) {
+    if (dice.chance(message.due > header_.stamps.wall ? 70 : 2)) ids.push_back(message.id);
+  }
+  if (ids.empty()) return add_receive(dice);
+  push(dice, engine::RetryNow{queue, ids});
+}
+
 }  // namespace peerq::model

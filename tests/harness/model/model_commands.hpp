@@ -540,6 +540,22 @@ struct ModelCommands : ModelShard {
     }
   }
 
+  /// S124.
+  void run(const RetryNow& retry) {
+    auto& queue = need(retry.queue);
+    for (const MessageId id : retry.ids) {
+      auto* m = named(queue, id);
+      reply.items.push_back({.code = m == nullptr ? errc::message_not_found : errc::ok, .id = id});
+      if (m == nullptr || m->attempt == 0 || m->due <= now.wall) continue;
+      if (m->state != MessageState::delayed && !m->holds) continue;
+      m->due = now.wall;
+      m->due_least = {};
+      m->holds = false;
+      change(*m, MessageState::ready);
+      ++reply.count;
+    }
+  }
+
   void run(const Cancel& cancel) { cancel_all(cancel, false); }
   void run(const CancelRunning& cancel) { cancel_all({cancel.queue, cancel.ids}, true); }  // S98
 

@@ -353,7 +353,7 @@ TEST_CASE("dashboard: totals, order and history reveal only what the user may se
 
   const Arguments letter{{"queue", "failed"}, {"id", id}, {"group", "61"}};
   served.node.grant("ann", "orders", Right::send).value();
-  for (const char* change : {"retry", "cancel", "kick", "resume_group", "unpark_group"})
+  for (const char* change : {"retry", "cancel", "kick", "retry_now", "resume_group", "unpark_group"})
     CHECK(browser.post(change, letter).status == 403);
   const Queue orders = served.node.open_queue("orders").value();
   CHECK(orders.statistics().value().ready == 0);
@@ -506,6 +506,21 @@ TEST_CASE("dashboard: topics are listed by the user's rights, and not as queues"
   browser.await("overview", {}, [](Json& reply) {
     return reply["queues"].size() == 1 && reply["queues"][0]["name"] == "jobs";
   });
+}
+
+TEST_CASE("dashboard: it ends one retry delay, or all") {
+  ServedNode served({.insecure = true});
+  const Queue queue = served.node.create_queue("jobs").value();
+  std::string id;
+  for (int i = 0; i < 3; ++i) {
+    id = to_string(queue.send("job").value().id);
+    queue.receive().value().at(0).nack({.delay = std::chrono::hours(1)}).value();
+  }
+  const Browser browser{served};
+  browser.call("retry_now", {{"queue", "jobs"}, {"id", id}});
+  CHECK(browser.post("retry_now", {{"queue", "jobs"}, {"id", id}}).status == 404);
+  CHECK(browser.call("retry_all_now", {{"queue", "jobs"}})["retried"] == "2");
+  CHECK(queue.statistics().value().ready == 3);
 }
 
 TEST_CASE("dashboard: a parked message and a group with a binary id can be released") {

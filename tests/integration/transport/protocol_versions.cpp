@@ -106,7 +106,7 @@ TEST_CASE("protocol: a newer client and this server speak what both know, or par
           (port::features_supported | remote::feature_restart_forwarding | remote::feature_avoided_parts |
            remote::feature_spreading | remote::feature_numbered_options | remote::feature_monitoring |
            remote::feature_dead_letter_search | remote::feature_entry_version_9 |
-           remote::feature_lone_server));
+           remote::feature_lone_server | remote::feature_early_retries));
   }
   Conversation with;
   with.say(port::Hello{.version_min = 8, .version_max = 9, .features = 0, .cluster = {}, .nonce = {}});

@@ -1,5 +1,5 @@
-// Commands that change single messages: delete, fail, nack, release, reject and extend by receipt; kick and
-// cancel by id.
+// Commands that change single messages: delete, fail, nack, release, reject and extend by receipt; kick,
+// retry-now and cancel by id.
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -195,6 +195,24 @@ void kick_by_id(const Common& common, const Queue& queue, const SettleArguments&
   });
 }
 
+void retry_by_id(const Common& common, const Queue& queue, const SettleArguments& wanted) {
+  if (wanted.all == !wanted.items.empty()) refuse_usage("give either the ids of messages or --all");
+  if (wanted.all) {
+    const std::uint64_t retried = need(queue.retry_all_now());
+    return say(common, fmt::format("retried {}", retried), {{"retried", retried}});
+  }
+  check_message_ids(wanted.items);
+  settle_each(common, wanted.items, {"retried"}, [&](const std::string& text) -> Result<bool> {
+    const MessageId id = *parse_message_id(text);
+    const auto retried = queue.retry_now({&id, 1});
+    if (!retried) return retried.error();
+    if (*retried == 1) return true;
+    if (queue.get(id).error() == errc::message_not_found) return message_is_absent(queue, text);
+    return Error(errc::message_not_found,
+                 fmt::format("message {} has no retry delay; peerq explain says what it waits for", text));
+  });
+}
+
 }  // namespace
 
 void add_settle_commands(CLI::App& app, const Common& common) {
@@ -248,6 +266,11 @@ void add_settle_commands(CLI::App& app, const Common& common) {
   command->add_option("id", wanted->items, "Ids of the messages")->default_str("");
   command->add_flag("--all", wanted->all, "Kick all parked messages of the queue");
   examples(command, {"peerq kick orders ID", "peerq kick orders --all"});
+
+  command = add("retry-now", "End the retry delays of failed jobs; they keep their attempts", retry_by_id);
+  command->add_option("id", wanted->items, "Ids of the messages")->default_str("");
+  command->add_flag("--all", wanted->all, "End all retry delays of the queue; delays that a sender set stay");
+  examples(command, {"peerq retry-now orders ID", "peerq retry-now orders --all"});
 
   command = add("cancel", "Remove messages that are ready, delayed or parked", cancel_messages);
   command->add_option("id", wanted->items, "Ids of the messages")->default_str("");

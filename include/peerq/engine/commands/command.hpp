@@ -278,6 +278,22 @@ struct Kick {
   static void fields(auto& self, auto visit) { visit(self.queue, self.ids, self.max_messages); }
 };
 
+/// Ends the retry delays of these messages (S124).
+struct RetryNow {
+  QueueId queue;
+  std::span<const MessageId> ids;
+
+  static constexpr CommandTraits traits{.scope = Scope::queue,
+                                        .callers = Callers::clients,
+                                        .right = Right::manage,
+                                        .feature = features::early_retries,
+                                        .fanout = Fanout::all_parts,
+                                        .audit = "retry {1} of {0} now",
+                                        .counts_messages = true,
+                                        .row_kind = 10};
+  static void fields(auto& self, auto visit) { visit(self.queue, self.ids); }
+};
+
 struct Purge {
   QueueId queue;
 
@@ -670,7 +686,7 @@ using CommandBody =
                  ExtendSchedule, RemoveSchedule, SetWindow, PutUser, RemoveUser, GrantRights, RevokeRights,
                  ChangeMembers, ChangeShards, AddAccessKey, RemoveAccessKey, SpreadQueue, AdvanceSpreading,
                  AwaitGroups, SetClockLag, CancelRunning, Subscribe, Unsubscribe, ResolveDeadLetters,
-                 CreateSubscribedTopic, CancelByKey>;
+                 CreateSubscribedTopic, CancelByKey, RetryNow>;
 
 struct Command {
   Origin origin;

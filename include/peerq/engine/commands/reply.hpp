@@ -63,7 +63,7 @@ struct Grant {
 /// The result for one item of a batch.
 struct ItemReply {
   errc code = errc::ok;
-  /// Send: the assigned id. Kick, cancel: the id that was named. Settle: unused.
+  /// Send: the assigned id. Kick, early retry, cancel: the id that was named. Settle: unused.
   /// Publish: the id of the first copy; after a failure, `incarnation` is the subscriber that has refused.
   MessageId id{};
   /// Extend: the time granted, in ms from the entry's timestamp. Publish: the number of matching queues.
@@ -88,7 +88,7 @@ struct Reply {
   std::vector<Grant> grants;
   /// A receive used up its skip budget: more may be deliverable in a later entry.
   bool skipped = false;
-  /// Kick, purge: the messages affected. Removing a schedule: 1 if it existed.
+  /// Kick, early retry, purge: the messages affected. Removing a schedule: 1 if it existed.
   /// Deleting a queue: 1 if only a slice was done, and the command must be repeated.
   std::uint64_t count = 0;
   /// Successful catalog commands: the queue's resulting configuration.

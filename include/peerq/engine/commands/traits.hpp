@@ -13,7 +13,7 @@ inline namespace v1 {
 
 /// The newest version of the state machine's rules. A rule may change only under a new version, and an entry
 /// of a version above this one is refused (S53).
-inline constexpr std::uint16_t entry_version = 9;
+inline constexpr std::uint16_t entry_version = 10;
 /// The newest version that a cluster reaches just by being upgraded. It takes a later one only at the first
 /// use of a feature that needs it, so that it can be rolled back until then. This never rises.
 inline constexpr std::uint16_t entry_version_automatic = 9;
@@ -70,6 +70,8 @@ inline constexpr std::uint16_t entry_version_separate_retries = 9;
 inline constexpr std::uint16_t entry_version_full_redrives = 9;
 /// From this version on, deleting a queue with many schedules or sources takes several entries (S118).
 inline constexpr std::uint16_t entry_version_sliced_deletions = 9;
+/// From this version on, an operator can end retry delays (S124).
+inline constexpr std::uint16_t entry_version_early_retries = 10;
 
 /// Something that commands could not always do.
 struct Feature {
@@ -108,6 +110,7 @@ inline constexpr Feature bulk_actions{"bulk actions on dead letters", entry_vers
 inline constexpr Feature clock_steps{"steps of the clock", entry_version_clock_steps};
 inline constexpr Feature deduplication_ids{"deduplication ids", entry_version_base, entry_version_send_rules};
 inline constexpr Feature unique_keys{"unique keys", entry_version_unique_keys};
+inline constexpr Feature early_retries{"early retries", entry_version_early_retries};
 
 }  // namespace features
 

@@ -1,5 +1,5 @@
 #pragma once
-// Kick (S67) and cancel (S66, S98, S109).
+// Kick (S67), early retry (S124) and cancel (S66, S98, S109).
 #include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
@@ -42,6 +42,15 @@ class MessageAdmin {
     for (const MessageId id : command.ids) reply.items.push_back(kick_one(*queue, id, reply.count));
   }
 
+  void retry_now(const RetryNow& command, Reply& reply) {
+    if (command.ids.size() > limits::batch_max)
+      return fail_batch_too_large(reply, limits::batch_max, "messages in an early retry");
+    QueueContext* queue = queues_.use(command.queue, reply);
+    if (queue == nullptr) return;
+    reply.items.reserve(command.ids.size());
+    for (const MessageId id : command.ids) reply.items.push_back(retry_one(*queue, id, reply.count));
+  }
+
   void cancel(const Cancel& command, Reply& reply) { cancel_all(command.queue, command.ids, false, reply); }
   void cancel(const CancelRunning& command, Reply& reply) {
     cancel_all(command.queue, command.ids, true, reply);
@@ -62,6 +71,23 @@ class MessageAdmin {
   }
 
  private:
+  /// Returns the message as of the entry's timestamps, or nothing if it is not in the queue.
+  std::optional<Found<MessageRow>> current_message(QueueContext& queue, MessageId id) {
+    const auto sequence = messages_.locate(queue, id);
+    if (!sequence) return std::nullopt;
+    const MessageKey key{queue.id, *sequence};
+    const auto row = lifecycle_.current(queue, key);
+    if (!row) return std::nullopt;
+    return Found<MessageRow>{key, *row};
+  }
+
+  /// A sender's delay ends before the first lease, so any later one is a retry delay. An imported message has
+  /// only a receive count. In a FIFO queue the message is ready, and holds its group.
+  bool waits_for_retry(const MessageRow& row) const noexcept {
+    const bool waits = row.state == MessageState::delayed || row.state == MessageState::ready;
+    return waits && row.due > entry_.wall() && (row.attempt != 0 || row.receive_count != 0);
+  }
+
   /// Deletes messages by id; those in flight only if it `ends_leases`.
   void cancel_all(QueueId queue_id, std::span<const MessageId> ids, bool ends_leases, Reply& reply) {
     if (ids.empty()) return fail(reply, errc::invalid_argument, "a cancel needs at least one message");
@@ -76,18 +102,29 @@ class MessageAdmin {
   /// Succeeds without a change if the message is ready or delayed.
   ItemReply kick_one(QueueContext& queue, MessageId id, std::uint64_t& kicked) {
     ItemReply reply{.id = id};
-    const auto sequence = messages_.locate(queue, id);
-    const MessageKey key{queue.id, sequence.value_or(Sequence{})};
-    auto row = sequence ? lifecycle_.current(queue, key) : std::nullopt;
-    if (!row) {
+    auto message = current_message(queue, id);
+    if (!message) {
       reply.code = errc::message_not_found;
-    } else if (row->state == MessageState::in_flight) {
+    } else if (message->row.state == MessageState::in_flight) {
       reply.code = errc::lease_held;
-    } else if (row->state == MessageState::parked) {
-      unpark(queue, key, *row);
+    } else if (message->row.state == MessageState::parked) {
+      unpark(queue, message->key, message->row);
       ++kicked;
     }
     return reply;
+  }
+
+  /// Succeeds without a change if the message has no retry delay.
+  ItemReply retry_one(QueueContext& queue, MessageId id, std::uint64_t& retried) {
+    auto message = current_message(queue, id);
+    if (!message) return {.code = errc::message_not_found, .id = id};
+    if (!waits_for_retry(message->row)) return {.id = id};
+    // In a FIFO queue, taking the message out also ends its hold on the group (S46).
+    messages_.take_out(queue, message->key, message->row);
+    message->row.due = entry_.wall();
+    messages_.enter_ready(queue, message->key, message->row);
+    ++retried;
+    return {.id = id};
   }
 
   /// Kicks from the front of the queue: higher lanes first, then by sequence.
@@ -122,16 +159,14 @@ class MessageAdmin {
 
   ItemReply cancel_one(QueueContext& queue, MessageId id, bool ends_leases) {
     ItemReply reply{.id = id};
-    const auto sequence = messages_.locate(queue, id);
-    const MessageKey key{queue.id, sequence.value_or(Sequence{})};
-    auto row = sequence ? lifecycle_.current(queue, key) : std::nullopt;
-    if (!row) {
+    auto message = current_message(queue, id);
+    if (!message) {
       reply.already_gone = true;
-    } else if (row->state == MessageState::in_flight && !ends_leases) {
+    } else if (message->row.state == MessageState::in_flight && !ends_leases) {
       reply.code = errc::lease_held;
     } else {
-      if (row->has_deduplication) deduplication_.forget_id_of(queue, key);
-      messages_.cancel(queue, key, *row);
+      if (message->row.has_deduplication) deduplication_.forget_id_of(queue, message->key);
+      messages_.cancel(queue, message->key, message->row);
     }
     return reply;
   }

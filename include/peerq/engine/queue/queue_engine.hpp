@@ -197,6 +197,7 @@ struct QueueEngine<T>::Dispatch {
   void operator()(const Settle& body) const { self.settler_.settle(body, origin.session.value != 0, reply); }
   void operator()(const Kick& body) const { self.message_admin_.kick(body, reply); }
   void operator()(const Cancel& body) const { self.message_admin_.cancel(body, reply); }
+  void operator()(const RetryNow& body) const { self.message_admin_.retry_now(body, reply); }
   void operator()(const CancelByKey& body) const { self.message_admin_.cancel(body, reply); }
   void operator()(const CancelRunning& body) const { self.message_admin_.cancel(body, reply); }
   void operator()(const Transact& body) const { self.transactions_.transact(body, reply); }

@@ -190,6 +190,19 @@ class QueueManagement:
                 max_messages = kicked + int(counters.fields["parked"])
         return kicked
 
+    def retry_now(self, ids: MessageId | Iterable[MessageId], *, timeout: Duration | None = None) -> int:
+        """Ends the retry delays of messages, and returns how many had one. They keep their attempts.
+
+        Other messages are skipped, also those that their sender has delayed.
+        """
+        texts = _message_ids(ids)
+        pointers = (c_char_p * len(texts))(*texts)
+        return self._count(library.peerq_queue_retry_now, pointers, len(texts), timeout=timeout)
+
+    def retry_all_now(self, *, timeout: Duration | None = None) -> int:
+        """Ends all retry delays of the queue, and returns their number."""
+        return self._count(library.peerq_queue_retry_all_now, timeout=timeout)
+
     def retry_dead_letter(self, id: MessageId, target: peerq.Queue | str | None = None, *,
                           timeout: Duration | None = None) -> peerq.Retried:
         """Moves a dead letter of this queue to `target`, or else back to its source. It gets a new id."""

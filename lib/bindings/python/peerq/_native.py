@@ -47,6 +47,7 @@ PROTOTYPES = {
     "send_many_start": "i:ppppzppp", "receive_from_start": "i:ppzppp", "request_start": "i:ppzppp",
     "send_request_start": "i:ppzppp", "outcome_start": "i:psppp", "reply": "i:ppzppp", "queue_list": "i:pppp",
     "queue_peek": "i:pppp", "queue_get": "i:psppp", "queue_explain": "i:psppp", "queue_kick": "i:ppzppp",
+    "queue_retry_now": "i:ppzppp", "queue_retry_all_now": "i:pppp",
     "queue_kick_all": "i:pppp", "queue_cancel": "i:psppp", "queue_retry_dead_letter": "i:psppp",
     "queue_redrive": "i:ppp", "queue_redrive_dry_run": "i:pppp", "queue_redrive_status": "i:pppp",
     "queue_stop_redrive": "i:ppp", "queue_put_schedule": "i:psspzpp", "queue_schedules": "i:pppp",
@@ -86,7 +87,7 @@ def _load() -> ctypes.CDLL:
     path = os.environ.get("PEERQ_LIBRARY") or (bundled if os.path.exists(bundled) else SONAME)
     try:
         loaded = _Library(path)
-        getattr(loaded, "peerq_results_read")  # An older library lacks it.
+        getattr(loaded, "peerq_queue_retry_now")  # An older library lacks it.
     except (OSError, AttributeError) as error:
         raise ImportError(f"cannot load peerq's C library: {error}. Install peerq's wheel, "
                           f"or set PEERQ_LIBRARY to the path of {SONAME}") from None

@@ -41,6 +41,15 @@ export const purge = (queue, refresh) => confirmChange({
     `Purged ${plural(reply.purged, "message")} from ${queue}.`),
 });
 
+export const retryAllNow = (queue, refresh) => confirmChange({
+  title: `Retry the failed jobs of “${queue}” now?`,
+  content: h("p", {},
+    "This ends their retry delays. They keep their attempts, and delays that a sender set stay."),
+  verb: "Retry now",
+  run: changing("retry_all_now", queue, refresh, (reply) =>
+    `Ended ${plural(reply.retried, "retry delay")} in ${queue}.`),
+});
+
 export const redrive = (queue, refresh) => confirmChange({
   title: `Redrive “${queue}”?`,
   content: [

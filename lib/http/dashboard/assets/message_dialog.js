@@ -100,6 +100,10 @@ function linkTo(queue, id) {
     h("input", { name: "link", readonly: true, value: url.href, onclick: (event) => event.target.select() }));
 }
 
+/** In a FIFO queue, a retry delay holds the group instead of the message. */
+const waitsForRetry = ({ receive_count, holds }) =>
+  receive_count > 0 && holds.some(({ kind }) => kind === "delayed" || kind === "group_delayed");
+
 /** Returns the dialog. `changed` gets the id after the message was retried or deleted. */
 export function openMessage(queue, id, changed) {
   const content = h("div", { class: "stack" });
@@ -126,10 +130,11 @@ export function openMessage(queue, id, changed) {
     }
   }
 
-  const actions = ({ may_manage, state, dead_letter, source }) => may_manage &&
+  const actions = ({ may_manage, state, dead_letter, source, ...message }) => may_manage &&
     h("div", { class: "actions", "data-key": "actions", "aria-busy": String(Boolean(shown.isBusy)) },
       state === "in_flight" ? button("Stop job", () => cancelJob(queue, id, finish), "risky") : [
         button("Delete", () => deleteMessage(queue, id, finish), "risky"),
+        waitsForRetry(message) && button("Retry now", () => retry("retry_now"), "primary"),
         dead_letter && button("Retry elsewhere", () => retryElsewhere(queue, id, finish)),
         dead_letter ? button(`Retry in ${source}`, () => retry("retry"), "primary")
                     : state === "parked" && button("Retry", () => retry("kick"), "primary"),

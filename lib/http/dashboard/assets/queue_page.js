@@ -32,6 +32,8 @@ function actions(queue, refresh) {
   return queue.may_manage && h("div", { class: "actions" },
     (!statistics || (statistics.has_arrivals && redrive?.finished !== false)) && action("Redrive",
       changes.redrive),
+    queue.may_look && (!statistics || statistics.delayed > 0 || statistics.held > 0) &&
+      action("Retry now", changes.retryAllNow),
     !statistics?.paused && action("Pause", changes.pause),
     (!statistics || statistics.paused) && action("Resume", changes.resume),
     action("Purge", changes.purge, "risky"));

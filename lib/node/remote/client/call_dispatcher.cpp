@@ -325,6 +325,8 @@ Error CallDispatcher::check_features(const PendingCall& call, const ClientLink& 
     return {errc::not_supported, "searching dead letters needs an upgrade of the server and of every peer"};
   if ((link.features & feature_entry_version_9) == 0 && uses_unique_keys(request))
     return {errc::not_supported, "unique keys need an upgrade of the server and of every peer"};
+  if ((link.features & feature_early_retries) == 0 && node::holds<engine::RetryNow>(request))
+    return {errc::not_supported, "early retries need an upgrade of the server and of every peer"};
   if ((link.features & feature_entry_version_9) == 0 && lacks_payload(request))
     return errc::message_not_found;
   if ((link.features & port::feature_shards) == 0 && needs_shards(request)) return lacks_shards(request);

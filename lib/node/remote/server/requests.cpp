@@ -280,6 +280,10 @@ class RequestMaker {
     require(check_count(command.ids.size(), "message ids"));
     return accept(command);
   }
+  RequestPointer of(const engine::RetryNow& command) {
+    require(check_count(command.ids.size(), "message ids"));
+    return accept(command);
+  }
   RequestPointer of(const engine::CancelByKey& command) {
     require(command.check());
     return accept(command);

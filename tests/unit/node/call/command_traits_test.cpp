@@ -89,6 +89,7 @@ TEST_CASE("command traits: an audit text shows the fields that it names") {
       {engine::Purge{queue}, "purge queue 7"},
       {engine::CancelByKey{queue, {}, {}}, "cancel key \"\" of queue 7"},
       {engine::CancelRunning{queue, {}}, "cancel running 0 messages of queue 7"},
+      {engine::RetryNow{queue, {}}, "retry 0 messages of queue 7 now"},
       {engine::StopRedrive{queue}, "stop the redrive of queue 7"},
       {put, R"(set schedule "nightly" of queue 7 to "0 3 * * *")"},
       {engine::RemoveSchedule{queue, "nightly"}, R"(remove schedule "nightly" of queue 7)"},

@@ -94,6 +94,7 @@ std::vector<std::pair<Right, std::function<RequestPointer()>>> requests_to_a_que
       {Right::manage, command_maker<engine::Cancel>(office)},
       {Right::manage, command_maker<engine::CancelRunning>(office)},
       {Right::manage, command_maker<engine::CancelByKey>(office)},
+      {Right::manage, command_maker<engine::RetryNow>(office)},
       {Right::manage, command_maker<engine::ChangeGroup>(office)},
       {Right::manage, command_maker<engine::StartRedrive>(office)},
       {Right::manage, command_maker<engine::StopRedrive>(office)},

@@ -1,0 +1,113 @@
+// Ending retry delays (S124).
+
+#include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
+#include <string>
+#include <vector>
+
+#include "harness/storage/whole_file.hpp"
+#include "integration/support/opened.hpp"
+#include "integration/support/temporary_directory.hpp"
+#include "peerq/peerq.hpp"
+#include "peerq/testkit/cluster.hpp"
+#include "peerq/testkit/node.hpp"
+
+namespace peerq::test::retry_now {
+namespace {
+
+using namespace std::chrono_literals;
+
+const NackOptions for_an_hour{.delay = 1h, .reason = "the database is down"};
+
+MessageId send_and_fail(const Queue& queue, const SendOptions& options = {}) {
+  queue.send("failed", options).value();
+  const Delivery delivery = queue.receive({.wait = 20s}).value().at(0);
+  delivery.nack(for_an_hour).value();
+  return delivery.id();
+}
+
+TEST_CASE("S124 retry_now ends the delays of the named jobs, and keeps their attempts", "[ways]") {
+  Opened opened;
+  const Queue queue = opened.node.create_queue("q").value();
+  const MessageId first = send_and_fail(queue);
+  const MessageId second = send_and_fail(queue, {.group_id = "g"});
+  const MessageId planned = queue.send("planned", {.delay = 1h}).value().id;
+  CHECK(queue.retry_now({}).value() == 0);
+  CHECK(queue.retry_now(std::vector{first, planned, first, MessageId()}).value() == 1);
+  const Delivery again = queue.receive({.wait = 20s}).value().at(0);
+  CHECK(again.id() == first);
+  CHECK(again.receive_count() == 2);
+  CHECK(again.failure().last_error == for_an_hour.reason);
+  CHECK(queue.retry_now({&first, 1}).value() == 0);  // it is in flight
+  CHECK(queue.retry_all_now().value() == 1);
+  CHECK(queue.get(second).value().status == MessageStatus::ready);
+  CHECK(queue.get(planned).value().status == MessageStatus::delayed);
+  CHECK(queue.retry_all_now().value() == 0);
+}
+
+TEST_CASE("S124 ending a retry delay opens its FIFO group, in order", "[ways]") {
+  Opened opened;
+  const Queue queue = opened.node.create_queue("q", {.type = QueueType::fifo}).value();
+  const MessageId head = send_and_fail(queue, {.group_id = "g"});
+  const MessageId next = queue.send("next", {.group_id = "g"}).value().id;
+  CHECK(queue.retry_now({&next, 1}).value() == 0);
+  CHECK(queue.receive().value().empty());
+  CHECK((GENERATE(false, true) ? queue.retry_all_now() : queue.retry_now({&head, 1})).value() == 1);
+  const auto deliveries = queue.receive({.max_messages = 2, .wait = 20s}).value();
+  REQUIRE(deliveries.size() == 2);
+  CHECK(deliveries[0].id() == head);
+  CHECK(deliveries[0].receive_count() == 2);
+  CHECK(deliveries[1].id() == next);
+}
+
+TEST_CASE("S124 retry_all_now reaches every page, and wakes a waiting receive") {
+  testkit::Simulation simulation;
+  Node node = testkit::open_node(simulation).value();
+  const Queue queue = node.create_queue("q").value();
+  std::vector<MessageId> ids;
+  for (int i = 0; i < 2'100; ++i) ids.push_back(send_and_fail(queue));
+  std::size_t received = 0;
+  queue.receive_async({.wait = 10min},
+                      [&](const Result<std::vector<Delivery>>& result) { received = result.value().size(); });
+  const Queue in_session = queue.in(node.open_session().value().request(1));
+  CHECK(in_session.retry_now(ids).error() == errc::batch_too_large);
+  CHECK(in_session.retry_all_now().error() == errc::not_supported);
+  CHECK((GENERATE(false, true) ? queue.retry_all_now() : queue.retry_now(ids)).value() == ids.size());
+  simulation.run_for(1ms);
+  CHECK(received == 1);
+  CHECK(queue.statistics().value().ready == ids.size() - 1);
+}
+
+TEST_CASE("S124 retry_now works exactly when all peers are upgraded") {
+  const bool has_old_peer = GENERATE(false, true);
+  const QueuePlacement placement = GENERATE(QueuePlacement::shared, QueuePlacement::spread);
+  CAPTURE(has_old_peer, placement);
+  testkit::SimCluster cluster({.peers = 3, .full_stack = true, .spread = true});
+  if (has_old_peer) cluster.set_versions(2, {.newest = engine::entry_version_automatic});
+  for (std::size_t peer = 0; peer < cluster.size(); ++peer) REQUIRE(cluster.start(peer));
+  const Queue queue = cluster.node(0).create_queue("q", {.placement = placement}).value();
+  send_and_fail(queue);
+  const Error error = queue.retry_all_now().error();
+  CAPTURE(error.text());
+  CHECK(error.code == (has_old_peer ? errc::not_supported : errc::ok));
+  CHECK(queue.statistics().value().ready == (has_old_peer ? 0U : 1U));
+}
+
+TEST_CASE("S124 the first early retry raises the format of the directory, and survives a restart") {
+  const TemporaryDirectory directory;
+  const NodeOptions options{.data_dir = directory.inside("data")};
+  const auto format = [&] { return read_file(directory.inside("data/FORMAT")); };
+  Node node = Node::open(options).value();
+  const Queue queue = node.create_queue("q").value();
+  CHECK(queue.retry_all_now().value() == 0);
+  send_and_fail(queue);
+  const std::string before = format();
+  CHECK(queue.retry_all_now().value() == 1);
+  CHECK(format() != before);
+  REQUIRE(node.close());
+  node = Node::open(options).value();
+  CHECK(node.open_queue("q").value().receive().value().at(0).receive_count() == 2);
+}
+
+}  // namespace
+}  // namespace peerq::test::retry_now
