@@ -61,6 +61,7 @@ function(peerq_target target)
     VISIBILITY_INLINES_HIDDEN ON
     POSITION_INDEPENDENT_CODE ON)
   peerq_limit_exports(${target})
+  peerq_postpone_garbage_collection(${target})
   if(PEERQ_WARNINGS)
     target_compile_options(${target} PRIVATE
       -Wall -Wextra -Wpedantic -Wshadow

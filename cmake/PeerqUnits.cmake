@@ -60,15 +60,31 @@ function(peerq_default_unit_size variable cores mib)
   set(${variable} ${size} PARENT_SCOPE)
 endfunction()
 
-# Keeps Ninja from starting more of peerq's compilers than the memory holds, whatever its number of jobs.
-function(peerq_limit_compilers mib)
+# The memory that one compiler may use with the chosen size of units.
+function(peerq_mib_per_compiler variable)
   set(sources ${PEERQ_UNITY_SIZE})
   if(PEERQ_UNITY STREQUAL "none")
     set(sources 1)
   elseif(sources GREATER 270) # no list is longer
     set(sources 270)
   endif()
-  math(EXPR compilers "${mib} / (${peerq_compiler_mib} + ${sources} * ${peerq_source_mib})")
+  math(EXPR mib "${peerq_compiler_mib} + ${sources} * ${peerq_source_mib}")
+  set(${variable} ${mib} PARENT_SCOPE)
+endfunction()
+
+# g++ spends a tenth of its time on garbage collection, which it starts at twice the minimum size of its heap.
+# This postpones that until it has used most of the memory that is planned for it. The code stays the same.
+function(peerq_postpone_garbage_collection target)
+  peerq_mib_per_compiler(mib)
+  math(EXPR heap_kib "${mib} * 400")
+  target_compile_options(${target} PRIVATE
+    $<$<COMPILE_LANG_AND_ID:CXX,GNU>:--param=ggc-min-heapsize=${heap_kib}>)
+endfunction()
+
+# Keeps Ninja from starting more of peerq's compilers than the memory holds, whatever its number of jobs.
+function(peerq_limit_compilers mib)
+  peerq_mib_per_compiler(each)
+  math(EXPR compilers "${mib} / ${each}")
   if(compilers EQUAL 0)
     set(compilers 1)
   endif()
