@@ -26,7 +26,7 @@ class UsageTally {
       flush();
       meter_ = request.meter;
     }
-    ++requests_;
+    requests_ += request.calls;
     if (const auto* send = request.as<SendRequest>()) {
       add_send(*send);
     } else if (const auto* transact = request.as<TransactRequest>()) {
@@ -52,7 +52,7 @@ class UsageTally {
     Meters& meters = meter_->meters;
     bytes_in_ += send.payload_bytes;
     if (send.error.code != errc::ok) {
-      meters.failed_sends.fetch_add(1, std::memory_order_relaxed);
+      meters.failed_sends.fetch_add(send.calls, std::memory_order_relaxed);
       return;
     }
     if (now_ == SteadyTime()) now_ = meters.now();
@@ -61,8 +61,8 @@ class UsageTally {
       flush_count(sends_in_bucket_, meters.send_latency.buckets[bucket_]);
       bucket_ = bucket;
     }
-    ++sends_in_bucket_;
-    latency_us_ += static_cast<std::uint64_t>(us);
+    sends_in_bucket_ += send.calls;
+    latency_us_ += send.calls * static_cast<std::uint64_t>(us);
   }
 
   SteadyTime now_;

@@ -144,6 +144,8 @@ struct CallOptions {
   /// Whether a client may send it in one batch with others (S120). Unless `never`, it is a single send or a
   /// settlement, and is not cancelled.
   Coalescing coalescing = Coalescing::never;
+  /// The number of calls that a client has coalesced into it. Each of them counts in the metrics.
+  std::uint16_t calls = 1;
   /// Stands for the thread or the connection that it came from; 0 = the node itself.
   std::uint64_t caller = 0;
   /// At a server: the number of the call in which it arrived.

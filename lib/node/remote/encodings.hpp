@@ -34,6 +34,18 @@ inline bool is_skip(const port::Answer& answer) noexcept {
 /// it.
 inline constexpr std::int64_t transaction_waits = 1;
 
+/// A send or settlement that joins several calls has their number in `Call::wait_ms`. Servers before 0.5.0
+/// ignore it, and older clients leave it 0.
+inline void set_coalesced_calls(port::Call& call, std::uint16_t calls) noexcept {
+  if (calls > 1) call.wait_ms = calls;
+}
+
+/// Returns the number of joined calls, which is at most `items`. `items` must not be 0.
+inline std::uint16_t coalesced_calls(const port::Call& call, std::size_t items) noexcept {
+  return static_cast<std::uint16_t>(
+      std::clamp<std::int64_t>(call.wait_ms, 1, static_cast<std::int64_t>(items)));
+}
+
 /// `ask` then points into `question`.
 inline void encode_question(const node::Availability& question, port::Ask& ask) {
   ask.max = static_cast<std::uint32_t>(question.wait.count());

@@ -104,6 +104,7 @@ void join_members(CallTable& calls, PendingCall& first, std::vector<node::Reques
   batch.queue = first.request->queue;
   batch.shard = first.request->shard.load();
   batch.is_of_consumer = first.request->is_of_consumer;
+  batch.calls = static_cast<std::uint16_t>(owner->members.size());
   batch.items.reserve(owner->members.size());
   for (const node::RequestPointer& member : owner->members) {
     append_member(member->get<Batch>(), batch);

@@ -134,6 +134,7 @@ port::Call call_of(const Request& request, std::uint64_t number, SteadyTime now,
     for (const auto& part : transact->parts) add_proofs(part.epochs, part.seals, proofs);
     if (transact->waits_for_room) call.wait_ms = transaction_waits;
   }
+  set_coalesced_calls(call, request.calls);
   call.body = engine::Command{node::origin_of(request), request.command()};
   call.proofs = proofs;
   call.expected_version = request.condition.expected_version;

@@ -104,6 +104,7 @@ class RequestMaker {
     request->atomic = command.atomic;
     take(command.items, *request, true);
     require(check_count(command.items.size(), "messages"));
+    if (error_.code == errc::ok) request->calls = coalesced_calls(call_, command.items.size());
     return request;
   }
 
@@ -203,6 +204,7 @@ class RequestMaker {
     request->verb = command.verb;
     require(check_count(command.items.size(), "receipts"));
     if (error_.code != errc::ok) return request;
+    request->calls = coalesced_calls(call_, command.items.size());
     take(command.queue, command.items, request->items, request->epochs, request->seals);
     for (auto& item : request->items) take_result(item, request->results);
     return request;

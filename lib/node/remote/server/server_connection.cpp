@@ -78,9 +78,9 @@ void ServerConnection::handle(const port::Hello& hello) {
   handshake_.hello = hello;
   greeting.version = std::min(hello.version_max, port::protocol_version_max);
   greeting.features =
-      hello.features &
-      (port::features_supported | feature_restart_forwarding | feature_avoided_parts | feature_spreading |
-       feature_numbered_options | feature_monitoring | feature_dead_letter_search | feature_entry_version_9 | feature_early_retries);
+      hello.features & (port::features_supported | feature_restart_forwarding | feature_avoided_parts |
+                        feature_spreading | feature_numbered_options | feature_monitoring |
+                        feature_dead_letter_search | feature_entry_version_9 | feature_early_retries);
   if (channel_->config().is_lone) greeting.features |= hello.features & feature_lone_server;
   calls_->set_features(greeting.features);
   channel_->config().entropy->fill(greeting.nonce);

@@ -101,6 +101,24 @@ struct CountedClient {
   Queue queue;
 };
 
+TEST_CASE("S120 each coalesced call counts in the server's metrics, and an application's batch counts once") {
+  CountedClient test;
+  const auto counts = [&] {
+    const Metrics metrics = test.served.node.metrics().value();
+    return std::pair(metrics.usage.requests, metrics.send_latency.count);
+  };
+  const auto [requests, sends] = counts();
+  test.together([&] { test.send_numbers(30); });
+  REQUIRE(test.queue.send(std::vector<Message>(5)));
+  const auto deliveries = test.queue.receive({.max_messages = 20}).value();
+  test.together([&] {
+    for (const Delivery& delivery : deliveries) test.queue.erase_async(delivery, test.noting<Deleted>());
+  });
+  REQUIRE(test.frames == FrameItems{30, 5, 20});
+  CHECK(counts().second - sends == 30 + 1);
+  CHECK(counts().first - requests == 30 + 1 + 1 + 20);
+}
+
 TEST_CASE("S120 a lone send is written at once, and pipelined ones share frames and session numbers") {
   CountedClient test;
   test.send_numbers(1);
