@@ -16,12 +16,14 @@
 #include <bit>
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
+#include <catch2/generators/catch_generators_range.hpp>
 #include <catch2/matchers/catch_matchers_string.hpp>
 #include <cerrno>
 #include <cstddef>
 #include <filesystem>
 #include <list>
 #include <string>
+#include <vector>
 
 #include "integration/support/child_process.hpp"
 #include "integration/support/eventually.hpp"
@@ -134,6 +136,33 @@ TEST_CASE("process: a full map is storage_full, names ulimit -v, and can be drai
                           16 * one_mib, [] { leave_address_space(160 * one_mib); });
   });
   CHECK_THAT(refusal, StartsWith("storage_full") && ContainsSubstring("ulimit -v is"));
+}
+
+TEST_CASE("process: under ulimit -v, the maps leave enough for the heap and the threads", "[process]") {
+  if (is_sanitized) return;  // a sanitizer ends the process when it cannot map memory
+  const TemporaryDirectory directory;
+  const std::size_t free_mib = GENERATE(range(320U, 448U, 16U));
+  CAPTURE(free_mib);
+  CHECK_THAT(in_child([&] {
+               leave_address_space(free_mib * one_mib);
+               auto node = Node::open({.data_dir = directory.inside("data"),
+                                       .call_timeout = std::chrono::seconds(100)})
+                               .value();
+               const auto queue = node.create_queue("orders").value();
+               queue.send("starts every thread").value();
+               const std::size_t limit = os::resource_limit(RLIMIT_AS).value();
+               const std::size_t left = (limit - size_in_status("VmSize")) / one_mib;
+               if (left < 32) return fmt::format("only {} MiB are left", left);
+               const std::vector<Message> batch(10, Message{.body = std::string(200'000, 'x')});
+               Error refusal;
+               while (refusal == errc::ok) {
+                 const auto sent = queue.send(batch);
+                 refusal = sent ? sent->back().error() : sent.error();
+               }
+               node.close().value();
+               return refusal.text();
+             }),
+             StartsWith("storage_full") && ContainsSubstring("ulimit -v is"));
 }
 
 TEST_CASE("process: ulimit -f is storage_full, not SIGXFSZ", "[process]") {
