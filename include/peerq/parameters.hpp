@@ -73,6 +73,10 @@ struct PEERQ_API QueueList {
 
 PEERQ_API std::span<const QueueList> queue_lists();
 
+/// Replaces a password in the address, as in Celery's broker URL, by `**`. A network address with a login is
+/// invalid either way, and errors, logs and tables quote it.
+PEERQ_API std::string without_password(std::string address);
+
 /// `true`, `yes`, `on` or `1`; `false`, `no`, `off` or `0`.
 PEERQ_API Result<bool> read_switch(std::string_view text);
 

@@ -21,6 +21,22 @@ inline bool equal_ignoring_case(std::string_view one, std::string_view other) no
   return std::ranges::equal(one, other, {}, lower, lower);
 }
 
+/// Returns an address for an error message, with `**` for a password in its login or query. The address may
+/// be malformed, so this does not parse it.
+inline std::string without_password(std::string address) {
+  if (address.starts_with("shm:")) return address;
+  for (const std::string_view option : {"?password=", "&password="}) {
+    if (const std::size_t at = address.find(option); at != std::string::npos)
+      address.replace(at + option.size(), std::string::npos, "**");
+  }
+  const std::size_t login_end = address.rfind('@');
+  if (login_end == std::string::npos) return address;
+  const std::size_t scheme_end = address.find("://");
+  const std::size_t colon = address.find(':', scheme_end < login_end ? scheme_end + 1 : 0);
+  if (colon < login_end) address.replace(colon + 1, login_end - colon - 1, "**");
+  return address;
+}
+
 /// A part that is absent is empty.
 struct Url {
   std::string scheme = {};

@@ -10,7 +10,8 @@ namespace {
 
 Error invalid_address(const std::string& text, const char* why) {
   return {errc::invalid_argument,
-          fmt::format("\"{}\": {}; write tcp://host:port or tls://host:port, IPv6 as [::1]", text, why)};
+          fmt::format("\"{}\": {}; write tcp://host:port or tls://host:port, IPv6 as [::1]",
+                      os::without_password(text), why)};
 }
 
 }  // namespace

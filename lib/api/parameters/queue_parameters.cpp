@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "os/url.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/base/input.hpp"
 #include "peerq/engine/wording.hpp"
@@ -292,6 +293,8 @@ Result<void> read_topic_parameter(const QueueParameter& parameter, std::string_v
   shared->copy(values, options);
   return {};
 }
+
+std::string without_password(std::string address) { return os::without_password(std::move(address)); }
 
 Result<bool> read_switch(std::string_view text) {
   const auto word = read_word(text, {"false", "true", "no", "yes", "off", "on", "0", "1"});

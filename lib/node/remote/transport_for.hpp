@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "os/url.hpp"
 #include "peerq/port/transport.hpp"
 
 namespace peerq::remote {
@@ -29,7 +30,7 @@ inline std::string no_transport_text(const std::string& address) {
            "; inproc:// works only within one C++ program, which must put the same object from "
            "make_inproc_transport() into the option transports of both sides";
   }
-  return "no transport for the address " + address +
+  return "no transport for the address " + os::without_password(address) +
          "; it must begin with the scheme of a configured transport, as in tls://host:7400";
 }
 

@@ -214,5 +214,15 @@ TEST_CASE("mistakes: opening a node and starting a server", "[api]") {
   });
 }
 
+TEST_CASE("the error for an address with a password hides it", "[api]") {
+  for (const char* address : {"tcp://ann:planted@127.0.0.1:1", "amqp://ann:planted@127.0.0.1:1/",
+                              "tls://127.0.0.1:1?password=planted"}) {
+    const Error error = Client::connect({address}).error();
+    CAPTURE(error.text());
+    CHECK(error == errc::invalid_argument);
+    CHECK(error.detail.find("planted") == std::string::npos);
+  }
+}
+
 }  // namespace
 }  // namespace peerq::test

@@ -101,20 +101,6 @@ CLI::Option* take_nonempty(CLI::Option* option) {
   });
 }
 
-std::string without_password(std::string address) {
-  if (address.starts_with("shm:")) return address;
-  for (const std::string_view option : {"?password=", "&password="}) {
-    if (const std::size_t at = address.find(option); at != std::string::npos)
-      address.replace(at + option.size(), std::string::npos, "**");
-  }
-  const std::size_t login_end = address.rfind('@');
-  if (login_end == std::string::npos) return address;
-  const std::size_t scheme_end = address.find("://");
-  const std::size_t colon = address.find(':', scheme_end < login_end ? scheme_end + 1 : 0);
-  if (colon < login_end) address.replace(colon + 1, login_end - colon - 1, "**");
-  return address;
-}
-
 void take_all_numbers(CLI::App& app) {
   for (CLI::Option* option : options_of(app)) {
     if (option->get_expected_max() == 0) continue;

@@ -30,10 +30,6 @@ CLI::Option* take_word(CLI::Option* option, const std::vector<std::string>& word
 /// Any text but an empty one, which an unset shell variable gives, and which would look like no option.
 CLI::Option* take_nonempty(CLI::Option* option);
 
-/// Replaces a password in the address, as in Celery's broker URL, by `**`. A network address with a login is
-/// invalid either way, and errors, logs and tables quote it.
-std::string without_password(std::string address);
-
 /// Gives a reader to every numeric option of `app` and its subcommands that has none. Left to itself, CLI11
 /// reads 010 as 8, -1 as 2^64-1 and an empty text as 0. Call it after all options are added.
 void take_all_numbers(CLI::App& app);

@@ -394,15 +394,6 @@ def open_peer(directory: Path, *, address: str, peers: Iterable[str], **options:
     return service
 
 
-def _without_password(address: str) -> str:
-    """The library refuses a network address with a login, such as a broker URL, and its error quotes it."""
-    if address.lstrip().startswith("shm:") or ("@" not in address and "?" not in address):
-        return address
-    from ._passwords import hide_password  # It imports `re`, which is slow.
-
-    return hide_password(address)
-
-
 def connect(addresses: str | Iterable[str], **options: Option) -> Service:
     """Connects to the first server that answers, such as "tls://a.example:7400", and reconnects as needed.
 
@@ -414,7 +405,6 @@ def connect(addresses: str | Iterable[str], **options: Option) -> Service:
         options["keep_alive"] = duration_text(options["keep_alive"], "keep_alive")
     each = [addresses] if isinstance(addresses, str) else iterate(addresses, "addresses")
     joined = ",".join(decode(c_text(address, "the address")) for address in each)
-    joined = ",".join(map(_without_password, joined.split(",")))
     has_authority = options.get("tls_authority") or options.get("credentials_file")
     if "tls://" in joined.lower() and not has_authority and not os.path.isdir("/usr/lib/ssl"):
         import ssl

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <utility>
 
+#include "os/url.hpp"
 #include "peerq/base/assert.hpp"
 
 namespace peerq::remote {
@@ -28,7 +29,8 @@ constexpr auto local_pause_max = std::chrono::milliseconds(250);
 constexpr std::uint32_t peer_refusals_max = 60;
 
 /// Adds the address to the error, unless the transport has done so.
-Error with_address(const std::string& address, Error why) {
+Error with_address(const std::string& given, Error why) {
+  const std::string address = os::without_password(given);
   if (why.detail.find(address) != std::string::npos) return why;
   return {why.code, address + ": " + (why.detail.empty() ? std::string(text_of(why.code)) : why.detail)};
 }
