@@ -108,7 +108,7 @@ int run(const std::string& directory) {
   auto outbox = node.declare_queue("outbox", {.max_receives = 5,
                                               .dead_letter_queue = "outbox.dead",
                                               .retry = {.base = 100ms, .cap = 1min},
-                                              .group_rate = {.per_second_thousandths = 5'000, .burst = 2}})
+                                              .group_rate = peerq::RateLimit::per_second(5, 2)})
                     .value();
   const auto mails = make_mails();
   for (const auto& mail : mails) send(outbox, mail);

@@ -49,6 +49,10 @@ PEERQ_API std::string replacement_warning(const GivenSubscription& given, const 
 /// For a declaration that implies the durability `sync`, and finds a queue that has `existing`.
 PEERQ_API std::string durability_warning(std::string_view queue, Durability existing);
 
+/// Tells the service that its caller reads rates with a unit, as in `1/m`. It then does not warn of slow
+/// ones.
+PEERQ_API void note_rates_have_units(QueueService& service);
+
 /// As `QueueService::delete_queue`, but returns the warning instead of logging it. It is empty unless other
 /// queues have lost their dead-letter queue.
 PEERQ_API Result<std::string> delete_queue_with_warning(QueueService& service, std::string_view name,

@@ -64,7 +64,9 @@ struct QueueDeclaration {
     Named<std::uint32_t> factor_thousandths = detail::Unnamed();
     Named<std::uint32_t> jitter_thousandths = detail::Unnamed();
   };
+  /// It also accepts a `RateLimit`, such as `RateLimit::per_second(20)`.
   struct Rate {
+    using Option = RateLimit;
     Named<std::uint64_t> per_second_thousandths = detail::Unnamed();
     Named<std::uint32_t> burst = detail::Unnamed();
   };

@@ -9,6 +9,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <type_traits>
 #include <vector>
 
 #include "peerq/base/limits.hpp"
@@ -59,12 +60,29 @@ struct RetryPolicy {
   friend bool operator==(const RetryPolicy&, const RetryPolicy&) = default;
 };
 
-/// A token bucket (S30). Each delivery costs one token.
+/// A token bucket (S30). Each delivery costs one token. Make one with `per_second` or `per_minute`.
 struct RateLimit {
   /// Tokens added per second, times 1,000: up to 10^10, or 0 for no limit.
   std::uint64_t per_second_thousandths = 0;
   /// Size of the bucket, up to 10^7. 0 means one second's worth of whole tokens, and at least 1.
   std::uint32_t burst = 0;
+
+  /// Rounds `count` to thousandths, but never to 0, which means no limit. A queue refuses a negative one.
+  static constexpr RateLimit per_second(double count, std::uint32_t burst_size = 0) noexcept {
+    const double thousandths = count * 1'000 + 0.5;
+    if (!(count >= 0 && thousandths < 1e18)) return {~std::uint64_t{0}, burst_size};
+    return {count > 0 && thousandths < 1 ? 1 : static_cast<std::uint64_t>(thousandths), burst_size};
+  }
+  static constexpr RateLimit per_minute(double count, std::uint32_t burst_size = 0) noexcept {
+    return per_second(count / 60, burst_size);
+  }
+
+  /// Converts to the rate of a `QueueDeclaration`, and names both of its fields.
+  template <class Declared>
+    requires std::is_same_v<typename Declared::Option, RateLimit>
+  operator Declared() const {  // NOLINT(google-explicit-constructor): a declaration reads like `QueueOptions`
+    return {per_second_thousandths, burst};
+  }
 
   friend bool operator==(const RateLimit&, const RateLimit&) = default;
 };

@@ -1,5 +1,7 @@
 #include "api/admin/declarations.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -9,6 +11,7 @@
 #include "calendar/spelling.hpp"
 #include "os/cancellation.hpp"
 #include "peerq/base/queue_option_table.hpp"
+#include "peerq/declaration_support.hpp"
 #include "peerq/engine/commands/validate.hpp"
 
 namespace peerq::detail {
@@ -65,6 +68,25 @@ void warn_about_options(const NodeState& state, std::string_view name, const Que
   const std::string warning = options_warning(name, options);
   if (!warning.empty()) log_queue_warning(state, warning);
 }
+
+void warn_of_slow_rates(NodeState& state, std::string_view name, const QueueOptions& options,
+                        const QueueOptions& before) {
+  constexpr std::uint64_t usual_thousandths_min = 100;
+  const auto check = [&](std::string_view option, const RateLimit QueueOptions::*rate) {
+    const std::uint64_t thousandths = (options.*rate).per_second_thousandths;
+    if (thousandths == 0 || thousandths >= usual_thousandths_min) return;
+    if (thousandths == (before.*rate).per_second_thousandths || state.rates_have_units()) return;
+    const os::CancellationDisabled no_cancellation;
+    state.warn_once(fmt::format(
+        "queue {0}: its {1} allows one delivery every {2} s, because per_second_thousandths is {3}; if you "
+        "meant {3} a second, write RateLimit::per_second({3})",
+        name, option, (1'000 + thousandths / 2) / thousandths, thousandths));
+  };
+  check("rate", &QueueOptions::rate);
+  check("group_rate", &QueueOptions::group_rate);
+}
+
+void note_rates_have_units(QueueService& service) { Access::state(service)->rates_have_units() = true; }
 
 Result<QueueOptions> declared_options(const NodeState& state, const engine::QueueConfig& queue,
                                       const QueueDeclaration& declaration) {

@@ -22,6 +22,10 @@ Error prepare_options(const port::Calendar& known, std::string_view name, QueueO
 Error prepare_options(NodeState& state, std::string_view name, QueueOptions& options);
 /// Logs the `options_warning`, if there is one.
 void warn_about_options(const NodeState& state, std::string_view name, const QueueOptions& options);
+/// Spells out each rate below 0.1 a second that differs from the one `before`, because a C++ program that
+/// writes `.rate = 20` has set 20 thousandths.
+void warn_of_slow_rates(NodeState& state, std::string_view name, const QueueOptions& options,
+                        const QueueOptions& before = {});
 
 /// Looks the name up in the catalog of the local or connected peer.
 std::optional<engine::QueueConfig> find_without_quorum(NodeState& state, std::string_view name,

@@ -107,6 +107,7 @@ Result<Queue> declare_queue_at(const std::shared_ptr<NodeState>& state, std::str
     // Only a declaration that names no durability can succeed although a new queue would get another.
     if (config && config->options.durability != options_if_created(*state, declaration).durability)
       state->warn_once(detail::durability_warning(name, config->options.durability));
+    if (config) warn_of_slow_rates(*state, name, detail::with_declared({}, declaration));
     if (config) return detail::handle_of(state, *config);
     const errc code = config.error().code;
     if (code != errc::queue_exists && code != errc::queue_deleted && code != errc::in_use)
@@ -284,6 +285,7 @@ Result<Queue> QueueService::create_queue(std::string_view name, const QueueOptio
   auto created = naming_queue(name, detail::execute(*state_, std::move(create)));
   if (!created) return std::move(created).error();
   warn_about_options(*state_, name, options);
+  warn_of_slow_rates(*state_, name, options);
   return detail::handle_of(state_, *created->config);
 }
 
@@ -298,6 +300,7 @@ Result<Queue> QueueService::create_or_update_queue(std::string_view name, const 
       // Creating an existing queue does not compare the tags (S6).
       if (created->config->options.tags == options.tags) {
         warn_about_options(*state_, name, options);
+        warn_of_slow_rates(*state_, name, options);
         return detail::handle_of(state_, *created->config);
       }
     } else if (created.error() != errc::queue_exists) {
@@ -345,8 +348,10 @@ Result<void> QueueService::update_queue(std::string_view name, const QueueOption
   engine::UpdateQueue update{name, QueueId(), options};
   if (Error error = prepare_options(*state_, name, update.options); error.code != errc::ok) return error;
   auto updated = naming_queue(name, detail::execute(*state_, std::move(update)));
-  if (updated) warn_about_options(*state_, name, options);
-  return detail::without_reply(std::move(updated));
+  if (!updated) return std::move(updated).error();
+  warn_about_options(*state_, name, options);
+  warn_of_slow_rates(*state_, name, options);
+  return {};
 }
 
 Result<void> QueueService::edit_queue(std::string_view name, UniqueFunction<void(QueueOptions&)> edit) {
@@ -357,9 +362,11 @@ Result<void> QueueService::edit_queue(std::string_view name, UniqueFunction<void
   do {
     auto current = config_of(*state_, name);
     if (!current) return std::move(current).error();
+    const QueueOptions before = current->options;
     edit(current->options);
     if (Error error = prepare_options(*state_, name, current->options); error.code != errc::ok) return error;
     auto updated = update_if_unchanged(*state_, *current, {state_->call_timeout()});
+    if (updated) warn_of_slow_rates(*state_, name, current->options, before);
     if (updated.error() != errc::in_use) return updated;
   } while (clock.steady() < deadline);
   return Error(errc::timeout,

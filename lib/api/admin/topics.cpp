@@ -257,7 +257,9 @@ Result<Queue> subscribe_to_topic(const QueueHandle& topic, std::string_view queu
   if (auto checked = detail::check_subjects(options.subjects); !checked) return std::move(checked).error();
   const auto attempt = [&] { return try_subscribe(topic, queue, options, wait); };
   auto subscriber = repeat_on_conflict(topic.node, queue, wait.timeout, errc::in_use, attempt);
-  if (subscriber) topic.node->warn_once(detail::subjects_warning({topic.name, queue, options.subjects}));
+  if (!subscriber) return subscriber;
+  topic.node->warn_once(detail::subjects_warning({topic.name, queue, options.subjects}));
+  warn_of_slow_rates(*topic.node, queue, detail::with_declared({}, options.queue));
   return subscriber;
 }
 

@@ -73,7 +73,8 @@ Result<std::uint64_t> Queue::retry_now(std::span<const MessageId> ids) const {
 
 Result<std::uint64_t> Queue::retry_all_now() const {
   if (handle_->origin.session != SessionId())
-    return Error(errc::not_supported, "retry_all_now makes several changes, so it cannot be a session request");
+    return Error(errc::not_supported,
+                 "retry_all_now makes several changes, so it cannot be a session request");
   std::uint64_t ended = 0;
   const Result<void> result = end_all_retry_delays(*this, *handle_, ended);
   return count_of_ended_delays(result, ended);

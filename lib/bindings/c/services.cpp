@@ -13,6 +13,7 @@
 #include "c/receive_ahead.hpp"
 #include "peerq/client.hpp"
 #include "peerq/cluster_credentials.hpp"
+#include "peerq/declaration_support.hpp"
 #include "peerq/node.hpp"
 
 namespace peerq::c {
@@ -135,6 +136,7 @@ template <class Service>
                                                 bool uses_tls = false) {
   auto handle = std::make_unique<ServiceHandle>();
   const auto service = std::make_shared<Service>(std::move(opened).value());
+  detail::note_rates_have_units(*service);
   handle->service = std::make_shared<OpenService>(service, std::move(log));
   if (uses_tls) {
     ExitList<true>::add(handle->service);

@@ -128,6 +128,39 @@ TEST_CASE("every call that leaves a dead-letter queue without max_receives logs 
   CHECK(warnings("g") == 0);
 }
 
+TEST_CASE("options and declarations accept a rate per second or per minute", "[api]") {
+  STATIC_CHECK(RateLimit::per_second(20) == RateLimit{20'000, 0});
+  STATIC_CHECK(RateLimit::per_minute(10, 3) == RateLimit{167, 3});
+  STATIC_CHECK(RateLimit::per_second(0.0001) == RateLimit{1, 0});
+  STATIC_CHECK(RateLimit::per_second(0) == RateLimit{});
+  const TemporaryDirectory directory;
+  auto node = Node::open({.data_dir = directory.inside("data")}).value();
+  const auto declared = node.declare_queue(
+      "a", {.rate = RateLimit::per_second(0.5), .group_rate = RateLimit::per_minute(30, 2)});
+  CHECK(declared->options()->rate == RateLimit{500, 0});
+  CHECK(declared->options()->group_rate == RateLimit{500, 2});
+  CHECK(node.create_queue("b", {.rate = RateLimit::per_second(-1)}).error() == errc::invalid_argument);
+}
+
+TEST_CASE("a rate below 0.1 a second that C++ sets is spelled out once", "[api]") {
+  const TemporaryDirectory directory;
+  const auto log = std::make_shared<RecordedLog>();
+  auto node = Node::open({.data_dir = directory.inside("data"), .observer = log}).value();
+  const auto warnings = [&](const std::string& queue) {
+    return log->count(LogLevel::warning, "queue " + queue + ": its rate allows one delivery every 50 s");
+  };
+  const RateLimit slow{20};
+  REQUIRE(node.create_queue("a", {.rate = slow}));
+  for (int i = 0; i < 2; ++i) REQUIRE(node.declare_queue("b", {.rate = slow}));
+  REQUIRE(node.create_or_update_queue("c", {.rate = slow}));
+  for (const char* name : {"d", "e"}) REQUIRE(node.create_queue(name, {.rate = {100}}));
+  REQUIRE(node.update_queue("d", {.rate = slow}));
+  REQUIRE(node.edit_queue("e", [&](QueueOptions& options) { options.rate = slow; }));
+  REQUIRE(node.declare_topic("topic").value().subscribe("f", {.queue = {.rate = slow}}));
+  for (const char* name : {"a", "b", "c", "d", "e", "f"}) CHECK(warnings(name) == 1);
+  CHECK(log->count(LogLevel::warning, "allows one delivery") == 6);
+}
+
 TEST_CASE("an option gets a warning only while it lacks the one that it depends on", "[api]") {
   const auto warns = [](const QueueOptions& options) { return !options_warning("q", options).empty(); };
   CHECK_FALSE(warns({}));

@@ -299,7 +299,9 @@ DeclaredQueues read_declared_queues(const ConfigFile& file, const CLI::App& comm
 }
 
 QueueDeclarer::QueueDeclarer(QueueService& service, Observer& log, const CLI::App& command)
-    : service_(service), log_(log), command_(command) {}
+    : service_(service), log_(log), command_(command) {
+  detail::note_rates_have_units(service);
+}
 
 QueueDeclarer::~QueueDeclarer() {
   {
