@@ -15,6 +15,7 @@
 #include "peerq/cluster_credentials.hpp"
 #include "peerq/declaration_support.hpp"
 #include "peerq/node.hpp"
+#include "peerq/parameters.hpp"
 
 namespace peerq::c {
 
@@ -301,7 +302,10 @@ int peerq_connect(const char* addresses, const peerq_options* options, peerq_ser
     auto& out = output(service, "service");
     std::vector<std::string> list;
     append_list(text_argument(addresses, "addresses"), list);
-    auto log = std::make_unique<ServiceLog>(options, addresses);
+    std::string source;
+    for (const std::string& address : list)
+      source += (source.empty() ? "" : ",") + detail::input::without_password(address);
+    auto log = std::make_unique<ServiceLog>(options, source);
     const ClientOptions client = read_client_options(options, *log);
     const bool uses_tls = std::string_view(addresses).find("tls://") != std::string_view::npos ||
                           !client.tls.authority_file.empty() || !client.tls.certificate_file.empty();
