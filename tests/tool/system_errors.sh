@@ -1,6 +1,6 @@
 #!/bin/sh
 # Errors that come from the operating system name their true cause.
-# steps: address_in_use missing_file no_permission no_descriptors
+# steps: address_in_use missing_file no_permission no_descriptors little_address_space
 . "$(dirname "$0")/common.sh"
 
 # Fails if the last error blames the disk or a queue, or repeats OpenSSL's placeholder.
@@ -84,6 +84,18 @@ no_descriptors() {
     failures=$((failures + 1))
   done
   fail "64 descriptors are not enough: $(cat errors)"
+}
+
+# What glibc's arenas leave of the address space depends on the limit, so several are tried.
+little_address_space() {
+  line=$(head -c 100000 /dev/zero | tr '\0' x)
+  for mib in 400 408 416 424 432 440 448 456; do
+    rm -rf data
+    "$tool" --dir data queue create jobs >output
+    ! yes "$line" | prlimit --as=$((mib << 20)) "$tool" --dir data send jobs --lines 2>errors ||
+      fail "the queue never filled"
+    grep -q 'no room for more data.*ulimit -v is' errors || fail "with $mib MiB: $(cat errors)"
+  done
 }
 
 "$step"

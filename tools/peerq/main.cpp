@@ -1,5 +1,8 @@
 // The command line tool: runs a server, or works with the queues of one.
 
+#include <malloc.h>
+#include <sys/resource.h>
+
 #include <iostream>
 
 #include "tools/peerq/cli/command_line.hpp"
@@ -124,11 +127,21 @@ Exit run(int argc, char** argv) {
   return Exit::wrong_usage;
 }
 
+/// glibc reserves 64 MiB for the heap of each thread, which can use up all that `ulimit -v` allows.
+void use_one_heap_if_address_space_is_limited() {
+#ifdef M_ARENA_MAX
+  constexpr rlim_t ample_bytes = rlim_t{4} << 30;
+  rlimit limit{};
+  if (::getrlimit(RLIMIT_AS, &limit) == 0 && limit.rlim_cur < ample_bytes) ::mallopt(M_ARENA_MAX, 1);
+#endif
+}
+
 }  // namespace
 }  // namespace peerq::tool
 
 int main(int argc, char** argv) {
   peerq::tool::let_interrupts_end_process();
+  peerq::tool::use_one_heap_if_address_space_is_limited();
   try {
     return static_cast<int>(peerq::tool::run(argc, argv));
   } catch (const std::exception& error) {
