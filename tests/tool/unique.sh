@@ -30,7 +30,9 @@ modes() {
 
 keys() {
   expect 0 '^sent 2$' peerq send plain b c --unique-key page
+  grep -q 'queue plain ignores --unique-key' errors || fail "no warning of the ignored key"
   expect 0 '^sent 1, 1 duplicate$' peerq send first c d --unique-key other
+  [ ! -s errors ] || fail "a needless warning: $(cat errors)"
   expect 0 '"duplicates":2' peerq --json stats first
   expect 0 'key other' peerq list first
   expect 0 'other' peerq peek first

@@ -19,6 +19,9 @@ void create_directory_if_new(const Common& common);
 /// A warning if the name of a new queue promises what its options do not keep; otherwise empty.
 std::string name_warning(const std::string& name, const QueueOptions& options);
 
+/// Call it for a message with a unique key.
+void warn_if_key_is_ignored(const Common& common, const Queue& queue);
+
 /// "1 message", "2 messages".
 std::string count_with_noun(std::uint64_t count, std::string_view noun);
 

@@ -200,9 +200,11 @@ void send_everything(const Common& common, const SendArguments& wanted, BatchSen
   sender.flush();
 }
 
-SendTarget open_send_target(QueueService& service, const SendArguments& wanted) {
+SendTarget open_send_target(const Common& common, QueueService& service, const SendArguments& wanted) {
   if (wanted.is_publish) return need(service.open_topic(wanted.target));
-  return need(service.open_queue(wanted.target));
+  Queue queue = need(service.open_queue(wanted.target));
+  if (!wanted.unique_key.empty()) warn_if_key_is_ignored(common, queue);
+  return queue;
 }
 
 void send_messages(const Common& common, const SendArguments& wanted) {
@@ -215,7 +217,7 @@ void send_messages(const Common& common, const SendArguments& wanted) {
   if (wanted.deliver_at_ms)
     options.deliver_at = std::chrono::system_clock::time_point(Milliseconds(*wanted.deliver_at_ms));
   Reached service = reach(common);
-  BatchSender sender(open_send_target(service, wanted), std::move(options), common);
+  BatchSender sender(open_send_target(common, service, wanted), std::move(options), common);
   try {
     send_everything(common, wanted, sender);
   } catch (Failure& failure) {
