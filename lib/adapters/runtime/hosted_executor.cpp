@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "peerq/base/assert.hpp"
+#include "peerq/base/result.hpp"
 #include "runtime/futex.hpp"
 #include "runtime/lane_executor.hpp"
 #include "runtime/system_clock.hpp"
@@ -58,21 +59,60 @@ class Strand : public LaneTasks, public std::enable_shared_from_this<Strand> {
   static constexpr int tasks_per_turn = 32;
   static constexpr std::chrono::nanoseconds host_timer_max = std::chrono::seconds(1);
 
+  /// A task for the application's executor: the strand's next turn, or its timer for the time `at`. If the
+  /// application destroys it unused, the strand must not wait for it for ever.
+  class HostTask {
+   public:
+    explicit HostTask(std::shared_ptr<Strand> strand, SteadyTime at = SteadyTime::never()) noexcept
+        : strand_(std::move(strand)), at_(at) {}
+    HostTask(HostTask&&) noexcept = default;
+    HostTask& operator=(HostTask&&) = delete;
+    ~HostTask() {
+      // If the post itself throws, `call_host` reports that exception.
+      if (strand_ == nullptr || std::uncaught_exceptions() != 0 || !strand_->can_report_loss()) return;
+      if (at_ == SteadyTime::never()) {
+        strand_->report_lost_turn();
+      } else if (!strand_->runs_caller()) {
+        strand_->on_host_timer(at_);  // the turn that this posts finds out whether the executor is gone
+      }
+    }
+
+    void operator()() {
+      const auto strand = std::move(strand_);
+      if (at_ == SteadyTime::never()) return strand->run();
+      strand->on_host_timer(at_);
+    }
+
+   private:
+    std::shared_ptr<Strand> strand_;
+    SteadyTime at_;
+  };
+
+  bool can_report_loss() const noexcept { return !stopping_.load() && on_exception_; }
+
+  void report_lost_turn() noexcept {
+    call_host([] {
+      detail::throw_bad_result(
+          {errc::closed, "its executor or Asio context was destroyed; close the node or client first"});
+    });
+    if (lane_ == port::Lane::callback) run();
+  }
+
   void schedule() {
     std::uint32_t expected = idle;
     if (state_.compare_exchange_strong(expected, scheduled)) post_to_host();
   }
 
   void post_to_host() {
-    const auto turn = [self = shared_from_this()] { self->run(); };
+    const auto self = shared_from_this();
     const bool is_posted = call_host([&] {
       if (lane_ == port::Lane::core) {
-        host_.post(turn);
+        host_.post(HostTask(self));
       } else {
-        host_.post_blocking(turn);
+        host_.post_blocking(HostTask(self));
       }
     });
-    if (!is_posted && lane_ == port::Lane::callback) turn();
+    if (!is_posted && lane_ == port::Lane::callback) run();
   }
 
   template <class Call>
@@ -109,7 +149,7 @@ class Strand : public LaneTasks, public std::enable_shared_from_this<Strand> {
     const SteadyTime at = std::min(next, steady_now() + host_timer_max);
     host_timer_at_.store(at);
     const auto delay = std::max(at - steady_now(), std::chrono::nanoseconds(0));
-    call_host([&] { host_.post_after(delay, [self = shared_from_this(), at] { self->on_host_timer(at); }); });
+    call_host([&] { host_.post_after(delay, HostTask(shared_from_this(), at)); });
   }
 
   /// A timer that was superseded by an earlier one leaves `host_timer_at_` unchanged.

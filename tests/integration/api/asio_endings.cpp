@@ -13,6 +13,8 @@
 #include <boost/asio/use_awaitable.hpp>
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
+#include <catch2/matchers/catch_matchers_string.hpp>
+#include <future>
 #include <memory>
 #include <optional>
 #include <thread>
@@ -26,6 +28,7 @@ namespace peerq::test::asio_endings {
 namespace {
 
 using namespace std::chrono_literals;
+using Catch::Matchers::ContainsSubstring;
 namespace asio = boost::asio;
 
 /// Each handler holds a copy, so the use count tells how many of them exist.
@@ -237,20 +240,26 @@ TEST_CASE("a destroyed context stops its deleting receive, and lets its send fin
 }
 
 TEST_CASE("a node that runs on a destroyed context fails, and says why", "[api][asio]") {
+  const bool loses_blocking = GENERATE(false, true);
+  CAPTURE(loses_blocking);
   const TemporaryDirectory directory;
-  asio::thread_pool quick(1);
+  std::optional<asio::thread_pool> quick(1);
   std::optional<asio::thread_pool> blocking(3);
-  const auto executor = make_asio_executor(quick.get_executor(), blocking->get_executor());
+  const auto executor = make_asio_executor(quick->get_executor(), blocking->get_executor());
   Node node = Node::open({.data_dir = directory.inside("data"), .executor = executor}).value();
-  REQUIRE(node.create_queue("jobs"));
-  blocking->join();
-  blocking.reset();
-  CHECK_THROWS_AS(executor->post_blocking([] {}), BadResult);
-  const Error error = node.close(2s).error();
-  CAPTURE(error.text());
-  // If the context took a task of the node with it, the close waits for that task until its deadline.
-  CHECK((error == errc::timeout ||
-         error.detail.find("Asio context that it runs on was destroyed") != std::string::npos));
+  const Queue queue = node.create_queue("jobs").value();
+  auto& lost = loses_blocking ? blocking : quick;
+  lost->stop();
+  lost->join();
+  // The stopped context gets a timer and a completion handler, which it takes with it.
+  const auto answer = std::make_shared<std::promise<Error>>();
+  queue.receive_async({.wait = 1ms}, [answer](const auto& result) { answer->set_value(result.error()); });
+  lost.reset();
+  CHECK(answer->get_future().wait_for(20s) == std::future_status::ready);
+  Error error;
+  REQUIRE(eventually([&] { return (error = queue.receive({.wait = 1ms}).error()) != errc::ok; }));
+  CHECK_THAT(error.text(), ContainsSubstring("was destroyed; close the node or client first"));
+  CHECK(node.close().error() == errc::node_failed);
 }
 
 }  // namespace
