@@ -40,10 +40,19 @@ class ContextValues {
     return values_.begin();
   }
 
+  /// A context that another thread destroys meanwhile waits for the value's destructor.
   void remove(List::iterator position) {
     List removed;
-    const std::lock_guard lock(mutex_);
-    if (!is_shut_down_) removed.splice(removed.end(), values_, position);
+    {
+      const std::lock_guard lock(mutex_);
+      if (is_shut_down_) return;
+      removed.splice(removed.end(), values_, position);
+      ++uses_;
+    }
+    const ContextValues* const outer = std::exchange(removing_here, this);
+    removed.clear();
+    removing_here = outer;
+    end_use();
   }
 
   /// Returns false if the context has shut down. Otherwise the values stay alive until `end_use`.
@@ -62,11 +71,14 @@ class ContextValues {
     List removed;
     std::unique_lock lock(mutex_);
     is_shut_down_ = true;
-    unused_.wait(lock, [this] { return uses_ == 0; });
+    // A value may be the last owner of its context, so this thread does not wait for itself.
+    if (removing_here != this) unused_.wait(lock, [this] { return uses_ == 0; });
     removed.swap(values_);
   }
 
  private:
+  static inline thread_local const ContextValues* removing_here = nullptr;
+
   std::mutex mutex_;
   std::condition_variable unused_;
   List values_;
@@ -103,10 +115,9 @@ std::shared_ptr<ContextValues> values_of([[maybe_unused]] const Executor& execut
     return asio::use_service<ContextService>(context).values();
   };
   if constexpr (!uses_system_threads<Executor>) {
-    if constexpr (requires {
-                    { asio::query(executor, asio::execution::context) } -> ApplicationContext;
-                  }) {
-      return values_in(asio::query(executor, asio::execution::context));
+    if constexpr (requires { asio::query(executor, asio::execution::context); }) {
+      if constexpr (ApplicationContext<decltype(asio::query(executor, asio::execution::context))>)
+        return values_in(asio::query(executor, asio::execution::context));
     } else if constexpr (requires {
                            { executor.context() } -> ApplicationContext;
                          }) {

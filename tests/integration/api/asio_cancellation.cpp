@@ -319,6 +319,8 @@ std::vector<Delivery> receive_despite_cancellation(QueueService& service, const 
                      asio::bind_cancellation_slot(signal.slot(), asio::bind_executor(io, keep)));
   for (const Queue& queue : queues)
     REQUIRE(eventually([&] { return queue.statistics().value().ready == 0; }));
+  // A later change of the same shard is answered after the receive.
+  REQUIRE(service.declare_queue("later").value().send("change"));
   signal.emit(Type::terminal);
   io.run();
   return deliveries;

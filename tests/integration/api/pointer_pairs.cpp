@@ -94,7 +94,7 @@ TEST_CASE("no Asio call without options, and no typed asynchronous call, takes t
   PEERQ_CHECK_REFUSES_PAIR(async_publish(some<Topic>(), {a, b}));
   PEERQ_CHECK_REFUSES_PAIR(async_request(some<Queue>(), {a, b}, IgnoresAnswer()));
   PEERQ_CHECK_REFUSES_PAIR(async_send(some<Texts>(), {a, b}));
-  PEERQ_CHECK_REFUSES_PAIR(async_send(some<Texts>(), {a, b}, SendOptions()));
+  PEERQ_CHECK_REFUSES_PAIR(async_send(some<Texts>(), {a, b}, some<SendOptions>()));
   PEERQ_CHECK_REFUSES_PAIR(some<Texts>().send_async({a, b}, IgnoresAnswer()));
   PEERQ_CHECK_REFUSES_PAIR(some<Texts>().send_async({a, b}, {}, IgnoresAnswer()));
 }
