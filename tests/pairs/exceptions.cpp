@@ -1,5 +1,6 @@
 // The cases in which an expectation does not hold. docs/semantics.md has the same list.
 
+#include <algorithm>
 #include <array>
 
 #include "pairs/expectations.hpp"
@@ -58,7 +59,23 @@ bool redriven_key(const Record& record, const Violation& violation) {
   return record.setup.send_way == SendWay::redrive && record.setup.is_unique() && is_repeated_key(violation);
 }
 
-constexpr std::array<KnownException, 7> exceptions{{
+/// The check of the counter cannot tell which of the duplicates is missing from it.
+bool uncounted_duplicate(const Record& record, const Violation& violation) {
+  const Setup& setup = record.setup;
+  if (setup.send_way != SendWay::batch || setup.queue.overflow != Overflow::block || setup.is_unique() ||
+      violation.expectation != Expectation::delivered || !send_failed_with(violation, errc::ok))
+    return false;
+  const Job& job = *violation.job;
+  const auto is_original = [&job](const Job& other) {
+    return other.number < job.number && other.plan.item == job.plan.item && other.send_error == errc::ok;
+  };
+  const auto was_refused = [](const Job& other) { return other.send_error == errc::queue_full; };
+  const bool has_id = setup.queue.content_based_deduplication || !job.options.deduplication_id.empty();
+  return has_id && std::ranges::any_of(record.jobs, is_original) &&
+         std::ranges::any_of(record.jobs, was_refused);
+}
+
+constexpr std::array<KnownException, 8> exceptions{{
     {"S23: the server cannot tell a lost answer from a slow worker", lost_answer},
     {"S69: receive_and_delete delivers at most once", deleted_on_receipt},
     {"S71: an expired lease cannot be told from a crash", expired_lease},
@@ -66,6 +83,7 @@ constexpr std::array<KnownException, 7> exceptions{{
     {"S96: a redrive must neither discard a dead letter nor displace a newer job", redriven_key},
     {"S97: without a cap on delays, steady edits would postpone a job for ever", capped_delay},
     {"S101: a publish is atomic, so that the publisher can repeat it", atomic_publish},
+    {"S109: a batch that never has its turn writes nothing, not even a count", uncounted_duplicate},
 }};
 
 }  // namespace

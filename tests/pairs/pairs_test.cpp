@@ -104,6 +104,15 @@ std::vector<Combination> pairs_with_bridge(bool has_bridge) {
   return chosen;
 }
 
+Combination combination_of(const std::set<std::string>& names) {
+  Combination chosen;
+  for (const Feature& feature : all_features()) {
+    if (names.contains(feature.name)) chosen.push_back(&feature);
+  }
+  REQUIRE(chosen.size() == names.size());
+  return chosen;
+}
+
 /// A way to send, a way to consume, and a few more features.
 Combination random_combination(std::mt19937_64& random) {
   const std::vector<Feature>& features = all_features();
@@ -119,7 +128,11 @@ Combination random_combination(std::mt19937_64& random) {
 }
 
 TEST_CASE("each pair of features in the test kit meets the five expectations", "[heavy]") {
-  const std::vector<Verdict> verdicts = check_all(pairs_with_bridge(false), 1);
+  std::vector<Combination> combinations = pairs_with_bridge(false);
+  // One of the exceptions needs more than two features.
+  combinations.push_back(
+      combination_of({"send=batch", "overflow=block", "content_based_deduplication=true"}));
+  const std::vector<Verdict> verdicts = check_all(std::move(combinations), 1);
   check_refusals(verdicts);
   if (selection() != nullptr) return;
   for (const KnownException& exception : known_exceptions()) {
