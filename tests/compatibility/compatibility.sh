@@ -47,7 +47,7 @@ is_current() {
 fits_in_namespace() { ! grep -qE '^(#include "|template <>|namespace peerq)' "$1"; }
 
 if [ "$name" = examples ] || [ "$name" = joined ]; then
-  compile() { "$@" -std=c++20 -fsyntax-only -DEMAIL_SERVER='"server.py"'; }
+  compile() { "$@" -std=c++20 -fsyntax-only -DEMAIL_SERVER='"server.py"' -DEMAIL_PYTHON='"python3"'; }
   : >headers.hpp
   echo '#include "headers.hpp"' >joined.cpp
   # The demo has many small sources; as one unit it takes a tenth of the time.

@@ -11,6 +11,7 @@
 #include <peerq/server.hpp>
 #include <peerq/tool_support.hpp>
 #include <peerq/transports/inproc.hpp>
+#include <peerq/version.hpp>
 #include <stdexcept>
 
 #include "fourth_release.hpp"
@@ -96,7 +97,8 @@ void add_coalesced_calls(Node& node, const std::string& name) {
     queue.send_async(fmt::format("send {}", i), {.unique_key = key}, answer);
   });
   const std::uint64_t requests = node.metrics().value().send_latency.count - before;
-  if (requests == 0 || requests > sends / 2)
+  // The release counted a coalesced batch as one request. Later versions count each of its calls.
+  if (version().starts_with("0.4.") && (requests == 0 || requests > sends / 2))
     throw std::runtime_error(fmt::format("the sends were not coalesced: they took {} requests", requests));
   client.create_queue("notes." + name).value().send(std::to_string(requests)).value();
 
