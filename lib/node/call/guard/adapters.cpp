@@ -47,7 +47,8 @@ class GuardedService final : public Service, public port::PeerListener {
     if (!request->finished()) guard_.end(request);
   }
 
-  /// After a failure, the handler of an ended call sets the word.
+  /// If the node fails, the guard ends the open calls. The handler of the awaited call then sets `word`, so
+  /// this method goes on waiting for that.
   void await_word(std::atomic<std::uint32_t>& word) override {
     if (guard_.run([&] { inner_->await_word(word); })) return;
     guard_.await_empty();
@@ -88,7 +89,7 @@ class GuardedService final : public Service, public port::PeerListener {
   void on_messages(PeerId from, std::vector<port::PeerEnvelope>&& messages) override {
     if (listener_ != nullptr) guard_.run([&] { listener_->on_messages(from, std::move(messages)); });
   }
-  // These two may create the route to the shard.
+  // The next two methods run inside the guard, because they may create the route to the shard.
   std::optional<port::Server> leader_of(ShardId shard) override {
     std::optional<port::Server> leader;
     guard_.run([&] { leader = inner_->leader_of(shard); });
@@ -100,7 +101,7 @@ class GuardedService final : public Service, public port::PeerListener {
     return until;
   }
 
-  // These only read what is published for other threads.
+  // The remaining methods need no guard, because they only read state that is published for other threads.
   PrincipalId principal() const noexcept override { return inner_->principal(); }
   std::shared_ptr<const port::Permissions> permissions() const override { return inner_->permissions(); }
   std::size_t standing_receives() const noexcept override { return inner_->standing_receives(); }

@@ -1,8 +1,9 @@
 #pragma once
-// Where threads enter the `ExceptionGuard`: callers and peers, an executor's lanes, and a transport.
+// The wrappers through which threads enter the `ExceptionGuard`. There is one for a service (called by the
+// application and by other peers), one for an executor's lanes, and one for a transport's connections.
 //
-// A consumer's threads, the journal's moves and a host executor that refuses a task stay outside the guard,
-// and report their exceptions to it.
+// Three kinds of code stay outside the guard, and report their exceptions to it: a consumer's threads, the
+// threads that move the journal, and the call in which the application's `HostExecutor` refuses a task.
 
 #include <memory>
 #include <utility>
@@ -13,17 +14,20 @@
 
 namespace peerq::node {
 
-/// Calls `inner` inside the guard of its environment. After a failure every call ends with node_failed, and
-/// `shut` discards the node. The result is also a `port::PeerListener`, which passes peer messages on if
-/// `inner` is one. Returns `inner` itself if it has no guard.
+/// Returns a service that calls `inner` inside the guard of `inner`'s environment. After a failure, every
+/// call ends with node_failed, and `shut` releases the node's resources (`ExceptionGuard::discard`). The
+/// result is also a `port::PeerListener`, and passes peer messages on to `inner` if `inner` implements that
+/// interface. If the environment has no guard, returns `inner` itself.
 std::shared_ptr<Service> make_guarded_service(std::shared_ptr<Service> inner);
 
-/// Runs the tasks of `inner` inside the guard, and drops them after a failure. Only the callback lane goes
-/// on: it runs user code outside the guard, and an exception there is reported. `discard` stops `inner`.
+/// Returns an executor that runs its tasks on `inner`, inside the guard, and drops them after a failure. The
+/// callback lane is the exception: its tasks are user code, so they run outside the guard and continue after
+/// a failure. An exception from such a task is reported to the guard. `ExceptionGuard::discard` stops
+/// `inner`.
 std::shared_ptr<port::Executor> make_guarded_executor(std::shared_ptr<ExceptionGuard> guard,
                                                       std::shared_ptr<port::Executor> inner);
 
-/// Passes the events of a connection on inside the guard, and drops them after a failure.
+/// Passes the events of a connection to another handler inside the guard, and drops them after a failure.
 class GuardedHandler final : public port::ConnectionHandler {
  public:
   /// `guard` may be null.

@@ -13,7 +13,7 @@
 namespace peerq::node {
 namespace {
 
-/// Unwinds a thread that may not continue after another thread's exception.
+/// Is thrown to unwind a thread that must not continue its work, because the guard has failed meanwhile.
 struct GuardHasFailed {};
 
 }  // namespace
@@ -57,7 +57,8 @@ void ExceptionGuard::leave() noexcept {
   os::ApplicationSanitizer::leave_library();
 }
 
-/// Takes the calling thread out of the guard, however often it has entered. Returns whether it was inside.
+/// Takes the calling thread out of the guard, even if it has entered several times. Returns whether the
+/// thread was inside.
 bool ExceptionGuard::leave_all() noexcept {
   bool was_inside = false;
   for (Scope* scope = innermost(); scope != nullptr; scope = scope->outer) {
@@ -74,7 +75,9 @@ void ExceptionGuard::fail() noexcept {
     if (has_failed()) return;
     std::snprintf(cause_.data(), cause_.size(), "the %s has stopped after an exception: %s", subject_,
                   os::current_exception_text());
-    state_.fetch_add(failed + 1);  // this thread counts as inside, in case no other is
+    // Count this thread as inside, so that the `leave` below ends the open calls if no other thread is
+    // inside.
+    state_.fetch_add(failed + 1);
     os::ApplicationSanitizer::enter_library();
   }
   observer_->log(LogLevel::error, cause_.data());
@@ -145,7 +148,7 @@ void ExceptionGuard::untrack(std::span<const RequestPointer> requests) noexcept 
   }
 }
 
-/// Requires the lock.
+/// Removes the request from the list of tracked requests. The caller must hold `mutex_`.
 RequestPointer ExceptionGuard::unlink(Request& request) noexcept {
   Request* const older = std::exchange(request.tracking.older, nullptr);
   Request* const newer = std::exchange(request.tracking.newer, nullptr);
@@ -156,11 +159,12 @@ RequestPointer ExceptionGuard::unlink(Request& request) noexcept {
 
 void ExceptionGuard::end(const RequestPointer& request) const noexcept {
   request->error = failure();
-  request->reply = {};  // a grant can own a part of the store
+  request->reply = {};  // a grant could keep a part of the store alive
   complete_failed(executor_.lock().get(), request);
 }
 
-/// Runs when the count of a failed guard falls to 0. That happens again after each refused `enter`.
+/// Ends all tracked requests. It is called when the last thread leaves a failed guard. Each refused `enter`
+/// can call it again, and it then does nothing.
 void ExceptionGuard::end_tracked() noexcept {
   std::unique_lock lock(mutex_);
   if (stage_ != Stage::in_use) return;
@@ -188,7 +192,8 @@ bool ExceptionGuard::await_ended(std::chrono::nanoseconds timeout) noexcept {
   PEERQ_ASSERT(has_failed());
   leave_all();
   std::unique_lock lock(mutex_);
-  constexpr std::chrono::nanoseconds timeout_max = std::chrono::years(10);  // within the clock's range
+  // Limit the timeout, so that the deadline does not overflow the clock's range.
+  constexpr std::chrono::nanoseconds timeout_max = std::chrono::years(10);
   return stage_changed_.wait_for(lock, std::min(timeout, timeout_max),
                                  [this] { return stage_ == Stage::ended; });
 }

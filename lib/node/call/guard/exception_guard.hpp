@@ -1,11 +1,16 @@
 #pragma once
-// Turns an exception in any part of a node or client into a failure of the whole.
+// This folder turns an exception in any component of a node or client into a failure of the whole node or
+// client. lib/api/open creates the `ExceptionGuard`, and wraps the service and the executors in the adapters
+// of adapters.hpp. lib/node/remote does the same for connections. The folder has no thread of its own: its
+// code runs on every thread that enters the node, whether that belongs to the application, an executor or a
+// transport.
 //
 // The components are not exception safe: after a failed allocation, a strand may stay locked, a request may
-// be in no list, and a table may be half changed. So threads use them only inside the guard, and after the
-// first exception no thread enters again. The last one to leave ends all open calls with node_failed. Closing
-// then releases the threads and files without running the components. Nothing more is written, so the
-// directory is as after a crash. None of these steps needs an allocation.
+// be missing from every list, and a table may be half changed. Threads therefore use the components only
+// inside the guard, and after the first exception no thread can enter it again. The last thread to leave ends
+// all open calls with node_failed. Closing then releases the threads and files without running the
+// components. Nothing more is written, so the data directory is in the same state as after a crash. None of
+// these steps needs an allocation.
 
 #include <array>
 #include <atomic>
@@ -26,7 +31,9 @@
 
 namespace peerq::node {
 
-/// A root, its spread replicas and its forwarding clients share one. **Thread** any.
+/// A node has one guard, which its main store, its replicas of spread shards and its forwarding clients
+/// share.
+/// **Thread** any.
 class ExceptionGuard {
  public:
   /// `subject` is "node" or "client". `observer` may be null.
@@ -39,8 +46,9 @@ class ExceptionGuard {
   /// Sets the executor on which callers wait and completion handlers run. Call it before `run`.
   void set_executor(std::weak_ptr<port::Executor> executor) noexcept { executor_ = std::move(executor); }
 
-  /// Runs `work` inside the guard. Returns false if it threw, or did not run because of an earlier failure.
-  /// It may complete calls, so the caller must hold no lock. Calls nest.
+  /// Runs `work` inside the guard. Returns false if `work` threw, or was not run because of an earlier
+  /// failure. Leaving the guard may complete open calls, so the caller must not hold a lock. Calls of `run`
+  /// may be nested.
   template <class Work>
   bool run(Work&& work) {
     const Scope scope(*this);
@@ -55,54 +63,63 @@ class ExceptionGuard {
     }
   }
 
-  /// Reports the exception that the calling thread is handling, for code that runs outside the guard.
+  /// Fails the guard with the exception that the calling thread is handling. Code that runs outside the guard
+  /// calls this method from its `catch` block.
   void fail() noexcept;
   bool has_failed() const noexcept { return (state_.load() & failed) != 0; }
-  /// node_failed with the cause, or without it if memory is short. Requires `has_failed`.
+  /// Returns a node_failed error that names the cause. The cause is left out if there is no memory for the
+  /// text. `has_failed` must be true.
   Error failure() const noexcept;
 
-  /// As `port::Executor::wait`. A thread that is inside the guard leaves it meanwhile, and cannot return to
-  /// its work after a failure: the call then throws, up to `run`.
+  /// Waits like `port::Executor::wait`. A thread that is inside the guard leaves it for the duration of the
+  /// wait. If the guard fails meanwhile, the thread must not return to its work, so this method throws an
+  /// exception that the enclosing `run` catches.
   void wait(port::Executor& executor, std::atomic<std::uint32_t>& word, std::uint32_t old,
             SteadyTime deadline);
 
-  /// The guard that the calling thread has entered last; null if there is none.
+  /// Returns the guard of the calling thread's innermost `run`, or null if the thread is in no `run`.
   static ExceptionGuard* current() noexcept;
-  /// Whether an exception is on its way to the innermost `run` of the calling thread.
+  /// Returns whether an exception is unwinding the calling thread's stack towards its innermost `run`.
   static bool is_unwinding() noexcept;
-  /// After user code: throws up to `run` if that code has waited for the node and met a failure.
+  /// Must be called after user code has run inside the guard. If that code waited for the node and the guard
+  /// failed meanwhile, throws an exception that the enclosing `run` catches.
   static void check_inside();
 
-  // Asynchronous calls.
+  // The following methods keep track of the open asynchronous calls.
 
-  /// Inside the guard: a failure will end the request, unless it is untracked first.
+  /// Registers a request, so that a failure will end it unless it is untracked first. The caller must be
+  /// inside the guard.
   void track(const RequestPointer& request) noexcept;
-  /// Inside the guard: the caller will complete these requests. Those that are not tracked are skipped.
+  /// Unregisters requests that the caller is about to complete, and skips any that are not tracked. The
+  /// caller must be inside the guard.
   static void untrack(std::span<const RequestPointer> requests) noexcept;
-  /// After a failure: ends a request that no component has, or will touch again.
+  /// Ends a request with node_failed after a failure. No component may still use the request or access it
+  /// later.
   void end(const RequestPointer& request) const noexcept;
 
-  // After a failure.
+  // The following members deal with the time after a failure.
 
   /// The value that is stored in a waiter's `word` to wake it after a failure.
   static constexpr std::uint32_t interrupted = ~std::uint32_t{0};
 
-  /// Blocks until no thread is inside, so that no request is touched any more.
+  /// Blocks until no thread is inside the guard. From then on, no component accesses any request.
   void await_empty() noexcept;
-  /// Blocks until the open calls are ended too. False after `timeout`.
+  /// Blocks until no thread is inside the guard and all open calls have been ended. Returns false if
+  /// `timeout` passes first.
   bool await_ended(std::chrono::nanoseconds timeout) noexcept;
 
-  /// `discard` will call `release` with the owner, if that still exists. `release` must not touch a request
-  /// or rely on the state of a component.
+  /// Registers a resource: `discard` will call `release` with the owner, if the owner still exists. `release`
+  /// must not access a request or rely on the state of a component.
   template <class Owner, class Release>
   void on_discard(const std::shared_ptr<Owner>& owner, Release release) {
     add_resource({owner, [&owner = *owner, release = std::move(release)] { release(owner); }});
   }
-  /// Waits for `await_ended`, and releases the resources, the newest first. **Thread** none of the node's.
+  /// Waits as `await_ended` does, and then releases the registered resources, the newest first.
+  /// **Thread** any thread that does not belong to the node.
   void discard() noexcept;
 
  private:
-  /// Marks the calling thread as inside, unless there has been a failure.
+  /// Marks the calling thread as inside the guard, unless the guard has already failed.
   struct Scope {
     explicit Scope(ExceptionGuard& entered) noexcept;
     ~Scope();
@@ -141,12 +158,12 @@ class ExceptionGuard {
   const char* const subject_;
   const std::shared_ptr<Observer> observer_;
   std::weak_ptr<port::Executor> executor_;
-  /// The number of scopes that are inside, and the bit `failed`.
+  /// The low bits count the scopes that are inside the guard, and the top bit is `failed`.
   std::atomic<std::uint32_t> state_{0};
-  /// Constant once `failed` is set.
+  /// The text that describes the exception. It does not change once `failed` is set.
   std::array<char, 256> cause_{};
 
-  /// Guards the fields below, the links of tracked requests and the setting of `failed`.
+  /// Guards the fields below and the links of tracked requests. It is also held while `failed` is being set.
   std::mutex mutex_;
   Request* oldest_ = nullptr;
   Request* newest_ = nullptr;
@@ -156,7 +173,8 @@ class ExceptionGuard {
   std::condition_variable stage_changed_;
 };
 
-/// As `ExceptionGuard::run`. A simulated node has no guard, and lets exceptions reach its test.
+/// Runs `work` like `ExceptionGuard::run`, or directly if `guard` is null. A simulated node has no guard, so
+/// that its exceptions reach the test.
 template <class Work>
 bool guarded(ExceptionGuard* guard, Work&& work) {
   if (guard != nullptr) return guard->run(std::forward<Work>(work));
