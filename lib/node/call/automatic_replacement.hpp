@@ -1,8 +1,10 @@
 #pragma once
-// The command with which a member replaces the predecessor of a peer that joins by itself. The leader checks
-// it more strictly than an administrator's replacement (R39).
+// When a peer joins with `auto_join` at the address of a former peer (its predecessor), a member proposes the
+// command that replaces the predecessor. The leader checks this automatic replacement more strictly than one
+// that an administrator asks for (R39).
 //
-// It is marked by clearing `votes`, which a replacement does not use, so all versions apply it alike.
+// The command is marked as automatic by clearing `votes`. A replacement does not otherwise use that field, so
+// all versions apply the command in the same way.
 
 #include "peerq/engine/commands/command.hpp"
 

@@ -10,8 +10,8 @@
 
 namespace peerq::node {
 
-/// Collects the items that its thread defers while it is open. Batches nest, and the innermost one collects.
-/// Batches with different item types are independent.
+/// Collects the items that the current thread defers while the batch is open. Batches can be nested, and an
+/// item then goes to the innermost batch. Batches with different item types are independent.
 template <class Item>
 class ThreadBatch {
  public:
@@ -42,26 +42,30 @@ class ThreadBatch {
 struct DeferredStart {
   const void* target;
   ExceptionGuard* guard;
-  /// Starts the queued requests of one shard or connection. `may_block`: it may also run their commit.
+  /// Starts the queued requests of one shard or connection. If `may_block` is set, the function may also
+  /// commit them on the calling thread.
   UniqueFunction<void(bool may_block)> start;
 };
 
-/// Lets several requests share a log entry, or a write to a connection. While it is open, the calling
-/// thread's asynchronous requests are only queued, and `end` starts them. The thread must not wait for one
-/// meanwhile. If it is destroyed by an exception, the node must fail.
+/// Lets several requests share a log entry, or a write to a connection. While the batch is open, the calling
+/// thread's asynchronous requests are only queued, and `end` starts them. The thread must not wait for any of
+/// these requests before it calls `end`. If an exception destroys the batch, the requests are not started, so
+/// the node must fail.
 class SubmitBatch : public ThreadBatch<DeferredStart> {
  public:
-  /// Whether the open batch will start this target already.
+  /// Returns whether the open batch already has a `start` function for this target.
   static bool has(const void* target) noexcept {
     const std::vector<DeferredStart>& all = *innermost();
     return std::ranges::find(all, target, &DeferredStart::target) != all.end();
   }
-  /// Requires an open batch. Only the first `start` of a target is kept.
+  /// Runs `start` when the calling thread's batch ends. A batch must be open. If the batch already has a
+  /// function for this target, `start` is ignored.
   static void defer(const void* target, UniqueFunction<void(bool may_block)> start) {
     if (!has(target)) innermost()->push_back({target, ExceptionGuard::current(), std::move(start)});
   }
 
-  /// With `may_block`, the thread has nothing else to do and may wait for the disk.
+  /// Ends the batch and starts the queued requests. The caller sets `may_block` if the thread has nothing
+  /// else to do and may wait for the disk.
   void end(bool may_block = false) {
     std::vector<DeferredStart>& all = close();
     for (DeferredStart& one : all) guarded(one.guard, [&] { one.start(may_block && &one == &all.back()); });
@@ -69,10 +73,11 @@ class SubmitBatch : public ThreadBatch<DeferredStart> {
   }
 };
 
-/// Open while a thread completes several requests, so that their handlers can act once for all of them.
+/// A thread keeps this batch open while it completes several requests. Their handlers can then defer work,
+/// and do it once for all of the requests.
 class CompletionBatch : public ThreadBatch<Task> {
  public:
-  /// Runs `task` when the calling thread's batch ends, or now if it has none.
+  /// Runs `task` when the calling thread's batch ends. If the thread has no open batch, runs `task` now.
   static void at_end(Task task) {
     if (is_open()) {
       innermost()->push_back(std::move(task));

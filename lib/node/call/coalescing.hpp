@@ -1,6 +1,7 @@
 #pragma once
-// When a batch gives each of its messages the result that a send of its own would have had (S120). A client
-// applies these rules to the options that its handle knows, and the server applies them to the current ones.
+// Decides when separate sends may be coalesced into one batch. Coalescing is allowed only if each message
+// gets the same result as it would have got from its own send (S120). A client applies these rules to the
+// queue options that its handle knows, and the server applies them again to the current options.
 
 #include <cstddef>
 #include <cstdint>
@@ -11,20 +12,25 @@ namespace peerq::node {
 
 enum class Coalescing : std::uint8_t {
   never,
-  /// For a queue with several parts. The messages have no keys, and are so few that they all go to one part.
-  /// Otherwise each would wait for the parts of the others.
+  /// Sends may be coalesced only if their messages have no keys, and are so few that the whole batch goes to
+  /// one part. This rule is for a queue with several parts: if the batch were divided, each send would also
+  /// have to wait for the parts that store the other messages.
   undivided,
   freely,
 };
 
-/// Each part has only a share of these limits, so the sends must be divided evenly at all times (S84).
+/// Returns whether the queue has a limit that is divided among its parts. Each part enforces only its share
+/// of such a limit, so the sends must be distributed evenly over the parts at all times (S84).
 inline bool has_divided_limits(const QueueOptions& options) noexcept {
   return options.max_messages || options.max_bytes || options.max_in_flight != 0 ||
          options.rate.per_second_thousandths != 0;
 }
 
-/// A queue that can be full treats a batch as a unit in three cases: a blocked batch waits until all of it
-/// fits (S15), a FIFO group fails together (S14), and an undivided batch must fit one part's share (S84).
+/// Returns how far sends to this queue may be coalesced.
+///
+/// If a queue can be full, coalescing would change the results in three cases: a blocked batch waits until
+/// all its messages fit (S15), the messages of a FIFO group fail together (S14), and a batch that goes to a
+/// single part must fit into that part's share of the limits (S84).
 inline Coalescing coalescing_of(const engine::QueueConfig& queue) noexcept {
   const QueueOptions& options = queue.options;
   const bool is_limited = options.max_messages || options.max_bytes;
@@ -42,7 +48,7 @@ inline bool has_any_key(const engine::SendItem& item) noexcept {
   return !item.group_id.empty() || !item.deduplication_id.empty() || !item.unique_key.empty();
 }
 
-/// Whether a message may be coalesced with others in a queue that has this rule and this size limit.
+/// Returns whether a message may be coalesced with others in a queue that has this rule and size limit.
 inline bool may_coalesce(const engine::SendItem& item, Coalescing rule,
                          std::uint64_t max_message_size) noexcept {
   if (rule == Coalescing::never || item.counted_bytes > max_message_size || item.sqs_rules) return false;

@@ -37,7 +37,7 @@ class HandlerScope {
   const HandlerScope* const outer_;
 };
 
-/// Runs several pieces of work, none of which may be skipped because another one throws.
+/// Runs several pieces of work, and continues if one of them throws. Keeps the first exception for `rethrow`.
 class FirstException {
  public:
   template <class Work>
@@ -60,7 +60,9 @@ bool needs_callback_lane(const RequestPointer& request) noexcept {
   return request->on_done && !request->inline_done;
 }
 
-/// The handler is moved out first: it may own the request. It also keeps the request's pool alive.
+/// Marks the request as ended and calls its handler. The handler is first moved out of the request, because
+/// it may own the request. The handler also keeps the request's pool alive until the request is returned to
+/// it.
 void call_handler(RequestPointer& request) {
   const os::ApplicationSanitizer::Callback checked;
   auto on_done = std::move(request->on_done);
@@ -70,15 +72,16 @@ void call_handler(RequestPointer& request) {
   if (request->pool != nullptr) request->pool->put(request);
 }
 
-/// The callback lane's task for finished requests. If the lane has stopped, the destructor calls their
-/// handlers.
+/// The task that calls the handlers of finished requests on the callback lane. If the lane has stopped and
+/// never runs the task, the destructor calls the handlers.
 class Callbacks {
  public:
   explicit Callbacks(Done requests) noexcept : requests_(std::move(requests)) {}
   Callbacks(Callbacks&&) noexcept = default;
   Callbacks& operator=(Callbacks&&) = delete;
   ~Callbacks() {
-    // If posting has thrown, the guard takes the calls back, so that their handlers still run on the lane.
+    // If an exception was thrown while this task was being posted, return the requests to the guard. The
+    // guard then ends them, so their handlers still run on the callback lane.
     for (RequestPointer& request : requests_) {
       ExceptionGuard* const guard = request->tracking.guard;
       if (guard != nullptr && guard == ExceptionGuard::current() && ExceptionGuard::is_unwinding())
@@ -102,7 +105,8 @@ class Callbacks {
   Done requests_;
 };
 
-/// The same for one request after a failure, when an exception has no further effect.
+/// Like `Callbacks`, but for a single request after the node has failed. An exception from the handler is
+/// ignored, because it could have no further effect.
 class LastCallback {
  public:
   explicit LastCallback(RequestPointer request) noexcept : request_(std::move(request)) {}
@@ -121,12 +125,13 @@ class LastCallback {
 
 void mark_ended(port::Executor& executor, Request& request) {
   const std::uint32_t before = request.done.exchange(Request::ended, std::memory_order_acq_rel);
-  PEERQ_ASSERT(before != Request::ended);  // a request is completed once
+  PEERQ_ASSERT(before != Request::ended);  // a request is completed only once
   if (before == Request::awaited) executor.wake(request.done);
 }
 
 void complete_here(port::Executor& executor, RequestPointer& request) {
-  // The handler is moved out first: it may own the request, and a blocked caller may continue at once.
+  // Move the handler out first: it may own the request, and a blocked caller may continue as soon as the
+  // request is marked as ended.
   auto on_done = std::move(request->on_done);
   mark_ended(executor, *request);
   if (!on_done) return;
@@ -135,7 +140,7 @@ void complete_here(port::Executor& executor, RequestPointer& request) {
   if (request->pool != nullptr) request->pool->put(request);
 }
 
-/// It stays out of line, so that blocked callers do not pay for its stack frame.
+/// This function is not inlined, so that completing a blocking call does not pay for its stack frame.
 [[gnu::noinline]] void complete_with_handlers(port::Executor& executor, Done& done) {
   Done callbacks;
   callbacks.reserve(static_cast<std::size_t>(std::ranges::count_if(done, needs_callback_lane)));
@@ -143,7 +148,7 @@ void complete_here(port::Executor& executor, RequestPointer& request) {
   FirstException thrown;
   CompletionBatch batch;
   for (RequestPointer& request : done) {
-    PEERQ_ASSERT(!request->finished());  // a request is completed once
+    PEERQ_ASSERT(!request->finished());  // a request is completed only once
     if (needs_callback_lane(request)) {
       callbacks.push_back(std::move(request));
     } else {
@@ -167,7 +172,7 @@ void complete_here(port::Executor& executor, RequestPointer& request) {
   if (std::ranges::any_of(done, has_handler)) {
     complete_with_handlers(executor, done);
   } else {
-    // The guard tracks only requests that have a handler.
+    // There is nothing to untrack, because the guard tracks only requests that have a handler.
     for (const RequestPointer& request : done) mark_ended(executor, *request);
     done.clear();
   }

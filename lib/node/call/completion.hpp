@@ -1,5 +1,5 @@
 #pragma once
-// How a finished request reaches its caller: by waking a blocked thread, or by a call of `on_done`.
+// Delivers a finished request to its caller, either by waking the blocked thread or by calling `on_done`.
 
 #include <cstdint>
 #include <vector>
@@ -13,20 +13,20 @@ namespace peerq::node {
 using Done = std::vector<RequestPointer>;
 
 /// Completes requests whose result is set, and empties `done`. Handlers that may block run on the callback
-/// lane, exactly once, even if the lane was stopped. Must not be called under a lock or on a strand.
-/// `now` is when they ended, or 0 if the caller has not read the clock. If a handler throws, the other
-/// requests are completed before the exception is passed on.
+/// lane. They run exactly once, even if the lane was stopped. The caller must not hold a lock or run on a
+/// strand. `now` is the time at which the requests ended, or 0 if the caller has not read the clock. If a
+/// handler throws, the other requests are completed before the exception is rethrown.
 void complete(port::Executor& executor, Done& done, SteadyTime now = {});
 
-/// The same for one request of a failed `ExceptionGuard`, on which nobody waits. Its handler runs on the
-/// calling thread if the callback lane cannot take it. `executor` may be null.
+/// Completes one request after its `ExceptionGuard` has failed. No thread may be waiting for the request. If
+/// the callback lane cannot take the handler, it runs on the calling thread. `executor` may be null.
 void complete_failed(port::Executor* executor, const RequestPointer& request) noexcept;
 
-/// Whether the calling thread is inside a completion handler of this executor's requests.
+/// Returns whether the calling thread is inside the completion handler of a request of this executor.
 bool completes_here(const port::Executor& executor) noexcept;
 
-/// Blocks until `request` is finished. A stopped executor does not block, so `poll` is called after each
-/// wake-up to end the request in that case.
+/// Blocks until `request` is finished. A wait on a stopped executor returns at once, so `poll` is called
+/// after each wake-up and must end the request if the executor has stopped.
 template <class Poll>
 PEERQ_INLINE void await_end(port::Executor& executor, Request& request, Poll poll) {
   while (!request.finished()) {

@@ -1,14 +1,14 @@
 #pragma once
-// A read of a queue's counters that reflects everything acknowledged before it began (S113). A leader that is
-// cut off answers ordinary reads until it notices that, but it cannot commit the entry that this one waits
-// for.
+// A *confirmed read* returns a queue's counters, and reflects every change that was acknowledged before the
+// read began (S113). It waits for a new log entry to commit. A leader that is cut off from the majority still
+// answers ordinary reads until it notices the partition, but it cannot commit that entry.
 
 #include "peerq/port/protocol.hpp"
 
 namespace peerq::node {
 
-/// The mark is in `max`, which this question does not use otherwise. Versions before 0.4 forward it, and
-/// treat the read as an ordinary one.
+/// Returns the query for a confirmed read. The query is marked by setting `max`, which `Question::facts` does
+/// not otherwise use. Versions before 0.4 forward the mark, but answer the query like an ordinary read.
 inline port::Ask confirmed_read() { return {.question = port::Question::facts, .max = 1}; }
 
 inline bool is_confirmed_read(const port::Ask& ask) noexcept {

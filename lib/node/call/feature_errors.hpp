@@ -1,5 +1,6 @@
 #pragma once
-// The errors for a feature that a member of the cluster does not support, or may not (S53).
+// Builds the errors for a feature that cannot be used yet, because a member of the cluster runs an older
+// version or has not reported its version (S53).
 
 #include <string>
 

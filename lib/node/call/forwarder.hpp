@@ -1,5 +1,6 @@
 #pragma once
-// Takes the requests that this peer cannot serve to the peer that can (implemented in lib/node/routing).
+// The interface that forwards the requests which this peer cannot serve to the peer that can serve them. It
+// is implemented in lib/node/routing.
 
 #include "call/request.hpp"
 
@@ -7,27 +8,28 @@ namespace peerq::node {
 
 /// Tells the forwarder where requests go from now on.
 struct LeaderChange {
-  /// The active leader; 0 = none is known.
+  /// The active leader, or 0 if no leader is known.
   PeerId peer;
-  /// This peer serves the data shard.
+  /// Whether this peer is the active leader of the data shard.
   bool is_here = false;
-  /// Must be called once, after any requests were submitted again. New sends wait for it (S61).
+  /// The forwarder must call this function once, after it has resubmitted any unanswered requests. New sends
+  /// are held back until then, so that they do not overtake older ones (S61).
   Task done = {};
 };
 
-/// **Thread** any, one call at a time, in the order in which the node decided. Never called on a strand, so
-/// it may submit requests again at once.
+/// **Thread** any. The node makes one call at a time, in the order of its decisions. It never calls from a
+/// strand, so the forwarder may resubmit requests from within a call.
 class Forwarder {
  public:
   virtual ~Forwarder() = default;
 
-  /// None of the request was applied, and the forwarder completes it. It goes to `Request::home` if that is
-  /// set, otherwise to the leader.
+  /// Takes over a request of which nothing was applied here. The forwarder sends it to `Request::home` if
+  /// that is set, and otherwise to the leader. The forwarder is responsible for completing the request.
   virtual void take(RequestPointer request) = 0;
-  /// The target was passed to `take`, or is about to be.
+  /// Cancels a request that was passed to `take`, or is about to be passed to it.
   virtual void forward_cancellation(const Cancellation& cancellation) = 0;
-  /// If this peer is the new leader, the unanswered requests for the old one are submitted here again, in
-  /// order.
+  /// Announces a change of leader. If this peer is the new leader, the forwarder takes the requests that the
+  /// old leader has not answered, and resubmits them here in their original order.
   virtual void leader_changed(LeaderChange change) = 0;
 };
 

@@ -1,5 +1,6 @@
 #pragma once
-// Byte counts that one strand changes and all may read, for the limits that the shards of a node share.
+// Byte counters for the limits that the shards of a node share. One strand changes each counter, and any
+// thread may read it.
 
 #include <algorithm>
 #include <array>
@@ -13,7 +14,7 @@
 
 namespace peerq::node {
 
-/// **Thread** one strand changes it; any may read it.
+/// **Thread** one strand changes the value, and any thread may read it.
 class Gauge {
  public:
   std::uint64_t value() const noexcept { return value_.load(std::memory_order_relaxed); }
@@ -25,7 +26,8 @@ class Gauge {
   std::atomic<std::uint64_t> value_{0};
 };
 
-/// **Thread** `watch` before the node starts; `value` any.
+/// The sum of several gauges.
+/// **Thread** `watch` must be called before the node starts. Any thread may call `value`.
 class GaugeSum {
  public:
   /// The gauge must outlive all calls of `value`.
@@ -40,9 +42,11 @@ class GaugeSum {
   std::vector<const Gauge*> gauges_;
 };
 
-/// The part of a node-wide total that the root or one replica of a spread shard has. The others see it as of
-/// the last `publish`, which keeps the shared counter off the path of each request.
-/// **Thread** `watch` before the node starts; `publish` on the shard's strand; `value` any.
+/// One store's contribution to a node-wide total. The store is the main store or a replica of a spread shard.
+/// Other stores see the contribution as it was at the last `publish`, so a request does not have to update
+/// the shared counter.
+/// **Thread** `watch` must be called before the node starts, and `publish` on the shard's strand. Any thread
+/// may call `value`.
 class SharedGaugeSum {
  public:
   explicit SharedGaugeSum(SharedTotal total) noexcept : total_(std::move(total)) {}
@@ -50,17 +54,19 @@ class SharedGaugeSum {
   SharedGaugeSum& operator=(const SharedGaugeSum&) = delete;
   ~SharedGaugeSum() { *total_ -= published_.load(); }
 
-  /// The gauge must outlive all calls of `value` and `publish`. Only the strand of `shard` may change it.
+  /// Adds a gauge to the sum. The gauge must outlive all calls of `value` and `publish`, and only the strand
+  /// of `shard` may change it.
   void watch(ShardId shard, const Gauge& gauge) {
     own_.watch(gauge);
     parts_.at(shard.value).gauges.watch(gauge);
   }
-  /// The total of the node. During a `publish` it may be off by the change that is being published.
+  /// Returns the total of the whole node. During a concurrent `publish`, the result may be off by the change
+  /// that is being published.
   std::uint64_t value() const noexcept {
     const std::uint64_t total = total_->load(std::memory_order_relaxed);
     return own_.value() + (total - std::min(total, published_.load(std::memory_order_relaxed)));
   }
-  /// Adds the change of this shard's gauges to the total.
+  /// Adds to the shared total the amount by which this shard's gauges have changed since the last call.
   void publish(ShardId shard) noexcept {
     Part& part = parts_[shard.value];
     const std::uint64_t change = part.gauges.value() - part.published;  // a decrease wraps around
@@ -77,12 +83,12 @@ class SharedGaugeSum {
     std::uint64_t published = 0;
   };
 
-  /// The gauges of all parts.
+  /// The sum of the gauges of all shards of this store.
   GaugeSum own_;
-  /// By shard.
+  /// The gauges of each shard, indexed by shard id.
   std::array<Part, memory_shard.value + 1> parts_;
   const SharedTotal total_;
-  /// The sum of what the parts have published.
+  /// The sum of `Part::published` over all shards, which is the amount that this store has added to `total_`.
   std::atomic<std::uint64_t> published_{0};
 };
 

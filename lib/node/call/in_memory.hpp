@@ -1,6 +1,7 @@
 #pragma once
-// Recognises a node without a data directory (S114). Its cluster id ends in a fixed mark. Every client learns
-// that id when it connects, and so knows which durability to declare without a further call.
+// Recognises a node without a data directory (S114). The cluster id of such a node ends in a fixed mark.
+// Every client learns the cluster id when it connects, so it needs no further call to know which durability
+// to give new queues.
 
 #include <algorithm>
 #include <span>
@@ -12,7 +13,7 @@
 
 namespace peerq::node {
 
-/// It is part of the protocol. A random id ends in it with a probability of 2^-64.
+/// The mark is part of the protocol. A random cluster id ends in it with a probability of 2^-64.
 inline constexpr std::string_view in_memory_mark = "inmemory";
 
 inline void mark_in_memory(ClusterId& id) noexcept {
@@ -21,7 +22,7 @@ inline void mark_in_memory(ClusterId& id) noexcept {
 
 inline bool is_in_memory(const ClusterId& id) noexcept { return as_text(id.bytes).ends_with(in_memory_mark); }
 
-/// The durability of a queue that is declared without one.
+/// Returns the durability for a queue whose declaration specifies none.
 inline Durability default_durability(const ClusterId& id) noexcept {
   return is_in_memory(id) ? Durability::memory : Durability::sync;
 }

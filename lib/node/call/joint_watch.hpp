@@ -1,7 +1,10 @@
 #pragma once
-// A *joint watch* is a `Question::available` that waits for any of several queues of one spread shard. Its
-// `queue` is 0, so a leader before 0.4.0 answers `queue_deleted`, and `Ask::after` lists the ids. The count
-// in its answer has a bit for each queue that needs a question of its own: it has messages, or is unknown.
+// A *joint watch* is a `Question::available` query that waits until any of several queues of one spread shard
+// has messages. `Ask::after` lists the ids of the queues. The query's `queue` is 0, so a leader older than
+// 0.4.0 answers with `queue_deleted`.
+//
+// The count in the answer is a bit mask with one bit for each listed queue. A bit is set if the queue has
+// messages or is unknown to the shard. The caller must then query that queue separately.
 
 #include <charconv>
 #include <cstddef>
@@ -13,7 +16,7 @@
 
 namespace peerq::node {
 
-/// A count with all 64 bits set has another meaning on the wire.
+/// The limit is not 64, because a count with all 64 bits set has another meaning in the protocol.
 inline constexpr std::size_t joint_watch_queues_max = 63;
 
 inline bool is_joint_watch(const Request& request) noexcept {
@@ -25,7 +28,7 @@ inline void append_watched_queue(std::string& list, QueueId queue) {
   list += ',';
 }
 
-/// Returns nothing if the list is malformed or too long.
+/// Returns the ids in the list. Returns an empty vector if the list is malformed or too long.
 inline std::vector<QueueId> parse_watched_queues(std::string_view list) {
   std::vector<QueueId> queues;
   while (!list.empty()) {

@@ -11,12 +11,12 @@ std::int64_t whole_microseconds(std::chrono::nanoseconds duration) noexcept {
   return std::max<std::int64_t>(duration.count(), 0) / 1'000;
 }
 
-/// Moves a count to a shared counter.
+/// Adds `count` to the shared counter, and resets `count` to 0.
 void flush_count(std::uint64_t& count, std::atomic<std::uint64_t>& counter) noexcept {
   if (count != 0) counter.fetch_add(std::exchange(count, 0), std::memory_order_relaxed);
 }
 
-/// The figures of consecutive requests of one user.
+/// Adds up the counts of consecutive requests of one user, so that the shared counters are updated only once.
 class UsageTally {
  public:
   explicit UsageTally(SteadyTime now) noexcept : now_(now) {}
@@ -70,7 +70,7 @@ class UsageTally {
   std::uint64_t requests_ = 0;
   std::uint64_t bytes_in_ = 0;
   std::uint64_t bytes_out_ = 0;
-  /// The bucket of the last send. The sends of one commit mostly share it.
+  /// The latency bucket of the last send. The sends of one commit mostly fall into the same bucket.
   std::size_t bucket_ = 0;
   std::uint64_t sends_in_bucket_ = 0;
   std::uint64_t latency_us_ = 0;

@@ -1,9 +1,9 @@
 #pragma once
-// The counters of a peer's traffic, which its root and its replicas of spread shards share.
+// The traffic counters of a peer. The main store and the replicas of spread shards share them.
 //
-// A request that enters through the API or from a client carries its user's `UserMeter`, and is counted when
-// it is completed. `NodeMonitor` reads all other figures on the strands of the local shards, without an
-// entry.
+// A request that enters through the API or from a client points to its user's `UserMeter`, and is counted
+// when it is completed. All other metrics are not kept here: `NodeMonitor` reads them on the strands of the
+// local shards, which needs no log entry.
 
 #include <array>
 #include <atomic>
@@ -38,14 +38,14 @@ struct LatencyMeter {
     while (bucket < bounds_us.size() && us > bounds_us[bucket]) ++bucket;
     return bucket;
   }
-  /// A negative duration counts as 0.
+  /// Adds a duration to the histogram. A negative duration counts as 0.
   void observe(std::chrono::nanoseconds duration) noexcept;
 
   std::array<std::atomic<std::uint64_t>, bounds_us.size() + 1> buckets{};
   std::atomic<std::uint64_t> sum_us{0};
 };
 
-/// The finished requests of one user. **Thread** any.
+/// The counters for the finished requests of one user. **Thread** any.
 struct UserMeter {
   explicit UserMeter(Meters& owner) noexcept : meters(owner) {}
 
@@ -60,13 +60,14 @@ class Meters {
  public:
   explicit Meters(std::shared_ptr<const port::Clock> clock) noexcept : clock_(std::move(clock)) {}
 
-  /// The result lives as long as this object. It takes a lock, so callers keep the result.
+  /// Returns the user's meter, which lives as long as this object. The call takes a lock, so callers should
+  /// keep the reference.
   UserMeter& of(PrincipalId user);
   std::vector<std::pair<PrincipalId, const UserMeter*>> users() const;
   SteadyTime now() const noexcept { return clock_->steady(); }
-  /// Each server of the node reports when its certificate expires. `never` removes its report.
+  /// Records when the certificate of one of the node's servers expires. Passing `never` removes the record.
   void set_certificate_expiry(const void* server, WallTime at);
-  /// The earliest of those times, or `never`.
+  /// Returns the earliest expiry that a server has reported, or `never` if there is none.
   WallTime certificate_expiry() const;
 
   LatencyMeter send_latency;
@@ -74,8 +75,9 @@ class Meters {
   LatencyMeter commit_latency;
   /// See `NodeAccess::refused_connections`.
   std::atomic<std::uint64_t> refused_connections{0};
-  /// Sees each command that enters this peer through the API or from a client, and may set its `audit`.
-  /// Neither function may throw. It is set before the first request.
+  /// Is called for each command that enters this peer through the API or from a client, and may set the
+  /// command's `audit` function. Neither `on_command` nor `audit` may throw. This field is set before the
+  /// first request arrives.
   std::function<void(CommandRequest&)> on_command;
 
  private:
@@ -85,16 +87,18 @@ class Meters {
   std::map<const void*, WallTime> certificate_expiries_;
 };
 
-/// Null if `meters` is.
+/// Returns the user's meter, or null if `meters` is null.
 inline UserMeter* meter_of(Meters* meters, PrincipalId user) {
   return meters != nullptr ? &meters->of(user) : nullptr;
 }
 
-/// Makes the request count for a user when it ends, unless `meter` is null or the request is housekeeping.
+/// Arranges for the request to be counted in `meter` when it ends. The request is not counted if `meter` is
+/// null, or if it is a notification or a session request.
 void start_metering(Request& request, UserMeter* meter, SteadyTime now) noexcept;
 
-/// Counts finished requests. Consecutive ones of one user share their atomic operations. `now` is when they
-/// ended; if it is 0, the clock is read.
+/// Adds finished requests to their users' meters. Consecutive requests of the same user are added up first,
+/// which saves atomic operations. `now` is the time at which the requests ended; if it is 0, the function
+/// reads the clock.
 void count_finished(std::span<const std::shared_ptr<Request>> requests, SteadyTime now) noexcept;
 
 }  // namespace peerq::node

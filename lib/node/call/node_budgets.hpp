@@ -1,6 +1,6 @@
 #pragma once
-// The use of the limits that hold for a whole node: for its root and its replicas of spread shards together
-// (docs/internals/sharding.md, shared limits).
+// Tracks the usage of the limits that apply to a whole node, that is, to its main store and its replicas of
+// spread shards together (docs/internals/sharding.md, "Limits of a node").
 
 #include <atomic>
 #include <cstdint>
@@ -10,14 +10,14 @@
 
 namespace peerq::node {
 
-/// A number of bytes to which several components each add their part.
+/// A byte count to which several components each add their own usage.
 using SharedTotal = std::shared_ptr<std::atomic<std::uint64_t>>;
 
-/// Copies share their state. **Thread** any.
+/// All copies of this struct refer to the same counters. **Thread** any.
 struct NodeBudgets {
-  /// Sends that wait for a local shard, or for a spread shard on another peer.
+  /// The bytes of the sends that wait for a local shard, or for a spread shard on another peer.
   SharedTotal waiting_bytes = std::make_shared<std::atomic<std::uint64_t>>(0);
-  /// Entries that are in a log and not applied.
+  /// The bytes of the entries that are in a log but not applied yet.
   SharedTotal unapplied_bytes = std::make_shared<std::atomic<std::uint64_t>>(0);
   std::shared_ptr<SnapshotRate> snapshot_rate = std::make_shared<SnapshotRate>();
 };

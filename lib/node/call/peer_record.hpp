@@ -1,6 +1,7 @@
 #pragma once
-// What a peer remembers about itself and its cluster from one run to the next. It is kept outside the
-// replicated tables, so it changes no digest, and older releases can still open the directory.
+// The facts about itself and its cluster that a peer keeps across restarts. They are stored outside the
+// replicated tables, so they do not affect the digest of any shard, and older releases can still open the
+// directory.
 
 #include <atomic>
 #include <cstdint>
@@ -15,9 +16,9 @@ namespace peerq::node {
 class PeerRecord {
  public:
   struct Contents {
-    /// An entry version that every member is known to read; 0 if none is known. It never falls.
+    /// A log entry version that every member is known to support, or 0 if none is known. It never decreases.
     std::uint16_t cluster_version = 0;
-    /// The peer has joined an existing cluster, and has not been ready yet.
+    /// Whether the peer has joined an existing cluster and has not become ready for the first time yet.
     bool is_new = false;
 
     friend bool operator==(const Contents&, const Contents&) = default;
@@ -25,7 +26,7 @@ class PeerRecord {
   /// Stores the contents durably.
   using Write = std::function<Result<void>(const Contents&)>;
 
-  /// A record that is not stored anywhere.
+  /// Creates a record that is kept only in memory.
   PeerRecord() : PeerRecord({}, [](const Contents&) { return Result<void>(); }) {}
   PeerRecord(Contents stored, Write write)
       : write_(std::move(write)),
@@ -46,7 +47,8 @@ class PeerRecord {
   bool is_saved() const noexcept {
     return stored_version_.load() == cluster_version() && is_stored_as_new_.load() == is_new();
   }
-  /// Blocks on the disk. **Errors** those of `Write`. **Thread** one at a time.
+  /// Writes the record to disk, and blocks until it is durable.
+  /// **Errors** those of `Write`. **Thread** any, but only one call at a time.
   Result<void> save() {
     const Contents contents{cluster_version(), is_new()};
     if (auto written = write_(contents); !written) return written;

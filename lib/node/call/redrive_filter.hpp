@@ -1,5 +1,5 @@
 #pragma once
-// Predicts from a listing which messages a redrive would move.
+// Predicts which messages a redrive would move, by listing the messages and applying the redrive's filters.
 
 #include "peerq/engine/commands/command.hpp"
 #include "peerq/engine/commands/query.hpp"
@@ -7,7 +7,7 @@
 
 namespace peerq::node {
 
-/// The question for the next page of the messages that a redrive examines.
+/// Returns the query for the next page of the messages that a redrive examines.
 inline port::Ask redrive_page(Sequence after) {
   port::Ask ask{.question = port::Question::page};
   ask.page.state = engine::MessageState::ready;
@@ -17,7 +17,7 @@ inline port::Ask redrive_page(Sequence after) {
   return ask;
 }
 
-/// Whether the message passes the redrive's filters.
+/// Returns whether the message passes the redrive's filters.
 inline bool is_selected(const engine::StartRedrive& command, const engine::MessageInfo& message) {
   if (command.selects_all_messages()) return true;
   const engine::NoteRow& note = message.note;

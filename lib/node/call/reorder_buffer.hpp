@@ -1,6 +1,7 @@
 #pragma once
-// Holds requests that would overtake older ones (S61), in the order in which they first came to this peer.
-// One that returns from another peer, or turns out not to have been applied, gets its old position back.
+// The reorder buffer holds back requests that would otherwise overtake older ones (S61). It keeps them in the
+// order in which they first arrived at this peer. A request therefore regains its original position if it
+// comes back from another peer, or if it turns out not to have been applied.
 
 #include <algorithm>
 #include <atomic>
@@ -14,14 +15,14 @@
 
 namespace peerq::node {
 
-/// The next value for `Request::arrival`; never 0. The process has one counter, because a request keeps its
-/// number when it passes from a client or a former replica to a new replica.
+/// Returns the next value for `Request::arrival`, which is never 0. The whole process shares one counter,
+/// because a request keeps its number when it passes from a client or a former replica to a new replica.
 inline std::uint64_t next_arrival() noexcept {
   static std::atomic<std::uint64_t> last{0};
   return last.fetch_add(1, std::memory_order_relaxed) + 1;
 }
 
-/// Whether the request stores messages. Only those must keep their order.
+/// Returns whether the request sends messages. Only such requests must stay in order.
 inline bool sends_messages(const Request& request) {
   const auto* transact = request.as<TransactRequest>();
   if (transact == nullptr) return request.kind == Kind::send;
@@ -29,7 +30,7 @@ inline bool sends_messages(const Request& request) {
                      [](const auto& part) { return !part.sends.items.empty(); });
 }
 
-/// What a waiting request counts towards `max_waiting_bytes`.
+/// Returns the number of bytes that a waiting request counts towards `max_waiting_bytes`.
 inline std::uint64_t sent_bytes_of(const Request& request) {
   if (const auto* send = request.as<SendRequest>()) return send->payload_bytes;
   std::uint64_t bytes = 0;
@@ -39,10 +40,10 @@ inline std::uint64_t sent_bytes_of(const Request& request) {
   return bytes;
 }
 
-/// **Thread** the strand.
+/// **Thread** the shard's strand.
 class ReorderBuffer {
  public:
-  /// `request->arrival` must be set and unique.
+  /// Adds a request, whose `arrival` must be set and unique.
   void add(RequestPointer request) {
     request->move_to(Stage::held);
     bytes_ += sent_bytes_of(*request);
@@ -51,21 +52,22 @@ class ReorderBuffer {
     PEERQ_ASSERT(is_free);
   }
 
-  /// The request must be here.
+  /// Removes and returns the request, which must be in the buffer.
   RequestPointer remove(const Request& request) {
     const auto found = held_.find(request.arrival);
     PEERQ_ASSERT(found != held_.end() && found->second.get() == &request);
     return take(found);
   }
 
-  /// Oldest first.
+  /// Removes and returns all requests, the oldest first.
   std::vector<RequestPointer> take_all() {
     std::vector<RequestPointer> out;
     while (!held_.empty()) out.push_back(take(held_.begin()));
     return out;
   }
 
-  /// Removes those whose deadline has passed, and lowers `next` to the first deadline of the others.
+  /// Removes and returns the requests whose deadline has passed. Lowers `next` to the earliest deadline of
+  /// the remaining requests.
   std::vector<RequestPointer> take_late(SteadyTime now, SteadyTime& next) {
     std::vector<RequestPointer> out;
     for (auto at = held_.begin(); at != held_.end();) {
@@ -84,7 +86,7 @@ class ReorderBuffer {
   }
   bool empty() const noexcept { return held_.empty(); }
   std::size_t size() const noexcept { return held_.size(); }
-  /// The payload bytes of the held requests.
+  /// Returns the gauge that counts the payload bytes of the requests in the buffer.
   const Gauge& bytes() const noexcept { return bytes_; }
 
  private:

@@ -15,7 +15,8 @@ struct StoredDetail {
   std::string_view shown;
 };
 
-/// Those that a caller can provoke. The API refuses the other bad commands before they reach the engine.
+/// The engine's error details that a caller can provoke, each with the text that the caller is shown. The API
+/// refuses all other bad commands before they reach the engine.
 constexpr std::array<StoredDetail, 5> stored_details{{
     {"a receipt is there twice", "the transaction deletes the same message twice"},
     {"only groups of a FIFO queue are parked; pause it",
@@ -51,14 +52,16 @@ Error explain_reply(errc code, const std::string& detail) {
 Error result_of_reply(const Request& request) {
   if (is_plain_success(request)) return {};
   const engine::Reply& reply = request.reply;
-  // The caller has a handle, so a queue that the shard does not know was deleted (S7).
+  // The caller has a handle, so the queue once existed. If the shard does not know it, it was deleted (S7).
   if (reply.code == errc::queue_not_found && request.scope == Scope::queue) return errc::queue_deleted;
-  // The catalog refuses a removal only if the peer is absent, which is what an earlier attempt would leave.
+  // The catalog refuses to remove a peer only if that peer is not a member. If this request is a retry, an
+  // earlier attempt may have removed the peer, so the refusal counts as a success.
   if (reply.code == errc::invalid_argument && is_peer_removal(request) &&
       (request.condition.repeated || request.may_have_happened))
     return {};
   if (reply.code != errc::ok) return explain_reply(reply.code, reply.detail);
-  // A request that reuses a session's number gets the reply of the first one, which may not fit it.
+  // A request that reuses a sequence number of its session gets the stored reply of the first request with
+  // that number. Check that the reply matches this request.
   if (reply.items.size() == items_of(request) && are_asked_for(request, reply.grants)) return {};
   if (request.in_order) return {errc::timeout, "a later send of this client reached the queue first"};
   return {errc::invalid_argument,

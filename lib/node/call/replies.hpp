@@ -7,19 +7,21 @@
 
 namespace peerq::node {
 
-/// The error for a reply with this code and detail. Sessions store replies, so the engine's details are
-/// replicated state that every version must produce byte for byte. An unknown detail is passed on unchanged.
+/// Returns the error that a caller sees for a reply with this code and detail. The wording is improved here
+/// and not in the engine, because sessions store replies: the engine's details are replicated state, which
+/// every version must produce byte for byte. An unknown detail is passed on unchanged.
 Error explain_reply(errc code, const std::string& detail);
 
-/// The result of a request whose `reply` is set.
+/// Returns the result of a request whose `reply` is set.
 Error result_of_reply(const Request& request);
 
-/// Whether the request's `reply` is a success that `result_of_reply` need not check.
+/// Returns whether the request's `reply` is a success that needs no check by `result_of_reply`. That is the
+/// case if the request has no session, because the reply then cannot be a stored one.
 inline bool is_plain_success(const Request& request) noexcept {
   return request.reply.code == errc::ok && request.origin.session.value == 0;
 }
 
-/// Whether a finished command reached the engine, which may have refused it.
+/// Returns whether a finished command reached the engine, whether the engine accepted or refused it.
 inline bool was_applied(const Request& request) noexcept {
   return request.error == errc::ok || request.reply.code != errc::ok;
 }

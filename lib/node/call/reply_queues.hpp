@@ -1,7 +1,9 @@
 #pragma once
-// The names of reply queues (S77). Each belongs to one session and is deleted when that ends.
+// Builds and parses the names of reply queues (S77). A reply queue belongs to one session, and is deleted
+// when the session ends.
 //
-// Apart from its reserved name, such a queue is an ordinary one, so it needs nothing new on disk.
+// Apart from its reserved name, a reply queue is an ordinary queue, so the stored format needs nothing
+// special for it.
 
 #include <optional>
 #include <string>
@@ -15,7 +17,7 @@ inline constexpr std::string_view reply_queue_prefix = "_sys.reply.";
 
 std::string reply_queue_name(SessionId session);
 inline bool is_reply_queue(std::string_view name) noexcept { return name.starts_with(reply_queue_prefix); }
-/// None if `name` is not that of a reply queue.
+/// Returns the session that owns the reply queue, or nothing if `name` is not the name of a reply queue.
 std::optional<SessionId> session_of_reply_queue(std::string_view name) noexcept;
 
 }  // namespace peerq::node

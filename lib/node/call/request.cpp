@@ -25,7 +25,8 @@ Scope scope_of_question(port::Question question) noexcept {
   }
 }
 
-/// Makes a command's views point into its request, and adds up `CommandRequest::variable_bytes`.
+/// Copies the data that a command's views point to into the request, and points the views to the copies. Also
+/// adds up `CommandRequest::variable_bytes`.
 class ViewCopier {
  public:
   explicit ViewCopier(CommandRequest& request) noexcept : request_(request) {}
@@ -34,7 +35,7 @@ class ViewCopier {
     request_.variable_bytes += text.size();
     text = request_.keep(std::string(text));
   }
-  // The leader fills in these lists, whatever the caller has sent.
+  // The leader fills in these two lists, so anything that the caller has put into them is discarded.
   void operator()(std::span<const engine::ShardHolder>& holders) { holders = {}; }
   void operator()(std::span<const engine::PresentMember>& members) { members = {}; }
   template <class T>
@@ -66,7 +67,7 @@ class ViewCopier {
   }
 
  private:
-  /// A payload that has a buffer of its own is not copied.
+  /// Shares the payload's buffer if the message has one (`own`), and otherwise copies the payload.
   void share_payload(auto& message) {
     const Bytes payload = std::exchange(message.payload, {});
     engine::for_each_field(message, *this);
@@ -118,7 +119,8 @@ engine::CommandBody TransactRequest::command() const {
   return engine::Transact{views_};
 }
 
-/// `keep` is request 0 of the session. No session remembers that number, so it only delays the session's end.
+/// The verb `keep` becomes a tick with the sequence number 0 of the session (see `origin_of`). A session
+/// stores no reply for that number, so the only effect is to postpone the session's expiry.
 engine::CommandBody SessionRequest::command() const {
   if (verb == Verb::open) return engine::OpenSession{session, idle_ms};
   if (verb == Verb::close) return engine::CloseSession{session};
@@ -132,7 +134,8 @@ bool is_answered_by_state(const Request& request) noexcept {
 
 bool involves_spread(const Request& request) {
   if (request.scope != Scope::queue) return false;
-  // The shard comes first: the router changes the queues only after it has set that.
+  // Check the shard first. The router sets the shard before it changes the queue ids, so this order avoids
+  // reading the ids while they change.
   if (engine::is_spread(request.shard.load()) || engine::is_spread(request.queue)) return true;
   if (asks(request, port::Question::backup))
     return engine::is_spread(request.get<QueryRequest>().ask.backup.shard);
@@ -179,7 +182,8 @@ const QueueOptions* options_of(const Request& request) noexcept {
 }
 
 engine::Origin origin_of(const Request& request) {
-  // Entries and calls have no field for a change id. It takes the place of the number of a session.
+  // Log entries and protocol calls have no field for a change id, so it is sent in the field for the
+  // session's sequence number.
   if (const std::uint64_t id = request.condition.change_id; id != 0)
     return {{}, id, request.origin.principal};
   const auto* session = request.as<SessionRequest>();

@@ -1,5 +1,13 @@
 #pragma once
-// What a caller can ask of a node: one struct for each kind of request, and the questions about them.
+// This folder defines the requests that callers make of a node, and delivers the results to those callers. It
+// is the lowest layer of lib/node, and also holds the small helpers that several higher layers share. The
+// public API (lib/api) and the server (lib/node/remote) create requests and submit them to a `Service`
+// (service.hpp). The router and the shards process them, and `complete` (completion.hpp) wakes the caller or
+// runs its handler. The folder has no thread of its own: its code runs on the thread or strand that currently
+// has the request, except that `complete` never runs on a strand.
+//
+// This header has one struct for each kind of request, and the functions that inspect requests. The fields
+// that all requests share are in request_base.hpp.
 
 #include <cstdint>
 #include <functional>
@@ -18,15 +26,17 @@
 
 namespace peerq::node {
 
-/// A batch that takes several log entries and is answered once.
-/// **Thread** the strand.
+/// Collects the replies for a batch that is applied in several log entries, so that its caller gets a single
+/// answer.
+/// **Thread** the shard's strand.
 template <class Item>
 class BatchParts {
  public:
-  /// Whether a part of the batch is decided and the rest continues.
+  /// Returns whether an entry has applied a part of the batch, while the remaining items still await theirs.
   bool any() const noexcept { return !asked_.empty(); }
 
-  /// Records the replies, and leaves in `items` only those whose reply `is_open`.
+  /// Records the replies of one entry. Leaves in `items` only the items that need another entry, which are
+  /// those for whose reply `is_open` returns true.
   template <class IsOpen>
   void keep(std::vector<Item>& items, const std::vector<engine::ItemReply>& replies, IsOpen is_open) {
     if (asked_.empty()) {
@@ -46,7 +56,9 @@ class BatchParts {
     open_ = std::move(open);
   }
 
-  /// Restores all items and assembles their reply. An error of the last part becomes that of its items.
+  /// Restores the original `items`, and assembles their replies in `reply`. If the last entry failed with
+  /// `error`, only the items of that entry get the error, and the batch as a whole succeeds. Returns `error`
+  /// unchanged if the batch was never split.
   Error join(std::vector<Item>& items, engine::Reply& reply, Error error) {
     if (!any()) return error;
     for (std::size_t i = 0; i < open_.size(); ++i) {
@@ -71,25 +83,27 @@ struct Outgoing {
   Outgoing(Outgoing&&) = default;
   Outgoing& operator=(Outgoing&&) = default;
 
-  /// What the disk budget is charged. The rows are most of the size of a small message.
+  /// Returns the number of bytes that are charged to the disk budget. It includes the table rows, which make
+  /// up most of the stored size of a small message.
   std::size_t stored_size() const noexcept { return payload_bytes + rows_bytes * items.size(); }
   static constexpr std::size_t rows_bytes = 192;
 
   std::vector<engine::SendItem> items;
   std::vector<SharedBytes> payloads;
-  /// Group and deduplication ids.
+  /// The storage for the group ids and deduplication ids that the items point to.
   std::list<std::string> names;
   std::size_t payload_bytes = 0;
-  /// Digests of the bodies for content-based deduplication: one for each item, or none at all.
+  /// The digests of the bodies, for content-based deduplication. There is either one for each item or none.
   std::vector<port::Digest::Value> digests;
-  /// Set at admission: the queue deduplicates by content.
+  /// Whether the queue deduplicates by content. It is set when the request is admitted.
   bool content_based = false;
-  /// Set at admission: the queue is a topic.
+  /// Whether the queue is a topic. It is set when the request is admitted.
   bool is_publish = false;
 };
 
-/// Each part of a spread queue that a batch reaches costs a commit, so a batch without keys uses one more
-/// only for this many messages (S84).
+/// A batch without keys goes to a single part of a spread queue if it has at most this many messages. A
+/// larger batch is divided, but uses at most one part per `undivided_batch_max` messages, rounded up, because
+/// every part that it uses costs a commit (S84).
 inline constexpr std::size_t undivided_batch_max = 16;
 
 struct SendRequest final : Request, Outgoing {
@@ -104,29 +118,34 @@ struct SendRequest final : Request, Outgoing {
   }
 
   bool atomic = false;
-  /// Its client resends it if it is refused with `parts_to_avoid` (`remote::PartAvoidance`).
+  /// Whether the server may refuse this send with `parts_to_avoid`, because the client will then resend it to
+  /// other parts (`remote::PartAvoidance`).
   bool is_steerable = false;
-  /// At a client: it is the first attempt of a coalesced call, which the server may skip.
+  /// Used at a client: whether this is the first attempt of a coalesced call, which the server may skip.
   bool is_tentative = false;
   std::uint64_t parts_to_avoid = 0;
-  /// The parts that its client's next small sends should pass over, if not those that it has (`StickyParts`).
+  /// A hint for the client, with one bit for each part that its next small sends should avoid
+  /// (`StickyParts`). It is 0 if the client avoids exactly these parts already.
   std::uint64_t parts_to_pass = 0;
-  /// The sealed part that has submitted it, to be divided among its successors (`Handover`).
+  /// If a sealed part has relayed this send: the index of that part. The router divides the messages among
+  /// the part's successors (`Handover`).
   std::optional<std::size_t> relayed_by;
   BatchParts<engine::SendItem> parts;
 
-  // For `BlockedSenders`.
+  // `BlockedSenders` uses the following fields while the send waits for capacity in a full queue.
 
-  /// The capacity that it needs, and the bytes of its first message that needs any; duplicates need none.
+  /// `needs` is the capacity that the send needs; duplicates need none. `first_bytes` is the size of the
+  /// first message that needs capacity.
   engine::Depth needs;
   std::uint64_t first_bytes = 0;
-  /// The capacity that is reserved for it while it is pending or proposed.
+  /// The capacity that is reserved for the send while it is pending or proposed.
   engine::Depth reserved;
-  /// `needs` was counted again after all sends ahead of it were applied.
+  /// Whether `needs` was counted again after all earlier sends had been applied.
   bool counted_alone = false;
 };
 
-/// What waiting receivers can get. A group of a FIFO queue goes to only one of them (S43).
+/// The messages and groups that are available to waiting receivers. Each group of a FIFO queue goes to only
+/// one receiver (S43).
 struct Available {
   std::uint64_t messages = 0;
   std::uint64_t groups = 0;
@@ -144,13 +163,13 @@ struct ReceiveRequest final : Request {
     promised = {};
     epochs.clear();
   }
-  /// Calls `visit` with each queue that it receives from.
+  /// Calls `visit` with each queue that the request receives from.
   template <class Visit>
   void visit_queues(Visit visit) const {
     if (several.empty()) return visit(queue);
     for (const auto& one : several) visit(one.queue);
   }
-  /// Asks for the same messages as `other`, but not of the same queues and without waiting.
+  /// Copies the receive options of `other`. Does not copy its queues or its wait time.
   void ask_like(const ReceiveRequest& other) {
     max_messages = other.max_messages;
     max_bytes = other.max_bytes;
@@ -162,7 +181,7 @@ struct ReceiveRequest final : Request {
   std::uint32_t epoch_of(std::size_t grant) const { return epochs.empty() ? epoch : epochs[grant]; }
   std::uint64_t seal_of(std::size_t grant) const { return seals.empty() ? 0 : seals[grant]; }
 
-  /// Queues of one shard; empty: `queue` alone.
+  /// The queues to receive from, which are all on one shard. If the list is empty, only `queue` is used.
   std::vector<engine::WeightedQueue> several;
   std::uint32_t max_messages = 1;
   std::uint64_t max_bytes = limits::receive_bytes_default;
@@ -170,26 +189,31 @@ struct ReceiveRequest final : Request {
   bool erase = false;
   bool bind_to_session = false;
   std::string attempt_id;
-  /// Until when to wait for a first message; never later than `deadline`.
+  /// The time until which the receive waits for a first message. It is never later than `deadline`.
   SteadyTime wait_until;
-  /// No shard can have seen its attempt id.
+  /// Whether this is the first attempt, so that no shard can have seen `attempt_id` yet.
   bool is_first_try = false;
-  /// One of its queues has a unique mode, so it needs `engine::entry_version_unseen_returns`.
+  /// Whether one of the queues has the deduplication mode `keep_first` or `keep_last`. The receive's log
+  /// entry then needs `engine::entry_version_unseen_returns`.
   bool may_lease_holders = false;
-  /// Its caller repeats it until it gets a message, so a client may prolong its wait to save traffic (S122).
+  /// Whether the caller repeats the receive until it gets a message. A client may then prolong the wait to
+  /// save traffic (S122), and records that in `is_prolonged`.
   bool may_wait_longer = false;
   bool is_prolonged = false;
 
-  /// Its position among the waiters. It keeps it if it was proposed and got nothing.
+  /// The position of the receive among the waiting receives. A receive that was proposed but got no message
+  /// keeps its position.
   std::uint64_t ticket = 0;
-  /// What is reserved for it in the queue `promised_on` while it is proposed.
+  /// The messages and groups that are reserved for this receive in the queue `promised_on` while the receive
+  /// is proposed.
   Available promised;
   QueueId promised_on;
 
-  /// The receipt epoch of all grants or, if `epochs` is not empty, of each.
+  /// `epoch` is the receipt epoch of all grants. If `epochs` is not empty, it has the epoch of each grant
+  /// instead.
   std::uint32_t epoch = 0;
   std::vector<std::uint32_t> epochs;
-  /// At a client: the server's MAC of each grant.
+  /// Used at a client: the MAC that the server has computed for each grant.
   std::vector<std::uint64_t> seals;
 };
 
@@ -201,52 +225,54 @@ struct SettleRequest final : Request {
 
   engine::Verb verb = engine::Verb::erase;
   std::vector<engine::SettleItem> items;
-  /// The receipt epoch and the MAC of each item. The MAC is 0 for a lease taken in this process.
+  /// The receipt epoch and the MAC of each item. The MAC is 0 if the lease was taken in this process.
   std::vector<std::uint32_t> epochs;
   std::vector<std::uint64_t> seals;
-  /// What the items' results and reasons point into.
+  /// The storage that the items' results and reasons point into.
   std::vector<SharedBytes> results;
   std::string reason;
   BatchParts<engine::SettleItem> parts;
-  /// It may affect so many leases that it needs `engine::entry_version_paced_settles`.
+  /// Whether the settlement may affect so many leases that it could take several log entries. Its entries
+  /// then need `engine::entry_version_paced_settles`.
   bool is_paced = false;
-  /// An entry has deferred some of its items.
+  /// Whether a log entry has deferred some of the items to a later entry.
   bool is_continued = false;
 };
 
-/// Why a transaction got `queue_full`. The values are part of the protocol.
+/// The reason why a transaction got `queue_full`. The values are part of the protocol.
 enum class FullCause : std::uint8_t {
   unknown,        ///< The leader is older than 0.4.0.
   lasting,        ///< The transaction can never fit, or the full queue does not block.
-  back_pressure,  ///< It only has to wait for a queue with `Overflow::block`.
+  back_pressure,  ///< The transaction only has to wait for a queue with `Overflow::block`.
 };
 
-/// What `BlockedSenders` knows of an admitted transaction.
+/// The state that `BlockedSenders` keeps for an admitted transaction.
 struct TransactionWait {
   enum class Claim : std::uint8_t { none, waiting, reserved };
   struct Room {
     Claim claim = Claim::none;
-    /// The net growth of the queue.
+    /// The amount by which the transaction makes the queue grow: its sends minus its deletes.
     engine::Depth needs;
   };
 
-  /// One for each part; empty if no queue of the transaction blocks.
+  /// One element for each part of the transaction. It is empty if none of the transaction's queues blocks.
   std::vector<Room> rooms;
-  /// Its size in an entry, and what the disk budget is charged.
+  /// The transaction's size in a log entry, and the number of bytes that are charged to the disk budget.
   std::size_t entry_bytes = 0;
   std::size_t disk_bytes = 0;
-  /// The sum of the versions that its topics had at admission.
+  /// The sum of the versions that the transaction's topics had at admission. A different sum shows that a
+  /// topic has changed since.
   std::uint64_t topic_versions = 0;
   SteadyTime began_at;
-  /// While it waits: when it is examined next, at the latest.
+  /// The latest time at which a waiting transaction is examined again.
   SteadyTime review_at;
 };
 
 struct TransactRequest final : Request {
-  /// The deletes and sends of one queue; the fields are those of `SettleRequest` and `SendRequest`.
+  /// The deletes and sends for one queue. The fields mean the same as in `SettleRequest` and `SendRequest`.
   struct Part {
     QueueId queue;
-    /// For error messages.
+    /// The name of the queue, for error messages.
     std::string name;
     std::vector<engine::SettleItem> erases;
     std::vector<std::uint32_t> epochs;
@@ -260,7 +286,7 @@ struct TransactRequest final : Request {
   static constexpr Kind own_kind = Kind::transact;
   TransactRequest() noexcept : Request(own_kind) {}
 
-  /// Valid until the next call.
+  /// The result points into this request, and is valid until the next call of this method.
   engine::CommandBody command() const override;
   void renew() override {
     Request::renew();
@@ -268,11 +294,11 @@ struct TransactRequest final : Request {
   }
 
   std::vector<Part> parts;
-  /// With the error `queue_deleted`: the part whose queue it is, if that is known.
+  /// If the error is `queue_deleted`: the index of the part whose queue was deleted, if that is known.
   std::optional<std::size_t> deleted_part;
   /// See `TransactOptions::wait_for_room`.
   bool waits_for_room = false;
-  /// Valid with the error `queue_full`.
+  /// It is valid only if the error is `queue_full`.
   FullCause full_cause = FullCause::unknown;
   TransactionWait wait;
 
@@ -290,14 +316,15 @@ struct SessionRequest final : Request {
 
   Verb verb = Verb::open;
   SessionId session;
-  /// For `open`; see `engine::OpenSession`.
+  /// The session's idle timeout. Only the verb `open` uses it; see `engine::OpenSession`.
   std::int64_t idle_ms = limits::session_idle_default.count();
 };
 
-/// Any other engine command. A change of a queue answers with the queue in `reply.config`.
+/// A request for any engine command that has no request type of its own. If the command changes a queue,
+/// `reply.config` holds the queue's configuration afterwards.
 struct CommandRequest final : Request {
   static constexpr Kind own_kind = Kind::command;
-  /// Copies what the command's views point to. Takes `queue` from the command.
+  /// Copies the data that the command's views point to. Sets `queue` from the command, if it names a queue.
   explicit CommandRequest(engine::CommandBody command)
       : CommandRequest(engine::traits_of(command).scope, std::move(command)) {}
   CommandRequest(Scope own_scope, engine::CommandBody&& command);
@@ -313,51 +340,58 @@ struct CommandRequest final : Request {
   }
 
   engine::CommandBody body;
-  /// The size of the texts, lists and payloads that the command had when the request was made.
+  /// The total size of the strings, lists and payloads that the command had when the request was created.
   std::size_t variable_bytes = 0;
-  /// The length of its field `ids`, if it has one. The reply has an item for each.
+  /// The length of the command's field `ids`, or 0 if it has no such field. The reply has an item for each
+  /// id.
   std::size_t named_messages = 0;
-  /// For a command of the node itself: runs on its shard's strand when it has ended, instead of `on_done`.
+  /// The handler of a command that the node proposes for itself. It runs on the shard's strand when the
+  /// command has ended, and takes the place of `on_done`.
   UniqueFunction<void(const CommandRequest&)> on_outcome;
-  /// Writes the line of the audit log when the request has ended, before its caller learns that. May be
-  /// empty.
+  /// Writes the command's line to the audit log. It runs when the request has ended, before the caller learns
+  /// the result. It may be empty.
   std::function<void(const CommandRequest&)> audit;
 
  private:
   std::vector<std::shared_ptr<const void>> kept_;
 };
 
-/// `Question::available`, with which a router finds the parts of a queue that have messages.
+/// The arguments and the answer of `Question::available`, with which a router finds the parts of a queue that
+/// have messages.
 struct Availability {
-  /// How long the question may wait for a message. One that waits is a *watch*.
+  /// How long the query may wait for a message. A query that waits is called a *watch*.
   Milliseconds wait{0};
-  /// The attempt id, and the session and number, of a call that may be a retry.
+  /// If the receive on whose behalf the router asks may be a retry: its attempt id, and its session and
+  /// sequence number.
   std::string attempt_id = {};
   engine::Origin retried = {};
 
-  // The answer.
-  /// The shard has the result of an earlier attempt.
+  // The remaining fields hold the answer.
+  /// Whether the shard has stored the result of an earlier attempt of the receive.
   bool is_remembered = false;
-  /// Otherwise: how many messages a receive could get, or how many groups of a FIFO queue.
+  /// If `is_remembered` is false: the number of messages that a receive could get, or the number of groups if
+  /// the queue is a FIFO queue.
   std::uint64_t count = 0;
 };
 
-/// A question that changes nothing.
+/// A request that reads state and changes nothing.
 struct QueryRequest final : Request {
   static constexpr Kind own_kind = Kind::query;
-  /// Copies what the views point to. `Request::queue` and `Request::stale_ok` replace those of `asked`.
+  /// Copies the strings that `asked` points to. Afterwards the node uses `Request::queue` and
+  /// `Request::stale_ok`, and ignores the fields with these names in `ask`.
   explicit QueryRequest(const port::Ask& asked);
 
   port::Ask ask;
-  /// Only the field that the question asks for is set.
+  /// The answer. Only the field that belongs to the question is set.
   port::Answer answer;
-  /// For `Question::available`, instead of the other fields of those two.
+  /// `Question::available` keeps its arguments and its answer here, and not in `ask` and `answer`.
   Availability availability;
-  /// For statistics, messages and groups: the answer may leave out parts, and then lists their shards (S85).
+  /// Whether a query for statistics, messages or groups accepts an answer that leaves out unavailable parts.
+  /// `missing_shards` then lists the shards of those parts (S85).
   bool allows_partial = false;
   std::vector<std::uint32_t> missing_shards;
-  /// For a `find_queue` with `stale_ok`: the catalog answers even if a crash has left it, or the queue's
-  /// shard, at its last checkpoint (S48). It is not sent to a server.
+  /// Applies to a `find_queue` with `stale_ok`. If it is set, the catalog answers even if a crash has set the
+  /// catalog or the queue's shard back to its last checkpoint (S48). The flag is not sent to a server.
   bool accepts_unconfirmed = false;
 
  private:
@@ -365,8 +399,8 @@ struct QueryRequest final : Request {
   std::string after_;
 };
 
-/// Ends when everything that was acknowledged before it is durable, in interval queues too, because its entry
-/// is written after theirs.
+/// A request that ends once everything that was acknowledged before it is durable. That includes the changes
+/// to `interval` queues, because the request's log entry is written after their entries.
 struct BackupRequest final : Request {
   static constexpr Kind own_kind = Kind::backup;
   BackupRequest() noexcept : Request(own_kind) { shard = data_shard; }
@@ -374,25 +408,27 @@ struct BackupRequest final : Request {
   std::shared_ptr<port::StoreCopier> copier;
 };
 
-/// Asks for nothing, and so only has its `on_done` called, on the same threads as that of any request.
+/// A request that does nothing. Its only purpose is to have `on_done` called on the same threads as the
+/// handler of any other request.
 struct Notification final : Request {
   static constexpr Kind own_kind = Kind::notification;
   Notification() noexcept : Request(own_kind) {}
 };
 
-/// Gives up a request.
+/// Asks the node to cancel the request `target`.
 struct Cancellation {
   RequestPointer target;
   /// See `Request::keeps_leases`.
   bool may_ask_again = false;
-  /// The `Forwarder` has already looked for the target.
+  /// Whether the `Forwarder` has already looked for the target, so that it need not be asked again.
   bool was_forwarded = false;
 };
 
 inline std::shared_ptr<CommandRequest> make_command(engine::CommandBody command) {
   return std::make_shared<CommandRequest>(std::move(command));
 }
-/// For a command of `engine::Callers::peers` on its way to another shard's leader, like a call for a queue.
+/// Creates a request for a command that one peer sends to the leader of another shard
+/// (`engine::Callers::peers`). The request is routed like a call for a queue.
 inline std::shared_ptr<CommandRequest> make_routed_command(engine::CommandBody command) {
   auto request = std::make_shared<CommandRequest>(Scope::queue, std::move(command));
   request->shard = data_shard;
@@ -402,7 +438,8 @@ inline std::shared_ptr<QueryRequest> make_query(const port::Ask& ask) {
   return std::make_shared<QueryRequest>(ask);
 }
 
-/// The command of a `CommandRequest` that holds a `Command`; otherwise null.
+/// Returns the request's command if the request is a `CommandRequest` that holds a `Command`. Otherwise
+/// returns null.
 template <class Command>
 const Command* command_if(const Request& request) noexcept {
   const auto* holder = request.as<CommandRequest>();
@@ -417,16 +454,17 @@ inline bool asks(const Request& request, port::Question question) noexcept {
   return query != nullptr && query->ask.question == question;
 }
 
-/// Whether a full queue with `Overflow::block` would make it wait.
+/// Returns whether the request would wait if it met a full queue with `Overflow::block`.
 inline bool may_wait_for_room(const Request& request) noexcept {
   const auto* transact = request.as<TransactRequest>();
   return request.kind == Kind::send || (transact != nullptr && transact->waits_for_room);
 }
-/// Whether it is a query whose answer may take long although nothing is wrong.
+/// Returns whether the request is a query that waits for an event, so that a late answer is normal.
 inline bool is_waiting_query(const Request& request) noexcept {
   return asks(request, port::Question::outcome) || asks(request, port::Question::available);
 }
-/// Whether it is a query that the queried peer answers outside its shards (`Router::set_monitor_calls`).
+/// Returns whether the request is a monitoring query, which the queried peer answers outside its shards
+/// (`Router::set_monitor_calls`).
 inline bool is_for_monitor(const Request& request) noexcept {
   return asks(request, port::Question::readiness) || asks(request, port::Question::metrics) ||
          asks(request, port::Question::confirm_clock) || asks(request, port::Question::bridges);
@@ -435,43 +473,45 @@ inline bool scans_lanes(const Request& request) noexcept {
   return asks(request, port::Question::page) &&
          request.get<QueryRequest>().ask.page.scan != engine::LaneScan::none;
 }
-/// The target that a redrive or a bulk action names; otherwise 0.
+/// Returns the target queue that a redrive or a bulk action on dead letters names. Returns 0 for any other
+/// request.
 inline QueueId redrive_target(const Request& request) noexcept {
   if (request.kind != Kind::command) return {};
   if (const auto* redrive = command_if<engine::StartRedrive>(request)) return redrive->target;
   const auto* bulk = command_if<engine::ResolveDeadLetters>(request);
   return bulk != nullptr ? bulk->target : QueueId();
 }
-/// The shard that a caller would name for the request's queue.
+/// Returns the shard by which callers address the request's queue. For a spread queue that is `data_shard`.
 inline ShardId shard_for_caller(const Request& request) noexcept {
   const ShardId shard = request.shard;
   return engine::is_spread(shard) ? data_shard : shard;
 }
 
-/// Whether it names a spread queue or shard.
+/// Returns whether the request names a spread queue or a spread shard.
 bool involves_spread(const Request& request);
-/// Whether the request goes to the catalog shard or to the node, not to a shard of queues.
+/// Returns whether the request goes to the catalog shard or to the node, and not to a shard of queues.
 inline bool is_for_node(const Request& request) noexcept { return request.scope != Scope::queue; }
-/// Whether it is a query that reads a shard's tables and answers at once.
+/// Returns whether the request is a query that is answered at once from a shard's tables.
 bool is_answered_by_state(const Request& request) noexcept;
-/// Whether it is a receive whose caller may ask for the same messages again, by its session number (S18) or
-/// its attempt id (S21). Its grants then stay leased, or others would get what the caller works on.
+/// Returns whether the request is a receive whose caller may ask for the same messages again, by repeating
+/// its session's sequence number (S18) or its attempt id (S21). The messages of such a receive must stay
+/// leased, or other receivers could get messages that the caller is working on.
 bool is_repeatable(const Request& request);
-/// Prefixes a receive's attempt id with its user, so that two users who choose the same id never get each
-/// other's leases. The owner's ids, and an empty id, are unchanged.
+/// Prefixes a receive's attempt id with the id of its user, so that two users who choose the same attempt id
+/// never get each other's leases. An empty id, or an id of the node's owner, is returned unchanged.
 std::string scoped_attempt_id(PrincipalId user, std::string_view attempt_id);
-/// Whether a part of a batch was applied already.
+/// Returns whether the request is a batch of which a part has already been applied.
 bool is_partly_applied(const Request& request);
-/// The name of the queue or user that a request of the scope `catalog` or `users` is about. For a
-/// subscription it is the subscriber.
+/// Returns the name of the queue or user that a request with the scope `catalog` or `users` refers to. For a
+/// subscription, returns the name of the subscriber.
 std::string_view subject_of(const Request& request);
-/// The options of a request that creates or updates a queue; otherwise null.
+/// Returns the queue options of a request that creates or updates a queue. Returns null for other requests.
 const QueueOptions* options_of(const Request& request) noexcept;
-/// The origin that goes into the log with the request's command (S18).
+/// Returns the origin (session, sequence number and user) that is logged with the request's command (S18).
 engine::Origin origin_of(const Request& request);
-/// How many item results its reply must have.
+/// Returns the number of item results that the request's reply must have.
 std::size_t items_of(const Request& request);
-/// Whether all grants are of queues that the request receives from.
+/// Returns whether all grants come from queues that the request receives from.
 bool are_asked_for(const Request& request, const std::vector<engine::Grant>& grants);
 
 }  // namespace peerq::node

@@ -1,6 +1,6 @@
 #pragma once
-// What all requests have in common, grouped by the component that writes it. The caller and the node share a
-// request. Between `submit` and the moment `done` becomes `ended`, only the node touches it.
+// The fields that all requests have in common, grouped by the component that writes them. The caller and the
+// node share ownership of a request. From `submit` until `done` becomes `ended`, only the node may access it.
 
 #include <atomic>
 #include <cstdint>
@@ -16,7 +16,7 @@
 
 namespace peerq::node {
 
-/// The class of a request: each value belongs to exactly one struct below.
+/// The type of a request. Each value corresponds to exactly one struct in request.hpp.
 enum class Kind : std::uint8_t {
   send,
   receive,
@@ -31,21 +31,21 @@ enum class Kind : std::uint8_t {
 
 using engine::Scope;
 
-/// Where a request is. Only the strand of its shard reads or writes it.
+/// The processing stage of a request. Only the strand of the request's shard reads or writes the stage.
 enum class Stage : std::uint8_t {
   fresh,
-  pending,    ///< Waits to become part of a log entry.
-  waiting,    ///< Waits for a message, for capacity or for an outcome.
-  proposed,   ///< Is in a log entry that is not applied yet.
-  fetching,   ///< Its payloads are being read from the disk.
-  finished,   ///< Its result is set.
-  forwarded,  ///< The `Forwarder` has it.
-  held,       ///< Waits in a `ReorderBuffer`.
-  unopened,   ///< Waits in the `SessionCopier` until its session is open on the shard.
-  relayed,    ///< A copy of it is on its way to the parts that have taken over from its own (`Handover`).
+  pending,    ///< The request waits to become part of a log entry.
+  waiting,    ///< The request waits for a message, for capacity or for the outcome of a message.
+  proposed,   ///< The request is in a log entry that is not applied yet.
+  fetching,   ///< The request's payloads are being read from the disk.
+  finished,   ///< The request's result is set.
+  forwarded,  ///< The request was passed to the `Forwarder`.
+  held,       ///< The request waits in a `ReorderBuffer`.
+  unopened,   ///< The request waits in the `SessionCopier` until its session is open on the shard.
+  relayed,    ///< The request's part is sealed, and has sent a copy to its successors (`Handover`).
 };
 
-/// Whether a request can go from one stage to the other, apart from `Request::renew`.
+/// Returns whether a request may go from one stage to the other. `Request::renew` is exempt from this rule.
 constexpr bool may_follow(Stage from, Stage to) noexcept {
   switch (from) {
     case Stage::finished: return false;
@@ -59,10 +59,11 @@ constexpr bool may_follow(Stage from, Stage to) noexcept {
   }
 }
 
-/// `Routing::shard` of a request for spread queues until the router chooses a shard. A split one keeps it.
+/// The value of `Routing::shard` in a request for spread queues until the router has chosen a shard. A
+/// request that the router splits among several shards keeps this value.
 inline constexpr ShardId undecided_shard{~std::uint32_t{0}};
 
-/// A receipt has its part in the top bits of its epoch.
+/// The top bits of a receipt's epoch hold the index of the queue's part that issued the receipt.
 inline constexpr unsigned epoch_part_shift = 26;
 constexpr std::uint32_t epoch_with_part(std::uint32_t epoch, std::size_t part) noexcept {
   return epoch | static_cast<std::uint32_t>(part) << epoch_part_shift;
@@ -75,31 +76,34 @@ constexpr std::uint32_t epoch_without_part(std::uint32_t epoch) noexcept {
 /// The approximate size of a small command in a log entry.
 inline constexpr std::size_t command_bytes = 96;
 
-/// Learns that a send waits for capacity, so that a server can read the next calls, which may free some.
+/// Is notified when a send starts to wait for capacity. A server can then go on reading calls from the
+/// connection, which matters because those calls may free the capacity.
 class WaitObserver {
  public:
   virtual ~WaitObserver() = default;
 
-  /// Called at most once per request, on any thread, possibly after `Request::on_done`. `is_forwarded`: the
-  /// send waits at another peer, which keeps it in its place even if the caller disconnects.
+  /// Is called at most once for each request, on any thread, and possibly after `Request::on_done`. If
+  /// `is_forwarded` is set, the send waits at another peer, where it keeps its position in the wait queue
+  /// even if the caller disconnects.
   virtual void waits(std::uint64_t call_number, bool is_forwarded) = 0;
 };
 
-/// A connection on which another peer forwards sends. A send that is refused for lack of a leader comes again
-/// on a new connection, so the later sends of this one must be refused too (S61).
+/// The state of a connection on which another peer forwards sends. If a send is refused because there is no
+/// leader, that peer resends it on a new connection. All later sends on the old connection must then be
+/// refused too, or they would overtake the first send (S61).
 struct ForwardingConnection {
   std::atomic<bool> is_broken{false};
 };
 
-/// The condition of a catalog change; see `ChangeGuard`.
+/// The conditions under which a change of the catalog is applied; see `ChangeGuard`.
 struct ChangeCondition {
-  /// The queue is updated only if it still has this version; 0 = any.
+  /// The queue is updated only if it still has this version. The value 0 accepts any version.
   std::uint64_t expected_version = 0;
-  /// An earlier attempt may have been applied.
+  /// Whether this is a retry, so that an earlier attempt may have been applied.
   bool repeated = false;
-  /// No attempt was sent before this time; 0 = unknown.
+  /// No attempt was sent before this time. It is 0 if the time is unknown.
   SteadyTime first_sent_at;
-  /// A random number that is the same for all attempts; 0 = none yet.
+  /// A random number that is the same for all attempts of the change. It is 0 until one is assigned.
   std::uint64_t change_id = 0;
 };
 
@@ -108,52 +112,58 @@ struct Request;
 class RequestPool;
 struct UserMeter;
 
-/// An item of a `Mailbox`: a request or a task.
+/// An item in a `Mailbox`. It holds either a request or a task.
 struct Mail {
   Mail* next = nullptr;
   std::shared_ptr<Request> request;
   Task task;
 };
 
-/// A request's place among the open calls of an `ExceptionGuard`.
+/// A request's links in the list of open asynchronous calls that an `ExceptionGuard` keeps.
 struct Tracking {
   ExceptionGuard* guard = nullptr;
-  /// Set while it is tracked.
+  /// Keeps the request alive while the guard tracks it, and is null otherwise.
   std::shared_ptr<Request> self;
   Request* older = nullptr;
   Request* newer = nullptr;
 };
 
-/// What the caller asks for besides the operation itself. The parts of a split request get a copy.
+/// The options that the caller sets in addition to the operation itself. If a request is split, each of its
+/// parts gets a copy.
 struct CallOptions {
   engine::Origin origin;
   SteadyTime deadline = SteadyTime::never();
-  /// For a query: this peer answers from its own state, however old that is (S28).
+  /// Whether this peer may answer a query from its own state, however old that state is (S28).
   bool stale_ok = false;
-  /// The client library numbered it, so its session numbers rise in call order (`SendFence`).
+  /// Whether the client library assigned the session's sequence number, which guarantees that the numbers
+  /// rise in the order of the calls (`SendFence`).
   bool in_order = false;
-  /// Its messages have no key and may go to any part of their queue, so no order is promised for them.
+  /// Whether the messages have no key and may go to any part of their queue. No order is promised for such
+  /// messages.
   bool is_unordered = false;
-  /// Its caller is blocked until it ends.
+  /// Whether the calling thread is blocked until the request ends.
   bool holds_caller = false;
-  /// The node made it for work that it resumes after a restart, so closing does not wait for it.
+  /// Whether the node created the request for work that it would resume after a restart. Closing the node
+  /// does not wait for such a request.
   bool is_background = false;
-  /// It concerns only a consumer's leases, which expire if it fails. The consumer waits for it when it stops,
-  /// so closing does not wait again (S93). A call that its caller abandons at a stop sets it too (S116).
+  /// Whether the request concerns only a consumer's leases, which simply expire if the request fails. The
+  /// consumer waits for such a request when it stops, so closing the node does not wait for it again (S93).
+  /// The flag is also set on a call that its caller abandons because of a stop token (S116).
   bool is_of_consumer = false;
-  /// Whether a client may send it in one batch with others (S120). Unless `never`, it is a single send or a
-  /// settlement, and is not cancelled.
+  /// Whether a client may send the request in one batch with others (S120). A request with any value but
+  /// `never` is a single send or a settlement, and is never cancelled.
   Coalescing coalescing = Coalescing::never;
-  /// The number of calls that a client has coalesced into it. Each of them counts in the metrics.
+  /// The number of calls that a client has coalesced into this request. The metrics count each of them.
   std::uint16_t calls = 1;
-  /// Stands for the thread or the connection that it came from; 0 = the node itself.
+  /// Identifies the thread or the connection that the request came from. It is 0 for the node's own requests.
   std::uint64_t caller = 0;
-  /// At a server: the number of the call in which it arrived.
+  /// Used at a server: the number of the protocol call in which the request arrived.
   std::uint64_t call_number = 0;
   std::shared_ptr<WaitObserver> wait_observer;
 };
 
-/// How the caller learns of the end. The caller sets it, and `complete` uses it.
+/// The fields through which the caller learns that the request has ended. The caller sets them, and
+/// `complete` uses them.
 struct Completion {
   static constexpr std::uint32_t open = 0;
   static constexpr std::uint32_t awaited = 1;
@@ -161,58 +171,68 @@ struct Completion {
 
   bool finished() const noexcept { return done.load(std::memory_order_acquire) == ended; }
 
-  /// One of the values above. Blocked callers wait on it.
+  /// Holds `open`, `awaited` or `ended`. A blocked caller sets it to `awaited` and waits for it to change.
   std::atomic<std::uint32_t> done{open};
-  /// `on_done` is short and never blocks, so it may run on the thread that finished the request.
+  /// Whether `on_done` is short and never blocks, so that it may run on the thread that finished the request.
   bool inline_done = false;
-  /// Runs once, when the result is set.
+  /// The completion handler. It runs once, after the result has been set.
   UniqueFunction<void(Request&)> on_done;
-  /// The pool that receives the request after `on_done`, or null. `on_done` must keep it alive.
+  /// The pool to which the request is returned after `on_done`, or null. `on_done` must keep the pool alive.
   RequestPool* pool = nullptr;
-  /// The user for whom it counts when it ends, and when it reached this peer. Null for a forwarded request
-  /// and for those that the node makes itself.
+  /// `meter` counts the request for its user when it ends. It is null for a forwarded request and for the
+  /// node's own requests. `arrived_at` is the time at which the request reached this peer.
   UserMeter* meter = nullptr;
   SteadyTime arrived_at;
   Tracking tracking;
 };
 
-/// Where the request goes and where it has been. It belongs to the component that has the request now: a
-/// server, the router, a strand or a client. Only the atomic fields are shared with a cancellation.
+/// The fields that say where the request goes and where it has been. They belong to the component that
+/// currently has the request: a server, the router, a strand or a client. A thread that cancels the request
+/// may access only the atomic fields.
 struct Routing {
-  /// The router replaces the id of a spread queue by that of a part.
+  /// The target queue. The router replaces the id of a spread queue by the id of one of its parts.
   QueueId queue;
-  /// The caller sets the shard under which the catalog lists the queue, which is `data_shard` for a spread
-  /// one. The router replaces that by the shard of a part.
+  /// The target shard. The caller sets the shard under which the catalog lists the queue, which is
+  /// `data_shard` for a spread queue. The router then replaces it by the shard of the chosen part.
   std::atomic<ShardId> shard{ShardId()};
-  /// It was cancelled while proposed or in transit. The next component ends it and releases its grants (S23).
+  /// Whether the request was cancelled while it was proposed or in transit. The next component that handles
+  /// the request ends it, and releases any messages that it was granted (S23).
   std::atomic<bool> cancelled{false};
-  /// The caller may ask for the same messages again (S21), so they are not released.
+  /// Whether the caller of a cancelled receive may ask for the same messages again (S21). If so, the messages
+  /// are not released.
   bool keeps_leases = false;
-  /// Another peer forwarded it, so it is not forwarded again. Not set if this peer relays for that one.
+  /// Whether another peer has forwarded the request, in which case it is not forwarded again. The flag is
+  /// cleared if this peer acts as a relay for that peer (`Service::admit_relay`).
   bool is_forwarded = false;
-  /// It came back unanswered from another peer, which may have applied it.
+  /// Whether an earlier attempt may have been applied, as when the request came back unanswered from another
+  /// peer.
   bool may_have_happened = false;
-  /// It is forwarded to this peer, which stores its queue; 0 = to the leader.
+  /// The peer that stores the request's queue, to which the request is forwarded. If it is 0, the request is
+  /// forwarded to the leader.
   PeerId home;
   ChangeCondition condition;
-  /// Of a client's send without keys: one bit for each part of the queue that it does not use.
+  /// For a client's send without keys: a bit mask of the queue's parts that the send must not use.
   std::uint64_t avoided_parts = 0;
-  /// The last handover of its part that was considered in routing it (`engine::PartRole::generation`).
+  /// The latest handover of the target part that the router knew of when it routed the request
+  /// (`engine::PartRole::generation`).
   std::uint8_t generation = 0;
-  /// A later handover lets its part relay this send, because its router holds back what could overtake it.
+  /// Whether the target part may relay this send to its successors if the part was sealed after the send was
+  /// routed. That is safe only if the send's router holds back the later sends that could overtake it.
   bool may_relay = false;
-  /// Of a send that another peer forwarded.
+  /// For a send that another peer forwarded: the connection on which it arrived. Otherwise it is null.
   std::shared_ptr<ForwardingConnection> forwarded_on;
-  /// The frame that its views point into.
+  /// The network frame that the request's views point into.
   SharedBytes source;
-  /// The number of the call in which a client has sent it.
+  /// Used at a client: the number of the protocol call in which the request was sent.
   std::uint64_t sent_number = 0;
-  /// Its position among all requests that came to this peer, kept wherever it goes; 0 = none yet.
+  /// The request's position in the order in which requests arrived at this peer, or 0 if it has none yet. The
+  /// request keeps the number wherever it is passed.
   std::uint64_t arrival = 0;
   Mail mail;
 };
 
-/// How far the request is on its shard. Only that shard's strand uses it, and `Request::renew` resets it.
+/// The progress of the request on its shard. Only that shard's strand uses these fields, and `Request::renew`
+/// resets them.
 struct ShardProgress {
   void move_to(Stage next) noexcept {
     PEERQ_ASSERT(may_follow(stage, next));
@@ -220,46 +240,51 @@ struct ShardProgress {
   }
 
   Stage stage = Stage::fresh;
-  /// Its session already has its reply, which the engine only repeats.
+  /// Whether the request's session already stores a reply for it, so that the engine only repeats that reply.
   bool answered = false;
-  /// The `ChangeGuard` has put a tick into its entry instead of its command.
+  /// Whether the `ChangeGuard` has kept the request's command out of the log entry, which has a tick instead.
   bool is_skipped = false;
-  /// Its approximate size in an entry, and its position in `Pending`.
+  /// The request's approximate size in a log entry, and its position in `Pending`.
   std::size_t pending_bytes = 0;
   std::uint64_t pending_position = 0;
-  /// Of a publish: the part of `pending_bytes` that is not in the entry, because the engine makes the copies.
+  /// For a publish: the share of `pending_bytes` that stands for the subscribers' copies. These bytes are not
+  /// in the log entry, because the engine makes the copies when it applies the entry.
   std::size_t copy_bytes = 0;
-  /// The queue of the last backlog of `Pending` that it has joined, if any.
+  /// If `Pending` has put the request into the backlog of a queue: the last such queue.
   QueueId backlog_queue;
-  /// Its position among the blocked senders, the outcome waiters or the relays of its shard.
+  /// The request's position in the wait queue that it is in: its shard's blocked senders, outcome waiters or
+  /// relayed sends.
   std::uint64_t wait_position = 0;
 };
 
-/// The result. The component that ends the request sets it.
+/// The result of a request. The component that ends the request sets it.
 struct CallResult {
-  /// `reply` is valid if this is ok.
+  /// The error of the call. `reply` is valid if the code is `ok`.
   Error error;
-  /// `error` is `corrupt` because of one message, and the shard may still serve the others (S55).
+  /// Whether `error` is `corrupt` because of a single message. The shard may still serve its other messages
+  /// (S55).
   bool is_message_corrupt = false;
-  /// `error` is that of a spread shard that is down (S85), so a prompt retry is futile.
+  /// Whether `error` was caused by a spread shard that is down (S85). An immediate retry would then fail too.
   bool is_shard_down = false;
-  /// `error` is `queue_full` because a blocked send could wait no longer, so it names no limit (S15).
+  /// Whether `error` is `queue_full` because a blocked send could not wait any longer. Such an error does not
+  /// name a limit (S15).
   bool has_waited_for_capacity = false;
   engine::Reply reply;
-  /// If only some parts of a split batch have failed: for each item, the detail of its error code.
+  /// The error detail of each item. It is filled only if the batch was split and only some of its parts
+  /// failed.
   std::vector<std::string> item_details;
-  /// The stamps of the entry that carried it. Leases count from here (S65).
+  /// The timestamps of the log entry that carried the request. Lease durations count from this time (S65).
   SteadyTime stamped_at;
   LeaseTime stamped_lease;
 
-  /// Moves the successful result of a request that was made in place of this one.
+  /// Takes over the successful result of `other`, a request that was submitted in place of this one.
   void take_result(CallResult& other) noexcept {
     reply = std::move(other.reply);
     item_details = std::move(other.item_details);
     stamped_at = other.stamped_at;
     stamped_lease = other.stamped_lease;
   }
-  /// Empty if the item has none.
+  /// Returns the error detail of an item, or an empty string if the item has none.
   std::string_view detail_of_item(std::size_t item) const noexcept {
     return item < item_details.size() ? std::string_view(item_details[item]) : std::string_view();
   }
@@ -272,7 +297,7 @@ struct Request : CallOptions, Completion, Routing, ShardProgress, CallResult {
   Request(const Request&) = delete;
   Request& operator=(const Request&) = delete;
 
-  /// This request as a `T`; null if it is of another kind.
+  /// Returns this request as a `T`, or null if it is of another kind.
   template <class T>
   T* as() noexcept {
     return kind == T::own_kind ? static_cast<T*>(this) : nullptr;
@@ -281,7 +306,7 @@ struct Request : CallOptions, Completion, Routing, ShardProgress, CallResult {
   const T* as() const noexcept {
     return kind == T::own_kind ? static_cast<const T*>(this) : nullptr;
   }
-  /// This request, which must be a `T`.
+  /// Returns this request as a `T`. The request must be of that kind.
   template <class T>
   T& get() noexcept {
     PEERQ_ASSERT(kind == T::own_kind);
@@ -293,9 +318,11 @@ struct Request : CallOptions, Completion, Routing, ShardProgress, CallResult {
     return static_cast<const T&>(*this);
   }
 
-  /// The engine command, as a view of the request. A request that changes nothing is a tick.
+  /// Returns the engine command, whose views point into this request. A request that changes nothing returns
+  /// a tick.
   virtual engine::CommandBody command() const { return engine::Tick{}; }
-  /// Undoes admission, so that another peer can admit the request. None of it may have been applied.
+  /// Undoes the request's admission, so that another peer can admit it. The caller must ensure that no part
+  /// of the request has been applied.
   virtual void renew() {
     PEERQ_ASSERT(stage != Stage::finished);
     static_cast<ShardProgress&>(*this) = {};
@@ -308,13 +335,13 @@ struct Request : CallOptions, Completion, Routing, ShardProgress, CallResult {
 
 using RequestPointer = std::shared_ptr<Request>;
 
-/// The request, which must be a `T`.
+/// Returns the request as a pointer to `T`. The request must be of that kind.
 template <class T>
 std::shared_ptr<T> pointer_as(const RequestPointer& request) noexcept {
   return {request, &request->get<T>()};
 }
 
-/// Returns a request for one part of `whole`, which it keeps alive.
+/// Creates a request for one part of the split request `whole`. The new request keeps `whole` alive.
 template <class Part, class... Arguments>
 std::shared_ptr<Part> make_part(const RequestPointer& whole, QueueId queue, ShardId shard,
                                 Arguments&&... arguments) {

@@ -9,21 +9,22 @@
 namespace peerq::node {
 namespace {
 
-/// Begins to load a send that another thread has used last.
+/// Starts to load a send request into the processor's cache, because another thread was the last to use it.
 void prefetch(const RequestPointer& send) noexcept {
   constexpr std::size_t cache_line = 64;
   const auto* const bytes = reinterpret_cast<const char*>(send.get());
   for (std::size_t at = 0; at < sizeof(SendRequest); at += cache_line) os::prefetch(bytes + at);
 }
 
-/// Returns the request to its initial state. A new object takes its place, so no field can be forgotten.
+/// Resets the request to its initial state. It constructs a new object in place, so no field can be
+/// forgotten.
 template <class R>
 void reconstruct(R& request) noexcept {
   std::destroy_at(&request);
   std::construct_at(&request);
 }
 
-/// The same, but keeps the memory of these lists of the request.
+/// Resets the request, but keeps the allocated memory of the given lists, which are fields of the request.
 template <class R, class Item, class... Lists>
 void reconstruct(R& request, std::vector<Item>& list, Lists&... others) noexcept {
   std::vector<Item> kept;
@@ -33,7 +34,7 @@ void reconstruct(R& request, std::vector<Item>& list, Lists&... others) noexcept
   if (kept.capacity() <= RequestPool::list_bytes_max / sizeof(Item)) list.swap(kept);
 }
 
-/// It is flattened, because most of the destructor and of the moves then cancel out.
+/// This function is flattened, because the compiler can then remove most of the destructor and of the moves.
 [[gnu::flatten, gnu::noinline]] void reinitialise(Request& request) noexcept {
   if (auto* send = request.as<SendRequest>()) {
     reconstruct(*send, send->items, send->payloads, send->reply.items);
@@ -46,9 +47,11 @@ void reconstruct(R& request, std::vector<Item>& list, Lists&... others) noexcept
 
 PEERQ_INLINE bool is_reusable(const RequestPointer& request) noexcept {
   if (request.use_count() != 1) return false;
-  // `use_count` orders nothing. Releasing a reference does: the former owners' accesses precede the reuse.
+  // `use_count` does not synchronise with other threads, but releasing a reference does. Copying and
+  // releasing the pointer therefore ensures that the former owners' accesses happen before the reuse.
   RequestPointer(request).reset();
-  // `AttemptsInFlight` has a weak pointer to a receive with an attempt id, and relies on its expiry.
+  // `AttemptsInFlight` keeps a weak pointer to each receive that has an attempt id, and relies on that
+  // pointer to expire. Such a receive must therefore be destroyed and not reused.
   const auto* receive = request->as<ReceiveRequest>();
   return receive == nullptr || receive->attempt_id.empty();
 }
@@ -83,7 +86,7 @@ PEERQ_INLINE RequestPointer RequestPool::Stack::pop() noexcept {
 }
 
 RequestPool::Stack::~Stack() {
-  while (top != nullptr) pop();  // the requests would otherwise destroy each other recursively
+  while (top != nullptr) pop();  // otherwise the linked requests would destroy each other recursively
 }
 
 RequestPool::Stock& RequestPool::stock_of(Kind kind) noexcept {
@@ -108,8 +111,9 @@ RequestPool::Stock& RequestPool::stock_of(Kind kind) noexcept {
   return request;
 }
 
-/// A send is reset by the next caller, whose thread has probably allocated its payload. The others are reset
-/// here, because a grant can own a part of the store.
+/// A send is reset later, by the next caller that takes it, because that caller's thread has probably
+/// allocated the payload. Receives and settlements are reset here, because a grant can keep a part of the
+/// store alive.
 void RequestPool::put(RequestPointer& request) noexcept {
   PEERQ_ASSERT(request->pool == this);
   if (!is_reusable(request)) return;

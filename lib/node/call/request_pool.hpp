@@ -1,11 +1,12 @@
 #pragma once
-// Reuses the requests of sends, receives and settlements, with the memory of their lists.
+// Reuses the request objects of sends, receives and settlements, together with the memory of their lists.
 //
-// A request takes several allocations and is too large for the allocator's thread cache. An asynchronous one
-// would also be freed by the log writer, hundreds at a time, which contends for the caller's arena.
+// Creating a request takes several allocations, and the object is too large for the allocator's thread cache.
+// In addition, the log writer would free asynchronous requests by the hundred, and would contend with the
+// caller for the caller's allocator arena.
 //
-// A request is kept only if it has no other owner. The pool cannot see weak pointers, so it must not get a
-// request to which one could still be locked.
+// The pool keeps a request only if the request has no other owner. The pool cannot detect weak pointers, so
+// it must not be given a request if someone could still lock a weak pointer to it.
 
 #include <array>
 #include <atomic>
@@ -18,25 +19,27 @@
 
 namespace peerq::node {
 
-/// `R` is `SendRequest`, `ReceiveRequest` or `SettleRequest`. No method waits for a lock, so a forked child
-/// may call them too. **Thread** any.
+/// The template parameter `R` of the methods is `SendRequest`, `ReceiveRequest` or `SettleRequest`. No method
+/// waits for a lock, so a forked child process may call them too. **Thread** any.
 class RequestPool {
  public:
   /// At most twice this many requests of each kind are kept.
   static constexpr std::size_t returned_max = 512;
-  /// After `put`, a send keeps its payload until it is reused, so one with more is not kept.
+  /// `put` does not keep a send with more payload bytes than this, because a send in the pool holds on to its
+  /// payload until it is reused.
   static constexpr std::size_t payload_bytes_max = 2048;
   /// A list that takes more memory than this is freed when its request is reset.
   static constexpr std::size_t list_bytes_max = 1024;
 
-  /// A request in its initial state, except that its lists may have capacity.
+  /// Returns a request in its initial state, except that its lists may already have capacity.
   template <class R>
   std::shared_ptr<R> take_detached() {
     RequestPointer used = take_used(std::get<static_cast<std::size_t>(R::own_kind)>(stocks_));
     if (used == nullptr) return std::make_shared<R>();
     return std::static_pointer_cast<R>(std::move(used));
   }
-  /// The same for an asynchronous call: `Request::pool` is set, so `complete` passes the request to `put`.
+  /// Like `take_detached`, but for an asynchronous call. Sets `Request::pool`, so that `complete` passes the
+  /// request to `put`.
   template <class R>
   std::shared_ptr<R> take() {
     auto request = take_detached<R>();
@@ -44,34 +47,35 @@ class RequestPool {
     return request;
   }
 
-  /// Moves from a completed request whose `Request::pool` is this one, if it can be kept.
+  /// Takes back a completed request whose `Request::pool` is this pool. If the pool keeps the request, the
+  /// pointer is null afterwards.
   void put(RequestPointer& request) noexcept;
-  /// The same for the thread that called `take_detached`. The request is reset at once.
+  /// Like `put`, but for the thread that got the request from `take_detached`. Resets the request at once.
   void give_back(RequestPointer& request) noexcept;
-  /// For a server, which still needs a request after `on_done`. Empties `requests`, and keeps the single
-  /// sends and the settlements. They are reset at once, because each can hold its connection and a whole read
-  /// buffer.
+  /// Takes back the requests of a server, which cannot use `put` because it still needs a request after
+  /// `on_done`. Empties `requests`, and keeps the settlements and the sends of a single message. These are
+  /// reset at once, because each can keep its connection and a whole read buffer alive.
   void recycle(std::vector<RequestPointer>& requests);
 
  private:
-  /// Requests that are linked through `Mail::request`, so that adding one needs no allocation. The stacks are
-  /// used by different threads, so each has its own cache line.
+  /// A stack of requests. They are linked through `Mail::request`, so that a push needs no allocation.
+  /// Different threads use different stacks, so each stack has its own cache line.
   struct alignas(64) Stack {
     ~Stack();
     bool try_lock() noexcept;
     void unlock() noexcept;
-    /// Moves from the request, unless the stack is full.
+    /// Moves the request onto the stack. Does nothing if the stack is full.
     void push(RequestPointer& request) noexcept;
     RequestPointer pop() noexcept;
 
     /// Guards the other fields.
     std::atomic<bool> is_locked{false};
     RequestPointer top;
-    /// At most `returned_max`.
+    /// The number of requests on the stack, which is at most `returned_max`.
     std::size_t size = 0;
   };
-  /// The requests of one kind. Completing threads add to `returned`. Callers use `spare`, and swap the two
-  /// when it is empty.
+  /// The pooled requests of one kind. The threads that complete requests push them onto `returned`. Callers
+  /// take requests from `spare`, and swap the two stacks when `spare` is empty.
   struct Stock {
     Stack returned;
     Stack spare;
@@ -80,11 +84,11 @@ class RequestPool {
   Stock& stock_of(Kind kind) noexcept;
   static RequestPointer take_used(Stock& stock) noexcept;
 
-  /// Indexed by `Kind`.
+  /// The stock of each kind of request, indexed by `Kind`.
   std::array<Stock, 3> stocks_;
 };
 
-/// The request of a blocking call, which returns to its pool at the end of the scope.
+/// Holds the request of a blocking call, and returns it to its pool at the end of the scope.
 template <class R>
 class BorrowedRequest {
  public:

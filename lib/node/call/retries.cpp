@@ -9,7 +9,8 @@ namespace peerq::node {
 
 bool may_change(const Request& request) {
   const auto* receive = request.as<ReceiveRequest>();
-  return receive != nullptr ? receive->erase : request.kind != Kind::query;  // a lease expires by itself
+  // An ordinary receive does not count as a change, because its leases expire by themselves.
+  return receive != nullptr ? receive->erase : request.kind != Kind::query;
 }
 
 bool is_owed_at_close(const Request& request) {
@@ -17,9 +18,13 @@ bool is_owed_at_close(const Request& request) {
   return is_local && !request.is_of_consumer && !request.cancelled && may_change(request);
 }
 
-/// Ids of queues and peers are never reused, no caller demotes a voter, and leadership is not stored.
-/// Spreading a queue twice changes nothing. Creating a queue is repeated unless it is known to have been
-/// applied: at worst an empty queue comes back.
+/// Several kinds of change are safe to apply twice. Deleting a queue or removing a peer by its id cannot
+/// affect a newer queue or peer, because ids are never reused. A promotion cannot undo a demotion, because no
+/// caller demotes a voter. A leadership transfer is not stored. Spreading a queue a second time changes
+/// nothing.
+///
+/// The creation of a queue is also treated as safe, and is repeated unless it is known to have been applied.
+/// At worst, a queue that was deleted in the meantime comes back empty.
 bool can_undo_later_change(const Request& request) {
   if (request.kind != Kind::command ||
       holds<engine::CreateQueue, engine::CreateSubscribedTopic, engine::SpreadQueue>(request))
@@ -57,48 +62,51 @@ Error result_of_both_attempts(const Request& request, Error error) {
     return Error(errc::outcome_unknown,
                  "the first attempt may have taken effect; its retry failed with " + met);
   };
-  // The shard has changed, perhaps through the first attempt.
+  // The retry was refused because the shard has changed, and the first attempt may have made that change.
   if (error == errc::in_use && holds<engine::ChangeShards>(request)) return unknown();
   switch (error.code) {
     case errc::session_expired:
       return request.origin.session.value != 0 && may_change(request) ? unknown() : error;
-    // These can be returned before the session is checked for the first attempt.
+    // The retry can get these errors before the shard has looked in the session for the result of the first
+    // attempt.
     case errc::cancelled:
     case errc::closed:
     case errc::limit_exceeded:
     case errc::permission_denied:
     case errc::timeout:
     case errc::no_quorum: return may_change(request) ? unknown() : error;
-    // So can the errors of a stopped shard. A session continues without that shard and must learn the cause.
+    // The same holds for the errors of a stopped shard. A session request keeps the original error, because
+    // the session continues without that shard and needs to know the cause.
     case errc::corrupt:
     case errc::version_mismatch:
       return may_change(request) && request.kind != Kind::session ? unknown() : error;
-    // A session does not remember this refusal, so a first attempt that is still on its way may yet be
-    // stored.
+    // A session does not store this refusal, so a first attempt that is still in transit may yet be applied.
     case errc::storage_full: {
       const bool is_session_change = request.origin.session.value != 0 && may_change(request);
       return sends_messages(request) || is_session_change ? unknown() : error;
     }
-    // The caller would submit a waiting transaction under a new number, although the first attempt may be
-    // what took the room. Only a delete keeps both from being applied (S112).
+    // After `queue_full`, the caller would resubmit a waiting transaction under a new sequence number,
+    // although the first attempt may be what filled the queue. Both would then be applied, unless the
+    // transaction deletes a message, which can succeed only once (S112).
     case errc::queue_full: {
       const auto* transact = request.as<TransactRequest>();
       if (transact == nullptr || !transact->waits_for_room) return error;
       const auto has_delete = [](const auto& part) { return !part.erases.empty(); };
       return std::ranges::any_of(transact->parts, has_delete) ? error : unknown();
     }
-    // The queue was spread, and the retry has met another part than the first attempt (S86).
+    // The queue was spread in the meantime, and the retry has reached a different part than the first attempt
+    // did (S86).
     case errc::cross_shard: return request.kind == Kind::transact ? unknown() : error;
-    // What was to be removed is gone.
+    // If the request was to remove the queue or user that no longer exists, it has succeeded.
     case errc::queue_deleted:
     case errc::queue_not_found: return holds<engine::DeleteQueue>(request) ? Error() : error;
     case errc::user_not_found: return holds<engine::RemoveUser>(request) ? Error() : error;
     case errc::queue_exists:
     case errc::user_exists: return unknown();
-    // The retry was refused by the `ChangeGuard`, or by a server that has none.
+    // The retry was refused by the `ChangeGuard`, or by an older server that has no `ChangeGuard`.
     case errc::in_use:
     case errc::not_supported: return has_change_id(request) ? unknown() : error;
-    // Nothing is left to revoke or remove, or the peer has left.
+    // The first attempt may already have revoked the right, removed the access key or removed the peer.
     case errc::invalid_argument:
       return holds<engine::RevokeRights, engine::RemoveAccessKey, engine::ChangeMembers>(request) ? unknown()
                                                                                                   : error;

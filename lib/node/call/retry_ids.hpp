@@ -1,5 +1,5 @@
 #pragma once
-// The deduplication ids under which dead letters are sent again.
+// Builds and recognises the deduplication ids with which dead letters are sent again.
 
 #include <cstddef>
 #include <cstdint>
@@ -10,15 +10,17 @@ namespace peerq::node {
 
 inline constexpr std::string_view retry_id_prefix = "retry-";
 
-/// `message_id` is in its text form. A redriven message can return with the same id, but then with a later
-/// failure.
+/// Returns the deduplication id for resending a dead letter. `message_id` is the message's id in text form.
+/// The result includes the number of failures and the time of the failure, because a redriven message can be
+/// dead-lettered again with the same message id, and must then get a different deduplication id.
 inline std::string make_retry_id(const std::string& message_id, std::size_t failures,
                                  std::int64_t failed_at_ms) {
   return std::string(retry_id_prefix) + message_id + "-" + std::to_string(failures) + "-" +
          std::to_string(failed_at_ms);
 }
 
-/// Such an id names one message, so it never occurs in two groups.
+/// Returns whether `id` has the form that `make_retry_id` produces. Such an id refers to a single message, so
+/// it never occurs in two groups.
 inline bool is_retry_id(std::string_view id) {
   constexpr std::size_t message_id_size = 32;
   if (!id.starts_with(retry_id_prefix)) return false;

@@ -1,6 +1,6 @@
 #pragma once
-// What takes the requests of the public API: the node in this process, or a client of a server
-// (lib/node/remote).
+// The interface to which the public API submits its requests. It is implemented by the node in this process,
+// and by the client of a remote server (lib/node/remote).
 
 #include <atomic>
 #include <cstdint>
@@ -28,16 +28,17 @@ struct Environment {
   std::shared_ptr<const port::Digest> digest;
   std::shared_ptr<const port::Calendar> calendar;
   std::shared_ptr<Observer> observer;
-  /// Null at a client.
+  /// The node's traffic counters. It is null at a client.
   std::shared_ptr<Meters> meters = nullptr;
-  /// Null in a simulation.
+  /// The guard that turns an exception into a failure of the service. It is null in a simulation.
   std::shared_ptr<ExceptionGuard> guard = nullptr;
 };
 
-/// Which thread begins the work on a batch of requests.
+/// Selects the thread that begins the work on a batch of requests.
 enum class StartOn : std::uint8_t {
   this_thread,
-  /// For a thread that must not even wait for a read from the disk.
+  /// A thread of the node begins the work. This is for a caller that must not even wait for a read from the
+  /// disk.
   node_thread,
 };
 
@@ -49,61 +50,67 @@ class Service {
   Service(const Service&) = delete;
   Service& operator=(const Service&) = delete;
 
-  /// Starts a request; `on_done` reports its end. Never blocks.
+  /// Starts a request, whose `on_done` is called when it ends. Never blocks.
   virtual void submit(RequestPointer request) = 0;
-  /// Starts the requests in their order, and moves from them. Never blocks.
+  /// Starts the requests in the given order, and moves them out of the span. Never blocks.
   virtual void submit_all(std::span<RequestPointer> requests, StartOn) {
     for (RequestPointer& request : requests) submit(std::move(request));
   }
   /// Starts a request and blocks until it is finished.
   virtual void call(const RequestPointer& request) = 0;
-  /// Blocks until `word` is not 0. Whoever changes it must wake it through the executor.
+  /// Blocks until `word` is not 0. The thread that changes `word` must call the executor's `wake` on it.
   virtual void await_word(std::atomic<std::uint32_t>& word) = 0;
-  /// The request ends soon: with `cancelled`, or with its result if that comes first.
+  /// Makes the request end soon, either with `cancelled` or with its result if the result comes first.
   virtual void cancel(Cancellation cancellation) = 0;
 
-  /// Before `close`: sends the clients of this peer to the others.
+  /// Tells the clients of this peer to move to other peers. It is called before `close`.
   virtual void retire() {}
-  /// Refuses new requests, ends waiting ones with `closed`, and lets those in flight complete.
-  /// **Errors** timeout if that takes until after `deadline`; node_failed.
+  /// Refuses new requests, ends the waiting requests with `closed`, and lets the requests in flight complete.
+  /// **Errors** timeout if they have not completed by `deadline`; node_failed.
   virtual Result<void> close(SteadyTime deadline) = 0;
-  /// Refuses everything at once.
+  /// Refuses all requests at once. Unlike `close`, it does not wait for the requests in flight.
   virtual void abandon() = 0;
-  /// After `abandon`: waits until no task is running, so that the executor can be stopped. False at
-  /// `deadline`.
+  /// Waits until no task is running, so that the executor can be stopped. It is called after `abandon`.
+  /// Returns false if a task is still running at `deadline`.
   virtual bool quiet(SteadyTime deadline) = 0;
-  /// After the executor was stopped: from now on every request ends with `closed`.
+  /// Makes every request end with `closed` from now on. It is called after the executor has been stopped.
   virtual void shut() = 0;
 
-  /// The user for whom receipts are issued: the owner, or the user that a client logged in as.
+  /// Returns the user for whom receipts are issued: the node's owner, or the user that a client logged in as.
   virtual PrincipalId principal() const noexcept { return {}; }
-  /// The users and their rights; null at a client.
+  /// Returns the users and their rights. A client returns null.
   virtual std::shared_ptr<const port::Permissions> permissions() const { return nullptr; }
-  /// How many receives a consumer keeps in flight: two where the next would start a round trip late.
+  /// Returns how many receives a consumer should keep in flight. It is two if the receives cross a network,
+  /// where the next receive would otherwise start a round trip late.
   virtual std::size_t standing_receives() const noexcept { return 1; }
-  /// The other peers say that this one is not a member, so its clients should use another peer.
+  /// Returns whether the other peers say that this peer is not a member. Its clients should then use another
+  /// peer.
   virtual bool is_outsider() const { return false; }
-  /// For an outsider: it was removed. Otherwise it is new and has not been admitted yet.
+  /// If `is_outsider` is true, tells why: returns true if this peer was removed, and false if it is new and
+  /// has not been admitted yet.
   virtual bool was_member() const { return false; }
-  /// If a member has confirmed that this peer was removed, says so and what to do. Otherwise null.
+  /// If a member has confirmed that this peer was removed, returns a text that says so and tells the operator
+  /// what to do. Otherwise returns null.
   virtual const char* removal_notice() const { return nullptr; }
-  /// Members of another cluster with the same key expect one of their peers at this address (R41).
+  /// Returns whether members of another cluster with the same key expect one of their peers at this peer's
+  /// address (R41).
   virtual bool has_rival() const { return false; }
-  /// The peer to which this one forwards requests; none if it is the leader or knows of none.
+  /// Returns the leader to which this peer forwards requests. Returns nothing if this peer is the leader or
+  /// knows of no leader.
   virtual std::optional<port::Server> leader() const { return std::nullopt; }
-  /// The same for a spread shard.
+  /// Like `leader`, but for a spread shard.
   virtual std::optional<port::Server> leader_of(ShardId) { return std::nullopt; }
-  /// Whether requests can be served now, here or by a leader that this peer is connected to.
+  /// Returns whether requests can be served now, either by this peer or by a leader that it is connected to.
   virtual bool reaches_leader() const { return true; }
-  /// Another peer has connected to forward calls for a spread shard. Returns until when they may be forwarded
-  /// once more, because that peer seems unable to reach the shard's leader; a time in the past if they may
-  /// not.
+  /// Is called when another peer has connected to forward calls for a spread shard. If that peer seems unable
+  /// to reach the shard's leader, this peer may act as a relay and forward the calls a second time. Returns
+  /// the time until which it may do so, or a time in the past if it may not.
   virtual SteadyTime admit_relay(PeerId, ShardId) { return {}; }
   /// Accepts a jump of the wall clock (S64).
   virtual void confirm_clock() = 0;
-  /// A delivered message is corrupt, so its shard stops (S55).
+  /// Reports that a delivered message is corrupt, which stops the message's shard (S55).
   virtual void report_damage(ShardId shard, Error damage) = 0;
-  /// Whether the queue's current options allow these messages to be coalesced (S120).
+  /// Returns whether the queue's current options allow these messages to be coalesced (S120).
   virtual bool accepts_coalesced(const engine::Send&) const { return true; }
 
   const Environment& environment() const noexcept { return environment_; }

@@ -1,5 +1,6 @@
 #pragma once
-// The limits that the snapshots of all shards of a leader share: one rate, and one rebuild at a time.
+// The limits on the snapshots that a leader sends. All shards of a node share one transfer rate, and the
+// shards of one store rebuild only one follower at a time.
 
 #include <algorithm>
 #include <chrono>
@@ -13,10 +14,11 @@
 
 namespace peerq::node {
 
-/// One for the whole node. **Thread** any.
+/// Limits the rate at which snapshots are sent. The whole node shares one instance. **Thread** any.
 class SnapshotRate {
  public:
-  /// Counts a chunk as sent, or returns when the next one may be.
+  /// If a chunk of this size may be sent now, counts it as sent and returns nothing. Otherwise returns the
+  /// time at which the next chunk may be sent.
   std::optional<SteadyTime> pace(SteadyTime now, std::size_t bytes) {
     const std::lock_guard lock(mutex_);
     if (now < next_chunk_at_) return next_chunk_at_;
@@ -26,17 +28,18 @@ class SnapshotRate {
   }
 
  private:
-  /// This much of a late timer is made up for.
+  /// If the sender's timer fires late, the sender may catch up on at most this much lost time.
   static constexpr std::chrono::milliseconds pace_slack{10};
 
   std::mutex mutex_;
   SteadyTime next_chunk_at_;
 };
 
-/// One for the root, and one for each replica of a spread shard. **Thread** any.
+/// Lets only one follower at a time be rebuilt from a snapshot. The main store has one instance, and so has
+/// each replica of a spread shard. **Thread** any.
 class SnapshotLimits {
  public:
-  /// Starts or extends a follower's turn to be rebuilt. False while another follower has its turn.
+  /// Starts or extends the follower's turn to be rebuilt. Returns false if it is another follower's turn.
   bool take_rebuild_turn(SteadyTime now, PeerId follower) {
     const std::lock_guard lock(mutex_);
     if (rebuilding_ != follower && now < rebuilding_until_) return false;

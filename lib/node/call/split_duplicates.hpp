@@ -1,5 +1,6 @@
 #pragma once
-// Which deduplication ids a queue on several shards cannot compare (S84).
+// Finds the messages whose duplicates a queue on several shards could not detect, because each part knows
+// only its own deduplication ids (S84).
 
 #include <string_view>
 
@@ -8,13 +9,15 @@
 
 namespace peerq::node {
 
-/// Whether a duplicate of the message could have another group, and so go to another part of the queue.
+/// Returns whether a duplicate of the message could have a different group, and so go to a different part of
+/// the queue.
 inline bool may_recur_in_other_group(const QueueOptions& queue, const engine::SendItem& item) {
   const std::string_view id = as_text(engine::compared_id(queue, item));
   if (item.group_id.empty() || id.empty()) return false;
   if (queue.deduplication_scope == DeduplicationScope::group) return false;
   const bool has_holders = queue.deduplication_mode != DeduplicationMode::window;
-  if (has_holders && id == as_text(item.group_id)) return false;  // the id selects the part
+  // The id is also the group, so it selects the part, and every duplicate goes to the same part.
+  if (has_holders && id == as_text(item.group_id)) return false;
   return !is_retry_id(id);
 }
 

@@ -1,5 +1,5 @@
 #pragma once
-// Waits on an executor that a stop token ends early.
+// Lets a thread wait on an executor in such a way that a stop token ends the wait early.
 
 #include <atomic>
 #include <cstdint>
@@ -15,7 +15,7 @@ inline void raise_flag(port::Executor& executor, std::atomic<std::uint32_t>& fla
   executor.wake(flag);
 }
 
-/// Blocks until `flag` is not 0, or until `deadline`. A stop raises the flag.
+/// Blocks until `flag` is not 0, or until `deadline`. A stop request on `stop` sets the flag.
 inline void await_flag(port::Executor& executor, const port::Clock& clock, std::atomic<std::uint32_t>& flag,
                        SteadyTime deadline, const std::stop_token& stop) {
   const std::stop_callback on_stop(stop, [&] { raise_flag(executor, flag); });

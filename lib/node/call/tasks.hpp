@@ -1,5 +1,6 @@
 #pragma once
-// Tasks that run even if their executor is stopped first, or only while their object exists.
+// Two wrappers for tasks: one runs even if its executor is stopped first, and the other runs only if its
+// object still exists.
 
 #include <functional>
 #include <optional>
@@ -9,8 +10,9 @@
 
 namespace peerq::node {
 
-/// Calls `function(false)` when it is run, or `function(true)` when it is destroyed without having run.
-/// It is dropped only if the `ExceptionGuard` in which it was made has failed, or is about to.
+/// A task that calls `function(false)` when it is run, or `function(true)` when it is destroyed without
+/// having run. The function is not called at all only if the `ExceptionGuard` in which the task was created
+/// has failed or is about to fail.
 template <class Function>
 class CertainTask {
  public:
@@ -37,7 +39,8 @@ class CertainTask {
   std::optional<Function> function_;
 };
 
-/// Returns a task that calls `function` with the object, unless that has been destroyed.
+/// Returns a task that calls `function` with the object. The task does nothing if the object has been
+/// destroyed.
 template <class Object, class Function>
 Task while_alive(Object& object, Function function) {
   return [weak = object.weak_from_this(), function = std::move(function)]() mutable {
