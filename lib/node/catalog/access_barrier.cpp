@@ -19,8 +19,12 @@ void AccessBarrier::applied(const RequestPointer& request) {
   changes_.push_back({request, catalog_.replica.machine->applied(), context_.now});
 }
 
-/// At first every reachable peer is awaited. After three election timeouts, only one that answers, has
-/// replicas and would still allow too much there. A peer whose catalog has stopped leads no shard.
+/// Returns a peer that the change must still wait for, or nothing if the change can be answered.
+///
+/// At first, the change waits for every reachable peer that has not applied it. After three election
+/// timeouts, it waits only if it takes access away, and only for peers that still send reports and store
+/// replicas of spread shards. It never waits for a peer whose catalog has stopped, because such a peer leads
+/// no shard.
 std::optional<PeerId> AccessBarrier::awaited_peer(const Change& change) const {
   for (const port::Server& server : catalog_.replica.group->members()) {
     const PeerReport* const report = catalog_.replica.raft.peers.report_of(server.id);
@@ -55,7 +59,8 @@ void AccessBarrier::end_all() {
     give_up(change, "the leader changed before all peers had applied it");
 }
 
-/// A grant that a peer lacks for a moment does no harm.
+/// Ends a change that some peer may not have applied yet. A change that only grants access still succeeds,
+/// because it does no harm if a peer learns of it a little later.
 void AccessBarrier::give_up(const Change& change, const std::string& reason) {
   if (!may_take_access(*change.request)) return context_.results.finish(change.request);
   context_.results.finish(change.request,

@@ -1,10 +1,10 @@
 #pragma once
-// Holds back the answer to a change of users until the other peers have applied it, because the leader of a
-// spread shard checks rights in its own peer's catalog.
+// Delays the answer to a change of users or rights until the other peers have applied the change. This is
+// necessary because the leader of a spread shard checks rights against its own peer's copy of the catalog.
 //
-// The catalog's status reports carry each peer's progress, so this takes one or two heartbeats, or up to four
-// with the learners of a large cluster. A change that still waits at its deadline, or when the leader
-// changes, gets `outcome_unknown`.
+// Each peer's status reports tell how far it has applied the catalog's log. The wait therefore takes one or
+// two heartbeats, or up to four for the learners of a large cluster. If a change is still waiting at its
+// deadline or when the leader changes, it ends with `outcome_unknown`, unless it only grants access.
 
 #include <optional>
 #include <string>
@@ -15,22 +15,25 @@
 
 namespace peerq::node {
 
-/// It needs no timer, because a leader has a step with each heartbeat. **Thread** the catalog's strand.
+/// The barrier needs no timer, because a leader runs a step, and so calls `poll`, at each heartbeat.
+/// **Thread** the catalog's strand.
 class AccessBarrier {
  public:
   AccessBarrier(ShardRunner& catalog, const PeerContacts& contacts) noexcept
       : catalog_(catalog), context_(catalog.services.context), members_(context_, catalog.view, contacts) {}
 
-  /// The catalog has applied this change. Without spread shards on other peers it is finished at once.
+  /// Takes a change that the local catalog has applied, and finishes it once the other peers have applied it
+  /// too. On a single node, or if there are no spread shards, finishes it at once.
   void applied(const RequestPointer& request);
   void poll();
-  /// Finishes the changes without waiting any longer.
+  /// Ends all waiting changes now, without waiting for the remaining peers.
   void end_all();
 
  private:
   struct Change {
     RequestPointer request;
-    /// The catalog's last entry when the change was applied, and the time of that.
+    /// The index of the catalog's last applied entry when the change was applied, and the time when it was
+    /// applied.
     LogIndex index;
     SteadyTime applied_at;
   };

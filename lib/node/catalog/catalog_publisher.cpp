@@ -10,7 +10,8 @@
 namespace peerq::node {
 namespace {
 
-/// No call is routed to parts that are still being created.
+/// Returns the routing information for a queue. Parts that are still being created are left out, so that no
+/// call is routed to them.
 QueuePlace place_of(const engine::QueueConfig& queue) {
   QueuePlace place{queue.name, shard_of(queue), home_of(queue)};
   place.is_topic = queue.topic.is_topic;
@@ -80,16 +81,19 @@ void CatalogPublisher::load(port::Freshness freshness, Scans& scans) {
     publish_users(catalog.users(), freshness);
     load_on_demand(scans);
   } else {
-    next.next_queue = {};  // no queue counts as deleted, and the calls that need a place wait
+    // While `next_queue` is 0, no queue counts as deleted, and calls that need to locate a queue wait.
+    next.next_queue = {};
     view_.edit().is_loading = true;
     scans.start(Scan::queues,
                 [this, freshness, loaded = Loaded()]() mutable { return load_slice(loaded, freshness); });
-    // A single node routes calls at once, and the parts of spread queues cannot be looked up by their ids.
+    // A single node starts to route calls at once, and the parts of a spread queue cannot be looked up on
+    // demand by their ids. It must therefore read all queues now.
     if (!context_.is_clustered()) scans.finish(Scan::queues);
   }
 }
 
-/// The users come first, so that a right that the snapshot revokes ends soon.
+/// Reads the next slice of the catalog. The users are read before the queues, so that the revocation of a
+/// right in a newly installed snapshot takes effect soon.
 ScanProgress CatalogPublisher::load_slice(Loaded& loaded, port::Freshness freshness) {
   PEERQ_ASSERT(view_.is_loading());
   port::CatalogMachine& catalog = context_.catalog();
@@ -123,7 +127,7 @@ ScanProgress CatalogPublisher::load_slice(Loaded& loaded, port::Freshness freshn
 
 void CatalogPublisher::publish_users(std::vector<engine::UserInfo> users, port::Freshness freshness) {
   CatalogView& next = replace();
-  // A corrupt catalog must not look like one without users.
+  // If the catalog is corrupt, keep the former permissions, so that it does not appear to have no users.
   if (context_.catalog().damage() == errc::ok)
     set_permissions(next, port::Permissions(std::move(users)), freshness);
   ++next.users_version;
@@ -149,10 +153,12 @@ ScanProgress CatalogPublisher::load_stored_slice(std::string& after) {
   if (add_queue_slice(context_.catalog(), after, next) == ScanProgress::unfinished)
     return ScanProgress::unfinished;
   view_.edit().has_all_queues = true;
-  // The queues that could not be read must not look deleted.
+  // If the catalog is corrupt, keep the on-demand lookup, so that unreadable queues do not appear to be
+  // deleted.
   if (context_.catalog().damage() != errc::ok) return ScanProgress::finished;
   next.queues.set_stored(nullptr);
-  // Other threads may still have earlier views.
+  // Other threads may still hold earlier views that use `stored_`. Answer their lookups from memory from now
+  // on.
   stored_->read_from([all = next.queues](QueueId id) -> Result<std::optional<QueuePlace>> {
     const QueuePlace* const place = all.find(id);
     return place != nullptr ? std::optional(*place) : std::nullopt;
@@ -166,8 +172,9 @@ void CatalogPublisher::release_store() noexcept {
   stored_->read_from([](QueueId) -> Result<std::optional<QueuePlace>> { return errc::closed; });
 }
 
-/// Every new or deleted queue is passed to its shard. The place of another changes only if it is spread
-/// later or updated.
+/// New and deleted queues are found in `to_configure`, because each of them must be passed to its shard. The
+/// `QueuePlace` of an existing queue changes only if the queue is spread or updated, which `reply.config`
+/// shows.
 void CatalogPublisher::note_applied(const engine::Effects& effects) {
   CatalogView* next = nullptr;
   const auto edited = [&]() -> CatalogView& { return *(next = next != nullptr ? next : &replace()); };

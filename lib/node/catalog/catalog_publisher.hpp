@@ -1,5 +1,6 @@
 #pragma once
-// Keeps the `CatalogView` equal to the catalog. Each change replaces the view by a new one.
+// Keeps the `CatalogView`, which other threads read, up to date with the catalog. A published view is never
+// modified: each change replaces it by a new view.
 
 #include <memory>
 #include <string>
@@ -17,26 +18,27 @@ class CatalogPublisher {
   CatalogPublisher& operator=(const CatalogPublisher&) = delete;
   ~CatalogPublisher() { release_store(); }
 
-  /// Starts to read the whole catalog. Until that ends, a peer `is_loading`, and a single node reads the
-  /// queues that it needs on demand.
+  /// Starts a scan that reads the whole catalog. Until the scan ends, a peer of a cluster reports
+  /// `is_loading`, while a single node looks up the queues that it needs on demand.
   void load(port::Freshness freshness, Scans& scans);
-  /// Not null while other threads may read the catalog's tables.
+  /// Returns the object through which other threads look up queues in the catalog's tables during the scan.
+  /// Returns null if no other thread may read the tables.
   const std::shared_ptr<StoredPlaces>& stored() const noexcept { return stored_; }
-  /// On return, no other thread reads the tables.
+  /// Ends the on-demand lookups. When it returns, no other thread reads the catalog's tables any more.
   void release_store() noexcept;
-  /// Reads what an entry has changed.
+  /// Updates the view with the changes that an applied log entry has made.
   void note_applied(const engine::Effects& effects);
-  /// Reads the desired members, and raises `CatalogView::members_version`.
+  /// Reads the desired membership into the view, and increments `CatalogView::members_version`.
   void load_members();
-  /// Tells the authenticator how far it can rely on the users.
+  /// Tells the authenticator how up to date this peer's copy of the users is.
   void set_freshness(port::Freshness freshness);
 
  private:
-  /// What a peer has read so far.
+  /// The data that the scan of `load` has read so far.
   struct Loaded {
     std::vector<engine::UserInfo> users;
     bool has_users = false;
-    /// Only its fields about queues are used.
+    /// Collects the queues. The fields of this view that do not concern queues are unused.
     CatalogView view;
     std::string last_queue;
   };
@@ -45,7 +47,7 @@ class CatalogPublisher {
   void publish_users(std::vector<engine::UserInfo> users, port::Freshness freshness);
   void load_on_demand(Scans& scans);
   ScanProgress load_stored_slice(std::string& after);
-  /// Makes a copy of the view the current one, and returns it to be changed.
+  /// Replaces the current view by a copy, and returns the copy for the caller to change.
   CatalogView& replace();
 
   const Context& context_;

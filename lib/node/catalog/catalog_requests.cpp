@@ -17,10 +17,10 @@
 namespace peerq::node {
 namespace {
 
-/// The approximate size of a change in an entry.
+/// The approximate size of a catalog change in a log entry.
 constexpr std::size_t change_bytes = 1024;
 
-/// Whether it only replaces the caller's own password by another.
+/// Returns whether the request does nothing but replace the caller's existing password by a new one.
 bool changes_own_password(const Request& request, const port::Permissions& users) {
   const auto* put = command_if<engine::PutUser>(request);
   if (put == nullptr || put->create || put->administrator || put->keys || put->password.value_or("").empty())
@@ -29,7 +29,8 @@ bool changes_own_password(const Request& request, const port::Permissions& users
   return user != nullptr && user->name() == put->name && !user->info().row.password.empty();
 }
 
-/// For a `CreateQueue` or a `SpreadQueue`: whether it can put new parts on spread shards.
+/// Returns whether the request could put new parts on spread shards. The request must hold a `CreateQueue` or
+/// a `SpreadQueue`.
 bool may_add_parts(const Request& request, port::CatalogMachine& catalog) {
   if (const auto* spread = command_if<engine::SpreadQueue>(request)) {
     const auto queue = catalog.find(spread->name);
@@ -41,8 +42,9 @@ bool may_add_parts(const Request& request, port::CatalogMachine& catalog) {
   return other && !other->shards.empty() && !catalog.find(create.name);
 }
 
-/// Adds a queue or a topic to an answer. A topic is followed by its subscribers. The caller may have no right
-/// on those, so they show only the options that decide what becomes of a publish.
+/// Adds a queue or a topic to an answer. A topic is followed by its subscribers. The caller may have no
+/// rights on the subscribers, so the answer shows only those of their options that affect the result of a
+/// publish.
 void add_to_answer(engine::QueueConfig config, port::CatalogMachine& catalog, port::Answer& answer) {
   const std::vector<engine::Subscriber> subscribers = config.topic.subscribers;
   answer.created.push_back(catalog.created(config.name));
@@ -61,7 +63,8 @@ void add_to_answer(engine::QueueConfig config, port::CatalogMachine& catalog, po
   }
 }
 
-/// Reads only the topics that it lists, however many queues lie between them.
+/// Lists topics. It finds their names in the view, so it does not have to read the queues whose names lie
+/// between them in the catalog's tables.
 void list_topics(const CatalogView& view, port::CatalogMachine& catalog, QueryRequest& query) {
   std::vector<std::string_view> names;
   view.topics.visit_keys([&](QueueId id) {
@@ -71,13 +74,14 @@ void list_topics(const CatalogView& view, port::CatalogMachine& catalog, QueryRe
   });
   std::ranges::sort(names);
   for (const std::string_view name : names) {
-    // Subscribers count too, which bounds the answer's size.
+    // Subscribers count towards `max` too, which bounds the size of the answer.
     if (query.answer.configs.size() >= query.ask.max) return;
     if (auto topic = catalog.find(name)) add_to_answer(std::move(*topic), catalog, query.answer);
   }
 }
 
-/// A repeated subscription needs no space, so a program that drains a full disk gets its handle.
+/// Returns whether the request adds a new subscriber, and so needs disk space. Repeating an existing
+/// subscription needs none, so a program that wants to drain a queue on a full disk still gets its handle.
 bool adds_subscriber(const Request& request, port::CatalogMachine& catalog) {
   if (holds<engine::CreateSubscribedTopic>(request)) return true;
   const auto* subscribe = command_if<engine::Subscribe>(request);
@@ -85,15 +89,17 @@ bool adds_subscriber(const Request& request, port::CatalogMachine& catalog) {
   return topic && topic->topic.find(subscribe->subscriber) == nullptr;
 }
 
-/// A node without a data directory has only `memory` queues (S114). Topics and reply queues get that
-/// durability here, because their callers cannot name one.
+/// Checks that the node supports the durability that the request asks for. A node without a data directory
+/// has only `memory` queues (S114). On such a node, this function sets that durability for topics and reply
+/// queues, because their callers cannot specify one.
 Error admit_durability(Request& request, const ClusterId& cluster) {
   auto* const create = std::get_if<engine::CreateQueue>(&request.get<CommandRequest>().body);
   if (!is_in_memory(cluster)) {
     if (create == nullptr || !create->is_topic || create->options.durability == Durability::sync) return {};
     return {errc::invalid_argument, "a topic has only a type, partitions and a placement"};
   }
-  // It can create only a `sync` topic. Its caller then subscribes the queues one by one (S111).
+  // `CreateSubscribedTopic` can create only a `sync` topic. After this refusal, the caller subscribes the
+  // queues one by one (S111).
   if (holds<engine::CreateSubscribedTopic>(request))
     return {errc::not_supported, "this node has no data directory"};
   if (create != nullptr && (create->is_topic || is_reply_queue(create->name)))
@@ -135,7 +141,8 @@ void CatalogRequests::admit_queues(const RequestPointer& request) {
   Error no_room =
       create != nullptr ? reserve_room(request, create->holders, create->options.partitions) : Error();
   if (no_room == errc::ok) return catalog_.intake.push(request, change_bytes);
-  // An existing queue needs no space, so a program that drains a full disk gets its handle (S6).
+  // The disk is full, but a queue that already exists needs no space. Return it, so that a program that wants
+  // to drain the queue still gets its handle (S6).
   request->reply.config = find_equal(*create);
   const auto& existing = request->reply.config;
   if (existing && !configurator_.is_usable(*existing))
@@ -143,13 +150,16 @@ void CatalogRequests::admit_queues(const RequestPointer& request) {
   results.finish(request, existing ? Error() : std::move(no_room));
 }
 
-/// Each new shard of a spread queue needs a store with reserves of its own, which is created only after the
-/// change is stored. A cluster can do without a peer that has no space for one.
+/// Checks that there is disk space for the change, and on a single node reserves the space for any new
+/// shards. Each new shard of a spread queue needs a store with its own reserves, and that store is created
+/// only after the change has been committed. A cluster reserves nothing, because it can do without a peer
+/// that has no space for the store.
 Error CatalogRequests::reserve_room(const RequestPointer& request,
                                     std::span<const engine::ShardHolder> holders, std::size_t parts) {
   if (Error error = catalog_.replica.check_room(0); error != errc::ok) return error;
   if (context_.is_clustered() || !may_add_parts(*request, context_.catalog())) return {};
-  // The parts could be placed on that shard, or its store could take their reservation.
+  // Refuse while an earlier shard still waits for space. The new parts could be placed on that shard, or its
+  // store could use up the space that is reserved for them.
   if (configurator_.awaits_room())
     return {errc::storage_full, "there is no room for the shards of an earlier spread queue yet"};
   if (holders.empty()) return {};
@@ -158,8 +168,8 @@ Error CatalogRequests::reserve_room(const RequestPointer& request,
   (void)engine::choose_shards(map, holders, parts);
   const std::size_t after = map.shards.size();
   if (after == before) return {};
-  // Concurrent callers share one reservation, because they usually create the same queue. If that is too
-  // little, the configurator withdraws the queue that does not fit.
+  // Concurrent callers share one reservation, because they usually create the same queue. If the reservation
+  // turns out to be too small, the configurator withdraws the queue that does not fit.
   if (const std::size_t covered = std::max(before, reserved_shards_); after > covered) {
     if (!context_.store->reserve_replicas(static_cast<std::uint32_t>(after - covered))) {
       return {errc::storage_full,
@@ -192,8 +202,9 @@ std::optional<engine::QueueConfig> CatalogRequests::find_equal(const engine::Cre
   return found;
 }
 
-/// A queue is listed as soon as the catalog has it, so the leader must not say that it does not exist. But a
-/// handle is of no use before the queue's shard has it too.
+/// Answers a lookup of a queue by name. A new queue appears in listings as soon as the catalog has it, so the
+/// leader must not answer that the queue does not exist. However, a handle is useless until the queue's shard
+/// has the queue too, so the leader delays its answer until then.
 void CatalogRequests::find_queue(const RequestPointer& request) {
   auto& query = request->get<QueryRequest>();
   auto found = context_.catalog().find(query.ask.name);
@@ -206,7 +217,8 @@ void CatalogRequests::find_queue(const RequestPointer& request) {
   if (found->shards.empty() && !placement_.is_remote(home_of(*found)) && stopped != errc::ok)
     return catalog_.finish_read(request, stopped);
   configurator_.resume_queue(*found);
-  // A follower cannot ask the queue's shard, so it trusts the catalog until the scan has compared the two.
+  // A follower cannot ask the queue's shard whether it has the queue. It therefore trusts the catalog until
+  // the scan has compared the catalog with the shard.
   const bool is_trusted = !catalog_.view.serves_both() &&
                           (configurator_.is_resuming() || !catalog_.view[shard_of(*found)].has_all_queues);
   const bool is_usable = query.accepts_unconfirmed || is_trusted || configurator_.is_usable(*found);
@@ -220,9 +232,10 @@ void CatalogRequests::find_queue(const RequestPointer& request) {
   }
 }
 
-/// The node's own queues are listed only for an administrator who asks for their prefix. Other users see the
-/// queues on which they have a right. The rest is skipped by name, so the work is bounded by what they were
-/// granted.
+/// Lists the queues that the caller may see. The node's internal queues (`_sys.`) are listed only for an
+/// administrator who asks for that prefix. A user who is not an administrator sees only the queues on which
+/// the user has a right. The search skips ahead to the next name that the user's rights can match, so the
+/// work depends on what the user was granted and not on the size of the catalog.
 void CatalogRequests::list_queues(QueryRequest& query) const {
   constexpr std::string_view own = "_sys.";
   const bool is_administrator = access_.current().administrator(query.origin.principal);
@@ -235,7 +248,7 @@ void CatalogRequests::list_queues(QueryRequest& query) const {
     auto page = context_.catalog().list(query.ask.name, after, std::min(step, query.ask.max - listed.size()));
     if (page.empty()) return;
     after = page.back().name;
-    if (!shows_own && after.starts_with(own)) after = "_sys/";  // after the last of them
+    if (!shows_own && after.starts_with(own)) after = "_sys/";  // sorts after all internal queues
     for (auto& config : page) {
       if (!shows_own && config.name.starts_with(own)) continue;
       if (!is_administrator && user->rights(config.name).empty()) continue;
@@ -248,7 +261,7 @@ void CatalogRequests::list_queues(QueryRequest& query) const {
     if (!next) return;
     after = *next;
     --after.back();
-    after.push_back('\x7f');  // just before it
+    after.push_back('\x7f');  // `after` now sorts just before `next`
   }
 }
 

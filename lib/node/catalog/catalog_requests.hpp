@@ -1,5 +1,13 @@
 #pragma once
-// Admits the requests about queues and users: it answers queries from the catalog and proposes changes to it.
+// This folder handles the requests that read or change the catalog, which is the shard that stores the
+// queues' configurations and the users. It also carries each committed change to the shards that store the
+// queues (queue_configurator.hpp, part_configurator.hpp), spreads live queues over more shards
+// (spread_driver.hpp), and publishes the catalog to other threads (catalog_publisher.hpp). The `Dispatcher`
+// and the `ShardLoop` of the catalog shard (lib/node/loop) call these components, and they run on that
+// shard's strand.
+//
+// `CatalogRequests` admits the requests about queues and users. It answers queries from the catalog, and
+// proposes changes to the catalog's log.
 
 #include <cstddef>
 #include <optional>
@@ -21,11 +29,11 @@ class CatalogRequests {
         access_(catalog.access),
         placement_(context_, catalog.view) {}
 
-  /// For the scope `catalog`.
+  /// Admits a request with the scope `catalog`, which reads or changes queues or topics.
   void admit_queues(const RequestPointer& request);
-  /// For the scope `users`.
+  /// Admits a request with the scope `users`, which reads or changes users or their rights.
   void admit_users(const RequestPointer& request);
-  /// Returns the space that was reserved for new shards, once all requests that need it have ended.
+  /// Releases the disk space that was reserved for new shards, once all requests that need it have ended.
   void release_room();
 
  private:
@@ -41,7 +49,8 @@ class CatalogRequests {
   QueueConfigurator& configurator_;
   const AccessControl& access_;
   const Placement placement_;
-  /// The requests that may add shards, and how many shards the map has once they have all done so.
+  /// `reserving_` has the open requests that may add shards. `reserved_shards_` is the number of shards that
+  /// the shard map will have once all of these requests are applied.
   std::vector<RequestPointer> reserving_;
   std::size_t reserved_shards_ = 0;
 };

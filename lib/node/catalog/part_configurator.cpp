@@ -14,7 +14,8 @@ namespace peerq::node {
 namespace {
 
 constexpr auto part_call_timeout = std::chrono::seconds(5);
-/// The pause between attempts doubles while no caller waits, because a part may stay broken for days.
+/// The bounds of the pause between two attempts. While no caller is waiting, the pause doubles after each
+/// failed attempt, because a part may stay broken for days.
 constexpr Milliseconds part_retry_pause_min{200};
 constexpr Milliseconds part_retry_pause_max{2'000};
 
@@ -32,8 +33,9 @@ engine::PartRole role_of(const engine::QueueConfig& queue, std::size_t part) {
   return role;
 }
 
-/// An old part stays as it was until it is sealed. It keeps its former depth limits to the end, because it
-/// may have more messages than its new share, and would drop them or refuse all sends.
+/// Returns the configuration of one part. While the queue is being spread, an old part keeps its former
+/// configuration until it is sealed. It keeps its former depth limits until the spreading is complete: it may
+/// hold more messages than its new share allows, and would otherwise drop them or refuse all sends.
 engine::QueueConfig configuration_of(const engine::QueueConfig& queue, std::size_t part) {
   const SpreadStage stage = queue.spreading.progress.stage;
   const engine::QueueConfig former =
@@ -93,7 +95,8 @@ engine::Configure part_configuration(const engine::Configure& queue, std::size_t
 }
 
 void PartConfigurator::configure(const engine::Configure& command, OnConfigured done) {
-  // A configuration that no caller has asked for follows a recovery or a crash, so a part may lack the queue.
+  // If no caller is waiting, the configuration follows a recovery or a crash. A part may then not have the
+  // queue at all, so the job is treated as a creation.
   const bool is_creation = command.config.version == 1 || !done;
   Job& job = jobs_.try_emplace(command.config.id, Job{command, is_creation}).first->second;
   if (command.config.version > job.command.config.version) job.command = command;
@@ -169,14 +172,16 @@ void PartConfigurator::attempt(Job& job) {
 
 void PartConfigurator::attempt_ended(QueueId queue, std::uint64_t version) {
   Job& job = jobs_.at(queue);
-  // Only a part whose shard has no space for its store yet reports storage_full.
+  // A part reports storage_full only if its shard has not yet found the disk space to create its store.
   job.lacks_room = job.error == errc::storage_full;
   if (job.error != errc::ok) {
-    // Such a part has nothing to delete, and no call is routed to it while it is being added.
+    // The change counts as effective without such a part in two cases. If the queue is being deleted, the
+    // part has nothing to delete. If the part is still being added, no call is routed to it.
     const bool is_adding_parts = job.command.config.spreading.progress.stage == SpreadStage::creating;
     const bool is_in_effect = job.lacks_room && (job.command.removed || is_adding_parts);
     if (is_unanswered(job.error) || is_in_effect) {
-      job.is_creation = false;  // the other parts must not wait for this one
+      // Let callers use the other parts without waiting for the part that has failed.
+      job.is_creation = false;
       for (const OnConfigured& done : std::exchange(job.lookups, {})) done({});
     }
     if (!is_unanswered(job.error) || job.is_shard_down) answer(job, is_in_effect ? Error() : job.error);

@@ -1,6 +1,7 @@
 #pragma once
-// Sends the configuration of a spread queue to the shards of its parts, until all of them have it. Only the
-// catalog's leader does; the next one continues with what is not confirmed.
+// Sends the configuration of a spread queue to the shards of its parts, and retries until all of them have
+// confirmed it. Only the catalog's leader does this. After a change of leader, the new leader continues with
+// the configurations that are not confirmed yet.
 
 #include <cstdint>
 #include <map>
@@ -11,11 +12,12 @@
 
 namespace peerq::node {
 
-/// The queue's options with the part's share of the limits (S84). A part that takes no more messages keeps
-/// the whole limits.
+/// Returns the queue's options, with each limit reduced to the part's share (S84). A part that no longer
+/// takes new messages keeps the undivided limits.
 QueueOptions share_of_limits(const engine::QueueConfig& queue, std::size_t part);
 
-/// The configuration of one part, which has its share of the queue's limits (S80).
+/// Returns the `Configure` command for one part of a queue, with the part's share of the queue's limits
+/// (S80).
 engine::Configure part_configuration(const engine::Configure& queue, std::size_t part,
                                      const CatalogView& catalog);
 
@@ -25,40 +27,47 @@ class PartConfigurator {
   explicit PartConfigurator(ShardRunner& catalog) noexcept
       : catalog_(catalog), context_(catalog.services.context) {}
 
-  /// `done` may be empty.
+  /// Starts to send the configuration to all parts of the queue. Calls `done` when all parts have confirmed
+  /// it, or with an error if a part refuses it or its shard is down. `done` may be empty.
   void configure(const engine::Configure& command, OnConfigured done);
-  /// Whether a part of the queue may lack its configuration.
+  /// Returns whether some part of the queue may not have its latest configuration yet.
   bool is_pending(QueueId queue) const { return jobs_.contains(queue); }
-  /// Whether the queue is new, and its parts are expected to have it soon. Until then, a handle would only
-  /// get errors.
+  /// Returns whether the queue is new and its parts are expected to be configured soon. Until they are, calls
+  /// on a handle of the queue would only fail.
   bool is_being_created(QueueId queue) const;
-  /// Whether the last attempt has failed because a shard of the queue is down.
+  /// Returns whether the last attempt to configure the queue failed because one of its shards is down.
   bool has_down_shard(QueueId queue) const;
-  /// Whether any queue, even a deleted one, waits for a shard that has no space for its store.
+  /// Returns whether any queue, even a deleted one, waits for a shard that has no disk space for its store.
   bool awaits_room() const;
-  /// The shards that have yet to confirm the queue's configuration, as the detail of an error.
+  /// Returns an error detail that lists the shards which have not yet confirmed the queue's configuration.
   std::string describe_pending(QueueId queue) const;
-  /// Calls `done` when `is_being_created`, which must hold, ends or a part refuses the queue.
+  /// Calls `done` when `is_being_created` becomes false, or when a part refuses the queue. `is_being_created`
+  /// must be true at the time of the call.
   void await_creation(QueueId queue, OnConfigured done);
   void poll();
   SteadyTime next_deadline() const noexcept { return retry_at_; }
 
  private:
   struct Job {
-    /// The newest version.
+    /// The command with the newest version of the queue's configuration.
     engine::Configure command;
-    /// It began with the queue's first version, and no part has failed to answer.
+    /// Whether some part may not have the queue at all: the job began with the queue's first version, or
+    /// after a crash or recovery. It is cleared when a part fails to answer, so that the other parts can be
+    /// used.
     bool is_creation = false;
-    /// Those who wait for all parts, and those who wait only while `is_creation` holds.
+    /// The callbacks in `waiting` wait until all parts are configured. Those in `lookups` wait only while
+    /// `is_creation` is set.
     std::vector<OnConfigured> waiting = {};
     std::vector<OnConfigured> lookups = {};
-    /// The calls of the current attempt that have not ended, and the first error among the others.
+    /// The number of calls of the current attempt that have not ended yet, and the first error of those that
+    /// have ended. Any other error takes precedence over storage_full.
     std::size_t open_calls = 0;
     Error error = {};
     bool is_shard_down = false;
-    /// The last attempt that has ended failed only because shards have no space for their stores.
+    /// Whether the last completed attempt failed only because shards have no disk space for their stores.
     bool lacks_room = false;
-    /// The version that each part has confirmed since `configure`. A retry costs those parts no log entry.
+    /// The version that each part has confirmed since the last call of `configure`. A retry skips the parts
+    /// that have confirmed the newest version, which saves them a log entry.
     std::map<std::size_t, std::uint64_t> confirmed = {};
     /// The pause before the last retry.
     Milliseconds pause = {};

@@ -9,10 +9,11 @@
 namespace peerq::node {
 namespace {
 
-/// The rest of a forced delete gets at least this long, even if its caller does not wait for it.
+/// The minimum timeout for the remaining steps of a forced delete, even if its caller stops waiting earlier.
 constexpr auto continued_deletion_timeout = std::chrono::seconds(30);
 
-/// Whether it is a forced delete whose entry has updated only some of the queue's sources.
+/// Returns whether the request is a forced delete of a dead-letter queue whose log entry has updated only
+/// some of the source queues.
 bool is_unfinished_deletion(const Request& request) {
   return holds<engine::DeleteQueue>(request) && request.reply.count != 0;
 }
@@ -27,7 +28,8 @@ void note_configured(ShardRunner& catalog, QueueId queue, std::uint64_t version)
     catalog.intake.push(make_command(engine::Configured{queue, version}), 64);
 }
 
-/// Runs on the strand of the queue's shard. `done` runs on the catalog's, and is empty if nobody waits.
+/// Configures a queue on its shard, and reports the result to the catalog. This function runs on the strand
+/// of the queue's shard. `done` runs on the catalog's strand, and is empty if no request is waiting.
 void configure_for_catalog(ShardRunner& shard, const engine::Configure& command, bool is_confirmed,
                            const OnConfigured& done) {
   const auto applied = [&shard, id = command.config.id, version = command.config.version] {
@@ -50,10 +52,11 @@ void QueueConfigurator::changed(const RequestPointer& request) {
   const auto is_it = [&queue](const engine::Configure& target) { return target.config.id == queue.id; };
   const bool is_pending = parts_.is_pending(queue.id);
   if (holds<engine::CreateQueue>(*request) && is_pending && is_usable(queue)) {
-    std::erase_if(targets, is_it);  // the queue existed, and its caller only needs a handle
+    std::erase_if(targets, is_it);  // the queue already existed, and the caller only needs a handle
   } else if (!holds<engine::DeleteQueue>(*request) && std::ranges::none_of(targets, is_it) &&
              (is_pending || !is_usable(queue))) {
-    targets.push_back({queue, false});  // an equal change may still be at this point
+    // This request changed nothing, but an identical earlier one may not have reached the shard yet.
+    targets.push_back({queue, false});
   }
   if (targets.empty()) return context_.results.finish(request);
   const QueueId opens = holds<engine::CreateQueue>(*request) ? queue.id : QueueId();
@@ -62,8 +65,9 @@ void QueueConfigurator::changed(const RequestPointer& request) {
   for (const auto& target : targets) configure(target, last_change_);
 }
 
-/// The rest is a call of its own, so it follows a change of leader, and does not wait for a source whose
-/// shard is down. The change waits for it as for one more shard.
+/// Submits the remaining steps of a forced delete as a separate call. That call follows a change of leader,
+/// and does not wait for a source queue whose shard is down. The change counts the call like one more shard
+/// that has to confirm.
 void QueueConfigurator::continue_deletion(std::uint64_t change) {
   Change& own = changes_.at(change);
   ++own.unconfirmed;
@@ -91,21 +95,24 @@ void QueueConfigurator::configured(std::uint64_t change, QueueId queue, const Er
   const auto found = changes_.find(change);
   if (found == changes_.end()) return;
   const bool needs_handle = found->second.opens == queue;
-  if (needs_handle && withdrawing_.contains(queue)) return;  // `withdraw` ends it
+  if (needs_handle && withdrawing_.contains(queue)) return;  // `withdraw` will end the request
   if (error == errc::ok) return confirm(change);
   if (error == errc::storage_full && parts_.is_being_created(queue)) {
-    // The queue cannot be opened until all parts have its newest configuration.
+    // A part of the new queue has no disk space. A change that returns no handle can still succeed, because
+    // the queue cannot be opened until all its parts have the newest configuration.
     if (!needs_handle) return confirm(change);
     if (found->second.request->kind == Kind::command) return refuse_creation(change, queue, error);
   }
   fail(change, error, parts_.has_down_shard(queue));
 }
 
-/// A store that has opened on a single node stays open. So a queue that is unchanged since this node created
-/// it, and lacks a store, has never had all its parts, and nobody has a handle.
+/// Fails the creation of a queue whose shard has no disk space for its store, and withdraws the queue if that
+/// is safe. On a single node, a store that has opened once stays open. So if this node has created the queue,
+/// the queue is unchanged since, and one of its stores is missing, then the queue has never had all its
+/// parts, and no caller can have a handle.
 void QueueConfigurator::refuse_creation(std::uint64_t change, QueueId queue, const Error& no_room) {
   if (context_.is_clustered() || !first_new_queue_) return fail(change, no_room);
-  // The queue existed before, so this call has changed nothing.
+  // If the queue is older than `first_new_queue_`, this call has changed nothing and simply fails.
   if (engine::is_assigned(queue, *first_new_queue_))
     return context_.results.finish(changes_.extract(change).mapped().request, no_room);
   const auto config = context_.catalog().find(queue);
@@ -113,7 +120,8 @@ void QueueConfigurator::refuse_creation(std::uint64_t change, QueueId queue, con
   withdraw(*config, no_room);
 }
 
-/// A dead-letter queue that was created with the queue stays, because it may be in use already.
+/// Deletes a new queue that does not fit on the disk, and ends the requests that wait for its handle. A
+/// dead-letter queue that was created together with the queue is kept, because it may already be in use.
 void QueueConfigurator::withdraw(const engine::QueueConfig& queue, const Error& no_room) {
   withdrawing_.insert(queue.id);
   const auto request = make_command(engine::DeleteQueue{queue.name, queue.id, false});
@@ -133,7 +141,8 @@ void QueueConfigurator::withdraw(const engine::QueueConfig& queue, const Error& 
   catalog_.intake.push(request, 1024);
 }
 
-/// A remote home learns of the change from its own catalog, even if it is down now.
+/// A queue whose home is another peer counts as configured at once. That peer learns of the change from its
+/// own copy of the catalog, even if it is down now.
 void QueueConfigurator::configure(const engine::Configure& command, std::uint64_t change) {
   if (is_resuming() && !command.removed) configure_targets(command.config);
   if (placement_.is_remote(home_of(command.config))) {
@@ -157,7 +166,8 @@ void QueueConfigurator::confirm(std::uint64_t change) {
   context_.results.finish(changes_.extract(found).mapped().request);
 }
 
-/// The catalog's entry stands, and the next open or leader continues.
+/// Ends the request of a change with an error. The change stays committed in the catalog, and is carried to
+/// the shards when the node next opens or the next leader takes over.
 void QueueConfigurator::fail(std::uint64_t change, const Error& error, bool is_shard_down) {
   const auto found = changes_.extract(change);
   if (found.empty()) return;
@@ -193,8 +203,9 @@ void QueueConfigurator::end_all(const Error& error) {
   while (!changes_.empty()) fail(changes_.begin()->first, error);
 }
 
-/// The leader does this too, because the caller of the change may have given up. The recovery of a shard is
-/// about no single queue, so `changed` does not pass its queues on.
+/// This runs on the leader too, although `changed` also configures queues there, because the caller of the
+/// change may have given up. It also configures the queues of a recovered shard: the recovery is not a change
+/// of a single queue, so `changed` does not handle it.
 void QueueConfigurator::configure_local(const engine::Effects& effects) {
   for (const engine::Reply& reply : effects.replies) {
     for (const engine::Configure& target : reply.to_configure) {
@@ -235,15 +246,17 @@ ScanProgress QueueConfigurator::resume_slice(Position& after) {
   return progress_after(page.size());
 }
 
-/// A follower's catalog may be old, and must not bring back a queue that the data shard has deleted.
+/// Returns whether the scan of `resume` must pass the queue to its shard. A follower never configures the
+/// data shard: its catalog may be out of date, and could bring back a queue that the data shard has deleted.
 bool QueueConfigurator::needs_configuration(const engine::QueueConfig& queue) const {
   if (resumed_.contains(queue.id) || (shard_of(queue) == data_shard && !catalog_.replica.serves))
     return false;
   return !placement_.is_configured(queue) || context_.catalog().is_unconfirmed(queue.name);
 }
 
-/// A queue is configured after its dead-letter queue, or its dead letters would find no queue. A topic
-/// follows its subscribers for the same reason.
+/// Configures the queue's dead-letter queue and subscribers if they need it. A queue must be configured after
+/// its dead-letter queue, or its dead letters would have nowhere to go. A topic must be configured after its
+/// subscribers for the same reason.
 void QueueConfigurator::configure_targets(const engine::QueueConfig& queue) {
   resumed_.insert(queue.id);
   const auto configure_target = [this](QueueId id) {

@@ -1,11 +1,12 @@
 #pragma once
-// Carries the catalog's decisions to the shards that store the queues.
+// Carries the catalog's changes of queues to the shards that store the queues.
 //
-// Creating, updating or deleting a queue takes the catalog's entry, then `Configure` in the queue's shard,
-// then the answer, and last `Configured` in the catalog. After a crash at any point, `resume` continues.
+// Creating, updating or deleting a queue takes four steps. The catalog commits the change, the queue's shard
+// commits a `Configure` command, the caller gets its answer, and finally the catalog commits a `Configured`
+// command. After a crash at any point, `resume` continues the unfinished changes.
 //
-// If a shard of a new spread queue finds no space for its store, the queue is *withdrawn*: it is deleted
-// before anybody gets a handle, so that its creation can end with storage_full.
+// If a shard of a new spread queue has no disk space for its store, the queue is *withdrawn*: it is deleted
+// before any caller gets a handle, so that its creation can fail with storage_full.
 
 #include <cstdint>
 #include <map>
@@ -29,55 +30,61 @@ class QueueConfigurator {
         placement_(context_, catalog.view),
         parts_(catalog) {}
 
-  /// Whether a handle of the queue can be used, at least for some parts. For a spread queue only the leader
-  /// can tell.
+  /// Returns whether a handle of the queue can be used, at least for some of its parts. For a spread queue,
+  /// only the leader knows this.
   bool is_usable(const engine::QueueConfig& queue) const {
     return placement_.is_configured(queue) && !parts_.is_being_created(queue.id) &&
            !withdrawing_.contains(queue.id);
   }
-  /// Whether a shard has no space for its store.
+  /// Returns whether some spread shard has no disk space for its store.
   bool awaits_room() const { return parts_.awaits_room(); }
 
-  /// The catalog has applied this change of a queue. It is finished once the shards have it too.
+  /// Takes a change of a queue that the catalog has applied. Finishes the request once the queue's shards
+  /// have applied the change too.
   void changed(const RequestPointer& request);
-  /// Finishes a lookup of the queue once it `is_usable`.
+  /// Finishes a lookup of the queue once `is_usable` is true for the queue.
   void finish_when_usable(const RequestPointer& lookup, const engine::QueueConfig& queue);
-  /// Whether a part of the spread queue may lack its configuration. Only the leader can tell.
+  /// Returns whether some part of the spread queue may not have its latest configuration yet. Only the leader
+  /// knows this.
   bool is_pending(QueueId queue) const { return is_resuming() || parts_.is_pending(queue); }
-  /// Passes on the configuration with which a spread queue begins a stage (S86). Lookups do not wait for it.
+  /// Sends the parts of a spread queue the configuration that begins the next stage of spreading (S86).
+  /// Lookups of the queue do not wait for this configuration.
   void continue_with(const engine::Configure& command) {
     parts_.configure(command, [](const Error&) {});
   }
-  /// On every peer, after an entry of the catalog: configures the queues whose home is here.
+  /// Configures the changed queues whose home is this peer. Every peer calls it after applying an entry of
+  /// the catalog.
   void configure_local(const engine::Effects& effects);
-  /// Starts to configure what the catalog has decided and a shard does not know. The memory shard starts
-  /// empty.
+  /// Starts a scan that passes to the shards all changes that the catalog has committed and the shards lack.
+  /// After a restart, that includes every local `memory` queue, because the memory shard starts empty.
   void resume();
   bool is_resuming() const { return catalog_.scans.is_running(Scan::configurations); }
-  /// For a lookup: continues an unfinished change of this queue, if the scan of `resume` may not have yet.
+  /// Continues an unfinished change of this queue at once, in case the scan of `resume` has not reached the
+  /// queue yet. It is called when the queue is looked up.
   void resume_queue(const engine::QueueConfig& queue);
-  /// Removes the local queues that were deleted while this peer was away.
+  /// Removes the local queues that were deleted while this peer was down or disconnected.
   void drop_deleted();
 
-  /// Deletes the reply queues of the sessions that ended before this peer led (S77).
+  /// Deletes the reply queues of the sessions that ended before this peer became the leader (S77).
   void resume_reply_queues();
 
   void poll() { parts_.poll(); }
   SteadyTime next_deadline() const noexcept { return parts_.next_deadline(); }
-  /// Ends the changes whose deadline has passed. Their queues are still configured.
+  /// Ends the requests whose deadline has passed. The configuration of their queues continues.
   void expire();
   void end_all(const Error& error);
 
  private:
-  /// A change or a lookup that waits for shards.
+  /// A change or a lookup whose request waits for shards to confirm a configuration.
   struct Change {
     RequestPointer request;
     std::size_t unconfirmed = 0;
-    /// For a creation or a lookup: the queue whose handle it returns. Otherwise 0.
+    /// If the request creates or looks up a queue: the queue whose handle it returns. Otherwise it is 0.
     QueueId opens = {};
   };
 
-  /// How far `resume` has come: the last deleted queue, and the name of the last live one.
+  /// The position of the scan of `resume`: the last deleted queue and the name of the last existing queue
+  /// that it has visited.
   struct Position {
     QueueId deleted;
     std::string name;
@@ -88,7 +95,8 @@ class QueueConfigurator {
   ScanProgress resume_reply_slice(std::string& after);
   bool needs_configuration(const engine::QueueConfig& queue) const;
   void configure_targets(const engine::QueueConfig& queue);
-  /// `change` is a key of `changes_`, or 0 if nobody waits.
+  /// Passes a configuration to the queue's shards. `change` is the key in `changes_` of the request that
+  /// waits for it, or 0 if no request waits.
   void configure(const engine::Configure& command, std::uint64_t change);
   OnConfigured callback_for(std::uint64_t change, QueueId queue);
   void configured(std::uint64_t change, QueueId queue, const Error& error);
@@ -104,14 +112,15 @@ class QueueConfigurator {
   PartConfigurator parts_;
   std::map<std::uint64_t, Change> changes_;
   std::uint64_t last_change_ = 0;
-  /// The catalog's `next_queue` at `resume`. Older queues may have been used, and are never withdrawn.
+  /// The catalog's `next_queue` at the time of `resume`. Queues with lower ids may have been used, so they
+  /// are never withdrawn.
   std::optional<QueueId> first_new_queue_;
   std::set<QueueId> withdrawing_;
   /// The queues that were passed to their shards since the last slice of `resume` began.
   std::set<QueueId> resumed_;
 };
 
-/// Proposes to delete the reply queue of a session that has ended, if it has one (S77).
+/// Proposes to delete the reply queue of a session that has ended, if the session has a reply queue (S77).
 void delete_reply_queue(ShardRunner& catalog, SessionId session);
 
 }  // namespace peerq::node

@@ -13,22 +13,25 @@
 namespace peerq::node {
 namespace {
 
-/// Two of the slowest heartbeats, so that every peer that is in touch knows the new parts before a parent is
-/// sealed. Safety does not depend on it: a sealed part refuses the calls of any other peer.
+/// The duration of the stage `announcing`. It is twice the longest heartbeat interval, so that every
+/// connected peer knows the new parts before a parent is sealed. Safety does not depend on this time, because
+/// a sealed part refuses the calls of a peer that does not know the new parts.
 constexpr auto announcement_time = std::chrono::seconds(1);
 constexpr auto handover_call_timeout = std::chrono::seconds(5);
-/// The pause between two rounds doubles while nothing changes, because nobody may be receiving for days.
+/// The bounds of the pause between two rounds. The pause doubles while nothing changes, because the queue may
+/// have no receiver for days.
 constexpr Milliseconds round_pause_min{50};
 constexpr Milliseconds round_pause_max{1'000};
-/// How often the figures in the catalog are brought up to date.
+/// How often the numbers of remaining messages and groups are updated in the catalog.
 constexpr auto progress_interval = std::chrono::seconds(1);
 
 SpreadStage stage_after(SpreadStage stage) {
   return static_cast<SpreadStage>(static_cast<unsigned>(stage) + 1);
 }
 
-/// The messages that must leave a parent: all that can be received if it takes no more, and otherwise those
-/// that exceed its new share of the limits.
+/// Returns how many messages must still leave a parent. If the parent takes no new messages, these are all
+/// its messages that are ready, in flight or moving. Otherwise they are the messages that exceed its new
+/// share of the limits.
 std::uint64_t surplus_of(const engine::QueueConfig& queue, std::size_t part,
                          const engine::HandoverReport& report) {
   if (queue.spreading.layouts.back().partitions_of(part) == 0) return report.active;
@@ -44,7 +47,8 @@ std::uint64_t surplus_of(const engine::QueueConfig& queue, std::size_t part,
 
 }  // namespace
 
-/// Visits each parent once: reads its groups page by page, and tells its successors which of them must wait.
+/// One pass over the parents of a queue. For each parent, the round reads page by page the groups that the
+/// parent still has, and tells the parent's successors that they must not deliver these groups yet.
 class SpreadDriver::Round : public std::enable_shared_from_this<Round> {
  public:
   Round(SpreadDriver& driver, JobPointer job, engine::QueueConfig own)
@@ -67,21 +71,23 @@ class SpreadDriver::Round : public std::enable_shared_from_this<Round> {
 
   const engine::QueueConfig queue;
   const SteadyTime started_at;
-  /// Other rounds call only the parents, and the successors for which something has changed.
+  /// Whether this round calls every part. Otherwise it calls only the parents, and the successors for which
+  /// something has changed.
   const bool calls_all_parts;
   engine::PartSet failed = 0;
   bool has_changed = false;
   bool have_ids_expired = true;
   std::uint64_t messages = 0;
   std::uint64_t groups = 0;
-  /// Collected only if the ids have expired in the stage `forwarding`.
+  /// For each session, the highest sequence number for which a parent may have a stored reply. The numbers
+  /// are collected only in the stage `forwarding`, once the parents' deduplication ids have expired.
   std::map<SessionId, std::uint64_t> marks;
 
  private:
   const engine::Spreading& spreading() const noexcept { return queue.spreading; }
 
-  /// Calls `then` with the request if it succeeds, and otherwise with null. A part that has failed gets no
-  /// further call in this round, and does not hold up the others.
+  /// Sends the request to a part. Calls `then` with the request if it succeeds, and with null otherwise. A
+  /// part that has failed gets no further call in this round, and does not hold up the other parts.
   void call(const RequestPointer& request, std::size_t part, UniqueFunction<void(const Request*)> then) {
     request->queue = engine::part_id(queue, part);
     request->shard = queue.shards[part];
@@ -92,12 +98,13 @@ class SpreadDriver::Round : public std::enable_shared_from_this<Round> {
         request, [self = shared_from_this(), part, then = std::move(then)](const Request& ended) mutable {
           --self->open_calls_;
           if (ended.error != errc::ok) self->failed |= engine::part_bit(part);
-          // A backup must not see a group released in one shard and still present in another.
+          // Abort the round if a backup has paused the moves or the node is closing. A backup must not see a
+          // group that is released in one shard and still present in another.
           const Lifecycle& life = self->driver_.context_.life;
           if (life.are_moves_paused || !life.is_running()) self->failed = ~engine::PartSet{0};
           then(self->has_failed(part) ? nullptr : &ended);
         });
-    request->is_background = false;  // so that it ends at once if the shard is down
+    request->is_background = false;  // so that the call fails at once if the shard is down
   }
   bool has_failed(std::size_t part) const noexcept { return (failed & engine::part_bit(part)) != 0; }
 
@@ -112,7 +119,8 @@ class SpreadDriver::Round : public std::enable_shared_from_this<Round> {
     const auto query = make_query({.question = port::Question::handover, .after = after, .max = max});
     call(query, parent_, [this, then](const Request* ended) {
       const auto* report = ended != nullptr ? &*ended->get<QueryRequest>().answer.handover : nullptr;
-      // A parent that was recovered may await its seal again.
+      // A parent that was recovered from an older replica may not be sealed yet, and then reports an older
+      // generation. That counts as a failure.
       if (report != nullptr && report->generation == spreading().generation()) return (this->*then)(*report);
       failed |= engine::part_bit(parent_);
       visit_next_parent();
@@ -189,7 +197,8 @@ void SpreadDriver::poll() {
     if (job == nullptr) job = std::make_shared<Job>();
     if (job->next_at > context_.now) continue;
     job->next_at = context_.now + round_pause_min;
-    // Groups are released even while a part that is down keeps the stage from ending.
+    // Only the stages up to `sealing` wait until all parts are configured. In later stages the rounds go on,
+    // so that groups are released even while a part that is down keeps the stage from ending.
     const bool awaits_parts = status.stage <= SpreadStage::sealing && configurator_.is_pending(id);
     if (context_.life.are_moves_paused || awaits_parts) continue;
     if (auto queue = context_.catalog().find(id)) step(job, std::move(*queue));
@@ -220,13 +229,14 @@ void SpreadDriver::round_ended(const JobPointer& job, const Round& round) {
   engine::SpreadProgress now{before.stage, round.messages, round.groups};
   const bool has_new_figures =
       now.messages_left != before.messages_left || now.groups_left != before.groups_left;
-  // After a failure all pages are sent again, which is urgent only if groups are waiting.
+  // After a failure, the next round sends all pages again. That is urgent only if groups are waiting.
   const bool is_urgent = round.has_changed && (round.failed == 0 || round.groups != 0);
   job->pause = std::clamp(is_urgent ? Milliseconds(0) : 2 * job->pause, round_pause_min, round_pause_max);
-  // At most half of the time goes to rounds.
+  // Pause for at least as long as the round took, so that rounds take at most half of the time.
   job->next_at =
       context_.now + std::max<std::chrono::nanoseconds>(job->pause, context_.now - round.started_at);
-  // A successor may have missed a page, or been recovered from an older replica before the list was complete.
+  // Make the next round send all pages again if a successor may lack one. It may have missed a page, or it
+  // may have been recovered from an older replica before its list of groups was complete.
   const bool is_complete = round.failed == 0 && !configurator_.is_pending(round.queue.id);
   if (!is_complete || before.stage == SpreadStage::sealing) job->pages.clear();
   if (!is_complete) return;
@@ -235,7 +245,8 @@ void SpreadDriver::round_ended(const JobPointer& job, const Round& round) {
       (before.stage == SpreadStage::forwarding ? round.have_ids_expired : is_drained))
     now.stage = stage_after(before.stage);
   if (now.stage == SpreadStage::draining && before.stage != now.stage) {
-    // Direct sends wait for the relayed ones, so a part that is down would hold up the sends to all others.
+    // Begin `draining` only after a round in which every part has answered. In that stage, direct sends wait
+    // for the relayed ones, so a part that is down would hold up the sends to all other parts.
     if (!round.calls_all_parts) {
       job->pages.clear();
       job->next_at = context_.now + round_pause_min;

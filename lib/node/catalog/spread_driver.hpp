@@ -1,12 +1,14 @@
 #pragma once
-// Takes the queues that are being spread through their stages (S86; docs/internals/sharding.md, spreading a
-// live queue). Only the catalog's leader does. It keeps nothing that the next leader needs: every round can
-// be repeated, and the catalog ignores a step that comes late.
+// Advances the queues that are being spread through their stages (S86; docs/internals/sharding.md, "Spreading
+// a live queue"). A *parent* is an old part that hands partitions over to new parts, its *successors*. Only
+// the catalog's leader runs the driver. The driver keeps no state that the next leader needs: every round can
+// be repeated, and the catalog ignores a step that arrives late.
 //
-// Every new part has one parent and a shard that the queue has not used, so a batch still uses its session
-// number once on each shard. A parent's groups only become fewer, so any list of them is a safe one to wait
-// for. Groups can be marked as waiting only during `sealing`, so a former driver's late command holds up
-// nothing.
+// Three properties make this safe. First, every new part has one parent, and lies on a shard that the queue
+// has not used before, so a batch still uses its session's sequence number only once on each shard. Second, a
+// sealed parent never gains a group, so even an outdated list of its groups includes all that a successor
+// must wait for. Third, groups can be marked as waiting only during the stage `sealing`, so a late command
+// from a former leader's driver cannot block a group.
 
 #include <cstdint>
 #include <map>
@@ -28,18 +30,19 @@ class SpreadDriver {
  private:
   class Round;
 
-  /// What this leader knows of one queue.
+  /// The state that this leader keeps for one queue that is being spread.
   struct Job {
     std::size_t generation = 0;
     SpreadStage stage = SpreadStage::complete;
     SteadyTime stage_seen_at = {};
-    /// `never` while a round or a proposal is pending.
+    /// The time of the next step. It is `never` while a round or a proposal is pending.
     SteadyTime next_at = {};
     Milliseconds pause = {};
     SteadyTime reported_at = {};
-    /// By parent: when the deduplication ids that it had after its seal have expired.
+    /// For each parent: the time by which all deduplication ids that it had when it was sealed have expired.
     std::map<std::size_t, WallTime> ids_until = {};
-    /// A hash of each page of groups that the successors got in the last round.
+    /// A hash of each page of groups that the successors got in the last round. An unchanged page is not
+    /// resent.
     std::vector<std::size_t> pages = {};
   };
   using JobPointer = std::shared_ptr<Job>;
