@@ -20,10 +20,11 @@ namespace {
 
 constexpr auto round_pause = std::chrono::seconds(1);
 constexpr auto round_timeout = std::chrono::seconds(10);
-/// The rounds over which a shard's load is averaged.
+/// The number of rounds over which a shard's load is averaged.
 constexpr double load_rounds = 60;
-/// A shard's weight is one unit for itself, and one each for an average share of the load and of the bytes.
-/// The averages count as at least these, so that small differences move nothing.
+/// A shard's weight is `weight_unit` * (1 + load / mean load + bytes / mean bytes), with the means taken over
+/// all shards. The means are raised to at least `mean_load_min` and `mean_bytes_min`, so that small
+/// differences between nearly idle or empty shards move no replica.
 constexpr double weight_unit = 1'000;
 constexpr double mean_load_min = 200;
 constexpr double mean_bytes_min = 256 << 20;
@@ -34,7 +35,7 @@ Presence presence_after(std::chrono::nanoseconds silence) {
   return silence >= absent_after ? Presence::absent : Presence::silent;
 }
 
-/// Empty for a step that is not worth a line in the log.
+/// Returns the log message for a step, or an empty string if the step is not worth logging.
 std::string describe(const engine::ChangeShards& step, const engine::ShardPlace& shard) {
   if (step.verb == engine::ShardVerb::retire) return "retiring it, because it has no queues";
   if (step.verb != engine::ShardVerb::move) return {};
@@ -44,8 +45,9 @@ std::string describe(const engine::ChangeShards& step, const engine::ShardPlace&
   return fmt::format("moving a replica from peer {} to peer {}", source->peer.value, step.peer.value);
 }
 
-/// A leader that has lost its majority still reports until it steps down. Replacing a failed replica then
-/// would discard a vote that a restart of its peer could bring back.
+/// Returns whether the shard's leader reaches a majority of the voters. A leader that has lost its majority
+/// still sends reports until it steps down. The planner must not act on them: replacing a failed replica at
+/// that point would discard a vote that a restart of the replica's peer could bring back.
 bool reaches_majority(const port::ShardView& shard) {
   const auto answers = [](const port::ReplicaView& replica) {
     return replica.votes && replica.reachability == port::Reachability::reachable;
@@ -54,7 +56,7 @@ bool reaches_majority(const port::ShardView& shard) {
          std::ranges::count_if(shard.replicas, &port::ReplicaView::votes);
 }
 
-/// The replicas that answer their leader but take no part in Raft, as during a rebuild.
+/// Returns the replicas that answer their leader but take no part in Raft, for example during a rebuild.
 std::set<ReplicaId> stopped_replicas_in(const std::vector<port::ShardView>& shards) {
   std::set<ReplicaId> stopped;
   for (const port::ShardView& shard : shards) {
@@ -70,7 +72,8 @@ std::set<ReplicaId> stopped_replicas_in(const std::vector<port::ShardView>& shar
 
 }  // namespace
 
-/// A single node has nothing to plan but the retirement of shards.
+/// Schedules the next round if there is anything to plan. On a single node, the only task is to retire shards
+/// that have no queues.
 void Balancer::poll() {
   const auto map = router_->catalog()->shards;
   const bool has_work = is_clustered_ ? !map->shards.empty()
@@ -89,7 +92,8 @@ void Balancer::begin_round() {
   const auto query = node::make_query({.question = port::Question::cluster});
   query->deadline = router_->now() + round_timeout;
   query->inline_done = query->is_background = true;
-  // Whoever completes the query owns it. It must not own itself, because after a failure it may never end.
+  // The handler holds only a weak pointer to the query, which is enough because the completing thread owns
+  // the query. A query that owned itself would leak, because it may never end if the node fails.
   query->on_done = [self = shared_from_this(), weak = std::weak_ptr(query)](node::Request&) {
     self->executor_->post(port::Lane::core, [self, query = weak.lock()] {
       if (query->error == errc::ok) self->decide(query->answer);
@@ -99,7 +103,8 @@ void Balancer::begin_round() {
   routing::answer_cluster(*router_, query);
 }
 
-/// A step that is refused or lost is planned again in a later round.
+/// Runs the planner on the collected status, and submits its steps. If a step is refused or lost, a later
+/// round plans it again.
 void Balancer::decide(const port::Answer& status) {
   const auto root = root_.board()->get(catalog_shard);
   const auto& catalog = root->catalog;
@@ -117,9 +122,9 @@ void Balancer::decide(const port::Answer& status) {
   if (is_clustered_) recover_unused(*status.cluster, *catalog, peers);
 }
 
-/// A shard without a majority would stop every backup for ever, and cannot confirm the deletion of its
-/// queues. It is recovered and not retired, because it may still have dead letters on their way to other
-/// shards.
+/// Recovers the shards that have no queues left and have lost their majority for good. Such a shard would
+/// block every backup for ever, and cannot confirm the deletion of its former queues. It is recovered and not
+/// retired, because it may still hold dead letters that are on their way to other shards.
 void Balancer::recover_unused(const port::ClusterView& cluster, const node::CatalogView& catalog,
                               const std::vector<PlannedPeer>& peers) {
   const SteadyTime now = router_->now();
@@ -150,7 +155,7 @@ void Balancer::recover_unused(const port::ClusterView& cluster, const node::Cata
 void Balancer::submit(const engine::ChangeShards& step) {
   const auto request = node::make_command(step);
   request->deadline = router_->now() + round_timeout;
-  request->is_forwarded = true;  // so that no other leader gets it
+  request->is_forwarded = true;  // so that the step is not forwarded to another leader
   if (step.verb == engine::ShardVerb::recover) {
     request->inline_done = true;
     request->on_done = [self = shared_from_this(), shard = step.shard](node::Request& done) {
@@ -162,7 +167,8 @@ void Balancer::submit(const engine::ChangeShards& step) {
   router_->send(request);
 }
 
-/// A peer that this leader has never heard from may be too old, and only an operator can rule that out.
+/// Logs once that the recovery of a shard was refused. This happens if the leader has never heard from some
+/// peer: that peer may run a version that is too old, and only an operator can rule that out.
 void Balancer::log_refused_recovery(ShardId shard, const Error& error) {
   const auto history = history_.find(shard);
   if (history == history_.end() || std::exchange(history->second.is_refusal_logged, true)) return;
@@ -172,8 +178,12 @@ void Balancer::log_refused_recovery(ShardId shard, const Error& error) {
                   shard.value, error.detail));
 }
 
-/// A snapshot that does not fit is deleted and sent again, so the disk is full only now and then. A replica
-/// that could not even be created reports nothing, but its peer does.
+/// Finds the peers on which a joining replica has lacked disk space for too long, and avoids them for a
+/// while.
+///
+/// A snapshot that does not fit is deleted and sent again, so the disk is full only intermittently. The time
+/// in `full_since_` is therefore kept until the replica votes or leaves. The peer's own report counts too,
+/// because a replica that could not even be created reports nothing.
 void Balancer::track_full_disks(const port::Answer& status) {
   const SteadyTime now = router_->now();
   std::erase_if(avoided_until_, [now](const auto& one) { return one.second <= now; });
@@ -214,8 +224,9 @@ std::vector<PlannedPeer> Balancer::planned_peers(const port::ClusterView& cluste
                      .zone = std::string(engine::zone_of(catalog.members, id)),
                      .is_new = root.takeovers.new_peers.contains(id)});
   }
-  // The number of peers decides the number of replicas, so it must not dip during a replacement. The status
-  // may be older than the catalog, and a peer that is awaited at the old one's address has no id yet.
+  // The number of peers determines the number of replicas, so it must not drop while a peer is being
+  // replaced. Add the members that the status lacks: the status may be older than the catalog, and a
+  // replacement that is expected at the old peer's address has no id yet.
   const auto is_planned = [&peers](PeerId id) {
     return std::ranges::count(peers, id, &PlannedPeer::id) != 0;
   };
@@ -265,7 +276,9 @@ std::map<ShardId, PlannedShard> Balancer::planned_shards(const std::vector<port:
   return reports;
 }
 
-/// A shard's new leader measures its load afresh, and so does a new leader of the catalog for all shards.
+/// Returns whether the measured weights can be trusted. They are uncertain for a while after the set of peers
+/// in service has changed: a shard's new leader starts to measure that shard's load from scratch, and a new
+/// leader of the catalog does so for all shards.
 Weights Balancer::judge_weights(const std::vector<PlannedPeer>& peers) {
   std::vector<PeerId> in_service;
   for (const PlannedPeer& peer : peers) {

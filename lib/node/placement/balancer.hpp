@@ -1,7 +1,14 @@
 #pragma once
-// Runs the planner at the catalog's leader: once a second it collects the status of all peers and shards, and
-// submits the planned steps to the catalog. What it remembers only delays decisions, so a new leader starts
-// afresh.
+// This folder decides which peers store and lead the spread shards, and carries out these decisions. The
+// planner (planner.hpp) computes the changes of the shard map, the `Balancer` submits them to the catalog,
+// and the `ReplicaKeeper` of every peer (replica_keeper.hpp) starts, stops and deletes the local replicas to
+// match the map. `NodeService` (lib/api) polls the balancer and the keeper when the catalog has changed. Both
+// run on the core lane of an executor that they share, and not on a shard's strand. The keeper does its disk
+// I/O on that executor's helper lane.
+//
+// The `Balancer` runs the planner on the catalog's leader. Once a second it collects the status of all peers
+// and shards, and submits the planned steps to the catalog. The state that it keeps only delays decisions, so
+// a new leader can safely start without it.
 
 #include <chrono>
 #include <map>
@@ -13,19 +20,21 @@
 
 namespace peerq::placement {
 
-/// How long a peer is unreachable before a move to it is given up, and before its replicas are replaced.
+/// Once a peer has been unreachable for `absent_after`, moves of replicas to it are abandoned. After
+/// `gone_after`, its replicas are replaced.
 inline constexpr auto absent_after = std::chrono::seconds(15);
 inline constexpr auto gone_after = std::chrono::minutes(10);
-/// How long a joining replica lacks disk space before it is given up, and how long its peer then gets no
-/// other.
+/// A joining replica is abandoned once it has lacked disk space for `full_disk_patience`. Its peer then gets
+/// no new replica for `full_disk_backoff`.
 inline constexpr auto full_disk_patience = std::chrono::seconds(30);
 inline constexpr auto full_disk_backoff = std::chrono::minutes(5);
-/// How long the same peers must have been in service before the measured load alone moves a replica.
+/// How long the set of peers in service must be unchanged before a replica is moved because of the measured
+/// load alone.
 inline constexpr auto weights_settle_after = std::chrono::minutes(1);
-/// How long a shard has no queue before it is retired.
+/// How long a shard must have had no queues before it is retired.
 inline constexpr auto retire_after = std::chrono::minutes(10);
-/// How long a shard without queues has had no leader before it is recovered, if its majority is gone for
-/// good.
+/// How long a shard without queues must have had no leader before it is recovered. It is recovered only if
+/// its majority is gone for good.
 inline constexpr auto recover_unused_after = std::chrono::seconds(5);
 
 /// **Thread** the core lane of its executor.
@@ -34,19 +43,19 @@ class Balancer : public std::enable_shared_from_this<Balancer> {
   Balancer(std::shared_ptr<routing::Router> router, std::shared_ptr<port::Executor> executor) noexcept
       : router_(std::move(router)), executor_(std::move(executor)) {}
 
-  /// Call it after each change of the catalog.
+  /// Must be called after each change of the catalog.
   void poll();
 
  private:
   struct History {
-    /// Operations per second, averaged over about a minute.
+    /// The shard's operations per second, averaged over about a minute.
     double load = 0;
     SteadyTime used_at;
-    /// When it last had a leader, or was last considered for a recovery.
+    /// The last time at which the shard had a leader or was considered for a recovery.
     SteadyTime led_at;
-    /// A refusal of its recovery has been logged since it last had a leader.
+    /// Whether a refused recovery has been logged since the shard last had a leader.
     bool is_refusal_logged = false;
-    /// Over how many rounds `load` is averaged so far.
+    /// The number of rounds over which `load` has been averaged so far.
     double rounds = 0;
   };
 
@@ -68,15 +77,15 @@ class Balancer : public std::enable_shared_from_this<Balancer> {
   node::StoreRunner& root_ = *router_->node().root();
   const PeerId self_ = router_->node().self();
   const bool is_clustered_ = router_->node().is_clustered();
-  /// A round is running or scheduled.
+  /// Whether a round is running or scheduled.
   bool is_active_ = false;
   std::map<PeerId, SteadyTime> reached_at_;
-  /// When each joining replica was first seen with a full disk.
+  /// The time at which each joining replica was first seen with a full disk.
   std::map<ReplicaId, SteadyTime> full_since_;
-  /// The peers on which a replica did not fit, and when they may be tried again.
+  /// The peers on which a replica did not fit, each with the time at which it may get a replica again.
   std::map<PeerId, SteadyTime> avoided_until_;
   std::map<ShardId, History> history_;
-  /// The peers that are reachable and not drained, and since when it has been these.
+  /// The peers that are reachable and not drained, and the time at which this list last changed.
   std::vector<PeerId> in_service_;
   SteadyTime in_service_since_;
 };

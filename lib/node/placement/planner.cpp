@@ -22,15 +22,18 @@ Step step(ShardVerb verb, const ShardPlace& shard, ReplicaId replica = {}, PeerI
       .verb = verb, .shard = shard.id, .version = shard.version, .replica = replica, .peer = peer};
 }
 
-/// Moving `weight` lowers the sum of the squared loads if the difference exceeds it, so balancing ends. The
-/// margin keeps the noise in the weights from moving a replica back and forth.
+/// Returns whether to move `weight` from a peer with the load `from` to a peer with the load `to`. If the
+/// loads differ by more than `weight`, the move lowers the sum of the squared loads, so balancing must
+/// terminate. The factor of 1.5 adds a margin, so that noise in the weights does not move a replica back and
+/// forth.
 bool is_worth_moving(std::uint64_t weight, std::uint64_t from, std::uint64_t to) {
   return from > to && 2 * (from - to) > 3 * weight;
 }
 
 /// The zones of some of a shard's replicas.
 struct Zones {
-  /// How many of them would be lost together with a replica on this peer.
+  /// Returns how many of these replicas are in the peer's zone, and so would be lost together with a replica
+  /// on that peer.
   std::size_t shared_with(const PlannedPeer& peer) const {
     const auto is_same = [&peer](std::string_view zone) { return engine::is_same_zone(zone, peer.zone); };
     return static_cast<std::size_t>(std::ranges::count_if(names, is_same));
@@ -76,7 +79,7 @@ class Planner {
   }
 
  private:
-  /// With the moves in progress counted as done.
+  /// The load of one peer. Moves that are in progress are counted as if they were complete.
   struct Load {
     std::uint64_t stored = 0;
     std::uint64_t led = 0;
@@ -104,14 +107,16 @@ class Planner {
     const PlannedPeer* const own = peer(replica.peer);
     return !replica.is_lost && own != nullptr && own->presence == Presence::reachable;
   }
-  /// A lost replica that answers has its files back, which its peer is about to report. Replacing it on that
-  /// peer would stop it, and the shard may need its vote.
+  /// Returns whether the replica is marked as lost and does not answer its leader. If a lost replica answers,
+  /// it has its files back, and its peer is about to report that. Replacing the replica on the same peer
+  /// would stop it, although the shard may need its vote.
   bool is_still_lost(const ReplicaPlace& replica) const {
     const auto reaches = [&](const auto& report) { return report.second.reachable.contains(replica.id); };
     return replica.is_lost && std::ranges::none_of(reports_, reaches);
   }
-  /// Whether the replica has yet to get its data, and has no space for it. Its stage does not tell, because a
-  /// move that was given up may have been taken back.
+  /// Returns whether the replica has yet to receive its data, and its peer has no disk space for the data.
+  /// Checking for the stage `joining` is not enough: a joining replica that was given up and then restored by
+  /// the step `keep` has another stage, but still has no data.
   bool lacks_space(const ReplicaPlace& replica) const {
     const auto awaits = [&](const auto& report) { return report.second.learners.contains(replica.id); };
     return is_live(replica) && peer(replica.peer)->lacks_space &&
@@ -120,13 +125,14 @@ class Planner {
   static bool takes_replicas(const PlannedPeer& one) {
     return one.presence == Presence::reachable && !one.is_unfit && !one.lacks_space;
   }
-  /// Whether the replica must go, whichever peer is available.
+  /// Returns whether the replica must leave the shard, regardless of which peers could take its place.
   bool is_given_up(const ReplicaPlace& replica) const {
     const PlannedPeer* const own = peer(replica.peer);
     const Presence limit = replica.stage == ReplicaStage::joining ? Presence::absent : Presence::gone;
     return is_still_lost(replica) || own == nullptr || own->presence >= limit || lacks_space(replica);
   }
-  /// Whether the replica goes only because a new peer is there to take it.
+  /// Returns whether the replica must leave only because its peer is silent and a new peer can take its
+  /// place.
   bool is_taken_over(const ShardPlace& shard, const ReplicaPlace& replica) const {
     const auto is_successor = [&shard](const PlannedPeer& one) {
       return one.is_new && takes_replicas(one) && shard.on(one.id) == nullptr;
@@ -145,7 +151,7 @@ class Planner {
     return static_cast<std::size_t>(std::ranges::count_if(shard.replicas, &ReplicaPlace::stays));
   }
 
-  /// The zones of the replicas that will remain, apart from `except`.
+  /// Returns the zones of the replicas that will remain in the shard, leaving out `except`.
   Zones zones_of(const ShardPlace& shard, const ReplicaPlace* except) const {
     Zones zones;
     for (const ReplicaPlace& replica : shard.replicas) {
@@ -155,8 +161,9 @@ class Planner {
     return zones;
   }
 
-  /// The peer that should take a replica in place of `source`: the least loaded one in the zones that have
-  /// the fewest of the other replicas. A drained one is chosen only if there is no other.
+  /// Returns the peer that should get a replica in place of `source`, or null if no peer can. It prefers the
+  /// zones that have the fewest of the shard's other replicas, and within those the least loaded peer. It
+  /// chooses a drained peer only if there is no other.
   const PlannedPeer* target_for(const ShardPlace& shard, const ReplicaPlace* source) {
     const PlannedPeer* best = nullptr;
     const bool needs_new_peer = source != nullptr && is_taken_over(shard, *source);
@@ -173,7 +180,9 @@ class Planner {
     }
     return best;
   }
-  /// It waits for a busy target. Taking the next best one would cause a second move later.
+  /// Returns the step that moves `source` to `target`, or adds a replica there if `source` is null. If the
+  /// target is already receiving too many replicas, returns no step, so the move waits. Choosing the next
+  /// best peer instead would cause a second move later.
   Step move(const ShardPlace& shard, const ReplicaPlace* source, const PlannedPeer* target) {
     if (target == nullptr || loads_[target->id].joining >= moves_per_peer_max) return {};
     return step(ShardVerb::move, shard, source != nullptr ? source->id : ReplicaId(), target->id);
@@ -186,7 +195,10 @@ class Planner {
     return report.is_disposable && shard.queues == 0 ? step(ShardVerb::retire, shard) : Step();
   }
 
-  /// Raft changes its members only when all that stay answer, so a replica that must go also blocks a move.
+  /// Returns the step that replaces or removes a replica that must go. This rule also applies while the shard
+  /// is moving, because such a replica can block the move. Raft promotes a new replica only if it is
+  /// reachable. An unreachable voter does not hold up the addition of a learner, but it can hold up the
+  /// promotion and the removal that complete the move (R20).
   Step repair(const ShardPlace& shard) {
     const auto bad =
         std::ranges::find_if(shard.replicas, [&](const auto& one) { return must_go(shard, one); });
@@ -201,7 +213,8 @@ class Planner {
     if (remaining < factor_) {
       if (const PlannedPeer* const target = target_for(shard, &*bad)) return move(shard, &*bad, target);
       if (staying(shard) <= factor_ && !shard.is_moving()) return {};
-      // A live replica only lacks space. Giving it up would also drop the intact one that it is to replace.
+      // If the bad replica is live, it only lacks disk space. Do not give it up, because the shard would then
+      // also drop the intact replica that it was meant to replace.
       const auto leaves_intact = [](const ReplicaPlace& one) { return !one.stays() && !one.is_lost; };
       if (is_live(*bad) && std::ranges::any_of(shard.replicas, leaves_intact)) return {};
     }
@@ -221,8 +234,9 @@ class Planner {
     return step(ShardVerb::move, shard, std::ranges::max_element(shard.replicas, {}, burden)->id);
   }
 
-  /// Moves a replica to a zone that has fewer of the other replicas than its own. That lowers the sum of the
-  /// squared numbers of replicas per zone, which `balance` never raises, so the two rules cannot alternate.
+  /// Moves a replica to a zone that has fewer of the shard's other replicas than its current zone. Such a
+  /// move lowers the sum of the squared numbers of replicas per zone. `balance` never raises that sum, so the
+  /// two rules cannot undo each other's moves.
   Step spread_over_zones(const ShardPlace& shard) {
     if (!is_steady(shard) || shard.replicas.size() != factor_) return {};
     const auto burden = [&](const ReplicaPlace& one) {
@@ -237,7 +251,7 @@ class Planner {
                                                                                 : Step();
   }
 
-  /// The peer to which `source` should move for balance, or null.
+  /// Returns the peer to which `source` should move to balance the load, or null if it should stay.
   const PlannedPeer* lighter_peer(const ShardPlace& shard, const ReplicaPlace& source) {
     const PlannedPeer* const target = target_for(shard, &source);
     if (target == nullptr || target->is_drained) return nullptr;
@@ -249,8 +263,8 @@ class Planner {
     return others.shared_with(*target) <= others.shared_with(*peer(source.peer)) ? target : nullptr;
   }
 
-  /// The move with the largest difference between its two peers. Of equal ones it prefers that of a follower,
-  /// because a change of leader pauses the shard.
+  /// Returns the move whose source and target peers differ most in load. Among equal moves it prefers to move
+  /// a follower, because a change of leader pauses the shard.
   Step balance() {
     Step best;
     std::pair<std::uint64_t, bool> best_rank;
@@ -269,7 +283,8 @@ class Planner {
     return best;
   }
 
-  /// A leader that is only silent stays preferred, and takes its shards back when it returns.
+  /// Returns the step that changes the shard's preferred leader, if it must or should change. A peer does not
+  /// lose that role merely because it is silent, so it takes its shards back when it returns.
   Step choose_leader(const ShardPlace& shard) {
     const auto can_lead = [this](const ReplicaPlace& one) {
       return one.stage == ReplicaStage::member && is_live(one) && !peer(one.peer)->is_drained &&
@@ -293,7 +308,7 @@ class Planner {
   const std::span<const PlannedPeer> peers_;
   const std::map<ShardId, PlannedShard>& reports_;
   const Weights weights_;
-  /// The steps of this round so far, which `map_` includes.
+  /// The steps that were already planned in this round. They have been applied to `map_`.
   const std::span<const engine::ChangeShards> earlier_;
   const std::size_t factor_;
   std::map<PeerId, Load> loads_;

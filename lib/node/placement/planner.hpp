@@ -1,11 +1,11 @@
 #pragma once
-// Decides where the replicas and leaders of the spread shards should be
-// (docs/internals/sharding.md, placement). It is a pure function.
+// Decides where the replicas and leaders of the spread shards should be (docs/internals/sharding.md,
+// "Placement"). The planner is a pure function.
 //
-// Leaders are balanced by the weight of their shards, not per queue. Queues share shards, so a transfer that
-// evens out one queue can skew another, while a single measure guarantees that balancing ends. A leader moves
-// only if two peers differ by more than 1.5 times the shard's weight, so two busy shards can stay with one
-// leader.
+// Leaders are balanced by the total weight of the shards that each peer leads, and not separately for each
+// queue. Queues share shards, so a leadership transfer that balances one queue can unbalance another, whereas
+// a single measure guarantees that balancing terminates. A leadership moves only if the loads of two peers
+// differ by more than 1.5 times the shard's weight, so one peer may go on leading two busy shards.
 
 #include <cstdint>
 #include <map>
@@ -19,39 +19,43 @@
 
 namespace peerq::placement {
 
-/// How long a peer has been unreachable.
+/// Classifies a peer by how long it has been unreachable. The values are in order of increasing time.
 enum class Presence : std::uint8_t {
   reachable,
-  silent,       ///< It gets no new replica, and its shards make no move that can wait.
-  absent,       ///< A move to it is given up.
-  replaceable,  ///< New peers take over its replicas.
-  gone,         ///< Its replicas are replaced.
+  silent,       ///< The peer gets no new replica, and its shards make only urgent moves.
+  absent,       ///< Moves of replicas to the peer are abandoned.
+  replaceable,  ///< Peers that have newly joined take over the peer's replicas.
+  gone,         ///< The peer's replicas are replaced on any other peer.
 };
 
-/// A peer that is to store replicas. Those of any other peer are moved.
+/// A peer that should store replicas. The planner moves replicas away from any peer that is not listed.
 struct PlannedPeer {
   PeerId id;
   Presence presence = Presence::reachable;
-  /// It gives up its leaderships and keeps its replicas. It gets a new one only if no other peer can.
+  /// Whether the peer is drained. A drained peer gives up its leaderships but keeps its replicas. It gets a
+  /// new replica only if no other peer can take it.
   bool is_drained = false;
-  /// It has a problem, such as a full disk, is not a full member yet, or its zone is not known (R40). It gets
-  /// nothing new.
+  /// Whether the peer has a problem such as a full disk, is not a full member yet, or is in a zone that is
+  /// not known (R40). Such a peer gets no new replica or leadership.
   bool is_unfit = false;
-  /// A replica has recently not fit on its disk. It gets no new one, and moves to it are given up.
+  /// Whether a replica recently did not fit on the peer's disk. The peer then gets no new replica, and moves
+  /// to it are abandoned.
   bool lacks_space = false;
-  /// Empty if it shares its zone with no other peer.
+  /// The peer's zone. A peer with an empty zone shares its zone with no other peer.
   std::string zone = {};
-  /// It has joined and has not been ready yet (cluster/takeover.hpp).
+  /// Whether the peer has just joined the cluster and has not become ready yet (cluster/takeover.hpp).
   bool is_new = false;
 };
 
-/// What the leader of a shard has reported. A shard without a report has no leader, and is left alone.
+/// The report of a shard's leader. A shard without a report has no leader that reaches a majority, and the
+/// planner does not change it.
 struct PlannedShard {
-  /// What one replica costs its peer, relative to the other shards; above 0.
+  /// The load that one replica puts on its peer, relative to the other shards. It is greater than 0.
   std::uint64_t weight = 1;
-  /// The version of the shard's row that its Raft configuration matches; 0 = none.
+  /// The version of the shard's row in the shard map that the shard's Raft configuration matches, or 0 if it
+  /// matches none.
   std::uint64_t reconciled_version = 0;
-  /// It has long had no queue and nothing in transfer.
+  /// Whether the shard has had no queue and no message in transfer for long enough to be retired.
   bool is_disposable = false;
   /// The replicas that the leader hears from, including its own.
   std::set<ReplicaId> reachable = {};
@@ -59,20 +63,21 @@ struct PlannedShard {
   std::set<ReplicaId> learners = {};
 };
 
-/// How far the weights of the shards can be relied on.
+/// Says whether the planner can rely on the measured weights of the shards.
 enum class Weights : std::uint8_t {
   settled,
-  /// A restart or a change of leaders may have distorted them. A replica is moved for balance only if the
-  /// numbers of replicas call for that too.
+  /// A restart or a change of leaders may have distorted the weights. A replica is then moved for balance
+  /// only if its peer also has at least two more replicas than the target.
   uncertain
 };
 
 /// A peer receives at most this many replicas at once.
 inline constexpr std::size_t moves_per_peer_max = 2;
 
-/// The steps to take now, which `engine::apply_change` accepts. There is at most one for each shard: if the
-/// catalog refused the first of two because the shard has changed, the second would name its new version by
-/// accident.
+/// Returns the steps to take now, all of which `engine::apply_change` accepts. There is at most one step for
+/// each shard, because a second step would name the version that the first step produces. If the catalog
+/// refused the first step because the shard had changed meanwhile, the second could match the shard's new
+/// version by accident.
 std::vector<engine::ChangeShards> plan(engine::ShardMap map, std::span<const PlannedPeer> peers,
                                        const std::map<ShardId, PlannedShard>& reports,
                                        Weights weights = Weights::settled);

@@ -13,18 +13,19 @@ namespace {
 
 constexpr auto keeper_retry_pause = std::chrono::seconds(2);
 constexpr auto stop_poll = std::chrono::milliseconds(10);
-/// How many failed replicas of one shard a peer reports as lost until it is restarted.
+/// The maximum number of failed replicas of one shard that a peer reports as lost between two restarts.
 constexpr std::size_t failed_replicas_max = 3;
-/// Stands for the listing of the stores in `busy_`.
+/// The key in `busy_` that marks the listing of the stores as running. No spread shard has this id.
 constexpr ShardId listing = catalog_shard;
 
 std::string text_of(port::ReplicaName name) {
   return fmt::format("replica {} of shard {}", name.replica.value, name.shard.value);
 }
 
-/// Whether a store that has left the map still counts for a recovery from a survivor. The survivor's is
-/// renamed by the replica that takes over. The others are all there is to salvage if that fails, so they stay
-/// until the planner adds a replica, which it does only to a shard that has a leader.
+/// Returns whether the store of a replica that has left the map must be kept, because its shard is being
+/// recovered from a surviving replica. The survivor's store is kept for the new replica, which renames it and
+/// takes it over. The other stores are the only data to salvage if that fails. They are kept until the
+/// planner adds a second replica, which it does only when the shard has a leader again.
 bool is_kept_for_recovery(const engine::ShardPlace& place, ReplicaId replica) {
   const engine::ReplicaPlace* const origin = place.origin();
   if (origin == nullptr || origin->id == ReplicaId()) return false;
@@ -34,11 +35,13 @@ bool is_kept_for_recovery(const engine::ShardPlace& place, ReplicaId replica) {
 
 }  // namespace
 
-/// Runs `work` on the helper lane and then `then` with its result here, unless the keeper is stopped first.
+/// Runs `work` on the helper lane, and then calls `then` with the result on the core lane. Once the keeper is
+/// stopped, neither function is started.
 /// **Thread** any.
 template <class Work, class Then>
 void ReplicaKeeper::offload(Work work, Then then) {
-  ++offloaded_;  // before `is_stopped_` is read, so that `quiet` cannot miss work that starts
+  // Count the task before it reads `is_stopped_`, so that `quiet` cannot miss work that is about to start.
+  ++offloaded_;
   auto task = [self = shared_from_this(), work = std::make_unique<Work>(std::move(work)),
                then = std::move(then)](bool is_dropped) mutable {
     if (!is_dropped && !self->is_stopped_) {
@@ -65,7 +68,8 @@ void ReplicaKeeper::poll() {
   const engine::ShardMap& map = *catalog->catalog->shards;
   if (is_stopped_) return;
   for (const engine::ShardPlace& place : map.shards) poll_shard(place, catalog->role.covers_state);
-  if (catalog->role.is_stopped()) return;  // a corrupt catalog does not prove that anything has left the map
+  // Do not stop or delete any replica if the catalog is corrupt, because its map then proves nothing.
+  if (catalog->role.is_stopped()) return;
   for (const node::RunningReplica& replica : node_.replicas()) {
     const engine::ShardPlace* const place = map.find(replica.name.shard);
     const engine::ReplicaPlace* const own = place != nullptr ? place->on(node_.self()) : nullptr;
@@ -75,8 +79,11 @@ void ReplicaKeeper::poll() {
   remove_stores(map);
 }
 
-/// After a crash the map starts from the last checkpoint, and lists replicas that this peer has deleted
-/// since. So one that is missing counts as lost only if `is_map_restored`.
+/// Starts this peer's replica of the shard if it is not running, and reports the replica if it is lost.
+///
+/// After a crash, the map starts from the last checkpoint, and may list replicas that this peer has deleted
+/// since. A replica whose files are missing therefore counts as lost only if `is_map_restored` says that the
+/// map has caught up again.
 void ReplicaKeeper::poll_shard(const engine::ShardPlace& place, bool is_map_restored) {
   const engine::ReplicaPlace* const own = place.on(node_.self());
   if (own == nullptr || busy_.contains(place.id)) return;
@@ -105,13 +112,15 @@ void ReplicaKeeper::poll_running(const engine::ShardPlace& place, const engine::
     if (!own.is_lost && admit_replacement({place.id, own.id}))
       report({.verb = engine::ShardVerb::lose, .shard = place.id, .replica = own.id});
   } else if (own.is_lost && own.stage == engine::ReplicaStage::member) {
-    // It has opened again. `keep` would also end a move, so that has to finish first.
+    // The replica was reported as lost but has opened again, so take the report back. The step `keep` would
+    // also cancel a move, so a replica that is joining or leaving must finish its move first.
     report({.verb = engine::ShardVerb::keep, .shard = place.id, .version = place.version, .replica = own.id});
   }
 }
 
-/// Records the failure, and returns whether to report it. The new replica may be placed on this peer again,
-/// so without a limit a broken disk would have the shard copied for ever.
+/// Records that a running replica has failed, and returns whether to report it as lost. The number of reports
+/// is limited, because the replacement may be placed on this peer again, and a broken disk would then cause
+/// the shard to be copied for ever.
 bool ReplicaKeeper::admit_replacement(port::ReplicaName name) {
   std::set<ReplicaId>& failed = failed_replicas_[name.shard];
   const bool is_new = failed.insert(name.replica).second;
@@ -125,7 +134,8 @@ bool ReplicaKeeper::admit_replacement(port::ReplicaName name) {
   return is_admitted;
 }
 
-/// Submits the change unless an earlier one may be in flight. Later polls repeat it until the map shows it.
+/// Submits the change to the catalog, unless an earlier report for the same shard may still be in flight.
+/// Later polls repeat the report until the map shows the change.
 void ReplicaKeeper::report(const engine::ChangeShards& change) {
   poll_after(keeper_retry_pause);
   SteadyTime& deadline = report_deadlines_[change.shard];
@@ -137,7 +147,8 @@ void ReplicaKeeper::report(const engine::ChangeShards& change) {
   router_->send(request);
 }
 
-/// The store is opened first, so that requests are held only while the node reads its log.
+/// Starts a replica. Its store is opened before the route is paused, so that requests are held back only
+/// while the replica reads its log.
 void ReplicaKeeper::start(const engine::ShardPlace& place, port::ReplicaName name) {
   const auto route = router_->route_to(name.shard);
   if (route == nullptr) return;
@@ -173,8 +184,8 @@ Error ReplicaKeeper::run(port::ReplicaName name, std::shared_ptr<port::Store> st
   return std::move(started).error();
 }
 
-/// The delay lets a process that exits after a failed write keep its replica, unless another event polls
-/// first.
+/// Polls the keeper after a delay if the replica fails beyond repair. A process that exits right after a
+/// failed write thus does not report its replica as lost, unless another event causes a poll first.
 /// **Thread** the helper lane, before the replica starts.
 void ReplicaKeeper::watch_for_failure(node::StatusBoard& board) {
   board.observe([weak = weak_from_this(), &board] {
@@ -197,7 +208,8 @@ void ReplicaKeeper::started(port::ReplicaName name, const Error& error) {
   job_ended(name.shard);
 }
 
-/// Its Raft group has dropped it, so it has nothing to hand over or to write.
+/// Stops a replica that has left the map. Its Raft group has already dropped it, so it has no leadership to
+/// transfer and nothing to write.
 void ReplicaKeeper::stop_replica(const node::RunningReplica& replica) {
   const auto route = router_->route_to(replica.name.shard);
   if (route == nullptr) return await_stopped(replica);

@@ -1,12 +1,12 @@
 #pragma once
-// Starts, stops and deletes this peer's replicas as the shard map says.
+// Starts, stops and deletes this peer's replicas, so that they match the shard map.
 //
-// This peer's copy of the map may be old, which can only delay these steps: ids are never reused, and a
-// replica that has left the map never returns to it.
+// This peer's copy of the map may be out of date. That can only delay these steps and never makes them wrong,
+// because replica ids are never reused, and a replica that has left the map never returns to it.
 //
-// A replica that has stopped and cannot be rebuilt is reported as lost after about 2 s, unless it only needs
-// an upgrade. Its files stay until it has left the Raft group. If it opens again before it is replaced, the
-// step `keep` takes the report back.
+// A replica that has stopped and cannot be rebuilt is reported as lost after about 2 s, unless it stopped
+// only because this peer needs an upgrade. Its files are kept until it has left the Raft group. If the
+// replica opens again before it is replaced, the keeper takes the report back with the step `keep`.
 
 #include <atomic>
 #include <cstdint>
@@ -20,27 +20,29 @@
 
 namespace peerq::placement {
 
-/// How the composition root opens replicas.
+/// The functions with which the keeper opens replicas. lib/api/open provides them.
 struct ReplicaFactory {
   std::shared_ptr<port::ReplicaStores> stores;
-  /// Opens the replica's store, which it first creates if necessary. Blocks on the disk.
+  /// Opens the replica's store, and first creates it if necessary. Blocks on the disk.
   std::function<Result<std::shared_ptr<port::Store>>(const engine::ShardPlace&, ReplicaId)> open_store;
-  /// Returns a replica that has yet to recover. Blocks on the disk.
+  /// Creates a replica on an open store. The replica has not replayed its log yet. Blocks on the disk.
   std::function<Result<node::RunningReplica>(port::ReplicaName, std::shared_ptr<port::Store>)> make_replica;
 };
 
-/// **Thread** the core lane of its executor, except where noted. It blocks only on the helper lane.
+/// **Thread** the core lane of the keeper's executor, except where noted. All blocking work runs on the
+/// helper lane.
 class ReplicaKeeper : public std::enable_shared_from_this<ReplicaKeeper> {
  public:
   ReplicaKeeper(std::shared_ptr<routing::Router> router, std::shared_ptr<port::Executor> executor,
                 ReplicaFactory factory) noexcept
       : router_(std::move(router)), executor_(std::move(executor)), factory_(std::move(factory)) {}
 
-  /// Call it after each change of the catalog.
+  /// Must be called after each change of the catalog.
   void poll();
-  /// Starts no more work. **Thread** any.
+  /// Prevents the keeper from starting any more work. **Thread** any.
   void stop() noexcept { is_stopped_ = true; }
-  /// After `stop`: waits for the work that is running. False at `deadline`. **Thread** any.
+  /// Waits for the work that is still running after `stop`. Returns false if the work has not ended by
+  /// `deadline`. **Thread** any.
   bool quiet(SteadyTime deadline);
 
  private:
@@ -76,17 +78,18 @@ class ReplicaKeeper : public std::enable_shared_from_this<ReplicaKeeper> {
 
   /// The shards whose replica is being started, stopped or deleted.
   std::set<ShardId> busy_;
-  /// The stores that may exist. Those of earlier runs are included once `is_listed_` is set.
+  /// The stores that may exist on this peer's disk. The stores from before the last restart are included once
+  /// `is_listed_` is set.
   std::set<port::ReplicaName> stored_;
   bool is_listed_ = false;
   std::map<port::ReplicaName, Failure> failures_;
-  /// The replicas of each shard that have failed while running, since this peer started.
+  /// For each shard, the replicas that have failed while running since this peer started.
   std::map<ShardId, std::set<ReplicaId>> failed_replicas_;
-  /// When the last report about each shard's replica expires.
+  /// For each shard, the deadline of the last report that was submitted about its replica.
   std::map<ShardId, SteadyTime> report_deadlines_;
   bool is_poll_due_ = false;
   std::atomic<bool> is_stopped_{false};
-  /// How many tasks are on the helper lane.
+  /// The number of tasks that are queued or running on the helper lane.
   std::atomic<std::uint32_t> offloaded_{0};
 };
 
